@@ -19,6 +19,25 @@ Problem bad_target(std::string detail) {
   return p;
 }
 
+/// Points to the route that was probably meant. It never repeats the path, which may hold a secret.
+std::string unknown_path_advice(std::string_view path) {
+  if (path.ends_with('/')) {
+    const Endpoint meant = route(path.substr(0, path.size() - 1)).endpoint;
+    if (meant != Endpoint::kNone)
+      return std::string("no such route: use ") + label(meant) + ", without the trailing slash";
+  }
+  if (const Endpoint meant = route("/v1" + std::string(path)).endpoint; meant != Endpoint::kNone)
+    return std::string("no such route: use ") + label(meant);
+  return "no such route: keys are at /v1/kv/{key}, and /v1/openapi.json lists all routes";
+}
+
+std::string empty_key_advice(std::string_view route_path) {
+  const std::string parent(route_path.substr(0, route_path.rfind('/')));
+  const bool has_list = route_of(route(parent).endpoint, Method::kGet) != nullptr;
+  return "the key is empty: write it after the last slash" +
+         (has_list ? ", or get a list with GET " + parent : "");
+}
+
 std::optional<Problem> decode_key(Call& call, std::string_view in_path) {
   const std::vector<Parameter>& parameters = call.route->parameters;
   if (parameters.empty() || !parameters.front().in_path()) return std::nullopt;
@@ -31,7 +50,8 @@ std::optional<Problem> decode_key(Call& call, std::string_view in_path) {
   if (key->empty() || key->size() > kKeyBytesMax) {
     Problem p;
     p.code = key->empty() ? Code::kKeyEmpty : Code::kKeyTooLarge;
-    if (!key->empty()) p.detail = "the key is over " + std::to_string(kKeyBytesMax) + " bytes";
+    p.detail = key->empty() ? empty_key_advice(call.route->path)
+                            : "the key is over " + std::to_string(kKeyBytesMax) + " bytes";
     return p;
   }
   call.key = std::move(*key);
@@ -90,7 +110,9 @@ Call make_call(Request&& request) {
     call.endpoint = Endpoint::kConsole;
     call.key = target.path;
   } else if (found.endpoint == Endpoint::kNone) {
-    call.problem.emplace().code = Code::kNotFound;
+    Problem& problem = call.problem.emplace();
+    problem.code = Code::kNotFound;
+    problem.detail = unknown_path_advice(target.path);
   } else if (call.asks_what_is_allowed()) {
     return call;
   } else if (call.route == nullptr) {

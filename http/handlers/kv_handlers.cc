@@ -28,10 +28,19 @@ Response item_response(kv::Item&& item, kv::Revision revision, bool raw) {
   return r;
 }
 
+/// What the answer to a get depends on, besides the item and the conditions.
+struct GetTraits {
+  bool raw = false;
+  bool waited = false;
+  bool names_folder = false;  // The key ends with a slash.
+};
+
 // "0" is the tag of what is absent: to write under If-Match: "0" is to create.
-Response absent_response(kv::Revision revision) {
+Response absent_response(kv::Revision revision, bool names_folder) {
   Problem p;
   p.code = Code::kKeyNotFound;
+  if (names_folder)
+    p.detail = "No such key; to list the keys below it, use GET /v1/kv?prefix= or kvctl scan";
   Response r = problem_response(p);
   r.etag = 0;
   r.revision = revision;
@@ -48,11 +57,12 @@ Response unchanged_response(kv::Revision etag, kv::Revision revision) {
 
 // Conditions count only where there would be an item to show (RFC 9110, 13.2.1), unless the client
 // has `waited` for one to come.
-Response judged_response(kv::ReadResult& result, const Conditions& conditions, bool raw,
-                         bool waited) {
+Response judged_response(kv::ReadResult& result, const Conditions& conditions, GetTraits get) {
   if (!result.item) {
-    const bool still_absent = waited && conditions.none_match && conditions.none_match->names(0);
-    return still_absent ? unchanged_response(0, result.revision) : absent_response(result.revision);
+    const bool still_absent =
+        get.waited && conditions.none_match && conditions.none_match->names(0);
+    return still_absent ? unchanged_response(0, result.revision)
+                        : absent_response(result.revision, get.names_folder);
   }
   const kv::Revision current = result.item->mod_revision;
   if (conditions.match && !conditions.match->names(current)) {
@@ -63,15 +73,14 @@ Response judged_response(kv::ReadResult& result, const Conditions& conditions, b
     return problem_response(p);
   }
   if (!conditions.hold(current)) return unchanged_response(current, result.revision);
-  return item_response(std::move(*result.item), result.revision, raw);
+  return item_response(std::move(*result.item), result.revision, get.raw);
 }
 
-kv::Callback<kv::ReadResult> answer_read(Conditions conditions, bool raw, bool waited,
-                                         Responder respond) {
-  return [respond = std::move(respond), conditions = std::move(conditions), raw,
-          waited](kv::Result<kv::ReadResult> result) {
+kv::Callback<kv::ReadResult> answer_read(Conditions conditions, GetTraits get, Responder respond) {
+  return [respond = std::move(respond), conditions = std::move(conditions),
+          get](kv::Result<kv::ReadResult> result) {
     if (!result) return answer_error(result.error(), false, false, respond);
-    Response r = judged_response(*result, conditions, raw, waited);
+    Response r = judged_response(*result, conditions, get);
     r.served = result->served;
     r.timing = std::move(result->timing);
     respond(std::move(r));
@@ -90,9 +99,10 @@ void get_item(HandlerContext& context, Call&& call, Responder&& respond) {
   if (auto complaint = params.complaint()) {
     return answer_bad_request(call, std::move(*complaint), respond);
   }
-  if (wait.count() == 0) {
+  const GetTraits get{raw, wait.count() > 0, call.key.ends_with('/')};
+  if (!get.waited) {
     return context.backend.get(std::move(call.key), std::move(options),
-                               answer_read(std::move(conditions), raw, false, std::move(respond)));
+                               answer_read(std::move(conditions), get, std::move(respond)));
   }
   const auto stop = begin_wait(call, respond);
   if (!stop) return;
@@ -100,7 +110,7 @@ void get_item(HandlerContext& context, Call&& call, Responder&& respond) {
                         conditions.none_match.value_or(TagList{}),
                         std::chrono::steady_clock::now() + wait, *stop};
   std::make_shared<ItemWait>(context.backend, std::move(terms),
-                             answer_read(std::move(conditions), raw, true, std::move(respond)))
+                             answer_read(std::move(conditions), get, std::move(respond)))
       ->read();
 }
 

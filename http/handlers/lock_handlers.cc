@@ -214,7 +214,7 @@ std::vector<Route> lock_routes() {
       {.method = Method::kDelete,
        .path = "/v1/locks/{name}",
        .id = "releaseLock",
-       .summary = "Give a lock back",
+       .summary = "Release a lock",
        .guard = Guard::kStore,
        .access = Access::kWriteMany,
        .handler = delete_lock,

@@ -216,8 +216,9 @@ void add_partition_routes(std::vector<Route>& routes, const std::vector<Code>& e
 std::vector<Route> member_routes() {
   using namespace parameter;
   constexpr Parameter kNode{.name = "id", .type = Type::kSegment, .help = "The id of a node."};
-  const std::vector<RouteAnswer> plan{{"The plan of a dry run.", schema_of<kv::MemberPlan>},
-                                      {"The change is under way.", schema_of<kv::MemberPlan>, 202}};
+  const std::vector<RouteAnswer> plan{
+      {"The plan of a dry run.", schema_of<kv::MemberPlan>},
+      {"The change is in progress.", schema_of<kv::MemberPlan>, 202}};
   const std::vector<Code> refusals{Code::kChangeUnderWay, Code::kQuorumLost,  Code::kUnknownNode,
                                    Code::kMemberExists,   Code::kNotCaughtUp, Code::kUnchanged};
   std::vector<Route> routes{

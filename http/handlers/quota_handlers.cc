@@ -44,7 +44,7 @@ std::vector<Route> quota_routes() {
       {.method = Method::kPut,
        .path = "/v1/quotas",
        .id = "setQuota",
-       .summary = "Bound the keys and bytes of a prefix",
+       .summary = "Limit the keys and bytes of a prefix",
        .guard = Guard::kStore,
        .access = Access::kWriteMany,
        .handler = serve_quotas<QuotaAction::kSet>,
@@ -60,7 +60,7 @@ std::vector<Route> quota_routes() {
        .access = Access::kWriteMany,
        .handler = serve_quotas<QuotaAction::kRemove>,
        .parameters = {kBounded},
-       .answers = {{"The bounds that it had, if any.", schema_of<kv::Quotas>}},
+       .answers = {{"The limits that it had, if any.", schema_of<kv::Quotas>}},
        .errors = {Code::kTxnConflict}},
   };
 }

@@ -89,7 +89,7 @@ std::vector<Route> txn_routes() {
       {.method = Method::kPost,
        .path = "/v1/txn",
        .id = "txn",
-       .summary = "Check conditions and run one of two branches, at one moment",
+       .summary = "Check conditions and run one of two branches atomically",
        .guard = Guard::kStore,
        .access = Access::kWriteMany,
        .handler = handle_txn,

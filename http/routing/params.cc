@@ -32,6 +32,15 @@ bool is_visible(char c) {
   return c > 0x20 && c < 0x7F;
 }
 
+/// Advises on the parameters with which other stores list a folder. For any other name the sentence
+/// must end as it does, because kvctl recognises a node that lacks one of its parameters by it.
+std::string unknown_parameter_text(const std::string& name) {
+  std::string text = "the parameter \"" + printable(name) + "\" is not known here";
+  if (name == "recurse" || name == "recursive" || name == "keys")
+    text += ": for all keys below dir/, use /v1/kv?prefix=dir/";
+  return text;
+}
+
 }  // namespace
 
 std::optional<kv::Revision> parse_revision(std::string_view text) noexcept {
@@ -273,8 +282,7 @@ void Params::check(std::span<const Parameter> known, std::uint32_t page_size_max
     else if (unknown == nullptr)
       unknown = &given.first;
   }
-  if (unknown != nullptr)
-    complain("the parameter \"" + printable(*unknown) + "\" is not known here");
+  if (unknown != nullptr) complain(unknown_parameter_text(*unknown));
   if (!fields_.empty()) check_fields(known);
   for (const Parameter& parameter : known)
     if (!parameter.missing.empty() && !text(parameter.name))

@@ -78,12 +78,12 @@ std::vector<Route> make_route_table() {
   // Paths are tried in this order, so the keys come first.
   constexpr std::array<std::pair<RouteTopic, std::vector<Route> (*)()>, 11> kTopics{
       {{{"keys", "Reads and writes of keys and ranges."}, kv_routes},
-       {{"transactions", "Conditions and operations at one moment."}, txn_routes},
+       {{"transactions", "Conditions and operations that apply atomically."}, txn_routes},
        {{"watches", "Changes as Server-Sent Events."}, watch_routes},
        {{"leases", "Lifetimes that several keys can share."}, lease_routes},
        {{"locks", "Locks and elections with fencing tokens."}, lock_routes},
        {{"storage", "How much of the past is kept, and what a prefix takes."}, report_routes},
-       {{"quotas", "Bounds on the keys and bytes of a prefix."}, quota_routes},
+       {{"quotas", "Limits on the keys and bytes of a prefix."}, quota_routes},
        {{"cluster", "Members, leaders, replicas and backups."}, member_routes},
        {{"config", "Settings for all nodes, and their versions."}, config_routes},
        {{"node", "The node that is asked."}, node_routes},

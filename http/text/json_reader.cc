@@ -38,6 +38,17 @@ void JsonReader::complain(std::string what) {
   text_ = {};
 }
 
+void JsonReader::malformed(const std::string& what) {
+  if (complaint_) return;
+  std::size_t line = 1, column = 1;
+  for (const char c : body_.substr(0, body_.size() - text_.size())) {
+    const bool continues_character = (static_cast<unsigned char>(c) & 0xC0) == 0x80;
+    if (!continues_character) column = c == '\n' ? 1 : column + 1;
+    if (c == '\n') ++line;
+  }
+  complain(what + " (line " + std::to_string(line) + ", column " + std::to_string(column) + ")");
+}
+
 void JsonReader::unknown(std::string_view name, std::string_view hint) {
   name_is_told_ = true;
   complain("unknown field \"" + printable(name) + "\": " + std::string(hint));
@@ -58,7 +69,7 @@ void JsonReader::was_in_element(std::size_t index) {
 
 std::optional<std::string> JsonReader::finish() {
   space();
-  if (!text_.empty()) complain("something follows the JSON of the body");
+  if (!text_.empty()) malformed("something follows the JSON of the body");
   if (!complaint_ || place_.empty()) return complaint_;
   return place_.substr(place_.starts_with('.') ? 1 : 0) + ": " + *complaint_;
 }
@@ -72,7 +83,7 @@ void JsonReader::space() {
 }
 
 void JsonReader::expected(const char* what) {
-  complain(std::string("expected ") + what + " in the JSON of the body");
+  malformed(std::string("expected ") + what + " in the JSON of the body");
 }
 
 // Returns whether there is anything inside.
@@ -151,16 +162,16 @@ std::string JsonReader::rest_of_string() {
     const std::size_t plain = plain_prefix_size(text_);
     out += text_.substr(0, plain);
     if (plain == text_.size()) {
-      complain("a string does not end");
+      malformed("a string does not end");
       return {};
     }
     const char c = text_[plain];
     text_.remove_prefix(plain + 1);
     if (c == '"') break;
     if (c == '\\') {
-      if (!escape(out)) complain("a string has a broken escape");
+      if (!escape(out)) malformed("a string has a broken escape");
     } else if (static_cast<unsigned char>(c) < 0x20) {
-      complain("a string has a control character that is not escaped");
+      malformed("a string has a control character that is not escaped");
     } else {
       ascii = false;
       out += c;

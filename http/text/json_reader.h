@@ -18,7 +18,7 @@ class JsonReader {
  public:
   /// Skips the byte order mark that Windows editors put at the start of a file.
   explicit JsonReader(std::string_view text)
-      : text_(text.substr(text.starts_with("\xef\xbb\xbf") ? 3 : 0)) {}
+      : body_(text.substr(text.starts_with("\xef\xbb\xbf") ? 3 : 0)), text_(body_) {}
 
   /// Calls `member` with each name. It must read the value or call unknown(), which also keeps the
   /// number of names small. A name that comes twice is a complaint. A member that is null
@@ -105,6 +105,8 @@ class JsonReader {
     if (!take(c)) expected(what);
   }
   void expected(const char* what);
+  /// Complains of the syntax, with the line and the column of the next character.
+  void malformed(const std::string& what);
   bool open(char begin, char end, const char* what);
   std::string_view member_name(std::size_t first);
   void too_many(std::size_t max);
@@ -117,7 +119,8 @@ class JsonReader {
   template <class Integer>
   Integer integer(const char* what);
 
-  std::string_view text_;
+  std::string_view body_;
+  std::string_view text_;                // the rest of the body, which has not been read
   std::vector<std::string_view> names_;  // of the objects that are open, the innermost last
   std::forward_list<std::string> unescaped_names_;  // Other names stand in the text as they are.
   std::optional<std::string> complaint_;

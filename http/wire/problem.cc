@@ -42,7 +42,7 @@ constexpr ProblemRow kTable[] = {
     {kMisdirected, "misdirected", 421, "This server does not serve that host", Retry::kNo, false},
     {kIdempotencyMismatch, "idempotency_mismatch", 422,
      "The idempotency key belongs to another request", Retry::kNo, false},
-    {kOverloaded, "overloaded", 429, "Too much work at the moment", Retry::kYes, true},
+    {kOverloaded, "overloaded", 429, "The node is overloaded", Retry::kYes, true},
     {kHeaderTooLarge, "header_too_large", 431, "The header fields are too large", Retry::kNo,
      false},
     {kInternal, "internal", 500, "Internal error", Retry::kNo, false},

@@ -20,6 +20,7 @@ namespace {
 
 constexpr std::size_t kFoundersMax = 256;
 
+/// `what` has the names of other options in backquotes, so that kvd can show them as flags.
 Error wrong(std::string_view field, std::string_view what) {
   return Error(Errc::kConfiguration, std::string(field).append(": ").append(what));
 }
@@ -110,21 +111,21 @@ std::optional<Error> wrong_identity(const Options& o) {
   if (o.node_id > option_ranges::kNodeId.max)
     return wrong("node_id", "must be " + option_ranges::kNodeId.text());
   if (!o.cluster.empty()) {
-    if (o.node_id == 0) return wrong("node_id", "is needed with cluster");
-    if (o.peer.empty()) return wrong("peer", "is needed with cluster");
+    if (o.node_id == 0) return wrong("node_id", "is needed with `cluster`");
+    if (o.peer.empty()) return wrong("peer", "is needed with `cluster`");
     if (auto error = wrong_members(o)) return error;
   }
   if (!o.peer.empty()) {
-    if (o.node_id == 0) return wrong("node_id", "is needed with peer");
+    if (o.node_id == 0) return wrong("node_id", "is needed with `peer`");
     const auto address = net::parse_dialable(o.peer);
     if (!address) return wrong("peer", kAddressForm);
     if (!o.insecure && !o.peer_tls.given() && !is_loopback(address->host)) {
       return wrong("insecure",
-                   "peer listens beyond loopback without TLS: set insecure to allow it");
+                   "`peer` listens beyond loopback without TLS: set `insecure` to allow it");
     }
   }
   if (o.require_client_certificate && o.client_tls.ca.empty())
-    return wrong("require_client_certificate", "needs TLS, and the authority of the certificates");
+    return wrong("require_client_certificate", "needs TLS, and the CA of the certificates");
   if (!o.http.empty() && !net::parse_dialable(o.http)) return wrong("http", kAddressForm);
   if (!valid_zone(o.zone)) return wrong("zone", kZoneForm);
   if (!valid_zone(o.leader_zone)) return wrong("leader_zone", kZoneForm);
@@ -134,7 +135,7 @@ std::optional<Error> wrong_identity(const Options& o) {
     if (!address) return wrong("client", kAddressForm);
     if (!o.insecure && !o.client_tls.given() && !is_loopback(address->host)) {
       return wrong("insecure",
-                   "client listens beyond loopback without TLS: set insecure to allow it");
+                   "`client` listens beyond loopback without TLS: set `insecure` to allow it");
     }
   }
   return std::nullopt;
@@ -143,8 +144,8 @@ std::optional<Error> wrong_identity(const Options& o) {
 std::optional<Error> wrong_tls_modes(const Options& o) {
   const bool plain_peers = o.peer_tls_mode != TlsMode::kRequire;
   const bool plain_clients = o.client_tls_mode != TlsMode::kRequire;
-  if (plain_peers && !o.peer_tls.given()) return wrong("peer_tls_mode", "needs peer_tls");
-  if (plain_clients && !o.client_tls.given()) return wrong("client_tls_mode", "needs client_tls");
+  if (plain_peers && !o.peer_tls.given()) return wrong("peer_tls_mode", "needs `peer_tls`");
+  if (plain_clients && !o.client_tls.given()) return wrong("client_tls_mode", "needs `client_tls`");
   if (plain_clients && o.require_client_certificate)
     return wrong("require_client_certificate", "cannot hold while clients may come without TLS");
   const auto is_exposed = [](const std::string& listen) {
@@ -153,8 +154,9 @@ std::optional<Error> wrong_tls_modes(const Options& o) {
   };
   if (!o.insecure &&
       ((plain_peers && is_exposed(o.peer)) || (plain_clients && is_exposed(o.client))))
-    return wrong("insecure",
-                 "a port beyond loopback takes connections without TLS: set insecure to allow it");
+    return wrong(
+        "insecure",
+        "a port beyond loopback takes connections without TLS: set `insecure` to allow it");
   return std::nullopt;
 }
 

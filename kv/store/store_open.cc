@@ -58,7 +58,7 @@ std::optional<Error> refuse_member(wal::FileSystem& files, const std::string& di
   const bool has_peers = record.epoch == 0 ? identity->founding().founders.size() > 1
                                            : std::ranges::count_if(record.nodes, is_voter) > 1;
   if (!has_peers) return std::nullopt;
-  return Error(Errc::kConfiguration, "peer: is needed with node_id, because " + directory +
+  return Error(Errc::kConfiguration, "peer: is needed with `node_id`, because " + directory +
                                          " belongs to member " + std::to_string(identity->node()) +
                                          " of a cluster of several nodes");
 }

@@ -1,4 +1,6 @@
 // The contract of each route, over real sockets.
+#include <tuple>
+
 #include "tests/http/server_fixture.h"
 
 namespace cairn::http {
@@ -29,6 +31,26 @@ TEST_F(Routes, Put_NewAndOld_TellVersionAndRevision) {
   EXPECT_EQ(previous.at("value").as_string(), "2");
   EXPECT_EQ(previous.at("mod_revision").as_int64(), 1002);
   EXPECT_EQ(member(put("new?prev", "1"), "prev"), "null");
+}
+
+TEST_F(Routes, WrongGuesses_PointToTheRightRoute) {
+  const std::tuple<const char*, const char*, const char*> guesses[] = {
+      {"/", "not_found", "keys are at /v1/kv/{key}, and /v1/openapi.json lists all routes"},
+      {"/v1", "not_found", "/v1/openapi.json"},
+      {"/v1/cluster/", "not_found", "use /v1/cluster, without the trailing slash"},
+      {"/kv/secret", "not_found", "use /v1/kv/{key}"},
+      {"/v1/kv/", "key_empty", "or get a list with GET /v1/kv"},
+      {"/v1/locks/", "key_empty", "or get a list with GET /v1/locks"},
+      {"/v1/kv/dir/", "key_not_found", "use GET /v1/kv?prefix="},
+      {"/v1/kv/dir?recurse", "bad_request", "use /v1/kv?prefix=dir/"}};
+  for (const auto& [target, code, advice] : guesses) {
+    const Answer answer = get(target);
+    EXPECT_EQ(code_of(answer), code) << target;
+    EXPECT_NE(member(answer, "detail").find(advice), std::string::npos) << answer.body;
+  }
+  EXPECT_EQ(member(get("/v1/kv/dir"), "detail"), "No such key");
+  ASSERT_EQ(put("dir/", "a key may end with a slash").status, 200);
+  EXPECT_EQ(get("/v1/kv/dir/").status, 200);
 }
 
 TEST_F(Routes, Put_Conditions_AreKeptAndTold) {

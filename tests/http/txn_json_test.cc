@@ -60,6 +60,20 @@ TEST(TxnJson, Operations_KeepEveryByteAndDigit) {
   EXPECT_EQ(txn.otherwise.size(), 1u);
 }
 
+TEST(TxnJson, BadSyntax_NamesLineAndColumn) {
+  const std::pair<const char*, const char*> table[] = {
+      {"", "(line 1, column 1)"},
+      {"{'then':[]}", "(line 1, column 2)"},
+      {"{\n  \"then\": [],\n}", "(line 3, column 1)"},
+      {"{\"then\":[{\"put\":\"\xc3\xa4\" \"value\":\"\"}]}", "(line 1, column 21)"},
+      {"{} x", "(line 1, column 4)"}};
+  for (const auto& [body, position] : table) {
+    const auto txn = read_txn(body, 1024);
+    ASSERT_FALSE(txn) << body;
+    EXPECT_TRUE(txn.error().detail.ends_with(position)) << body << ": " << txn.error().detail;
+  }
+}
+
 // Hazard H8.
 TEST(TxnJson, BadInput_NamesItsMember) {
   const std::pair<const char*, const char*> table[] = {

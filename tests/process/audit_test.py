@@ -277,6 +277,7 @@ class Audit(unittest.TestCase):
         self.assertIn('audit_on_failure = "continue"', kvd.must(None, "--print-config",
                                                                 program="kvd"))
         for flags, says in (([], "no/audit.log: No such file or directory"),
+                            ([], "configuration: --audit-log: "),
                             (["--audit-on-failure", "ignore"], "must be refuse or continue")):
             ran = kvd.run(None, *flags, program="kvd")
             self.assertEqual(ran.returncode, 2)

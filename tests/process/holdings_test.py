@@ -49,7 +49,9 @@ class Holdings(unittest.TestCase):
         self.assertIn("idempotency keys of user bob", self.counts(self.bob))
         status = self.tools.run(self.admin, "status").stdout
         self.assertIn("holds 46 of at most 50 idempotency keys", status)
-        self.assertRegex(status, r"ann +idempotency keys +45")
+        self.assertNotIn("RESOURCE", status)
+        self.assertRegex(self.tools.run(self.admin, "status", "--users").stdout,
+                         r"ann +idempotency keys +45")
         page = self.node.ask("GET", "/metrics", None, bearer(self.admin)).body.decode()
         self.assertIn('cairn_holdings_used_ratio{kind="idempotency_keys"} 0.92', page)
         self.assertIn('cairn_holdings_refused_total{kind="idempotency_keys",bound="share"} 1', page)

@@ -73,6 +73,18 @@ class Files(unittest.TestCase):
             self.assertIn(words, checked.stderr)
         self.assertFalse(data.exists())
 
+    def test_an_error_names_flags_and_not_the_options_of_the_library(self):
+        self.site.write_text('zone = "a b"')
+        for flags, words in (
+                (["--id", "1", "--cluster", "1=127.0.0.1:9"], "--peer: is needed with --cluster"),
+                (["--election-timeout", "60ms"], "error: --election-timeout: must be at least"),
+                (["--require-client-cert"], "error: --require-client-cert: needs TLS"),
+                (["--client", "0.0.0.0:9"], "--client listens beyond loopback without TLS: "
+                                            "set --insecure"),
+                (["--config", str(self.site)], f"error: {self.site}:1"),
+                (["--memory", "2G"], "the units are B, kB, MB, GB, TB, KiB, MiB, GiB and TiB")):
+            self.assertIn(words, kvd(*flags, "--check-config").stderr)
+
     def test_status_and_a_metric_show_what_makes_a_node_refuse_or_fail_to_start(self):
         with Cluster(1, self.flags) as cluster:
             node = cluster.nodes[0]

@@ -269,6 +269,18 @@ class KvctlTest(DoorTest):
             self.assertIn(b"example:\n  kvctl " + verb.encode(), self.ok(verb, "--help"))
             self.assertEqual(self.ok("help", verb), self.ok(verb, "--help"))
 
+    def test_the_words_of_other_tools_suggest_the_right_command(self):
+        for word, ours in (("set", "put"), ("delete", "del"), ("rm", "del"), ("ls", "scan"),
+                           ("list", "scan"), ("stauts", "status")):
+            self.assertEqual(self.refused(2, word, "k"),
+                             f'error: there is no command "{word}"; did you mean {ours}?\n')
+
+    def test_help_has_groups_and_begins_with_the_everyday_commands(self):
+        groups = self.ok("help").decode().split("\n\nflags:")[0].split("\n\n")[2:]
+        self.assertRegex(groups[0], r"\AEveryday commands:\n  put .*\n  get .*\n  del ")
+        for group in groups:
+            self.assertRegex(group, r"\A[A-Z].*:(\n  [a-z].*(\n    .*)?){1,8}\Z")
+
     def test_flags_before_the_verb_and_keys_like_flags(self):
         self.ok("--output", "json", "put", "--", "--key", "v")
         self.assertEqual(self.door.items, {b"--key": b"v"})
@@ -287,7 +299,7 @@ class KvctlTest(DoorTest):
         out = self.ok("member", "add", "4=127.0.0.1:9004", "--dry-run").decode()
         self.assertEqual(json.loads(self.door.requests[-2][3]),
                          {"add": [{"id": 4, "peer": "127.0.0.1:9004"}], "dry_run": True})
-        self.assertRegex(out, r"0 +1,2 +1,2,4 +- +now 0, joint no quorum, done 1 +1000")
+        self.assertRegex(out, r"0 +1,2 +1,2,4 +- +0 now, no quorum during, 1 after +1000")
         self.assertIn("dry run: nothing is changed", out)
         self.assertIn("change 5", self.ok("member", "remove", "2", "3").decode())
         self.assertEqual(json.loads(self.door.requests[-2][3]), {"remove": [2, 3]})

@@ -31,6 +31,14 @@ TEST(KvdLog, Json_IsOneObjectALine_WhateverTheTextHolds) {
   EXPECT_FALSE(bare.as_object().contains("event"));
 }
 
+TEST(KvdLog, HeldLoop_AdvisesNoOptionOfTheLibrary) {
+  const kv::LogLine line{
+      Level::kWarning, "node 1: held: run callbacks on Options::callback_executor", "loop_held", 1};
+  EXPECT_EQ(
+      format_line(line, LogFormat::kText, kThen),
+      "2023-11-14T22:13:20.042Z warning node 1: held: look for a slow disk or a busy machine\n");
+}
+
 TEST(KvdLog, Levels_HaveNames) {
   for (const char* name : {"debug", "info", "warning", "error"})
     EXPECT_STREQ(kv::name_of(kv::log_level_named(name).value()), name);

@@ -207,7 +207,9 @@ TEST_F(SettingsTest, Flags_Wrong_Named) {
   EXPECT_EQ(load({"--frobnicate"}), "unknown flag --frobnicate; see --help");
   EXPECT_EQ(load({"--http"}), "--http needs a value; see --help");
   EXPECT_EQ(load({"--insecure=maybe"}), "--insecure: \"maybe\" is neither true nor false");
-  EXPECT_EQ(load({"--memory", "5MiB5"}), "--memory: \"5MiB5\" is not a size, such as 64MiB");
+  EXPECT_EQ(load({"--memory", "5MiB5"}),
+            "--memory: \"5MiB5\" is not a size, such as 64MiB; the units are B, kB, MB, GB, TB, "
+            "KiB, MiB, GiB and TiB");
   EXPECT_EQ(load({"--memory", "2GiB"}), "--memory: 2GiB is out of range: 1MiB .. 1GiB");
 }
 

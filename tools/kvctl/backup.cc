@@ -242,7 +242,8 @@ std::string keep_copy(int from, const std::string& data_dir, Descriptor& copy) {
     if (n < 0) return "cannot read the backup: " + reason(errno);
     const auto size = static_cast<std::size_t>(n);
     if (!write_whole(copy.number(), std::string_view(piece).substr(0, size)))
-      return "no room for a copy of the backup beside " + data_dir + ": " + reason(errno);
+      return "not enough free space for a copy of the backup beside " + data_dir + ": " +
+             reason(errno);
     progress.show(done += size, 0);
   }
 }
@@ -295,7 +296,7 @@ void tell_of_locks(const kv::Restored& restored, bool ended) {
   if (ended) return say("these locks were held in the backup, and are free now: " + names);
   say("warning: these locks go back to whoever held them when the backup was taken, even if they "
       "have passed to others since: " +
-      names + ". To free them, restore every member anew with --end-locks");
+      names + ". To free them, restore every member again with --end-locks");
 }
 
 int print_restored(const Context& context, const std::string& dir, const kv::Restored& restored) {
@@ -389,7 +390,7 @@ int verify_backup(const Context& context) {
 Verb backup_verb() {
   return {"backup",
           "FILE|-",
-          "write a checked backup of all partitions",
+          "write a verified backup of all partitions",
           "kvctl backup monday.cairn\n  kvctl backup - | gzip > monday.cairn.gz",
           1,
           1,

@@ -115,7 +115,7 @@ std::optional<CertifiedKey> read_authority(const std::string& folder, std::strin
   const auto key =
       certificate ? read_file(folder + "ca.key", kAuthorityBytesMax, why) : std::nullopt;
   if (key) return CertifiedKey{*certificate, *key};
-  why += "; kvctl cert ca makes an authority";
+  why += "; kvctl cert ca creates a CA";
   return std::nullopt;
 }
 
@@ -167,7 +167,7 @@ Verb cert_verb() {
             .kind = Setting::Kind::kPath,
             .argument = "DIR",
             .fallback = "certs",
-            .help = "where the authority is, and the new files go",
+            .help = "the folder of the CA and of the new files",
             .flag_only = true},
            {.name = "days",
             .kind = Setting::Kind::kNumber,
@@ -176,7 +176,7 @@ Verb cert_verb() {
             .min = 1,
             .max = 36'500,
             .flag_only = true,
-            .fallback_comment = "365; 3650 for an authority"},
+            .fallback_comment = "365; 3650 for a CA"},
            switch_flag("replace", "replace files that exist")},
           make_certificates};
 }

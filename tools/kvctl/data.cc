@@ -319,7 +319,7 @@ Setting if_revision() {
 Verb put_verb() {
   return {"put",
           "KEY VALUE|-|--file FILE",
-          "store a value: the word behind KEY, whatever it looks like",
+          "store a value: the argument after KEY, even if it looks like a flag",
           "kvctl put greeting hello\n  kvctl put --if-absent config - < config.json",
           1,
           2,
@@ -331,8 +331,8 @@ Verb put_verb() {
            switch_flag("if-absent", "only if the key does not exist"),
            if_revision(),
            switch_flag("prev", "show the item as it was before"),
-           text_flag("lease", "ID", "the key ends with this lease"),
-           time_flag("ttl", "", "the key ends after this time"),
+           text_flag("lease", "ID", "the key expires with this lease"),
+           time_flag("ttl", "", "the key expires after this time"),
            fence_flag()},
           put,
           true};
@@ -350,7 +350,7 @@ Verb del_verb() {
           "kvctl del greeting\n  kvctl del --prefix session/",
           0,
           1,
-          {text_flag("prefix", "P", "every key that begins so, in atomic steps"),
+          {text_flag("prefix", "P", "delete every key with this prefix, in atomic steps"),
            switch_flag("all", "allow an empty prefix"), if_revision(), fence_flag()},
           del};
 }
@@ -363,9 +363,9 @@ Verb scan_verb() {
       "kvctl scan user/ --limit 10\n  kvctl scan --start a --end b --keys-only --reverse",
       0,
       1,
-      with_read_flags({text_flag("prefix", "P", "keys that begin so"),
+      with_read_flags({text_flag("prefix", "P", "only keys with this prefix"),
                        text_flag("start", "KEY", "from this key on"),
-                       text_flag("end", "KEY", "up to before this key"),
+                       text_flag("end", "KEY", "up to this key, which is excluded"),
                        {.name = "limit",
                         .kind = Kind::kNumber,
                         .argument = "N",
@@ -376,7 +376,7 @@ Verb scan_verb() {
                        switch_flag("reverse", "last key first"),
                        switch_flag("keys-only", "without values"),
                        switch_flag("allow-changes", "go on if later pages are of a newer revision"),
-                       switch_flag("count", "how many there are, alone")}),
+                       switch_flag("count", "print only the number of keys")}),
       scan};
 }
 

@@ -62,7 +62,7 @@ std::vector<Setting> with_etcd_source_flags(std::vector<Setting> own) {
       own.end(),
       {switch_flag("follow", "go on applying etcd's changes, until Ctrl-C at the switch"),
        text_flag("source-prefix", "PREFIX", "read only the keys of etcd that begin with this"),
-       text_flag("source-ca", "FILE", "speak TLS to etcd, and trust this authority"),
+       text_flag("source-ca", "FILE", "speak TLS to etcd, and trust this CA"),
        text_flag("source-cert", "FILE", "a certificate to show to etcd"),
        text_flag("source-key", "FILE", "its private key"),
        text_flag("source-user", "NAME", "sign in to etcd as this user"),

@@ -3,7 +3,10 @@
 #include "tools/kvctl/kvctl.h"
 
 #include <algorithm>
+#include <array>
 #include <csignal>
+#include <string_view>
+#include <utility>
 
 #include "tools/kvctl/flags.h"
 #include "tools/lib/settings/environment.h"
@@ -18,8 +21,56 @@ namespace {
 using Kind = Setting::Kind;
 
 constexpr const char* kUsageText =
-    "usage: kvctl [flags] VERB [flags] [arguments]\n\n"
+    "usage: kvctl [flags] COMMAND [flags] [arguments]\n\n"
     "Reads and writes a Cairn cluster through its HTTP API.\n\n";
+
+struct VerbGroup {
+  const char* title;
+  std::vector<Verb> verbs;
+};
+
+/// The help shows them in this order, so the everyday ones come first.
+std::vector<VerbGroup> verb_groups() {
+  return {
+      {"Everyday commands",
+       {put_verb(), get_verb(), del_verb(), scan_verb(), watch_verb(), txn_verb(), status_verb()}},
+      {"Leases and locks", {lease_verb(), lock_verb(), locks_verb()}},
+      {"Data in bulk, and its history",
+       {export_verb(), import_verb(), du_verb(), history_verb(), undo_verb()}},
+      {"Members and partitions",
+       {cluster_verb(), member_verb(), replicas_verb(), partitions_verb(), leader_verb(),
+        ring_verb()}},
+      {"Maintenance",
+       {health_verb(), drain_verb(), config_verb(), log_level_verb(), compact_verb(), etcd_verb()}},
+      {"Security", {cert_verb(), auth_verb(), quota_verb()}},
+      {"Backup and repair",
+       {backup_verb(), restore_verb(), verify_verb(), recover_verb(), diff_verb(), heal_verb(),
+        wal_verb()}}};
+}
+
+/// What other tools call our commands. By spelling alone, `set` would suggest `get`.
+constexpr std::array<std::pair<std::string_view, const char*>, 12> kSynonyms{
+    {{"set", "put"},
+     {"write", "put"},
+     {"read", "get"},
+     {"cat", "get"},
+     {"delete", "del"},
+     {"remove", "del"},
+     {"rm", "del"},
+     {"ls", "scan"},
+     {"list", "scan"},
+     {"keys", "scan"},
+     {"snapshot", "backup"},
+     {"version", "--version"}}};
+
+std::string advice_on_unknown_verb(const std::string& name) {
+  for (const auto& [synonym, ours] : kSynonyms)
+    if (name == synonym) return std::string("; did you mean ") + ours + "?";
+  std::vector<std::string> names;
+  for (const Verb& known : verbs()) names.push_back(known.name);
+  const std::string near = did_you_mean(name, names);
+  return near.empty() ? "; see kvctl --help" : near;
+}
 
 const Verb* find_verb(const std::string& name) {
   for (const Verb& verb : verbs()) {
@@ -35,16 +86,26 @@ bool asks_nodes(const Verb& verb) {
          name != "cert" && name != "health";
 }
 
+std::string help_line(const std::string& call, const std::string& summary) {
+  constexpr std::size_t kColumn = 36;
+  const std::string line = "  " + call;
+  const bool fits = line.size() + 2 <= kColumn;
+  return line + (fits ? "" : "\n") + std::string(fits ? kColumn - line.size() : kColumn, ' ') +
+         summary + "\n";
+}
+
 std::string general_help() {
   std::string out = kUsageText;
-  for (const Verb& verb : verbs()) {
-    const std::string call = "  " + verb.name + " " + verb.arguments;
-    out += call + std::string(call.size() < 36 ? 36 - call.size() : 1, ' ') + verb.summary + "\n";
+  for (const VerbGroup& group : verb_groups()) {
+    out.append(group.title).append(":\n");
+    for (const Verb& verb : group.verbs)
+      out += help_line(verb.name + " " + verb.arguments, verb.summary);
+    out += '\n';
   }
-  out += "  completion bash|zsh               print shell completion\n\nflags:\n";
+  out += "Shell:\n" + help_line("completion bash|zsh", "print shell completion") + "\nflags:\n";
   out += Settings(common_settings()).help();
   out +=
-      "\nkvctl VERB --help shows a verb's own flags and an example.\n"
+      "\nkvctl COMMAND --help shows a command's own flags and an example.\n"
       "Exit status: 0 done, 1 refused or absent, 2 usage, 3 no node answers in time;\n"
       "lock passes its command's on, and its own failures are 125.\n";
   return out;
@@ -152,7 +213,7 @@ int kvctl_main(std::vector<std::string> words) {
     if (std::find(words.begin(), words.end(), "--version") != words.end()) {
       return print("kvctl " CAIRN_VERSION "\n") ? kDone : kRefused;
     }
-    return fail(kUsage, "which verb? See kvctl --help");
+    return fail(kUsage, "a command is missing; see kvctl --help");
   }
   const std::string name = words[at];
   words.erase(words.begin() + static_cast<std::ptrdiff_t>(at));
@@ -166,28 +227,20 @@ int kvctl_main(std::vector<std::string> words) {
     return print(script) ? kDone : kRefused;
   }
   const Verb* verb = find_verb(name);
-  if (!verb) {
-    std::vector<std::string> names;
-    for (const Verb& known : verbs()) names.push_back(known.name);
-    const std::string near = did_you_mean(name, names);
-    return fail(kUsage,
-                "there is no verb \"" + name + '"' + (near.empty() ? "; see kvctl --help" : near));
-  }
+  if (!verb)
+    return fail(kUsage, "there is no command \"" + name + '"' + advice_on_unknown_verb(name));
   return run_verb(*verb, words);
 }
 
 }  // namespace
 
 const std::vector<Verb>& verbs() {
-  static const std::vector<Verb> kVerbs{
-      put_verb(),     get_verb(),       del_verb(),    scan_verb(),    txn_verb(),
-      watch_verb(),   lease_verb(),     lock_verb(),   locks_verb(),   history_verb(),
-      undo_verb(),    export_verb(),    import_verb(), du_verb(),      quota_verb(),
-      cluster_verb(), ring_verb(),      member_verb(), leader_verb(),  backup_verb(),
-      restore_verb(), verify_verb(),    wal_verb(),    recover_verb(), diff_verb(),
-      heal_verb(),    replicas_verb(),  status_verb(), drain_verb(),   log_level_verb(),
-      config_verb(),  compact_verb(),   cert_verb(),   auth_verb(),    health_verb(),
-      etcd_verb(),    partitions_verb()};
+  static const std::vector<Verb> kVerbs = [] {
+    std::vector<Verb> all;
+    for (VerbGroup& group : verb_groups())
+      for (Verb& verb : group.verbs) all.push_back(std::move(verb));
+    return all;
+  }();
   return kVerbs;
 }
 
@@ -197,7 +250,7 @@ std::vector<Setting> common_settings() {
        .kind = Kind::kList,
        .argument = "URL,...",
        .fallback = "http://127.0.0.1:8001",
-       .help = "nodes to ask, in turn; also CAIRN_ENDPOINTS"},
+       .help = "the nodes, which are tried in order; also CAIRN_ENDPOINTS"},
       {.name = "output",
        .argument = "FORMAT",
        .fallback = "table",
@@ -207,11 +260,11 @@ std::vector<Setting> common_settings() {
        .kind = Kind::kDuration,
        .argument = "TIME",
        .fallback = "10s",
-       .help = "for all tries together",
+       .help = "the time limit, including retries",
        .min = 1,
        .max = 3'600'000,
        .flag_only = true},
-      switch_flag("explain", "say on stderr where each request's time went"),
+      switch_flag("explain", "print the timing of each request to stderr"),
       {.name = "help", .kind = Kind::kSwitch, .help = "show this", .flag_only = true},
   };
   const std::vector<Setting> tls = tls_flags();

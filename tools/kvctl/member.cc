@@ -6,6 +6,7 @@
 #include "kv/command/count_text.h"
 #include "kv/offline/addresses.h"
 #include "tools/kvctl/kvctl.h"
+#include "tools/lib/status/cluster_page.h"
 #include "tools/lib/status/placement_notes.h"
 #include "tools/lib/text/json_view.h"
 #include "tools/lib/text/plain_text.h"
@@ -54,16 +55,25 @@ std::string joined_or_dash(const json::array& values) {
   return out.empty() ? "-" : out;
 }
 
-/// "now 1, catch_up 1, joint 1, done 1"
+/// "1 now, 0 during, 1 after". Of the phases in between, the worst one counts.
 std::string phases_of(const json::object& group) {
-  std::string out;
+  std::vector<std::pair<std::string, std::int64_t>> steps;
   for (const auto& value : json_array(group, "phases")) {
     if (!value.is_object()) continue;
     const auto& phase = value.get_object();
-    const std::string tolerated = json_text(phase, "failures_tolerated");
-    out += (out.empty() ? "" : ", ") + printable(json_text(phase, "phase")) + " " +
-           (tolerated == "-1" ? std::string("no quorum") : tolerated);
+    const std::string name = json_text(phase, "phase");
+    const std::string when = name == "now" ? "now" : name == "done" ? "after" : "during";
+    const auto tolerated =
+        json_text(phase, "failures_tolerated") == "-1"
+            ? std::int64_t{-1}
+            : static_cast<std::int64_t>(json_number(phase, "failures_tolerated"));
+    if (steps.empty() || steps.back().first != when) steps.emplace_back(when, tolerated);
+    steps.back().second = std::min(steps.back().second, tolerated);
   }
+  std::string out;
+  for (const auto& [when, tolerated] : steps)
+    out += (out.empty() ? "" : ", ") + (tolerated < 0 ? "no quorum" : std::to_string(tolerated)) +
+           " " + when;
   return out;
 }
 
@@ -82,8 +92,8 @@ std::string plan_text(const json::object& plan) {
   const bool dry = json_text(plan, "dry_run") == "true";
   return table.text() + "\n" +
          (dry ? "dry run: nothing is changed" : "change " + json_text(plan, "change")) +
-         "; ships about " + json_text(plan, "bytes_to_ship") + " bytes; at the worst moment " +
-         "the cluster tolerates " +
+         "; copies about " + size_text(json_number(plan, "bytes_to_ship")) +
+         "; at the worst point " + "the cluster tolerates " +
          kv::count_text(json_number(plan, "failures_tolerated"), "more failure") + "\n" +
          warnings_text(plan);
 }
@@ -114,7 +124,7 @@ std::string progress_of(const json::object& cluster, std::uint64_t change) {
     std::sort(want.begin(), want.end());
     moving += have != want || json_text(partition, "joint") == "true" ? 1 : 0;
   }
-  return (nodes.empty() ? "waiting for the change to be seen" : nodes) + "; " +
+  return (nodes.empty() ? "waiting for the change to start" : nodes) + "; " +
          std::to_string(partitions.size() - moving) + " of " +
          kv::count_text(partitions.size(), "partition") + " in place";
 }
@@ -296,9 +306,9 @@ int list(const Context& context) {
                    std::to_string(votes), std::to_string(learns), std::to_string(wanted)},
                   json_text(node, "zone", "-")));
   }
-  std::string state = "nothing under way";
+  std::string state = "no change in progress";
   if (!awaited.empty()) state = "replicas wait to move to " + awaited + ", which must be up";
-  if (json_text(answer, "change_under_way") == "true") state = "a change is under way";
+  if (json_text(answer, "change_under_way") == "true") state = "a change is in progress";
   const std::string title = "epoch " + json_text(answer, "epoch") + ", " + state + "\n\n";
   return print(title + nodes.text()) ? kDone : kRefused;
 }
@@ -350,7 +360,7 @@ Verb member_verb() {
   return {
       "member",
       "add|remove|replace|promote|update|zone|list ...",
-      "add, remove or replace nodes, change their addresses or zones; show them",
+      "list, add, remove or replace nodes, or change their addresses or zones",
       "kvctl member list\n"
       "  kvctl member add 4=127.0.0.1:9004 --dry-run   # voters, failures tolerated, bytes\n"
       "  kvctl member add 4=127.0.0.1:9004 --wait      # the node runs with --cluster of the "
@@ -400,7 +410,7 @@ Verb replicas_verb() {
   });
   return {"replicas",
           "N",
-          "keep N replicas of each partition from now on",
+          "change the number of replicas of each partition",
           "kvctl replicas 5 --dry-run   # who votes where before and after, failures tolerated\n"
           "  kvctl replicas 5 --wait",
           1,
@@ -412,7 +422,7 @@ Verb replicas_verb() {
 Verb leader_verb() {
   return {"leader",
           "move PARTITION NODE",
-          "hand a partition's leadership to a node",
+          "transfer a partition's leadership to a node",
           "kvctl leader move 0 2",
           3,
           3,

@@ -121,7 +121,7 @@ int compact(const Context& context) {
 Verb drain_verb() {
   return {"drain",
           "ID",
-          "let others lead a node's partitions, before it is stopped",
+          "move leaders and clients away from a node before you stop it",
           "kvctl drain 2              # then stop or restart it, which ends the drain\n"
           "  kvctl drain 2 --time 30s   # a load balancer needs so long to leave it\n"
           "  kvctl drain 2 --undo",
@@ -144,7 +144,7 @@ Verb drain_verb() {
 Verb compact_verb() {
   return {"compact",
           "",
-          "give the disk space of deleted and overwritten values back now",
+          "free the disk space of deleted and overwritten values now",
           "kvctl compact            # all nodes, one after another\n"
           "  kvctl compact --node 2",
           0,
@@ -164,7 +164,7 @@ Verb compact_verb() {
 Verb log_level_verb() {
   return {"log-level",
           "[debug|info|warning|error]",
-          "show or set from which level on nodes log, until they restart",
+          "show or set the nodes' log level, until they restart",
           "kvctl log-level                  # of all nodes\n"
           "  kvctl log-level debug --node 2",
           0,

@@ -171,7 +171,7 @@ int change_partitions(const Context& context) {
     return status;
   if (earlier != 0 && earlier != *count)
     say(std::string(dry_run ? "this would replace" : "this replaces") + " the change to " +
-        partitions_text(earlier) + " that is under way");
+        partitions_text(earlier) + " that is in progress");
   const json::object plan = json_object(response.body);
   if (!print(for_people ? reshard_plan_text(plan) : response.body)) return kRefused;
   if (*count > json_number(plan, "from"))
@@ -179,7 +179,8 @@ int change_partitions(const Context& context) {
         "used its token there; give a lock and its keys a common {tag}, or read with the fence "
         "first");
   if (dry_run) return end_with("dry run: nothing is changed");
-  if (context.settings.on("detach")) return end_with("under way: kvctl status shows how far it is");
+  if (context.settings.on("detach"))
+    return end_with("in progress: kvctl status shows how far it is");
   if (int status = await_partitions(context, *count, json_number(plan, "change"))) return status;
   return end_with("done: the cluster has " + partitions_text(*count));
 }

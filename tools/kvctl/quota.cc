@@ -86,7 +86,7 @@ int act_on_quota(const Context& context) {
 Verb quota_verb() {
   return {"quota",
           "[list|set|remove] [PREFIX]",
-          "bound the keys and bytes below a prefix",
+          "limit the keys and bytes below a prefix",
           "kvctl quota set shop/ --keys 10000 --bytes 64MiB\n  kvctl quota list\n"
           "  kvctl quota remove shop/",
           0,
@@ -94,7 +94,7 @@ Verb quota_verb() {
           {{.name = "keys",
             .kind = Setting::Kind::kNumber,
             .argument = "N",
-            .help = "set: the most keys; without it there is no such bound",
+            .help = "set: the most keys; without it there is no such limit",
             .flag_only = true},
            {.name = "bytes",
             .kind = Setting::Kind::kBytes,

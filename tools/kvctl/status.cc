@@ -17,7 +17,8 @@ constexpr std::chrono::seconds kUnreachablePause{1};
 constexpr const char* kClearScreen = "\033[H\033[2J";
 
 bool show_page(const Context& context, const ClusterPage& page) {
-  return print(context.output == Output::kTable ? page_text(page)
+  const std::string text = page_text(page) + (context.settings.on("users") ? users_text(page) : "");
+  return print(context.output == Output::kTable ? text
                                                 : boost::json::serialize(page_json(page)) + "\n");
 }
 
@@ -72,24 +73,28 @@ int status(const Context& context) {
 Verb status_verb() {
   return {"status",
           "",
-          "show how all nodes are, and what needs doing; exit status 1 if anything does",
+          "show the cluster's health; exit status 1 if it has a problem",
           "kvctl status\n"
           "  kvctl status --watch\n"
-          "  kvctl status --wait             # until nothing needs doing\n"
+          "  kvctl status --wait             # until it is healthy\n"
           "  kvctl status --output json | jq .problems",
           0,
           0,
           {{.name = "watch",
             .kind = Kind::kSwitch,
-            .help = "show it again and again, until Ctrl-C",
+            .help = "refresh it until Ctrl-C",
             .flag_only = true},
            {.name = "interval",
             .kind = Kind::kDuration,
             .argument = "TIME",
             .fallback = "2s",
-            .help = "between two looks of --watch",
+            .help = "the time between refreshes of --watch",
             .min = 100,
             .max = 3'600'000,
+            .flag_only = true},
+           {.name = "users",
+            .kind = Kind::kSwitch,
+            .help = "also show each user's idempotency keys, sessions, leases and locks",
             .flag_only = true},
            {.name = "wait",
             .kind = Kind::kSwitch,

@@ -395,7 +395,7 @@ Verb export_verb() {
   return {
       "export",
       "PREFIX",
-      "write the keys with a prefix as JSON lines, at one moment",
+      "write the keys with a prefix as JSON lines, from one snapshot",
       "kvctl export config/ > config.jsonl\n  set -o pipefail; kvctl export '' --at -10m | gzip > "
       "all.jsonl.gz",
       1,

@@ -107,7 +107,7 @@ int run_txn(const Context& context) {
 Verb txn_verb() {
   return {"txn",
           "[LINE...] | --file FILE",
-          "decide over several keys at one moment",
+          "run a transaction",
           "kvctl txn 'if a == x' 'if version(b) < 5' 'put b 1' 'add n -1' else 'get a'\n"
           "  kvctl txn 'if c absent' 'put c \"two words\" ttl 10s' 'delete d' 'list p/ 10'\n"
           "  kvctl txn 'if number(stock) >= 10' 'add stock -10' 'add hits 1 ttl 1m'\n"

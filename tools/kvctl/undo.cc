@@ -291,7 +291,7 @@ int undo(const Context& context) {
 Verb undo_verb() {
   return {"undo",
           "PREFIX --to TIME|REV",
-          "make the keys with a prefix what they were",
+          "restore the keys with a prefix to an earlier state",
           "kvctl undo config/ --to 10m --dry-run\n  kvctl undo config/ --to 2026-12-20T10:00:00Z",
           1,
           1,

@@ -137,7 +137,7 @@ class WatchFollower {
         return read_again("the events that were missed are no longer kept");
       if (event->name == "compacted")
         throw transfer::Failure(
-            "compacted: those events are no longer kept; read the keys anew, and watch --after "
+            "compacted: those events are no longer kept; read the keys again, and watch --after "
             "the revision of that answer");
       boost::json::object data = json_object(event->data);
       // A folder takes a revision only when all of it has come.
@@ -288,8 +288,8 @@ Verb watch_verb() {
           "  kvctl watch config/app --key --exec 'cat > app.conf; echo \"$CAIRN_REVISION\"'",
           1,
           1,
-          {switch_flag("key", "watch this very key, not all that begin so"),
-           text_flag("after", "REV", "begin behind this revision; 0: with the oldest kept"),
+          {switch_flag("key", "watch only this key, not all keys with this prefix"),
+           text_flag("after", "REV", "begin after this revision; 0: with the oldest kept"),
            switch_flag("initial", "begin with the present items, as puts"),
            text_flag("filter", "put|delete", "only events of this kind"),
            switch_flag("prev", "show the value before as well"),

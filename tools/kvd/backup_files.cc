@@ -81,7 +81,7 @@ class BackupRoom {
   [[nodiscard]] kv::Error refusal() const {
     return {
         kv::Errc::kDiskFull,
-        dir_ + " has no room for another backup" +
+        dir_ + " has too little free space for another backup" +
             (reserve_ != 0 ? " beside the " + size_text(reserve_) + " that the node needs" : "") +
             ": lower backup_keep, or move backup_dir to another disk"};
   }

@@ -184,7 +184,8 @@ int run(KvdOptions options, const OpenStore& open, Log& log, LiveSettings& live)
   auto store = open(std::move(options.store));
   if (store.has_error()) {
     const bool configuration = store.error().code == kv::Errc::kConfiguration;
-    return fail(configuration ? kBadConfiguration : kCannotGoOn, store.error().message());
+    return fail(configuration ? kBadConfiguration : kCannotGoOn,
+                with_flag_names(store.error()).message());
   }
   log.hand_over_level(*store);
   auto etcd = start_etcd(*store, options.http);
@@ -217,7 +218,7 @@ int run(KvdOptions options, const OpenStore& open, Log& log, LiveSettings& live)
 
 constexpr const char* kUsage =
     "usage: kvd [flags]\n\n"
-    "One Cairn node: durable alone in ./cairn-data, or with --cluster a member.\n\n"
+    "Runs one Cairn node. Without flags it serves ./cairn-data at 127.0.0.1:8001.\n\n"
     "  kvd\n"
     "  kvd --id 1 --data-dir d1 --http 127.0.0.1:8001 --peer 127.0.0.1:9001 \\\n"
     "      --cluster 1=127.0.0.1:9001,2=127.0.0.1:9002,3=127.0.0.1:9003\n"

@@ -44,6 +44,8 @@ struct KvdOptions {
 /// Does the same and validates them. After an error `options` are as they were.
 [[nodiscard]] std::optional<std::string> read_valid_options(const Settings& settings,
                                                             KvdOptions& options);
+/// Returns the store's error with kvd's flags in place of the names of C++ options.
+[[nodiscard]] kv::Error with_flag_names(kv::Error error);
 /// With few open files allowed there are fewer connections, so that log, tables and peers have
 /// enough. Says so, for people; nothing: all fit.
 [[nodiscard]] std::optional<std::string> fit_connections(std::size_t files_max,

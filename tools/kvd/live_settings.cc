@@ -98,7 +98,7 @@ std::optional<std::string> LiveSettings::lay_over(const kv::ConfigValue& value,
     return "unknown setting " + name + did_you_mean(name, keys);
   }
   for (const auto& [key, verb] : kChangedByVerb)
-    if (row->key == key) return row->key + " is changed by a verb of its own: kvctl " + verb;
+    if (row->key == key) return row->key + " is changed by a command of its own: kvctl " + verb;
   if (!row->details.live)
     return row->key + " needs a restart: change it in each node's settings file";
   if (row->details.local)

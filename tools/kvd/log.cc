@@ -20,11 +20,18 @@ std::string utc_text(std::chrono::system_clock::time_point now) {
   return text.data();
 }
 
+/// The library ends the line of a held loop with advice for programs that embed it. An operator of
+/// kvd has no callbacks to move, and so gets other advice.
+std::string text_of(const kv::LogLine& line) {
+  if (line.event != "loop_held") return line.text;
+  return line.text.substr(0, line.text.rfind(": ")) + ": look for a slow disk or a busy machine";
+}
+
 /// Without the "node 1: " that the object says by itself.
-std::string_view message_of(const kv::LogLine& line) {
+std::string message_of(const kv::LogLine& line) {
   const std::string prefix = "node " + std::to_string(line.node) + ": ";
-  std::string_view text = line.text;
-  if (line.node != 0 && text.starts_with(prefix)) text.remove_prefix(prefix.size());
+  std::string text = text_of(line);
+  if (line.node != 0 && text.starts_with(prefix)) text.erase(0, prefix.size());
   return text;
 }
 
@@ -33,7 +40,7 @@ std::string_view message_of(const kv::LogLine& line) {
 std::string format_line(const kv::LogLine& line, LogFormat format,
                         std::chrono::system_clock::time_point now) {
   if (format == LogFormat::kText)
-    return utc_text(now) + ' ' + kv::name_of(line.level) + ' ' + line.text + '\n';
+    return utc_text(now) + ' ' + kv::name_of(line.level) + ' ' + text_of(line) + '\n';
   boost::json::object out{{"time", utc_text(now)}, {"level", kv::name_of(line.level)}};
   if (line.node != 0) out["node"] = line.node;
   if (!line.event.empty()) out["event"] = line.event;

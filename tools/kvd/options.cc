@@ -120,7 +120,7 @@ std::optional<std::string> share_tls_with_peers(const Settings& settings, kv::Op
   if (peers.cert.empty()) peers = {clients.cert, clients.key, peers.ca};
   if (peers.ca.empty()) peers.ca = clients.ca;
   if (peers.given() && peers.cert.empty())
-    return "an authority alone turns no TLS on: give --tls-cert and --tls-key as well";
+    return "a CA alone turns no TLS on: give --tls-cert and --tls-key as well";
   for (const char* flag : {"tls-mode", "peer-tls-mode"})
     if (!settings.text(flag).empty() && !peers.given())
       return settings.where(flag) + ": turns no TLS on: give --tls-cert and --tls-key as well";
@@ -132,7 +132,31 @@ std::optional<std::string> share_tls_with_peers(const Settings& settings, kv::Op
   return std::nullopt;
 }
 
+/// The store names the faulty option before a colon, and any others in backquotes. The faulty one
+/// is shown where its value came from, which may be a file or a variable.
+std::string name_flags(const Settings& settings, std::string text) {
+  KvdOptions unused;
+  const kv::OptionTable table = kvd_table(unused);
+  std::vector<std::pair<std::string, std::string>> flags{{"client_tls", "tls-cert"},
+                                                         {"peer_tls", "peer-tls-cert"}};
+  for (const kv::OptionRow& row : table.rows())
+    if (!row.flag.empty()) flags.emplace_back(row.name, row.flag);
+  for (const auto& [name, flag] : flags)
+    if (const auto at = text.find('`' + name + '`'); at != std::string::npos)
+      text.replace(at, name.size() + 2, "--" + flag);
+  for (const auto& [name, flag] : flags)
+    if (text.starts_with(name + ": ") && settings.where(flag) != kClusterSource)
+      return text.replace(0, name.size(), settings.where(flag));
+  return text;
+}
+
 }  // namespace
+
+kv::Error with_flag_names(kv::Error error) {
+  if (error.code == kv::Errc::kConfiguration)
+    error.detail = name_flags(Settings(kvd_settings()), std::move(error.detail));
+  return error;
+}
 
 std::optional<std::string> fit_connections(std::size_t files_max, KvdOptions& options) {
   constexpr std::size_t kOwnFiles = 600;  // log, tables, peers
@@ -198,7 +222,8 @@ std::optional<std::string> read_valid_options(const Settings& settings, KvdOptio
   KvdOptions read;
   if (auto error = read_kvd_options(settings, read)) return error;
   if (auto error = wrong_backup_flags(settings)) return error;
-  if (const auto valid = kv::validate(read.store); !valid) return valid.error().detail;
+  if (const auto valid = kv::validate(read.store); !valid)
+    return name_flags(settings, valid.error().detail);
   options = std::move(read);
   return std::nullopt;
 }

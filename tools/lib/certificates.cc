@@ -115,10 +115,9 @@ std::optional<CertifiedKey> make_certificate(const CertificateRequest& request,
     issuer_key.reset(PEM_read_bio_PrivateKey(pem_source(authority->key).get(), nullptr,
                                              refuse_passphrase, nullptr));
     if (issuer_key) issuer = certificate_of_key(authority->certificate, issuer_key.get());
-    if (!issuer)
-      return refuse("the authority's key does not fit its certificate, or has a passphrase");
+    if (!issuer) return refuse("the CA's key does not fit its certificate, or has a passphrase");
     if (X509_check_ca(issuer.get()) == 0)
-      return refuse("the authority's certificate is not that of an authority, in PEM form");
+      return refuse("the CA's file is not a CA certificate in PEM form");
   }
   X509* const signer = issuer ? issuer.get() : made.get();
   const Owned<X509_NAME> subject(X509_NAME_new(), X509_NAME_free);

@@ -68,7 +68,10 @@ std::optional<std::string> wrong_amount(const Setting& setting, const std::strin
   const auto value = amount_of(setting.kind, text);
   if (!setting.zero_word.empty() && text == setting.zero_word) return std::nullopt;
   const std::string other = setting.zero_word.empty() ? "" : ", or " + setting.zero_word;
-  if (!value) return in_quotes(text) + " is not " + example + other;
+  const char* const units = setting.kind == Setting::Kind::kBytes
+                                ? "; the units are B, kB, MB, GB, TB, KiB, MiB, GiB and TiB"
+                                : "";
+  if (!value) return in_quotes(text) + " is not " + example + other + units;
   if (*value < setting.min || *value > setting.max)
     return range_error(setting, text, format) + other;
   return std::nullopt;

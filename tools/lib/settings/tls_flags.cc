@@ -34,8 +34,8 @@ std::vector<Setting> tls_flags() {
   Setting key = file("key", "its private key");
   key.flag_only = true;
   key.fallback_comment = "the certificate's name with .key";
-  Setting same = file("cert-key", "the same, also for a verb whose --key means something else");
-  return {file("ca", "the authority that signed the nodes' certificates; also CAIRN_CA"),
+  Setting same = file("cert-key", "the same, also for a command whose --key means something else");
+  return {file("ca", "the CA that signed the nodes' certificates; also CAIRN_CA"),
           file("cert", "a certificate to show to the nodes; also CAIRN_CERT"), key, same};
 }
 

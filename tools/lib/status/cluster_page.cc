@@ -80,27 +80,6 @@ std::string round_trips_text(const std::vector<kv::NodeStatus>& statuses) {
   return text.empty() ? text : text + "\n";
 }
 
-/// Lists what users hold, each by the node that holds most of it. It is empty without users.
-std::string holdings_text(const std::vector<AskedNode>& nodes) {
-  constexpr std::string_view kOfUser = " of user ";
-  std::map<std::pair<std::string, std::string>, std::uint64_t> most;
-  for (const AskedNode& node : nodes) {
-    const json::object counts = json_part(node.status, "counts");
-    for (const auto& count : counts) {
-      const std::string name(count.key());
-      const std::size_t at = name.find(kOfUser);
-      if (at == std::string::npos) continue;
-      std::uint64_t& held = most[{name.substr(at + kOfUser.size()), name.substr(0, at)}];
-      held = std::max(held, json_number(counts, name));
-    }
-  }
-  TextTable table({"USER", "HOLDS", "MOST ON A NODE"});
-  for (const auto& [who, held] : most)
-    table.add({printable(who.first), printable(who.second),
-               who.second.starts_with("bytes") ? size_text(held) : std::to_string(held)});
-  return most.empty() ? std::string() : "\n" + table.text();
-}
-
 }  // namespace
 
 ClusterPage make_cluster_page(const json::object& cluster, std::vector<AskedNode> nodes) {
@@ -130,7 +109,7 @@ ClusterPage make_cluster_page(const json::object& cluster, std::vector<AskedNode
 std::string page_text(const ClusterPage& page) {
   const bool founded = page.cluster_id.find_first_not_of('0') != std::string::npos;
   std::string out = founded ? "cluster " + printable(page.cluster_id) + ": " : "no cluster: ";
-  out += page.healthy() ? "healthy" : std::to_string(page.problems.size()) + " to look at";
+  out += page.healthy() ? "healthy" : kv::count_text(page.problems.size(), "problem");
   out += "; " + kv::count_text(page.partitions, "partition") + ", ";
   if (page.failures_tolerated < 0)
     out += "not all of them have a majority";
@@ -146,7 +125,27 @@ std::string page_text(const ClusterPage& page) {
                    "VERSION", "LEVEL"});
   const std::vector<kv::NodeStatus> statuses = statuses_of(page.nodes);
   for (const AskedNode& node : page.nodes) table.add(row_of(node, lag_of(node.id, statuses)));
-  return out + "\n" + table.text() + round_trips_text(statuses) + holdings_text(page.nodes);
+  return out + "\n" + table.text() + round_trips_text(statuses);
+}
+
+std::string users_text(const ClusterPage& page) {
+  constexpr std::string_view kOfUser = " of user ";
+  std::map<std::pair<std::string, std::string>, std::uint64_t> most;
+  for (const AskedNode& node : page.nodes) {
+    const json::object counts = json_part(node.status, "counts");
+    for (const auto& count : counts) {
+      const std::string name(count.key());
+      const std::size_t at = name.find(kOfUser);
+      if (at == std::string::npos) continue;
+      std::uint64_t& held = most[{name.substr(at + kOfUser.size()), name.substr(0, at)}];
+      held = std::max(held, json_number(counts, name));
+    }
+  }
+  TextTable table({"USER", "RESOURCE", "MOST ON A NODE"});
+  for (const auto& [who, held] : most)
+    table.add({printable(who.first), printable(who.second),
+               who.second.starts_with("bytes") ? size_text(held) : std::to_string(held)});
+  return most.empty() ? std::string() : "\n" + table.text();
 }
 
 json::object page_json(const ClusterPage& page) {

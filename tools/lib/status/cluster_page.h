@@ -43,6 +43,8 @@ using kv::health::size_text;
 [[nodiscard]] ClusterPage make_cluster_page(const boost::json::object& cluster,
                                             std::vector<AskedNode> nodes);
 [[nodiscard]] std::string page_text(const ClusterPage& page);
+/// Lists each user's resources, by the node that counts most. It is empty without users.
+[[nodiscard]] std::string users_text(const ClusterPage& page);
 [[nodiscard]] boost::json::object page_json(const ClusterPage& page);
 
 }  // namespace cairn::tools
