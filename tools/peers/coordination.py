@@ -1,5 +1,6 @@
 """What transactions and history cost, and whether plain calls are as fast as in another build."""
 import os
+import subprocess
 from collections.abc import Callable
 
 import loads
@@ -81,11 +82,17 @@ def history(bench: Bench) -> None:
            "history off", [("put", "puts with history on, 64 clients", 0.7)])
 
 
+def baseline_name() -> str:
+    """Returns what the other build calls itself, such as "kvd 0.4.0"."""
+    return subprocess.run([f"{BASELINE}/kvd", "--version"], check=True, text=True,
+                          stdout=subprocess.PIPE).stdout.strip()
+
+
 def baseline(bench: Bench, partitions: int = 1) -> None:
     if not BASELINE:
         raise Failed("set CAIRN_BASELINE to the directory that holds the other build's kvd")
     flags = ["--partitions", str(partitions)]
     load = "64 clients" if partitions == 1 else f"{partitions} partitions, 64 clients"
     beside(bench, Cairn(bench.base, 3, flags), Cairn(bench.base, 3, flags, "baseline", BASELINE),
-           "the baseline build", [("put", f"puts, {load}", 0.95),
-                                  ("get", f"linearizable gets, {load}", 0.95)])
+           baseline_name(), [("put", f"puts, {load}", 0.95),
+                             ("get", f"linearizable gets, {load}", 0.95)])

@@ -11,8 +11,8 @@ VALUES = ((16, 64), (1024, 64), (16 << 10, 64), (256 << 10, 16), (1 << 20, 16))
 def growth(bench):
     alone = bench.row("puts with 64 partitions, one node", "1/s", "1 partition", 0.9)
     five = bench.row("puts with five nodes", "1/s", "three nodes", 0.6)
-    curve = [bench.row(f"puts of {size:,} bytes, three nodes", "MiB/s", "values of 256 bytes",
-                       value_size=size) for size, _ in VALUES]
+    curve = [bench.row(f"puts of {size:,} bytes, three nodes", "MiB/s",
+                       "the MiB/s of 256-byte values", value_size=size) for size, _ in VALUES]
 
     def rate(nodes, *flags, size=256, clients=64):
         with bench.cairn(nodes, *flags) as cluster:

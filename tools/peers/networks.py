@@ -41,7 +41,7 @@ LOADS = (
     Load(10, "64 clients at the leader, gets", True, "1/s", ("get",), 2),
     Load(60, "500 gets/s at the leader, median", True, "round trips", ("get", *SCHEDULED), 1.15),
     Load(60, "500 gets/s at a follower, median", False, "round trips", ("get", *SCHEDULED), 2.3),
-    Load(60, "2,048 puts under way at a follower", False, "1/s", ("put", "--pipeline", 32), 1.5),
+    Load(60, "2,048 puts in flight at a follower", False, "1/s", ("put", "--pipeline", 32), 1.5),
     # It comes last, because both stores go on merging what it wrote.
     Load(10, "64 clients, 256 KiB values", True, "MB/s", ("put", "--value-size", LARGE_VALUE), 1),
 )

@@ -101,14 +101,15 @@ def markdown(results):
 
 def published_row(row: Row) -> str:
     """Only the sections "puts" and "gets" give those rates on three nodes: other sections measure
-    them again, at another time, to get their ratios."""
+    them again, at another time, to get their ratios. An embedded store's rates have a table of
+    their own too."""
     ratios = row.ratios()
     cells = [figure(median(row.ours), row.unit), figure(median(row.theirs), row.unit), row.peer,
              f"{times(row.ratio)}×", f"{times(min(ratios))}–{times(max(ratios))}"]
     if row.peer == NO_PEER:
         cells[1:] = [""] * 4
     elif (row.section not in ("puts", "gets") and row.unit == "1/s"
-          and row.work.startswith(("puts", "gets", "linearizable gets"))):
+          and row.work.startswith(("puts", "gets", "linearizable gets", "embedded store"))):
         cells[:2] = [""] * 2
     elif row.value_size or row.peer.startswith("puts"):
         cells[1] = ""

@@ -156,7 +156,7 @@ def measure_handshakes(bench: Bench, group: str, target: float | None) -> None:
     node = Guarded(bench, "handshakes", 1, clients=True)
     seen = bench.row(f"full handshakes, {group}, one core", "1/s", NO_PEER,
                      note="the client takes longer than the node")
-    possible = bench.row(f"the same per second of the node's processor time, {group}", "1/s",
+    possible = bench.row(f"the same per second of the node's CPU time, {group}", "1/s",
                          NO_PEER, target)
 
     def full_handshakes() -> float:

@@ -69,7 +69,7 @@ def sharding_nodes(bench: Bench) -> None:
                 await_first_scrub(clusters)  # By then the nodes have agreed on their feature level.
                 nine.reshard(18, 60)
             settle_and_load(bench, *clusters)
-            row = bench.row(f"puts by the busiest node's processor time, 9 nodes {how} 18 "
+            row = bench.row(f"puts by the busiest node's CPU time, 9 nodes {how} 18 "
                             "partitions", "1/s", "3 nodes, 1 partition", 2.7,
                             note="native, 64 clients, pipeline 16")
             sides = [partial(capacity, bench, cluster) for cluster in clusters]

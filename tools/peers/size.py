@@ -30,7 +30,8 @@ def memory(bench, cairn, etcd, when):
     row.add(memory_mib(cairn.pids()[0])["RssAnon"], memory_mib(etcd.pids()[0])["VmRSS"])
     parts = {labels.split('"')[1].replace("_", " "): value / 2**20
              for labels, value in cairn.metric(1, "cairn_memory_bytes").items()}
-    row.note = "of it " + ", ".join(f"{part} {mib:.0f} MiB" for part, mib in sorted(parts.items()))
+    row.note = "including " + ", ".join(f"{part} {mib:.0f} MiB"
+                                        for part, mib in sorted(parts.items()) if mib >= 1)
     bench.keep()
 
 
