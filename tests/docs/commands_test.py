@@ -76,7 +76,11 @@ def run(block: pages.Block) -> None:
             follow_transcript(stage, block.text)
         else:
             (home / ".curlrc").write_text("silent\nshow-error\nfail\n")
-            shell(stage, FAILS_ON_PURPOSE.sub(r"s=0; \1 || s=$?; [ $s = \2 ]", block.text))
+            script = FAILS_ON_PURPOSE.sub(r"s=0; \1 || s=$?; [ $s = \2 ]", block.text)
+            printed = shell(stage, script)
+            # The pages show the output of one partition.
+            missing = None if EIGHT else pages.missing_line(block.prints, printed)
+            assert missing is None, f"the page says\n{missing}\nbut it printed\n{printed[-6000:]}"
 
 
 def passes(block: pages.Block) -> bool:

@@ -27,8 +27,9 @@ class Block:
     line: int
     language: str
     text: str
-    mark: str  # "run", "run in full", "run by", "not run", or empty
+    mark: str  # "run", "run in full", "run by", "not run", "prints", or empty
     detail: str  # what follows the mark's colon
+    prints: str = ""  # of a script: the output that its page shows
 
     def __str__(self) -> str:
         return f"{self.page}:{self.line}"
@@ -58,7 +59,11 @@ def blocks_of(page: str, root: pathlib.Path = ROOT) -> Iterator[Block]:
 def scripts_of(page: str, mark: str, root: pathlib.Path = ROOT) -> list[Block]:
     """Returns the blocks with this mark, each joined with the blocks that continue it."""
     scripts: list[Block] = []
+    last_mark = ""
     for block in blocks_of(page, root):
+        if block.mark == "prints" and last_mark == mark:
+            scripts[-1] = replace(scripts[-1], prints=scripts[-1].prints + block.text)
+        last_mark = block.mark
         if block.mark != mark:
             continue
         if block.detail == "continued" and scripts:
@@ -66,6 +71,20 @@ def scripts_of(page: str, mark: str, root: pathlib.Path = ROOT) -> list[Block]:
         else:
             scripts.append(block)
     return scripts
+
+
+def missing_line(shown: str, printed: str) -> str | None:
+    """Returns the first line of `shown` that is not printed after the lines before it. Numbers and
+    ids stand for any others, spaces for any number of them, and … for anything."""
+    def plain(line: str) -> str:
+        return re.sub(r"\b(?:[0-9a-f]{16}|\d+)\b", "0", " ".join(line.split()))
+
+    rest = (plain(line) for line in printed.splitlines())
+    for line in filter(str.strip, shown.splitlines()):
+        wanted = re.escape(plain(line)).replace("…", ".*")
+        if not any(re.fullmatch(wanted, one) for one in rest):
+            return line
+    return None
 
 
 def prose_of(path: pathlib.Path) -> str:
@@ -98,9 +117,13 @@ def block_finding(block: Block, root: pathlib.Path) -> str | None:
 
 
 def findings(page: str, root: pathlib.Path = ROOT) -> Iterator[str]:
+    last_mark = ""
     for block in blocks_of(page, root):
         if finding := block_finding(block, root):
             yield f"{block}: {finding}"
+        if block.mark == "prints" and last_mark not in ("run", "run in full"):
+            yield f"{block}: this output follows no block that is run"
+        last_mark = block.mark
     path = root / page
     prose = prose_of(path)
     for line in re.findall(f"^    +({_COMMAND}.*)", prose, re.M):

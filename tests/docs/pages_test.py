@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
 """Every block of commands says how it is tested, and every link within the project resolves."""
 
+import json
 import pathlib
+import re
 import tempfile
 import unittest
 
@@ -34,6 +36,7 @@ class Pages(unittest.TestCase):
                 ("<!-- run by: other.py -->\n" + COMMANDS, "does not run"),
                 ("```\nkvsim --seed 7\n```\n", "language sh"),
                 ("Try:\n\n    build/bin/kvd --help\n", "indented"),
+                ("<!-- prints -->\n```text\nok\n```\n", "follows no block"),
                 ("[a](gone.md)", "leads nowhere"),
                 ("# Here\n[a](#there)", "no heading")):
             self.assertIn(finding, findings_in(text))
@@ -42,6 +45,20 @@ class Pages(unittest.TestCase):
         for mark in ("run", "run: cluster", "run by: reads.py", "not run: it needs Docker"):
             self.assertEqual(findings_in(f"<!-- {mark} -->\n{COMMANDS}"), "")
         self.assertEqual(findings_in("# A `b`, c\n[a](page.md#a-b-c) `f[i](x)`"), "")
+
+    def test_TheTableOfRoutes_HasExactlyThoseOfOpenApi(self) -> None:
+        api = json.loads((pages.ROOT / "docs/openapi.json").read_text(encoding="utf-8"))
+        table = (pages.ROOT / "docs/reference/routes.md").read_text(encoding="utf-8")
+        self.assertCountEqual(
+            re.findall(r"^\| `([A-Z]+) (\S+)`", table, re.M),
+            [(method.upper(), path) for path, routes in api["paths"].items() for method in routes])
+
+    def test_ShownOutput_MustBePrintedInOrder(self) -> None:
+        printed = "cluster 4be1f0a5c2d97e38: healthy\nnoise\n2   ready  41 GiB\n"
+        self.assertIsNone(
+            pages.missing_line("cluster 9e4d610c76e440b6: healthy\n\n1 ready …", printed))
+        self.assertEqual(pages.missing_line("1 down …", printed), "1 down …")
+        self.assertEqual(pages.missing_line("noise\ncluster …", printed), "cluster …")
 
     def test_AContinuedBlock_JoinsTheScriptBeforeIt(self) -> None:
         blocks = (("run: cluster", "a"), ("not run: it needs Docker", "b"),

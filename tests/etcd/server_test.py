@@ -254,7 +254,7 @@ class Bounds(Case):
     def test_the_metrics_are_those_of_the_manual(self):
         self.start()
         shown = re.findall(r"TYPE (cairn_etcd_\w+)", self.node.ask("GET", "/metrics").body.decode())
-        manual = (HERE / "../../docs/metrics.md").read_text()
+        manual = (HERE / "../../docs/reference/metrics.md").read_text()
         self.assertCountEqual(shown, re.findall(r"cairn_etcd_\w+", manual))
 
     def test_clients_that_stall_are_closed_but_a_quiet_watch_is_not(self):

@@ -14,7 +14,8 @@ import unittest
 import manual
 from cluster import BIN, PATIENCE, Cluster, Writer, check_history, free_ports, wait_until
 
-METRICS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "docs", "metrics.md")
+METRICS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "docs",
+                       "reference", "metrics.md")
 # Their reasons are many, and most never come.
 SHOWN_FROM_ONE = {"cairn_client_refused_total", "cairn_client_frames_rejected_total"}
 
@@ -191,7 +192,7 @@ class Operate(unittest.TestCase):
             pages = "".join(n.ask("GET", "/metrics").body.decode()
                             for n in cluster.nodes + alone.nodes)
             shown = set(re.findall(r"^# TYPE (\S+)", pages, re.M))
-            self.assertEqual(shown - listed, set(), "shown, but not in docs/metrics.md")
+            self.assertEqual(shown - listed, set(), "shown, but not in docs/reference/metrics.md")
             # Not every kvd has the etcd API. tests/etcd/server_test.py looks at its metrics.
             listed = {name for name in listed if not name.startswith("cairn_etcd_")}
             self.assertLessEqual(listed - shown, SHOWN_FROM_ONE, "in the manual, but not shown")

@@ -1,4 +1,4 @@
-"""The recipes of docs/operating.md, as they stand there, on a cluster under load: nothing is
+"""The recipes of docs/operating.md and docs/upgrading.md, on a cluster under load: nothing is
 refused or lost. `ssh` is a stand-in that restarts the node here."""
 import os
 import re
@@ -56,7 +56,7 @@ class Rolling(unittest.TestCase):
                     self.stops.append(error)  # The test fails, and the recipe does not hang.
                 os.remove(path)
 
-    def follow(self, heading):
+    def follow(self, page, heading):
         self.restarts, self.stops, self.led = [], [], []
         with Cluster(flags=["--partitions", "4"]) as cluster:
             inbox = os.path.join(cluster.dir, "requests")
@@ -72,7 +72,7 @@ class Rolling(unittest.TestCase):
             host = threading.Thread(target=self.restart_on_request, args=(cluster, inbox, done))
             host.start()
             try:
-                for script in manual.commands("operating.md", heading):
+                for script in manual.commands(page, heading):
                     script = re.sub(r"--time 10s", "--time 1s", script)
                     status, said = manual.run(cluster, "set -e; cd $REQUESTS\n" + script,
                                               path=[inbox], REQUESTS=inbox)
@@ -94,11 +94,11 @@ class Rolling(unittest.TestCase):
         return said
 
     def test_restarting_nodes_without_a_pause(self):
-        self.follow("Restarting nodes without a pause")
+        self.follow("operating.md", "Restarting nodes without a pause")
         self.assertEqual(self.restarts[0][1], "systemctl restart cairn")
 
     def test_upgrading(self):
-        said = self.follow("Upgrading")
+        said = self.follow("upgrading.md", "Upgrade a cluster")
         self.assertIn("VERSION", said)
 
 

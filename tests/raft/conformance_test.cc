@@ -1,5 +1,5 @@
-// docs/raft-conformance.md cites the papers section by section and names tests: every one of them
-// is there.
+// docs/internals/raft-conformance.md cites the papers section by section and names tests: every one
+// of them is there.
 #include <gtest/gtest.h>
 
 #include <filesystem>

@@ -104,7 +104,7 @@ TEST_F(RaftLease, NeverToldTheTime_NoLease) {
 }
 
 TEST_F(RaftLease, AVoterThatLostItsConnection_KeepsItsPromise) {
-  // docs/decisions/0002 hastens elections; a lease must not be broken by it.
+  // docs/internals/decisions/0002 hastens elections; a lease must not be broken by it.
   lead();
   world.isolate(1);
   for (NodeId id : {2u, 3u}) {

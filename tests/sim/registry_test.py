@@ -51,15 +51,16 @@ class Registry(unittest.TestCase):
 
 
 class Hazards(unittest.TestCase):
-    """docs/hazards.md explains each hazard that is cited, and names its planted bugs."""
+    """docs/internals/hazards.md explains each hazard that is cited, and names its planted bugs."""
 
     ROWS = {row.split("|")[1].strip(): row for row in
-            (plant.ROOT / "docs/hazards.md").read_text().splitlines() if row.startswith("| ")}
+            (plant.ROOT / "docs/internals/hazards.md").read_text().splitlines()
+            if row.startswith("| ")}
 
     def test_every_bug_stands_with_its_hazard(self):
         for one in plant.read_bugs():
             row = self.ROWS.get(one.fields["hazard"], "")
-            self.assertIn(f"`{one.name}`", row, "docs/hazards.md lacks this bug")
+            self.assertIn(f"`{one.name}`", row, "docs/internals/hazards.md lacks this bug")
 
     def test_every_bug_that_is_named_exists(self):
         named = {name for row in self.ROWS.values() for name in
@@ -73,7 +74,7 @@ class Hazards(unittest.TestCase):
                                         file.read_text(errors="replace")):
                     for cited in re.findall(r"[A-Z]\d+", words):
                         self.assertTrue(cited in self.ROWS, f"{file} cites {cited}, which "
-                                        "docs/hazards.md does not explain")
+                                        "docs/internals/hazards.md does not explain")
 
 
 class Refusals(unittest.TestCase):

@@ -80,7 +80,7 @@ def check_determinism(source):
 
 
 def check_dates(source):
-    """A node's wall clock may be wrong (docs/decisions/0022-dates-and-time.md)."""
+    """A node's wall clock may be wrong (docs/internals/decisions/0022-dates-and-time.md)."""
     in_a_node = source.path.startswith(("kv/", "http/", "tools/kvd/"))
     if source.is_cpp and in_a_node and not _READS_WALL_CLOCK.match(source.path):
         what = "take the date from ClusterClock, and an age from the monotonic clock or log time"

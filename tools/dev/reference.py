@@ -1,16 +1,17 @@
 #!/usr/bin/env python3
-"""Writes docs/reference from the help of kvd, kvctl and kvbench, and from the public headers.
+"""Writes docs/reference from the help of the programs, the public headers and the OpenAPI document.
 
 usage: reference.py BIN_DIR   the folder with those programs, such as build/release/bin
 """
 
+import json
 import os
 import pathlib
 import re
 import subprocess
 import sys
 from collections.abc import Iterator
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 FOLDER = ROOT / "docs/reference"
@@ -20,7 +21,7 @@ FIRST_HEADERS = ("store.h", "key_value.h", "options.h", "client.h", "item.h", "e
 # A flag of kvd belongs to the first topic whose pattern it matches, and otherwise to the node.
 TOPICS = {
     "[TLS](../tls.md)": r"tls|client-cert",
-    "[HTTP API](../http.md#limits-and-deadlines)":
+    "[HTTP API](http-limits.md)":
         r"^(allow-|(head|request|idle)-timeout|watch-heartbeat|connections-max)",
     "Native protocol": r"^client-",
     "[History](../history.md) and [watches](../watches.md#limits)": r"^(history|watch)",
@@ -36,14 +37,17 @@ KVD_INTRO = """\
 Each setting can be given as a flag, as an environment variable, or as a key in the TOML file that
 `--config` names. A flag overrides a variable, and a variable overrides the file. A flag without an
 argument is `true` or `false` there. `kvd --print-config` shows each value and where it came from.
-`TIME` and `SIZE` take [units](../operating.md#durations-sizes-and-files), as in `500ms` or `64MiB`.
+`TIME` and `SIZE` take [units](units.md), as in `500ms` or `64MiB`.
 Some settings [change while the node runs](../settings.md).
 
 The exit status is 0 after a clean stop, 1 if the node cannot start or go on, and 2 for a mistake in
 the configuration."""
 KVCTL_INTRO = """\
-`kvctl [flags] VERB [flags] [arguments]` reads, writes and administers a cluster through its
-[HTTP API](../http.md). `kvctl VERB --help` prints the section of that verb."""
+`kvctl [flags] COMMAND [flags] [arguments]` reads, writes and administers a cluster through its
+[HTTP API](../http.md). `kvctl COMMAND --help` prints the section of that command."""
+ROUTES_INTRO = """\
+[The HTTP API](../http.md) explains these routes with examples. [openapi.json](../openapi.json) has
+their header fields, types and answers. Every route also takes `?explain`."""
 CPP_INTRO = """\
 These are the public declarations of each header, with their comments. Names are in `cairn::kv`
 unless a section says otherwise. [Embedding](../embedding.md) shows how to use them."""
@@ -142,16 +146,22 @@ def verb_section(verb: str, text: str, common: list[Flag]) -> Iterator[str]:
 
 
 def kvctl_page(kvctl: pathlib.Path) -> Iterator[str]:
-    _, _, listed, flags, ending = output_of(kvctl, "--help").strip().split("\n\n")
+    _, _, *groups, flags, ending = output_of(kvctl, "--help").strip().split("\n\n")
     common = flags_in(flags)
-    helps = {verb: output_of(kvctl, verb, "--help")
-             for verb in re.findall(r"^  (\S+)", listed, re.M) if verb != "completion"}
-    yield from ("# The verbs of kvctl", NOTICE.format("the help of kvctl"), KVCTL_INTRO)
-    yield table(["verb", "what it does"],
-                [[link(verb), prose(text.split("\n\n")[1])] for verb, text in helps.items()]
-                + [["`completion bash|zsh`", "print shell completion"]])
+    helps: dict[str, str] = {}
+    rows: list[list[str]] = []
+    for group in groups:
+        rows.append([f"**{group.split(':')[0]}**", ""])
+        for verb in re.findall(r"^  (\S+)", group, re.M):
+            if verb == "completion":
+                rows.append(["`completion bash|zsh`", "print shell completion"])
+            else:
+                helps[verb] = output_of(kvctl, verb, "--help")
+                rows.append([link(verb), prose(helps[verb].split("\n\n")[1])])
+    yield from ("# The commands of kvctl", NOTICE.format("the help of kvctl"), KVCTL_INTRO)
+    yield table(["command", "what it does"], rows)
     yield prose(ending[ending.index("Exit status"):])
-    yield "## Flags of every verb\n" + flag_table(common)
+    yield "## Flags of every command\n" + flag_table(common)
     for verb, text in helps.items():
         yield from verb_section(verb, text, common)
 
@@ -174,6 +184,33 @@ def kvbench_page(kvbench: pathlib.Path) -> Iterator[str]:
         else:
             body = prose("\n".join(lines))
         yield f"## {title.removesuffix(':')}\n{body}"
+
+
+def route_row(api: dict[str, Any], path: str, method: str) -> list[str]:
+    def resolved(node: dict[str, Any]) -> dict[str, Any]:
+        target = api if "$ref" in node else node
+        for step in node.get("$ref", "#").split("/")[1:]:
+            target = target[step]
+        return target
+
+    route = api["paths"][path][method]
+    query = [parameter["name"] for parameter in map(resolved, route.get("parameters", []))
+             if parameter["in"] == "query" and parameter["name"] != "explain"]
+    content = route.get("requestBody", {}).get("content", {})
+    fields = resolved(content.get("application/json", {}).get("schema", {})).get("properties", {})
+    body = ", ".join(f"`{name}`" for name in fields) or ("bytes" if content else "")
+    return [f"`{method.upper()} {path}`", prose(route["summary"]),
+            ", ".join(f"`{name}`" for name in query), body]
+
+
+def routes_page() -> Iterator[str]:
+    api = json.loads((ROOT / "docs/openapi.json").read_text(encoding="utf-8"))
+    yield from ("# The HTTP routes", NOTICE.format("the table of routes"), ROUTES_INTRO)
+    for tag in api["tags"]:
+        rows = [route_row(api, path, method) for path, routes in api["paths"].items()
+                for method, route in routes.items() if tag["name"] in route["tags"]]
+        yield (f"## {tag['name'].capitalize()}\n{tag['description']}\n\n"
+               + table(["route", "what it does", "query parameters", "body"], rows))
 
 
 def masked(lines: list[str]) -> str:
@@ -293,7 +330,8 @@ def cpp_page() -> Iterator[str]:
 
 def pages(programs: pathlib.Path) -> dict[str, str]:
     parts = {"kvd.md": kvd_page(programs / "kvd"), "kvctl.md": kvctl_page(programs / "kvctl"),
-             "kvbench.md": kvbench_page(programs / "kvbench"), "cpp.md": cpp_page()}
+             "kvbench.md": kvbench_page(programs / "kvbench"), "cpp.md": cpp_page(),
+             "routes.md": routes_page()}
     return {name: "\n\n".join(paragraphs) + "\n" for name, paragraphs in parts.items()}
 
 
