@@ -36,7 +36,7 @@ to_man() {
       next
     }
     in_usage { literal(1); sub(/^ +/, ""); print escaped($0); next }
-    /^[A-Za-z][A-Za-z ]*:$/ {
+    /^[A-Za-z][A-Za-z ,]*:$/ {
       sub(/:$/, "")
       heading(level == "verb" ? $0 : $0 == "flags" ? "OPTIONS" : toupper($0))
       next
@@ -66,9 +66,9 @@ printf '%s\n' "$help" | to_man page
 
 verbs=
 case $help in
-  "usage: $name [flags] VERB"*)
-    verbs=$(printf '%s\n' "$help" | sed -n '/^flags:/q; s/^  \([a-z][a-z]*\) .*/\1/p' | uniq)
-    echo '.SH VERBS'
+  "usage: $name [flags] COMMAND"*)
+    verbs=$(printf '%s\n' "$help" | sed -n '/^flags:/q; s/^  \([a-z][a-z-]*\) .*/\1/p' | uniq)
+    echo '.SH COMMANDS'
     ;;
 esac
 for verb in $verbs; do

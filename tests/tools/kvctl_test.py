@@ -2,6 +2,7 @@
 """kvctl against doors of Python: what it prints, its exit status, and what it sends again."""
 
 import json
+import pathlib
 import sys
 import tempfile
 import unittest
@@ -280,6 +281,13 @@ class KvctlTest(DoorTest):
         self.assertRegex(groups[0], r"\AEveryday commands:\n  put .*\n  get .*\n  del ")
         for group in groups:
             self.assertRegex(group, r"\A[A-Z].*:(\n  [a-z].*(\n    .*)?){1,8}\Z")
+
+    def test_the_manual_page_has_a_section_for_each_command(self):
+        script = pathlib.Path(__file__).resolve().parents[2] / "cmake/manual_page.sh"
+        status, page, _ = run("/bin/sh", str(script), KVCTL, "a client", "1")
+        self.assertEqual(status, 0)
+        for command in (b"put", b"log-level", b"wal"):
+            self.assertIn(b"\n.SS " + command + b"\n", page)
 
     def test_flags_before_the_verb_and_keys_like_flags(self):
         self.ok("--output", "json", "put", "--", "--key", "v")
