@@ -1,5 +1,5 @@
 // The commands of two-phase commit, which carry a transaction across partitions. kv/FORMAT.md has
-// their bytes, and docs/decisions/0020-two-phase-commit.md the reasons.
+// their bytes, and docs/internals/decisions/0020-two-phase-commit.md the reasons.
 //
 //   Prepare   at each other partition: locks the keys there, and answers with their items
 //   Decide    at the partition of the first key: the client's own command, with those items

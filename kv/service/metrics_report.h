@@ -1,5 +1,5 @@
-// The node's part of the metrics page. docs/metrics.md lists every name, and a test compares the
-// two.
+// The node's part of the metrics page. docs/reference/metrics.md lists every name, and a test
+// compares the two.
 #pragma once
 
 #include <vector>

@@ -1,5 +1,5 @@
 // The commands by which one group, the giver, hands a part of the hash circle to another, the
-// receiver. docs/decisions/0021 explains the protocol, and kv/FORMAT.md has the bytes.
+// receiver. docs/internals/decisions/0021 explains the protocol, and kv/FORMAT.md has the bytes.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // A replicated table: one kind of state that a group's log builds, such as items or sessions.
-// docs/hacking.md shows how to add one.
+// docs/internals/hacking.md shows how to add one.
 //
 // A table owns a range of key spaces in its group. Snapshots, backups, digests and the removal of
 // old generations carry all records of all spaces, so no table can be forgotten there.
