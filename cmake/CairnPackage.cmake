@@ -52,10 +52,10 @@ set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 set(CPACK_DEBIAN_CAIRN_PACKAGE_NAME cairn)
 set(CPACK_DEBIAN_CAIRN_PACKAGE_SECTION database)
 set(CPACK_DEBIAN_CAIRN_PACKAGE_SHLIBDEPS ON)
-set(CPACK_DEBIAN_CAIRN_PACKAGE_DEPENDS adduser)
+set(CPACK_DEBIAN_CAIRN_PACKAGE_DEPENDS "adduser, init-system-helpers (>= 1.54~)")
 set(CPACK_DEBIAN_CAIRN_PACKAGE_CONTROL_EXTRA
-    ${cairn_debian}/conffiles ${cairn_debian}/postinst ${cairn_debian}/prerm
-    ${cairn_debian}/postrm)
+    ${cairn_debian}/conffiles ${cairn_debian}/preinst ${cairn_debian}/postinst
+    ${cairn_debian}/prerm ${cairn_debian}/postrm)
 set(CPACK_DEBIAN_CAIRN_DESCRIPTION
     "Key-value store with Raft replication
 A durable, ordered key-value store that replicates itself. This package has the

@@ -215,6 +215,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'http_requests_total{job="cairn",instance="n1",endpoint="/readyz",status="503"}', values: '0+600x60'}
+      - {series: 'http_requests_total{job="cairn",instance="n1",endpoint="/leaderz",status="503"}', values: '0+600x60'}
       - {series: 'http_requests_total{job="cairn",instance="n1",endpoint="/v1/kv/{key}",status="507"}', values: '0+60x60'}
       - {series: 'http_requests_total{job="cairn",instance="n1",endpoint="/v1/kv/{key}",status="200"}', values: '0+180x60'}
       - {series: 'http_requests_total{job="cairn",instance="n1",endpoint="/v1/kv/{key}",status="503"}', values: '0x29 60+60x30'}

@@ -49,9 +49,9 @@ groups:
       - alert: CairnRequestsFail
         expr: >
           sum by (job) (rate(http_requests_total{job="cairn", status=~"50[0-4]",
-            endpoint!~"/(readyz|livez|health|metrics)"}[5m]))
+            endpoint!~"/(readyz|leaderz|livez|health|metrics)"}[5m]))
           / sum by (job) (rate(http_requests_total{job="cairn",
-            endpoint!~"/(readyz|livez|health|metrics)"}[5m])) > 0.05
+            endpoint!~"/(readyz|leaderz|livez|health|metrics)"}[5m])) > 0.05
         for: 10m
         labels: {severity: page}
         annotations:

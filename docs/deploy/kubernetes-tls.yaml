@@ -25,6 +25,9 @@ spec:
             - {name: CAIRN_ENDPOINTS, value: "https://localhost:8001"}
             - {name: CAIRN_CA, value: /etc/cairn/tls/ca.pem}
             - {name: CAIRN_CERT, value: /etc/cairn/tls/probe.pem}
+          startupProbe:
+            httpGet: null
+            exec: {command: [kvctl, health, --live, --timeout, 4s]}
           livenessProbe:
             httpGet: null
             exec: {command: [kvctl, health, --live, --timeout, 4s]}

@@ -102,9 +102,14 @@ spec:
             - {name: http, containerPort: 8001}
             - {name: client, containerPort: 7001}
             - {name: peer, containerPort: 9001}
+          # A node answers only once it has its address and has recovered its data. It gets an hour.
+          startupProbe:
+            httpGet: {path: /livez, port: http}
+            periodSeconds: 5
+            timeoutSeconds: 5
+            failureThreshold: 720
           livenessProbe:
             httpGet: {path: /livez, port: http}
-            initialDelaySeconds: 5
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6

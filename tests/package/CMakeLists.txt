@@ -17,3 +17,8 @@ function(package_test name folder)
 endfunction()
 package_test(install tests/embed/find_package)
 package_test(containers docs/deploy)
+
+add_test(NAME package_supervisors
+         COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/supervisors_test.py
+                 ${PROJECT_SOURCE_DIR})
+set_tests_properties(package_supervisors PROPERTIES LABELS package TIMEOUT 300)

@@ -208,7 +208,8 @@ class Containers(unittest.TestCase):
             f"{pod.address} {pod.host} {pod.name}\n" for pod in pods))
         for pod in pods[:2]:
             self.started(pod.start())
-        wait_until(lambda: pods[0].passes("livenessProbe"), 20, lambda: "alive")
+        wait_until(lambda: pods[0].passes("startupProbe"), 20, lambda: "started")
+        self.assertTrue(pods[0].passes("livenessProbe"))
         self.assertFalse(pods[0].passes("readinessProbe"))
         self.started(pods[2].start())
         for pod in pods:
