@@ -234,8 +234,11 @@ void TlsSession::judge(int result) {
     return;
   }
   const int error = ERR_GET_REASON(ERR_peek_last_error());
-  if (address_.empty() && opens_like_http(opening_))
+  if (address_.empty() && opens_like_http(opening_)) {
     output_ = context_->settings().answer_to_plain_http;
+    const std::size_t head_end = output_.find("\r\n\r\n");
+    if (opening_.starts_with("HEAD") && head_end != std::string::npos) output_.resize(head_end + 4);
+  }
   const long verdict = SSL_get_verify_result(ssl_);
   fail(verdict != X509_V_OK ? reason_of_verdict(verdict) : reason_of_error(error));
 }

@@ -24,6 +24,7 @@ Response item_response(kv::Item&& item, kv::Revision revision, bool raw) {
     r.body = std::move(item.value);
   } else {
     r.body = render_item(item);
+    r.counts_down = item.ttl.count() != 0;
   }
   return r;
 }

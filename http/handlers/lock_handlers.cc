@@ -125,6 +125,7 @@ void answer_lock(const kv::Result<kv::LockState>& lock, const TagList& known,
   const bool unchanged = known.names(lock->token);
   Response r = reply_response(*lock, unchanged ? "" : json_of(*lock));
   r.etag = lock->token;
+  r.counts_down = lock->token != 0;
   if (unchanged) r.status = 304;
   respond(std::move(r));
 }

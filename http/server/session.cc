@@ -205,7 +205,7 @@ void Session::refuse(const Refusal& refusal) {
   if (refusal.is_write) problem.committed = kv::Committed::kNo;
   Response response = problem_response(problem);
   response.origin = reader_.origin();
-  answer_and_close(std::move(response));
+  answer_and_close(std::move(response), reader_.is_head());
 }
 
 // The request is read first, because a 429 would end an EventSource that resumes for good.
@@ -213,19 +213,21 @@ void Session::refuse_over_limit(bool has_request) {
   Response response =
       problem_response({.code = Code::kOverloaded, .detail = "there are too many connections"});
   response.origin = reader_.origin();
+  const bool to_head = reader_.is_head();
   if (has_request) {
     const Call call = make_call(reader_.take());
     if (resumes_watch(call) && call.method == Method::kGet)
       tell_passing_refusal_in_stream(response);
   }
-  answer_and_close(std::move(response));
+  answer_and_close(std::move(response), to_head);
 }
 
 // Answered in its turn, behind the requests that came before; then the connection closes.
-void Session::answer_and_close(Response&& response) {
+void Session::answer_and_close(Response&& response, bool to_head) {
   no_more_ = true;
   reader_.abandon();
   Exchange exchange;
+  if (to_head) exchange.method = Method::kHead;
   exchange.is_request = false;
   exchange.done = true;
   exchange.response = std::move(response);
@@ -429,6 +431,7 @@ void Session::close() {
 // --- deadlines --------------------------------------------------------------------------------
 
 Session::Status Session::poll(Time now) {
+  stream_.check_peer(now);
   if (lingering_) return {Phase::kClosing, lingering_since_};
   if (!established()) {
     if (over_limit_) idle_since_ = now;  // Its request cannot come before the handshake ends.

@@ -62,7 +62,7 @@ class Session final : public net::HostedConnection,
   void begin_call(Call&& call);
   void refuse(const Refusal& refusal);
   void refuse_over_limit(bool has_request);
-  void answer_and_close(Response&& response);
+  void answer_and_close(Response&& response, bool to_head);
   void send_done();
   void pull();
   void pulled(kv::Result<std::optional<std::string>> piece);

@@ -27,6 +27,7 @@ RequestReader::Step RequestReader::next(std::string_view in) {
 }
 
 RequestReader::Step RequestReader::head(std::string_view in) {
+  is_head_ = in.starts_with("HEAD ");
   for (const KnownHead& known : known_) {
     const auto repeat = known.repeated_by(in, limits_);
     if (!repeat) continue;
@@ -113,7 +114,7 @@ void RequestReader::abandon() {
 
 Request RequestReader::take() {
   phase_ = Phase::kIdle;
-  skipped_blank_ = false;
+  skipped_blank_ = is_head_ = false;
   scanner_.reset();
   chunks_.reset();
   return std::exchange(request_, Request());

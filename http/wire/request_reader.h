@@ -44,6 +44,8 @@ class RequestReader {
   [[nodiscard]] const std::string& origin() const { return request_.origin; }
   /// Of the request being read, as far as its head says.
   [[nodiscard]] bool is_write() const { return phase_ == Phase::kBody && request_.is_write(); }
+  /// Says whether the request being read, or abandoned, is a HEAD, whose answer has no body.
+  [[nodiscard]] bool is_head() const { return is_head_; }
 
  private:
   Step head(std::string_view in);
@@ -55,6 +57,7 @@ class RequestReader {
   const HostPolicy& policy_;
   Phase phase_ = Phase::kIdle;
   bool skipped_blank_ = false;
+  bool is_head_ = false;
   bool chunked_ = false;
   bool continue_due_ = false;
   std::size_t remaining_ = 0;  // of a body with Content-Length

@@ -84,7 +84,7 @@ std::string_view type_fields(ContentType type) {
 // Who asked may keep an item, but asks again before using it: a 304 tells that it still holds. All
 // else is of the moment. A cache that others share keeps nothing: values may be secret.
 std::string_view cache_field(const Response& r) {
-  const bool is_item = r.etag && (r.status == 200 || r.status == 304);
+  const bool is_item = r.etag && ((r.status == 200 && !r.counts_down) || r.status == 304);
   return is_item ? "Cache-Control: private, no-cache\r\n" : "Cache-Control: no-store\r\n";
 }
 

@@ -46,6 +46,8 @@ struct Response {
   /// Whole header lines that replace those of `type`. They must outlive the response.
   std::string_view own_fields{};
   std::string leader{};  // Cairn-Leader; empty: none
+  /// The body tells of time that is left, so it changes while its ETag does not.
+  bool counts_down = false;
 };
 
 /// Appends head and body to `out`. `head_only`: the answer to HEAD (its Content-Length is that of

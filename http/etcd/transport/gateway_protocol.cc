@@ -38,6 +38,10 @@ void find_method(const Request& request, CallHead& head) {
     head.refusal = {wire::Code::kUnimplemented, "send this request with POST"};
   else if (request.method == Method::kGet || request.method == Method::kHead)
     head.page = request.target;
+  else if (wire::find_grpc_method(path) != nullptr)
+    head.refusal = {wire::Code::kUnimplemented,
+                    "cairn: gRPC needs HTTP/2, and this call came as HTTP/1.1; a proxy must offer "
+                    "this port only h2 (in HAProxy: alpn h2)"};
   else
     head.refusal = kUnknownMethod;
 }
@@ -110,7 +114,7 @@ class GatewayProtocol final : public Protocol {
 
   void refuse(wire::Status status) {
     refuse_new_calls();
-    head_only_ = false;
+    head_only_ = reader_.is_head();
     open(kOnlyCall, {.format = wire::Format::kJson, .refusal = std::move(status)});
   }
 
