@@ -26,9 +26,12 @@ def message(stream, body, flags=END_STREAM):
     return frame(DATA, flags, stream, struct.pack(">BI", 0, len(body)) + body)
 
 
-def received(connection):
-    """Yields the kind of each frame until the server closes the connection."""
+def with_payloads(connection):
+    """Yields the kind and the payload of each frame until the server closes the connection."""
     with connection.makefile("rb") as source:
         while header := source.read(9):
-            source.read(int.from_bytes(header[:3], "big"))
-            yield header[3]
+            yield header[3], source.read(int.from_bytes(header[:3], "big"))
+
+
+def received(connection):
+    return (kind for kind, _ in with_payloads(connection))

@@ -3,6 +3,7 @@ mark; and the parts of watches and lists that Debian's etcd is too old to be com
 import concurrent.futures
 import contextlib
 import http.client
+import itertools
 import json
 import pathlib
 import queue
@@ -281,6 +282,49 @@ class Bounds(Case):
                                   + frames.frame(frames.PING, 0, 0, bytes(8)) * 100
                                   + frames.head(4001, "KV/Range") + frames.message(4001, b"\n\1a"))
         self.assertIn(frames.DATA, frames.received(connection))
+
+    def test_no_put_runs_that_a_goaway_for_too_many_resets_excludes(self):
+        self.start()
+        connection = self.connect(frames.OPENING + frames.WIDE_WINDOWS)
+        told = threading.Event()
+
+        def send():
+            """Between calls that are reset it sends puts, whose keys are their streams' numbers."""
+            def call(stream):
+                if stream % 100 != 1:
+                    return (frames.frame(frames.HEADERS, frames.END_HEADERS, stream, b"\x83")
+                            + frames.frame(frames.RESET, 0, stream, bytes(4)))
+                put = rpc_pb2.PutRequest(key=b"%d" % stream).SerializeToString()
+                return frames.head(stream, "KV/Put") + frames.message(stream, put)
+            streams = itertools.count(1, 2)
+            with contextlib.suppress(OSError):
+                while not told.is_set():
+                    connection.sendall(b"".join(map(call, itertools.islice(streams, 5000))))
+        sender = threading.Thread(target=send)
+        sender.start()
+        self.addCleanup(sender.join)
+        self.addCleanup(told.set)
+        answers = frames.with_payloads(connection)
+        goaway = next(payload for kind, payload in answers if kind == frames.GOAWAY)
+        told.set()
+        with contextlib.suppress(ConnectionResetError):
+            list(answers)
+        self.put("0")  # It is behind all puts that have begun.
+        stored = [int(key) for key in self.node.items()]
+        self.assertGreater(len(stored), 100)
+        self.assertLessEqual(max(stored), int.from_bytes(goaway[:4], "big"))
+
+    def test_grpc_over_http_1_is_told_what_its_proxy_needs(self):
+        self.start()
+        answer = self.request("POST", "/etcdserverpb.KV/Range", {},
+                              **{"Content-Type": "application/grpc", "TE": "trailers"})
+        self.assertEqual(answer.status, 501)
+        self.assertIn(b"alpn h2", answer.read())
+
+    def test_a_refused_head_gets_no_body(self):
+        self.start()
+        with self.connect(b"HEAD /health HTTP/1.1\r\nno field\r\n\r\n").makefile("rb") as answer:
+            self.assertRegex(answer.read(), rb"(?s)\AHTTP/1.1 400 .*\r\n\r\n\Z")
 
     def test_clients_that_read_nothing_hold_little_and_hinder_nobody(self):
         self.start("--memory", "128MiB", "--timeout", "1m")  # A slow machine reads for long.

@@ -2,6 +2,7 @@
 #include <nghttp2/nghttp2.h>
 
 #include <algorithm>
+#include <chrono>
 #include <exception>
 #include <new>
 #include <utility>
@@ -16,6 +17,9 @@ constexpr std::uint32_t kStreamsMax = 4096;
 constexpr std::uint32_t kStreamWindow = 1u << 20;
 constexpr std::int32_t kConnectionWindow = 16 << 20;
 constexpr std::size_t kQueuedFramesMax = 4 * kStreamsMax;
+// Go's clients end each stream with a reset, so a connection may send many.
+constexpr std::chrono::microseconds kTimePerReset{1'000'000 / kStreamsMax};
+constexpr std::uint32_t kResetBurst = 4 * kStreamsMax;
 constexpr std::size_t kProducedBytesMax = 256u << 10;
 constexpr std::size_t kHttp2FrameHeaderBytes = 9;
 
@@ -46,8 +50,9 @@ class GrpcProtocol final : public Protocol {
       // Nothing here reads that field or a content-length, and no request is passed on.
       nghttp2_option_set_no_http_messaging(options, 1);
 #ifdef CAIRN_NGHTTP2_LIMITS_RESETS
-      // Go's clients end each stream with a reset.
-      nghttp2_option_set_stream_reset_rate_limit(options, 4 * kStreamsMax, kStreamsMax);
+      // count_reset() has the limit. nghttp2 would queue its GOAWAY without telling us, and go on
+      // passing us calls that it excludes, which their clients send again.
+      nghttp2_option_set_stream_reset_rate_limit(options, UINT64_MAX, 0);
 #endif
       if (nghttp2_session_server_new2(&made, callbacks, this, options) == 0) session_ = made;
     }
@@ -169,6 +174,7 @@ class GrpcProtocol final : public Protocol {
 
   int on_frame(const nghttp2_frame* frame) {
     const std::int32_t id = frame->hd.stream_id;
+    if (frame->hd.type == NGHTTP2_RST_STREAM) count_reset();
     if (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA) return 0;
     if (frame->hd.type == NGHTTP2_HEADERS && std::exchange(arriving_.id, 0) == id) begin_call(id);
     if ((frame->hd.flags & NGHTTP2_FLAG_END_STREAM) == 0) return 0;
@@ -177,6 +183,13 @@ class GrpcProtocol final : public Protocol {
       note_input(*call);
     }
     return 0;
+  }
+
+  /// A call that is reset at once costs its client nothing, and escapes the limit of streams.
+  void count_reset() {
+    const Time now = Time::clock::now();
+    resets_paid_until_ = std::max(resets_paid_until_, now) + kTimePerReset;
+    if (resets_paid_until_ > now + kResetBurst * kTimePerReset) go_away(NGHTTP2_ENHANCE_YOUR_CALM);
   }
 
   void begin_call(std::int32_t id) {
@@ -282,15 +295,20 @@ class GrpcProtocol final : public Protocol {
   }
 
   void refuse_new_calls() override {
-    if (broken_) return;
+    go_away(NGHTTP2_NO_ERROR);
+  }
+
+  void go_away(std::uint32_t error) {
+    if (broken_ || last_call_ != INT32_MAX) return;
     last_call_ = nghttp2_session_get_last_proc_stream_id(session_);
-    check(nghttp2_submit_goaway(session_, 0, last_call_, NGHTTP2_NO_ERROR, nullptr, 0));
+    check(nghttp2_submit_goaway(session_, 0, last_call_, error, nullptr, 0));
   }
 
   nghttp2_session* session_ = nullptr;
   Arriving arriving_;
   std::int32_t last_call_ = INT32_MAX;  // the stream that GOAWAY names
   std::string* out_ = nullptr;          // during produce()
+  Time resets_paid_until_{};
   bool broken_ = false;
 };
 
