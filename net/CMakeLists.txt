@@ -16,6 +16,7 @@ cairn_library(net_stream
   connection_host.cc
   frame_stream.cc
   listener.cc
+  name_lookup.cc
   poller.cc
   socket.cc
   socket_calls.cc

@@ -5,7 +5,6 @@
 #include <atomic>
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
-#include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/posix/stream_descriptor.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
@@ -16,9 +15,8 @@
 #include <utility>
 #include <vector>
 
-#include "net/address.h"
+#include "net/name_lookup.h"
 #include "net/poller.h"
-#include "net/socket.h"
 #include "wal/port/system.h"
 #include "wal/port/threads.h"
 #include "wal/thread_executor.h"
@@ -75,6 +73,12 @@ class Inbox {
   bool closed_ = false;
 };
 
+/// The thread of a look-up may outlive the loop, and touches it only while this is open.
+struct LookupGate {
+  std::mutex mutex;
+  bool open = true;
+};
+
 struct Timer {
   microseconds due;
   std::uint64_t order;  // equal times fire as they were asked for
@@ -101,6 +105,7 @@ struct AsioLoop::Impl {
   asio::posix::stream_descriptor socket_events{context, poller.descriptor()};
   bool turn_requested = false;
   Inbox inbox;
+  const std::shared_ptr<LookupGate> lookup_gate = std::make_shared<LookupGate>();
   std::vector<wal::Task> batch;  // loop thread only, as all below
   std::vector<Timer> timers;     // heap, the earliest in front
   std::uint64_t timers_made = 0;
@@ -216,6 +221,10 @@ void AsioLoop::start() {
 void AsioLoop::stop() {
   Impl& m = *impl_;
   if (on_loop_thread()) throw std::logic_error("a loop can't join itself");
+  {
+    const std::lock_guard lock(m.lookup_gate->mutex);
+    m.lookup_gate->open = false;
+  }
   const bool asleep = m.inbox.close();
   if (!m.thread.joinable()) return;
   if (asleep) m.wake();
@@ -284,20 +293,21 @@ void AsioLoop::run_aside(Lane lane, wal::Task work) {
   });
 }
 
-AsioLoop::Lookup AsioLoop::look_up(const HostPort& name,
-                                   std::function<void(std::vector<SocketAddress>)> done) {
-  using Resolver = asio::ip::tcp::resolver;
-  auto resolver = std::make_shared<Resolver>(impl_->context);
-  resolver->async_resolve(name.host, std::to_string(name.port), Resolver::numeric_service,
-                          [done = std::move(done)](const boost::system::error_code&,
-                                                   const Resolver::results_type& found) {
-                            std::vector<SocketAddress> addresses;
-                            for (const auto& entry : found)
-                              addresses.emplace_back(entry.endpoint().data(),
-                                                     entry.endpoint().size());
-                            done(std::move(addresses));
-                          });
-  return resolver;
+AsioLoop::Lookup AsioLoop::look_up(const HostPort& name, std::function<void(LookupResult)> done) {
+  struct Waiter {
+    std::function<void(LookupResult)> done;
+    std::shared_ptr<void> lookup{};
+  };
+  auto waiter = std::make_shared<Waiter>(Waiter{std::move(done)});
+  waiter->lookup = begin_lookup(
+      name, [this, gate = impl_->lookup_gate, weak = std::weak_ptr(waiter)](LookupResult result) {
+        const std::lock_guard lock(gate->mutex);
+        if (!gate->open) return;
+        post([weak, result = std::move(result)] {
+          if (const auto waiting = weak.lock()) waiting->done(result);
+        });
+      });
+  return waiter;
 }
 
 }  // namespace cairn::net

@@ -18,8 +18,8 @@ class io_context;
 namespace cairn::net {
 
 class Poller;
-class SocketAddress;
 struct HostPort;
+struct LookupResult;
 
 class AsioLoop final : public wal::Executor, public Clock {
  public:
@@ -57,11 +57,10 @@ class AsioLoop final : public wal::Executor, public Clock {
   /// loop stops is dropped. On the loop's thread only.
   void run_aside(Lane lane, wal::Task work);
 
-  /// Dropping this handle cancels a look-up that has not begun.
+  /// Whoever drops this handle, on the loop's thread, is not called any more.
   using Lookup = std::shared_ptr<void>;
-  /// Looks a name up on another thread. `done` runs on the loop's, with no addresses on failure.
-  [[nodiscard]] Lookup look_up(const HostPort& name,
-                               std::function<void(std::vector<SocketAddress>)> done);
+  /// Is begin_lookup() of net/name_lookup.h, but `done` runs on the loop's thread.
+  [[nodiscard]] Lookup look_up(const HostPort& name, std::function<void(LookupResult)> done);
 
  private:
   struct Impl;

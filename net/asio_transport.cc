@@ -8,6 +8,7 @@
 #include "net/address.h"
 #include "net/frame_stream.h"
 #include "net/listener.h"
+#include "net/name_lookup.h"
 #include "net/tls_session.h"
 
 namespace cairn::net {
@@ -15,22 +16,27 @@ namespace cairn::net {
 class AsioTransport::Impl : public std::enable_shared_from_this<Impl> {
  public:
   Impl(AsioLoop& loop, std::string listen, AsioTransportLimits limits,
-       std::shared_ptr<TlsContext> tls)
+       std::shared_ptr<TlsContext> tls, std::function<void(const std::string&)> warn)
       : loop_(loop),
         listen_(std::move(listen)),
         limits_(limits),
         tls_(std::move(tls)),
+        warn_(std::move(warn)),
         listener_(loop) {}
 
   boost::system::result<void> start(Callbacks callbacks) {
     callbacks_ = std::move(callbacks);
     if (listen_.empty()) return {};
     if (auto opened = listener_.open(listen_); !opened) return opened;
-    listener_.start([this](Socket socket) { take_in(std::move(socket)); });
+    listens_at_ = listener_.address().text();
+    listener_.start([this](Socket socket) { take_in(std::move(socket)); },
+                    std::bind_front(&Impl::on_name_checked, this));
     return {};
   }
 
   ConnectionId dial(const std::string& address) {
+    if (const auto name = has_remote_peer_ ? std::nullopt : parse_dialable(address))
+      has_remote_peer_ = !std::ranges::all_of(last_addresses(*name), &SocketAddress::is_loopback);
     const Connection& connection = add(true);
     connection.stream->dial(address, tls_ && tls_->settings().dials_plain ? nullptr : tls_);
     return connection.id;
@@ -83,6 +89,7 @@ class AsioTransport::Impl : public std::enable_shared_from_this<Impl> {
   }
 
   std::uint16_t port() const { return listener_.address().port(); }
+  const std::string& listen_warning() const { return listen_warning_; }
   std::uint64_t turned_away() const { return turned_away_; }
 
  private:
@@ -133,6 +140,21 @@ class AsioTransport::Impl : public std::enable_shared_from_this<Impl> {
     return connections_.try_emplace(id, *this, id, dialled).first->second;
   }
 
+  /// Debian's /etc/hosts gives a machine's own name the address 127.0.1.1. Another address of
+  /// loopback is right as long as all peers are on this machine.
+  void on_name_checked(const SocketAddress& address, std::string trouble) {
+    const std::string here = "the peer port " + listen_ + " listens on " + address.text();
+    if (std::exchange(listens_at_, address.text()) != address.text() && warn_)
+      warn_(here + " from now on, because the address of its name has changed");
+    if (trouble.empty() && address.is_loopback() &&
+        (has_remote_peer_ || address.host() == "127.0.1.1"))
+      trouble = "other machines cannot reach loopback";
+    if (!trouble.empty())
+      trouble = here + ", but " + trouble + "; correct the name in DNS or /etc/hosts";
+    if (std::exchange(listen_warning_, trouble) != trouble && !trouble.empty() && warn_)
+      warn_(trouble);
+  }
+
   void take_in(Socket socket) {
     if (untrusted_ >= limits_.untrusted_connections_max) make_room();
     if (stopped_) return;
@@ -166,7 +188,9 @@ class AsioTransport::Impl : public std::enable_shared_from_this<Impl> {
 
   void announce(const Connection& connection) {
     if (stopped_) return;
-    connection.stream->socket().set_dead_peer_timeout(limits_.peer_timeout);
+    const Socket& socket = connection.stream->socket();
+    socket.set_dead_peer_timeout(limits_.peer_timeout);
+    if (connection.dialled && !socket.local_address().is_loopback()) has_remote_peer_ = true;
     callbacks_.on_open(connection.id, connection.dialled);
   }
 
@@ -187,8 +211,12 @@ class AsioTransport::Impl : public std::enable_shared_from_this<Impl> {
   const std::string listen_;
   const AsioTransportLimits limits_;
   const std::shared_ptr<TlsContext> tls_;
+  const std::function<void(const std::string&)> warn_;
   Callbacks callbacks_;
   Listener listener_;
+  std::string listens_at_;
+  std::string listen_warning_;
+  bool has_remote_peer_ = false;  // One that was dialled is beyond loopback.
   std::map<ConnectionId, Connection> connections_;
   ConnectionId last_id_ = 0;
   std::size_t untrusted_ = 0;  // accepted connections whose hello is not done
@@ -198,8 +226,10 @@ class AsioTransport::Impl : public std::enable_shared_from_this<Impl> {
 };
 
 AsioTransport::AsioTransport(AsioLoop& loop, std::string listen, AsioTransportLimits limits,
-                             std::shared_ptr<TlsContext> tls)
-    : impl_(std::make_shared<Impl>(loop, std::move(listen), limits, std::move(tls))) {}
+                             std::shared_ptr<TlsContext> tls,
+                             std::function<void(const std::string&)> warn)
+    : impl_(std::make_shared<Impl>(loop, std::move(listen), limits, std::move(tls),
+                                   std::move(warn))) {}
 
 AsioTransport::~AsioTransport() {
   impl_->stop();
@@ -232,6 +262,9 @@ void AsioTransport::stop() {
 }
 std::uint16_t AsioTransport::port() const {
   return impl_->port();
+}
+std::string AsioTransport::listen_warning() const {
+  return impl_->listen_warning();
 }
 std::uint64_t AsioTransport::turned_away() const {
   return impl_->turned_away();

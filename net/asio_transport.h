@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -27,9 +28,11 @@ struct AsioTransportLimits {
 class AsioTransport final : public Transport {
  public:
   /// `listen`: "host:port", port 0 for any, empty for no listener. A name is resolved in start(),
-  /// which then may block for a moment.
+  /// which then may block; see Listener::open(). `warn` is told when that name's address changes,
+  /// and of each new listen_warning().
   AsioTransport(AsioLoop& loop, std::string listen, AsioTransportLimits limits = {},
-                std::shared_ptr<TlsContext> tls = {});
+                std::shared_ptr<TlsContext> tls = {},
+                std::function<void(const std::string&)> warn = {});
   /// On the home executor, or after the loop's thread has gone; not from a callback.
   ~AsioTransport() override;
   AsioTransport(const AsioTransport&) = delete;
@@ -48,6 +51,9 @@ class AsioTransport final : public Transport {
 
   /// Of the listener, after start(); 0 without one.
   [[nodiscard]] std::uint16_t port() const;
+  /// Says why peers may not reach the listener by its name. It is empty if nothing is known of
+  /// that.
+  [[nodiscard]] std::string listen_warning() const;
   /// Counts the connections that gave way because too many had not said hello yet.
   [[nodiscard]] std::uint64_t turned_away() const;
 

@@ -47,6 +47,8 @@ class FrameStream final : private Stream::Owner, public std::enable_shared_from_
   void allow_frames(std::size_t bytes_max) { reader_.allow_frames(bytes_max); }
   [[nodiscard]] const Socket& socket() const { return stream_.socket(); }
   void prioritise() { stream_.prioritise(); }
+  [[nodiscard]] bool is_finding_address() const { return stream_.is_finding_address(); }
+  void check_peer(std::chrono::steady_clock::time_point now) { stream_.check_peer(now); }
 
   /// Queues whole frames. A large string is not copied.
   void send(std::string frames);

@@ -14,6 +14,8 @@ namespace cairn::net {
 class Listener {
  public:
   using Accepted = std::function<void(Socket)>;
+  /// Gets the address that the port has now, and why that may not be its name's; empty: it is.
+  using NameChecked = std::function<void(const SocketAddress& address, std::string trouble)>;
 
   explicit Listener(AsioLoop& loop) : loop_(loop) {}
   ~Listener() { stop(); }
@@ -21,15 +23,17 @@ class Listener {
   Listener& operator=(const Listener&) = delete;
 
   /// Takes the port "host:port", on any thread. An empty host means every interface, and port 0 a
-  /// free one. A name is looked up here, which may block. Fails with address_in_use and the like.
+  /// free one. A name is looked up here, which blocks for 12 s at most. Fails with address_in_use
+  /// and the like.
   [[nodiscard]] boost::system::result<void> open(const std::string& address);
   /// Returns the address that open() took.
   [[nodiscard]] const SocketAddress& address() const { return address_; }
 
   // These are called on the loop's thread, or while the loop does not run.
 
-  /// Hands each connection to `accepted` from now on, never inside this call.
-  void start(Accepted accepted);
+  /// Hands each connection to `accepted` from now on, never inside this call. A name other than
+  /// "localhost" is looked up again every few seconds, and the port moves when its address does.
+  void start(Accepted accepted, NameChecked checked = {});
   /// From hold() until resume(), new connections wait in the socket's queue.
   void hold();
   void resume();

@@ -121,6 +121,9 @@ void PeerSet::Impl::close_if_slow(ConnectionId id) {
     if (!self || self->stopped) return;
     const Link* const link = self->find(id);
     if (link == nullptr || link->state == Link::State::kUp) return;
+    const auto peer = self->peers.find(link->peer);
+    if (peer != self->peers.end() && link->dialled && link->state != Link::State::kRefused)
+      peer->second.trouble = "timeout";
     self->drop(id);
     self->drain();
   });

@@ -21,6 +21,7 @@ using boost::system::error_code;
 using boost::system::result;
 
 constexpr int kBacklog = 4096;
+constexpr std::chrono::seconds kVanishedAfter{30};
 
 error_code system_code(int number) {
   return {number, boost::system::system_category()};
@@ -32,20 +33,6 @@ class LookupCategory final : public boost::system::error_category {
   const char* name() const noexcept override { return "cairn.lookup"; }
   std::string message(int code) const override { return ::gai_strerror(code); }
 };
-
-result<SocketAddress> first_address(const HostPort& address, int family, int flags) {
-  addrinfo hints{};
-  hints.ai_family = family;
-  hints.ai_socktype = SOCK_STREAM;
-  hints.ai_flags = flags | AI_NUMERICSERV;
-  addrinfo* found = nullptr;
-  const std::string port = std::to_string(address.port);
-  if (const int error = ::getaddrinfo(address.host.c_str(), port.c_str(), &hints, &found))
-    return error_code(error, lookup_category());
-  const SocketAddress first(found->ai_addr, found->ai_addrlen);
-  ::freeaddrinfo(found);
-  return first;
-}
 
 }  // namespace
 
@@ -60,16 +47,26 @@ SocketAddress::SocketAddress(const sockaddr* address, std::size_t size)
 }
 
 std::optional<SocketAddress> SocketAddress::of_literal(const HostPort& address) {
-  const auto found = first_address(address, AF_UNSPEC, AI_NUMERICHOST);
-  if (!found) return std::nullopt;
-  return *found;
+  addrinfo hints{};
+  hints.ai_socktype = SOCK_STREAM;
+  hints.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV;
+  addrinfo* found = nullptr;
+  const std::string port = std::to_string(address.port);
+  if (::getaddrinfo(address.host.c_str(), port.c_str(), &hints, &found) != 0) return std::nullopt;
+  const SocketAddress first(found->ai_addr, found->ai_addrlen);
+  ::freeaddrinfo(found);
+  return first;
 }
 
-result<SocketAddress> SocketAddress::look_up(const HostPort& address) {
-  if (const auto literal = of_literal(address)) return *literal;
-  // "localhost" means 127.0.0.1 to most clients, whatever stands first in /etc/hosts.
-  if (auto found = first_address(address, AF_INET, 0)) return found;
-  return first_address(address, AF_UNSPEC, 0);
+bool SocketAddress::is_loopback() const {
+  const std::string digits = host();
+  return digits.starts_with("127.") || digits == "::1";
+}
+
+void SocketAddress::set_port(std::uint16_t port) {
+  const in_port_t bytes = htons(port);
+  std::memcpy(reinterpret_cast<char*>(&storage_) + offsetof(sockaddr_in, sin_port), &bytes,
+              sizeof bytes);
 }
 
 std::uint16_t SocketAddress::port() const {
@@ -109,14 +106,19 @@ result<Socket> Socket::own(int descriptor) {
   return socket;
 }
 
-result<Socket> Socket::listen(const SocketAddress& address) {
+result<Socket> Socket::bind(const SocketAddress& address) {
   auto socket = own(port::open_socket(address.storage_.ss_family, SOCK_STREAM));
   if (!socket) return socket;
   socket->set(SOL_SOCKET, SO_REUSEADDR, 1);
-  if (::bind(socket->descriptor_, address.data(), address.size_) != 0 ||
-      ::listen(socket->descriptor_, kBacklog) != 0) {
-    return system_code(errno);
-  }
+  if (::bind(socket->descriptor_, address.data(), address.size_) != 0) return system_code(errno);
+  return socket;
+}
+
+result<Socket> Socket::listen(const SocketAddress& address) {
+  auto socket = bind(address);
+  if (!socket) return socket;
+  port::set_keep_alive_timeout(socket->descriptor_, kVanishedAfter);
+  if (::listen(socket->descriptor_, kBacklog) != 0) return system_code(errno);
   return socket;
 }
 
@@ -142,7 +144,7 @@ std::optional<error_code> Socket::connect_outcome() const {
   if (::getsockopt(descriptor_, SOL_SOCKET, SO_ERROR, &error, &size) != 0) error = errno;
   if (error != 0) return system_code(error);
   SocketAddress remote;
-  if (::getpeername(descriptor_, remote.data(), &remote.size_) != 0) return std::nullopt;
+  if (::getpeername(descriptor_, remote.writable(), &remote.size_) != 0) return std::nullopt;
   // A socket that dials an unused port of the ephemeral range may be connected to itself.
   if (remote.text() == local_address().text()) return system_code(ECONNREFUSED);
   return error_code();
@@ -150,14 +152,18 @@ std::optional<error_code> Socket::connect_outcome() const {
 
 SocketAddress Socket::local_address() const {
   SocketAddress local;
-  ::getsockname(descriptor_, local.data(), &local.size_);
+  ::getsockname(descriptor_, local.writable(), &local.size_);
   return local;
 }
 
 SocketAddress Socket::remote_address() const {
   SocketAddress remote;
-  ::getpeername(descriptor_, remote.data(), &remote.size_);
+  ::getpeername(descriptor_, remote.writable(), &remote.size_);
   return remote;
+}
+
+bool Socket::peer_has_vanished() const {
+  return port::is_peer_silent(descriptor_, kVanishedAfter);
 }
 
 void Socket::set(int level, int option, int value) const {

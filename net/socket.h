@@ -23,21 +23,24 @@ class SocketAddress {
 
   /// Returns nothing if the host is a name. Never blocks.
   [[nodiscard]] static std::optional<SocketAddress> of_literal(const HostPort& address);
-  /// Looks a name up, which may block, and prefers IPv4. Errors are of lookup_category().
-  [[nodiscard]] static boost::system::result<SocketAddress> look_up(const HostPort& address);
 
+  [[nodiscard]] int family() const { return storage_.ss_family; }
+  [[nodiscard]] bool is_loopback() const;
   [[nodiscard]] std::uint16_t port() const;
+  void set_port(std::uint16_t port);
   /// Returns "127.0.0.1" or "::1", or nothing if there is no address.
   [[nodiscard]] std::string host() const;
   /// Returns "127.0.0.1:80" or "[::1]:80".
   [[nodiscard]] std::string text() const;
 
- private:
-  friend class Socket;
-  [[nodiscard]] sockaddr* data() { return reinterpret_cast<sockaddr*>(&storage_); }
   [[nodiscard]] const sockaddr* data() const {
     return reinterpret_cast<const sockaddr*>(&storage_);
   }
+  [[nodiscard]] socklen_t size() const { return size_; }
+
+ private:
+  friend class Socket;
+  [[nodiscard]] sockaddr* writable() { return reinterpret_cast<sockaddr*>(&storage_); }
 
   sockaddr_storage storage_{};
   socklen_t size_ = sizeof storage_;
@@ -53,6 +56,9 @@ class Socket {
   Socket& operator=(Socket&& other) noexcept;
   ~Socket() { close(); }
 
+  /// Fails as listen() would, but lets no connection in.
+  [[nodiscard]] static boost::system::result<Socket> bind(const SocketAddress& address);
+  /// The connections that it accepts break when they are quiet and the other machine has gone.
   [[nodiscard]] static boost::system::result<Socket> listen(const SocketAddress& address);
   /// Takes the next connection of a listening socket, or fails with operation_would_block.
   [[nodiscard]] boost::system::result<Socket> accept() const;
@@ -66,6 +72,8 @@ class Socket {
   [[nodiscard]] SocketAddress local_address() const;
   /// Returns the other end's address, which is empty once the connection is gone.
   [[nodiscard]] SocketAddress remote_address() const;
+  /// Says whether the other machine has long stopped acknowledging what is sent to it.
+  [[nodiscard]] bool peer_has_vanished() const;
 
   // The options are set on a best-effort basis: a connection works without them.
   void set_no_delay() const;

@@ -9,12 +9,17 @@
 #include <utility>
 
 #include "net/address.h"
+#include "net/lookup_failures.h"
+#include "net/name_lookup.h"
 #include "net/tls_layer.h"
 
 namespace cairn::net {
 namespace {
 
 constexpr std::size_t kPiecesPerCall = 64;
+/// A dial then ends, so that its owner can say why, and the next dial has its whole time.
+constexpr std::chrono::milliseconds kLookupWaitMax{1000};
+constexpr std::chrono::seconds kPeerCheckEvery{5};
 
 const char* dial_failure(const boost::system::error_code& error) {
   if (error.value() == ETIMEDOUT) return "timeout";
@@ -25,9 +30,12 @@ const char* dial_failure(const boost::system::error_code& error) {
 }  // namespace
 
 struct Stream::Dial {
-  AsioLoop::Lookup lookup;
+  AsioLoop::Lookup lookup;  // It is null once there are addresses.
+  bool lookup_failed = false;
   std::vector<SocketAddress> addresses;
   std::size_t tried = 0;
+  std::vector<Socket> attempts;  // The first that connects becomes the stream's socket.
+  boost::system::error_code last_error;
 };
 
 struct Stream::Gather {
@@ -44,7 +52,8 @@ Stream::~Stream() = default;
 void Stream::adopt(Socket socket, const std::shared_ptr<void>& holder,
                    std::shared_ptr<TlsContext> tls) {
   holder_ = holder;
-  if (!watch(std::move(socket))) return fail_soon("closed");
+  if (!watch(socket)) return fail_soon("closed");
+  socket_ = std::move(socket);
   state_ = State::kConnected;
   if (!tls) return;
   may_be_plain_ = tls->settings().accepts_plain;
@@ -56,11 +65,10 @@ const TlsSession* Stream::tls() const {
   return tls_ ? tls_->session() : nullptr;
 }
 
-bool Stream::watch(Socket socket) {
+bool Stream::watch(const Socket& socket) {
   Watcher* const watcher = this;
   if (!poller_.add(socket.descriptor(), {holder_.lock(), watcher})) return false;
-  socket_ = std::move(socket);
-  socket_.set_no_delay();
+  socket.set_no_delay();
   return true;
 }
 
@@ -73,36 +81,85 @@ void Stream::dial(const std::string& address, const std::shared_ptr<void>& holde
   if (!target) return fail_soon("refused");
   dial_ = std::make_unique<Dial>();
   if (const auto literal = SocketAddress::of_literal(*target)) return connect_to({*literal});
-  dial_->lookup = loop_.look_up(*target, [this, weak = holder_](std::vector<SocketAddress> found) {
+  look_up(*target);
+}
+
+bool Stream::is_finding_address() const {
+  return dial_ && (dial_->lookup || dial_->tried < dial_->addresses.size());
+}
+
+void Stream::continue_dial_after(std::chrono::milliseconds delay, std::function<void()> step) {
+  loop_.call_after(delay, [this, weak = holder_, step = std::move(step)] {
+    if (const auto alive = weak.lock(); alive && dial_) step();
+  });
+}
+
+void Stream::look_up(const HostPort& name) {
+  dial_->lookup = loop_.look_up(name, [this, weak = holder_](LookupResult found) {
     const auto alive = weak.lock();
-    if (alive && state_ == State::kDialling) connect_to(std::move(found));
+    if (!alive) return;
+    dial_->lookup_failed = found.error.failed();
+    connect_to(std::move(found.addresses));
+  });
+  continue_dial_after(kLastAddressesAfter, [this, name] {
+    if (!dial_->lookup) return;
+    if (auto last = last_addresses(name); !last.empty()) connect_to(std::move(last));
+  });
+  continue_dial_after(kLookupWaitMax, [this] {
+    if (dial_->lookup) fail(kLookupPending.reason);
   });
 }
 
 void Stream::connect_to(std::vector<SocketAddress> addresses) {
-  if (addresses.empty()) return fail_soon("unresolved");
+  dial_->lookup.reset();
+  dial_->attempts.reserve(addresses.size());
   dial_->addresses = std::move(addresses);
-  connect_to_next({});
+  connect_to_next();
 }
 
-void Stream::connect_to_next(boost::system::error_code last_error) {
-  drop_socket();
-  while (dial_->tried < dial_->addresses.size()) {
-    auto socket = Socket::connect(dial_->addresses[dial_->tried++]);
-    if (!socket) {
-      last_error = socket.error();
-    } else if (watch(std::move(*socket))) {
-      return;
+void Stream::connect_to_next() {
+  Dial& dial = *dial_;
+  while (dial.tried < dial.addresses.size()) {
+    auto socket = Socket::connect(dial.addresses[dial.tried++]);
+    if (!socket) dial.last_error = socket.error();
+    if (!socket || !watch(*socket)) continue;
+    dial.attempts.push_back(std::move(*socket));
+    if (dial.tried == dial.addresses.size()) return;
+    return continue_dial_after(kNextAddressAfter, [this, tried = dial.tried] {
+      if (dial_->tried == tried) connect_to_next();
+    });
+  }
+  if (dial.attempts.empty())
+    fail_soon(dial.lookup_failed ? kUnresolved.reason : dial_failure(dial.last_error));
+}
+
+void Stream::end_dial() noexcept {
+  if (!dial_) return;
+  for (Socket& attempt : dial_->attempts) drop(attempt);
+  dial_.reset();
+}
+
+/// An event does not say which attempt it is about. What a loser's event has made of `readable_`
+/// costs one read in vain.
+void Stream::finish_connect() {
+  for (Socket& attempt : dial_->attempts) {
+    const auto outcome = attempt.connect_outcome();
+    if (!outcome) {
+      poller_.await(attempt.descriptor(), {.write = true});
+    } else if (outcome->failed()) {
+      dial_->last_error = *outcome;
+      drop(attempt);
+    } else {
+      socket_ = std::move(attempt);
+      break;
     }
   }
-  fail_soon(dial_failure(last_error));
-}
-
-void Stream::finish_connect() {
-  const auto outcome = socket_.connect_outcome();
-  if (!outcome) return poller_.await(socket_.descriptor(), {.write = true});
-  if (outcome->failed()) return connect_to_next(*outcome);
-  dial_.reset();
+  if (!socket_.is_open()) {
+    if (std::erase_if(dial_->attempts, [](const Socket& one) { return !one.is_open(); }) > 0)
+      connect_to_next();
+    return;
+  }
+  end_dial();
   if (!tls_) return announce_connected();
   state_ = State::kSecuring;
   tls_->begin();
@@ -249,19 +306,27 @@ bool Stream::end_output() {
   return connected();
 }
 
-void Stream::drop_socket() noexcept {
-  if (!socket_.is_open()) return;
-  poller_.remove(socket_.descriptor());
-  socket_.close();
-  readable_ = end_seen_ = false;
+void Stream::check_peer(std::chrono::steady_clock::time_point now) {
+  if (!connected() || now < next_peer_check_) return;
+  next_peer_check_ = now + kPeerCheckEvery;
+  if (!socket_.peer_has_vanished()) return;
+  socket_.set_reset_on_close();
+  fail_soon("closed");
+}
+
+void Stream::drop(Socket& socket) noexcept {
+  if (!socket.is_open()) return;
+  poller_.remove(socket.descriptor());
+  socket.close();
 }
 
 void Stream::close() noexcept {
   state_ = State::kClosed;
   unsent_ = 0;
-  dial_.reset();
+  end_dial();
   plain_count_.reset();
-  drop_socket();
+  drop(socket_);
+  readable_ = end_seen_ = false;
 }
 
 void Stream::fail(const char* reason) {

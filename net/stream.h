@@ -7,8 +7,10 @@
 #pragma once
 
 #include <boost/system/error_code.hpp>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <span>
 #include <string>
@@ -37,8 +39,8 @@ class Stream final : private Poller::Watcher {
     virtual void on_sent() = 0;
     /// Answers notify_at_turn_end().
     virtual void on_turn_end() {}
-    /// The stream has closed itself. `reason` is "closed" or, for a dial, "refused", "unresolved",
-    /// "unreachable" or "timeout"; or one of the words of net/tls_failures.h.
+    /// The stream has closed itself. `reason` is "closed" or, for a dial, "refused", "unreachable"
+    /// or "timeout"; or one of the words of net/lookup_failures.h and net/tls_failures.h.
     virtual void on_failed(const char* reason) = 0;
 
    protected:
@@ -57,9 +59,12 @@ class Stream final : private Poller::Watcher {
              std::shared_ptr<TlsContext> tls = {});
   /// See TlsSession::accept_http2(). Call it before adopt().
   void accept_http2() { accepts_http2_ = true; }
-  /// Starts by connecting to "host:port". The addresses of a name are tried in turn.
+  /// Starts by connecting to "host:port". The addresses of a name are tried in overlap, and its
+  /// last good ones while its look-up is slow or fails. Without any, the dial waits for a second.
   void dial(const std::string& address, const std::shared_ptr<void>& holder,
             std::shared_ptr<TlsContext> tls = {});
+  /// Says whether the dial waits for a look-up, or has addresses that it has not tried yet.
+  [[nodiscard]] bool is_finding_address() const;
   /// Tells of the other end's certificate. It is null without TLS, and during the handshake.
   [[nodiscard]] const TlsSession* tls() const;
   /// It is true also while an accepted connection has not shown yet whether it speaks TLS.
@@ -87,6 +92,10 @@ class Stream final : private Poller::Watcher {
   /// Returns the bytes that the kernel has taken since the start.
   [[nodiscard]] std::uint64_t bytes_sent() const;
 
+  /// Keep-alive probes watch only a quiet connection. A server calls this regularly, so that the
+  /// stream also fails when bytes are sent to a machine that has gone.
+  void check_peer(std::chrono::steady_clock::time_point now);
+
   /// Says that nothing more will be sent; reading goes on. Returns false if the connection is gone.
   bool end_output();
   /// Closes at once and drops what is unsent.
@@ -103,10 +112,14 @@ class Stream final : private Poller::Watcher {
   void on_send_result(int result) override;
   void on_turn_end() override;
 
-  [[nodiscard]] bool watch(Socket socket);
-  void drop_socket() noexcept;
+  [[nodiscard]] bool watch(const Socket& socket);
+  void drop(Socket& socket) noexcept;
+  /// Runs `step` after the delay, unless the dial has ended.
+  void continue_dial_after(std::chrono::milliseconds delay, std::function<void()> step);
+  void look_up(const HostPort& name);
+  void end_dial() noexcept;
   void connect_to(std::vector<SocketAddress> addresses);
-  void connect_to_next(boost::system::error_code last_error);
+  void connect_to_next();
   void finish_connect();
   void announce_connected();
   void choose_by_first_byte();
@@ -128,6 +141,7 @@ class Stream final : private Poller::Watcher {
   Socket socket_;
   std::unique_ptr<Dial> dial_;
   std::unique_ptr<TlsLayer> tls_;
+  std::chrono::steady_clock::time_point next_peer_check_{};
   bool accepts_http2_ = false;
   bool may_be_plain_ = false;          // The first byte has not come yet.
   std::shared_ptr<void> plain_count_;  // See TlsContext::count_plain_connection().

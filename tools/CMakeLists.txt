@@ -33,7 +33,7 @@ cairn_compile_alone(lib/client/http_message.cc)  # the only one that includes Be
 target_include_directories(cairn_tools SYSTEM PRIVATE ${CAIRN_TOMLPLUSPLUS_INCLUDE_DIR})
 target_link_libraries(cairn_tools PUBLIC cairn::net_tls cairn::http_text Boost::headers Boost::json
                                          Threads::Threads
-                      PRIVATE cairn::kv_command cairn::wal)
+                      PRIVATE cairn::kv_command cairn::net_stream cairn::wal)
 
 # All of kvd but its main(), which a test replaces to give it a faulty disk.
 cairn_library(server

@@ -145,6 +145,7 @@ Time Connection::write_deadline(const Protocol::Delays& delays, Time now) {
 }
 
 Connection::Status Connection::poll(Time now) {
+  stream_.check_peer(now);
   if (closing_since_) return {Phase::kClosing, *closing_since_};
   if (!protocol_) return {Phase::kHandshake, accepted_};
   if (over_limit_ && !draining_) return {Phase::kOverLimit, accepted_};

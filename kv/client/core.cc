@@ -414,7 +414,7 @@ void Core::look_at_links(Micros moment) {
     links.insert(links.end(), door->links.begin(), door->links.end());
   for (const auto& link : links) {
     if (!link->up()) {
-      if (moment >= link->begun() + options_.dial_timeout) link->lose("no hello in time");
+      if (link->has_dialled_for(options_.dial_timeout)) link->lose("no hello in time");
       continue;
     }
     if (link->in_flight() == 0 || moment < link->heard_at() + options_.stall_timeout) continue;

@@ -19,6 +19,11 @@ Link::~Link() {
   stream_->close();
 }
 
+bool Link::has_dialled_for(Micros timeout) {
+  if (stream_->is_finding_address()) begun_ = host_.now();
+  return host_.now() >= begun_ + timeout;
+}
+
 // --- requests ----------------------------------------------------------------------------------
 
 bool Link::has_room(std::size_t bytes) const {

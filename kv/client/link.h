@@ -53,7 +53,9 @@ class Link final : public net::FrameStream::Owner {
   [[nodiscard]] bool owes() const { return in_flight_ > waits_ || pinged_; }
   [[nodiscard]] std::uint16_t protocol() const { return limits_.protocol; }
   [[nodiscard]] NodeNumber node() const { return node_; }
-  [[nodiscard]] Micros begun() const { return begun_; }
+  /// Says whether the connection has taken `timeout` since it began to try its last address. Call
+  /// it regularly until the link is up.
+  [[nodiscard]] bool has_dialled_for(Micros timeout);
   /// When the last bytes came, or the node began to owe an answer.
   [[nodiscard]] Micros heard_at() const { return heard_at_; }
   /// There is place for one more request of so many bytes.

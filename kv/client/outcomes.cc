@@ -8,6 +8,7 @@
 
 #include "kv/client/core.h"
 #include "kv/requests/codec.h"
+#include "net/lookup_failures.h"
 #include "net/tls_failures.h"
 
 namespace cairn::kv::client {
@@ -285,13 +286,14 @@ void Core::link_lost(Link& link, std::vector<CallPtr> calls, const std::string& 
   Door* const door = routes_.door_of(link);
   if (door != nullptr) {
     routes_.avoid(link, Micros{0});
-    ++door->failures;
+    if (why != net::kLookupPending.reason) ++door->failures;
     const bool foreign = why == "foreign_cluster";
     door->dial_after = std::max(
         door->dial_after,
         now() + (foreign ? kForeignFor : std::min(kDialPauseMax, budget_.pause(door->failures))));
     if (door->last_failure.empty() || why != "closed")
-      door->last_failure = net::tls_explanation(why).value_or(why);
+      door->last_failure =
+          net::lookup_explanation(why).value_or(net::tls_explanation(why).value_or(why));
     for (auto& one : door->links)
       if (one.get() == &link) gone_.push_back(std::move(one));
     std::erase(door->links, nullptr);

@@ -246,6 +246,7 @@ void DoorConnection::recharge() {
 // --- deadlines, and the end ----------------------------------------------------------------------
 
 DoorConnection::Status DoorConnection::poll(Time now) {
+  stream_->check_peer(now);
   if (owes_map_) say_map();
   recharge();
   if (state_ == State::kClosing) return {Phase::kClosing, since_};

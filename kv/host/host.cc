@@ -183,7 +183,6 @@ Result<void> Host::start() {
     if (!node) return node.error();
     node_ = std::move(*node);
     if (auto listening = open_door(); !listening) return listening.error();
-    const wal::BlockedSignals for_resolvers;  // a peer's name is looked up on a thread of Asio's
     watchdog_.start(thread_name("watch"));
     Result<void> started = node_->start();
     if (started) changes_.start();
@@ -206,8 +205,12 @@ Result<std::shared_ptr<Node>> Host::open_node() {
 }
 
 void Host::make_transport() {
+  const auto warn = [this](const std::string& text) {
+    if (options_.log)
+      options_.log({LogLine::Level::kWarning, text, "peer_address", options_.node_id});
+  };
   transport_ = std::make_unique<net::AsioTransport>(
-      loop_, options_.peer, net::AsioTransportLimits(), certificates_.peers());
+      loop_, options_.peer, net::AsioTransportLimits(), certificates_.peers(), warn);
 }
 
 /// It listens now and is served when the loop runs.
@@ -284,7 +287,11 @@ NodeSeams Host::seams() {
   seams.direct_reads = &direct_reads_;
   seams.may_compress = true;
   seams.log_level = log_level_;
-  seams.add_warnings = [this](std::vector<NodeWarning>& out) { certificates_.add_warnings(out); };
+  seams.add_warnings = [this](std::vector<NodeWarning>& out) {
+    certificates_.add_warnings(out);
+    if (transport_ && !transport_->listen_warning().empty())
+      out.push_back({transport_->listen_warning()});
+  };
   seams.reopen = [this] { reopen(); };
   seams.hold_keep_alives = [this](std::chrono::microseconds time) { keep_alives_.hold_for(time); };
   return seams;

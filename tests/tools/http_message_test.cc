@@ -174,16 +174,13 @@ class Listening {
     EXPECT_EQ(::bind(socket_, reinterpret_cast<sockaddr*>(&at_), size), 0);
     EXPECT_EQ(::listen(socket_, 1), 0);
     EXPECT_EQ(::getsockname(socket_, reinterpret_cast<sockaddr*>(&at_), &size), 0);
-    info.ai_family = AF_INET;
-    info.ai_socktype = SOCK_STREAM;
-    info.ai_addr = reinterpret_cast<sockaddr*>(&at_);
-    info.ai_addrlen = size;
+    address = {reinterpret_cast<sockaddr*>(&at_), size};
   }
   ~Listening() { close(); }
   void close() {
     if (socket_ >= 0) ::close(std::exchange(socket_, -1));
   }
-  addrinfo info{};
+  net::SocketAddress address;
 
  private:
   int socket_;
@@ -194,9 +191,8 @@ class Listening {
 TEST(HttpClient, NameWithSeveralAddresses_FirstThatAnswersIsTaken) {
   Listening gone, there;
   gone.close();
-  gone.info.ai_next = &there.info;
   std::string error;
-  const int socket = begin_connect(&gone.info, error);
+  const int socket = begin_connect(std::vector{gone.address, there.address}, error);
   ASSERT_GE(socket, 0) << error;
   pollfd wait{socket, POLLOUT, 0};
   EXPECT_EQ(::poll(&wait, 1, 10'000), 1);

@@ -137,12 +137,12 @@ std::optional<std::string_view> Call::next_message() {
   return frame.message;
 }
 
-Connection::Connection(Endpoint endpoint)
+Connection::Connection(Endpoint endpoint, std::chrono::milliseconds lookup_timeout)
     : endpoint_(std::move(endpoint)),
       authority_(endpoint_.authority()),
       session_(SessionCallbacks::new_session(this)) {
   std::string error;
-  socket_ = begin_connect(endpoint_, error);
+  socket_ = begin_connect(endpoint_, error, lookup_timeout);
   if (socket_ < 0) fail(error);
 }
 

@@ -14,7 +14,7 @@
 #include "http/etcd/wire/methods.h"
 #include "http/etcd/wire/status.h"
 #include "net/tls_session.h"
-#include "tools/lib/client/http_message.h"
+#include "tools/lib/client/http_client.h"
 
 struct nghttp2_session;
 
@@ -59,7 +59,7 @@ class Call {
 class Connection {
  public:
   /// Begins to connect. Calls may be started at once; they show the endpoint's token.
-  explicit Connection(Endpoint endpoint);
+  explicit Connection(Endpoint endpoint, std::chrono::milliseconds lookup_timeout = kLookupTimeout);
   ~Connection();
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;

@@ -14,4 +14,12 @@ namespace cairn::port {
 /// far as the system has options for that.
 void set_dead_peer_timeout(int socket, std::chrono::milliseconds timeout) noexcept;
 
+/// Has the system probe a quiet TCP connection, and break it once it has been silent for `timeout`.
+/// The connections of a listening socket inherit this.
+void set_keep_alive_timeout(int socket, std::chrono::seconds timeout) noexcept;
+/// Says whether the other machine has ignored all that was sent to it for `timeout`. A program that
+/// only reads nothing does not count, as its machine still answers. Where the system does not tell,
+/// the answer is false.
+[[nodiscard]] bool is_peer_silent(int socket, std::chrono::seconds timeout) noexcept;
+
 }  // namespace cairn::port

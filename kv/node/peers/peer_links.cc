@@ -8,6 +8,7 @@
 
 #include "kv/command/feature_level.h"
 #include "kv/replica/seams.h"
+#include "net/lookup_failures.h"
 #include "net/tls_failures.h"
 
 namespace cairn::kv {
@@ -26,7 +27,7 @@ std::string trouble_text(const char* reason) {
   if (std::strcmp(reason, "timeout") == 0) return "no answer in time";
   if (std::strcmp(reason, "closed") == 0) return "it closed the connection";
   if (std::strcmp(reason, "unreachable") == 0) return "no route to host";
-  if (std::strcmp(reason, "unresolved") == 0) return "its name does not resolve";
+  if (const auto text = net::lookup_explanation(reason)) return std::string(*text);
   if (std::strcmp(reason, "garbage") == 0 || std::strcmp(reason, "wrong_door") == 0)
     return "what answers there is not a node's peer port, or it speaks TLS";
   return std::string(net::tls_explanation(reason).value_or(reason));

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "kv/command/lease_id.h"
+#include "net/lookup_failures.h"
 
 namespace cairn::kv {
 namespace {
@@ -32,6 +33,19 @@ std::string unreachable(const std::vector<HealthFacts::Peer>& peers) {
       all += (all.empty() ? "node " : ", node ") + std::to_string(peer.node) + " (" + peer.address +
              ")";
   return all;
+}
+
+/// Such a node may well be running, so nobody should be advised to give it up.
+bool lacks_address(const HealthFacts::Peer& peer) {
+  return peer.trouble == net::kUnresolved.sentence || peer.trouble == net::kLookupPending.sentence;
+}
+
+std::string advice_for_quorum(const std::vector<HealthFacts::Peer>& peers) {
+  const std::string missing = unreachable(peers);
+  if (missing.empty()) return "all nodes are connected, so one should be elected soon";
+  if (std::ranges::any_of(peers, lacks_address))
+    return "check the name servers, and the names of " + missing;
+  return "start " + missing + ", or if a majority is lost for good: kvctl recover";
 }
 
 std::string advice_for_missing(NodeNumber node, bool founded) {
@@ -129,6 +143,7 @@ void HealthLog::look_at_peers(const HealthFacts& facts, Micros now) {
     else
       say(LogLine::Level::kWarning, "peer_down",
           who + " cannot be reached" + (peer.trouble.empty() ? "" : ": " + peer.trouble) + "; " +
+              (lacks_address(peer) ? "check the name servers first, then " : "") +
               advice_for_missing(peer.node, facts.founded));
   }
 }
@@ -139,13 +154,9 @@ void HealthLog::look_at_leaders(const HealthFacts& facts, Micros now) {
       say(LogLine::Level::kInfo, "quorum_found",
           "every partition here has a leader again, after " + span_text(*lasted));
     } else {
-      const std::string missing = unreachable(facts.peers);
       say(LogLine::Level::kError, "quorum_lost",
           group_list(facts.leaderless, map_) + (facts.leaderless.size() == 1 ? " has" : " have") +
-              " no leader: writes there fail; " +
-              (missing.empty()
-                   ? "all nodes are connected, so one should be elected soon"
-                   : "start " + missing + ", or if a majority is lost for good: kvctl recover"));
+              " no leader: writes there fail; " + advice_for_quorum(facts.peers));
     }
   }
   if (leads_.look(facts.leads, now))

@@ -6,6 +6,7 @@
 #include <random>
 #include <thread>
 
+#include "net/name_lookup.h"
 #include "tools/lib/text/json_view.h"
 #include "tools/lib/text/units.h"
 
@@ -75,6 +76,9 @@ std::string random_idempotency_key() {
 ClusterClient::ClusterClient(std::vector<Endpoint> endpoints, std::chrono::milliseconds timeout)
     : timeout_(timeout) {
   for (Endpoint& endpoint : endpoints) {
+    // Each endpoint gets only a share of the timeout, so slow look-ups must run side by side.
+    if (endpoints.size() > 1)
+      (void)net::begin_lookup({endpoint.host, endpoint.port}, [](const net::LookupResult&) {});
     clients_.push_back(std::make_unique<HttpClient>(std::move(endpoint)));
   }
 }

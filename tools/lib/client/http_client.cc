@@ -1,7 +1,6 @@
 #include "tools/lib/client/http_client.h"
 #include "net/tls_failures.h"
 
-#include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
@@ -15,10 +14,14 @@
 #include <stdexcept>
 #include <utility>
 
+#include "net/lookup_failures.h"
+#include "net/name_lookup.h"
 #include "wal/port/sockets.h"
 
 namespace cairn::tools {
 namespace {
+
+using net::kNextAddressAfter;
 
 constexpr std::chrono::seconds kProbeEvery{2};
 constexpr std::chrono::seconds kProbeTimeout{3};
@@ -28,8 +31,6 @@ constexpr std::size_t kPieceBytes = 64u << 10;
 std::string tls_failure_text(std::string_view reason) {
   return std::string(net::tls_explanation(reason).value_or(reason));
 }
-
-constexpr std::chrono::milliseconds kNextAddressAfter{250};
 
 std::string error_text(int error) {
   return std::strerror(error);
@@ -57,33 +58,27 @@ bool wait_for(int socket, short events, std::chrono::steady_clock::time_point de
 
 }  // namespace
 
-int begin_connect(const Endpoint& endpoint, std::string& error) {
-  addrinfo hints{};
-  hints.ai_socktype = SOCK_STREAM;
-  addrinfo* found = nullptr;
-  const std::string port = std::to_string(endpoint.port);
-  if (const int code = ::getaddrinfo(endpoint.host.c_str(), port.c_str(), &hints, &found)) {
-    error = ::gai_strerror(code);
-    return -1;
-  }
-  const int socket = begin_connect(found, error);
-  ::freeaddrinfo(found);
-  return socket;
+int begin_connect(const Endpoint& endpoint, std::string& error,
+                  std::chrono::milliseconds lookup_timeout) {
+  const auto found = net::look_up({endpoint.host, endpoint.port}, lookup_timeout);
+  if (found) return begin_connect(*found, error);
+  error = std::string(net::kUnresolved.sentence) + ": " + found.error().message();
+  return -1;
 }
 
-int begin_connect(const addrinfo* addresses, std::string& error) {
-  for (const addrinfo* to = addresses; to != nullptr; to = to->ai_next) {
-    const int socket = port::open_socket(to->ai_family, to->ai_socktype, to->ai_protocol);
+int begin_connect(const std::vector<net::SocketAddress>& addresses, std::string& error) {
+  for (const net::SocketAddress& to : addresses) {
+    const int socket = port::open_socket(to.family(), SOCK_STREAM);
     if (socket < 0) {
       error = error_text(errno);
       continue;
     }
     const int on = 1;
     ::setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-    const bool begun = ::connect(socket, to->ai_addr, to->ai_addrlen) == 0 || errno == EINPROGRESS;
+    const bool begun = ::connect(socket, to.data(), to.size()) == 0 || errno == EINPROGRESS;
     if (!begun) {
       error = error_text(errno);
-    } else if (to->ai_next == nullptr) {
+    } else if (&to == &addresses.back()) {
       return socket;
     } else if (!wait_for(socket, POLLOUT, std::chrono::steady_clock::now() + kNextAddressAfter)) {
       error = "no connection in time";
@@ -111,7 +106,8 @@ void HttpClient::close() {
 
 std::string HttpClient::connect(Deadline deadline) {
   std::string error;
-  socket_ = begin_connect(endpoint_, error);
+  const auto left = deadline - std::chrono::steady_clock::now();
+  socket_ = begin_connect(endpoint_, error, std::chrono::ceil<std::chrono::milliseconds>(left));
   if (socket_ < 0) return error;
   if (!wait_for(socket_, POLLOUT, deadline)) return "no connection in time";
   error = connect_result(socket_);

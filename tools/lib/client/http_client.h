@@ -1,18 +1,21 @@
 // One kept-alive connection and plain, waiting calls: what a command line tool needs.
 #pragma once
 
-#include <netdb.h>
-
 #include <chrono>
 #include <functional>
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
+#include "net/socket.h"
 #include "net/tls_session.h"
 #include "tools/lib/client/http_message.h"
 
 namespace cairn::tools {
+
+/// It is enough for the system's resolver to pass over a name server that is down.
+inline constexpr std::chrono::seconds kLookupTimeout{7};
 
 /// What became of a request.
 struct Exchange {
@@ -71,9 +74,11 @@ class HttpClient {
 
 /// Opens a non-blocking TCP connection; the answer is a descriptor that becomes writable once it is
 /// made, or a negative number and `error`. A name may have several addresses: all but the last are
-/// given a moment each.
-[[nodiscard]] int begin_connect(const Endpoint& endpoint, std::string& error);
-[[nodiscard]] int begin_connect(const addrinfo* addresses, std::string& error);
+/// given a moment each. A look-up that outlasts its timeout goes on, for the next call.
+[[nodiscard]] int begin_connect(const Endpoint& endpoint, std::string& error,
+                                std::chrono::milliseconds lookup_timeout = kLookupTimeout);
+[[nodiscard]] int begin_connect(const std::vector<net::SocketAddress>& addresses,
+                                std::string& error);
 /// What getsockopt(SO_ERROR) says of it, as text; empty: connected.
 [[nodiscard]] std::string connect_result(int socket);
 
