@@ -39,7 +39,7 @@ Guest::Guest(const HandlerContext& server, kv::Credentials credentials,
                server.own_metrics,
                server.close_connections,
                server.watchers_over_budget,
-               [&store = server.backend] { return store.not_ready_reasons().empty(); }} {}
+               [&store = server.backend] { return store.takes_requests(); }} {}
 
 std::uint64_t Guest::identity() const {
   // Users get the even numbers, and credentials that name none the odd ones.

@@ -26,13 +26,15 @@ class IoThread;
 /// See IoThreads::start(). They live as long as the store.
 [[nodiscard]] Result<std::vector<IoThread*>> io_threads_of(const Store& store, std::size_t count);
 
-// On another thread than the loop's, these four wait for the loop.
+// On another thread than the loop's, these five wait for the loop.
 
 /// Runs a callback of the program, unless the store has stopped.
 void run_on_loop(const Store& store, const std::function<void()>& callback);
 /// Returns the id of the user for whom a handle from Store::as() acts, or 0 if there is none.
 [[nodiscard]] std::uint64_t user_of(const Store& store);
 [[nodiscard]] bool leads_a_partition(const Store& store);
+/// Says whether the node is ready, or serves reads and deletes on a full disk like all the others.
+[[nodiscard]] bool takes_requests(const Store& store);
 [[nodiscard]] std::uint64_t date_ms_of(const Store& store);
 
 // These three are cheap enough for every request. Only the loop's thread may call them.

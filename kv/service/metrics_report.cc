@@ -39,8 +39,7 @@ std::vector<Sample> report_metrics(const Services& parts) {
   std::vector<Sample> samples;
   Samples out(samples);
   const NodeStatus status = report_status(parts, nullptr);
-  out.gauge("cairn_ready", "1 while /readyz says that this node is ready",
-            status.not_ready.empty());
+  out.gauge("cairn_ready", "1 while this node is ready", status.not_ready.empty());
   for (const auto& [group, r] : parts.replicas) {
     if (group == kMetadataGroup || !r->leads()) continue;
     if (group > parts.routes.partitions()) continue;  // It is outside the map.

@@ -353,6 +353,10 @@ std::vector<std::string> Node::not_ready_reasons(Caller who) const {
   return report_not_ready(*parts_);
 }
 
+bool Node::takes_requests() const {
+  return kv::takes_requests(*parts_);
+}
+
 Result<bool> Node::has_started() const {
   return kv::has_started(*parts_);
 }

@@ -124,6 +124,8 @@ class Node {
   /// Tells `done` whether the group's replica here has reached a read index that was asked for now.
   void await_read_index(raft::GroupId group, Timeout timeout, std::function<void(bool)> done);
   [[nodiscard]] bool leads_a_partition() const;
+  /// Says whether a load balancer should send requests here.
+  [[nodiscard]] bool takes_requests() const;
   /// Calls `done` once the first partition's replica here has applied the revision of a write that
   /// this node has made, or cannot.
   void catch_up(Revision written, Timeout timeout, std::function<void()> done);

@@ -7,6 +7,7 @@
 
 #include "cairn/kv/config.h"
 #include "kv/cluster/placement/cluster_record.h"
+#include "kv/command/open_ports.h"
 #include "kv/engine/engine.h"
 #include "kv/node/peers/known_leader.h"
 #include "kv/replica/lifecycle.h"
@@ -70,11 +71,20 @@ void add_cut_off_warning(const Services& parts, std::vector<NodeWarning>& warnin
                         true});
 }
 
+/// A node without a copy of the policy may still know that its cluster has access control.
+void add_open_ports_warning(const Services& parts, std::vector<NodeWarning>& warnings) {
+  std::string text = open_ports_warning(parts.runtime.options());
+  if (!text.empty() && !parts.access.copy.shared()->enabled &&
+      !parts.access.stand_in.refuse({.kind = Intent::Kind::kInspect}, {}))
+    warnings.push_back({std::move(text)});
+}
+
 /// Adds the warnings, and the counts and the backup that some of them are about.
 void add_findings(const Services& parts, const Principal* viewer, NodeStatus& status) {
   const Options& options = parts.runtime.options();
   add_cut_off_warning(parts, status.warnings);
   parts.access.add_warnings(status.warnings);
+  add_open_ports_warning(parts, status.warnings);
   add_zone_warning(parts, status.warnings);
   add_network_warnings(parts, status.warnings);
   if (options.idempotency_keys_max == 0)
@@ -158,6 +168,26 @@ std::vector<std::string> report_not_ready(const Services& parts) {
   return reasons;
 }
 
+bool takes_requests(const Services& parts) {
+  const std::size_t reasons = report_not_ready(parts).size();
+  const bool cannot_write = parts.life.lacks_room();
+  if (!cannot_write && !parts.disk.low()) return reasons == 0;
+  // A database that waits for space has also fenced the node, which then hears no peer. It
+  // still serves reads if it is alone.
+  const std::vector<ClusterNode>& nodes = parts.membership.record().nodes;
+  if (parts.life.withdrawn())
+    return cannot_write && nodes.size() == 1 && parts.life.serves_reads() &&
+           !parts.balance.draining();
+  const auto is_better_off = [&](const ClusterNode& node) {
+    const Fitness::Handicap handicap = parts.links.fitness(node.id).handicap;
+    return node.id != parts.runtime.self() && !node.learner && !node.vacated &&
+           parts.links.answers(node.id) &&
+           (handicap == Fitness::Handicap::kNone ||
+            (cannot_write && handicap == Fitness::Handicap::kDiskNearlyFull));
+  };
+  return reasons == 1 && std::ranges::none_of(nodes, is_better_off);
+}
+
 NodeStatus report_status(const Services& parts, const Principal* viewer) {
   NodeStatus status;
   status.node = parts.runtime.self();
@@ -197,6 +227,7 @@ NodeStatus report_status(const Services& parts, const Principal* viewer) {
 }
 
 NodeStatus report_status(Services& parts, const Caller& who) {
+  (void)parts.access.copy.policy();  // Right after a start, nothing may have loaded it yet.
   const auto viewer = who.is_outsider() ? parts.access.rights.principal_of(who) : nullptr;
   return report_status(parts, viewer.get());
 }

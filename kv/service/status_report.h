@@ -12,6 +12,9 @@ namespace cairn::kv {
 
 /// Lists why the node is not ready; the list is empty if it is.
 [[nodiscard]] std::vector<std::string> report_not_ready(const Services& parts);
+/// Says whether a load balancer should send requests here: the node is ready, or lacks only disk
+/// space while no other node is better off. Reads and deletes must then still find a node.
+[[nodiscard]] bool takes_requests(const Services& parts);
 /// `who` must be allowed to inspect.
 [[nodiscard]] NodeStatus report_status(Services& parts, const Caller& who);
 /// Without a viewer it shows everything.

@@ -11,6 +11,7 @@
 #include "cairn/kv/option_ranges.h"
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/command/feature_level.h"
+#include "kv/command/open_ports.h"
 #include "kv/store/option_table.h"
 #include "net/address.h"
 #include "net/ip_network.h"
@@ -166,6 +167,19 @@ bool valid_zone(std::string_view zone) {
            return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
                   c == '-' || c == '_' || c == '.';
          });
+}
+
+std::string open_ports_warning(const Options& options) {
+  if (options.insecure || options.client_tls.given()) return {};
+  std::string ports;
+  for (const auto& [name, listen] :
+       {std::pair{"HTTP at ", &options.http}, {"etcd's API at ", &options.etcd}})
+    if (const auto address = net::parse_dialable(*listen); address && !is_loopback(address->host))
+      ports.append(ports.empty() ? "" : " and ").append(name).append(*listen);
+  if (ports.empty()) return {};
+  return "it serves " + ports +
+         " without TLS or access control, so whoever can connect may do everything: use "
+         "--tls-cert or kvctl auth init, or say with --insecure that you trust the network";
 }
 
 std::string OptionRange::text() const {

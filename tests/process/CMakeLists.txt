@@ -25,7 +25,7 @@ target_link_libraries(kvd_with_faults PRIVATE cairn::server cairn::wal)
 
 foreach(name alerts backup bench catch_up client_door clients corruption crash disk_full faults filesystems
              hostile hosts kvctl_coordination manners member operate operator partitions proxy recover rolling rot soak states tls
-             coordination access limits holdings audit secrets console_files
+             coordination access limits holdings audit secrets console_files caches
              restore scheduled_backups settings spanning synced_folder transfer transfer_partitions import_dialects
              trust sites io_threads healing)
   set(command ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py)
@@ -84,6 +84,14 @@ if(NOT CAIRN_SANITIZE)
   set_tests_properties(process_reshard_full PROPERTIES LABELS full TIMEOUT 3600 RUN_SERIAL ON
     ENVIRONMENT "CAIRN_BIN=$<TARGET_FILE_DIR:kvd>")
 endif()
+
+# Slow name servers and vanished clients take their real time.
+set(names_test ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/names_test.py)
+add_test(NAME process_names COMMAND ${names_test} SlowNames Addresses)
+add_test(NAME process_vanished_clients COMMAND ${names_test} VanishedClients)
+set_tests_properties(process_names process_vanished_clients PROPERTIES LABELS foreign TIMEOUT 600
+  ENVIRONMENT "CAIRN_BIN=$<TARGET_FILE_DIR:kvd>;CAIRN_PATIENCE=4")
+set_tests_properties(process_vanished_clients PROPERTIES LABELS full)
 
 # These need programs that neither the build nor Python brings.
 set_tests_properties(process_alerts process_clients process_filesystems process_hosts process_proxy

@@ -3,11 +3,14 @@ on, nothing is fenced or lost, and it heals when space comes back. SKIPPED where
 allowed."""
 import os
 import signal
+import socket
 import subprocess
 import tempfile
 import unittest
+from unittest import mock
 
-from cluster import Cluster, wait_until
+from cluster import PATIENCE, SLACK, Cluster, wait_until
+from faults_test import FaultyCluster
 
 SIZE_MIB = 96
 
@@ -30,6 +33,17 @@ class SmallDisk:
     def free(self):
         now = os.statvfs(self.path)
         return now.f_bavail * now.f_frsize
+
+
+def fill_to_the_line(disk, node):
+    """Leaves 8 MiB less than writes need; returns the file that takes the rest."""
+    wait_until(lambda: node.metric("cairn_disk_full_below_bytes"), 10, "it has seen its disk")
+    ballast = os.path.join(disk.path, "ballast")
+    line = int(node.metric("cairn_disk_full_below_bytes"))
+    with open(ballast, "wb") as file:
+        os.posix_fallocate(file.fileno(), 0, disk.free() - line + (8 << 20))
+    wait_until(lambda: node.metric("cairn_disk_full") == 1, 10, "the disk is full")
+    return ballast
 
 
 class DiskFull(unittest.TestCase):
@@ -63,9 +77,8 @@ class DiskFull(unittest.TestCase):
                          ("disk_full", "no", True))
 
     def unready_but_not_fenced(self, node):
-        ready = node.ask("GET", "/readyz")
-        self.assertEqual(ready.status, 503)
-        self.assertIn("the disk is full", ready.json()["reasons"])
+        self.assertIn("the disk is full", node.ask("GET", "/v1/node").json()["reasons"])
+        self.assertTrue(node.ready(), "no other node could take its reads and deletes")
         self.assertEqual(node.metric("cairn_wal_fenced"), 0)
 
     def serves(self, node):
@@ -105,7 +118,7 @@ class DiskFull(unittest.TestCase):
             subprocess.run(["mount", "-o", f"remount,size={4 * SIZE_MIB}m", self.disk.path],
                            check=True)
             wait_until(lambda: node.put("after", b"x").status == 200, 10, "writes are taken again")
-            wait_until(node.ready, 10, "ready again")
+            wait_until(lambda: node.metric("cairn_ready"), 10, "ready again")
             self.check_all(node, written)
 
     def test_AllIsDeleted_HealsByItself(self):
@@ -130,7 +143,7 @@ class DiskFull(unittest.TestCase):
                 cursor = gone.json()["next"]
             wait_until(lambda: node.put("after", b"x").status == 200, 30,
                        f"writes are taken again: {self.disk.free()} bytes free")
-            wait_until(node.ready, 10, "ready again")
+            wait_until(lambda: node.metric("cairn_ready"), 10, "ready again")
             self.assertEqual(node.metric("cairn_disk_full"), 0)
             again = {}
 
@@ -198,6 +211,69 @@ class DiskFull(unittest.TestCase):
             wait_until(three.ready, 20, f"ready again, in the same process: {three.reasons()}")
             self.assertEqual(three.metric("cairn_quarantines"), 0)
             self.check_all(three, written)
+
+    def test_AllDisksAreFull_NodesStayInTheBalancer_UntilOneCanWrite(self):
+        cluster = Cluster(3, flags=["--segment-bytes", "1MiB"])
+        disks = [self.disk, SmallDisk(), SmallDisk()]
+        for disk in disks[1:]:
+            self.addCleanup(disk.close)
+        for node, disk in zip(cluster.nodes, disks):
+            node.data_dir = os.path.join(disk.path, "d")
+
+        def await_probes(*expected):
+            wait_until(lambda: tuple(node.ready() for node in cluster.nodes) == expected, 5,
+                       f"/readyz says {expected}")
+        with cluster:
+            one = cluster.nodes[0]
+            one.write("k", b"v")
+            ballast = fill_to_the_line(disks[0], one)
+            await_probes(False, True, True)
+            self.assertIn("the disk is full", one.reasons())
+            for disk, node in zip(disks[1:], cluster.nodes[1:]):
+                fill_to_the_line(disk, node)
+            await_probes(True, True, True)
+            wait_until(lambda: any(node.ask("GET", "/leaderz").status == 200
+                                   for node in cluster.nodes), 5, "the leader passes /leaderz")
+            wait_until(lambda: one.ask("DELETE", "/v1/kv/k").status == 200, 5, "a delete passes")
+            os.unlink(ballast)
+            await_probes(True, False, False)
+
+    def test_DatabaseFindsNoRoom_NodeLosesItsPeers_AndStaysOutOfTheBalancer(self):
+        cluster = FaultyCluster(3, flags=["--segment-bytes", "8MiB"])
+        one, _, three = cluster.nodes
+        three.data_dir = os.path.join(self.disk.path, "d")
+        with cluster:
+            wait_until(lambda: cluster.leader() is one
+                       or cluster.kvctl("leader", "move", "0", "1")[0] == 0, 10, "node 1 leads")
+            three.write("k", b"v")
+            three.fail("write:1+:ENOSPC@/engine/")
+
+            def is_cut_off():
+                with open(os.path.join(self.disk.path, "ballast"), "ab") as file:
+                    file.write(bytes(max(0, self.disk.free() - (4 << 20))))
+                one.put("k", b"v")
+                one.ask("DELETE", "/v1/kv/k")  # On a full disk a flush follows.
+                return not any(peer["up"] for peer in three.ask("GET", "/v1/node").json()["peers"])
+            wait_until(is_cut_off, 10, "it has withdrawn")
+            self.assertFalse(three.ready())
+
+    def test_LoneNodeStartsOnAFullDisk_TellsSystemdOnceItServes(self):
+        cluster = Cluster(1, flags=["--segment-bytes", "1MiB"])
+        node = self.alone(cluster)
+        words = node.command()
+        node.command = lambda: words[:words.index("--peer")] + cluster.flags
+        with cluster, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+            systemd.bind(os.path.join(cluster.dir, "notify"))
+            systemd.settimeout(5 * SLACK * PATIENCE)
+            ballast = fill_to_the_line(self.disk, node)
+            self.assertEqual(node.stop(), 0)
+            with mock.patch.dict(os.environ, NOTIFY_SOCKET=systemd.getsockname()):
+                node.start()
+            self.assertEqual(systemd.recv(4096),
+                             b"READY=1\nSTATUS=serving, but refusing writes: the disk is full")
+            self.assertTrue(self.serves(node))
+            os.unlink(ballast)
+            self.assertIn(b"STATUS=ready node=1", systemd.recv(4096))
 
     def test_StartOnADiskWithoutAByteLeft_IsRefusedOrServes_AndHeals(self):
         cluster = Cluster(1, flags=["--segment-bytes", "4MiB"])

@@ -5,15 +5,19 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <atomic>
 #include <csignal>
 #include <cstdint>
 #include <cstdio>
 #include <filesystem>
+#include <thread>
 #include <utility>
 
 #include "cairn/kv/store.h"
 #include "kv/command/count_text.h"
+#include "kv/command/open_ports.h"
+#include "kv/host/store_loop.h"
 #include "tools/kvd/admin_token.h"
 #include "tools/kvd/backup_schedule.h"
 #include "tools/kvd/etcd.h"
@@ -22,6 +26,7 @@
 #include "tools/kvd/live_settings.h"
 #include "tools/kvd/log.h"
 #include "tools/kvd/otlp_exporter.h"
+#include "tools/kvd/start_checks.h"
 #include "tools/lib/output/console.h"
 #include "tools/lib/output/secrets.h"
 #include "tools/lib/process/service_manager.h"
@@ -35,6 +40,8 @@ namespace {
 // With the store's own bound of about three seconds the whole stop stays below five.
 constexpr std::chrono::milliseconds kHttpStopTimeout{1500};
 constexpr int kReadyPollMs = 10;
+constexpr int kObstaclePollMs = 500;
+constexpr std::chrono::seconds kObstacleReminder{30};
 
 enum Exit { kClean = 0, kCannotGoOn = 1, kBadConfiguration = 2 };
 
@@ -113,12 +120,73 @@ bool hand_out_admin_token(Events& events, kv::Store& store, const std::string& f
   return false;
 }
 
+/// Waits for what the machine may still get while it boots. Returns an exit status if kvd must end.
+/// `reload` is set by a SIGHUP, which can take effect only once the store is open.
+std::optional<int> await_machine(Events& events, const kv::Options& options, const Log& log,
+                                 bool& reload) {
+  std::string told;
+  std::chrono::steady_clock::time_point remind_at;
+  while (const auto obstacle = find_start_obstacle(options)) {
+    if (!obstacle->may_pass) return fail(kCannotGoOn, obstacle->text);
+    const auto now = std::chrono::steady_clock::now();
+    if (std::exchange(told, obstacle->text) != obstacle->text || now >= remind_at) {
+      remind_at = now + kObstacleReminder;
+      const std::string text = "waiting to start: " + told;
+      log.write({kv::LogLine::Level::kWarning, text, "start_waits", options.node_id});
+      tell_service_manager("EXTEND_TIMEOUT_USEC=120000000\nSTATUS=" + text);
+    }
+    const Events::Kind event = events.wait(kObstaclePollMs);
+    if (event == Events::Kind::kSignal) return kClean;
+    if (event != Events::Kind::kReload) continue;
+    reload = true;
+    log.write({kv::LogLine::Level::kInfo, "SIGHUP: the settings are read again after the start"});
+  }
+  return std::nullopt;
+}
+
+/// A supervisor gives up at status 2, so an address that has just gone again must not cause it.
+int fail_to_start(const kv::Error& error, const kv::Options& options) {
+  if (error.code != kv::Errc::kConfiguration) return fail(kCannotGoOn, error.message());
+  const auto obstacle = find_start_obstacle(options);
+  return fail(obstacle && obstacle->may_pass ? kCannotGoOn : kBadConfiguration, error.message());
+}
+
+/// Peers refuse a member that has opened its directory 1,000 times without meeting them. A service
+/// manager that never gives up must need more than a day for that, and not an hour.
+int fail_to_open(Events& events, const kv::Error& error, const kv::Options& options) {
+  const int status = fail_to_start(error, options);
+  if (status != kCannotGoOn || options.peer.empty() || error.code == kv::Errc::kLocked)
+    return status;
+  if (events.wait(0) == Events::Kind::kSignal) return status;
+  events.next_signal_ends_at_once(status);
+  if (tell_service_manager(
+          "EXTEND_TIMEOUT_USEC=180000000\nSTATUS=cannot start, and ends in two minutes: " +
+          without_secrets(error.message())))
+    std::this_thread::sleep_for(std::chrono::minutes{2});
+  return status;
+}
+
+/// The status has this warning only while access control is off.
+void warn_of_open_ports(const kv::Store& store, const Log& log) {
+  const std::string text = kv::open_ports_warning(store.options());
+  if (!text.empty() &&
+      std::ranges::count(store.status().warnings, text, &kv::NodeWarning::text) > 0)
+    log.write({kv::LogLine::Level::kWarning, text, "open_ports", store.node_id()});
+}
+
+/// A node on a full disk is not ready, but has started, and must not be killed for being slow.
+bool announce_service_on_full_disk(const kv::Store& store) {
+  if (!kv::takes_requests(store) || !store.status().disk.full) return false;
+  tell_service_manager("READY=1\nSTATUS=serving, but refusing writes: the disk is full");
+  return true;
+}
+
 // Serves until a signal or a failure; prints the ready line when it is due. A service manager holds
 // everything back that is to start after a service which is not ready, other members perhaps: one
 // that may have to wait for them counts as ready when its ports are open.
 Events::Kind serve(Events& events, kv::Store& store, const http::Server& server, bool member,
                    const KvdOptions& options, const Log& log, LiveSettings& live) {
-  bool ready = false;
+  bool ready = false, announced_full_disk = false;
   HeapTrimmer heap;
   if (member) tell_service_manager("READY=1\nSTATUS=waiting for the other members");
   for (;;) {
@@ -134,9 +202,11 @@ Events::Kind serve(Events& events, kv::Store& store, const http::Server& server,
       return event;
     }
     live.save_copy();
-    if (ready) heap.look();
-    if (!ready && store.not_ready_reasons().empty() &&
-        hand_out_admin_token(events, store, options.admin_token_to, log)) {
+    if (ready) {
+      heap.look();
+    } else if (!store.not_ready_reasons().empty()) {
+      announced_full_disk = announced_full_disk || announce_service_on_full_disk(store);
+    } else if (hand_out_admin_token(events, store, options.admin_token_to, log)) {
       ready = true;
       const std::string what =
           "ready node=" + std::to_string(store.node_id()) + " http=" + server.address();
@@ -177,25 +247,23 @@ int run(KvdOptions options, const OpenStore& open, Log& log, LiveSettings& live)
   options.store.awaits_access_control = !options.admin_token_to.empty();
   options.http.stop_timeout = kHttpStopTimeout;
   options.http.more_metrics = log_metrics;
+  bool reload = false;
+  if (const auto status = await_machine(events, options.store, log, reload)) return *status;
   OtlpExporter traces;
   if (auto wrong = traces.start(options)) return fail(kCannotGoOn, *wrong);
 
   const bool member = !options.store.peer.empty();
   auto store = open(std::move(options.store));
-  if (store.has_error()) {
-    const bool configuration = store.error().code == kv::Errc::kConfiguration;
-    return fail(configuration ? kBadConfiguration : kCannotGoOn, store.error().message());
-  }
+  if (store.has_error()) return fail_to_open(events, store.error(), live.options().store);
   log.hand_over_level(*store);
   auto etcd = start_etcd(*store, options.http);
   auto server = etcd ? http::Server::start(*store, std::move(options.http)) : etcd.error();
-  if (server.has_error()) {
-    const bool configuration = server.error().code == kv::Errc::kConfiguration;
-    return fail(configuration ? kBadConfiguration : kCannotGoOn, server.error().message());
-  }
+  if (server.has_error()) return fail_to_start(server.error(), store->options());
+  warn_of_open_ports(*store, log);
 
   BackupSchedule backups(*store, options.backups);
   follow_settings(live, *store, *server, etcd->get(), backups, log);
+  if (reload) live.reload();
   const auto event = serve(events, *store, *server, member, options, log, live);
   backups.request_stop();
   live.detach();

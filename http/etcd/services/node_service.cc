@@ -36,10 +36,12 @@ bool has_parameter(std::string_view query, const std::string& parameter) {
 }
 
 /// With `serializable` a probe asks whether this node is alive, whatever has become of the others.
-bool is_healthy(const Backend& store, std::string_view query) {
+/// As in etcd, a full disk fails /health but need not fail /readyz.
+bool is_healthy(const Backend& store, std::string_view path, std::string_view query) {
   const bool asks_locally = has_parameter(query, "serializable=true");
   const bool excuses_disk = has_parameter(query, "exclude=NOSPACE");
-  if (!asks_locally && !excuses_disk) return store.not_ready_reasons().empty();
+  if (!asks_locally && !excuses_disk)
+    return path == "/readyz" ? store.takes_requests() : store.not_ready_reasons().empty();
   const kv::NodeStatus status = store.status();
   if (status.disk.full && !excuses_disk) return false;
   if (asks_locally) return store.summary().serves_reads;
@@ -62,7 +64,7 @@ void serve_page(Call& call, std::string_view target) {
         {wire::Code::kNotFound,
          "this port has /v3/, /version and /health; /v1/ and /metrics are on the port of --http"});
   call.store().run_on_loop([] {});  // An I/O thread must not vouch for a node whose loop hangs.
-  const bool healthy = path == "/livez" || is_healthy(call.context().backend(), query);
+  const bool healthy = path == "/livez" || is_healthy(call.context().backend(), path, query);
   call.send_page(healthy ? R"({"health":"true","reason":""})"
                          : R"({"health":"false","reason":"the node is not ready"})");
   call.finish({healthy ? wire::Code::kOk : wire::Code::kUnavailable, {}});
