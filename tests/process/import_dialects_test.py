@@ -162,7 +162,11 @@ class Tables(Reading):
         self.assertEqual(self.read("key,value\n" + given), expected)
         self.assertEqual(self.read(given, "--format", "csv"), expected)
         self.refused(given, saying="give --format csv or --format env")
-        self.refused("a;1\n", saying="for CSV give --format csv")
+        self.refused(given.replace(",", "|"), saying="give --format csv or --format env")
+        self.assertEqual(self.read(given.replace(",", "|"), "--format", "csv"), expected)
+        self.assertEqual(self.read("A=1|2"), {"A": "1|2"})
+        for separator in ";|\t":
+            self.refused(f"a{separator}1\n", saying="for CSV give --format csv")
         self.assertEqual(self.read('A="\nkey,value\n"\nB=1,2'), {"A": "\nkey,value\n", "B": "1,2"})
 
     def test_it_is_read_as_spreadsheets_save_it(self):

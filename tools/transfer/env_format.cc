@@ -79,7 +79,7 @@ std::string advice_on_name(std::string_view name) {
   if (name.starts_with('!') || name.ends_with(':') || has_text(name, ": ") ||
       name.starts_with("- ") || name.starts_with("---"))
     return std::string("; YAML and Java's .properties are not read. ") + kAdviceOnYaml;
-  if (name.find_first_of(",;\t") != std::string_view::npos) return "; for CSV give --format csv";
+  if (name.find_first_of(",;|\t") != std::string_view::npos) return "; for CSV give --format csv";
   return typographic_in(name);
 }
 

@@ -107,8 +107,7 @@ Format format_of_list(JsonInput& json) {
   if (!first.whole) return Format::kConsul;
   throw BadInput(
       "it is a JSON list, but its objects lack the members \"key\" and \"value\". Rename theirs, "
-      "as "
-      "with `jq 'map({key: .Name, value: .Value})'`");
+      "as with `jq 'map({key: .Name, value: .Value})'`");
 }
 
 /// Returns the first line that is neither empty nor a comment of a .env file.
@@ -129,7 +128,7 @@ Format format_of_lines(std::string_view sample, std::string_view name) {
   if (has_csv_header(sample)) return Format::kCsv;
   const std::string_view line = first_line_of(sample);
   const std::size_t equals = line.find('=');
-  if (equals != line.npos && line.find(',') < std::min(equals, line.find(": ")))
+  if (equals != line.npos && line.find_first_of(",|") < std::min(equals, line.find(": ")))
     throw BadInput("it may be CSV or NAME=VALUE lines; give --format csv or --format env");
   return Format::kEnv;
 }
