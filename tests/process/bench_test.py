@@ -170,8 +170,8 @@ class BenchTest(unittest.TestCase):
         self.assertEqual(process.returncode, 128 + signal.SIGINT)
         self.assertEqual((report["cut_short"], report["errors"]), (True, 0))
         last = report["servers"][0]["series"][-1]
-        self.assertGreater(last["written_bytes"], 256 * report["ops"])
-        self.assertLessEqual({"memory_bytes", "disk_bytes"}, set(last))
+        self.assertGreater(last["log_written_bytes"], 256 * report["ops"])
+        self.assertLessEqual({"memory_bytes", "database_bytes"}, set(last))
         self.assertEqual(self.left_behind(), [])
 
     def test_a_fill_reaches_an_embedded_store(self):

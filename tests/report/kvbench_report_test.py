@@ -17,7 +17,7 @@ import sys
 import browser
 
 SIZE = (1320, 1800)
-CHARTS = ("rate", "latency", "percentiles", "histogram", "memory_bytes", "written_bytes")
+CHARTS = ("rate", "latency", "percentiles", "histogram", "memory_bytes", "log_written_bytes")
 # Chromium opens no window as narrow as a phone, so the page is measured in a frame.
 PHONE = """<iframe style="width: 390px; height: 800px; border: 0" srcdoc="{}" onload="
   const page = this.contentDocument;

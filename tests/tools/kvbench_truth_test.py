@@ -119,6 +119,18 @@ class Verdicts(Bench):
         self.assertEqual(self.compare((10, {"errors": 9}), (10, {"errors": 12}))[0], 0)
         self.assertEqual(self.compare((10, {"errors": 800}), (10, {}))[0], 0)
 
+    def test_compare_trusts_no_p99_that_errors_flatter(self):
+        def runs(rate, p99):
+            return {"runs": [{"ops_per_second": rate, "latency_us": {"p99": p99}}] * 5}
+        for a, b, expected, row in (
+                ({"errors": 800}, runs(12, 50), 0, "p99.*not comparable"),
+                ({"errors": 800}, runs(1, 50), 1, "ops a second.*worse"),
+                ({"errors": 90, "ops": 90_000}, runs(12, 50) | {"ops": 90_000}, 1, "p99.*worse"),
+                ({}, runs(0, 0) | {"errors": 900}, 1, "p99.* none .*too few samples")):
+            status, out = self.compare((10, a), (10, b))
+            self.assertEqual(status, expected, out)
+            self.assertRegex(out, row)
+
     def test_compare_names_the_settings_that_differ(self):
         other = {"clients": 2, "offered_per_second": 5, "settings": {"value_size": 9, "keys": 5}}
         self.assertEqual(self.compare((10, {}), (10, other))[1].split("settings differ:\n")[-1],
@@ -149,12 +161,34 @@ class LongRuns(Bench):
         self.assertRegex(self.progress, r" a second, 0 errors, p99 .*, 9m\d+s left")
 
     def test_the_result_outlasts_the_server(self):
-        process = self.started("--timeout", "500ms")
+        process = self.started("--timeout", "500ms", "--slo", "rate>0")
         self.door.script = ["close"] * 1000
         self.door.stop()
         out = process.communicate(timeout=60)[0]
         self.assertEqual(process.returncode, 3)
-        self.assertTrue(json.loads(out)["cut_short"])
+        report = json.loads(out)
+        self.assertTrue(report["cut_short"])
+        self.assertIn(self.door.url, report["failure"])
+        self.assertFalse(report["slo"][0]["met"])
+        self.assertIn("so far, but the run was cut short", report["slo"][0]["found"])
+
+    def test_a_part_of_a_run_is_no_sample_beside_whole_ones(self):
+        serve, has_stopped, goes_on = self.door.serve, threading.Event(), threading.Event()
+
+        def with_a_stop(handler, body):
+            if handler.command == "PUT" and len(self.door.requests) == 45:
+                has_stopped.set()
+                goes_on.wait(30)
+            serve(handler, body)
+        self.door.serve = with_a_stop
+        process = self.start("--ops", "20", "--runs", "5", "--clients", "1", "--output", "json")
+        self.assertTrue(has_stopped.wait(30))
+        process.send_signal(signal.SIGINT)
+        self.assertTrue(any("stopping" in line for line in process.stderr))
+        goes_on.set()
+        report = json.loads(process.communicate(timeout=60)[0])
+        self.assertEqual([one["ops"] for one in report["runs"]], [20, 20])
+        self.assertIn("run 3 is left out", report["warnings"][0])
 
     def test_servers_are_followed_as_far_as_their_metrics_tell(self):
         def page():
@@ -162,10 +196,10 @@ class LongRuns(Bench):
                     f"cairn_wal_bytes_total {5000 + 100 * len(self.door.requests)}\n")
         self.serve_metrics(page)
         server, = self.report("--ops", "30")["servers"]
-        self.assertEqual(server["series"][0]["written_bytes"], 0)
+        self.assertEqual(server["series"][0]["log_written_bytes"], 0)
         self.assertEqual(server["series"][-1] | {"second": 0}, {
             "second": 0, "memory_bytes": 1 << 20, "merge_backlog_bytes": 2048,
-            "written_bytes": 3000})
+            "log_written_bytes": 3000})
         out = self.bench("--rate", "10", "--duration", "1500ms")
         self.assertRegex(out, r"node 1 merge backlog( +2\.0 KiB){6}\n")
         self.assertNotIn("database", out)
@@ -185,8 +219,11 @@ class LongRuns(Bench):
 
     def test_a_fill_that_cannot_finish_fails_whatever_the_clauses_say(self):
         self.door.one = lambda handler, *_: self.door.problem(handler, *OVERLOADED)
-        self.bench("--fill", "1M", "--timeout", "1s", "--slo", "rate>=0", status=1)
+        report = self.report("--fill", "1M", "--timeout", "1s", "--readers", "0",
+                             "--slo", "rate>=0", status=1)
         self.assertIn("error: the fill has stopped", self.said)
+        self.assertGreater(report["errors"], 2)
+        self.assertLessEqual(report["errors"], 2 * 121, "each client pauses for 50 ms")
 
 
 class ForPeople(Bench):

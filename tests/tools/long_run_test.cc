@@ -140,10 +140,62 @@ TEST(Fill, ReadersGoOnWhileWritesHang_AndAFailedWriteIsRepeated) {
   lane.ended(hung, {Outcome::Result::kError, "overloaded", true}, kRunStart);
   EXPECT_FALSE(lane.spent(kRunStart + 59s));
   EXPECT_TRUE(lane.spent(kRunStart + 60s)) << "it gives up on a server that takes nothing";
-  const Operation again = *lane.take(kRunStart);
+  const Operation again = *lane.take(kRunStart + 1s);
   EXPECT_EQ(again.key, hung.key);
   lane.ended(again, {}, kRunStart);
   EXPECT_TRUE(lane.spent(kRunStart));
+}
+
+TEST(Fill, FirstWritesThatTimeOut_AreRepeated) {
+  Work work;
+  work.fills = true;
+  Lane lane(work, {}, 0, 1, kRunStart, nullptr);
+  const Operation first = *lane.take(kRunStart);
+  lane.ended(first, {Outcome::Result::kError, "client_timeout"}, kRunStart + work.timeout);
+  ASSERT_FALSE(lane.spent(kRunStart + 59s));
+  EXPECT_EQ(lane.take(kRunStart + 59s)->key, first.key);
+  EXPECT_TRUE(lane.spent(kRunStart + 60s));
+}
+
+TEST(Fill, ARefusedClientPauses_AndTheOthersGoOn) {
+  Work work;
+  work.fills = true;
+  work.keys = 100;
+  work.readers = 1;
+  const Outcome refusal{Outcome::Result::kError, "overloaded", true};
+  Lane lane(work, {}, 0, 1, kRunStart, nullptr);
+  lane.ended(*lane.take(kRunStart), {}, kRunStart);
+  const Operation get = *lane.take(kRunStart);
+  const Operation refused = *lane.take(kRunStart);
+  const Operation other = *lane.take(kRunStart);
+  lane.ended(refused, refusal, kRunStart);
+  lane.ended(get, refusal, kRunStart);
+  EXPECT_FALSE(lane.take(kRunStart + 1ms));
+  lane.ended(other, {}, kRunStart + 1ms);
+  EXPECT_TRUE(lane.take(kRunStart + 1ms));
+  EXPECT_FALSE(lane.take(kRunStart + 49ms));
+  EXPECT_EQ(lane.take(kRunStart + 50ms)->key, refused.key);
+  EXPECT_EQ(lane.take(kRunStart + 50ms)->kind, Kind::kGet);
+}
+
+/// Returns a run whose answers take from `first` to `last`, evenly.
+Tally run_of(std::uint64_t operations, Clock::duration length, std::chrono::nanoseconds first,
+             std::chrono::nanoseconds last) {
+  Tally tally;
+  tally.operations = operations;
+  tally.first = kRunStart;
+  tally.last = kRunStart + length;
+  for (int i = 0; i <= 100; ++i)
+    tally.service.record(static_cast<std::uint64_t>((first + (last - first) * i / 100).count()));
+  return tally;
+}
+
+TEST(LongRun, ABacklog_MissesTheRate_ButASlowLastAnswerDoesNot) {
+  EXPECT_FALSE(run_of(3'600'000, 3750s, 66ms, 66ms).keeps_up_with(1000)) << "960 a second";
+  EXPECT_FALSE(run_of(130, 16250ms, 125ms, 6250ms).keeps_up_with(13)) << "it waits in the server";
+  EXPECT_FALSE(run_of(13, 1625ms, 125ms, 125ms).keeps_up_with(13));
+  EXPECT_TRUE(run_of(3'600'000, 3'600'500ms, 1ms, 500ms).keeps_up_with(1000));
+  EXPECT_TRUE(run_of(100, 1070ms, 80ms, 80ms).keeps_up_with(100));
 }
 
 }  // namespace

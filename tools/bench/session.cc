@@ -353,6 +353,12 @@ std::optional<Trouble> Session::measure_runs() {
     RunReport run;
     trouble = run_once(phase, label, !options_.chaos.empty(), run);
     if (trouble && run.tally.operations == 0) break;
+    // A part of a run is no sample beside whole ones. It is shown only if there is nothing else.
+    if (trouble && i > 1) {
+      const std::string errors = run.tally.errors > 0 ? "; in it " + run.tally.errors_text() : "";
+      trouble->text += " (" + label + " is left out" + errors + ")";
+      break;
+    }
     if (options_.runs > 1) say(label + ": " + fixed(run.tally.per_second(), 0) + " ops a second");
     report_.runs.push_back(std::move(run));
   }

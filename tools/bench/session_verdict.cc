@@ -29,6 +29,8 @@ std::optional<Trouble> Session::judge() {
     report_.cut_short += ", so --check was not done";
   judge_clauses();
   report_.failure = complaint().value_or("");
+  if (!report_.cut_short.empty() && !interrupted_)
+    report_.failure = report_.cut_short + (report_.failure.empty() ? "" : "; ") + report_.failure;
   return trouble;
 }
 
@@ -42,6 +44,10 @@ void Session::judge_clauses() {
     for (const RunReport& run : report_.runs) {
       const ClauseVerdict verdict = bench::judge(clause, run.tally, findings);
       if (told.met && !verdict.met) told = verdict;
+    }
+    if (told.met && !report_.cut_short.empty()) {
+      told.met = false;
+      told.found += " so far, but the run was cut short";
     }
     report_.slo.push_back(std::move(told));
   }

@@ -191,6 +191,8 @@ class GrpcLoop final : public LoadLoop {
       if (std::ranges::any_of(client.pending, is_late))
         client.connection->fail("no answer in time");
       if (!client.connection->failure().empty()) drop(client, now);
+      // No answer wakes a client of --fill that has paused.
+      if (lane_ != nullptr && client.is_ready()) serve(client, now);
     }
   }
 

@@ -352,10 +352,13 @@ void HttpLoop::sweep(Clock::time_point now) {
       case Connection::State::kOpen:
         if (!connection.in_flight.empty() && now - connection.in_flight.front().asked > timeout_) {
           lose(connection, "client_timeout", now);
+        } else if (lane_ != nullptr && !lane_->open_loop()) {
+          fill(connection, now);  // No answer wakes a client of --fill that has paused.
         }
         break;
     }
   }
+  send();
 }
 
 void HttpLoop::arm_timer() {

@@ -54,7 +54,7 @@ Lane::Lane(const Work& work, const Phase& phase, std::uint64_t index, std::uint6
   if (work.fills && phase.what == Phase::What::kMeasure) {
     fill_.emplace(work, index, count, share(work.keys, index, count),
                   share(work.readers, index, count));
-    give_up_ = start + work.timeout;
+    give_up_ = start + kFillTimeouts * work.timeout;
   }
   if (open_loop() && stop_ != Clock::time_point::max() && next_due_ < stop_) {
     const auto due = (stop_ - next_due_ + interval_ - Clock::duration(1)) / interval_;
@@ -74,7 +74,7 @@ bool Lane::spent(Clock::time_point now) const {
 std::optional<Operation> Lane::take(Clock::time_point now) {
   if (spent(now) || (open_loop() && next_due_ > now)) return std::nullopt;
   Operation operation;
-  if (fill_ && !fill_->choose(operation, random_)) return std::nullopt;
+  if (fill_ && !fill_->choose(operation, random_, now)) return std::nullopt;
   --left_;
   if (tally_.not_sent > 0) --tally_.not_sent;
   operation.due = open_loop() ? next_due_ : now;
@@ -218,7 +218,7 @@ std::optional<Operation> Lane::ended(const Operation& operation, const Outcome& 
   if (outcome.result == Outcome::Result::kConflict) return guard_failed(operation, now);
   if (witness_ != nullptr && phase_.what != Phase::What::kCleanup)
     witness_->ended(operation, outcome, now);
-  if (fill_) fill_->ended(operation, outcome.result == Outcome::Result::kOk);
+  if (fill_) fill_->ended(operation, outcome.result == Outcome::Result::kOk, now);
   if (operation.tail != 0 && operation.action == Action::kPut) chooser_.insert_ended(operation.key);
   if (outcome.result == Outcome::Result::kError) {
     failed(operation, outcome.code, now);

@@ -41,6 +41,19 @@ bool Tally::reaches(double offered) const {
   return not_sent == 0 && per_second() >= 0.95 * offered;
 }
 
+double Tally::seconds_behind(double offered) const {
+  return seconds() - static_cast<double>(operations) / offered;
+}
+
+// The last answer takes its time even without a backlog. Only the quick answers tell how long,
+// because a backlog may also wait inside the server. The margin must not grow with a long run.
+bool Tally::keeps_up_with(double offered) const {
+  const double answer = static_cast<double>(service.quantile(0.1)) / 1e9;
+  const double margin = std::min(0.05 * seconds(), 1.0);
+  return operations > 0 && not_sent == 0 && errors <= operations / 20 &&
+         seconds_behind(offered) <= answer + margin;
+}
+
 std::string Tally::errors_text() const {
   const auto most =
       std::ranges::max_element(errors_by_code, {}, [](const auto& entry) { return entry.second; });

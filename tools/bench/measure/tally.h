@@ -37,8 +37,12 @@ struct Tally {
   void merge(const Tally& other);
   [[nodiscard]] double seconds() const;
   [[nodiscard]] double per_second() const;  // operations that ended well
-  /// Says whether all that was due was sent, and 95 % of this rate succeeded.
+  /// The ramp's rule: says whether all that was due was sent, and 95 % of this rate succeeded.
   [[nodiscard]] bool reaches(double offered) const;
+  /// Returns how many seconds after its schedule an open loop of this rate ended.
+  [[nodiscard]] double seconds_behind(double offered) const;
+  /// Says whether all that was due was sent, 95 % of it succeeded, and no backlog was left.
+  [[nodiscard]] bool keeps_up_with(double offered) const;
   /// Returns "822 of 901 operations failed with overloaded".
   [[nodiscard]] std::string errors_text() const;
   [[nodiscard]] const Histogram& of(Kind kind) const {

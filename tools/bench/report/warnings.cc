@@ -13,11 +13,13 @@ std::string latency_at(const Histogram& histogram, double share) {
 
 std::string missed_rate(const RunReport& run) {
   const Tally& tally = run.tally;
-  if (run.offered <= 0 || tally.reaches(run.offered)) return "";
+  if (run.offered <= 0 || tally.keeps_up_with(run.offered)) return "";
   std::string why;
   const auto add = [&why](const std::string& cause) { why += (why.empty() ? "" : "; ") + cause; };
   if (tally.errors > 0) add(tally.errors_text());
   if (tally.not_sent > 0) add(std::to_string(tally.not_sent) + " were never sent");
+  if (const double behind = tally.seconds_behind(run.offered); behind >= 1 && tally.not_sent == 0)
+    add("the run ended " + format_latency(behind * 1e9) + " behind its schedule");
   if (tally.latency.mean() > 1.5 * tally.service.mean())
     add("operations waited " + format_latency(tally.latency.mean() - tally.service.mean()) +
         " on the mean to be sent: raise --clients, unless the bottleneck is elsewhere");

@@ -146,7 +146,7 @@ std::string diagnosis(const std::vector<Span>& spans, const Bottleneck& found, c
   if (static_cast<double>(tally.errors) > kManyErrors * static_cast<double>(tally.operations))
     return "not known, because " + tally.errors_text();
   if (std::string limit = saturated(spans, found, client); !limit.empty()) return limit;
-  if (!spans.empty() && offered > 0 && tally.reaches(offered))
+  if (!spans.empty() && offered > 0 && tally.keeps_up_with(offered))
     return tally.errors > 0 ? "not known, because " + tally.errors_text()
                             : "none: the offered rate is below what the servers can do";
   if (client.machine_share >= kBusy)
@@ -174,7 +174,8 @@ Bottleneck find_bottleneck(const std::vector<Span>& spans, const Tally& tally, d
   rounds.add(spans, "consensus_round_duration_seconds", "");
   found.round = rounds.mean();
   found.verdict = diagnosis(spans, found, tally, offered, client);
-  if (offered > 0 && !tally.reaches(offered)) found.verdict += "; the offered rate was missed";
+  if (offered > 0 && !tally.keeps_up_with(offered))
+    found.verdict += "; the offered rate was missed";
   return found;
 }
 

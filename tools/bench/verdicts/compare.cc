@@ -98,7 +98,7 @@ std::string notes_on(const Measured& a, const Measured& b) {
 
 Row row_of(const Difference& d, std::string a, std::string b) {
   return {d.what,         std::move(a),
-          std::move(b),   d.a > 0 ? fixed(d.b / d.a, 3) : "",
+          std::move(b),   d.a > 0 && d.samples_b > 0 ? fixed(d.b / d.a, 3) : "",
           fixed(d.p, 4),  std::to_string(d.samples_a) + ", " + std::to_string(d.samples_b),
           word(d.verdict)};
 }
@@ -114,11 +114,23 @@ int print_comparison(const Measured& a, const Measured& b, double threshold) {
   bool worse = fails_more;
   for (std::size_t i = 0; enough && i < found.size(); ++i) {
     const Difference& d = found[i];
-    const auto shown = [i](double x) { return i == 0 ? fixed(x, 1) : format_latency(1000 * x); };
-    rows.push_back(row_of(d, shown(d.a), shown(d.b)));
-    worse |= d.verdict == Difference::Verdict::kWorse;
-    if (fails_more && d.verdict == Difference::Verdict::kBetter)
+    const bool is_rate = i == 0;
+    const auto shown = [is_rate](double figure, std::size_t samples) -> std::string {
+      if (samples == 0) return "none";
+      return is_rate ? fixed(figure, 1) : format_latency(1000 * figure);
+    };
+    rows.push_back(row_of(d, shown(d.a, d.samples_a), shown(d.b, d.samples_b)));
+    const bool is_worse = d.verdict == Difference::Verdict::kWorse;
+    // A p99 leaves out what has failed, so errors flatter it. They never raise a rate.
+    const bool flatters_a = !is_rate && errors.verdict == Difference::Verdict::kBetter &&
+                            errors.a >= errors.b + kErrorsPoints;
+    if (std::min(d.samples_a, d.samples_b) < kSecondsMin) {
+      rows.back().back() = "too few samples";
+    } else if (is_worse ? flatters_a : fails_more && d.verdict == Difference::Verdict::kBetter) {
       rows.back().back() = "not comparable";
+    } else {
+      worse |= is_worse;
+    }
   }
   rows.push_back(row_of(errors, fixed(errors.a, 3) + " %", fixed(errors.b, 3) + " %"));
   if (!print(in_columns(rows) + notes_on(a, b))) return refuse("the output cannot be written");
@@ -147,7 +159,8 @@ bool read_report(std::string_view json, Measured& measured) {
     measured.runs.rates.push_back(number(*run, "ops_per_second"));
     const auto* latency = run->if_contains("latency_us");
     if (latency == nullptr || !latency->is_object()) return false;
-    measured.runs.p99s.push_back(number(latency->as_object(), "p99"));
+    if (measured.runs.rates.back() != 0)
+      measured.runs.p99s.push_back(number(latency->as_object(), "p99"));
     if (run->contains("ops")) add_counts(*run, measured);
   }
   // A ramp, and a file of 0.4.0 or before, have the counts only of the run that they show.
@@ -161,7 +174,7 @@ bool read_report(std::string_view json, Measured& measured) {
     const auto* second = series.at(i).if_object();
     if (second == nullptr) return false;
     measured.seconds.rates.push_back(number(*second, "ops") / width);
-    // A second in which nothing succeeded has no latency, rather than one of 0.
+    // A run or a second in which nothing succeeded has no latency, rather than one of 0.
     if (measured.seconds.rates.back() != 0)
       measured.seconds.p99s.push_back(number(*second, "p99_us"));
   }

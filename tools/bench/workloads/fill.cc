@@ -28,36 +28,47 @@ Fill::Fill(const Work& work, std::uint64_t index, std::uint64_t count, std::uint
       unacknowledged_(writes),
       idle_readers_(readers) {}
 
-bool Fill::choose(Operation& operation, Random& random) {
+void Fill::make_put(Operation& operation, std::uint64_t place) const {
+  operation.kind = Kind::kPut;
+  operation.action = Operation::Action::kPut;
+  operation.place = place;
+  operation.key = shuffled(place, work_.keys, work_.seed);
+  operation.fresh_value = true;
+}
+
+bool Fill::choose(Operation& operation, Random& random, Clock::time_point now) {
+  if (!pauses_.empty() && pauses_.front().until <= now) {
+    const std::optional<std::uint64_t> place = pauses_.front().place;
+    pauses_.pop_front();
+    if (place) {
+      make_put(operation, *place);
+      return true;
+    }
+    ++idle_readers_;
+  }
   if (const auto written = idle_readers_ > 0 ? places_.any_inserted(random) : std::nullopt) {
     --idle_readers_;
     operation.key = shuffled(*written, work_.keys, work_.seed);
     return true;
   }
-  if (!failed_places_.empty()) {
-    operation.place = failed_places_.front();
-    failed_places_.pop_front();
-  } else if (unsent_ > 0) {
-    --unsent_;
-    operation.place = places_.to_insert();
-  } else {
-    return false;
-  }
-  operation.kind = Kind::kPut;
-  operation.action = Operation::Action::kPut;
-  operation.key = shuffled(operation.place, work_.keys, work_.seed);
-  operation.fresh_value = true;
+  if (unsent_ == 0 || (!pauses_.empty() && idle_writers_ == 0)) return false;
+  if (idle_writers_ > 0) --idle_writers_;
+  --unsent_;
+  make_put(operation, places_.to_insert());
   return true;
 }
 
-void Fill::ended(const Operation& operation, bool succeeded) {
-  if (operation.kind == Kind::kGet) {
+void Fill::ended(const Operation& operation, bool succeeded, Clock::time_point now) {
+  constexpr std::chrono::milliseconds kPause{50};
+  const bool is_get = operation.kind == Kind::kGet;
+  if (!succeeded) {
+    pauses_.push_back({now + kPause, is_get ? std::nullopt : std::optional(operation.place)});
+  } else if (is_get) {
     ++idle_readers_;
-  } else if (succeeded) {
+  } else {
     places_.insert_ended(operation.place);
     --unacknowledged_;
-  } else {
-    failed_places_.push_back(operation.place);
+    ++idle_writers_;
   }
 }
 

@@ -220,8 +220,9 @@ function drawLatency() {
                            `max ${latency(s.max_us)}`);
 }
 
-const RESOURCES = [["memory_bytes", "Memory"], ["disk_bytes", "Database on disk"],
-                   ["merge_backlog_bytes", "Merge backlog"], ["written_bytes", "Written to the log"]];
+const RESOURCES = [["memory_bytes", "Memory"], ["database_bytes", "Database on disk"],
+                   ["merge_backlog_bytes", "Merge backlog"],
+                   ["log_written_bytes", "Written to the log"]];
 const COLOURS = ["main", "second", "third", "good", "bad", "mark", "ink"];
 
 function drawServers() {
