@@ -20,6 +20,7 @@ inline constexpr FeatureLevel kAccessLevel = 4;
 /// feature.
 inline constexpr FeatureLevel kFifthLevel = 5;
 inline constexpr FeatureLevel kSixthLevel = 6;
+inline constexpr FeatureLevel kSeventhLevel = 7;
 
 /// A node may compress its tables and its event log.
 inline constexpr FeatureLevel kCompressionLevel = kFifthLevel;
@@ -63,6 +64,6 @@ inline constexpr FeatureLevel kPlacementSettingsLevel = kSixthLevel;
 inline constexpr FeatureLevel kBackgroundSyncLevel = kSixthLevel;
 
 /// The highest level that this build can apply.
-inline constexpr FeatureLevel kNewestLevel = kSixthLevel;
+inline constexpr FeatureLevel kNewestLevel = kSeventhLevel;
 
 }  // namespace cairn::kv
