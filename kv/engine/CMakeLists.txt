@@ -11,6 +11,7 @@ cairn_library(kv_engine
   ../storage/garbage_collector.cc
   ../storage/garbage_map.cc
   ../storage/hash.cc
+  ../storage/leveldb_base.cc
   ../storage/leveldb_env.cc
   ../storage/leveldb_files.cc
   ../storage/manifest.cc
@@ -109,6 +110,12 @@ configure_file(standard_schema.cc.in standard_schema.cc @ONLY)
 target_sources(cairn_kv_engine PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/standard_schema.cc)
 
 cairn_includes_xxhash(../storage/hash.cc)
+# leveldb_base.h says why. Our own sanitizers check virtual tables, and get a LevelDB with RTTI.
+if(NOT CAIRN_SANITIZE)
+  cairn_compile_alone(../storage/leveldb_base.cc)
+  set_source_files_properties(../storage/leveldb_base.cc PROPERTIES
+                              COMPILE_OPTIONS -fno-rtti SKIP_PRECOMPILE_HEADERS ON)
+endif()
 target_link_libraries(cairn_kv_engine
   PUBLIC cairn::kv_command cairn::kv_placement cairn::raft cairn::wal Boost::headers
   PRIVATE leveldb::leveldb CairnSnappy::snappy)

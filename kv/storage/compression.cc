@@ -7,10 +7,12 @@
 #include <memory>
 #include <new>
 
+#include "kv/storage/leveldb_base.h"
+
 namespace cairn::kv {
 namespace {
 
-struct DiscardingFile final : leveldb::WritableFile {
+struct DiscardingFile final : LevelDbBase<leveldb::WritableFile> {
   leveldb::Status Append(const leveldb::Slice& /*bytes*/) override { return {}; }
   leveldb::Status Close() override { return {}; }
   leveldb::Status Flush() override { return {}; }

@@ -5,6 +5,7 @@
 #include <functional>
 #include <utility>
 
+#include "kv/storage/leveldb_base.h"
 #include "kv/storage/leveldb_slice.h"
 
 namespace cairn::kv {
@@ -16,7 +17,7 @@ constexpr std::size_t kDeletedRunsMax = 256;
 /// A run that is filled with keys again is forgotten instead of being cut into ever more pieces.
 constexpr unsigned kRunSplitsMax = 8;
 
-class PutVisitor final : public leveldb::WriteBatch::Handler {
+class PutVisitor final : public LevelDbBase<leveldb::WriteBatch::Handler> {
  public:
   explicit PutVisitor(std::function<void(std::string_view)> visit) : visit_(std::move(visit)) {}
   void Put(const leveldb::Slice& key, const leveldb::Slice& /*value*/) override {

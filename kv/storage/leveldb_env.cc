@@ -40,7 +40,7 @@ leveldb::Status fault_status(const std::string& path, const FileFault& fault) {
                       : leveldb::Status::Corruption(path, what);
 }
 
-class HeldLock final : public leveldb::FileLock {
+class HeldLock final : public LevelDbBase<leveldb::FileLock> {
  public:
   explicit HeldLock(std::shared_ptr<wal::FileLock> lock) : lock_(std::move(lock)) {}
 
@@ -48,7 +48,7 @@ class HeldLock final : public leveldb::FileLock {
   std::shared_ptr<wal::FileLock> lock_;
 };
 
-class DroppedLog final : public leveldb::WritableFile {
+class DroppedLog final : public LevelDbBase<leveldb::WritableFile> {
  public:
   leveldb::Status Append(const leveldb::Slice& /*data*/) noexcept override { return {}; }
   leveldb::Status Flush() noexcept override { return {}; }
@@ -58,7 +58,7 @@ class DroppedLog final : public leveldb::WritableFile {
   }
 };
 
-class NullLogger final : public leveldb::Logger {
+class NullLogger final : public LevelDbBase<leveldb::Logger> {
  public:
   void Logv(const char*, std::va_list) noexcept override {}
 };

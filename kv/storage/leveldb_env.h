@@ -24,13 +24,14 @@
 #include <string>
 #include <vector>
 
+#include "kv/storage/leveldb_base.h"
 #include "kv/storage/leveldb_files.h"
 #include "wal/executor.h"
 #include "wal/file_system.h"
 
 namespace cairn::kv {
 
-class LevelDbEnv final : public leveldb::Env, private NameSync {
+class LevelDbEnv final : public LevelDbBase<leveldb::Env>, private NameSync {
  public:
   /// `background` null: LevelDB's work is queued and runs in drain(). `item_ended` is called after
   /// each piece of LevelDB's background work, with no lock held, on the thread that ran it.

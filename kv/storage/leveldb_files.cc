@@ -5,6 +5,7 @@
 #include <span>
 #include <utility>
 
+#include "kv/storage/leveldb_base.h"
 #include "kv/storage/manifest.h"
 #include "kv/storage/read_ahead.h"
 #include "wal/shortage.h"
@@ -16,7 +17,7 @@ constexpr std::size_t kBufferBytes = 64u << 10;
 /// In one go a table would hold up the syncs of the log.
 constexpr std::size_t kFilePieceBytes = 512u << 10;
 
-class SequentialReader final : public leveldb::SequentialFile {
+class SequentialReader final : public LevelDbBase<leveldb::SequentialFile> {
  public:
   SequentialReader(std::string path, std::unique_ptr<wal::File> file, std::uint64_t end,
                    DiskHealth& health)
@@ -73,7 +74,7 @@ class SequentialReader final : public leveldb::SequentialFile {
   std::uint64_t offset_ = 0;         // of what comes after the buffer
 };
 
-class RandomReader final : public leveldb::RandomAccessFile {
+class RandomReader final : public LevelDbBase<leveldb::RandomAccessFile> {
  public:
   RandomReader(std::string path, std::unique_ptr<wal::File> file, DiskHealth& health)
       : path_(std::move(path)), file_(std::move(file)), health_(health) {}
@@ -104,7 +105,7 @@ class RandomReader final : public leveldb::RandomAccessFile {
 
 /// LevelDB flushes after each block and record, but relies on nothing before Sync or Close: the
 /// buffer is written out only there, or when it is full.
-class BufferedWriter final : public leveldb::WritableFile {
+class BufferedWriter final : public LevelDbBase<leveldb::WritableFile> {
  public:
   BufferedWriter(std::string path, std::unique_ptr<wal::File> file, DiskHealth& health,
                  NameSync* names, std::function<void()> rest)
@@ -189,7 +190,7 @@ class BufferedWriter final : public leveldb::WritableFile {
   std::uint64_t synced_ = 0;
 };
 
-class ManifestWriter final : public leveldb::WritableFile {
+class ManifestWriter final : public LevelDbBase<leveldb::WritableFile> {
  public:
   ManifestWriter(std::string path, std::unique_ptr<wal::File> file, DiskHealth& health,
                  NameSync& names)

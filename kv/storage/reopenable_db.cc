@@ -21,7 +21,7 @@ void make_read_only(leveldb::DB& db) {
 
 }  // namespace
 
-struct ReopenableDb::InstanceSnapshot final : leveldb::Snapshot {
+struct ReopenableDb::InstanceSnapshot final : LevelDbBase<leveldb::Snapshot> {
   explicit InstanceSnapshot(Instance of) : db(std::move(of)), snapshot(db->GetSnapshot()) {}
   ~InstanceSnapshot() override { db->ReleaseSnapshot(snapshot); }
   InstanceSnapshot(const InstanceSnapshot&) = delete;

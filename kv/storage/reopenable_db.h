@@ -16,11 +16,12 @@
 #include <mutex>
 #include <string>
 
+#include "kv/storage/leveldb_base.h"
 #include "kv/storage/leveldb_env.h"
 
 namespace cairn::kv {
 
-class ReopenableDb final : public leveldb::DB {
+class ReopenableDb final : public LevelDbBase<leveldb::DB> {
  public:
   using Opener = std::function<leveldb::Status(leveldb::DB**)>;
 

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <iterator>
 
+#include "kv/storage/leveldb_base.h"
+
 namespace cairn::kv {
 namespace {
 
@@ -12,7 +14,7 @@ constexpr std::uint64_t kUnknownGapBlocks = 64;
 
 thread_local std::uint64_t blocks_read_by_thread = 0;
 
-class BlockCountingCache final : public leveldb::Cache {
+class BlockCountingCache final : public LevelDbBase<leveldb::Cache> {
  public:
   explicit BlockCountingCache(std::unique_ptr<leveldb::Cache> cache) : cache_(std::move(cache)) {}
 

@@ -4,6 +4,7 @@
 #include <span>
 #include <utility>
 
+#include "kv/storage/leveldb_base.h"
 #include "kv/storage/leveldb_slice.h"
 #include "kv/storage/prefetch.h"
 
@@ -11,7 +12,7 @@ namespace cairn::kv {
 // --- writing
 // --------------------------------------------------------------------------------------
 
-class WriteBuffer::Reader final : public leveldb::WriteBatch::Handler {
+class WriteBuffer::Reader final : public LevelDbBase<leveldb::WriteBatch::Handler> {
  public:
   explicit Reader(WriteBuffer& out) : out_(out) {}
   void Put(const leveldb::Slice& key, const leveldb::Slice& value) override {

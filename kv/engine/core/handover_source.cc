@@ -3,6 +3,7 @@
 #include "kv/command/limits.h"
 #include "kv/engine/core/digest.h"
 #include "kv/engine/core/ownership.h"
+#include "kv/storage/leveldb_base.h"
 
 namespace cairn::kv {
 namespace {
@@ -23,7 +24,7 @@ void add_to_chunk(std::string_view key, std::optional<std::string> value,
 }  // namespace
 
 void HandoverSource::note(const leveldb::WriteBatch& batch) {
-  struct Handler final : leveldb::WriteBatch::Handler {
+  struct Handler final : LevelDbBase<leveldb::WriteBatch::Handler> {
     explicit Handler(HandoverSource& to) : source(to) {}
     void Put(const leveldb::Slice& key, const leveldb::Slice& value) override {
       source.note({key.data(), key.size()}, {value.data(), value.size()});

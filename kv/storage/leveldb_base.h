@@ -1,0 +1,37 @@
+// LevelDB builds itself without RTTI, and then lacks the type information that a derived class
+// refers to. So our classes derive from its interfaces through LevelDbBase, for which
+// leveldb_base.cc supplies that information.
+//
+// Compiling those classes without RTTI would also strip it from the standard templates that they
+// share with the program, which breaks the program's sanitizers.
+#pragma once
+
+#include <leveldb/cache.h>
+#include <leveldb/db.h>
+#include <leveldb/env.h>
+#include <leveldb/write_batch.h>
+
+namespace cairn::kv {
+
+template <class Interface>
+class LevelDbBase : public Interface {
+ public:
+  ~LevelDbBase() override;
+
+ private:
+  /// Nobody calls it. Even without RTTI, a compiler emits the type information of what is thrown.
+  static void emit_type_information();
+};
+
+extern template class LevelDbBase<leveldb::Cache>;
+extern template class LevelDbBase<leveldb::DB>;
+extern template class LevelDbBase<leveldb::Env>;
+extern template class LevelDbBase<leveldb::FileLock>;
+extern template class LevelDbBase<leveldb::Logger>;
+extern template class LevelDbBase<leveldb::RandomAccessFile>;
+extern template class LevelDbBase<leveldb::SequentialFile>;
+extern template class LevelDbBase<leveldb::Snapshot>;
+extern template class LevelDbBase<leveldb::WritableFile>;
+extern template class LevelDbBase<leveldb::WriteBatch::Handler>;
+
+}  // namespace cairn::kv
