@@ -11,6 +11,7 @@ cairn_library(kv_engine
   ../storage/garbage_collector.cc
   ../storage/garbage_map.cc
   ../storage/hash.cc
+  ../storage/lasting_moments.cc
   ../storage/leveldb_base.cc
   ../storage/leveldb_env.cc
   ../storage/leveldb_files.cc

@@ -153,8 +153,8 @@ class EngineImpl final : public Engine {
     return read_newest_item(*database_, *known, key, owned_in);
   }
 
-  std::unique_ptr<EngineView> view() const override {
-    return std::make_unique<SnapshotView>(*database_, gaps_);
+  std::unique_ptr<EngineView> view(EngineView::Life life) const override {
+    return std::make_unique<SnapshotView>(*database_, gaps_, life);
   }
 
   LeaseReader leases() const override { return {*database_, groups_}; }

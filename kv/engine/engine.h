@@ -95,6 +95,10 @@ struct ApplyResult {
 /// group owns, or owned at the revision that is read. A get of another one fails with kMoved.
 class EngineView {
  public:
+  /// A brief view keeps the write buffers that it sees. A lasting one costs their flush more work,
+  /// and keeps none afterwards.
+  enum class Life { kBrief, kLasting };
+
   virtual ~EngineView() = default;
   [[nodiscard]] virtual boost::system::result<std::optional<Item>> get(
       raft::GroupId group, std::string_view key) const = 0;
@@ -358,7 +362,8 @@ class Engine {
   /// in which it does may give that, which spares a lock.
   [[nodiscard]] virtual boost::system::result<std::optional<Item>> get(
       raft::GroupId group, std::string_view key, std::uint32_t owned_in = 0) const = 0;
-  [[nodiscard]] virtual std::unique_ptr<EngineView> view() const = 0;
+  [[nodiscard]] virtual std::unique_ptr<EngineView> view(EngineView::Life life) const = 0;
+  [[nodiscard]] std::unique_ptr<EngineView> view() const { return view(EngineView::Life::kBrief); }
   /// Returns what reads leases, locks and lease time (kv/engine/leases/lease_reader.h).
   [[nodiscard]] virtual LeaseReader leases() const = 0;
   /// Newest stamped revision that is applied. What is read after this call is at least of it; an

@@ -120,9 +120,9 @@ EngineResult<SnapshotView::Head> SnapshotView::head(raft::GroupId group) const {
   const std::lock_guard lock(mutex_);
   const auto known = heads_.find(group);
   if (known != heads_.end()) return known->second;
-  EngineResult<GroupRecord> record = read_group(database_, moment_, group);
+  EngineResult<GroupRecord> record = read_group(database_, moment(), group);
   if (!record) return record.error();
-  EngineResult<OwnershipPtr> ownership = read_ownership(database_, moment_, group, *record);
+  EngineResult<OwnershipPtr> ownership = read_ownership(database_, moment(), group, *record);
   if (!ownership) return ownership.error();
   return heads_.emplace(group, Head{std::move(*record), std::move(*ownership)}).first->second;
 }
@@ -132,15 +132,16 @@ boost::system::result<std::optional<Item>> SnapshotView::get(raft::GroupId group
   const EngineResult<Head> record = head(group);
   if (!record) return record.error();
   if (record->ownership && !record->ownership->owned.contains(key)) return EngineError::kMoved;
-  auto item = read_item_at(database_, moment_, group, record->generation, key);
+  const Moment frozen = moment();
+  auto item = read_item_at(database_, frozen, group, record->generation, key);
   if (!item || !*item) return item;
-  const TtlCountdown ttls{database_, moment_, group, record->generation, record->lease_elapsed};
+  const TtlCountdown ttls{database_, frozen, group, record->generation, record->lease_elapsed};
   if (auto done = ttls.apply_to(**item); !done) return done.error();
   return item;
 }
 
 EngineResult<Revision> SnapshotView::oldest(raft::GroupId group, const Head& record) const {
-  const auto history = read_history_head(database_, moment_,
+  const auto history = read_history_head(database_, moment(),
                                          space_prefix(group, record.generation, Space::kOldItem));
   if (!history) return history.error();
   return oldest_answerable(history->value_or(HistoryHead()).oldest(record), record.ownership);
@@ -150,7 +151,7 @@ EngineResult<void> SnapshotView::check_gaps(raft::GroupId group, const GroupReco
                                             Revision revision) const {
   if (gaps_.contain(group, revision, record.last_revision)) return EngineError::kCompacted;
   if (record.counts.of(kGapSpace) == 0) return {};
-  const auto shared = read_shared_gaps(database_, moment_, group, record.generation);
+  const auto shared = read_shared_gaps(database_, moment(), group, record.generation);
   if (!shared) return shared.error();
   for (const RevisionGap& gap : *shared)
     if (gap.contains(revision, record.last_revision)) return EngineError::kCompacted;
@@ -186,7 +187,7 @@ boost::system::result<std::optional<Item>> SnapshotView::get_before(raft::GroupI
   const EngineResult<Head> record = head(group);
   if (!record) return record.error();
   if (auto kept = check_kept(group, *record, revision); !kept) return kept.error();
-  const auto history = read_history_head(database_, moment_,
+  const auto history = read_history_head(database_, moment(),
                                          space_prefix(group, record->generation, Space::kOldItem));
   if (!history) return history.error();
   if (!*history || !(*history)->on() || revision <= (*history)->floor)
@@ -198,10 +199,11 @@ EngineResult<std::optional<Item>> SnapshotView::get_past(raft::GroupId group,
                                                          const GroupRecord& record,
                                                          std::string_view key,
                                                          Revision revision) const {
-  auto present = read_item_at(database_, moment_, group, record.generation, key);
+  const Moment frozen = moment();
+  auto present = read_item_at(database_, frozen, group, record.generation, key);
   if (!present || revision >= record.last_change) return present;
   if (*present && (*present)->mod_revision <= revision) return present;
-  OldItems old_items(database_, moment_, group, record.generation, revision);
+  OldItems old_items(database_, frozen, group, record.generation, revision);
   std::optional<OldItems::Later> later;
   if (*present) later = {(*present)->create_revision, (*present)->mod_revision};
   const auto link = old_items.find(key, later);
@@ -218,7 +220,8 @@ EngineResult<Page> SnapshotView::scan_past(raft::GroupId group, const GroupRecor
                                            const Range& range, const Shown& shown) const {
   Page page;
   std::size_t bytes = 0;
-  PastCursor cursor(database_, moment_, group, record.generation, range);
+  const Moment frozen = moment();
+  PastCursor cursor(database_, frozen, group, record.generation, range);
   for (;;) {
     const EngineResult<bool> found = cursor.advance();
     if (!found) return found.error();
@@ -277,9 +280,10 @@ boost::system::result<Page> SnapshotView::scan(raft::GroupId group, const Range&
 
 EngineResult<Page> SnapshotView::scan_present(raft::GroupId group, const GroupRecord& record,
                                               const Range& range, const Shown& shown) const {
+  const Moment frozen = moment();
   Page page;
   if (range.count_only && !shown && range.end == prefix_end(range.start)) {
-    const auto counted = counted_keys(database_, moment_, group, record, range.start);
+    const auto counted = counted_keys(database_, frozen, group, record, range.start);
     if (!counted) return counted.error();
     page.count = counted->value_or(0);
     if (*counted) return page;
@@ -287,7 +291,7 @@ EngineResult<Page> SnapshotView::scan_present(raft::GroupId group, const GroupRe
   std::size_t bytes = 0, passed = 0;
   // One step over a cold cache should not push everybody else's blocks out.
   const bool fill_cache = !range.count_only && database_.next_scan_fills_cache();
-  Cursor cursor(database_, space_prefix(group, record.generation, Space::kCurrent), moment_,
+  Cursor cursor(database_, space_prefix(group, record.generation, Space::kCurrent), frozen,
                 fill_cache, Cursor::Begin::kNowhere);
   for (go_to_first(cursor, range); cursor.valid() && within(range, cursor.key());
        range.reverse ? cursor.prev() : cursor.next()) {
@@ -312,7 +316,7 @@ EngineResult<Page> SnapshotView::scan_present(raft::GroupId group, const GroupRe
   else if (!range.count_only && !page.interrupted)
     page.last_key = page.items[page.items.size() - 1].key;
   if (range.revision != 0) return page;
-  const TtlCountdown ttls{database_, moment_, group, record.generation, record.lease_elapsed};
+  const TtlCountdown ttls{database_, frozen, group, record.generation, record.lease_elapsed};
   if (auto done = ttls.apply_to(page.items); !done) return done.error();
   return page;
 }
@@ -324,7 +328,7 @@ boost::system::result<bool> SnapshotView::usage_step(raft::GroupId group, const 
   // The epoch is checked afterwards, and would not show a freeze that has been undone by then.
   if (record->ownership && record->ownership->frozen())
     return {boost::system::in_place_error, make_error_code(EngineError::kMoved)};
-  return read_usage_step(database_, moment_, group, *record, asked, so_far);
+  return read_usage_step(database_, moment(), group, *record, asked, so_far);
 }
 
 Revision SnapshotView::revision(raft::GroupId group) const {
@@ -359,7 +363,8 @@ std::array<EngineView::Buffer, 2> SnapshotView::buffers() const {
   const auto describe = [this](const WriteBuffer::Table& table) {
     return table ? Buffer{table.get(), database_.buffer_bytes(*table)} : Buffer();
   };
-  return {describe(moment_->buffer.filling), describe(moment_->buffer.moving)};
+  const Moment frozen = moment();
+  return {describe(frozen->buffer.filling), describe(frozen->buffer.moving)};
 }
 
 }  // namespace cairn::kv

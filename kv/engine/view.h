@@ -17,8 +17,11 @@ namespace cairn::kv {
 
 class SnapshotView final : public EngineView {
  public:
-  SnapshotView(const Database& database, const LocalGaps& gaps)
-      : database_(database), gaps_(gaps), moment_(database.moment()) {}
+  SnapshotView(const Database& database, const LocalGaps& gaps, Life life)
+      : database_(database),
+        gaps_(gaps),
+        brief_(life == Life::kBrief ? database.moment() : nullptr),
+        lasting_(life == Life::kLasting ? database.lasting_moment() : nullptr) {}
 
   boost::system::result<std::optional<Item>> get(raft::GroupId group,
                                                  std::string_view key) const override;
@@ -43,6 +46,7 @@ class SnapshotView final : public EngineView {
   /// The keys that a scan shows. Without a value it shows all that the group stores.
   using Shown = std::optional<HashedKeys>;
 
+  Moment moment() const { return lasting_ ? lasting_->get() : brief_; }
   EngineResult<Head> head(raft::GroupId group) const;
   static EngineResult<Shown> shown_by(const Head& record, const Range& range);
   EngineResult<Revision> oldest(raft::GroupId group, const Head& record) const;
@@ -60,7 +64,8 @@ class SnapshotView final : public EngineView {
 
   const Database& database_;
   const LocalGaps& gaps_;
-  const Moment moment_;
+  const Moment brief_;  // One of these two is null.
+  const std::shared_ptr<const LastingMoment> lasting_;
   mutable std::mutex mutex_;
   mutable std::map<raft::GroupId, Head> heads_;  // read so far
 };

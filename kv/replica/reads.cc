@@ -155,14 +155,14 @@ void Reads::read_fresh(raft::GroupId group, Freshness fresh, Micros deadline, Re
 
 // --- reading the engine ------------------------------------------------------------------------
 
-Reads::View Reads::freeze() const {
+Reads::View Reads::freeze(EngineView::Life life) const {
   struct Frozen {
     std::shared_ptr<Engine> engine;  // outlives its view
     std::unique_ptr<EngineView> view;
   };
   const auto frozen = std::make_shared<Frozen>();
   frozen->engine = data_.shared_engine();
-  frozen->view = frozen->engine->view();
+  frozen->view = frozen->engine->view(life);
   return {frozen, frozen->view.get()};
 }
 

@@ -96,7 +96,7 @@ class Reads {
 
   using View = std::shared_ptr<const EngineView>;
   /// Returns a view that keeps the engine alive.
-  [[nodiscard]] View freeze() const;
+  [[nodiscard]] View freeze(EngineView::Life life = EngineView::Life::kBrief) const;
   /// Reads a page from a view that is pinned already.
   void page_of(const View& view, const ScanRequest& request, Micros deadline,
                Callback<PageReply> done);

@@ -66,7 +66,8 @@ Database::Database(wal::FileSystem& files, const std::string& directory,
   (void)env_->NewLogger({}, &silence);
   silence_.reset(silence);
   flusher_.around_move({std::bind_front(&GarbageCollector::before_move, &garbage_),
-                        std::bind_front(&GarbageCollector::after_move, &garbage_)});
+                        std::bind_front(&GarbageCollector::after_move, &garbage_),
+                        [this] { return lasting_.move_ahead(buffer_, *db_); }});
 }
 
 EngineResult<std::unique_ptr<Database>> Database::open(wal::FileSystem& files,

@@ -22,6 +22,7 @@
 #include "kv/storage/compaction_step.h"
 #include "kv/storage/flusher.h"
 #include "kv/storage/garbage_collector.h"
+#include "kv/storage/lasting_moments.h"
 #include "kv/storage/leveldb_env.h"
 #include "kv/storage/table_cursor.h"
 #include "kv/storage/types.h"
@@ -136,6 +137,9 @@ class Database {
   /// Reads the newest record as get() does, but through the record cache. It is for clients' gets.
   EngineResult<bool> get_cached(std::string_view key, std::string* value) const;
   Moment moment() const;
+  std::shared_ptr<const LastingMoment> lasting_moment() const {
+    return lasting_.add([this] { return moment(); });
+  }
   std::size_t buffer_bytes(const Memtable& table) const { return buffer_.bytes_of(table); }
   int level0_files() const;
   std::uint64_t cached_bytes() const { return cache_->TotalCharge(); }
@@ -174,6 +178,7 @@ class Database {
   mutable RecordCache records_;
   mutable WriteBuffer buffer_{records_};
   mutable GarbageCollector garbage_;
+  mutable LastingMoments lasting_;
   Flusher flusher_;
   std::unique_ptr<leveldb::Cache> cache_;
   std::unique_ptr<const leveldb::FilterPolicy> filter_;

@@ -209,6 +209,8 @@ leveldb::Status Flusher::move_records(std::uint64_t batches) noexcept {
     if (before_round_) before_round_();
     if (before_move_) before_move_();
     if (move_hooks_.before) move_hooks_.before(batches);
+    if (move_hooks_.move_ahead)
+      if (auto status = move_hooks_.move_ahead(); !status.ok()) return status;
     leveldb::WriteBatch batch;
     while (!closing_ && buffer_.next(kMovedAtOnce, batch)) {
       const leveldb::Status status = db_->Write(leveldb::WriteOptions(), &batch);

@@ -53,6 +53,8 @@ class Flusher {
   /// batches have been written up to that round. Set them before the first write.
   struct MoveHooks {
     std::function<void(std::uint64_t)> before, after;
+    /// It follows `before`, and may move some of the records itself.
+    std::function<leveldb::Status()> move_ahead{};
   };
   void around_move(MoveHooks hooks) { move_hooks_ = std::move(hooks); }
   /// What is on disk already, right after opening.

@@ -82,6 +82,7 @@ bool WriteBuffer::next(std::size_t bytes_max, leveldb::WriteBatch& out) {
     const Memtable::Value* const value = next_->newest;
     if (value == nullptr) continue;
     cache_.forget(next_->key());
+    if (value->sequence <= moved_upto_) continue;
     if (value->removed) {
       out.Delete(slice(next_->key()));
     } else {

@@ -44,6 +44,9 @@ class WriteBuffer {
   void seal();
 
   // --- background
+  [[nodiscard]] const Memtable& moving() const { return *moving_; }
+  /// LevelDB has the records of the batches up to `at`, so next() leaves them out.
+  void moved_upto(Memtable::Sequence at) { moved_upto_ = at; }
   /// Adds the next records of the table that moves, up to about `bytes_max`, and returns false if
   /// none were left. The highest key comes first: LevelDB's skip list then finds each place with
   /// one comparison a level, a third of what rising keys take.
@@ -108,7 +111,8 @@ class WriteBuffer {
   std::size_t filling_filter_ = 0;  // changes with filling_
   Memtable::Sequence newest_ = 0;
   std::multiset<Memtable::Sequence> readers_;
-  Memtable::Position next_;  // of what moves; background
+  Memtable::Position next_;            // of what moves; background
+  Memtable::Sequence moved_upto_ = 0;  // background
   struct Change {
     std::string_view value;
     bool removed = false;

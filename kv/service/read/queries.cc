@@ -233,7 +233,8 @@ void Queries::view(ReadOptions options, Callback<std::shared_ptr<const Partition
     if (fresh.is_linearizable() && routes_.partitions() > 1 &&
         storage_.engine().highest_level() >= kSpanningLevel)
       return freeze_at_one_revision(deadline, kViewAttempts, done);
-    const std::shared_ptr<const EngineView> view = storage_.engine().view();
+    const std::shared_ptr<const EngineView> view =
+        storage_.engine().view(EngineView::Life::kLasting);
     if (!has_each_key_once(*view, routes_.map())) return done(keys_moved());
     done(std::shared_ptr<const PartitionsView>(std::make_shared<LocalView>(view, routes_.map())));
   };
@@ -241,7 +242,7 @@ void Queries::view(ReadOptions options, Callback<std::shared_ptr<const Partition
 }
 
 void Queries::freeze_at_one_revision(Micros deadline, int attempts_left, const ViewDone& done) {
-  const Reads::View view = reads_.freeze();
+  const Reads::View view = reads_.freeze(EngineView::Life::kLasting);
   if (!has_each_key_once(*view, routes_.map())) return done(keys_moved());
   std::vector<PartitionProgress> progress;
   for (const raft::GroupId group : serving_groups(routes_.map())) {

@@ -7,6 +7,7 @@
 
 #include <cerrno>
 #include <cstdlib>
+#include <functional>
 #include <map>
 #include <string>
 #include <string_view>
@@ -59,7 +60,11 @@ class World {
 
   void freeze() {
     if (frozen_.size() == 4) thaw();
-    frozen_.emplace_back(database_->moment(), model_);
+    if (random_.one_in(2))
+      frozen_.emplace_back([moment = database_->moment()] { return moment; }, model_);
+    else
+      frozen_.emplace_back([lasting = database_->lasting_moment()] { return lasting->get(); },
+                           model_);
   }
   void thaw() {
     if (!frozen_.empty())
@@ -74,7 +79,7 @@ class World {
   void look() {
     if (random_.one_in(2) || frozen_.empty()) return look(nullptr, model_);
     const auto& [moment, model] = frozen_[random_.below(frozen_.size())];
-    look(moment, model);
+    look(moment(), model);
   }
 
   std::string some_key() {
@@ -130,7 +135,7 @@ class World {
   wal::ManualExecutor background_;
   std::unique_ptr<Database> database_;
   Model model_;
-  std::vector<std::pair<Moment, Model>> frozen_;
+  std::vector<std::pair<std::function<Moment()>, Model>> frozen_;
 };
 
 void play(std::uint64_t seed) {
@@ -163,6 +168,27 @@ void play(std::uint64_t seed) {
 TEST(Database, RandomChanges_AllMoments_AreAnOrderedMap) {
   if (const char* seed = std::getenv("CAIRN_SEED")) return play(std::strtoull(seed, nullptr, 10));
   for (std::uint64_t seed = 1; seed <= 25; ++seed) play(seed);
+}
+
+TEST(Database, LastingMoments_KeepNoBufferThatWasFlushed) {
+  wal::MemoryFileSystem disk;
+  std::string detail, value;
+  const auto database = *Database::open(disk, "d", small_options(), nullptr, &detail);
+  std::vector<std::shared_ptr<const LastingMoment>> moments;
+  for (int i = 0; i < 3; ++i) {
+    leveldb::WriteBatch batch;
+    batch.Put("k", std::to_string(i));
+    ASSERT_TRUE(database->write(batch, {}));
+    moments.push_back(database->lasting_moment());
+  }
+  const std::weak_ptr buffer = moments[0]->get()->buffer.filling;
+  ASSERT_FALSE(buffer.expired());
+  database->flush([](const auto& point) { EXPECT_TRUE(point); });
+  EXPECT_TRUE(buffer.expired());
+  for (std::size_t i = 0; i < moments.size(); ++i) {
+    ASSERT_TRUE(database->get("k", &value, moments[i]->get()).value());
+    EXPECT_EQ(value, std::to_string(i));
+  }
 }
 
 TEST(RecordCache, ARecordThatWasReadBeforeItsKeyMoved_IsNotKept) {

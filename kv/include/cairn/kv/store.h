@@ -50,8 +50,8 @@
 
 namespace cairn::kv {
 
-/// A frozen view of all keys. The node must hold a replica of every partition. A view keeps disk
-/// space in use, so release it soon, and before the store's stop().
+/// A frozen view of all keys. The node must hold a replica of every partition. A view keeps what
+/// is overwritten meanwhile on disk, but no write buffer. Release it before the store's stop().
 class Snapshot {
  public:
   [[nodiscard]] Result<std::optional<Item>> get(std::string_view key) const;

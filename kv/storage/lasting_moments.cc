@@ -1,0 +1,116 @@
+#include "kv/storage/lasting_moments.h"
+
+#include <leveldb/write_batch.h>
+
+#include <algorithm>
+#include <cstddef>
+#include <span>
+#include <string_view>
+#include <utility>
+
+#include "kv/storage/database.h"
+#include "kv/storage/leveldb_slice.h"
+
+namespace cairn::kv {
+namespace {
+
+constexpr std::size_t kVersionBytesAtOnce = 256u << 10;
+
+struct KeyVersion {
+  std::string_view key;
+  const Memtable::Value* value = nullptr;
+};
+
+/// Returns for each of the rising `moments` the versions that it is the first to see.
+std::vector<std::vector<KeyVersion>> versions_by_moment(
+    const Memtable& table, const std::vector<Memtable::Sequence>& moments) {
+  std::vector<std::vector<KeyVersion>> versions(moments.size());
+  for (const Memtable::Entry& entry : table) {
+    std::size_t taken = moments.size();  // This moment and the later ones see a newer version.
+    for (const Memtable::Value* value = entry.newest; value != nullptr; value = value->older) {
+      const auto first = static_cast<std::size_t>(
+          std::ranges::lower_bound(moments, value->sequence) - moments.begin());
+      if (first < std::exchange(taken, first)) versions[first].push_back({entry.key(), value});
+    }
+  }
+  return versions;
+}
+
+leveldb::Status write_versions(std::span<const KeyVersion> versions, leveldb::DB& db) {
+  leveldb::WriteBatch batch;
+  for (const auto& [key, value] : versions) {
+    value->removed ? batch.Delete(slice(key)) : batch.Put(slice(key), slice(value->bytes()));
+    if (batch.ApproximateSize() < kVersionBytesAtOnce) continue;
+    if (auto status = db.Write(leveldb::WriteOptions(), &batch); !status.ok()) return status;
+    batch.Clear();
+  }
+  return db.Write(leveldb::WriteOptions(), &batch);
+}
+
+/// The gaps of `before` do not hold for the newer tables, but compactions still wait for its era.
+Moment in_tables_alone(const FrozenDatabase& before, leveldb::DB& db) {
+  auto frozen = std::make_unique<FrozenDatabase>();
+  frozen->buffer.at = before.buffer.at;
+  frozen->dead = std::make_shared<const DeadRanges>(DeadRanges{.era = before.dead->era});
+  frozen->reports = false;
+  frozen->tables = db.GetSnapshot();
+  return {frozen.release(), [&db](const FrozenDatabase* ended) {
+            db.ReleaseSnapshot(ended->tables);
+            delete ended;
+          }};
+}
+
+}  // namespace
+
+Moment LastingMoment::get() const {
+  const std::lock_guard lock(mutex_);
+  return frozen_;
+}
+
+void LastingMoment::replace(Moment same_keys) {
+  const std::lock_guard lock(mutex_);
+  frozen_.swap(same_keys);
+}
+
+/// The lock makes a flush find every moment that was taken before its table was sealed.
+std::shared_ptr<const LastingMoment> LastingMoments::add(const std::function<Moment()>& freeze) {
+  const std::lock_guard lock(mutex_);
+  auto moment = std::make_shared<LastingMoment>(freeze());
+  if (in_memory_.size() == in_memory_.capacity())
+    std::erase_if(in_memory_, [](const auto& one) { return one.expired(); });
+  in_memory_.push_back(moment);
+  return moment;
+}
+
+std::vector<std::shared_ptr<LastingMoment>> LastingMoments::take_within(const Memtable& table) {
+  std::vector<std::shared_ptr<LastingMoment>> within;
+  const std::lock_guard lock(mutex_);
+  auto next = in_memory_.begin();
+  for (; next != in_memory_.end(); ++next) {
+    std::shared_ptr<LastingMoment> moment = next->lock();
+    if (!moment) continue;
+    const WriteBuffer::Table newest = moment->get()->buffer.filling;
+    if (newest && newest.get() != &table) break;
+    within.push_back(std::move(moment));
+  }
+  in_memory_.erase(in_memory_.begin(), next);
+  return within;
+}
+
+/// Other readers do not see LevelDB's states in between, because the table overrides these keys.
+leveldb::Status LastingMoments::move_ahead(WriteBuffer& buffer, leveldb::DB& db) {
+  const auto moments = take_within(buffer.moving());
+  if (moments.empty()) return {};
+  std::vector<Memtable::Sequence> sequences;
+  sequences.reserve(moments.size());
+  for (const auto& moment : moments) sequences.push_back(moment->get()->buffer.at);
+  const auto versions = versions_by_moment(buffer.moving(), sequences);
+  for (std::size_t i = 0; i < moments.size(); ++i) {
+    if (auto status = write_versions(versions[i], db); !status.ok()) return status;
+    moments[i]->replace(in_tables_alone(*moments[i]->get(), db));
+  }
+  buffer.moved_upto(sequences.back());
+  return {};
+}
+
+}  // namespace cairn::kv
