@@ -49,7 +49,7 @@ struct WalOptions {
   // Segments double while the live entries would fill so many of them.
   double segments_to_double = 0.5;
   // If set, it must be the log's file system. A commit then ends when its records are written, and
-  // they are durable with the next DeferredSyncs::sync().
+  // they are durable with the next DeferredSyncs::sync(). The home executor writes them.
   DeferredSyncs* deferred_syncs = nullptr;
 };
 

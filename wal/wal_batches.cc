@@ -54,7 +54,12 @@ void WalImpl::kick() {
   if (!batch.sealed) seal(batch);
   in_flight_ = true;
   if (!batch.write->birth) batch.write->segment = segments_[batch.segment].file;
-  disk_.post([store = store_, write = batch.write, home = &home_, alive = Weak(alive_)] {
+  // A write that waits for no sync costs less than waking another thread. A segment's birth is
+  // always synced, and so is the batch that closes the log, which has no mark.
+  const bool syncs =
+      options_.deferred_syncs == nullptr || batch.write->birth || batch.write->mark.empty();
+  Executor& writer = syncs ? disk_ : home_;
+  writer.post([store = store_, write = batch.write, home = &home_, alive = Weak(alive_)] {
     if (store->abandoned()) return;
     WriteOutcome outcome;
     if (write->birth) outcome = store->bear(*write->birth, write->birth_bytes);

@@ -98,6 +98,7 @@ cairn_library(kv_node
   replication/backups.cc
   replication/compaction.cc
   replication/garbage_manager.cc
+  replication/memory_budget.cc
   replication/upkeep.cc
   runtime/health_log.cc
   runtime/node_log.cc

@@ -151,6 +151,7 @@ void maintain_placement(NodeParts& parts) {
 }
 
 void maintain_logs(NodeParts& parts) {
+  parts.memory_budget.look();
   parts.upkeep.trim_and_flush();
   if (Replica* metadata = parts.replicas.find(kMetadataGroup))
     parts.records.propose_founding(*metadata);

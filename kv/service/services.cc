@@ -28,6 +28,7 @@ Services::Services(const NodeSeams& seams, Options options, Joining::Events join
             if (routes.groups() > 1 && !life.ended()) transactions_moved(results);
             lock_waiters.look(results);
             watches.applied(results);
+            memory_budget.entries_applied();
           },
       .before_commit = [this] { driver.commit_written(); },
       .database_damaged = [this] { damage.database_failed(); },

@@ -92,7 +92,8 @@ Result<Store> Store::open(Options options) {
 std::shared_ptr<wal::FileSystem> StoreAccess::memory_files(const Options& options) {
   auto files = std::make_shared<wal::MemoryFileSystem>();
   files->skip_durable_copies();
-  files->set_capacity(options.storage_bytes_max);
+  // A lone store keeps to its size by itself, and may exceed it while it merges tables.
+  if (!options.peer.empty()) files->set_capacity(options.storage_bytes_max);
   return files;
 }
 

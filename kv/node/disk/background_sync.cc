@@ -13,36 +13,56 @@ constexpr Micros kSyncAfter = std::chrono::milliseconds{100};
 
 }  // namespace
 
-bool BackgroundSync::admit(std::span<const raft::Entry> entries) {
+void BackgroundSync::appended(std::span<const raft::Entry> entries) {
   for (const raft::Entry& entry : entries) {
     if (entry.kind != raft::EntryKind::kCommand || !entry.data) continue;
     if (const auto view = split_entry(*entry.data))
-      written_ = std::max(written_, view->stamp.revision);
+      appended_ = std::max(appended_, view->stamp.revision);
   }
-  if (written_ - durable_ < kUnsyncedRevisions) {
-    sync_soon();
-    return true;
+}
+
+std::function<void()> BackgroundSync::guard(std::function<void()> done) {
+  return
+      [this, commit = Held{appended_, std::move(done)}]() mutable { written(std::move(commit)); };
+}
+
+void BackgroundSync::written(Held commit) {
+  written_ = commit.revision;
+  is_owed_ = true;
+  held_.push_back(std::move(commit));
+  release();
+}
+
+void BackgroundSync::release() {
+  while (!held_.empty() && held_.front().revision < durable_ + kUnsyncedRevisions) {
+    const std::function<void()> done = std::move(held_.front().done);
+    held_.pop_front();
+    done();
   }
-  const wal::Result<void> synced = syncs_.sync();
-  if (synced)
-    durable_ = written_;
-  else
-    failed_(synced.error());
-  return synced.has_value();
+  held_.empty() ? sync_soon() : sync_now();
 }
 
 void BackgroundSync::sync_soon() {
-  if (std::exchange(is_due_, true)) return;
+  if (!is_owed_ || std::exchange(has_timer_, true)) return;
   runtime_.after(kSyncAfter, [this] {
-    is_due_ = false;
-    const auto synced = std::make_shared<wal::Result<void>>();
-    runtime_.run(
-        Worker::kLog, [syncs = &syncs_, synced] { *synced = syncs->sync(); },
-        [this, synced, covered = written_] {
-          if (!*synced) return failed_(synced->error());
-          durable_ = std::max(durable_, covered);
-        });
+    has_timer_ = false;
+    sync_now();
   });
+}
+
+void BackgroundSync::sync_now() {
+  if (!is_owed_ || std::exchange(is_syncing_, true)) return;
+  is_owed_ = false;
+  const auto synced = std::make_shared<wal::Result<void>>();
+  runtime_.run(
+      Worker::kLog, [syncs = &syncs_, synced] { *synced = syncs->sync(); },
+      [this, synced, covered = written_] {
+        if (!*synced) return failed_(synced->error());
+        is_syncing_ = false;
+        durable_ = covered;
+        if (!has_timer_) sync_now();  // What was written meanwhile has waited for long enough.
+        release();
+      });
 }
 
 }  // namespace cairn::kv

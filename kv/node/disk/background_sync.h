@@ -1,10 +1,12 @@
 // Syncs the log of a store with Storage::kBackgroundSync soon after it was written.
 //
 // A crash may lose entries whose revisions were answered, and those must never be given again: they
-// are also the ids of leases and the tokens of locks. So no entry is applied whose revision is
+// are also the ids of leases and the tokens of locks. So no entry is committed whose revision is
 // kUnsyncedRevisions or more above the durable ones, and after a crash that many are left out.
+// Such an entry waits for a sync on the log's thread, and the event loop goes on meanwhile.
 #pragma once
 
+#include <deque>
 #include <functional>
 #include <span>
 #include <utility>
@@ -27,17 +29,33 @@ class BackgroundSync {
   BackgroundSync(NodeRuntime& runtime, wal::DeferredSyncs& syncs, Failed failed)
       : runtime_(runtime), syncs_(syncs), failed_(std::move(failed)) {}
 
-  /// Takes entries that are written to the log, and says whether they may be applied.
-  [[nodiscard]] bool admit(std::span<const raft::Entry> entries);
+  /// Notes entries that are being added to the log.
+  void appended(std::span<const raft::Entry> entries);
+  /// Returns the callback for a commit of all that was appended. It runs `done` as soon as that may
+  /// count as stored, and in the order of the commits.
+  [[nodiscard]] std::function<void()> guard(std::function<void()> done);
+  /// No `done` runs from now on.
+  void stop() { held_.clear(); }
 
  private:
+  struct Held {
+    Revision revision = 0;
+    std::function<void()> done;
+  };
+
+  void written(Held commit);
+  void release();
   void sync_soon();
+  void sync_now();
 
   NodeRuntime& runtime_;
   wal::DeferredSyncs& syncs_;
   const Failed failed_;
-  Revision written_ = 0, durable_ = 0;
-  bool is_due_ = false;
+  Revision appended_ = 0, written_ = 0, durable_ = 0;
+  std::deque<Held> held_;
+  bool is_owed_ = false;  // Something was written since the last sync began.
+  bool has_timer_ = false;
+  bool is_syncing_ = false;
 };
 
 }  // namespace cairn::kv

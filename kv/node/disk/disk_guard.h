@@ -28,6 +28,9 @@ class DiskGuard {
     roomy_looks_ = space_.free < line_ ? 0 : roomy_looks_ + 1;
     if (roomy_looks_ >= kRoomyLooks) low_ = false;
   }
+  /// Takes the place of seen() where no write can fail for lack of space, so that none is kept
+  /// free.
+  void set_full(bool full) { low_ = full; }
   /// Data that was taken since: a disk fills up faster than it is looked at.
   void took(std::uint64_t bytes) {
     unflushed_ += bytes;
@@ -41,7 +44,7 @@ class DiskGuard {
   /// Bytes that must be free for writes to be taken; 0: nothing was seen yet.
   [[nodiscard]] std::uint64_t line() const { return line_; }
   /// Room for tables that are merged so that what was deleted goes.
-  [[nodiscard]] bool lets_merge() const { return known_ && space_.free >= merge_; }
+  [[nodiscard]] bool lets_merge() const { return known_ ? space_.free >= merge_ : low_; }
   /// Keys were deleted since this was asked last, at most once a second: their room comes back only
   /// after a flush.
   [[nodiscard]] bool deletes_wait(std::uint64_t deletes, std::chrono::microseconds now) {

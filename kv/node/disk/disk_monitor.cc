@@ -49,7 +49,8 @@ void DiskMonitor::look() {
 }
 
 void DiskMonitor::seen(const DiskSpace& space, std::uint64_t table_bytes) {
-  disk_.seen(space, storage_.engine().metrics().unflushed_bytes, table_bytes);
+  if (!storage_.is_transient())  // MemoryBudget judges that.
+    disk_.seen(space, storage_.engine().metrics().unflushed_bytes, table_bytes);
   // Each flush lets the log be cut further.
   if (disk_.low() && !life_.withdrawn() &&
       storage_.engine().metrics().unflushed_bytes > kLowFlushBytes)

@@ -36,8 +36,15 @@ std::string newer_command_text(std::uint32_t level_limit) {
 
 }  // namespace
 
+std::uint64_t fitted_bytes(const Options& options, std::uint64_t bytes, unsigned parts) {
+  if (options.storage != Storage::kMemory) return bytes;
+  constexpr std::uint64_t kPageBytes = 4096;
+  return std::min(bytes, options.storage_bytes_max / parts / kPageBytes * kPageBytes);
+}
+
 std::size_t write_buffer_bytes(const Options& options) {
-  return std::clamp<std::size_t>(options.memory_bytes / 8, 64u << 10, 64u << 20);
+  return std::clamp<std::size_t>(fitted_bytes(options, options.memory_bytes / 8, 64), 64u << 10,
+                                 64u << 20);
 }
 
 Result<void> NodeStorage::open_log(std::uint64_t cluster_id) {
@@ -47,21 +54,23 @@ Result<void> NodeStorage::open_log(std::uint64_t cluster_id) {
   wal::WalOptions wal_options;
   wal_options.cluster_id = cluster_id;
   wal_options.node_id = runtime_.self();
-  wal_options.segment_bytes = options.segment_bytes;
+  wal_options.segment_bytes = fitted_bytes(options, options.segment_bytes, 64);
   // A small store gets a small log. A member's grows early, since it is trimmed late.
   const bool alone = seams.transport == nullptr;
   wal_options.first_segment_share = alone ? 1024 : 64;
   if (alone) wal_options.segments_to_double = 8;
   wal_options.deferred_syncs = seams.deferred_syncs;
-  wal_options.total_bytes_max = std::max(kLogFilesBytes, 4 * options.segment_bytes);
+  wal_options.total_bytes_max =
+      fitted_bytes(options, std::max(kLogFilesBytes, 4 * options.segment_bytes), 8);
   wal_options.chores = &runtime_.executor(Worker::kScrub);
   wal_options.now_us = [clock = seams.clock] { return std::uint64_t(clock->monotonic().count()); };
   wal_options.synced = [this](Micros took) { count_sync(took); };
   wal_options.after_rest = [clock = seams.clock](wal::Task task) {
     clock->call_after(kSpareRest, std::move(task));
   };
-  // A write that waits for no sync costs less than waking another thread.
-  wal::Executor& writer = options.storage == Storage::kDurable || !alone ? *seams.log : *seams.loop;
+  // Work on files in memory costs less than waking another thread.
+  if (is_transient()) wal_options.chores = nullptr;
+  wal::Executor& writer = is_transient() ? *seams.loop : *seams.log;
   auto log = wal::Wal::open(*seams.files, options.data_dir + "/wal", wal_options, *seams.loop,
                             writer, &detail);
   if (!log) return data_error(log.error(), detail);
@@ -76,8 +85,11 @@ Result<void> NodeStorage::open_log(std::uint64_t cluster_id) {
   return {};
 }
 
-bool NodeStorage::may_apply(std::span<const raft::Entry> entries) {
-  return !background_sync_ || background_sync_->admit(entries);
+void NodeStorage::append(raft::GroupId group, std::span<const raft::Entry> entries) {
+  for (const raft::Entry& entry : entries)
+    wal_->append(group, entry.index, entry.term, static_cast<std::uint8_t>(entry.kind),
+                 entry.data ? std::string_view(*entry.data) : std::string_view());
+  if (background_sync_) background_sync_->appended(entries);
 }
 
 Result<Revision> NodeStorage::skip_lost_revisions(Revision newest) {
@@ -129,10 +141,12 @@ Result<void> NodeStorage::open_engine(std::uint64_t cluster_id, FeatureLevel off
 EventLog::Limits NodeStorage::event_limits() const {
   const Options& options = runtime_.options();
   // A store that keeps no events on disk still has the newest in memory, for watchers that keep up.
-  std::uint64_t memory = options.memory_bytes / 32;
+  std::uint64_t memory = fitted_bytes(options, options.memory_bytes / 32, 16);
   if (options.watch_bytes_max != 0) memory = std::min(memory, options.watch_bytes_max);
   return {.window = options.watch_window,
-          .file_bytes = options.watch_window.count() > 0 ? options.watch_bytes_max : 0,
+          .file_bytes = options.watch_window.count() > 0
+                            ? fitted_bytes(options, options.watch_bytes_max, 16)
+                            : 0,
           .memory_bytes = std::clamp(memory, kEventMemoryMin, kEventMemoryMax),
           // etcd's clients resume behind their last event, however old that is.
           .keeps_summaries = !options.etcd.empty()};
@@ -195,7 +209,17 @@ void NodeStorage::release() {
 
 void NodeStorage::commit_log(std::function<void()> durable) {
   events_.before_commit();
-  commits_->add(std::move(durable));
+  add_commit(std::move(durable));
+}
+
+void NodeStorage::add_commit(std::function<void()> durable) {
+  commits_->add(background_sync_ ? background_sync_->guard(std::move(durable))
+                                 : std::move(durable));
+}
+
+void NodeStorage::stop_commits() {
+  if (commits_) commits_->stop();
+  if (background_sync_) background_sync_->stop();
 }
 
 void NodeStorage::log_read_failed(const boost::system::error_code& code) {

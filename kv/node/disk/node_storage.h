@@ -32,6 +32,9 @@ namespace cairn::kv {
 
 class BackgroundSync;
 
+/// Returns `bytes`, but with Storage::kMemory at most one of so many parts of the store's size.
+[[nodiscard]] std::uint64_t fitted_bytes(const Options& options, std::uint64_t bytes,
+                                         unsigned parts);
 [[nodiscard]] std::size_t write_buffer_bytes(const Options& options);
 
 class NodeStorage final : public LocalData {
@@ -54,24 +57,27 @@ class NodeStorage final : public LocalData {
   /// Writes the mark of a clean stop. The log takes no record afterwards.
   void close_log(std::function<void(bool clean)> done);
   /// From now on nobody is told that something is durable.
-  void stop_commits() {
-    if (commits_) commits_->stop();
-  }
+  void stop_commits();
   /// From now on nobody is told that something is durable or applied.
   void stop();
   void release();
 
+  /// Says whether the node is alone and in memory, so that nobody ever reads its log again.
+  [[nodiscard]] bool is_transient() const {
+    return runtime_.options().storage == Storage::kMemory && runtime_.seams().transport == nullptr;
+  }
   [[nodiscard]] bool has_log() const { return wal_ != nullptr; }
   [[nodiscard]] bool log_is_closed() const { return log_closed_; }
   [[nodiscard]] wal::Wal& wal() const { return *wal_; }
-  [[nodiscard]] LogCommits& commits() const { return *commits_; }
   [[nodiscard]] const Durations& syncs() const { return syncs_; }
   /// Returns the shortest sync of the last full sample, or 0 before the first is complete.
   [[nodiscard]] Micros fastest_sync() const { return fastest_sync_; }
   /// Calls `durable` once everything that was added to the log so far is on disk.
   void commit_log(std::function<void()> durable);
-  /// Says whether committed entries may be applied. If not, the log has failed.
-  [[nodiscard]] bool may_apply(std::span<const raft::Entry> entries);
+  /// Does the same for those who commit in Events::before_commit.
+  void add_commit(std::function<void()> durable);
+  /// Adds a group's entries to the log.
+  void append(raft::GroupId group, std::span<const raft::Entry> entries);
   /// After a crash with background syncs: notes in all partitions that the revisions behind
   /// `newest` may have been given to lost writes, and returns the last of them. Otherwise it
   /// returns `newest`.

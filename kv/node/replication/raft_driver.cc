@@ -87,7 +87,7 @@ void RaftDriver::commit_written() {
   if (written_.empty() || life_.ended()) return;
   log_batcher_.left();
   auto persists = std::make_shared<std::vector<PersistUnderWay>>(std::exchange(written_, {}));
-  storage_.commits().add([this, persists] { log_committed(std::move(*persists)); });
+  storage_.add_commit([this, persists] { log_committed(std::move(*persists)); });
   log_write_begun_();
 }
 
@@ -127,14 +127,12 @@ void RaftDriver::write_log(raft::GroupId group, const raft::Persist& persist) {
     const raft::HardState& h = *persist.hard_state;
     storage_.wal().set_hard_state(group, {h.term, h.vote, h.commit});
   }
-  for (const raft::Entry& entry : persist.entries)
-    storage_.wal().append(group, entry.index, entry.term, static_cast<std::uint8_t>(entry.kind),
-                          entry.data ? std::string_view(*entry.data) : std::string_view());
+  storage_.append(group, persist.entries);
 }
 
 void RaftDriver::apply(raft::GroupId group, std::vector<raft::Entry> entries) {
   if (runtime_.seams().witness != nullptr) runtime_.seams().witness->committed(group, entries);
-  if (storage_.may_apply(entries)) storage_.apply().add(group, std::move(entries));
+  storage_.apply().add(group, std::move(entries));
 }
 
 void RaftDriver::read_log(Replica& replica, const raft::LogRead& read) {

@@ -66,10 +66,14 @@ bool Upkeep::storage_is_sound() {
   return false;
 }
 
-void Upkeep::trim_and_flush() {
-  const EngineMetrics metrics = storage_.engine().metrics();
+void Upkeep::trim_logs() {
   std::erase_if(followers_, [this](const auto& led) { return !replicas_.find(led.first); });
   for (const auto& [group, replica] : replicas_) trim(*replica);
+}
+
+void Upkeep::trim_and_flush() {
+  const EngineMetrics metrics = storage_.engine().metrics();
+  trim_logs();
   if (!storage_.flush_under_way() && flush_is_due(metrics)) {
     written_at_flush_ = metrics.written_bytes;
     storage_.start_flush();
@@ -155,14 +159,15 @@ void Upkeep::trim(Replica& replica) {
   const Options& options = runtime_.options();
   const raft::Status status = replica.core().status();
   const raft::Index applied = replica.applied();
-  std::uint64_t keep = options.log_entries_kept;
+  std::uint64_t keep = storage_.is_transient() ? 0 : options.log_entries_kept;
   if (disk_.low()) keep = std::min(keep, kEntriesKeptWhenLow);
   const std::uint64_t entries = status.last - storage_.wal().start(replica.group());
   const std::uint64_t bytes = storage_.wal().live_bytes(replica.group());
   follow_followers(replica, status, bytes / std::max<std::uint64_t>(entries, 1));
   // A full disk takes no entries that would push the large ones out, which have filled it.
-  const std::uint64_t bytes_kept =
-      disk_.low() ? std::min(options.log_bytes_kept, kLogBytesKeptWhenLow) : options.log_bytes_kept;
+  const std::uint64_t share = fitted_bytes(options, options.log_bytes_kept,
+                                           16 * static_cast<unsigned>(replicas_.all().size()));
+  const std::uint64_t bytes_kept = disk_.low() ? std::min(share, kLogBytesKeptWhenLow) : share;
   if (bytes > bytes_kept && entries > 0) keep = std::min(keep, bytes_kept / (bytes / entries + 1));
   const bool alone = runtime_.seams().transport == nullptr;
   if (alone && bytes > kIdleLogBytesMax && flush_turns_.is_calm(runtime_.now()))
@@ -234,7 +239,7 @@ std::vector<Upkeep::Straggler> Upkeep::stragglers() const {
 void Upkeep::trim_on_disk(Replica& replica) {
   const raft::GroupId group = replica.group();
   raft::Index to = replica.core().status().start;
-  const raft::Index on_disk = storage_.flushed(group);
+  const raft::Index on_disk = storage_.is_transient() ? to : storage_.flushed(group);
   if (on_disk < to && disk_.low()) storage_.start_flush();
   to = std::min(to, on_disk);
   if (to <= storage_.wal().start(group)) return;

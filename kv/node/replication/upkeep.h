@@ -33,6 +33,7 @@ class Upkeep {
   /// Whether the storage can be worked on. A failure that it finds is dealt with.
   [[nodiscard]] bool storage_is_sound();
   void trim_and_flush();
+  void trim_logs();
   /// Cuts all that is flushed from the log of a node whose database has failed for lack of room.
   /// That node applies no deletes, so it would otherwise wait for room that it holds itself.
   void drop_flushed_log();

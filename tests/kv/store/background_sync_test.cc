@@ -4,6 +4,7 @@
 #include <random>
 
 #include "kv/host/store_impl.h"
+#include "tests/kv/store/hanging_disk.h"
 #include "tests/kv/store/threads.h"
 #include "wal/memory_file_system.h"
 
@@ -136,6 +137,30 @@ TEST_F(BackgroundSyncTest, CleanStop_LeavesAnOrdinaryDirectory) {
   EXPECT_FALSE(disk_->exists("/store/wal/unsynced").value());
   disk_->crash(Disk::Crash::kLoseUnsynced);
   EXPECT_EQ(open(Storage::kDurable).get("k").value()->value, "v");
+}
+
+TEST(BackgroundSyncThatHangs, EndsPutsWithinTheirTimeout_AndHoldsUpNoRead) {
+  // Small values wait because their revisions are far ahead, and large ones for a new segment.
+  for (const std::size_t size : {1, 30'000}) {
+    const auto disk = std::make_shared<HangingDisk>();
+    const Options options{
+        .data_dir = "/store", .segment_bytes = 64u << 10, .storage = Storage::kBackgroundSync};
+    Store store = StoreAccess::open(options, disk).value();
+    store.put("read", "v").value();
+    disk->hang(true);
+    auto refused = std::async(std::launch::async, [&] {
+      Result<PutResult> put;
+      (void)eventually(store, [&] {
+        put = store.put("k", std::string(size, 'v'), {.timeout = milliseconds{200}});
+        return !put;
+      });
+      return !put && put.error().code == Errc::kOutcomeUnknown && store.get("read").has_value();
+    });
+    EXPECT_EQ(refused.wait_for(seconds{30}), std::future_status::ready);
+    disk->hang(false);
+    EXPECT_TRUE(refused.get());
+    EXPECT_TRUE(store.put("k", "again"));
+  }
 }
 
 TEST(BackgroundSyncOption, WithPeers_IsRefused) {

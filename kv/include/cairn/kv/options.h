@@ -222,8 +222,10 @@ struct Options {
   /// Replicas are spread over the zones once every member has one. The cluster keeps a member's
   /// first zone; afterwards MemberChange::zones changes it.
   std::string zone{};
-  /// With Storage::kMemory, the most bytes of log, tables and events together; at least 16 MiB. As
-  /// on a disk of this size, writes get kDiskFull while there is still room to merge tables.
+  /// With Storage::kMemory, the bytes of log, tables and events together; at least 16 MiB. While it
+  /// merges tables, the store briefly takes more. Writes get kDiskFull once keys and values take
+  /// half of it, with 64 bytes for each key, or once history, idempotency keys and snapshots fill
+  /// the rest. A member of a TestCluster has a disk of this size.
   std::uint64_t storage_bytes_max = 1ull << 30;
   /// Storage::kMemory takes no `data_dir`.
   Storage storage = Storage::kDurable;

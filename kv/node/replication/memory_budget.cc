@@ -1,0 +1,66 @@
+#include "kv/node/replication/memory_budget.h"
+
+#include <chrono>
+#include <memory>
+
+namespace cairn::kv {
+namespace {
+
+/// The database keeps about so much beside a key and its value.
+constexpr std::uint64_t kBytesPerItem = 64;
+/// A store that stays overfull rests so many times as long as its last compaction took.
+constexpr int kOverfullRestFactor = 10;
+constexpr Micros kOverfullRestMin = std::chrono::seconds{1};
+
+}  // namespace
+
+void MemoryBudget::entries_applied() {
+  if (storage_.is_transient() && life_.works() &&
+      storage_.wal().metrics().bytes - logged_at_look_ >= write_buffer_bytes(runtime_.options()))
+    look();
+}
+
+void MemoryBudget::look() {
+  if (!storage_.is_transient()) return;
+  logged_at_look_ = storage_.wal().metrics().bytes;
+  upkeep_.trim_logs();
+  const std::uint64_t size = runtime_.options().storage_bytes_max, files = file_bytes();
+  is_overfull_ = is_overfull_ && files >= size;
+  // Values that compress well take less than their own size.
+  const bool may_be_full = files + storage_.engine().metrics().unflushed_bytes >= size / 2;
+  disk_.set_full(is_overfull_ || (may_be_full && live_bytes() >= size / 2));
+  const bool has_grown =
+      files >= size / 4 * 3 && logged_at_look_ - logged_at_compaction_ >= size / 8;
+  if (has_grown || (is_overfull_ && runtime_.now() >= next_attempt_)) compact();
+}
+
+/// It is at most the size.
+std::uint64_t MemoryBudget::file_bytes() const {
+  const DiskSpace space = runtime_.seams().disk_space().value_or(DiskSpace());
+  return space.total - space.free;
+}
+
+std::uint64_t MemoryBudget::live_bytes() const {
+  const std::unique_ptr<EngineView> view = storage_.engine().view();
+  std::uint64_t bytes = 0;
+  for (const auto& [group, replica] : replicas_) {
+    EngineView::UsageProgress read;
+    if (group != kMetadataGroup && view->usage_step(group, {.limit = 1}, read).has_value())
+      bytes += read.usage.total.bytes + read.usage.total.keys * kBytesPerItem;
+  }
+  return bytes;
+}
+
+/// Flushes wait for its steps, and writers for those, so it cannot be outrun.
+void MemoryBudget::compact() {
+  if (compaction_.under_way()) return;
+  logged_at_compaction_ = logged_at_look_;
+  compaction_.request([this, begun = runtime_.now()](const Result<CompactResult>& compacted) {
+    if (!compacted) return;
+    is_overfull_ = file_bytes() >= runtime_.options().storage_bytes_max;
+    const Micros now = runtime_.now();
+    next_attempt_ = now + kOverfullRestMin + (now - begun) * kOverfullRestFactor;
+  });
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,53 @@
+// Keeps a lone store in memory within Options::storage_bytes_max. Unlike a disk, its files have no
+// hard end, so nothing is kept free. The store is full when its keys and values take half of the
+// size, or when its files exceed the size although its tables have just been compacted.
+#pragma once
+
+#include <cstdint>
+
+#include "kv/node/disk/disk_guard.h"
+#include "kv/node/disk/node_storage.h"
+#include "kv/node/peers/replica_set.h"
+#include "kv/node/replication/compaction.h"
+#include "kv/node/replication/upkeep.h"
+#include "kv/node/runtime/node_runtime.h"
+
+namespace cairn::kv {
+
+/// It does nothing for other stores.
+class MemoryBudget {
+ public:
+  MemoryBudget(const Lifecycle& life, NodeRuntime& runtime, DiskGuard& disk, NodeStorage& storage,
+               const ReplicaSet& replicas, Upkeep& upkeep, Compaction& compaction)
+      : life_(life),
+        runtime_(runtime),
+        disk_(disk),
+        storage_(storage),
+        replicas_(replicas),
+        upkeep_(upkeep),
+        compaction_(compaction) {}
+
+  /// Writers can fill a small store between two ticks, so it also looks after each write buffer's
+  /// worth of the log.
+  void entries_applied();
+  void look();
+
+ private:
+  [[nodiscard]] std::uint64_t file_bytes() const;
+  [[nodiscard]] std::uint64_t live_bytes() const;
+  void compact();
+
+  const Lifecycle& life_;
+  NodeRuntime& runtime_;
+  DiskGuard& disk_;
+  NodeStorage& storage_;
+  const ReplicaSet& replicas_;
+  Upkeep& upkeep_;
+  Compaction& compaction_;
+
+  std::uint64_t logged_at_look_ = 0, logged_at_compaction_ = 0;  // bytes of the log so far
+  bool is_overfull_ = false;  // The files have exceeded the size since the last compaction.
+  Micros next_attempt_{0};    // at getting them below it
+};
+
+}  // namespace cairn::kv

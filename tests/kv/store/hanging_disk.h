@@ -1,0 +1,84 @@
+// A disk in memory whose syncs hang for as long as a test wants.
+#pragma once
+
+#include <atomic>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "wal/memory_file_system.h"
+
+namespace cairn::kv {
+
+class HangingDisk final : public wal::FileSystem {
+ public:
+  void hang(bool hangs) {
+    hangs_ = hangs;
+    hangs_.notify_all();
+  }
+
+  wal::Result<std::unique_ptr<wal::File>> open(const std::string& path,
+                                               wal::OpenMode mode) noexcept override {
+    auto file = disk_.open(path, mode);
+    if (!file) return file;
+    return std::unique_ptr<wal::File>(std::make_unique<HangingFile>(std::move(*file), hangs_));
+  }
+  wal::Result<void> sync_directory(const std::string& path) noexcept override {
+    hangs_.wait(true);
+    return disk_.sync_directory(path);
+  }
+  wal::Result<void> rename(const std::string& from, const std::string& to) noexcept override {
+    return disk_.rename(from, to);
+  }
+  wal::Result<void> remove(const std::string& path) noexcept override { return disk_.remove(path); }
+  wal::Result<void> create_directories(const std::string& path) noexcept override {
+    return disk_.create_directories(path);
+  }
+  wal::Result<void> remove_directory(const std::string& path) noexcept override {
+    return disk_.remove_directory(path);
+  }
+  wal::Result<std::vector<std::string>> list(const std::string& path) noexcept override {
+    return disk_.list(path);
+  }
+  wal::Result<bool> exists(const std::string& path) noexcept override { return disk_.exists(path); }
+  wal::Result<std::uint64_t> file_size(const std::string& path) noexcept override {
+    return disk_.file_size(path);
+  }
+  wal::Result<std::unique_ptr<wal::FileLock>> lock(const std::string& path) noexcept override {
+    return disk_.lock(path);
+  }
+
+ private:
+  class HangingFile final : public wal::File {
+   public:
+    HangingFile(std::unique_ptr<wal::File> file, const std::atomic<bool>& hangs)
+        : file_(std::move(file)), hangs_(hangs) {}
+
+    wal::Result<void> sync() noexcept override {
+      hangs_.wait(true);
+      return file_->sync();
+    }
+    wal::Result<std::size_t> read_at(std::uint64_t offset,
+                                     std::span<char> out) const noexcept override {
+      return file_->read_at(offset, out);
+    }
+    wal::Result<void> write_at(std::uint64_t offset,
+                               std::span<const char> bytes) noexcept override {
+      return file_->write_at(offset, bytes);
+    }
+    wal::Result<std::uint64_t> size() const noexcept override { return file_->size(); }
+    wal::Result<void> truncate(std::uint64_t size) noexcept override {
+      return file_->truncate(size);
+    }
+
+   private:
+    std::unique_ptr<wal::File> file_;
+    const std::atomic<bool>& hangs_;
+  };
+
+  wal::MemoryFileSystem disk_;
+  std::atomic<bool> hangs_ = false;
+};
+
+}  // namespace cairn::kv
