@@ -39,7 +39,7 @@ class Salvager {
     node_.files = node_.overlay.get();
   }
 
-  Result<Salvage> run(const std::string& prefix, const std::function<void(Item&&)>& take) {
+  Result<Salvage> run(const std::string& prefix, const std::function<bool(Item&&)>& take) {
     if (auto known = identify(); !known) return known.error();
     open_log();
     if (auto opened = open_engine(); !opened) return opened.error();
@@ -54,7 +54,7 @@ class Salvager {
     HashRanges lacking{{0, UINT64_MAX}};
     for (const auto& [group, held] : newest_holders(record_, states)) {
       if (held.empty()) continue;
-      read_group({group, {record_.hash, held}, take}, range_of_prefix(prefix));
+      if (!ended_) read_group({group, {record_.hash, held}, take}, range_of_prefix(prefix));
       lacking = without(lacking, held);
     }
     note_lacking(lacking, prefix);
@@ -65,7 +65,7 @@ class Salvager {
   struct Reading {
     raft::GroupId group = 0;
     HashedKeys keys;
-    const std::function<void(Item&&)>& take;
+    const std::function<bool(Item&&)>& take;
   };
 
   static bool is_partition(const EngineGroup& state) {
@@ -142,6 +142,9 @@ class Salvager {
     for (const EngineGroup& state : node_.engine->groups()) states[state.group] = state;
     for (const wal::RecoveredGroup& log : node_.log->recovered()) {
       const EngineGroup& state = states[log.group];
+      if (is_partition(state) && state.applied < log.start_index)
+        out_.lacks.push_back("the database has an old state of " + name_of(log.group) +
+                             ", and the log begins later, so newer writes are missing");
       if (state.applied >= log.last_index || state.applied < log.start_index) continue;
       // A log of an older leader may reach past the snapshot that took its place.
       if (state.applied > log.start_index &&
@@ -216,8 +219,9 @@ class Salvager {
         range.limit /= 2;
         continue;
       }
-      for (std::size_t i = 0; i < page->items.size(); ++i) take_item(reading, page->items[i]);
-      if (!page->more) return true;
+      for (std::size_t i = 0; i < page->items.size() && !ended_; ++i)
+        take_item(reading, page->items[i]);
+      if (!page->more || ended_) return true;
       (range.reverse ? range.end : range.start) =
           range.reverse ? page->last_key : page->last_key + '\0';
     }
@@ -231,7 +235,7 @@ class Salvager {
               stored.version,           lease_in_word(stored.lease),
               ttl_in_word(stored.lease)};
     if (item.lease != 0) item.ttl = time_left_of(item.lease, reading.group);
-    reading.take(std::move(item));
+    ended_ = !reading.take(std::move(item));
   }
 
   /// Only its home knows that. A branch gives the whole ttl.
@@ -265,13 +269,14 @@ class Salvager {
   ClusterRecord record_;
   std::map<raft::GroupId, Revision> revisions_;  // before any forced command
   Salvage out_;
+  bool ended_ = false;  // by the caller
 };
 
 }  // namespace
 
 /// A directory on a disk that can only be read has no lock, and no node either.
 Result<Salvage> salvage(wal::FileSystem& files, const std::string& dir, const std::string& prefix,
-                        const std::function<void(Item&&)>& take) {
+                        const std::function<bool(Item&&)>& take) {
   if (!is_there(files, dir)) return Error(Errc::kIo, dir + ": there is no such directory");
   wal::Result<std::unique_ptr<wal::FileLock>> lock;
   if (is_there(files, dir + "/LOCK")) lock = files.lock(dir + "/LOCK");

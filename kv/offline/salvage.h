@@ -24,10 +24,11 @@ struct Salvage {
 };
 
 /// `dir` is a data directory, or a folder of its quarantine. `take` gets each item once, partition
-/// by partition. The ttl of an item with a lease is what that had left. Errors: kLocked, kForeign
-/// (there are no data), kNewerFormat, kCorrupt (nothing can be read), kIo.
+/// by partition, until it returns false. The ttl of an item with a lease is what that had left.
+/// Errors: kLocked, kForeign (there are no data), kNewerFormat, kCorrupt (nothing can be read),
+/// kIo.
 [[nodiscard]] Result<Salvage> salvage(wal::FileSystem& files, const std::string& dir,
                                       const std::string& prefix,
-                                      const std::function<void(Item&&)>& take);
+                                      const std::function<bool(Item&&)>& take);
 
 }  // namespace cairn::kv

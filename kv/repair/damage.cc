@@ -11,7 +11,8 @@ namespace {
 
 constexpr const char* kRemedy =
     "; the other members alone are no majority, so nothing is changed: restore this disk or a "
-    "backup (kvctl restore); kvctl verify says what is damaged";
+    "backup (kvctl restore); kvctl verify says what is damaged, and kvctl export '' --data-dir DIR "
+    "or read_directory() saves the keys that are whole";
 
 constexpr const char* kIdentityRemedy =
     ": no majority of others is known that could give these data back, so nothing is changed: "
@@ -54,6 +55,12 @@ bool others_seem_to_suffice(const Identity::Remains& left, const Options& option
          3;
 }
 
+/// A scrub keeps the tables that it has begun with, for which a lone store in memory has no space.
+std::uint64_t scrub_rate_of(const Options& options) {
+  const bool is_transient = options.storage == Storage::kMemory && options.peer.empty();
+  return is_transient ? 0 : options.scrub_bytes_per_second;
+}
+
 }  // namespace
 
 Damage::Damage(Runtime& runtime, PeerCalls& peers, const LocalReplicas& replicas, LocalData& data,
@@ -69,7 +76,7 @@ Damage::Damage(Runtime& runtime, PeerCalls& peers, const LocalReplicas& replicas
       options_(options),
       self_(membership.self()),
       scrubber_(runtime, data, scrub_hooks(states), *seams.files, options.data_dir,
-                options.scrub_bytes_per_second) {}
+                scrub_rate_of(options)) {}
 
 /// As far as this node knows, every group that it has a part in.
 bool Damage::others_suffice(Others which) const {

@@ -19,6 +19,8 @@ OptionRows identity_rows(Options& o) {
      {.flag_range = kNodeId, .default_text = ""}},
     {"data_dir", PathField{&o.data_dir}, {}, "data-dir", "where everything of this node is kept",
      {.argument = "DIR"}},
+    {"create_if_missing", &o.create_if_missing, {}, "create-if-missing",
+     "begin an empty node if --data-dir holds none; =false refuses to start instead"},
     {"http", &o.http, {}, "http", "the address of the HTTP API", {.argument = "HOST:PORT"}},
     {"client", &o.client, {}, "client",
      "the native port, for <cairn/kv/client.h>; none unless given", {.argument = "HOST:PORT"}},

@@ -2,9 +2,11 @@
 #include "cairn/kv/restore.h"
 
 #include <string>
+#include <utility>
 
 #include "kv/offline/backup_file.h"
 #include "kv/offline/restore.h"
+#include "kv/offline/salvage.h"
 #include "kv/offline/verify.h"
 #include "wal/port/system.h"
 #include "wal/posix_file_system.h"
@@ -44,6 +46,20 @@ Result<BackupReport> verify_backup(const std::string& file, const Progress& prog
 Result<DirectoryReport> verify_directory(const std::string& directory) {
   wal::PosixFileSystem files;
   return verify_directory(files, directory);
+}
+
+Result<DirectoryContents> read_directory(const std::string& directory,
+                                         const ReadDirectoryOptions& options,
+                                         const std::function<bool(const Item&)>& visit) {
+  if (!visit) return Error(Errc::kBadRequest, "read_directory needs a function");
+  wal::PosixFileSystem files;
+  std::uint64_t items = 0;
+  Result<Salvage> found = salvage(files, directory, options.prefix, [&](const Item& item) {
+    ++items;
+    return visit(item);
+  });
+  if (!found) return found.error();
+  return DirectoryContents{items, std::move(found->lacks)};
 }
 
 }  // namespace cairn::kv

@@ -47,6 +47,19 @@ std::optional<Error> refuse_leveldb(wal::FileSystem& files, const std::string& d
                                    "and copy the keys into it");
 }
 
+/// A store that has lost files, or has set its data aside, is not missing: its start deals with
+/// that.
+std::optional<Error> refuse_missing(wal::FileSystem& files, const std::string& directory) {
+  for (const char* name : {"identity", "wal", "engine", "quarantine"}) {
+    const auto there = files.exists(directory + "/" + name);
+    if (!there) return Error(Errc::kIo, directory + ": " + there.error().message());
+    if (*there) return std::nullopt;
+  }
+  return Error(Errc::kConfiguration,
+               "create_if_missing: is false, and " + directory +
+                   " holds no store: check the path, and that its volume is mounted");
+}
+
 /// Without a network, a node whose groups have other voters would wait for them in vain.
 std::optional<Error> refuse_member(wal::FileSystem& files, const std::string& directory) {
   const Result<Identity> identity = Identity::look(files, directory);
@@ -110,6 +123,8 @@ Result<Store> StoreAccess::open(Options options, std::shared_ptr<wal::FileSystem
   if (auto valid = validate_with_files(options); !valid) return valid.error();
   if (auto resolved = resolve_paths(options); !resolved) return resolved.error();
   if (auto refused = refuse_leveldb(*files, options.data_dir)) return std::move(*refused);
+  if (!options.create_if_missing)
+    if (auto refused = refuse_missing(*files, options.data_dir)) return std::move(*refused);
   const bool alone = options.cluster.empty() && options.peer.empty();
   if (alone && options.node_id == 0) options.node_id = 1;
   if (!alone || options.storage != Storage::kMemory) await_closing(options.data_dir);

@@ -72,6 +72,7 @@ int export_directory(const std::string& dir, const std::string& prefix) {
   const auto found = kv::salvage(files, dir, prefix, [&sorter](kv::Item&& item) {
     sorter.add({std::move(item.key), std::move(item.value),
                 static_cast<std::uint64_t>(item.ttl.count()), item.lease});
+    return true;
   });
   if (!found) return fail(kRefused, found.error().message());
   transfer::Export result;

@@ -7,6 +7,7 @@
 #include <cmath>
 #include <fstream>
 #include <mutex>
+#include <random>
 #include <sstream>
 #include <thread>
 
@@ -271,17 +272,53 @@ TEST(MemoryStorage, KeepsEachStoreApart_AndNothingAfterIt) {
   EXPECT_FALSE(one.get("k").value());
 }
 
-TEST(MemoryStorage, ThatIsFull_RefusesWritesAndServesReads) {
+TEST_F(SurprisesTest, MissingStore_IsNotCreatedIfThatIsForbidden) {
+  std::filesystem::create_directory(directory("not mounted"));
+  const auto existing = [this](const std::string& name) {
+    return Store::open({.data_dir = directory(name), .create_if_missing = false});
+  };
+  EXPECT_EQ(existing("not mounted").error().code, Errc::kConfiguration);
+  EXPECT_EQ(existing("misspelt/data").error().code, Errc::kConfiguration);
+  EXPECT_TRUE(std::filesystem::is_empty(directory("not mounted")));
+  EXPECT_FALSE(std::filesystem::exists(directory("misspelt")));
+  open().put("k", "v").value();
+  close();
+  EXPECT_TRUE(existing("store").value().get("k").value());
+}
+
+std::string incompressible(std::mt19937_64& random, std::size_t size) {
+  std::string bytes(size, '\0');
+  for (char& byte : bytes) byte = static_cast<char>(random());
+  return bytes;
+}
+
+TEST(MemoryStorage, ThatIsHalfFull_RefusesWritesUntilKeysAreDeleted) {
   auto store = Store::open({.storage_bytes_max = 16u << 20, .storage = Storage::kMemory}).value();
+  std::mt19937_64 random(1);
   Result<PutResult> put;
   int puts = 0;
   for (; put && puts < 200; ++puts)
-    put = store.put(std::to_string(puts), std::string(100'000, 'x'));
+    put = store.put(std::to_string(puts), incompressible(random, 100'000));
   ASSERT_FALSE(put);
   EXPECT_EQ(put.error().code, Errc::kDiskFull) << put.error().message();
-  EXPECT_GT(puts, 10);
+  EXPECT_GT(puts, 83);
+  EXPECT_LT(puts, 100);
   EXPECT_TRUE(store.get("0").value());
-  EXPECT_TRUE(store.remove("0"));
+  EXPECT_TRUE(store.remove_prefix(""));
+  EXPECT_TRUE(eventually(store, [&] { return store.put("k", "v").has_value(); }));
+}
+
+TEST(MemoryStorage, ThatIsOverwrittenManyTimes_NeverFillsUp) {
+  auto store = Store::open({.storage_bytes_max = 16u << 20, .storage = Storage::kMemory}).value();
+  std::mt19937_64 random(1);
+  const std::string bytes = incompressible(random, 1u << 20);
+  // The live data are 6 MB, and four times the store's size is written.
+  for (int i = 0; i < 3200; ++i) {
+    const auto put =
+        store.put(std::to_string(random() % 300), bytes.substr(random() % 1'000'000, 20'000),
+                  {.timeout = seconds{60}});
+    ASSERT_TRUE(put) << i << ": " << put.error().message();
+  }
 }
 
 TEST(MemoryStorage, WithADirectoryOrPeers_IsRefused) {

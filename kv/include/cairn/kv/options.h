@@ -80,8 +80,8 @@ enum class Storage : std::uint8_t {
 };
 
 struct Options {
-  /// Made if absent. Everything of one node lives in it; one Store at a time. Like all paths here,
-  /// a relative one is resolved once, by open().
+  /// Made if absent, with `create_if_missing`. Everything of one node lives in it; one Store at a
+  /// time. Like all paths here, a relative one is resolved once, by open().
   std::string data_dir{};
   /// This member's id. 0 with an empty `cluster`: a store of one node, without network (id 1).
   std::uint64_t node_id = 0;
@@ -237,6 +237,9 @@ struct Options {
   /// returns. 0 leaves that to an operator. The value at the metadata group's leader counts. Needs
   /// feature level 6.
   std::chrono::milliseconds replace_after{0};
+  /// If it is false and `data_dir` holds no store, open() fails with kConfiguration and creates
+  /// nothing. So an unmounted volume or a misspelt path does not open as an empty store.
+  bool create_if_missing = true;
 };
 
 /// Checks ranges and consistency; the error's detail names the field.

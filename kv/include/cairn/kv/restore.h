@@ -1,5 +1,5 @@
-// Restoring a backup, and checking a backup or the directory of a store that is not open. The calls
-// do their work on the caller's thread, as `kvctl restore` and `kvctl verify` do.
+// Restoring and checking a backup, and checking or reading the directory of a store that is not
+// open. The calls do their work on the caller's thread, as the same commands of `kvctl` do.
 //
 //   cairn::kv::restore({.backup = "monday.cairn", .data_dir = "new"}).value();
 //   auto store = cairn::kv::Store::open({.data_dir = "new"}).value();
@@ -112,5 +112,26 @@ struct DirectoryReport {
 /// report's findings. Errors: kLocked (a store has it open), kForeign (it is no data directory),
 /// kIo.
 [[nodiscard]] Result<DirectoryReport> verify_directory(const std::string& directory);
+
+struct ReadDirectoryOptions {
+  std::string prefix{};  // only the keys that begin with it
+};
+
+struct DirectoryContents {
+  std::uint64_t items = 0;  // that were visited
+  /// One sentence for each thing that the items lack, such as the keys in a damaged block or in a
+  /// partition without a replica here. Of a walk that `visit` has ended it knows only what was
+  /// read. A member's directory may also lack later writes of its cluster, which it cannot tell.
+  std::vector<std::string> lacks{};
+};
+
+/// Calls `visit` with each item that a data directory has, sound or damaged, until it returns
+/// false, and changes nothing. Items are not ordered across partitions, nor behind damage. The ttl
+/// of an item with a lease is what that had left. Errors: kLocked (a store has it open), kForeign
+/// (it is no data directory), kNewerFormat, kCorrupt (nothing can be read), kIo, and kBadRequest
+/// without a function.
+[[nodiscard]] Result<DirectoryContents> read_directory(
+    const std::string& directory, const ReadDirectoryOptions& options,
+    const std::function<bool(const Item&)>& visit);
 
 }  // namespace cairn::kv
