@@ -17,6 +17,8 @@ cairn_library(client
   breaker.cc
   holding.cc
   ../key_value/follower.cc
+  ../key_value/held_lease.cc
+  ../key_value/renewer.cc
   ../key_value/pinned_reads.cc)
 target_include_directories(cairn_client PUBLIC
   $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/kv/include>

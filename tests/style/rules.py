@@ -110,7 +110,7 @@ _NAMED_BRACES = re.compile(r"[(,]\s*[\w:]+(?:<[^<>]*>)?\s*\{")
 # Where braces alone make what has no destructor (cairn/kv/async.h).
 _TAKES_BRACES = re.compile(
     r"\basync_(?:put|remove(?:_prefix)?|write|get|scan|for_each(?:_page)?|transact|update|watch"
-    r"|next|lock)\("
+    r"|next|lock|hold_lease)\("
 )
 
 

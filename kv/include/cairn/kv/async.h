@@ -285,6 +285,25 @@ auto async_grant_lease(KeyValue& kv, std::chrono::milliseconds ttl, Token&& toke
   return async_grant_lease(kv, ttl, {}, std::forward<Token>(token));
 }
 
+/// The HeldLease's destructor waits for its revocation, which async_revoke() spares a coroutine. A
+/// lease that is granted after a cancellation is revoked.
+template <class Options = detail::BracedHeldLeaseOptions, class Token>
+auto async_hold_lease(KeyValue& kv, Options options, Token&& token) {
+  return detail::initiate<HeldLease>(kv, detail::kWrites, std::forward<Token>(token),
+                                     &KeyValue::async_hold_lease,
+                                     HeldLeaseOptions(std::move(options)));
+}
+
+/// A revocation is not cancelled: it ends within HeldLeaseOptions::timeout.
+template <class Token>
+auto async_revoke(HeldLease& lease, Token&& token) {
+  auto start = [&lease](detail::PendingCall&, Callback<void> done) {
+    lease.async_revoke(std::move(done));
+  };
+  return detail::initiate_stoppable<void>(detail::kWrites, std::nullopt, start,
+                                          std::forward<Token>(token));
+}
+
 template <class Token>
 auto async_keep_alive(KeyValue& kv, LeaseId lease, Token&& token) {
   return detail::initiate<Lease>(kv, detail::kWrites, std::forward<Token>(token),

@@ -10,6 +10,7 @@
 #include <string>
 #include <string_view>
 
+#include "cairn/kv/held_lease.h"
 #include "cairn/kv/item.h"
 #include "cairn/kv/lock.h"
 #include "cairn/kv/transaction.h"
@@ -125,6 +126,15 @@ struct BracedLockOptions {
   Timeout timeout{};
   operator LockOptions() const {  // NOLINT: converts
     return {.ttl = ttl, .wait = wait, .value = std::string(value), .timeout = timeout};
+  }
+};
+
+struct BracedHeldLeaseOptions {
+  std::chrono::milliseconds ttl = HeldLeaseOptions().ttl;
+  std::string_view near{};
+  Timeout timeout{};
+  operator HeldLeaseOptions() const {  // NOLINT: converts
+    return {.ttl = ttl, .near = std::string(near), .timeout = timeout};
   }
 };
 

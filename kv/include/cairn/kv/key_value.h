@@ -25,6 +25,7 @@
 
 #include "cairn/kv/error.h"
 #include "cairn/kv/follower.h"
+#include "cairn/kv/held_lease.h"
 #include "cairn/kv/item.h"
 #include "cairn/kv/lock.h"
 #include "cairn/kv/request.h"
@@ -109,6 +110,8 @@ class KeyValue {
   /// Makes a lease for any keys. Those in the partition of the key or {tag} `near` cost least.
   [[nodiscard]] Result<Lease> grant_lease(std::chrono::milliseconds ttl,
                                           std::string_view near = {});
+  /// Makes a lease that renews itself until it is destroyed (<cairn/kv/held_lease.h>).
+  [[nodiscard]] Result<HeldLease> hold_lease(const HeldLeaseOptions& options = {});
   /// Begins the lease's ttl again. It fails with kLeaseNotFound if the lease has ended.
   [[nodiscard]] Result<Lease> keep_alive(LeaseId lease);
   /// Returns the lease's remaining time and its keys.
@@ -204,6 +207,7 @@ class KeyValue {
   void async_watch(WatchOptions options, Callback<EventBatch> on_batch, Callback<Watch> done);
   void async_follow(FollowOptions keys, FollowCallbacks callbacks, Callback<Follower> done);
   void async_grant_lease(std::chrono::milliseconds ttl, std::string near, Callback<Lease> done);
+  void async_hold_lease(const HeldLeaseOptions& options, Callback<HeldLease> done);
   void async_keep_alive(LeaseId lease, Callback<Lease> done);
   void async_inspect_lease(LeaseId lease, Callback<Lease> done);
   void async_revoke_lease(LeaseId lease, Callback<Lease> done);

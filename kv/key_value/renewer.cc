@@ -1,0 +1,171 @@
+#include "kv/key_value/renewer.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace cairn::kv::calls {
+namespace {
+
+/// The holder gives up one part in so many of the ttl, in case its clock is slow.
+constexpr int kDriftParts = 100;
+constexpr int kRenewalsPerTtl = 3;
+
+}  // namespace
+
+Renewer::Renewer(const KeyValue& kv, Terms terms)
+    : kv_(inner_of(kv)),
+      timeout_(terms.timeout.or_else(driver().timeout())),
+      terms_(std::move(terms)) {}
+
+bool Renewer::held() const {
+  const std::lock_guard lock(mutex_);
+  return phase_ == Phase::kHeld && driver().now() < valid_until_;
+}
+
+Micros Renewer::renewal_interval() const {
+  return Micros(terms_.ttl) / kRenewalsPerTtl;
+}
+
+// --- holding -----------------------------------------------------------------------------------
+
+void Renewer::begin_holding(Micros since) {
+  phase_ = Phase::kHeld;
+  renewed(since);
+  while_held(valid_until_ - driver().now(), &Renewer::expire);
+}
+
+void Renewer::renewed(Micros since) {
+  const Micros ttl = terms_.ttl;
+  valid_until_ = since + ttl - ttl / kDriftParts;
+  failed_renewals_ = 0;
+  renewal_failure_.clear();
+  while_held(since + renewal_interval() - driver().now(), &Renewer::renew);
+}
+
+/// Timers cannot be cancelled, so they must not keep the state of what was given back.
+void Renewer::while_held(Micros delay, void (Renewer::*step)()) {
+  kv_.async_sleep(delay, [weak = weak_from_this(), step](const Result<void>& slept) {
+    const auto self = weak.lock();
+    if (!self) return;
+    const std::lock_guard lock(self->mutex_);
+    if (self->phase_ != Phase::kHeld) return;
+    slept ? std::invoke(step, *self) : self->lose(slept.error());
+  });
+}
+
+void Renewer::renew() {
+  send_renewal(renewal_interval(),
+               [self = shared_from_this(), sent = driver().now()](const Result<void>& answer) {
+                 const std::lock_guard lock(self->mutex_);
+                 // Once held() has said no it must never say yes again. expire() does the rest.
+                 if (self->held()) self->renewal_answered(sent, answer);
+               });
+}
+
+void Renewer::renewal_answered(Micros sent, const Result<void>& answer) {
+  if (answer) {
+    renewed(sent);
+  } else if (answer.error().code == terms_.lost) {
+    lose(answer.error());
+  } else {
+    renewal_failure_ = " (" + answer.error().message() + ")";
+    while_held(std::min(pause_after(driver(), failed_renewals_++), renewal_interval() / 4),
+               &Renewer::renew);
+  }
+}
+
+void Renewer::expire() {
+  const Micros left = valid_until_ - driver().now();
+  if (left > Micros{0}) return while_held(left, &Renewer::expire);
+  drop_grant(std::move(stop_handle_));
+  lose(Error(terms_.lost,
+             "the " + terms_.noun + " could not be renewed within its ttl" + renewal_failure_));
+}
+
+void Renewer::lose(const Error& why) {
+  stop_handle_.reset();
+  if (std::exchange(phase_, Phase::kLost) == Phase::kHeld && terms_.on_lost) terms_.on_lost(why);
+}
+
+// --- giving back -------------------------------------------------------------------------------
+
+void Renewer::watch_for_stop() {
+  const std::lock_guard lock(mutex_);
+  stop_handle_ = driver().before_stop([weak = weak_from_this()] {
+    if (const auto self = weak.lock()) self->driver_stops();
+  });
+}
+
+/// A holder is told first, so that the next one cannot begin before that.
+void Renewer::driver_stops() {
+  const std::lock_guard lock(mutex_);
+  driver_stops_ = true;
+  withdraw();
+  if (phase_ != Phase::kHeld) return;
+  StopHandle handle = std::move(stop_handle_);
+  (void)guarded([this] { lose(stopping()); });
+  drop_grant(std::move(handle));
+}
+
+void Renewer::drop_grant(StopHandle handle) {
+  send_release({}, [handle = std::move(handle)](const Result<void>&) mutable { handle.reset(); });
+}
+
+void Renewer::begin_release(Callback<void> done) {
+  std::unique_lock lock(mutex_);
+  const bool in_time = held();
+  const Phase was = phase_;
+  if (was == Phase::kHeld) phase_ = in_time ? Phase::kReleased : Phase::kLost;
+  StopHandle handle = std::move(stop_handle_);
+  lock.unlock();
+  if (was == Phase::kReleased) return done({});
+  if (in_time) {
+    return release_until(driver().now() + timeout_, 0,
+                         [handle, done = std::move(done)](Result<void> released) mutable {
+                           handle.reset();
+                           done(std::move(released));
+                         });
+  }
+  if (was == Phase::kHeld) drop_grant(std::move(handle));
+  done(Error(terms_.lost, "the " + terms_.noun + " was lost before it was given back"));
+}
+
+void Renewer::release_until(Micros deadline, unsigned failures, Callback<void> done) {
+  auto answered = [=, self = shared_from_this(),
+                   done = std::move(done)](const Result<void>& answer) {
+    // It was held when the release began, so it was an earlier copy that ended it.
+    if (answer || answer.error().code == self->terms_.lost) return done({});
+    const Micros pause = pause_after(self->driver(), failures);
+    if (!is_transient(answer.error()) || self->driver().now() + pause >= deadline)
+      return done(answer.error());
+    self->kv_.async_sleep(pause, [=](const Result<void>& slept) {
+      slept ? self->release_until(deadline, failures + 1, done) : done(slept.error());
+    });
+  };
+  send_release(time_until(driver(), deadline), std::move(answered));
+}
+
+// NOLINTNEXTLINE(performance-unnecessary-value-param)
+Result<void> Renewer::release(std::shared_ptr<Renewer> renewer) {
+  if (!renewer) return {};
+  return wait_for<void>(renewer->driver(), [&renewer](Callback<void>&& done) {
+    renewer->begin_release(std::move(done));
+  });
+}
+
+// NOLINTNEXTLINE(performance-unnecessary-value-param)
+void Renewer::async_release(std::shared_ptr<Renewer> renewer, Callback<void> done) {
+  if (!renewer) return or_dropped(std::move(done))({});
+  renewer->begin_release(handed_over(renewer->kv_.driver(), std::move(done)));
+}
+
+void Renewer::release_quietly(const std::shared_ptr<Renewer>& renewer) noexcept {
+  if (!renewer) return;
+  // Without memory for the request it ends with its ttl.
+  (void)guarded([&renewer] {
+    // If release() was refused because this thread must not wait, this sends the request.
+    if (!release(renewer)) async_release(renewer, nullptr);
+  });
+}
+
+}  // namespace cairn::kv::calls

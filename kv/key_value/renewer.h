@@ -1,0 +1,103 @@
+// Renews a lock or a lease in the background, and gives it back. The cluster never ends either
+// before its ttl has passed since a grant or renewal. The holder counts from when it sent that
+// request, so it gives up before anybody else can see the end.
+#pragma once
+
+#include <chrono>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <string>
+
+#include "cairn/kv/driver.h"
+#include "cairn/kv/key_value.h"
+#include "kv/key_value/waiting.h"
+
+namespace cairn::kv::calls {
+
+/// The mutex is held while on_lost runs, so that a release can wait for it. It is recursive because
+/// on_lost may use its lock or lease.
+class Renewer : public std::enable_shared_from_this<Renewer> {
+ public:
+  Renewer(const Renewer&) = delete;
+  Renewer& operator=(const Renewer&) = delete;
+  virtual ~Renewer() = default;
+
+  [[nodiscard]] bool held() const;
+
+  // These are the calls of a handle, whose `renewer` is null if it holds nothing. They copy the
+  // pointer, because a callback that runs at once may destroy the handle.
+  [[nodiscard]] static Result<void> release(std::shared_ptr<Renewer> renewer);
+  static void async_release(std::shared_ptr<Renewer> renewer, Callback<void> done);
+  /// Waits for the release if this thread may wait.
+  static void release_quietly(const std::shared_ptr<Renewer>& renewer) noexcept;
+
+ protected:
+  /// A stop of the driver waits briefly for it: it is kept while the cluster may count on us.
+  using StopHandle = std::shared_ptr<void>;
+  struct Terms {
+    std::string noun;  // "lock" or "lease"
+    Errc lost;         // what the cluster answers once it has ended
+    std::chrono::milliseconds ttl;
+    Timeout timeout;
+    std::function<void(const Error&)> on_lost;
+  };
+
+  Renewer(const KeyValue& kv, Terms terms);
+
+  virtual void send_renewal(Timeout timeout, Callback<void> done) = 0;
+  virtual void send_release(Timeout timeout, Callback<void> done) = 0;
+  /// The driver has begun to stop, so a request that waits for the grant should end.
+  virtual void withdraw() {}
+
+  /// Call it before the grant is asked for.
+  void watch_for_stop();
+  /// Begins to renew what was granted or renewed by a request that was sent at `since`. The caller
+  /// holds the mutex.
+  void begin_holding(Micros since);
+  /// Tries once to spare others the rest of the ttl.
+  void drop_grant(StopHandle handle);
+
+  [[nodiscard]] Driver& driver() const { return *kv_.driver(); }
+  [[nodiscard]] Micros renewal_interval() const;
+  [[nodiscard]] static Error stopping() {
+    return {Errc::kShuttingDown, "the store or client is stopping"};
+  }
+  /// Sends a request whose answer matters only if it is an error.
+  template <class Asked>
+  void send(Asked asked, Callback<void> done) {
+    kv_.async_ask(std::move(asked),
+                  [done = std::move(done)](const Result<typename Asked::Reply>& reply) {
+                    reply ? done({}) : done(reply.error());
+                  });
+  }
+
+  KeyValue kv_;
+  const std::chrono::milliseconds timeout_;
+  mutable std::recursive_mutex mutex_;
+  StopHandle stop_handle_;
+  bool driver_stops_ = false;
+
+ private:
+  enum class Phase { kAcquiring, kHeld, kLost, kReleased };
+
+  // These run under the mutex.
+  void renewed(Micros since);
+  void while_held(Micros delay, void (Renewer::*step)());
+  void renew();
+  void renewal_answered(Micros sent, const Result<void>& answer);
+  void expire();
+  void lose(const Error& why);
+
+  void driver_stops();
+  void begin_release(Callback<void> done);
+  void release_until(Micros deadline, unsigned failures, Callback<void> done);
+
+  const Terms terms_;
+  std::string renewal_failure_;
+  Phase phase_ = Phase::kAcquiring;
+  Micros valid_until_{0};
+  unsigned failed_renewals_ = 0;
+};
+
+}  // namespace cairn::kv::calls
