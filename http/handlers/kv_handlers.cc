@@ -212,6 +212,11 @@ void delete_prefix(HandlerContext& context, Call&& call, Responder&& respond) {
   options.limit = params.number("limit", context.options.remove_limit_default);
   options.idempotency_key = params.idempotency_key();
   options.fence = params.fence();
+  options.start = params.text("start").value_or("");
+  options.end = params.text("end").value_or("");
+  // A script's unset variable must not delete the whole prefix.
+  if (params.text("end") == "")
+    return answer_bad_request(call, "end is empty: leave it out to delete all the rest", respond);
   options.explain = call.explain;
   options.cursor = params.cursor();
   context.backend.remove_prefix(
@@ -353,7 +358,8 @@ std::vector<Route> kv_routes() {
        .guard = Guard::kStore,
        .access = Access::kWriteMany,
        .handler = delete_prefix,
-       .parameters = {kDeletedPrefix, kLimit, kCursor, kIdempotencyKey, kAfterRevision, kFence},
+       .parameters = {kDeletedPrefix, kStart, kEnd, kLimit, kCursor, kIdempotencyKey,
+                      kAfterRevision, kFence},
        .body = {RouteBody::Kind::kRefused},
        .answers = {{"More may remain while `next` is not null.", schema_as<PrefixDeleteShape>}}},
   };

@@ -39,6 +39,8 @@ struct OperationShape : kv::FieldListOf<kv::TxnOp> {
     f.json("value", x.value, style::kBytes);
     f.json("by", x.by);
     f.json("limit", x.limit, style::range(1, 10'000));
+    f.json("start", x.start, style::kBytes);
+    f.json("end", x.end, style::kBytes);
     f.json("prev", x.return_previous);
     f.json("lease", x.lease);
     f.json("ttl", x.ttl);

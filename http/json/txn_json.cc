@@ -57,6 +57,7 @@ struct BytesName {
 /// Which of the members that go with only some operations were given.
 struct OperationExtras {
   bool value = false, by = false, limit = false, prev = false, lease = false, ttl = false;
+  bool start = false, end = false;
 };
 
 const char* misplaced(const OperationExtras& has, OpKind kind) {
@@ -65,6 +66,8 @@ const char* misplaced(const OperationExtras& has, OpKind kind) {
   if (has.by != (kind == OpKind::kAdd))
     return has.by ? "\"by\" belongs to add" : "add needs \"by\"";
   if (has.limit && kind != OpKind::kList) return "\"limit\" belongs to list";
+  if ((has.start || has.end) && kind != OpKind::kList)
+    return "\"start\" and \"end\" belong to list";
   if (has.prev && !put && kind != OpKind::kRemove) return "\"prev\" belongs to put and delete";
   if (has.lease && !put && kind != OpKind::kAdd) return "\"lease\" belongs to put and add";
   if (has.ttl && !put && kind != OpKind::kAdd) return "\"ttl\" belongs to put and add";
@@ -202,6 +205,11 @@ class TxnReader {
     if (const BytesName bytes(name); bytes.stem == "value") {
       if (std::exchange(has.value, true)) return json_.complain("the value comes twice");
       op.value = bytes.read(json_);
+    } else if (bytes.stem == "start" || bytes.stem == "end") {
+      const bool is_start = bytes.stem == "start";
+      if (std::exchange(is_start ? has.start : has.end, true))
+        return json_.complain("the bound comes twice");
+      (is_start ? op.start : op.end) = bytes.read(json_);
     } else if (name == "by") {
       has.by = true;
       op.by = json_.signed_number();
@@ -223,7 +231,7 @@ class TxnReader {
     } else {
       json_.unknown(name,
                     "an operation is put (with value, lease, ttl, prev), delete (with prev), get, "
-                    "list (with limit), add (with by, lease, ttl) or delete_prefix");
+                    "list (with limit, start, end), add (with by, lease, ttl) or delete_prefix");
     }
   }
 

@@ -10,7 +10,8 @@ namespace cairn::kv {
 std::uint64_t bytes_asked(const Intent& what) {
   if (what.request != nullptr) return payload_bytes(*what.request);
   if (const Command* const command = what.command)
-    return carried_by(command->operations) + command->txn.bytes() + command->prefix.size();
+    return carried_by(command->operations) + command->txn.bytes() + command->prefix.size() +
+           command->bounds.start.size() + command->bounds.end.size();
   if (const ScanOptions* const scan = what.scan)
     return scan->prefix.size() + scan->start.size() + scan->end.size();
   return what.key.size();

@@ -21,7 +21,10 @@ void describe_command(const Command& command, AuditRecord& record) {
   if (command.kind == CommandKind::kTxn)
     audit_txn(command.txn.conditions, command.txn.then, command.txn.otherwise, record);
   if (command.kind == CommandKind::kRemovePrefix)
-    record.act("delete_prefix").text("prefix", command.prefix);
+    record.act("delete_prefix")
+        .text("prefix", command.prefix)
+        .text_if_any("start", command.bounds.start)
+        .text_if_any("end", command.bounds.end);
   if (record.acts.empty())
     record.act(command.kind == CommandKind::kOpenSession ? "session" : "command");
 }

@@ -26,6 +26,7 @@ Effect effect_under(const std::string& idempotency_key) {
 /// Once a transaction is encoded, only its first key is needed, to find its partition. The rest is
 /// freed now, while the next call can still find that memory in the processor's cache.
 void keep_first_member(Txn& txn) {
+  txn.result = std::string();
   if (txn.conditions.empty()) {
     txn.then.resize(std::min<std::size_t>(txn.then.size(), 1));
     return;
@@ -50,7 +51,7 @@ CallPtr write_call(Command command, const WriteOptions& options) {
 
 CallPtr remove_prefix_call(std::string prefix, RemovePrefixOptions options) {
   auto call = std::make_shared<Call>();
-  call->bytes = prefix.size();
+  call->bytes = prefix.size() + options.start.size() + options.end.size();
   call->asked = options.timeout;
   call->effect = effect_under(options.idempotency_key);
   call->request.explain = options.explain;

@@ -49,7 +49,7 @@ Command txn_command(Txn& txn) {
   Command command;
   command.kind = CommandKind::kTxn;
   command.txn = {std::move(txn.conditions), std::move(txn.then), std::move(txn.otherwise),
-                 txn.attempt};
+                 txn.attempt, std::move(txn.result)};
   command.idempotency_key = std::move(txn.idempotency_key);
   command.fence = std::move(txn.fence);
   return command;
@@ -62,6 +62,7 @@ Command remove_prefix_command(std::string prefix, std::string start_after,
   command.prefix = std::move(prefix);
   command.start_after = std::move(start_after);
   command.limit = options.limit;
+  command.bounds = {options.start, options.end};
   command.fence = options.fence;
   command.idempotency_key = options.idempotency_key;
   return command;

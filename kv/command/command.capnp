@@ -33,6 +33,8 @@ struct Command {
     txn @20 :Data;  # kv/command/txn_codec.h
     # Level 5.
     decide @22 :Decide;
+    # Level 7.
+    removeRange @23 :RemoveRange;
   }
   nodeSession @21 :Bool;  # level 4; it takes a bit that was free
 }
@@ -97,6 +99,13 @@ struct RemovePrefix {
   limit @0 :UInt32;
   prefix @1 :Data;
   startAfter @2 :Data;
+}
+
+# At least one of the bounds is not empty.
+struct RemoveRange {
+  step @0 :RemovePrefix;
+  start @1 :Data;
+  end @2 :Data;
 }
 
 enum Refusal {

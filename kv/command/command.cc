@@ -49,15 +49,18 @@ bool operations_fit(const std::vector<Operation>& operations) {
   return true;
 }
 
+bool is_unused(const TxnBody& txn) {
+  return txn.members() == 0 && !txn.attempt && txn.result.empty();
+}
+
 /// The body's fields belong to the kind: what a kind does not use must be empty.
 bool body_fits(const Command& command) {
-  const bool prefix_unused =
-      command.prefix.empty() && command.start_after.empty() && command.limit == 0;
+  const bool prefix_unused = command.prefix.empty() && command.start_after.empty() &&
+                             command.limit == 0 && !has_bounds(command.bounds);
   const bool write_unused = command.operations.empty() && !command.condition.if_absent &&
                             command.condition.if_revision == 0 && !command.condition.revision_in &&
                             !command.return_previous && command.requirements.empty();
-  if (command.kind != CommandKind::kTxn && (command.txn.members() != 0 || command.txn.attempt))
-    return false;
+  if (command.kind != CommandKind::kTxn && !is_unused(command.txn)) return false;
   switch (command.kind) {
     case CommandKind::kWrite:
       if (!prefix_unused || !command.record.empty()) return false;
@@ -66,7 +69,7 @@ bool body_fits(const Command& command) {
       return write_unused && command.record.empty() && command.limit > 0 &&
              command.limit <= kCommandRemoveLimitMax &&
              command.prefix.size() <= kCommandKeyBytesMax &&
-             command.start_after.size() <= kCommandKeyBytesMax;
+             command.start_after.size() <= kCommandKeyBytesMax && bounds_fit(command.bounds);
     case CommandKind::kOpenSession:
       return write_unused && prefix_unused && command.record.empty() && command.session.client != 0;
     case CommandKind::kRaiseLevel:
@@ -113,8 +116,7 @@ std::size_t message_words(const Command& command) {
       }
       break;
     case CommandKind::kRemovePrefix:
-      words += capnp::sizeInWords<wire::RemovePrefix>() + wire::blob_words(command.prefix.size()) +
-               wire::blob_words(command.start_after.size());
+      words += wire::remove_prefix_words(command);
       break;
     case CommandKind::kFound:
     case CommandKind::kSetCluster:
@@ -165,13 +167,9 @@ void write_body(const Command& command, wire::Command::Body::Builder body) {
     case CommandKind::kWrite:
       write_operations(command, body);
       break;
-    case CommandKind::kRemovePrefix: {
-      auto out = body.initRemovePrefix();
-      out.setLimit(command.limit);
-      out.setPrefix(wire::as_data(command.prefix));
-      out.setStartAfter(wire::as_data(command.start_after));
+    case CommandKind::kRemovePrefix:
+      wire::write_remove_prefix(command, body);
       break;
-    }
     case CommandKind::kOpenSession:
       body.setOpenSession();
       break;
@@ -237,19 +235,15 @@ bool read_write_if_in(wire::WriteIfIn::Reader in, Command& command) {
 
 bool read_body(wire::Command::Body::Reader body, Command& command) {
   if (!body.isWrite()) command.operations.clear();
-  if (!body.isTxn() && (command.txn.members() != 0 || command.txn.attempt)) command.txn = {};
+  if (!body.isTxn() && !is_unused(command.txn)) command.txn = {};
   switch (body.which()) {
     case wire::Command::Body::WRITE:
       command.kind = CommandKind::kWrite;
       return read_operations(body.getWrite(), command.operations);
-    case wire::Command::Body::REMOVE_PREFIX: {
+    case wire::Command::Body::REMOVE_PREFIX:
+    case wire::Command::Body::REMOVE_RANGE:
       command.kind = CommandKind::kRemovePrefix;
-      const auto in = body.getRemovePrefix();
-      command.limit = in.getLimit();
-      command.prefix = wire::as_view(in.getPrefix());
-      command.start_after = wire::as_view(in.getStartAfter());
-      return true;
-    }
+      return wire::read_remove_prefix(body, command);
     case wire::Command::Body::OPEN_SESSION:
       command.kind = CommandKind::kOpenSession;
       return true;
@@ -306,6 +300,8 @@ void clear(Command& command) {
   command.idempotency_keys_max = 0;
   command.prefix.clear();
   command.start_after.clear();
+  command.bounds.start.clear();
+  command.bounds.end.clear();
   command.limit = 0;
   command.record.clear();
   command.table = 0;
@@ -358,10 +354,11 @@ std::uint32_t ttl_ms_of(std::chrono::milliseconds ttl) {
 }
 
 std::size_t TxnBody::bytes() const {
-  std::size_t sum = 0;
+  std::size_t sum = result.size();
   for (const Compare& c : conditions) sum += c.key.size() + c.end.size() + c.value.size();
-  for (const TxnOp& op : then) sum += op.key.size() + op.value.size();
-  for (const TxnOp& op : otherwise) sum += op.key.size() + op.value.size();
+  for (const auto* branch : {&then, &otherwise})
+    for (const TxnOp& op : *branch)
+      sum += op.key.size() + op.value.size() + op.start.size() + op.end.size();
   return sum;
 }
 

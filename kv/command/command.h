@@ -17,6 +17,7 @@
 #include "cairn/kv/error.h"
 #include "cairn/kv/item.h"
 #include "cairn/kv/txn.h"
+#include "kv/command/bounds.h"
 #include "kv/command/feature_level.h"
 
 namespace cairn::kv {
@@ -51,12 +52,13 @@ struct TxnBody {
   std::vector<TxnOp> then{};
   std::vector<TxnOp> otherwise{};
   bool attempt = false;
+  std::string result{};
 
   /// Counts conditions and operations.
   [[nodiscard]] std::size_t members() const {
     return conditions.size() + then.size() + otherwise.size();
   }
-  /// Sums up the sizes of keys and values.
+  /// Sums up the sizes of keys, values and the result.
   [[nodiscard]] std::size_t bytes() const;
 };
 
@@ -115,6 +117,7 @@ struct Command {
   FeatureLevel level = kFirstLevel;
   /// kWrite and kTxn: if it uses keys of other partitions, the encoded Decide (commit_command.h).
   std::string decide;
+  KeyBounds bounds;  // kRemovePrefix
 };
 
 [[nodiscard]] inline bool adds_with_lifetime(const TxnOp& op) {
@@ -137,13 +140,22 @@ template <class AnyTxn>
          std::ranges::any_of(txn.otherwise, adds_with_lifetime);
 }
 
+[[nodiscard]] inline FeatureLevel level_of(const TxnBody& txn) {
+  if (!txn.result.empty()) return kTxnResultLevel;
+  const auto is_bounded = [](const TxnOp& op) { return has_bounds(op); };
+  if (std::ranges::any_of(txn.then, is_bounded) || std::ranges::any_of(txn.otherwise, is_bounded))
+    return kPrefixBoundsLevel;
+  return needs_fifth_level(txn) ? kTxnExtensionsLevel : kCoordinationLevel;
+}
+
 /// Returns the feature level that a command needs. It is also the version of the command's bytes,
 /// so a build that lacks the level stops at the command and does not misread it.
 [[nodiscard]] inline FeatureLevel level_of(const Command& command) {
-  if (!command.decide.empty()) return std::max(command.level, kSpanningLevel);
+  const FeatureLevel least = command.decide.empty() ? kFirstLevel : kSpanningLevel;
   if (command.kind == CommandKind::kTxn)
-    return std::max(command.level,
-                    needs_fifth_level(command.txn) ? kTxnExtensionsLevel : kCoordinationLevel);
+    return std::max({command.level, least, level_of(command.txn)});
+  if (has_bounds(command.bounds)) return std::max(command.level, kPrefixBoundsLevel);
+  if (least != kFirstLevel) return std::max(command.level, least);
   if (is_extended(command)) return std::max(command.level, kCoordinationLevel);
   const bool second = command.condition.revision_in || command.kind >= CommandKind::kRaiseLevel;
   return std::max(command.level, second ? kRevisionSetsLevel : kFirstLevel);
@@ -202,6 +214,11 @@ struct Answer {
   void set_applied(Revision newest) { version = newest; }
   /// Of kSetCluster: the epoch of the record that is stored now.
   void set_cluster_epoch(std::uint64_t epoch) { version = epoch; }
+  /// Of a transaction: its Txn::result. An older version that restores a backup passes over it.
+  [[nodiscard]] std::string_view txn_result() const {
+    return previous ? std::string_view(previous->value) : std::string_view();
+  }
+  void set_txn_result(const std::string& bytes) { previous = Item{.value = bytes}; }
 };
 
 /// What the refusal in an answer (`error` is set) means to who sent the command.

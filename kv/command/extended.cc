@@ -92,6 +92,42 @@ Command::Body::Reader read_decide(Decide::Reader in, kv::Command& command) {
   return in.getInner().getBody();
 }
 
+std::size_t remove_prefix_words(const kv::Command& command) {
+  const std::size_t words = capnp::sizeInWords<RemovePrefix>() + blob_words(command.prefix.size()) +
+                            blob_words(command.start_after.size());
+  if (!has_bounds(command.bounds)) return words;
+  return words + capnp::sizeInWords<RemoveRange>() + blob_words(command.bounds.start.size()) +
+         blob_words(command.bounds.end.size());
+}
+
+void write_remove_prefix(const kv::Command& command, Command::Body::Builder body) {
+  const bool is_range = has_bounds(command.bounds);
+  auto step = is_range ? body.initRemoveRange().initStep() : body.initRemovePrefix();
+  step.setLimit(command.limit);
+  step.setPrefix(as_data(command.prefix));
+  step.setStartAfter(as_data(command.start_after));
+  if (!is_range) return;
+  body.getRemoveRange().setStart(as_data(command.bounds.start));
+  body.getRemoveRange().setEnd(as_data(command.bounds.end));
+}
+
+bool read_remove_prefix(Command::Body::Reader body, kv::Command& command) {
+  const auto read_step = [&command](RemovePrefix::Reader step) {
+    command.limit = step.getLimit();
+    command.prefix = as_view(step.getPrefix());
+    command.start_after = as_view(step.getStartAfter());
+  };
+  if (body.isRemovePrefix()) {
+    read_step(body.getRemovePrefix());
+    return true;
+  }
+  const auto in = body.getRemoveRange();
+  read_step(in.getStep());
+  command.bounds.start = as_view(in.getStart());
+  command.bounds.end = as_view(in.getEnd());
+  return has_bounds(command.bounds);
+}
+
 }  // namespace cairn::kv::wire
 
 namespace cairn::kv {

@@ -23,4 +23,9 @@ namespace cairn::kv::wire {
 [[nodiscard]] Command::Body::Builder write_decide(const kv::Command& command, Decide::Builder out);
 [[nodiscard]] Command::Body::Reader read_decide(Decide::Reader in, kv::Command& command);
 
+/// A step of a prefix delete is the body `removeRange` if it has bounds, and else `removePrefix`.
+[[nodiscard]] std::size_t remove_prefix_words(const kv::Command& command);
+void write_remove_prefix(const kv::Command& command, Command::Body::Builder body);
+[[nodiscard]] bool read_remove_prefix(Command::Body::Reader body, kv::Command& command);
+
 }  // namespace cairn::kv::wire

@@ -62,6 +62,10 @@ inline constexpr FeatureLevel kTaggedAdminLevel = kFifthLevel;
 inline constexpr FeatureLevel kPlacementSettingsLevel = kSixthLevel;
 /// A log may be synced in the background.
 inline constexpr FeatureLevel kBackgroundSyncLevel = kSixthLevel;
+/// A prefix delete and a transaction's list may have a `start` and an `end`.
+inline constexpr FeatureLevel kPrefixBoundsLevel = kSeventhLevel;
+/// A transaction may carry a result, which its idempotency key keeps.
+inline constexpr FeatureLevel kTxnResultLevel = kSeventhLevel;
 
 /// The highest level that this build can apply.
 inline constexpr FeatureLevel kNewestLevel = kSeventhLevel;

@@ -52,7 +52,7 @@ void visit_branch(const std::vector<TxnOp>& operations, TxnPart part, const KeyU
                .part = part};
     KeyRange range;
     if (has_prefix(op)) {
-      range = range_of_prefix(op.key);
+      range = range_of(op);
       use.range = &range;
       use.limit = op.kind == Kind::kList ? keys_needed(op.limit + hidden) : kWholeRange;
     }
@@ -71,7 +71,8 @@ std::optional<std::string_view> deciding_key_of(const Command& command) {
 
 void for_each_key_use(const Command& command, const KeyUseVisitor& visit) {
   if (command.kind == CommandKind::kRemovePrefix) {
-    const KeyRange range = range_of_prefix(command.prefix);
+    const KeyRange range =
+        range_of_prefix(command.prefix, command.bounds.start, command.bounds.end);
     return visit({.range = &range, .limit = kWholeRange, .writes = true});
   }
   for (const Operation& operation : command.operations)

@@ -21,6 +21,11 @@ KeyRange range_of_prefix(std::string_view prefix) {
   return {.start = std::string(prefix), .end = prefix_end(prefix)};
 }
 
+KeyRange range_of_prefix(std::string_view prefix, std::string_view start, std::string_view end) {
+  if (start.empty() && end.empty()) return range_of_prefix(prefix);
+  return intersection(range_of_prefix(prefix), {std::string(start), std::string(end)});
+}
+
 KeyRange range_of_key(std::string_view key) {
   return {.start = std::string(key), .end = key_after(key)};
 }

@@ -29,6 +29,10 @@ struct KeyRange {
 
 [[nodiscard]] KeyRange range_of_prefix(std::string_view prefix);
 
+/// Returns the keys with this prefix from `start` on and before `end`. An empty one is no bound.
+[[nodiscard]] KeyRange range_of_prefix(std::string_view prefix, std::string_view start,
+                                       std::string_view end);
+
 /// This key alone.
 [[nodiscard]] KeyRange range_of_key(std::string_view key);
 

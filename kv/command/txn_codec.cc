@@ -14,9 +14,11 @@ namespace {
 
 /// The first byte of a body is a set of flags; the others are free for the phases of a commit.
 constexpr std::uint8_t kAttemptFlag = 1;
+constexpr std::uint8_t kResultFlag = 2;
 /// The flags of an operation.
 constexpr std::uint8_t kPreviousFlag = 1;
 constexpr std::uint8_t kAddLifetimeFlag = 2;
+constexpr std::uint8_t kBoundsFlag = 4;
 constexpr std::size_t kCompareBytesMin = 15;
 constexpr std::size_t kTxnOpBytesMin = 6;
 constexpr std::size_t kResultItemBytesMin = 40;
@@ -45,7 +47,8 @@ bool compare_fits(const Compare& compare) {
 bool txn_op_fits(const TxnOp& op) {
   using Kind = TxnOp::Kind;
   if (op.kind > Kind::kRemovePrefix || op.key.size() > kCommandKeyBytesMax) return false;
-  if (op.kind == Kind::kList) return op.limit >= 1 && op.limit <= kTxnVisitsMax;
+  if (op.kind == Kind::kList) return op.limit >= 1 && op.limit <= kTxnVisitsMax && bounds_fit(op);
+  if (has_bounds(op)) return false;
   if (op.kind == Kind::kRemovePrefix) return true;
   return !op.key.empty() && op.value.size() <= kCommandValueBytesMax;
 }
@@ -83,8 +86,13 @@ void write_branch(Out& out, const std::vector<TxnOp>& branch) {
     out.le(static_cast<std::uint8_t>(op.kind));
     const bool timed_add = adds_with_lifetime(op);
     out.le(static_cast<std::uint8_t>((op.return_previous ? kPreviousFlag : 0) |
-                                     (timed_add ? kAddLifetimeFlag : 0)));
+                                     (timed_add ? kAddLifetimeFlag : 0) |
+                                     (has_bounds(op) ? kBoundsFlag : 0)));
     out.sized(op.key);
+    if (has_bounds(op)) {
+      out.sized(op.start);
+      out.sized(op.end);
+    }
     if (op.kind == TxnOp::Kind::kList) out.le(op.limit);
     if (op.kind == TxnOp::Kind::kAdd) out.le(static_cast<std::uint64_t>(op.by));
     if (op.kind == TxnOp::Kind::kPut) out.sized(op.value);
@@ -96,11 +104,13 @@ void write_branch(Out& out, const std::vector<TxnOp>& branch) {
 
 template <class Out>
 Out write_txn(Out out, const TxnBody& txn) {
-  out.le(txn.attempt ? kAttemptFlag : std::uint8_t{0});
+  out.le(static_cast<std::uint8_t>((txn.attempt ? kAttemptFlag : 0) |
+                                   (txn.result.empty() ? 0 : kResultFlag)));
   out.le(static_cast<std::uint32_t>(txn.conditions.size()));
   for (const Compare& compare : txn.conditions) write_compare(out, compare);
   write_branch(out, txn.then);
   write_branch(out, txn.otherwise);
+  if (!txn.result.empty()) out.sized(txn.result);
   return out;
 }
 
@@ -111,17 +121,20 @@ bool read_branch(ByteReader& in, std::vector<TxnOp>& branch) {
   for (TxnOp& op : branch) {
     op.kind = read_byte<TxnOp::Kind>(in);
     const auto flags = in.le<std::uint8_t>();
-    if (flags > (kPreviousFlag | kAddLifetimeFlag)) return false;
+    if (flags > (kPreviousFlag | kAddLifetimeFlag | kBoundsFlag)) return false;
     op.return_previous = (flags & kPreviousFlag) != 0;
     const bool timed_add = (flags & kAddLifetimeFlag) != 0;
     op.key = in.sized();
+    const bool bounded = (flags & kBoundsFlag) != 0;
+    op.start = bounded ? in.sized() : std::string_view();
+    op.end = bounded ? in.sized() : std::string_view();
     const bool puts = op.kind == TxnOp::Kind::kPut;
     op.limit = op.kind == TxnOp::Kind::kList ? in.le<std::uint32_t>() : 0;
     op.by = op.kind == TxnOp::Kind::kAdd ? static_cast<std::int64_t>(in.le<std::uint64_t>()) : 0;
     op.value = puts ? in.sized() : std::string_view();
     op.lease = puts || timed_add ? in.le<std::uint64_t>() : 0;
     op.ttl = std::chrono::milliseconds(puts || timed_add ? in.le<std::uint32_t>() : 0);
-    if (timed_add != adds_with_lifetime(op)) return false;
+    if (timed_add != adds_with_lifetime(op) || bounded != has_bounds(op)) return false;
   }
   return true;
 }
@@ -171,7 +184,7 @@ bool read_result(ByteReader& in, TxnOpResult& result) {
 bool needs_log_entry(const Txn& txn) {
   const auto writes = [](const TxnOp& op) { return !only_reads(op); };
   return std::ranges::any_of(txn.then, writes) || std::ranges::any_of(txn.otherwise, writes) ||
-         !txn.idempotency_key.empty() || txn.fence;
+         !txn.idempotency_key.empty() || txn.fence || !txn.result.empty();
 }
 
 std::string member_name(std::string_view part, std::size_t index) {
@@ -181,6 +194,7 @@ std::string member_name(std::string_view part, std::size_t index) {
 bool well_formed(const TxnBody& txn) {
   return std::max({txn.conditions.size(), txn.then.size(), txn.otherwise.size()}) <=
              kCommandOperationsMax &&
+         txn.result.size() <= kTxnResultBytesMax &&
          std::ranges::all_of(txn.conditions, compare_fits) &&
          std::ranges::all_of(txn.then, txn_op_fits) &&
          std::ranges::all_of(txn.otherwise, txn_op_fits);
@@ -188,8 +202,8 @@ bool well_formed(const TxnBody& txn) {
 
 std::string_view first_key_of(const TxnBody& txn) {
   if (!txn.conditions.empty()) return txn.conditions.front().key;
-  if (!txn.then.empty()) return txn.then.front().key;
-  return txn.otherwise.empty() ? std::string_view() : txn.otherwise.front().key;
+  const std::vector<TxnOp>& branch = txn.then.empty() ? txn.otherwise : txn.then;
+  return branch.empty() ? std::string_view() : first_key_of(branch.front());
 }
 
 std::size_t encoded_size(const TxnBody& txn) {
@@ -209,21 +223,25 @@ std::string encode_txn(const TxnBody& txn) {
 bool decode_txn(std::string_view bytes, TxnBody& into) {
   ByteReader in(bytes);
   const auto flags = in.le<std::uint8_t>();
-  into.attempt = flags == kAttemptFlag;
+  into.attempt = (flags & kAttemptFlag) != 0;
   const std::size_t conditions = in.count(in.le<std::uint32_t>(), kCompareBytesMin);
-  if (flags > kAttemptFlag || conditions > kCommandOperationsMax) return false;
+  if (flags > (kAttemptFlag | kResultFlag) || conditions > kCommandOperationsMax) return false;
   into.conditions.resize(conditions);
   for (Compare& compare : into.conditions) read_compare(in, compare);
-  return read_branch(in, into.then) && read_branch(in, into.otherwise) && in.done();
+  if (!read_branch(in, into.then) || !read_branch(in, into.otherwise)) return false;
+  const bool has_result = (flags & kResultFlag) != 0;
+  into.result = has_result ? in.sized() : std::string_view();
+  return in.done() && has_result != into.result.empty();
 }
 
 std::size_t memory_held_by(const TxnBody& txn) {
-  std::size_t held = txn.conditions.capacity() * sizeof(Compare) +
+  std::size_t held = txn.result.capacity() + txn.conditions.capacity() * sizeof(Compare) +
                      (txn.then.capacity() + txn.otherwise.capacity()) * sizeof(TxnOp);
   for (const Compare& c : txn.conditions)
     held += c.key.capacity() + c.end.capacity() + c.value.capacity();
-  for (const TxnOp& op : txn.then) held += op.key.capacity() + op.value.capacity();
-  for (const TxnOp& op : txn.otherwise) held += op.key.capacity() + op.value.capacity();
+  for (const auto* branch : {&txn.then, &txn.otherwise})
+    for (const TxnOp& op : *branch)
+      held += op.key.capacity() + op.value.capacity() + op.start.capacity() + op.end.capacity();
   return held;
 }
 
@@ -256,7 +274,9 @@ bool txn_succeeded(const Answer& answer) {
 
 Result<TxnResult> txn_result_of(const Answer& answer) {
   if (answer.error) return refusal_of(answer);
-  TxnResult result{.revision = answer.revision, .replayed = answer.replayed};
+  TxnResult result{.revision = answer.revision,
+                   .replayed = answer.replayed,
+                   .result = std::string(answer.txn_result())};
   ByteReader in(answer.record);
   result.succeeded = read_byte<bool>(in);
   result.results.reserve(std::min(answer.record.size() / kPutResultBytes, kResultsReservedMax));

@@ -23,7 +23,15 @@ namespace cairn::kv {
 [[nodiscard]] inline bool has_prefix(const TxnOp& op) {
   return op.kind == TxnOp::Kind::kList || op.kind == TxnOp::Kind::kRemovePrefix;
 }
-/// Says whether the transaction may write, or has an idempotency key or a fence to be looked up.
+/// Returns the keys of an operation that has a prefix.
+[[nodiscard]] inline KeyRange range_of(const TxnOp& op) {
+  return range_of_prefix(op.key, op.start, op.end);
+}
+/// Returns the operation's key, or where its range begins.
+[[nodiscard]] inline std::string_view first_key_of(const TxnOp& op) {
+  return std::max(op.key, op.start);
+}
+/// Says whether the transaction may write, or has an idempotency key, a fence or a result.
 [[nodiscard]] bool needs_log_entry(const Txn& txn);
 /// Returns how errors name a member, such as "then[2]".
 [[nodiscard]] std::string member_name(std::string_view part, std::size_t index);

@@ -208,6 +208,8 @@ const char* read_remove_prefix(wire::RemovePrefix::Reader from, RemovePrefix& to
   take(cursor, to.options.cursor);
   take(from.getIdempotencyKey(), to.options.idempotency_key);
   to.options.limit = from.getLimit();
+  take(from.getStart(), to.options.start);
+  take(from.getEnd(), to.options.end);
   if (from.hasFence()) to.options.fence = fence_of(from.getFence());
   return nullptr;
 }
@@ -427,6 +429,30 @@ bool decode_request(std::string_view payload, Request& to, const char*& refused)
 bool decode_reply(std::string_view payload, Reply& to) {
   return with_root<wire::Answer>(payload,
                                  [&](wire::Answer::Reader from) { return read_reply(from, to); });
+}
+
+const char* name(Reason reason) {
+  switch (reason) {
+    case Reason::kGarbage:
+      return "garbage";
+    case Reason::kTooLarge:
+      return "too_large";
+    case Reason::kProtocol:
+      return "protocol";
+    case Reason::kForeignCluster:
+      return "foreign_cluster";
+    case Reason::kBusy:
+      return "busy";
+    case Reason::kTimeout:
+      return "timeout";
+    case Reason::kIdle:
+      return "idle";
+    case Reason::kStopping:
+      return "stopping";
+    case Reason::kOverflow:
+      return "overflow";
+  }
+  return "unknown";
 }
 
 }  // namespace cairn::kv::door

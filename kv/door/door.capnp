@@ -104,6 +104,8 @@ struct RemovePrefix {
   idempotencyKey @2 :Data;
   limit @3 :UInt32;
   fence @4 :Fence;  # null: none
+  start @5 :Data;   # since version 5, like `end`
+  end @6 :Data;
 }
 
 struct Fence {

@@ -101,7 +101,7 @@ std::size_t body_words(const OpenSession&) {
 std::size_t body_words(const RemovePrefix& r) {
   return capnp::sizeInWords<wire::RemovePrefix>() + words_of(r.prefix.size()) +
          words_of(r.options.cursor.size()) + words_of(r.options.idempotency_key.size()) +
-         words(r.options.fence);
+         words(r.options.fence) + words_of(r.options.start.size()) + words_of(r.options.end.size());
 }
 std::size_t body_words(const Coded& coded) {
   return words_of(coded.bytes.size());
@@ -308,6 +308,8 @@ struct BodyOfRequest {
     set_bytes(from.options.cursor, step, &wire::RemovePrefix::Builder::setCursor);
     set_bytes(from.options.idempotency_key, step, &wire::RemovePrefix::Builder::setIdempotencyKey);
     step.setLimit(from.options.limit);
+    set_bytes(from.options.start, step, &wire::RemovePrefix::Builder::setStart);
+    set_bytes(from.options.end, step, &wire::RemovePrefix::Builder::setEnd);
     if (from.options.fence) fill(*from.options.fence, step.initFence());
   }
   void operator()(const Coded& from) {
@@ -464,35 +466,13 @@ ReadOptions* read_options_of(Request& request) {
 }
 
 std::uint16_t protocol_needed(const Request& request) {
+  const auto* const step = std::get_if<RemovePrefix>(&request.body);
+  if (step != nullptr && has_bounds(step->options)) return 5;
   bool first = std::holds_alternative<OpenSession>(request.body);
   if (const auto* command = std::get_if<Command>(&request.body)) first = !has_extras(*command);
   if (const ReadOptions* read = read_options_of(request))
     first = read->consistency <= Consistency::kEventual && !has_extras(*read);
   return first && !request.explain ? 1 : 2;
-}
-
-const char* name(Reason reason) {
-  switch (reason) {
-    case Reason::kGarbage:
-      return "garbage";
-    case Reason::kTooLarge:
-      return "too_large";
-    case Reason::kProtocol:
-      return "protocol";
-    case Reason::kForeignCluster:
-      return "foreign_cluster";
-    case Reason::kBusy:
-      return "busy";
-    case Reason::kTimeout:
-      return "timeout";
-    case Reason::kIdle:
-      return "idle";
-    case Reason::kStopping:
-      return "stopping";
-    case Reason::kOverflow:
-      return "overflow";
-  }
-  return "unknown";
 }
 
 }  // namespace cairn::kv::door

@@ -4,6 +4,8 @@
 #include <charconv>
 #include <system_error>
 
+#include "kv/command/txn_codec.h"
+
 namespace cairn::kv::calls {
 namespace {
 
@@ -29,12 +31,13 @@ Result<std::optional<Item>> item_after(const TxnOp& write, const std::optional<I
 
 /// A key that came or changed since the listing has a higher revision than all that were listed,
 /// and if keys only went there are fewer.
-void guard_listing(const std::string& prefix, const TxnOpResult& listed,
-                   std::vector<Compare>& guards) {
-  Compare range{.key = prefix, .number = listed.items.size(), .scope = Compare::Scope::kPrefix};
-  if (listed.more && !listed.items.empty()) {
+void guard_listing(const TxnOp& list, const TxnOpResult& listed, std::vector<Compare>& guards) {
+  const KeyRange keys = range_of(list);
+  Compare range{.key = keys.start, .number = listed.items.size(), .scope = Compare::Scope::kPrefix};
+  const bool is_cut = listed.more && !listed.items.empty();
+  if (is_cut || has_bounds(list)) {
     range.scope = Compare::Scope::kRange;
-    range.end = listed.items.back().key + '\0';
+    range.end = is_cut ? key_after(listed.items.back().key) : keys.end;
   }
   guards.push_back(range);
   if (listed.items.empty()) return;
@@ -69,16 +72,19 @@ Attempt::Lookup<std::optional<Item>> Attempt::get(std::string_view key) const {
 }
 
 Attempt::Lookup<std::vector<Item>> Attempt::list(std::string_view prefix,
-                                                 std::optional<std::uint32_t> limit) const {
-  if (limit == 0U) return std::vector<Item>();
-  const auto first = writes_.lower_bound(prefix);
+                                                 std::optional<std::uint32_t> limit,
+                                                 const KeyBounds& bounds) const {
+  if (auto bad = check_bounds(prefix, bounds)) return std::move(*bad);
+  const KeyRange range = range_of_prefix(prefix, bounds.start, bounds.end);
+  if (limit == 0U || range.empty()) return std::vector<Item>();
+  const auto first = writes_.lower_bound(range.start);
   auto last = first;
   std::uint64_t wanted = limit.value_or(kListedMax);
-  for (; last != writes_.end() && last->first.starts_with(prefix); ++last)
+  for (; last != writes_.end() && range.contains(last->first); ++last)
     wanted += last->second.kind == TxnOp::Kind::kRemove ? 1 : 0;
   const auto asked = static_cast<std::uint32_t>(std::min<std::uint64_t>(wanted, kListedMax));
-  const auto found = listings_.find({std::string(prefix), asked});
-  if (found == listings_.end()) return TxnOp::list(std::string(prefix), asked);
+  const auto found = listings_.find({range.start, range.end, asked});
+  if (found == listings_.end()) return TxnOp::list(std::string(prefix), asked, bounds);
   const Listing& listing = found->second;
   if (listing.more && (!limit || listing.items.size() < wanted))
     return Error(Errc::kTooLarge, "the prefix has more than the " + std::to_string(kListedMax) +
@@ -105,9 +111,10 @@ void Attempt::learn(const TxnOp& read, TxnOpResult result) {
     items_.emplace(read.key, std::move(result.item));
     return;
   }
-  guard_listing(read.key, result, guards_);
+  guard_listing(read, result, guards_);
   for (const Item& item : result.items) items_.emplace(item.key, item);
-  listings_[{read.key, read.limit}] = {std::move(result.items), result.more};
+  const KeyRange range = range_of(read);
+  listings_[{range.start, range.end, read.limit}] = {std::move(result.items), result.more};
 }
 
 Result<void> Attempt::write(TxnOp operation) {

@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -24,7 +25,8 @@ class Attempt {
 
   [[nodiscard]] Lookup<std::optional<Item>> get(std::string_view key) const;
   [[nodiscard]] Lookup<std::vector<Item>> list(std::string_view prefix,
-                                               std::optional<std::uint32_t> limit) const;
+                                               std::optional<std::uint32_t> limit,
+                                               const KeyBounds& bounds) const;
   /// Takes in the result of a read that was made under guards(), and guards it too.
   void learn(const TxnOp& read, TxnOpResult result);
 
@@ -49,7 +51,8 @@ class Attempt {
   };
 
   std::map<std::string, std::optional<Item>, std::less<>> items_;
-  std::map<std::pair<std::string, std::uint32_t>, Listing> listings_;  // by prefix and limit
+  // by the start and the end of the range, and the limit
+  std::map<std::tuple<std::string, std::string, std::uint32_t>, Listing> listings_;
   std::vector<Compare> guards_;
   std::map<std::string, TxnOp, std::less<>> writes_;
 };

@@ -5,6 +5,8 @@
 #include <memory>
 #include <utility>
 
+#include "kv/command/txn_codec.h"
+
 namespace cairn::kv::calls {
 namespace {
 
@@ -21,7 +23,12 @@ void list_pinned(KeyValue& kv, const TxnOp& list, const ReadOptions& options,
     result.more = page.next || taken < page.items.size();
     return result.items.size() < limit;
   };
-  kv.async_for_each_page({.prefix = list.key, .limit = list.limit, .read = options}, take,
+  ScanOptions scan{.prefix = list.key, .limit = list.limit, .read = options};
+  if (has_bounds(list)) {
+    const KeyRange range = range_of(list);
+    scan = {.start = range.start, .end = range.end, .limit = list.limit, .read = options};
+  }
+  kv.async_for_each_page(std::move(scan), take,
                          [listed, done = std::move(done)](const Result<std::uint64_t>& walked) {
                            walked ? done(std::move(*listed)) : done(walked.error());
                          });

@@ -58,8 +58,10 @@ std::int64_t Transaction::number(std::string_view key) {
   return *held;
 }
 
-std::vector<Item> Transaction::list(std::string_view prefix, std::optional<std::uint32_t> limit) {
-  return run_.look_up([&](const calls::Attempt& attempt) { return attempt.list(prefix, limit); });
+std::vector<Item> Transaction::list(std::string_view prefix, std::optional<std::uint32_t> limit,
+                                    const KeyBounds& bounds) {
+  return run_.look_up(
+      [&](const calls::Attempt& attempt) { return attempt.list(prefix, limit, bounds); });
 }
 
 Transaction& Transaction::put(std::string_view key, std::string_view value, Lifetime lifetime) {
@@ -118,6 +120,11 @@ Transaction& Transaction::add(std::string_view key, std::int64_t by, Lifetime li
   TxnOp operation = TxnOp::add(std::string(key), by, lifetime.ttl);
   operation.lease = lifetime.lease;
   run_.write(std::move(operation));
+  return *this;
+}
+
+Transaction& Transaction::result(std::string_view bytes) {
+  run_.set_result(bytes);
   return *this;
 }
 

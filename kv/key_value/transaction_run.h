@@ -13,6 +13,7 @@
 #include <optional>
 #include <stop_token>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <variant>
 
@@ -107,6 +108,13 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
 
   void abort() { aborted_ = true; }
 
+  void set_result(std::string_view bytes) {
+    if (interrupted()) throw LeaveFunction();
+    if (bytes.size() > kTxnResultBytesMax)
+      fail(Error(Errc::kTooLarge, "the result has more than 1 MiB: return the name of a key"));
+    result_ = bytes;
+  }
+
   [[noreturn]] void fail(const Error& error) {
     failure_ = error;
     throw LeaveFunction();
@@ -133,6 +141,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   void call(const TransactFunction& function) {
     attempt_.forget_writes();
     aborted_ = false;
+    result_.clear();
     Transaction transaction(*this);
     try {
       function(transaction);
@@ -217,6 +226,18 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
     }
   }
 
+  /// A transaction goes to the partition of its first condition, which keeps the idempotency key.
+  [[nodiscard]] const std::string& home_key() const {
+    return first_key_.empty() ? options_.idempotency_key : first_key_;
+  }
+  [[nodiscard]] Compare always_true() const {
+    return {.key = home_key(), .relation = Compare::Relation::kGreaterOrEqual};
+  }
+  /// Says whether the transaction leaves something behind if it succeeds.
+  [[nodiscard]] static bool has_effect(const Txn& txn) {
+    return !txn.then.empty() || !txn.result.empty();
+  }
+
   /// Decides what becomes of the attempt, once the function has ended.
   void conclude(Callback<Verdict> done) {
     if (conflict_) return retry(std::move(done));
@@ -226,15 +247,18 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
     if (failure_ && !(by_values && keyed())) return done(last_word(*failure_));
     Txn txn{.idempotency_key = options_.idempotency_key, .attempt = keyed()};
     if (!failure_ && !aborted_) txn.then = attempt_.writes();
-    if (!txn.then.empty()) {
+    if (!failure_ && !aborted_ && keyed()) txn.result = result_;
+    if (has_effect(txn)) {
       if (others_are_first()) return retry(std::move(done));
       txn.conditions = attempt_.guards();
       txn.fence = options_.fence;
+      const bool begins_at_home =
+          txn.conditions.empty() ? !txn.then.empty() : txn.conditions.front().key == home_key();
+      if (keyed() && !begins_at_home) txn.conditions.insert(txn.conditions.begin(), always_true());
       if (keyed() && !read_back_.empty()) txn.then.push_back(TxnOp::get(read_back_));
     } else if (keyed()) {
       // This never holds, so it only asks whether the key has committed before.
-      const std::string& key = first_key_.empty() ? options_.idempotency_key : first_key_;
-      txn.conditions = {Compare::exists(key), Compare::absent(key)};
+      txn.conditions = {Compare::exists(home_key()), Compare::absent(home_key())};
     } else {
       return done(without_writes());
     }
@@ -242,7 +266,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   }
 
   void commit(const std::shared_ptr<const Txn>& txn, unsigned failures, Callback<Verdict> done) {
-    const bool writes = !txn->then.empty();
+    const bool writes = has_effect(*txn);
     send(*txn, writes ? Committed::kUnknown : Committed::kNo,
          [=, self = shared_from_this(), done = std::move(done)](Result<TxnResult> result) mutable {
            if (!result) return self->commit_failed(txn, failures, result.error(), std::move(done));
@@ -257,7 +281,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   /// idempotency key the same commit is sent again to find out.
   void commit_failed(const std::shared_ptr<const Txn>& txn, unsigned failures, const Error& error,
                      Callback<Verdict> done) {
-    if (error.committed == Committed::kUnknown && !txn->then.empty()) {
+    if (error.committed == Committed::kUnknown && has_effect(*txn)) {
       unsettled_ = true;
       may_still_commit_ = may_still_commit_ || attempt_.guards_can_recover();
     }
@@ -344,6 +368,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
 
   [[nodiscard]] Verdict committed(TxnResult& answer) const {
     Concluded concluded{{true, answer.revision, conflicts_ + 1, answer.replayed}, {}};
+    concluded.result.result = keyed() ? std::move(answer.result) : std::string(result_);
     if (!answer.results.empty()) concluded.read_back = std::move(answer.results.back().item);
     return concluded;
   }
@@ -351,7 +376,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   [[nodiscard]] Result<Verdict> without_writes() const {
     if (failure_) return last_word(*failure_);
     if (may_still_commit_) return last_word(Error(Errc::kOutcomeUnknown, "the function gave up"));
-    return Verdict(Concluded{{!aborted_, moment_, conflicts_ + 1, false}, {}});
+    return Verdict(Concluded{{!aborted_, moment_, conflicts_ + 1, false, result_}, {}});
   }
 
   /// "Not committed" is a promise (hazard C2), which a commit that is still on its way could break.
@@ -382,6 +407,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   std::exception_ptr thrown_;  // by the function itself
   bool conflict_ = false;
   bool aborted_ = false;
+  std::string result_;
   Revision moment_ = 0;
   Revision pinned_ = 0;  // This run reads at that revision; 0 is the present.
   bool may_pin_ = true;
@@ -392,8 +418,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   };
   std::optional<Queued> queued_;
 
-  /// The first key that was read, or else written. Every commit that has guards begins with the
-  /// former, so it names the partition that keeps the idempotency key.
+  /// The first key or prefix that was read, or else the first key that was written.
   std::string first_key_;
   std::uint32_t conflicts_ = 0;
   bool unsettled_ = false;  // a commit got no answer, and no repeat of it has got one since

@@ -41,7 +41,8 @@ Error no_session_free() {
 
 std::size_t bytes_of(const Command& command) {
   std::size_t n = sizeof(Command) + command.prefix.size() + command.record.size() +
-                  command.idempotency_key.size() + command.decide.size() + command.txn.bytes();
+                  command.idempotency_key.size() + command.decide.size() + command.txn.bytes() +
+                  command.bounds.start.size() + command.bounds.end.size();
   for (const Operation& op : command.operations) n += op.key.size() + op.value.size() + 64;
   return n;
 }

@@ -14,6 +14,8 @@ void audit_txn_op(const TxnOp& op, AuditAct::Branch branch, AuditRecord& record)
   if (!only_reads(op)) record.reads_only = false;
   AuditFields& fields = record.act(action_name(op.kind, kActions), branch);
   fields.text(has_prefix(op) ? "prefix" : "key", op.key)
+      .text_if_any("start", op.start)
+      .text_if_any("end", op.end)
       .text("branch", branch == AuditAct::Branch::kThen ? "then" : "otherwise");
   if (op.lease != 0) fields.id("lease", op.lease);
   if (op.return_previous) fields.flag("previous", true);

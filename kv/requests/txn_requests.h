@@ -50,6 +50,8 @@ struct FieldList<TxnOp> : FieldListOf<TxnOp, 8> {
     f(6, x.return_previous);
     f(7, x.lease);
     f(8, x.ttl);
+    f(9, x.start);
+    f(10, x.end);
   }
 };
 
@@ -65,6 +67,7 @@ struct FieldList<Txn> : FieldListOf<Txn, 8> {
     f(6, x.fence);
     f(7, x.attempt);
     f(8, x.explain);
+    f(9, x.result);
   }
 };
 
@@ -90,6 +93,7 @@ struct FieldList<TxnResult> : FieldListOf<TxnResult, 5> {
     f(3, x.results);
     f(4, x.replayed);
     f(5, x.timing);
+    f(6, x.result);
   }
 };
 
@@ -120,12 +124,12 @@ struct RequestTraits<Txn> {
     for (const auto* branch : {&x.then, &x.otherwise})
       for (const TxnOp& op : *branch)
         if (!only_reads(op)) return x.idempotency_key.empty() ? Effect::kEachTime : Effect::kOnce;
-    return Effect::kNone;
+    return x.result.empty() || x.idempotency_key.empty() ? Effect::kNone : Effect::kOnce;
   }
   static RoutingKey routing_key(const Asked& x) {
     if (!x.conditions.empty()) return RoutingKey::of_key(x.conditions.front().key);
     const std::vector<TxnOp>& branch = x.then.empty() ? x.otherwise : x.then;
-    return RoutingKey::of_key(branch.empty() ? std::string_view() : branch.front().key);
+    return RoutingKey::of_key(branch.empty() ? std::string_view() : first_key_of(branch.front()));
   }
   static Lane lane(const Asked& /*x*/) { return Lane::kData; }
   static std::chrono::milliseconds wait(const Asked& /*x*/) { return {}; }
@@ -137,10 +141,11 @@ struct RequestTraits<Txn> {
     return list_txn_needs(x, list);
   }
   static std::uint64_t bytes(const Asked& x) {
-    return carried_by(x.conditions) + carried_by(x.then) + carried_by(x.otherwise);
+    return carried_by(x.conditions) + carried_by(x.then) + carried_by(x.otherwise) +
+           x.result.size();
   }
   static std::uint64_t reply_bytes(const Asked::Reply& reply) {
-    std::uint64_t sum = 0;
+    std::uint64_t sum = reply.result.size();
     for (const TxnOpResult& one : reply.results)
       sum += carried_by(one.item) + carried_by(one.items);
     return sum;

@@ -45,8 +45,12 @@ TxnOp TxnOp::get(std::string key) {
   return {.kind = Kind::kGet, .key = std::move(key)};
 }
 
-TxnOp TxnOp::list(std::string prefix, std::uint32_t limit) {
-  return {.kind = Kind::kList, .key = std::move(prefix), .limit = limit};
+TxnOp TxnOp::list(std::string prefix, std::uint32_t limit, KeyBounds bounds) {
+  return {.kind = Kind::kList,
+          .key = std::move(prefix),
+          .limit = limit,
+          .start = std::move(bounds.start),
+          .end = std::move(bounds.end)};
 }
 
 TxnOp TxnOp::add(std::string key, std::int64_t by) {

@@ -1,7 +1,7 @@
 # Real processes, killed and stopped. They need Python's standard library and jsonschema.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
-foreach(program client_writer steady_client)
+foreach(program bounds_client client_writer steady_client)
   add_executable(${program} ${program}.cc)
   cairn_compile_settings(${program})
   target_link_libraries(${program} PRIVATE cairn::client)
@@ -94,7 +94,10 @@ set(upgrade_test ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/upgrade_te
 add_test(NAME process_upgrade COMMAND ${upgrade_test} Held)
 set(clients_test ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/resharded_clients_test.py)
 add_test(NAME process_resharded_clients COMMAND ${clients_test} Present)
-set_tests_properties(process_upgrade process_resharded_clients PROPERTIES LABELS process TIMEOUT 600
+set(bounds_test ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/bounds_test.py)
+add_test(NAME process_bounds COMMAND ${bounds_test} Present)
+set_tests_properties(process_upgrade process_resharded_clients process_bounds
+  PROPERTIES LABELS process TIMEOUT 600
   ENVIRONMENT "CAIRN_BIN=$<TARGET_FILE_DIR:kvd>;CAIRN_PATIENCE=4")
 set_tests_properties(process_resharded_clients PROPERTIES LABELS full)
 if(NOT CAIRN_SANITIZE)
@@ -103,8 +106,9 @@ if(NOT CAIRN_SANITIZE)
   add_test(NAME upgrade_from_7eaad2bf COMMAND ${upgrade_test} FromThirdRelease StartedByMistake)
   add_test(NAME upgrade_from_63f4cf4a COMMAND ${upgrade_test} FromFourthRelease)
   add_test(NAME resharded_clients_of_3cf798d COMMAND ${clients_test} OfSecondRelease)
+  add_test(NAME bounds_beside_63f4cf4a COMMAND ${bounds_test} BesideFourthRelease)
   set_tests_properties(upgrade_from_6c6af68 upgrade_from_3cf798d upgrade_from_7eaad2bf
-                       upgrade_from_63f4cf4a resharded_clients_of_3cf798d
+                       upgrade_from_63f4cf4a resharded_clients_of_3cf798d bounds_beside_63f4cf4a
     PROPERTIES LABELS upgrade TIMEOUT 3600 RUN_SERIAL ON
     ENVIRONMENT "CAIRN_BIN=$<TARGET_FILE_DIR:kvd>;CAIRN_PATIENCE=4")
 endif()

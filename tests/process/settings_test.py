@@ -59,6 +59,19 @@ class Files(unittest.TestCase):
         await_line(node, last_words, seen)
         return node.log_text()[seen:]
 
+    def test_without_create_if_missing_only_a_node_that_has_data_starts(self):
+        self.site.write_text("create_if_missing = false\n")
+        data = self.base.with_name("data")
+        for flags in (self.flags, ["--create-if-missing=false"]):
+            refused = kvd(*flags, "--data-dir", str(data))
+            self.assertEqual(refused.returncode, 2, refused.stderr)
+            self.assertIn("holds no store", refused.stderr)
+            self.assertFalse(data.exists())
+        with Cluster(size=1) as cluster:
+            self.assertEqual(cluster.nodes[0].stop(), 0)
+            cluster.flags = self.flags
+            cluster.start()
+
     def test_a_later_file_wins_and_a_check_starts_nothing(self):
         printed = kvd(*self.flags, "--print-config").stdout
         self.assertIn(f'timeout = "8s"  # {self.site}:1', printed)

@@ -366,7 +366,11 @@ class FromThirdRelease(Upgrade, unittest.TestCase):
 
 class FromFourthRelease(Upgrade, unittest.TestCase):
     release, level, refusal = FOURTH, 6, "feature level"
-    newer_write = None
+
+    @staticmethod
+    def newer_write(node):
+        """A request that needs level 7. Without its end it would delete all keys."""
+        return node.ask("DELETE", "/v1/kv?prefix=&end=a")
 
 
 class StartedByMistake(unittest.TestCase):

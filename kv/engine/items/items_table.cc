@@ -187,16 +187,18 @@ EngineResult<Answer> Items::remove_prefix(Applying& entry) {
   const std::uint32_t limit = std::clamp(command.limit, 1u, kCommandRemoveLimitMax);
   Cursor cursor(entry.database, group_.current_prefix + command.prefix, nullptr, false,
                 Cursor::Begin::kNowhere);
-  if (!command.start_after.empty() && command.start_after.starts_with(command.prefix)) {
-    cursor.seek(command.start_after.substr(command.prefix.size()) + '\0');
-  } else if (command.start_after > command.prefix) {
-    return answer;  // past the last key with this prefix
-  } else {
-    cursor.seek({});
-  }
+  KeyRange range = range_of_prefix(command.prefix, command.bounds.start, command.bounds.end);
+  if (!command.start_after.empty())
+    range.start = std::max(range.start, key_after(command.start_after));
+  if (range.empty()) return answer;
+  // The cursor's keys lack the prefix, with which every key of the range begins.
+  const std::string end =
+      range.end.starts_with(command.prefix) ? range.end.substr(command.prefix.size()) : "";
+  cursor.stop_at(end);
+  cursor.seek(std::string_view(range.start).substr(command.prefix.size()));
   std::size_t bytes = 0;
   std::string key;
-  for (; cursor.valid(); cursor.next()) {
+  for (; cursor.valid() && (end.empty() || cursor.key() < end); cursor.next()) {
     if (answer.deleted == limit || bytes > kRemovePrefixBytesMax) {
       answer.more = true;
       answer.last_key = std::move(key);

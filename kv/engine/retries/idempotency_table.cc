@@ -83,6 +83,10 @@ Hash128 request_hash(const Command& command) {
   append_sized(form, command.prefix);
   append_sized(form, command.start_after);
   append_le(form, command.limit);
+  if (has_bounds(command.bounds)) {
+    append_sized(form, command.bounds.start);
+    append_sized(form, command.bounds.end);
+  }
   append_sized(form, command.record);
   append_le(form, static_cast<std::uint32_t>(command.operations.size()));
   for (const Operation& operation : command.operations) {

@@ -98,6 +98,7 @@ boost::system::result<TxnPlan> TxnPlanner::plan(const TxnBody& txn) {
   plan_.writes.reserve(branch.size());
   plan_.answer.revision = revision_;
   plan_.answer.record = begin_results(succeeded);
+  if (succeeded && !txn.result.empty()) plan_.answer.set_txn_result(txn.result);
   const std::size_t members_before = txn.conditions.size() + (succeeded ? 0 : txn.then.size());
   for (member_ = 0; member_ < branch.size(); ++member_) {
     source_.begin_member(members_before + member_);
@@ -223,7 +224,7 @@ void TxnPlanner::add(const TxnOp& op, TxnOpResult& result) {
 
 /// Merges the stored items with the writes of the branch so far.
 void TxnPlanner::list(const TxnOp& op, TxnOpResult& result) {
-  const KeyRange range = range_of_prefix(op.key);
+  const KeyRange range = range_of(op);
   std::size_t bytes = plan_.answer.record.size();
   const auto take = [&](Item&& item) {
     result.more = result.items.size() == op.limit;

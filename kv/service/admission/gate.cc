@@ -228,6 +228,7 @@ std::optional<Error> Gate::check_operations(const std::vector<Operation>& operat
 }
 
 std::optional<Error> Gate::check_prefix(const Command& step, std::uint32_t partition) const {
+  if (auto bad = check_bounds(step.prefix, step.bounds)) return bad;
   // The cursor comes from the client, and its key becomes part of a command (hazard Z3).
   const std::string& after = step.start_after;
   const bool cursor_fits = partition < routes_.groups() && after.size() <= kCommandKeyBytesMax &&

@@ -73,7 +73,10 @@ std::optional<Error> check_operands(const TxnOp& op) {
     return Error(Errc::kBadRequest, "only an add takes `by`");
   if (op.kind != Kind::kList && op.limit != 0 && op.limit != kDefaultListLimit)
     return Error(Errc::kBadRequest, "only a list takes a limit");
-  return std::nullopt;
+  if (!has_bounds(op)) return std::nullopt;
+  if (op.kind != Kind::kList)
+    return Error(Errc::kBadRequest, "only a list takes a start or an end");
+  return check_bounds(op.key, op);
 }
 
 /// A write with `prefix` covers every key below `key`.
@@ -149,6 +152,7 @@ class MemberChecks {
       return Error(Errc::kBadRequest, "limit must be from 1 to 10000");
     if (auto bad = check_lifetime(op.lease, op.ttl)) return bad;
     if (auto bad = value(op.value)) return bad;
+    bytes_ += op.start.size() + op.end.size();
     return has_prefix(op) ? prefix(op.key) : key(op.key);
   }
 
@@ -201,6 +205,8 @@ std::optional<Error> check_txn(const TxnMembers& txn, const Options& limits, con
     return txn.then.size() > most ? at_member("then", most, std::move(many))
                                   : at_member("else", most - txn.then.size(), std::move(many));
   }
+  if (txn.result.size() > kTxnResultBytesMax)
+    return over_limit(Errc::kTooLarge, "the result", kTxnResultBytesMax, "bytes");
   MemberChecks checks(limits, routes, may_span);
   for (std::size_t i = 0; i < txn.conditions.size(); ++i)
     if (auto bad = checks.condition(txn.conditions[i])) return at_member("if", i, std::move(*bad));
@@ -219,7 +225,7 @@ std::uint64_t bytes_stored_by(const TxnMembers& txn) {
         bytes += op.key.size() + op.value.size();
     return bytes;
   };
-  return std::max(bytes_of(txn.then), bytes_of(txn.otherwise));
+  return std::max(bytes_of(txn.then) + txn.result.size(), bytes_of(txn.otherwise));
 }
 
 std::optional<Error> check_write_extensions(const Command& write, const Options& limits,

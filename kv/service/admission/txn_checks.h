@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <optional>
 #include <span>
+#include <string_view>
 
 #include "cairn/kv/error.h"
 #include "cairn/kv/options.h"
@@ -18,11 +19,12 @@ namespace cairn::kv {
 struct TxnMembers {
   template <class T>
   explicit TxnMembers(const T& txn)
-      : conditions(txn.conditions), then(txn.then), otherwise(txn.otherwise) {}
+      : conditions(txn.conditions), then(txn.then), otherwise(txn.otherwise), result(txn.result) {}
 
   std::span<const Compare> conditions;
   std::span<const TxnOp> then;
   std::span<const TxnOp> otherwise;
+  std::string_view result;
 };
 
 /// What passes can be encoded as a command and writes no key twice. Unless it `may_span`, it also

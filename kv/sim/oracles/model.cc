@@ -260,7 +260,10 @@ void Model::remove_prefix(raft::Index index, const Command& command, const Answe
   std::vector<std::string> gone;
   for (const auto& [key, versions] : keys_) {
     if (gone.size() >= command.limit) break;
-    if (key.starts_with(command.prefix) && key > command.start_after && versions.back().item) {
+    const bool in_bounds =
+        key >= command.bounds.start && (command.bounds.end.empty() || key < command.bounds.end);
+    if (key.starts_with(command.prefix) && in_bounds && key > command.start_after &&
+        versions.back().item) {
       gone.push_back(key);
     }
   }

@@ -89,10 +89,10 @@ class TxnBranch {
       case TxnOp::Kind::kRemove:
         return remove(op.key, result);
       case TxnOp::Kind::kRemovePrefix:
-        for (const Item& item : below(op.key)) remove(item.key, result);
+        for (const Item& item : below(op)) remove(item.key, result);
         return;
       case TxnOp::Kind::kList:
-        result.items = below(op.key);
+        result.items = below(op);
         result.more = result.items.size() > op.limit;
         if (result.more) result.items.resize(op.limit);
         return;
@@ -105,10 +105,11 @@ class TxnBranch {
     return at == items_.end() ? nullptr : &at->second;
   }
 
-  [[nodiscard]] std::vector<Item> below(const std::string& prefix) const {
+  [[nodiscard]] std::vector<Item> below(const TxnOp& op) const {
     std::vector<Item> found;
     for (const auto& [key, item] : items_)
-      if (key.starts_with(prefix)) found.push_back(item);
+      if (key.starts_with(op.key) && key >= op.start && (op.end.empty() || key < op.end))
+        found.push_back(item);
     return found;
   }
 

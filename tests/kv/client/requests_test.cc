@@ -60,6 +60,24 @@ TEST(ClientRequests, NodeOfVersion3_GetsThePositionalForm_AndNothingThatItLacks)
   EXPECT_EQ(node.requests(), 1);
 }
 
+TEST(ClientRequests, OlderNode_IsNeverSentBoundsOrAResultThatItWouldSkip) {
+  for (const std::uint16_t version : {3, 4}) {
+    FakeNode node(1,
+                  [](const door::Request& request) { return answer_with(request, ReadResult{}); });
+    node.speak(version);
+    Client client = client_of(node, {.sessions = false});
+    EXPECT_EQ(client.remove_prefix("k", {.start = "k1"}).error().code, Errc::kUpgradePending);
+    EXPECT_EQ(client.remove_prefix("k", {.end = "k1"}).error().code, Errc::kUpgradePending);
+    // From version 4 on, the node itself refuses the fields of a transaction that it does not know.
+    if (version == 3) {
+      for (const Txn& txn : {Txn{.then = {TxnOp::list("k", 1, {.end = "k1"})}},
+                             Txn{.then = {TxnOp::remove("k")}, .result = "r"}})
+        EXPECT_EQ(client.txn(txn).error().code, Errc::kUpgradePending);
+    }
+    EXPECT_EQ(node.requests(), 0);
+  }
+}
+
 TEST(ClientRequests, Answer_WithAFieldThatMustNotBeIgnored_AsksForAnUpgrade) {
   FakeNode node(1, [](const door::Request& request) {
     return answer_with(request, door::Coded{std::string("\x7f\0\x78\1\0", 5)});

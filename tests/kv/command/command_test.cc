@@ -49,6 +49,7 @@ class CommandMaker {
     } else if (c.kind == CommandKind::kRemovePrefix) {
       c.prefix = bytes(0, 30);
       c.start_after = bytes(0, 30);
+      if (coin()) c.bounds = {bytes(0, 3), bytes(0, 3)};
       c.limit = static_cast<std::uint32_t>(1 + below(kCommandRemoveLimitMax));
     } else if (c.kind == CommandKind::kFound) {
       c.record = bytes(0, 500);
@@ -76,6 +77,8 @@ void expect_equal(const Command& a, const Command& b) {
   EXPECT_EQ(a.return_previous, b.return_previous);
   EXPECT_EQ(a.prefix, b.prefix);
   EXPECT_EQ(a.start_after, b.start_after);
+  EXPECT_EQ(a.bounds.start, b.bounds.start);
+  EXPECT_EQ(a.bounds.end, b.bounds.end);
   EXPECT_EQ(a.limit, b.limit);
   EXPECT_EQ(a.record, b.record);
   ASSERT_EQ(a.operations.size(), b.operations.size());

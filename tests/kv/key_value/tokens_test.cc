@@ -51,6 +51,13 @@ asio::awaitable<void> await_each(KeyValue& kv, const std::string& id) {
   const EventBatch batch = (co_await async_next(watch, {.wait = 20s}, token)).value();
   EXPECT_EQ(batch.events.at(0).item.value, "1");
 
+  HeldLease held = (co_await async_hold_lease(kv, {.ttl = 1min, .near = id}, token)).value();
+  (co_await async_put(kv, id + "/held", "1", {.lease = held.id()}, token)).value();
+  const std::string below = id + "/", end = id + "/a";
+  const auto none = (co_await async_remove_prefix(kv, below, {.end = end}, token)).value();
+  EXPECT_EQ(none.deleted, 0u);
+  (co_await async_revoke(held, token)).value();
+
   (co_await async_usage(kv, UsageRequest(), token)).value();
   (co_await async_history(kv, HistoryRequest(), token)).value();
   (co_await async_revoke_lease(kv, lease, token)).value();

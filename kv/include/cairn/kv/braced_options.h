@@ -103,9 +103,17 @@ struct BracedRemovePrefixOptions {
   std::string_view idempotency_key{};
   bool explain = false;
   BracedFence fence{};
+  std::string_view start{};
+  std::string_view end{};
   operator RemovePrefixOptions() const {  // NOLINT: converts
-    return {limit,   std::string(cursor), timeout, std::string(idempotency_key),
-            explain, fence.get()};
+    return {.limit = limit,
+            .cursor = std::string(cursor),
+            .timeout = timeout,
+            .idempotency_key = std::string(idempotency_key),
+            .explain = explain,
+            .fence = fence.get(),
+            .start = std::string(start),
+            .end = std::string(end)};
   }
 };
 

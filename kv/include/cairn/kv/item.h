@@ -270,6 +270,14 @@ struct ScanResult {
   bool filtered = false;
 };
 
+/// Narrows a prefix to its keys from `start` on and before `end`. Both are whole keys, which begin
+/// with the prefix (kBadRequest otherwise), and an empty one sets no bound. Bounds need feature
+/// level 7 (kUpgradePending before that).
+struct KeyBounds {
+  std::string start{};
+  std::string end{};
+};
+
 struct RemovePrefixOptions {
   std::uint32_t limit = 1000;  // keys deleted in this step, 1 .. 10,000
   std::string cursor{};        // from the call before
@@ -281,6 +289,9 @@ struct RemovePrefixOptions {
   /// Each step is refused if its partition has heard of a newer token.
   std::optional<Fence> fence{};
   Revision min_revision = 0;  // as in WriteOptions
+  /// As in KeyBounds. Give them again with each `cursor`.
+  std::string start{};
+  std::string end{};
 };
 
 /// A part of a prefix delete: one atomic step in each partition that was reached.

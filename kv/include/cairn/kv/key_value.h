@@ -59,6 +59,7 @@ class KeyValue {
   /// Applies a batch as a whole. One without operations and conditions succeeds with revision 0.
   [[nodiscard]] Result<BatchResult> write(const WriteBatch& batch, WriteOptions options = {});
   /// Deletes some of the keys with a prefix, and says how to go on. An empty prefix means all keys.
+  /// RemovePrefixOptions::start and `end` narrow it to a range, such as the keys older than a date.
   [[nodiscard]] Result<RemovePrefixResult> remove_prefix(std::string_view prefix,
                                                          RemovePrefixOptions options = {});
 

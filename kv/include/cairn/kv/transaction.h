@@ -6,6 +6,17 @@
 //     if (a < 10) return t.abort();
 //     t.put("alice", a - 10).put("bob", b + 10);
 //   }).value();
+//
+// Return what the caller needs through result(), and not through a captured variable. A repeat
+// under an idempotency key runs the function on the present keys, but commits nothing, so captured
+// variables mean nothing once TransactResult::replayed is set.
+//
+//   auto taken = store.transact([](Transaction& t) {
+//     const auto head = t.list("queue/", 1);
+//     if (head.empty()) return t.abort();
+//     t.remove(head[0].key).result(head[0].value);
+//   }, {.idempotency_key = "take-1"}).value();
+//   if (taken.committed) work_on(taken.result);
 #pragma once
 
 #include <chrono>
@@ -66,9 +77,11 @@ class Transaction {
   [[nodiscard]] std::int64_t number(std::string_view key);
   /// Returns the items with this prefix in key order: all of them, or the first `limit`. The run
   /// commits only if no key came, changed or went among them. The lists of one run can have up to
-  /// 5,000 items together (kTooLarge).
+  /// 5,000 items together (kTooLarge). Keys outside of `bounds` are not listed and cause no
+  /// conflict: `t.list("log/", 100, {.end = "log/2025"})`.
   [[nodiscard]] std::vector<Item> list(std::string_view prefix,
-                                       std::optional<std::uint32_t> limit = {});
+                                       std::optional<std::uint32_t> limit = {},
+                                       const KeyBounds& bounds = {});
 
   /// Stores a value. A later write of the same key replaces this one.
   Transaction& put(std::string_view key, std::string_view value, Lifetime lifetime = {});
@@ -103,6 +116,9 @@ class Transaction {
     }
     return add(key, exactly(static_cast<long double>(number)), lifetime);
   }
+  /// Sets TransactResult::result, to at most 1 MiB (kTooLarge). An idempotency key keeps the bytes
+  /// with the commit, even if the run writes nothing, and that needs feature level 7.
+  Transaction& result(std::string_view bytes);
   /// Drops all writes of this run, later ones too. The call succeeds with `committed` false.
   void abort();
 
@@ -118,12 +134,14 @@ class Transaction {
   Run& run_;
 };
 
-/// It may run several times, so it should change nothing but its own results.
+/// It may run several times, so it should change nothing outside of the Transaction.
 using TransactFunction = std::function<void(Transaction&)>;
 
 struct TransactOptions {
   /// A repeat of the call with the same key writes nothing and gets the first result, whatever its
   /// function does. With a key, a commit whose outcome is unknown is sent again until the timeout.
+  /// The partition of the first key or prefix that the function reads keeps it, so every run must
+  /// begin with the same one, or with the same {tag}.
   std::string idempotency_key{};
   /// It covers the whole call, with all attempts.
   Timeout timeout{};
@@ -140,6 +158,9 @@ struct TransactResult {
   Revision revision = 0;       // of the commit; without writes, of the moment that was read
   std::uint32_t attempts = 0;  // one more than the conflicts
   bool replayed = false;       // this idempotency key had committed before
+  /// What the run that committed gave to Transaction::result(), also if that was in an earlier
+  /// call. After an abort it is what the last run gave, which no key keeps.
+  std::string result{};
 };
 
 /// Returns the next value of a key from its item, which is null if the key does not exist. It

@@ -8,6 +8,7 @@
 
 #include <chrono>
 #include <concepts>
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -24,6 +25,9 @@ namespace detail {
 [[nodiscard]] std::string digits_beyond_int64(std::uint64_t number);
 
 }  // namespace detail
+
+/// The longest result of a transaction, in bytes.
+inline constexpr std::size_t kTxnResultBytesMax = 1u << 20;
 
 /// One condition. An absent key has version and revisions 0, and no value: of the comparisons of
 /// its bytes only kNotEqual holds. An operand that the field does not use must be left empty or 0
@@ -96,6 +100,8 @@ struct TxnOp {
   bool return_previous = false;      // kPut and kRemove
   LeaseId lease = 0;                 // kPut and kAdd, as in WriteOptions
   std::chrono::milliseconds ttl{0};  // kPut and kAdd, as in WriteOptions
+  std::string start{};               // kList, as in KeyBounds
+  std::string end{};                 // kList, as in KeyBounds
 
   /// Stores the value.
   [[nodiscard]] static TxnOp put(std::string key, std::string value);
@@ -104,7 +110,8 @@ struct TxnOp {
   /// Reads the key.
   [[nodiscard]] static TxnOp get(std::string key);
   /// Reads the first keys with this prefix.
-  [[nodiscard]] static TxnOp list(std::string prefix, std::uint32_t limit = 100);
+  [[nodiscard]] static TxnOp list(std::string prefix, std::uint32_t limit = 100,
+                                  KeyBounds bounds = {});
   /// Adds to a decimal 64-bit number; an absent key counts as 0. It can fail the transaction with
   /// kNotANumber or kOutOfRange.
   [[nodiscard]] static TxnOp add(std::string key, std::int64_t by);
@@ -144,6 +151,7 @@ struct TxnResult {
   std::vector<TxnOpResult> results{};
   bool replayed = false;  // the first answer to this idempotency key
   TimingPtr timing{};
+  std::string result{};  // Txn::result of the transaction that succeeded
 };
 
 /// It has at most Options::batch_operations_max conditions and as many operations, and its prefixes
@@ -163,6 +171,9 @@ struct Txn {
   bool attempt = false;
   bool explain = false;
   Revision min_revision = 0;  // as in WriteOptions
+  /// If the conditions hold, the answer has these bytes, and `idempotency_key` keeps them for later
+  /// attempts. It needs feature level 7.
+  std::string result{};
 };
 
 }  // namespace cairn::kv

@@ -1,0 +1,118 @@
+// A `start` and an `end` narrow a prefix delete and a transaction's list.
+#include "cairn/kv/ordered_key.h"
+#include "tests/kv/key_value/contract.h"
+
+namespace cairn::kv {
+namespace {
+
+void put_letters(KeyValue& kv, const std::string& prefix) {
+  for (const std::string letter : {"a", "b", "c", "d", "e", "f"})
+    kv.put(prefix + letter, letter).value();
+}
+
+std::string letters_at(KeyValue& kv, const std::string& prefix) {
+  std::string letters;
+  for (const Item& item : kv.scan({.prefix = prefix}).value().items) letters += item.value;
+  return letters;
+}
+
+std::uint64_t remove_in_steps(KeyValue& kv, const std::string& prefix,
+                              RemovePrefixOptions options) {
+  for (std::uint64_t deleted = 0;;) {
+    const RemovePrefixResult step = kv.remove_prefix(prefix, options).value();
+    deleted += step.deleted;
+    if (!step.next) return deleted;
+    options.cursor = *step.next;
+  }
+}
+
+TEST_P(Contract, RemovePrefix_WithBounds_DeletesOnlyBetweenThem) {
+  // The first prefix is in one partition, and the second in all.
+  for (const std::string& p : {key("p/"), "removed by " + GetParam() + "/"}) {
+    put_letters(kv(), p);
+    EXPECT_EQ(remove_in_steps(kv(), p, {.start = p + "d", .end = p + "b"}), 0u);
+    EXPECT_EQ(remove_in_steps(kv(), p, {.limit = 1, .start = p + "b", .end = p + "e"}), 3u);
+    EXPECT_EQ(letters_at(kv(), p), "aef");
+    EXPECT_EQ(remove_in_steps(kv(), p, {.end = p}), 0u);
+    EXPECT_EQ(remove_in_steps(kv(), p, {.start = p + "f"}), 1u);
+    EXPECT_EQ(remove_in_steps(kv(), p, {.end = p + "e"}), 1u);
+    EXPECT_EQ(letters_at(kv(), p), "e");
+  }
+}
+
+TEST_P(Contract, RemovePrefix_OfOrderedKeys_DeletesTheOlderOnes) {
+  const auto entry = [](std::int64_t time) { return OrderedKey(key("log/")).add(time); };
+  for (const std::int64_t time : {-5, 9, 10, 300})
+    kv().put(entry(time), std::to_string(time)).value();
+  EXPECT_EQ(kv().remove_prefix(key("log/"), {.end = entry(10)}).value().deleted, 2u);
+  EXPECT_EQ(letters_at(kv(), key("log/")), "10300");
+}
+
+TEST_P(Contract, Bounds_OutsideOfThePrefix_OrChangedInARepeat_AreRefused) {
+  const std::string p = key("p/");
+  put_letters(kv(), p);
+  EXPECT_EQ(outcome_of(kv().remove_prefix(p, {.start = "c"})), "bad_request");
+  EXPECT_EQ(outcome_of(kv().remove_prefix(p, {.end = p + std::string(5000, 'c')})),
+            "key_too_large");
+  EXPECT_EQ(outcome_of(kv().txn({.then = {TxnOp::list(p, 9, {.end = "~"})}})), "bad_request");
+  EXPECT_EQ(outcome_of(kv().transact([&](Transaction& t) { (void)t.list(p, 9, {.end = "~"}); })),
+            "bad_request");
+  TxnOp removal = TxnOp::remove_prefix(p);
+  removal.end = p + "b";
+  EXPECT_EQ(outcome_of(kv().txn({.then = {removal}})), "bad_request");
+
+  EXPECT_EQ(kv().remove_prefix(p, {.idempotency_key = p, .end = p + "b"}).value().deleted, 1u);
+  EXPECT_EQ(kv().remove_prefix(p, {.idempotency_key = p, .end = p + "b"}).value().deleted, 1u);
+  EXPECT_EQ(outcome_of(kv().remove_prefix(p, {.idempotency_key = p, .end = p + "c"})),
+            "idempotency_mismatch");
+  EXPECT_EQ(letters_at(kv(), p), "bcdef");
+}
+
+TEST_P(Contract, List_WithBounds_SeesOwnWrites_AndConflictsOnlyBetweenThem) {
+  for (const std::string& p : {key("p/"), "listed by " + GetParam() + "/"}) {
+    put_letters(kv(), p);
+    const KeyBounds middle{p + "b", p + "e"};
+    EXPECT_EQ(values_of(kv().txn({.then = {TxnOp::list(p, 9, middle)}}).value().results[0].items),
+              "bcd");
+    const auto attempts_beside = [&](const std::string& rival) {
+      bool first = true;
+      const auto function = [&](Transaction& t) {
+        t.put(p + "a", "A").remove(p + "b").put(p + "bb", "X").put(p + "e", "E");
+        const std::string listed = values_of(t.list(p, {}, middle));
+        t.result(listed + values_of(t.list(p, 1, {.start = p + "c"})));
+        if (std::exchange(first, false)) kv().put(p + rival, rival).value();
+      };
+      const TransactResult done = kv().transact(function).value();
+      return done.result + std::to_string(done.attempts);
+    };
+    EXPECT_EQ(attempts_beside("aa"), "Xcdc1");
+    EXPECT_EQ(attempts_beside("ee"), "Xcdc1");
+    EXPECT_EQ(attempts_beside("dd"), "Xcdddc2");
+  }
+}
+
+TEST(Bounds, BeforeTheirLevel_AreRefused_AndNothingIsDeleted) {
+  sim::Cluster cluster(1, {.adjust = [](Options& o) {
+                         o.partitions = 2;
+                         if (o.node_id == 3) o.feature_level = 6;
+                       }});
+  ASSERT_TRUE(cluster.start());
+  ASSERT_TRUE(takes_transactions(cluster.node(1)));
+  for (const std::string p : {"{one}/", "all/"}) {
+    put_letters(cluster.node(1), p);
+    const auto move_first = [&](Transaction& t) {
+      t.put(p + "copy", t.list(p, 1, {.start = p + "c"}).at(0).value);
+    };
+    for (const std::uint64_t id : {1, 2, 3}) {
+      KeyValue& kv = cluster.node(id);
+      EXPECT_EQ(outcome_of(kv.remove_prefix(p, {.end = p + "b"})), "upgrade_pending");
+      EXPECT_EQ(outcome_of(kv.txn({.then = {TxnOp::list(p, 9, {.end = p + "b"})}})),
+                "upgrade_pending");
+      EXPECT_EQ(outcome_of(kv.transact(move_first)), "upgrade_pending");
+    }
+    EXPECT_EQ(letters_at(cluster.node(1), p), "abcdef");
+  }
+}
+
+}  // namespace
+}  // namespace cairn::kv

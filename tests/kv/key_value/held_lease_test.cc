@@ -1,0 +1,87 @@
+// A lease that renews itself.
+#include "cairn/kv/store.h"
+#include "tests/kv/key_value/contract.h"
+
+namespace cairn::kv {
+namespace {
+
+using namespace std::chrono_literals;
+
+TEST_P(Contract, HeldLease_EndsWithItsObject_OrWhenItIsRevoked) {
+  {
+    const HeldLease lease = kv().hold_lease({.ttl = 1h, .near = key("")}).value();
+    kv().put(key("k"), "v", {.lease = lease.id()}).value();
+    EXPECT_TRUE(lease.held());
+  }
+  EXPECT_EQ(at("k"), "-");
+
+  Answers<HeldLease> answers;
+  kv().async_hold_lease({.ttl = 1h}, answers.callback());
+  HeldLease lease = answers.take(kv()).value();
+  kv().put(key("k"), "v", {.lease = lease.id()}).value();
+  EXPECT_EQ(outcome_of(lease.revoke()), "ok");
+  EXPECT_EQ(outcome_of(lease.revoke()), "ok");
+  EXPECT_FALSE(lease.held());
+  EXPECT_EQ(at("k"), "-");
+  EXPECT_EQ(outcome_of(kv().hold_lease({.ttl = 0s})), "bad_request");
+}
+
+class HeldLeaseTest : public testing::Test {
+ protected:
+  void SetUp() override {
+    ASSERT_TRUE(cluster_.start());
+    ASSERT_TRUE(takes_transactions(cluster_.node(1)));
+    const auto note = [this](const Error& why) { lost_.push_back(why.code); };
+    lease_ = cluster_.node(1).hold_lease({.ttl = 6s, .on_lost = note}).value();
+    cluster_.node(1).put("k", "v", {.lease = lease_.id()}).value();
+  }
+
+  sim::Cluster cluster_{1};
+  std::vector<Errc> lost_;
+  HeldLease lease_;
+};
+
+TEST_F(HeldLeaseTest, OutlivesItsTtl_AndTheRestartOfEveryNode) {
+  for (std::uint64_t id = 1; id <= 3; ++id) {
+    cluster_.kill(id);
+    cluster_.run_for(1s);
+    cluster_.restart(id);
+    cluster_.run_for(6s);
+  }
+  EXPECT_TRUE(lease_.held());
+  EXPECT_TRUE(lost_.empty());
+  EXPECT_EQ(value_at(cluster_.node(2), "k"), "v");
+}
+
+TEST_F(HeldLeaseTest, ThatIsCutOff_IsToldBeforeItsKeysGo) {
+  cluster_.isolate(1);
+  ASSERT_TRUE(cluster_.run_until([&] { return !lost_.empty(); }, 6s));
+  EXPECT_EQ(value_at(cluster_.node(2), "k"), "v");
+  EXPECT_FALSE(lease_.held());
+  EXPECT_EQ(outcome_of(lease_.revoke()), "lease_not_found");
+  EXPECT_TRUE(eventually(cluster_.node(2), [&] { return value_at(cluster_.node(2), "k") == "-"; }));
+  EXPECT_EQ(lost_, std::vector{Errc::kLeaseNotFound});
+}
+
+TEST_F(HeldLeaseTest, ThatAnotherRevokes_IsLostAtTheNextRenewal) {
+  cluster_.node(2).revoke_lease(lease_.id()).value();
+  cluster_.run_for(3s);
+  EXPECT_EQ(lost_, std::vector{Errc::kLeaseNotFound});
+}
+
+TEST(HeldLeaseOfAMember, ThatStops_IsRevoked) {
+  auto cluster = TestCluster::start(3).value();
+  std::optional<Errc> lost;
+  const auto note = [&lost](const Error& why) { lost = why.code; };
+  const HeldLease lease = cluster.node(1).hold_lease({.ttl = 1h, .on_lost = note}).value();
+  cluster.node(1).put("k", "v", {.lease = lease.id()}).value();
+  cluster.stop(1);
+  EXPECT_EQ(lost, Errc::kShuttingDown);
+  EXPECT_TRUE(eventually(cluster.node(2), [&] {
+    const auto item = cluster.node(2).get("k");
+    return item && !*item;
+  }));
+}
+
+}  // namespace
+}  // namespace cairn::kv
