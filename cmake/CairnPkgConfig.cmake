@@ -3,9 +3,11 @@
 
 set(cairn_pc_libraries ${cairn_installed})
 list(TRANSFORM cairn_pc_libraries PREPEND -l)
-list(JOIN cairn_installed ".a:lib" cairn_archives)
 if(NOT APPLE)
-  list(PREPEND cairn_pc_libraries -Wl,--exclude-libs=lib${cairn_archives}.a)
+  # Each archive gets a flag of its own, because mold 1.10 never finishes reading a list of them.
+  list(TRANSFORM cairn_installed REPLACE ".+" "-Wl,--exclude-libs=lib\\0.a"
+       OUTPUT_VARIABLE cairn_pc_exclusions)
+  list(PREPEND cairn_pc_libraries ${cairn_pc_exclusions})
 endif()
 
 foreach(target leveldb::leveldb CairnSnappy::snappy CapnProto::capnp CapnProto::kj OpenSSL::SSL

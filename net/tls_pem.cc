@@ -38,9 +38,14 @@ void blank_byte_order_marks(std::string& text) {
 WallTime wall_time_of(const ASN1_TIME* time) {
   std::tm parts{};
   ASN1_TIME_to_tm(time, &parts);
-  constexpr std::time_t kLatest = 9'000'000'000;  // The clock's nanoseconds end in the year 2262.
-  return std::chrono::system_clock::from_time_t(
-      std::clamp(::timegm(&parts), std::time_t{0}, kLatest));
+  using std::chrono::seconds;
+  // timegm() would count the leap seconds of a TZ such as right/UTC.
+  const std::chrono::sys_days day =
+      std::chrono::year{parts.tm_year + 1900} / (parts.tm_mon + 1) / parts.tm_mday;
+  const seconds since_1970 =
+      day.time_since_epoch() + seconds{parts.tm_hour * 3600 + parts.tm_min * 60 + parts.tm_sec};
+  constexpr seconds kLatest{9'000'000'000};  // The clock's nanoseconds end in the year 2262.
+  return WallTime(std::clamp(since_1970, seconds{0}, kLatest));
 }
 
 WallTime end_of(const Certificate& certificate) {

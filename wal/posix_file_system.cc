@@ -68,6 +68,11 @@ class Descriptor {
 Descriptor open_descriptor(const std::string& path, int flags) noexcept {
   Descriptor fd(uninterrupted([&] { return ::open(path.c_str(), flags | O_CLOEXEC, kFileMode); }));
   if (fd.valid()) close_in_children(fd.get());
+  // The program's umask may have taken rights that the next open needs.
+  struct stat st {};
+  if (fd.valid() && (flags & O_CREAT) != 0 && ::fstat(fd.get(), &st) == 0 &&
+      (st.st_mode & kFileMode) != kFileMode)
+    (void)::fchmod(fd.get(), st.st_mode | kFileMode);
   return fd;
 }
 
@@ -233,9 +238,14 @@ int open_flags(OpenMode mode) noexcept {
 /// A directory that is there already is found before mkdir's own error counts: on a read-only or
 /// foreign file system that need not be EEXIST.
 Result<void> make_directory(const std::string& path) noexcept {
-  if (::mkdir(path.c_str(), kDirectoryMode) == 0) return {};
-  const int e = errno;
   struct stat st {};
+  if (::mkdir(path.c_str(), kDirectoryMode) == 0) {
+    // With a umask such as 0177, the owner could not enter the directory.
+    if (::stat(path.c_str(), &st) == 0 && (st.st_mode & kDirectoryMode) != kDirectoryMode)
+      (void)::chmod(path.c_str(), st.st_mode | kDirectoryMode);
+    return {};
+  }
+  const int e = errno;
   if (::stat(path.c_str(), &st) == 0) {
     if (S_ISDIR(st.st_mode)) return {};
     return system_error(ENOTDIR);

@@ -1,7 +1,6 @@
 #include "http/wire/response.h"
 
-#include <time.h>
-
+#include <chrono>
 #include <cstdio>
 
 #include "http/text/grammar.h"
@@ -221,13 +220,17 @@ std::string imf_date(std::int64_t unix_seconds) {
   static constexpr const char* kDays[] = {"Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"};
   static constexpr const char* kMonths[] = {"Jan", "Feb", "Mar", "Apr", "May", "Jun",
                                             "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"};
-  const time_t t = unix_seconds;
-  tm parts{};
-  gmtime_r(&t, &parts);
+  // gmtime_r() would count the leap seconds of a TZ such as right/UTC.
+  const std::chrono::sys_seconds time{std::chrono::seconds{unix_seconds}};
+  const auto day = std::chrono::floor<std::chrono::days>(time);
+  const std::chrono::year_month_day date(day);
+  const auto second = static_cast<int>((time - day).count());
   char text[64];
-  const int n = std::snprintf(text, sizeof text, "%s, %02d %s %04d %02d:%02d:%02d GMT",
-                              kDays[parts.tm_wday], parts.tm_mday, kMonths[parts.tm_mon],
-                              parts.tm_year + 1900, parts.tm_hour, parts.tm_min, parts.tm_sec);
+  const int n = std::snprintf(
+      text, sizeof text, "%s, %02u %s %04d %02d:%02d:%02d GMT",
+      kDays[std::chrono::weekday(day).c_encoding()], static_cast<unsigned>(date.day()),
+      kMonths[static_cast<unsigned>(date.month()) - 1], static_cast<int>(date.year()),
+      second / 3600, second / 60 % 60, second % 60);
   return std::string(text, static_cast<std::size_t>(n));
 }
 

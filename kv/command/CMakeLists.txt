@@ -32,6 +32,7 @@ cairn_library(kv_command
   ${command_schema_sources}
   COLD
   ../types/metric_labels.cc
+  plain_text.cc
   ../store/option_rows.cc
   ../store/option_table.cc
   ../store/options.cc

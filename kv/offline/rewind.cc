@@ -1,14 +1,14 @@
 #include "kv/offline/rewind.h"
 
 #include <algorithm>
-#include <array>
-#include <ctime>
+#include <chrono>
 #include <memory>
 #include <optional>
 #include <utility>
 
 #include "kv/command/history_command.h"
 #include "kv/command/limits.h"
+#include "kv/command/plain_text.h"
 #include "kv/command/quota_command.h"
 #include "kv/engine/core/digest.h"
 #include "kv/engine/core/lease_records.h"
@@ -36,12 +36,10 @@ std::optional<HistoryHead> history_head_in(std::string_view key, std::string_vie
 }
 
 std::string revision_time_text(Revision revision) {
-  const std::time_t second = std::chrono::system_clock::to_time_t(time_of(revision));
-  std::tm utc{};
-  std::array<char, 32> text{};
-  std::strftime(text.data(), text.size(), "%Y-%m-%dT%H:%M:%S.", gmtime_r(&second, &utc));
-  return text.data() + std::to_string(1000 + (revision >> kRevisionCounterBits) % 1000).substr(1) +
-         "Z";
+  const auto since_1970 = time_of(revision).time_since_epoch();
+  std::string text;
+  append_utc_time(text, static_cast<std::uint64_t>(since_1970 / std::chrono::milliseconds{1}));
+  return text;
 }
 
 /// Installs the earlier state as a snapshot. Items are streamed, and other records are in memory.

@@ -2,8 +2,8 @@
 
 #include <array>
 #include <charconv>
-#include <chrono>
 
+#include "kv/command/plain_text.h"
 #include "kv/command/policy.h"
 
 namespace cairn::kv {
@@ -12,12 +12,9 @@ namespace {
 /// It keeps a line within what syslog takes as one message.
 constexpr std::size_t kAuditTextBytesMax = 4096;
 
-void append_audit_number(std::string& out, std::uint64_t value, std::size_t width = 0) {
+void append_audit_number(std::string& out, std::uint64_t value) {
   std::array<char, 20> digits{};
-  const char* const end = std::to_chars(digits.data(), digits.data() + digits.size(), value).ptr;
-  const auto size = static_cast<std::size_t>(end - digits.data());
-  if (size < width) out.append(width - size, '0');
-  out.append(digits.data(), size);
+  out.append(digits.data(), std::to_chars(digits.data(), digits.data() + digits.size(), value).ptr);
 }
 
 void append_percent_encoded(std::string& out, std::string_view bytes) {
@@ -31,25 +28,6 @@ void append_percent_encoded(std::string& out, std::string_view bytes) {
     plain_from = at + 1;
   }
   out.append(bytes.substr(plain_from));
-}
-
-/// Appends a time such as 2026-01-31T08:15:00.250Z.
-void append_audit_time(std::string& out, std::uint64_t wall_ms) {
-  constexpr std::uint64_t kDayMs = 86'400'000;
-  const std::chrono::year_month_day date{
-      std::chrono::sys_days(std::chrono::days(wall_ms / kDayMs))};
-  const std::uint64_t ms = wall_ms % kDayMs;
-  const auto part = [&out](std::uint64_t value, std::size_t width, char after) {
-    append_audit_number(out, value, width);
-    out += after;
-  };
-  part(static_cast<std::uint64_t>(static_cast<int>(date.year())), 4, '-');
-  part(static_cast<unsigned>(date.month()), 2, '-');
-  part(static_cast<unsigned>(date.day()), 2, 'T');
-  part(ms / 3'600'000, 2, ':');
-  part(ms / 60'000 % 60, 2, ':');
-  part(ms / 1000 % 60, 2, '.');
-  part(ms % 1000, 3, 'Z');
 }
 
 }  // namespace
@@ -114,7 +92,7 @@ std::size_t append_audit_lines(std::string& out, const AuditRecord& record,
     if (act.branch != AuditAct::Branch::kAlways && record.taken && act.branch != *record.taken)
       continue;
     out += "{\"time\":\"";
-    append_audit_time(out, stamp.wall_ms);
+    append_utc_time(out, stamp.wall_ms);
     out += "\",\"node\":";
     append_audit_number(out, stamp.node);
     out += ",\"request\":";

@@ -3,10 +3,11 @@
 #include <algorithm>
 #include <cctype>
 #include <chrono>
-#include <cstdio>
 #include <cstdlib>
 #include <set>
 #include <utility>
+
+#include "kv/command/plain_text.h"
 
 namespace cairn::kv::health {
 namespace {
@@ -444,10 +445,7 @@ std::string size_text(std::uint64_t bytes) {
   double size = static_cast<double>(bytes);
   std::size_t unit = 0;
   for (; size >= 1024 && unit + 1 < std::size(units); ++unit) size /= 1024;
-  char text[32];
-  std::snprintf(text, sizeof text, unit == 0 || size >= 100 ? "%.0f %s" : "%.1f %s", size,
-                units[unit]);
-  return text;
+  return fixed_text(size, unit == 0 || size >= 100 ? 0 : 1) + " " + units[unit];
 }
 
 std::string age_text(std::int64_t ms) {
@@ -459,9 +457,8 @@ std::string age_text(std::int64_t ms) {
 }
 
 std::string clock_text(std::int64_t ms) {
-  char text[32];
-  std::snprintf(text, sizeof text, "%+.1f s", static_cast<double>(ms) / 1000);
-  return std::abs(ms) < 50 ? "0 s" : text;
+  if (std::abs(ms) < 50) return "0 s";
+  return (ms > 0 ? "+" : "") + fixed_text(static_cast<double>(ms) / 1000, 1) + " s";
 }
 
 std::string resharding_text(const ReshardingView& change) {

@@ -84,6 +84,8 @@ class TemporaryDirectory {
                                   std::error_code(errno, std::generic_category()).message());
     }
     path_ = pattern;
+    // The umask may have taken some of the owner's rights.
+    std::filesystem::permissions(path_, std::filesystem::perms::owner_all, error);
     return {};
   }
   [[nodiscard]] const std::filesystem::path& path() const { return path_; }

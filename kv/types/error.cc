@@ -5,6 +5,8 @@
 #include <ostream>
 #include <utility>
 
+#include "cairn/kv/build_checks.h"
+
 namespace cairn::kv {
 namespace {
 
@@ -114,6 +116,10 @@ std::string Error::message() const {
 
 void throw_exception_from_error(const Error& e, const boost::source_location& /*where*/) {
   throw Exception(e);
+}
+
+bool detail::CAIRN_MATCHING_BUILD() noexcept {
+  return true;
 }
 
 }  // namespace cairn::kv

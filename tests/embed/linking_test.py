@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
-"""The installed Cairn in a Makefile, in a plugin, and beside another version of Boost."""
+"""The installed Cairn in a Makefile, in a plugin, beside another version of Boost, and in programs
+that are built in unusual ways."""
 
 import ctypes
 import os
 import pathlib
 import re
 import shlex
+import shutil
 import subprocess
 import tempfile
 import unittest
@@ -18,6 +20,17 @@ set(PACKAGE_VERSION 1.999.0)
 set(PACKAGE_VERSION_COMPATIBLE TRUE)
 """
 OTHER_BOOST_TARGETS = "add_library(Boost::headers INTERFACE IMPORTED)\n"
+OPENS_A_STORE = """
+#include <cairn/kv/store.h>
+int main() {
+  auto store = cairn::kv::Store::open({.storage = cairn::kv::Storage::kMemory});
+  return !store || !store->txn({.then = {cairn::kv::TxnOp::add("n", 1)}});
+}
+"""
+TRANSACTS = """
+#include <cairn/kv/key_value.h>
+bool run(cairn::kv::KeyValue& kv) { return kv.transact([](auto&) {}).has_value(); }
+"""
 
 
 class Linking(unittest.TestCase):
@@ -36,6 +49,16 @@ class Linking(unittest.TestCase):
 
     def pkg_config(self, option):
         return shlex.split(self.succeed("pkg-config", option, "cairn"))
+
+    def build(self, source, *options):
+        (self.dir / "program.cc").write_text(source)
+        libraries = [] if "-fsyntax-only" in options else self.pkg_config("--libs")
+        return self.attempt(CXX, "-std=c++20", *options, *self.pkg_config("--cflags"), "program.cc",
+                            *libraries, "-o", "program")
+
+    def expect_to_run(self, source, *options):
+        self.assertEqual(self.build(source, *options), (0, ""))
+        self.succeed("./program")
 
     def configure(self, *options):
         return self.attempt(CMAKE, "-S", HERE / "plugin", "-B", "tree",
@@ -84,6 +107,39 @@ class Linking(unittest.TestCase):
                                       *self.pkg_config("--cflags"), HERE / "plugin/plugin.cc")
         self.assertNotEqual(status, 0)
         self.assertIn("Cairn was built with another version of Boost", output)
+
+    def test_it_needs_no_type_information_from_leveldb(self):
+        """LevelDB builds itself without RTTI, although some distributions turn that on."""
+        archives = pathlib.Path(os.environ["CAIRN_PREFIX"]).rglob("libcairn*.a")
+        listed = self.succeed("nm", "--portability", *archives)
+        symbols = re.findall(r"^(_ZTIN7leveldb\w+) (\w)", listed, re.MULTILINE)
+        needed = {name for name, kind in symbols if kind == "U"}
+        self.assertIn("N7leveldb", listed)
+        self.assertEqual(needed - {name for name, kind in symbols if kind != "U"}, set())
+
+    def test_the_debug_mode_of_the_standard_library_does_not_link_and_says_why(self):
+        status, output = self.build(OPENS_A_STORE, "-D_GLIBCXX_DEBUG", "-Wl,--gc-sections")
+        self.assertNotEqual(status, 0)
+        self.assertIn("needs_a_cairn_that_is_built_with_GLIBCXX_DEBUG", output)
+
+    def test_without_exceptions_only_transact_gets_a_warning(self):
+        self.expect_to_run(OPENS_A_STORE, "-fno-exceptions", "-fno-rtti")
+        status, output = self.build(TRANSACTS, "-fno-exceptions", "-fsyntax-only")
+        self.assertEqual(status, 0, output)
+        self.assertRegex(output, "warning: .*skips the destructors.*use txn")
+
+    @unittest.skipUnless(shutil.which("mold"), "mold is not installed")
+    def test_mold_links_by_pkg_config(self):
+        # With a list of archives in one flag, mold 1.10 would take all memory.
+        self.assertNotRegex(" ".join(self.pkg_config("--libs")), r"--exclude-libs=\S*[:,]")
+        self.expect_to_run(OPENS_A_STORE, "-fuse-ld=mold")
+
+    def test_the_options_and_the_global_state_of_a_program_change_nothing(self):
+        options = ["-ffast-math", "-UNDEBUG", "-D_GLIBCXX_ASSERTIONS", "-funsigned-char"]
+        sanitizers = ["-fsanitize=address,undefined", "-fno-sanitize-recover=all"]
+        if self.build("int main() {}", *sanitizers)[0] == 0:  # They may not be installed.
+            options += sanitizers
+        self.expect_to_run((HERE / "host/main.cc").read_text(), *options)
 
 
 if __name__ == "__main__":

@@ -262,7 +262,7 @@ def cpp_page() -> Iterator[str]:
     rows: list[list[str]] = []
     sections: list[str] = []
     for name in dict.fromkeys([*(f"cairn/kv/{first}" for first in FIRST_HEADERS), *headers]):
-        lines = headers[name].read_text(encoding="utf-8").splitlines()
+        lines = headers[name].read_text(encoding="utf-8").replace("\\\n", "").splitlines()
         if found := list(public_declarations(lines)):
             types = filter(None, (type_name(code) for _, code in found))
             rows.append([link(name), ", ".join(map(link, types))])

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <charconv>
-#include <ctime>
 #include <utility>
 #include <vector>
 
@@ -10,6 +9,7 @@
 #include "kv/cluster/identity/identity.h"
 #include "kv/cluster/identity/sealed_file.h"
 #include "kv/command/bytes.h"
+#include "kv/command/plain_text.h"
 
 namespace cairn::kv {
 namespace {
@@ -104,12 +104,9 @@ Result<std::optional<FormerLife>> read(wal::FileSystem& files, const std::string
 }
 
 std::string time_text(std::uint64_t wall_ms) {
-  const auto seconds = static_cast<std::time_t>(wall_ms / 1000);
-  std::tm utc{};
-  gmtime_r(&seconds, &utc);
-  char text[32];
-  const std::size_t size = std::strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &utc);
-  return {text, size};
+  std::string text;
+  append_utc_time(text, wall_ms);
+  return text.substr(0, text.find('.')) + 'Z';
 }
 
 /// For people, and never read again by us: on a full disk there is none. To move needs no space,

@@ -1,11 +1,11 @@
 #include "kv/node/runtime/health_log.h"
 
 #include <algorithm>
-#include <cstdio>
 #include <cstdlib>
 #include <utility>
 
 #include "kv/command/lease_id.h"
+#include "kv/command/plain_text.h"
 
 namespace cairn::kv {
 namespace {
@@ -80,16 +80,9 @@ std::string unreached_text(const std::vector<PeerStatus>& peers) {
 
 std::string span_text(microseconds span) {
   const double seconds = std::chrono::duration<double>(span).count();
-  char text[32];
-  if (seconds < 10)
-    std::snprintf(text, sizeof text, "%.1f s", seconds);
-  else if (seconds < 120)
-    std::snprintf(text, sizeof text, "%.0f s", seconds);
-  else if (seconds < 7200)
-    std::snprintf(text, sizeof text, "%.0f min", seconds / 60);
-  else
-    std::snprintf(text, sizeof text, "%.0f h", seconds / 3600);
-  return text;
+  if (seconds < 120) return fixed_text(seconds, seconds < 10 ? 1 : 0) + " s";
+  if (seconds < 7200) return fixed_text(seconds / 60, 0) + " min";
+  return fixed_text(seconds / 3600, 0) + " h";
 }
 
 HealthLog::HealthLog(const PartitionMap& map, std::function<void(LogLine)> write)

@@ -1,9 +1,9 @@
 // Gathers what the metrics page shows.
 #pragma once
 
+#include <charconv>
 #include <cstddef>
 #include <cstdint>
-#include <cstdio>
 #include <string>
 #include <utility>
 #include <vector>
@@ -63,9 +63,10 @@ inline void add_histogram(const char* family, const char* help, const Durations&
     std::string bound = "+Inf";
     if (i < Durations::kBoundsMicros.size()) {
       char text[24];
-      std::snprintf(text, sizeof text, "%g",
-                    static_cast<double>(Durations::kBoundsMicros[i]) / 1e6);
-      bound = text;
+      const double seconds = static_cast<double>(Durations::kBoundsMicros[i]) / 1e6;
+      bound.assign(
+          text,
+          std::to_chars(text, text + sizeof text, seconds, std::chars_format::general, 6).ptr);
     }
     out.part(family, "_bucket", help, static_cast<double>(total), labels + label("le", bound));
   }

@@ -12,6 +12,7 @@
 #include <cstdlib>
 #include <fstream>
 #include <iterator>
+#include <locale>
 #include <sstream>
 #include <string>
 
@@ -74,7 +75,9 @@ std::size_t raise_file_limit() noexcept {
 
 std::optional<std::uint64_t> resident_bytes() {
   std::uint64_t all_pages = 0, resident_pages = 0;
-  if (!(std::ifstream("/proc/self/statm") >> all_pages >> resident_pages)) return std::nullopt;
+  std::ifstream file("/proc/self/statm");
+  file.imbue(std::locale::classic());  // Another may take a blank for a separator of thousands.
+  if (!(file >> all_pages >> resident_pages)) return std::nullopt;
   return resident_pages * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
 }
 

@@ -23,6 +23,7 @@
 #include <utility>
 #include <variant>
 
+#include "cairn/kv/build_checks.h"
 #include "cairn/kv/error.h"
 #include "cairn/kv/follower.h"
 #include "cairn/kv/held_lease.h"
@@ -90,8 +91,8 @@ class KeyValue {
   /// Runs `function` on this thread as a transaction (<cairn/kv/transaction.h>). It runs again only
   /// after a conflict, when it is known that the run before wrote nothing. What it throws is passed
   /// on, and nothing is written then.
-  [[nodiscard]] Result<TransactResult> transact(const TransactFunction& function,
-                                                TransactOptions options = {});
+  [[nodiscard]] CAIRN_NEEDS_EXCEPTIONS Result<TransactResult> transact(
+      const TransactFunction& function, TransactOptions options = {});
   /// Replaces the value of a key by what `function` makes of it, as a transaction. Like a put, it
   /// takes the key off its lease.
   [[nodiscard]] Result<UpdateResult> update(std::string_view key, const UpdateFunction& function,
@@ -200,8 +201,8 @@ class KeyValue {
   void async_txn(Txn txn, Callback<TxnResult> done);
   /// `function` runs like a callback, so it cannot wait for a read: it is left there, and run again
   /// from its beginning when the answer has come. If it throws, the call ends with kBadRequest.
-  void async_transact(TransactFunction function, TransactOptions options,
-                      Callback<TransactResult> done);
+  CAIRN_NEEDS_EXCEPTIONS void async_transact(TransactFunction function, TransactOptions options,
+                                             Callback<TransactResult> done);
   void async_update(std::string key, UpdateFunction function, TransactOptions options,
                     Callback<UpdateResult> done);
   /// With an empty `on_batch` the batches are taken with Watch::async_next().

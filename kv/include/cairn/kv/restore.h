@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "cairn/kv/build_checks.h"
 #include "cairn/kv/error.h"
 #include "cairn/kv/item.h"
 #include "cairn/kv/options.h"
