@@ -10,13 +10,13 @@ import sys
 
 import pages
 
-PAGES = ("README.md", "docs/embedding.md", "docs/tutorial.md")
+PAGES = ("README.md", "docs/embedding.md", "docs/patterns.md", "docs/tutorial.md")
 INCLUDE = re.compile(r"^#include.*$", re.M)
 
 
 def as_source(number: int, block: pages.Block) -> str:
     """Puts an example's functions into a namespace, and bare statements into a function."""
-    has_functions = re.search(r"^\w+ \w+\(.*\) \{$", block.text, re.M)
+    has_functions = re.search(r"^[\w:<>]+ \w+\(.*\) \{$", block.text, re.M)
     scope = f"namespace example{number}" if has_functions else f"void example{number}()"
     return "\n".join([*INCLUDE.findall(block.text), scope + " {",
                       f'#line {block.line + 1} "{block.page}"', INCLUDE.sub("", block.text), "}\n"])

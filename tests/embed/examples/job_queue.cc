@@ -1,5 +1,8 @@
 // A job queue whose jobs come back when a worker dies. A worker claims a job with a key on its
 // lease. The job itself stays until it is finished, and the claim ends with the worker's lease.
+//
+// Jobs have random names, and each worker begins to look at a place of its own. If all took the
+// first job, all but one would conflict and run again.
 #include <cairn/kv/test_cluster.h>
 
 #include <chrono>
@@ -10,36 +13,44 @@
 using namespace cairn::kv;
 using namespace std::chrono_literals;
 
-std::string claim_of(const Item& job) {
-  return "{queue}claim/" + job.key;
+constexpr const char* kJobs = "{queue}job/";
+
+std::string claim_of(const std::string& job) {
+  return "{queue}claim/" + job;
 }
 
-/// Waits for a job that nobody has claimed, and claims it. The caller keeps the lease alive.
-Item take(KeyValue& kv, LeaseId lease) {
+/// It lists one job at a time, so that changes of later ones cause no conflict.
+std::optional<std::string> first_free(Transaction& t, KeyBounds bounds) {
+  for (;;) {
+    const auto jobs = t.list(kJobs, 1, bounds);
+    if (jobs.empty()) return std::nullopt;
+    if (!t.get(claim_of(jobs[0].key))) return jobs[0].key;
+    bounds.start = jobs[0].key + '\0';
+  }
+}
+
+/// Waits for a job that nobody has claimed, claims it, and returns its key.
+std::string take(KeyValue& kv, LeaseId lease, const std::string& place) {
+  const auto claim = [&](Transaction& t) {
+    auto job = first_free(t, {.start = kJobs + place});
+    if (!job) job = first_free(t, {.end = kJobs + place});
+    if (!job) return t.abort();
+    t.put(claim_of(*job), "", {.lease = lease}).result(*job);
+  };
   Watch changes = kv.watch({.prefix = "{queue}"}).value();
   for (;;) {
-    std::optional<Item> taken;
-    const auto claim_first_free = [&](Transaction& t) {
-      taken.reset();  // The function may run more than once.
-      for (const Item& job : t.list("{queue}job/", 100)) {
-        if (t.get(claim_of(job))) continue;
-        t.put(claim_of(job), "", {.lease = lease});
-        taken = job;
-        return;
-      }
-    };
-    kv.transact(claim_first_free).value();
-    if (taken) return *taken;
+    const TransactResult taken = kv.transact(claim).value();
+    if (taken.committed) return taken.result;
     changes.next().value();
   }
 }
 
 /// Removes the job, unless the claim has ended meanwhile.
-bool finish(KeyValue& kv, LeaseId lease, const Item& job) {
+bool finish(KeyValue& kv, LeaseId lease, const std::string& job) {
   const auto remove_if_mine = [&](Transaction& t) {
     const auto claim = t.get(claim_of(job));
     if (!claim || claim->lease != lease) return t.abort();
-    t.remove(job.key).remove(claim->key);
+    t.remove(job).remove(claim->key);
   };
   return kv.transact(remove_if_mine).value().committed;
 }
@@ -47,15 +58,19 @@ bool finish(KeyValue& kv, LeaseId lease, const Item& job) {
 int main() {
   auto cluster = TestCluster::start(1).value();
   KeyValue& kv = cluster.node(1);
-  kv.put("{queue}job/1", "resize the photo").value();
+  kv.put("{queue}job/3f", "resize the photo").value();
+  kv.put("{queue}job/c1", "send the mail").value();
 
-  // This worker never calls keep_alive(), like one that has died.
+  // This worker never renews its lease, like one that has died.
   const LeaseId dying = kv.grant_lease(1s, "{queue}").value().id;
-  const Item job = take(kv, dying);
-  std::cout << "the first worker took: " << job.value << '\n';
+  const std::string abandoned = take(kv, dying, "00");
+  std::cout << "the first worker took " << abandoned << '\n';
 
-  const LeaseId healthy = kv.grant_lease(1min, "{queue}").value().id;
-  const Item again = take(kv, healthy);
-  std::cout << "the second worker took: " << again.value << '\n';
-  return !finish(kv, dying, job) && finish(kv, healthy, again) ? 0 : 1;
+  const HeldLease healthy = kv.hold_lease({.near = "{queue}"}).value();
+  for (int i = 0; i < 2; ++i) {
+    const std::string job = take(kv, healthy.id(), "80");
+    std::cout << "the second worker will " << kv.get(job).value().value().value << '\n';
+    if (!finish(kv, healthy.id(), job)) return 1;
+  }
+  return finish(kv, dying, abandoned) ? 1 : 0;
 }
