@@ -20,6 +20,7 @@ inline constexpr FeatureLevel kAccessLevel = 4;
 /// feature.
 inline constexpr FeatureLevel kFifthLevel = 5;
 inline constexpr FeatureLevel kSixthLevel = 6;
+inline constexpr FeatureLevel kSeventhLevel = 7;
 
 /// A node may compress its tables and its event log.
 inline constexpr FeatureLevel kCompressionLevel = kFifthLevel;
@@ -61,8 +62,12 @@ inline constexpr FeatureLevel kTaggedAdminLevel = kFifthLevel;
 inline constexpr FeatureLevel kPlacementSettingsLevel = kSixthLevel;
 /// A log may be synced in the background.
 inline constexpr FeatureLevel kBackgroundSyncLevel = kSixthLevel;
+/// A prefix delete and a transaction's list may have a `start` and an `end`.
+inline constexpr FeatureLevel kPrefixBoundsLevel = kSeventhLevel;
+/// A transaction may carry a result, which its idempotency key keeps.
+inline constexpr FeatureLevel kTxnResultLevel = kSeventhLevel;
 
 /// The highest level that this build can apply.
-inline constexpr FeatureLevel kNewestLevel = kSixthLevel;
+inline constexpr FeatureLevel kNewestLevel = kSeventhLevel;
 
 }  // namespace cairn::kv

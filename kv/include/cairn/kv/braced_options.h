@@ -10,6 +10,7 @@
 #include <string>
 #include <string_view>
 
+#include "cairn/kv/held_lease.h"
 #include "cairn/kv/item.h"
 #include "cairn/kv/lock.h"
 #include "cairn/kv/transaction.h"
@@ -102,9 +103,17 @@ struct BracedRemovePrefixOptions {
   std::string_view idempotency_key{};
   bool explain = false;
   BracedFence fence{};
+  std::string_view start{};
+  std::string_view end{};
   operator RemovePrefixOptions() const {  // NOLINT: converts
-    return {limit,   std::string(cursor), timeout, std::string(idempotency_key),
-            explain, fence.get()};
+    return {.limit = limit,
+            .cursor = std::string(cursor),
+            .timeout = timeout,
+            .idempotency_key = std::string(idempotency_key),
+            .explain = explain,
+            .fence = fence.get(),
+            .start = std::string(start),
+            .end = std::string(end)};
   }
 };
 
@@ -125,6 +134,15 @@ struct BracedLockOptions {
   Timeout timeout{};
   operator LockOptions() const {  // NOLINT: converts
     return {.ttl = ttl, .wait = wait, .value = std::string(value), .timeout = timeout};
+  }
+};
+
+struct BracedHeldLeaseOptions {
+  std::chrono::milliseconds ttl = HeldLeaseOptions().ttl;
+  std::string_view near{};
+  Timeout timeout{};
+  operator HeldLeaseOptions() const {  // NOLINT: converts
+    return {.ttl = ttl, .near = std::string(near), .timeout = timeout};
   }
 };
 

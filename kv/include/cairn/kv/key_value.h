@@ -23,8 +23,10 @@
 #include <utility>
 #include <variant>
 
+#include "cairn/kv/build_checks.h"
 #include "cairn/kv/error.h"
 #include "cairn/kv/follower.h"
+#include "cairn/kv/held_lease.h"
 #include "cairn/kv/item.h"
 #include "cairn/kv/lock.h"
 #include "cairn/kv/request.h"
@@ -58,6 +60,7 @@ class KeyValue {
   /// Applies a batch as a whole. One without operations and conditions succeeds with revision 0.
   [[nodiscard]] Result<BatchResult> write(const WriteBatch& batch, WriteOptions options = {});
   /// Deletes some of the keys with a prefix, and says how to go on. An empty prefix means all keys.
+  /// RemovePrefixOptions::start and `end` narrow it to a range, such as the keys older than a date.
   [[nodiscard]] Result<RemovePrefixResult> remove_prefix(std::string_view prefix,
                                                          RemovePrefixOptions options = {});
 
@@ -88,8 +91,8 @@ class KeyValue {
   /// Runs `function` on this thread as a transaction (<cairn/kv/transaction.h>). It runs again only
   /// after a conflict, when it is known that the run before wrote nothing. What it throws is passed
   /// on, and nothing is written then.
-  [[nodiscard]] Result<TransactResult> transact(const TransactFunction& function,
-                                                TransactOptions options = {});
+  [[nodiscard]] CAIRN_NEEDS_EXCEPTIONS Result<TransactResult> transact(
+      const TransactFunction& function, TransactOptions options = {});
   /// Replaces the value of a key by what `function` makes of it, as a transaction. Like a put, it
   /// takes the key off its lease.
   [[nodiscard]] Result<UpdateResult> update(std::string_view key, const UpdateFunction& function,
@@ -109,6 +112,8 @@ class KeyValue {
   /// Makes a lease for any keys. Those in the partition of the key or {tag} `near` cost least.
   [[nodiscard]] Result<Lease> grant_lease(std::chrono::milliseconds ttl,
                                           std::string_view near = {});
+  /// Makes a lease that renews itself until it is destroyed (<cairn/kv/held_lease.h>).
+  [[nodiscard]] Result<HeldLease> hold_lease(const HeldLeaseOptions& options = {});
   /// Begins the lease's ttl again. It fails with kLeaseNotFound if the lease has ended.
   [[nodiscard]] Result<Lease> keep_alive(LeaseId lease);
   /// Returns the lease's remaining time and its keys.
@@ -196,14 +201,15 @@ class KeyValue {
   void async_txn(Txn txn, Callback<TxnResult> done);
   /// `function` runs like a callback, so it cannot wait for a read: it is left there, and run again
   /// from its beginning when the answer has come. If it throws, the call ends with kBadRequest.
-  void async_transact(TransactFunction function, TransactOptions options,
-                      Callback<TransactResult> done);
+  CAIRN_NEEDS_EXCEPTIONS void async_transact(TransactFunction function, TransactOptions options,
+                                             Callback<TransactResult> done);
   void async_update(std::string key, UpdateFunction function, TransactOptions options,
                     Callback<UpdateResult> done);
   /// With an empty `on_batch` the batches are taken with Watch::async_next().
   void async_watch(WatchOptions options, Callback<EventBatch> on_batch, Callback<Watch> done);
   void async_follow(FollowOptions keys, FollowCallbacks callbacks, Callback<Follower> done);
   void async_grant_lease(std::chrono::milliseconds ttl, std::string near, Callback<Lease> done);
+  void async_hold_lease(const HeldLeaseOptions& options, Callback<HeldLease> done);
   void async_keep_alive(LeaseId lease, Callback<Lease> done);
   void async_inspect_lease(LeaseId lease, Callback<Lease> done);
   void async_revoke_lease(LeaseId lease, Callback<Lease> done);

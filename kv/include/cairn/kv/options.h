@@ -80,8 +80,8 @@ enum class Storage : std::uint8_t {
 };
 
 struct Options {
-  /// Made if absent. Everything of one node lives in it; one Store at a time. Like all paths here,
-  /// a relative one is resolved once, by open().
+  /// Made if absent, with `create_if_missing`. Everything of one node lives in it; one Store at a
+  /// time. Like all paths here, a relative one is resolved once, by open().
   std::string data_dir{};
   /// This member's id. 0 with an empty `cluster`: a store of one node, without network (id 1).
   std::uint64_t node_id = 0;
@@ -222,8 +222,10 @@ struct Options {
   /// Replicas are spread over the zones once every member has one. The cluster keeps a member's
   /// first zone; afterwards MemberChange::zones changes it.
   std::string zone{};
-  /// With Storage::kMemory, the most bytes of log, tables and events together; at least 16 MiB. As
-  /// on a disk of this size, writes get kDiskFull while there is still room to merge tables.
+  /// With Storage::kMemory, the bytes of log, tables and events together; at least 16 MiB. While it
+  /// merges tables, the store briefly takes more. Writes get kDiskFull once keys and values take
+  /// half of it, with 64 bytes for each key, or once history, idempotency keys and snapshots fill
+  /// the rest. A member of a TestCluster has a disk of this size.
   std::uint64_t storage_bytes_max = 1ull << 30;
   /// Storage::kMemory takes no `data_dir`.
   Storage storage = Storage::kDurable;
@@ -235,6 +237,9 @@ struct Options {
   /// returns. 0 leaves that to an operator. The value at the metadata group's leader counts. Needs
   /// feature level 6.
   std::chrono::milliseconds replace_after{0};
+  /// If it is false and `data_dir` holds no store, open() fails with kConfiguration and creates
+  /// nothing. So an unmounted volume or a misspelt path does not open as an empty store.
+  bool create_if_missing = true;
 };
 
 /// Checks ranges and consistency; the error's detail names the field.
