@@ -15,6 +15,7 @@ cairn_library(kv_engine
   ../storage/leveldb_files.cc
   ../storage/manifest.cc
   ../storage/memtable.cc
+  ../storage/merge_backlog.cc
   ../storage/read_ahead.cc
   ../storage/record_cache.cc
   ../storage/reopenable_db.cc

@@ -136,6 +136,7 @@ class EngineImpl final : public Engine {
     database_->flush(std::move(done), pace);
   }
   void hurry(bool on) override { database_->flusher().hurry(on); }
+  MergeBacklog backlog() const override { return database_->backlog(); }
   EngineResult<CompactionStep> compact(const std::string& from, std::uint64_t bytes) override {
     return database_->compact(from, bytes);
   }

@@ -290,6 +290,7 @@ class CutPoint;
 class HandoverSource;
 struct HashedKeys;
 class LeaseReader;
+struct MergeBacklog;
 struct Ownership;
 class UndecidedTxns;
 
@@ -339,8 +340,10 @@ class Engine {
   /// under way are merged into one more. Apply.
   virtual void flush(std::function<void(boost::system::result<FlushPoint>)> done,
                      FlushPace pace = FlushPace::kAtOnce) = 0;
-  /// While true nothing takes its time: the disk is nearly full, and merged tables free room.
+  /// While true, flushes and merges take no rests.
   virtual void hurry(bool on) = 0;
+  /// See kv/storage/merge_backlog.h.
+  [[nodiscard]] virtual MergeBacklog backlog() const = 0;
   /// One bounded step towards the room of keys that were deleted, and flushed since: LevelDB merges
   /// tables that it would leave alone as long as nothing is written. Apply.
   virtual void reclaim() = 0;

@@ -15,7 +15,6 @@ namespace {
 constexpr int kBloomBitsPerKey = 10;
 /// More than LevelDB's memtable ever gets: when it is made a table is the Flusher's to say.
 constexpr std::size_t kNeverFull = 1u << 30;
-constexpr std::size_t kTableBytesMax = 8u << 20;
 
 /// LevelDB takes a directory without CURRENT for a new database, and removes the tables it does not
 /// know. A crash while one is made leaves no tables, so tables mean that CURRENT was lost.
@@ -55,6 +54,7 @@ Database::Database(wal::FileSystem& files, const std::string& directory,
     : env_(std::make_unique<LevelDbEnv>(
           files, directory, background, [this] { flusher_.item_ended(); },
           [this] { return flusher_.ease(); })),
+      timer_(options.merge_timer),
       records_(options.record_cache_bytes),
       garbage_(*this, GapHints(files, directory)),
       flusher_(*env_, buffer_, options.write_buffer_bytes),
@@ -95,8 +95,7 @@ EngineResult<std::unique_ptr<Database>> Database::open(wal::FileSystem& files,
   leveldb_options.max_open_files = options.open_files_max;
   leveldb_options.block_cache = out->cache_.get();
   leveldb_options.filter_policy = out->filter_.get();
-  leveldb_options.max_file_size =
-      std::clamp<std::size_t>(options.write_buffer_bytes / 4, 1u << 20, kTableBytesMax);
+  leveldb_options.max_file_size = table_file_bytes(options.write_buffer_bytes);
   leveldb_options.compression = options.compression == TableCompression::kOn
                                     ? leveldb::kSnappyCompression
                                     : leveldb::kNoCompression;
@@ -112,7 +111,7 @@ EngineResult<std::unique_ptr<Database>> Database::open(wal::FileSystem& files,
     out->reopen_once_compression_is_allowed(leveldb_options, directory);
   out->flusher_.attach(out->db_.get());
   out->garbage_.find_gaps_at_start();
-  out->settle();
+  out->env_->drain();
   return out;
 }
 
@@ -134,7 +133,7 @@ void Database::reopen_once_compression_is_allowed(leveldb::Options options,
 
 Database::~Database() {
   garbage_.runs().close();
-  settle();
+  env_->drain();
   flusher_.close();
   db_.reset();  // waits for what is scheduled
   env_->wait_idle();
@@ -153,14 +152,36 @@ EngineError Database::corrupt() const noexcept {
   return EngineError::kCorrupt;
 }
 
+void Database::run_due_work() const {
+  if (timer_ == nullptr) return settle();
+  env_->drain([this] {
+    timer_->count(env_->table_bytes_written());
+    return timer_->is_busy();
+  });
+}
+
+void Database::wait_for_buffer() {
+  run_due_work();
+  if (!flusher_.is_full()) return;
+  env_->drain([this] { return !flusher_.is_full(); });
+  timer_->count(env_->table_bytes_written());
+  timer_->block_writer();
+}
+
+MergeBacklog Database::backlog() const {
+  if (timer_ != nullptr) run_due_work();
+  return flusher_.backlog();
+}
+
 EngineResult<void> Database::write(const leveldb::WriteBatch& batch,
                                    std::span<const AppliedIndex> applied) {
+  if (timer_ != nullptr) wait_for_buffer();
   const leveldb::Status status = [&] {
     const DeadRangeIndex::Writing writing(garbage_.dead_ranges(), batch);
     return flusher_.write(batch, applied);
   }();
   garbage_.batch_written();
-  settle();
+  run_due_work();
   if (status.ok()) return {};
   failed_.store(true, std::memory_order_relaxed);
   return failure(status);
@@ -168,7 +189,7 @@ EngineResult<void> Database::write(const leveldb::WriteBatch& batch,
 
 void Database::flush(Flusher::Done done, FlushPace pace) {
   flusher_.flush(std::move(done), pace);
-  settle();
+  run_due_work();
 }
 
 EngineResult<bool> Database::get(std::string_view key, std::string* value,
@@ -204,13 +225,13 @@ EngineResult<bool> Database::get_from_tables(std::string_view key, std::string* 
 /// hundred times at least. A key that no table has is looked for in all whose range it is in; the
 /// newest of them pays.
 void Database::merge_at(std::string_view key) {
-  constexpr std::size_t kReads = kTableBytesMax / (16u << 10);
+  const std::size_t reads = table_file_bytes(SIZE_MAX) / (16u << 10);
   std::string absent(key);
   absent += '\0';
   std::string value;
   leveldb::ReadOptions options;
   options.fill_cache = false;
-  for (std::size_t i = 0; i < kReads; ++i) (void)db_->Get(options, absent, &value);
+  for (std::size_t i = 0; i < reads; ++i) (void)db_->Get(options, absent, &value);
   settle();
 }
 

@@ -138,6 +138,8 @@ class Database {
   Moment moment() const;
   std::size_t buffer_bytes(const Memtable& table) const { return buffer_.bytes_of(table); }
   int level0_files() const;
+  /// With a MergeTimer it also runs the work whose turn has come, so it must be called regularly.
+  MergeBacklog backlog() const;
   std::uint64_t cached_bytes() const { return cache_->TotalCharge(); }
   std::uint64_t cached_record_bytes() const { return records_.bytes(); }
   /// True while the cache has room, and then for one scan in sixteen. What is read often gets into
@@ -168,9 +170,16 @@ class Database {
                                      const Moment& moment) const;
   void reopen_once_compression_is_allowed(leveldb::Options options, const std::string& directory);
   /// Without an executor: LevelDB's work is done now, that no later call waits for it.
-  void settle() const { env_->drain(); }
+  /// With a MergeTimer that is left to run_due_work(), whose callers hold no locks.
+  void settle() const {
+    if (timer_ == nullptr) env_->drain();
+  }
+  void run_due_work() const;
+  /// Does for a MergeTimer what Flusher::write() does for a thread.
+  void wait_for_buffer();
 
   std::unique_ptr<LevelDbEnv> env_;
+  MergeTimer* const timer_;
   mutable RecordCache records_;
   mutable WriteBuffer buffer_{records_};
   mutable GarbageCollector garbage_;

@@ -111,6 +111,7 @@ std::optional<std::string> Database::end_of_tables(const std::string& from,
 }
 
 bool Database::between_flushes(const std::function<void()>& work) {
+  if (timer_ != nullptr) env_->drain();
   if (failed()) return false;
   const auto run = [&work] {
     work();

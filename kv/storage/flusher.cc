@@ -10,8 +10,6 @@
 namespace cairn::kv {
 namespace {
 
-/// LevelDB makes whoever rotates wait when this many files are at level 0.
-constexpr int kLevel0StopFiles = 12;
 constexpr std::size_t kMovedAtOnce = 256u << 10;
 /// Rests while there is room: the background works a third of the time.
 constexpr double kEase = 2;
@@ -36,6 +34,31 @@ void merge(std::vector<AppliedIndex>& into, std::span<const AppliedIndex> from) 
 void Flusher::attach(leveldb::DB* db) {
   const std::lock_guard lock(mutex_);
   db_ = db;
+  constexpr std::size_t kStatsBytesMax = 1024;
+  stats_.reserve(kStatsBytesMax);
+  measure_levels();
+}
+
+void Flusher::measure_levels() {
+  if (db_ != nullptr && db_->GetProperty("leveldb.stats", &stats_)) levels_ = parse_levels(stats_);
+}
+
+MergeBacklog Flusher::backlog() const {
+  const std::lock_guard lock(mutex_);
+  return {.pending_bytes = pending_merge_bytes(levels_),
+          .written_bytes = env_.table_bytes_written(),
+          .level0_files = levels_.level0_files,
+          .waiting_bytes = running_ ? filling_bytes_.load() : 0,
+          .level0_merge_bytes = levels_.bytes[0] + levels_.bytes[1]};
+}
+
+bool Flusher::blocks_writes() const {
+  return running_ && failure_.ok() && buffer_.bytes() >= 2 * buffer_bytes_;
+}
+
+bool Flusher::is_full() const {
+  const std::lock_guard lock(mutex_);
+  return blocks_writes();
 }
 
 void Flusher::seed(std::vector<AppliedIndex> applied) {
@@ -61,10 +84,7 @@ leveldb::Status Flusher::write(const leveldb::WriteBatch& batch,
   {
     Lock lock(mutex_);
     // Two tables full: LevelDB is behind. Without an executor its work is over when a call returns.
-    if (env_.has_executor())
-      round_ended_.wait(lock, [this] {
-        return !running_ || !failure_.ok() || buffer_.bytes() < 2 * buffer_bytes_;
-      });
+    if (env_.has_executor()) round_ended_.wait(lock, [this] { return !blocks_writes(); });
     if (!failure_.ok()) return failure_;
     writing_ = true;
   }
@@ -158,6 +178,10 @@ void Flusher::fail(const leveldb::Status& why, Calls& calls) {
 // --------------------------------------------------------------------
 
 void Flusher::item_ended() {
+  {
+    const std::lock_guard lock(mutex_);
+    measure_levels();
+  }
   turn();
 }
 
@@ -166,7 +190,7 @@ double Flusher::ease() const {
   // Writes wait when the buffer has taken twice its size.
   const double buffer =
       3 - 2 * static_cast<double>(filling_bytes_) / static_cast<double>(buffer_bytes_);
-  const double files = (kLevel0StopFiles - 1 - level0_files_) / kLevel0EaseFiles;
+  const double files = (int{kLevel0StopFiles} - 1 - level0_files_) / kLevel0EaseFiles;
   return kEase * std::clamp(std::min(buffer, files), 0.0, 1.0);
 }
 
@@ -231,7 +255,7 @@ void Flusher::rotate(Calls& calls) {
     std::from_chars(files.data(), files.data() + files.size(), level0);
   }
   level0_files_ = level0;
-  if (level0 >= kLevel0StopFiles) {
+  if (level0 >= int{kLevel0StopFiles}) {
     // Compaction is behind, and would run on this very thread: its end comes back here.
     if (idle) fail(leveldb::Status::IOError("level 0 is full and nothing is compacted"), calls);
     return;

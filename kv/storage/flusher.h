@@ -20,10 +20,12 @@
 #include <mutex>
 #include <optional>
 #include <span>
+#include <string>
 #include <utility>
 #include <vector>
 
 #include "kv/storage/leveldb_env.h"
+#include "kv/storage/merge_backlog.h"
 #include "kv/storage/types.h"
 #include "kv/storage/write_buffer.h"
 
@@ -72,6 +74,9 @@ class Flusher {
   /// thread, as the next.
   [[nodiscard]] double ease() const;
   void hurry(bool on) { hurried_ = on; }
+  [[nodiscard]] MergeBacklog backlog() const;
+  /// Says whether write() would wait for a flush. Apply thread.
+  [[nodiscard]] bool is_full() const;
 
   std::uint64_t unflushed_bytes() const noexcept {
     const std::uint64_t flushed = flushed_bytes_;  // before the other: it is never the larger one
@@ -98,6 +103,8 @@ class Flusher {
 
   // With mutex_ held; what is to be called afterwards is added to `calls`.
   [[nodiscard]] bool memtable_empty() const;
+  [[nodiscard]] bool blocks_writes() const;
+  void measure_levels();
   void begin_round(Calls& calls);
   void answer(std::vector<Done>& waiting, const boost::system::result<FlushPoint>& outcome,
               Calls& calls);
@@ -123,7 +130,7 @@ class Flusher {
   std::atomic<bool> closing_{false};
 
   // Held while the memtable is rotated, never while records are written anywhere nor in a callback.
-  std::mutex mutex_;
+  mutable std::mutex mutex_;
   std::condition_variable round_ended_;
   leveldb::DB* db_ = nullptr;
   leveldb::Status failure_;            // the first one: nothing is written after it
@@ -136,6 +143,8 @@ class Flusher {
   std::uint64_t flushed_changes_ = 0;
   std::optional<Round> running_;
   std::vector<Done> wanted_;
+  TableLevels levels_;  // after LevelDB's last piece of work
+  std::string stats_;   // has its capacity beforehand, so that LevelDB allocates nothing for it
 };
 
 }  // namespace cairn::kv

@@ -215,7 +215,8 @@ bool GarbageCollector::step(bool calm) {
 }
 
 GarbageMetrics GarbageCollector::metrics() const {
-  return {map_.bytes(), map_.unflushed_bytes(), compactions_, blocks_read_, marks_passed_};
+  return {map_.bytes(), map_.unflushed_bytes(), compactions_,
+          blocks_read_, marks_passed_,          map_.noted_bytes()};
 }
 
 }  // namespace cairn::kv

@@ -26,6 +26,7 @@ void GarbageMap::add_sample(std::string_view key, std::uint64_t batch) {
   sample = {sample.bytes + bytes, batch};
   bytes_ += bytes;
   unflushed_bytes_ += bytes;
+  noted_bytes_ += bytes;
   if (samples_.size() > kGarbageSamplesMax) thin_out();
 }
 

@@ -47,6 +47,7 @@ class GarbageMap {
 
   [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
   [[nodiscard]] std::uint64_t unflushed_bytes() const { return unflushed_bytes_; }
+  [[nodiscard]] std::uint64_t noted_bytes() const { return noted_bytes_; }
 
  private:
   /// One deleted key stands for this much garbage around it.
@@ -69,7 +70,7 @@ class GarbageMap {
   void recount();
 
   std::uint64_t unsampled_bytes_ = 0;
-  std::atomic<std::uint64_t> bytes_{0}, unflushed_bytes_{0};
+  std::atomic<std::uint64_t> bytes_{0}, unflushed_bytes_{0}, noted_bytes_{0};
   mutable std::mutex mutex_;
   std::map<std::string, Sample> samples_;
   std::vector<DeadRange> dead_ranges_;

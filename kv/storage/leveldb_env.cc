@@ -167,7 +167,7 @@ void LevelDbEnv::item_done() {
   if (tasks_ == 0) became_idle_.notify_all();
 }
 
-void LevelDbEnv::drain() {
+void LevelDbEnv::drain(const std::function<bool()>& stops) {
   run_left_over();
   if (background_ != nullptr) return;
   struct Turn {
@@ -183,7 +183,7 @@ void LevelDbEnv::drain() {
     draining_ = true;
   }
   const Turn turn{*this};
-  for (;;) {
+  while (!stops || !stops()) {
     std::function<void()> task;
     {
       const std::lock_guard lock(mutex_);
@@ -208,8 +208,8 @@ bool LevelDbEnv::idle() const noexcept {
 }
 
 void LevelDbEnv::SleepForMicroseconds(int) noexcept {
-  // LevelDB would slow a writer down at eight level-0 files, holding no lock here. Admission does
-  // that for us, so nobody sleeps; without an executor the work itself is done instead.
+  // LevelDB would slow a writer down at eight level-0 files, holding no lock here. The node paces
+  // its writers itself, so nobody sleeps; without an executor the work itself is done instead.
   try {
     drain();
   } catch (...) {
@@ -319,8 +319,8 @@ leveldb::Status LevelDbEnv::NewWritableFile(const std::string& path,
       names_unsynced_ = true;
     }
     // Manifests and what becomes CURRENT name other files: those names must be durable first.
-    *result = is_table(path)
-                  ? make_table_file(path, std::move(*opened), health_, [this] { rest(); })
+    *result = is_table(path)      ? make_table_file(path, std::move(*opened), health_,
+                                                    table_bytes_written_, [this] { rest(); })
               : is_manifest(path) ? make_manifest_file(path, std::move(*opened), health_, *this)
                                   : make_writable_file(path, std::move(*opened), health_, this);
     return leveldb::Status::OK();

@@ -44,7 +44,8 @@ class LevelDbEnv final : public leveldb::Env, private NameSync {
   void only_look() { only_looks_ = true; }
   /// Without an executor: runs what is queued, and what that queues. With one: only what it had no
   /// memory to take. Never call it from within LevelDB. Called from within itself it does nothing.
-  void drain();
+  /// It asks `stops` before each task and after the last one.
+  void drain(const std::function<bool()>& stops = nullptr);
   /// Runs `task` where LevelDB's work runs, after what is queued.
   void post(std::function<void()> task);
   /// Between two pieces of long work there.
@@ -62,6 +63,7 @@ class LevelDbEnv final : public leveldb::Env, private NameSync {
   void keep_tables_below(std::uint64_t number) noexcept;
 
   const DiskHealth& health() const noexcept { return health_; }
+  std::uint64_t table_bytes_written() const noexcept { return table_bytes_written_; }
 
   /// The log of the memtable that is being filled; 0: none yet.
   std::uint64_t newest_log() const noexcept;
@@ -122,6 +124,7 @@ class LevelDbEnv final : public leveldb::Env, private NameSync {
   const std::function<double()> ease_;
   bool only_looks_ = false;
   DiskHealth health_;
+  std::atomic<std::uint64_t> table_bytes_written_{0};
 
   std::atomic<bool> has_left_over_{false};
   mutable std::mutex mutex_;

@@ -107,11 +107,12 @@ class RandomReader final : public leveldb::RandomAccessFile {
 class BufferedWriter final : public leveldb::WritableFile {
  public:
   BufferedWriter(std::string path, std::unique_ptr<wal::File> file, DiskHealth& health,
-                 NameSync* names, std::function<void()> rest)
+                 NameSync* names, std::atomic<std::uint64_t>* written, std::function<void()> rest)
       : path_(std::move(path)),
         file_(std::move(file)),
         health_(health),
         names_(names),
+        written_(written),
         rest_(std::move(rest)) {}
 
   leveldb::Status Append(const leveldb::Slice& data) noexcept override {
@@ -164,6 +165,7 @@ class BufferedWriter final : public leveldb::WritableFile {
       return to_status(path_, done.error());
     }
     offset_ += size;
+    if (written_ != nullptr) *written_ += size;
     if (offset_ - synced_ < kFilePieceBytes) return leveldb::Status::OK();
     const leveldb::Status s = sync();
     if (s.ok() && rest_) rest_();
@@ -183,6 +185,7 @@ class BufferedWriter final : public leveldb::WritableFile {
   std::unique_ptr<wal::File> file_;  // null: a discarded log, or closed
   DiskHealth& health_;
   NameSync* const names_;
+  std::atomic<std::uint64_t>* const written_;
   const std::function<void()> rest_;
   std::string buffer_;
   std::uint64_t offset_ = 0;  // where the buffer will be written
@@ -317,12 +320,14 @@ leveldb::RandomAccessFile* make_random_access_file(std::string path,
 
 leveldb::WritableFile* make_writable_file(std::string path, std::unique_ptr<wal::File> file,
                                           DiskHealth& health, NameSync* names) {
-  return new BufferedWriter(std::move(path), std::move(file), health, names, nullptr);
+  return new BufferedWriter(std::move(path), std::move(file), health, names, nullptr, nullptr);
 }
 
 leveldb::WritableFile* make_table_file(std::string path, std::unique_ptr<wal::File> file,
-                                       DiskHealth& health, std::function<void()> rest) {
-  return new BufferedWriter(std::move(path), std::move(file), health, nullptr, std::move(rest));
+                                       DiskHealth& health, std::atomic<std::uint64_t>& written,
+                                       std::function<void()> rest) {
+  return new BufferedWriter(std::move(path), std::move(file), health, nullptr, &written,
+                            std::move(rest));
 }
 
 leveldb::WritableFile* make_manifest_file(std::string path, std::unique_ptr<wal::File> file,

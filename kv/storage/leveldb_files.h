@@ -3,6 +3,7 @@
 
 #include <leveldb/env.h>
 
+#include <atomic>
 #include <boost/system/error_code.hpp>
 #include <cstdint>
 #include <memory>
@@ -60,9 +61,11 @@ class NameSync {
 /// `file` null: what is written is dropped. `names` not null: names are synced before the file is.
 leveldb::WritableFile* make_writable_file(std::string path, std::unique_ptr<wal::File> file,
                                           DiskHealth& health, NameSync* names);
-/// A table. It reaches the disk piece by piece; `rest` is called between two pieces.
+/// A table. It reaches the disk piece by piece; `rest` is called between two pieces. Its bytes are
+/// added to `written`.
 leveldb::WritableFile* make_table_file(std::string path, std::unique_ptr<wal::File> file,
-                                       DiskHealth& health, std::function<void()> rest);
+                                       DiskHealth& health, std::atomic<std::uint64_t>& written,
+                                       std::function<void()> rest);
 /// What a sync makes durable is one edit, and there as a whole or not at all
 /// (kv/storage/manifest.h).
 leveldb::WritableFile* make_manifest_file(std::string path, std::unique_ptr<wal::File> file,

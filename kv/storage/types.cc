@@ -1,5 +1,6 @@
 #include "kv/storage/types.h"
 
+#include <algorithm>
 #include <string>
 
 namespace cairn::kv {
@@ -46,6 +47,20 @@ class Category final : public boost::system::error_category {
 boost::system::error_code make_error_code(EngineError e) noexcept {
   static const Category category;
   return {static_cast<int>(e), category};
+}
+
+std::size_t table_file_bytes(std::size_t write_buffer_bytes) {
+  return std::clamp<std::size_t>(write_buffer_bytes / 4, 1u << 20, 8u << 20);
+}
+
+/// The index and the filter take about a hundredth of a table with values of 1 KiB. With the
+/// smallest values they take twice as much.
+int open_tables_within(std::size_t memory_bytes, std::size_t descriptors,
+                       std::size_t write_buffer_bytes) {
+  constexpr std::size_t kOpenTablesMin = 512, kOpenTablesMax = 50'000;  // LevelDB takes no more.
+  const std::size_t tables = memory_bytes / (table_file_bytes(write_buffer_bytes) / 100);
+  return static_cast<int>(
+      std::min(std::clamp(tables, kOpenTablesMin, kOpenTablesMax), descriptors));
 }
 
 }  // namespace cairn::kv

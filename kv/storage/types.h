@@ -12,6 +12,8 @@
 
 namespace cairn::kv {
 
+class MergeTimer;
+
 enum class TableCompression {
   kOff,
   kOnceAllowed,  // from when the database is labelled with kCompressionLevel
@@ -34,7 +36,15 @@ struct EngineOptions {
   FeatureLevel feature_level = kNewestLevel;
   /// It applies to the tables that are written. Tables of both kinds are always read.
   TableCompression compression = TableCompression::kOff;
+  MergeTimer* merge_timer = nullptr;  // only without a background executor
 };
+
+/// LevelDB's merges cut their output into tables of this size.
+[[nodiscard]] std::size_t table_file_bytes(std::size_t write_buffer_bytes);
+/// Returns how many tables may be open if their indexes and filters get `memory_bytes`, and their
+/// files `descriptors`.
+[[nodiscard]] int open_tables_within(std::size_t memory_bytes, std::size_t descriptors,
+                                     std::size_t write_buffer_bytes);
 
 enum class EngineError {
   kCorrupt = 1,  // quarantine and re-seed
@@ -59,8 +69,9 @@ struct GarbageMetrics {
   std::uint64_t bytes = 0;            // of deleted records that no compaction has been asked for
   std::uint64_t unflushed_bytes = 0;  // of those, whose deletion is still in the write buffer
   std::uint64_t compactions = 0;
-  std::uint64_t blocks_read = 0;   // by cursors
-  std::uint64_t marks_passed = 0;  // deleted keys of the write buffer that cursors stepped over
+  std::uint64_t blocks_read = 0;    // by cursors
+  std::uint64_t marks_passed = 0;   // deleted keys of the write buffer that cursors stepped over
+  std::uint64_t deleted_bytes = 0;  // of all records that were deleted since it was opened
 };
 
 /// What the engine reports when a flush has reached the disk: applied index of each group in it.
