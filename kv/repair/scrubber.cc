@@ -18,6 +18,10 @@ constexpr microseconds kFirstPass = std::chrono::seconds{2};
 constexpr microseconds kRest = std::chrono::minutes{10};
 constexpr std::int64_t kReadBytes = 256 << 10;
 constexpr std::size_t kCountBytes = 32 << 10;  // many more may be passed over for them
+/// A count may keep deleted records on the disk up to this share of its group's tables. The share
+/// doubles with the scrub's allowance of entries, but only twice.
+constexpr std::uint64_t kKeptGarbageShare = 16, kKeptGarbageGrowthMax = 4;
+constexpr std::uint64_t kKeptGarbageBytesMin = 1u << 20;
 constexpr int kTimeShare = 16;
 constexpr microseconds kTimeCreditMax = microseconds{std::chrono::seconds{1}} / kTimeShare;
 
@@ -46,7 +50,9 @@ bool is_scrubbed(const std::string& name) {
 struct Scrubber::Counting {
   raft::GroupId group = 0;
   std::shared_ptr<Engine> engine;
-  std::uint64_t applied_before = 0;   // of all groups: the database keeps whatever is overwritten
+  std::uint64_t applied_before = 0;  // of all groups: the database keeps whatever is overwritten
+  std::uint64_t deleted_before = 0;  // bytes that can be reclaimed in spite of the count
+  std::uint64_t table_bytes = 0;
   std::unique_ptr<StateView> moment;  // gone before the engine
   StateView::Count sum;
   bool failed = false;
@@ -75,6 +81,7 @@ void Scrubber::tick(microseconds now) {
     next_pass_ = now + kRest;
     phase_ = Phase::kIdentity;
   }
+  if (counting_ && !busy_) end_costly_count();
   step();
 }
 
@@ -209,7 +216,11 @@ void Scrubber::step_items() {
     counting_ = std::make_shared<Counting>();
     counting_->group = groups_.back();
     counting_->engine = data_.shared_engine();
-    counting_->applied_before = counting_->engine->metrics().applied_entries;
+    const EngineMetrics metrics = counting_->engine->metrics();
+    counting_->applied_before = metrics.applied_entries;
+    const GarbageMetrics& garbage = metrics.garbage;
+    counting_->deleted_before =
+        garbage.deleted_bytes - std::min(garbage.deleted_bytes, garbage.unflushed_bytes);
     groups_.pop_back();
   }
   const std::uint64_t before = counting_->sum.bytes;
@@ -217,6 +228,7 @@ void Scrubber::step_items() {
     if (!now->moment) {
       auto taken = now->engine->state_view(now->group);
       if (taken) now->moment = std::move(*taken);
+      now->table_bytes = now->engine->table_bytes(now->group);
     }
     now->failed = !now->moment || !now->moment->count(now->sum, kCountBytes);
   };
@@ -227,13 +239,24 @@ void Scrubber::step_items() {
     if (now->failed || now->sum.after.empty()) {
       counting_.reset();
       if (!now->failed) counted(*now);
-    } else if (now->engine->metrics().applied_entries > now->applied_before + patience_) {
-      counting_.reset();
-      gave_up_ = true;
-      ++counters_.given_up;
+    } else {
+      end_costly_count();
     }
     spent(now->sum.bytes - before);
   });
+}
+
+void Scrubber::end_costly_count() {
+  const EngineMetrics metrics = counting_->engine->metrics();
+  const std::uint64_t growth = std::min(patience_ / patience_min_, kKeptGarbageGrowthMax);
+  const std::uint64_t kept_max =
+      growth * std::max(counting_->table_bytes / kKeptGarbageShare, kKeptGarbageBytesMin);
+  if (metrics.applied_entries <= counting_->applied_before + patience_ &&
+      metrics.garbage.deleted_bytes <= counting_->deleted_before + kept_max)
+    return;
+  counting_.reset();
+  gave_up_ = true;
+  ++counters_.given_up;
 }
 
 void Scrubber::counted(const Counting& all) {

@@ -7,7 +7,8 @@
 // A pass begins soon after the start and then now and then, and goes through all of it once. While
 // a group is counted, what is overwritten there keeps its place on the disk, and what was written
 // since is passed over: that costs time and counts no bytes, so time has a bound of its own. Where
-// too much is written meanwhile the count is given up, and the next pass has twice the patience.
+// too much is written or deleted meanwhile the count is given up, and the next pass allows twice as
+// much.
 #pragma once
 
 #include <cstdint>
@@ -76,6 +77,7 @@ class Scrubber {
   void step_table();
   void look_again(const std::string& path);
   void step_items();
+  void end_costly_count();
   void counted(const Counting& all);
   void spent(std::uint64_t bytes);
   void found(const std::string& what);

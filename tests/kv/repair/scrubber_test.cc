@@ -8,6 +8,7 @@
 
 #include <functional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "kv/cluster/identity/identity.h"
@@ -145,6 +146,27 @@ TEST_F(ScrubberTest, ManyWritesBesideACount_ItIsGivenUp_ThenHasMorePatience) {
     scrubber->tick(clock += std::chrono::milliseconds{200});
   EXPECT_EQ(scrubber->counters().passes, 2u);
   EXPECT_EQ(scrubber->counters().given_up, 1u) << looks - looks_before;
+}
+
+TEST_F(ScrubberTest, ManyBytesDeletedBesideACount_ItLetsThemGo_AndTheNextPassCounts) {
+  small = std::make_unique<test::SmallEngine>(std::vector<raft::NodeId>{1});
+  for (int i = 0; i < 40; ++i) small->put("item" + std::to_string(i), std::string(100'000, 'v'));
+  bool deleted = false;
+  beside = [&] {
+    if (scrubber->counters().bytes == 0 || std::exchange(deleted, true)) return;
+    for (int i = 0; i < 30; ++i)
+      small->apply({Operation::Kind::kRemove, "item" + std::to_string(i), {}});
+  };
+  pass();
+  EXPECT_EQ(scrubber->counters().given_up, 1u);
+  EXPECT_LT(scrubber->counters().bytes, 300'000u) << "it ends at once";
+  small->engine->flush([](const auto& point) { EXPECT_TRUE(point); });
+  clock += std::chrono::minutes{10};
+  for (int i = 0; i < 100 && scrubber->counters().passes == 1; ++i)
+    scrubber->tick(clock += std::chrono::milliseconds{200});
+  EXPECT_EQ(scrubber->counters().passes, 2u);
+  EXPECT_EQ(scrubber->counters().given_up, 1u);
+  EXPECT_GT(scrubber->counters().bytes, 1'000'000u);
 }
 
 TEST_F(ScrubberTest, TableThatIsBeingWritten_IsNoFind) {

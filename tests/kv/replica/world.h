@@ -37,8 +37,11 @@ class SmallEngine {
     EXPECT_TRUE(engine->create_group(kGroup, config, 1));
   }
   void put(const std::string& key, std::string value) {
+    apply({Operation::Kind::kPut, key, std::move(value)});
+  }
+  void apply(Operation operation) {
     Command command;
-    command.operations.push_back({Operation::Kind::kPut, key, std::move(value)});
+    command.operations.push_back(std::move(operation));
     ++index_;
     const Stamp stamp{index_ * 10, 0, 0};
     const std::vector<ApplyItem> items{
