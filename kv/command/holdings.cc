@@ -12,6 +12,16 @@ HoldingLimits holding_limits_of(const LimitOptions& options) {
   return limits;
 }
 
+HoldingLimits wanted_holding_limits(const LimitOptions& options, const HoldingLimits& in_force,
+                                    const HoldingAmounts& held) {
+  HoldingLimits wanted = holding_limits_of(options);
+  const std::uint64_t initial = HoldingLimits().answer_bytes;
+  if (wanted.answer_bytes == LimitOptions().answer_bytes_max && in_force.answer_bytes == initial &&
+      held[kHeldAnswerBytes] + held[kHeldSessionBytes] < initial / 4)
+    wanted.answer_bytes = initial;
+  return wanted;
+}
+
 void append_holding_limits(std::string& out, const HoldingLimits& limits) {
   for (const std::uint64_t most : limits.per_user) append_le(out, most);
   append_le(out, limits.answer_bytes);

@@ -74,6 +74,12 @@ struct HoldingLimits {
   friend bool operator==(const HoldingLimits&, const HoldingLimits&) = default;
 };
 [[nodiscard]] HoldingLimits holding_limits_of(const LimitOptions& options);
+/// Returns the limits that a leader wants for a partition. The default of `answer_bytes_max` is
+/// above that of the format, and takes its place only once a quarter of that is used. So a small
+/// partition needs no entry for it, at its start or after an election.
+[[nodiscard]] HoldingLimits wanted_holding_limits(const LimitOptions& options,
+                                                  const HoldingLimits& in_force,
+                                                  const HoldingAmounts& held);
 void append_holding_limits(std::string& out, const HoldingLimits& limits);
 [[nodiscard]] HoldingLimits read_holding_limits(ByteReader& in);
 

@@ -54,6 +54,7 @@ void warn_of_merged_bounds(const Services& parts, ReshardPlan& plan) {
   }
   if (share == 0) return;
   room[kHeldIdempotencyKeys] = parts.runtime.options().idempotency_keys_max;
+  room[kHeldAnswerBytes] = parts.runtime.options().limits.answer_bytes_max;
   const auto check = [&](std::uint64_t here, std::uint64_t most, const std::string& words,
                          const char* advice) {
     const auto each = static_cast<std::uint64_t>(static_cast<double>(here) / share / plan.to);

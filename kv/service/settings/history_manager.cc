@@ -30,7 +30,8 @@ std::optional<Command> holdings_task(const Engine& engine, raft::GroupId group,
                                      const NodeRuntime& runtime, std::uint64_t now_ms) {
   if (group == kMetadataGroup || engine.level(group) < kHoldingsLevel) return std::nullopt;
   const HoldingsReport held = engine.holdings(group, false);
-  const HoldingLimits wanted = holding_limits_of(runtime.options().limits);
+  const HoldingLimits wanted =
+      wanted_holding_limits(runtime.options().limits, held.limits, held.total);
   const bool expired = held.first_expiry_ms != 0 && now_ms > held.first_expiry_ms + kSweepAfterMs;
   if (!expired && !held.counting && held.limits == wanted) return std::nullopt;
   return holdings_command(wanted);
@@ -117,8 +118,10 @@ void HistoryManager::propose_limits(Replica& leader) {
   if (group == kMetadataGroup || !storage_.has_engine()) return;
   Duty& duty = duties_[group];
   if (duty.limits_in == leader.core().term() || levels_.agreed() < kHoldingsLevel) return;
-  const HoldingLimits wanted = holding_limits_of(runtime_.options().limits);
-  const bool in_force = storage_.engine().holdings(group, false).limits == wanted;
+  const HoldingsReport held = storage_.engine().holdings(group, false);
+  const HoldingLimits wanted =
+      wanted_holding_limits(runtime_.options().limits, held.limits, held.total);
+  const bool in_force = held.limits == wanted;
   // Until the leader serves, entries that it has yet to apply may still change the limits.
   if (in_force && !leader.serves() && wanted == HoldingLimits()) return;
   duty.limits_in = leader.core().term();

@@ -144,7 +144,7 @@ TEST(Options_Validate, Sizes_AreInRange) {
   EXPECT_EQ(refused(alone(), [](Options& o) { o.batch_bytes_max = 0; }), "batch_bytes_max");
   EXPECT_EQ(refused(alone(), [](Options& o) { o.batch_operations_max = 0; }),
             "batch_operations_max");
-  EXPECT_EQ(refused(alone(), [](Options& o) { o.idempotency_keys_max = 1u << 25; }),
+  EXPECT_EQ(refused(alone(), [](Options& o) { o.idempotency_keys_max = 1u << 30; }),
             "idempotency_keys_max");
 }
 

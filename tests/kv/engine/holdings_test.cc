@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "cairn/kv/options.h"
 #include "kv/command/holdings.h"
 #include "kv/command/lease_command.h"
 #include "kv/engine/engine.h"
@@ -208,6 +209,36 @@ TEST_F(HoldingsTest, CountOfAPrefixWithACounter_VisitsNoKey_AndUsageReadsInSteps
   EXPECT_FALSE(view->usage_step(kGroup, {.prefix = "q/k"}, so_far).value());
   EXPECT_TRUE(view->usage_step(kGroup, {.prefix = "q/k"}, so_far).value());
   EXPECT_EQ(so_far.usage.total.keys, 12'000u);
+}
+
+// The window and both bounds are a twenty-thousandth of their defaults.
+TEST_F(HoldingsTest, DefaultBounds_TakeTheHighestAdvertisedRate_OfOneUser) {
+  constexpr std::uint32_t kScale = 20'000, kPutsEachMs = 160;
+  const Options defaults;
+  const auto window_ms = static_cast<std::uint32_t>(defaults.idempotency_window.count() / kScale);
+  const std::uint32_t keys_max = defaults.idempotency_keys_max / kScale;
+  const std::uint64_t bytes_max = defaults.limits.answer_bytes_max / kScale;
+  raise_to(kFifthLevel);
+  run(holdings_command({.answer_bytes = bytes_max}));
+  for (std::uint32_t n = 0; n < 3 * window_ms / 2 * kPutsEachMs; ++n) {
+    const Command keyed = with_key(put("k", "v"), std::to_string(n), window_ms, keys_max);
+    ASSERT_FALSE(run(by_user(1, keyed), n % kPutsEachMs == 0 ? 1 : 0).error) << n;
+  }
+  EXPECT_EQ(held(1, kHeldIdempotencyKeys), window_ms * kPutsEachMs);
+  EXPECT_LT(held(1, kHeldIdempotencyKeys), keys_max * 8 / 10) << "nobody is warned";
+  EXPECT_LT(held(1, kHeldAnswerBytes), bytes_max * 8 / 10);
+}
+
+TEST(WantedHoldingLimits, DefaultForAnswers_IsProposedBeforeItIsNeeded_AndThenStays) {
+  const LimitOptions defaults;
+  HoldingAmounts held{};
+  EXPECT_EQ(wanted_holding_limits(defaults, {}, held), HoldingLimits());
+  EXPECT_EQ(wanted_holding_limits({.answer_bytes_max = 2ull << 30}, {}, held).answer_bytes,
+            2ull << 30);
+  held[kHeldAnswerBytes] = 256u << 20;
+  const HoldingLimits raised = wanted_holding_limits(defaults, {}, held);
+  EXPECT_EQ(raised.answer_bytes, defaults.answer_bytes_max);
+  EXPECT_EQ(wanted_holding_limits(defaults, raised, {}), raised);
 }
 
 }  // namespace

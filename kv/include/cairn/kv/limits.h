@@ -52,7 +52,7 @@ struct LimitOptions {
   /// the shared capacity are used, the rest is kept for those who hold little.
   Holdings held_per_user{};
   /// The capacity for the answers to idempotency keys. Users' sessions have as much again.
-  std::uint64_t answer_bytes_max = 1ull << 30;
+  std::uint64_t answer_bytes_max = 16ull << 30;
   /// The capacity for the names and values of locks.
   std::uint64_t lock_bytes_max = 256ull << 20;
 };

@@ -56,7 +56,7 @@ inline constexpr OptionRange kBatchOperationsMax{kCount, 1, 65'536};
 inline constexpr OptionRange kTimeout{kMilliseconds, 1, 10 * kMinute};
 // Commands carry the window as 32 bits of milliseconds.
 inline constexpr OptionRange kIdempotencyWindow{kMilliseconds, 1, kHour * 24 * 7};
-inline constexpr OptionRange kIdempotencyKeysMax{kCount, 0, 16'777'216};
+inline constexpr OptionRange kIdempotencyKeysMax{kCount, 0, 1'000'000'000};
 inline constexpr OptionRange kHistory{kMilliseconds, 0, kHour * 24 * 365};
 inline constexpr OptionRange kHistoryBytesMax{kBytes, kKiB, kTiB};
 inline constexpr OptionRange kWatchWindow{kMilliseconds, 0, kHour * 24 * 7};

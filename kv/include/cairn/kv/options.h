@@ -144,10 +144,10 @@ struct Options {
   /// How long a call waits for its answer unless it says otherwise.
   std::chrono::milliseconds timeout{5000};
   /// How long an answer is kept for a retry with the same idempotency key, by log time, and how
-  /// many such answers a partition holds at most. They are on disk; the default takes 5,000 a
+  /// many such answers a partition holds at most. They are on disk; the defaults take 160,000 a
   /// second.
   std::chrono::milliseconds idempotency_window{600'000};
-  std::uint32_t idempotency_keys_max = 4'000'000;
+  std::uint32_t idempotency_keys_max = 128'000'000;
   /// Limits of the native protocol's server.
   ClientDoorLimits client_limits{};
   /// Peer or client port beyond loopback without TLS: refused unless set.
