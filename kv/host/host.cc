@@ -102,7 +102,7 @@ Host::Host(Options options, std::shared_ptr<wal::FileSystem> files)
       files_(deferred_syncs_ ? deferred_syncs_ : std::move(files)),
       loop_(thread_name("loop"), [this](std::exception_ptr e) { broken(std::move(e)); }),
       log_(make_worker("log", Priority::kNormal, true)),
-      background_(make_worker("ldb", Priority::kBackground, true)),
+      background_(make_worker("ldb", Priority::kNormal, true)),
       apply_(make_worker("apply", Priority::kNormal, false)),
       read_(make_worker("read", Priority::kNormal, false)),
       scrub_(make_worker("scrub", Priority::kBackground, false)),
@@ -283,6 +283,7 @@ NodeSeams Host::seams() {
   seams.keeps_last_policy = true;
   seams.direct_reads = &direct_reads_;
   seams.may_compress = true;
+  seams.table_descriptors = table_descriptors_of(files_left());
   seams.log_level = log_level_;
   seams.add_warnings = [this](std::vector<NodeWarning>& out) { certificates_.add_warnings(out); };
   seams.reopen = [this] { reopen(); };

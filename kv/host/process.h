@@ -1,6 +1,7 @@
 // What the system says of this process.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <vector>
@@ -12,6 +13,11 @@ namespace cairn::kv {
 
 /// How many more files this process may open; where that cannot be told, enough.
 [[nodiscard]] std::size_t files_left();
+
+/// Returns how many of so many file descriptors a node may use for its tables.
+[[nodiscard]] constexpr std::size_t table_descriptors_of(std::size_t descriptors) {
+  return std::max<std::size_t>(descriptors / 8, 512);
+}
 
 /// Processor time, memory, files and start time, under the names that Prometheus' own clients use.
 void add_process_metrics(std::vector<Sample>& out);

@@ -61,6 +61,7 @@ cairn_library(kv_node
   ../service/txn/resolver.cc
   ../service/txn/transactions.cc
   ../service/write/conflict_queue.cc
+  ../service/write/write_pacer.cc
   ../service/write/writes.cc
   ../two_phase/coordinator.cc
   ../watch/change_record.cc
@@ -79,6 +80,7 @@ cairn_library(kv_node
   node_ticks.cc
   disk/background_sync.cc
   disk/disk_monitor.cc
+  disk/merge_pace.cc
   disk/node_directory.cc
   disk/recovery.cc
   members/admin_calls.cc
@@ -98,6 +100,7 @@ cairn_library(kv_node
   replication/backups.cc
   replication/compaction.cc
   replication/garbage_manager.cc
+  replication/merge_monitor.cc
   replication/upkeep.cc
   runtime/health_log.cc
   runtime/node_log.cc

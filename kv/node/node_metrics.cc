@@ -83,6 +83,8 @@ void add_disk_metrics(const NodeParts& parts, Samples& out) {
   if (parts.storage.has_log())
     add_log_metrics(parts.storage.wal().metrics(), parts.runtime.self(), out);
   if (parts.storage.has_engine()) add_engine_metrics(parts.storage.engine().metrics(), out);
+  out.gauge("cairn_merge_backlog_bytes", "what the overdue merges of tables have yet to write",
+            double(parts.merges.backlog_bytes()));
   out.gauge("cairn_quarantines", "folders of damaged or outdated data that were set aside",
             double(parts.directory.quarantined()));
 }
@@ -190,7 +192,8 @@ void add_replication_metrics(const NodeParts& parts, Samples& out) {
   out.counter("cairn_scrub_bytes_total", "bytes read again to find rot", scrub.bytes);
   out.counter("cairn_scrub_passes_total", "passes through log, tables and items", scrub.passes);
   out.counter("cairn_scrub_counts_given_up_total",
-              "counts of a partition's items that too many writes came in between", scrub.given_up);
+              "counts of a partition's items that too many writes or deletes came in between",
+              scrub.given_up);
   out.counter("cairn_scrub_finds_total", "damaged places that were found so", scrub.finds);
   out.counter("cairn_snapshots_installed_total", "snapshots installed from leaders",
               parts.inbox.counters().installed);

@@ -31,6 +31,7 @@
 #include "kv/node/peers/router.h"
 #include "kv/node/replication/backups.h"
 #include "kv/node/replication/compaction.h"
+#include "kv/node/replication/merge_monitor.h"
 #include "kv/node/replication/raft_driver.h"
 #include "kv/node/replication/upkeep.h"
 #include "kv/node/runtime/health_log.h"
@@ -102,6 +103,7 @@ struct NodeParts {
   RaftDriver driver{life, runtime, ticker, storage, replicas, links, round_trips, outbox, gossip};
   Upkeep upkeep{life, runtime, membership, disk, storage, disk_monitor, replicas, outbox};
   Compaction compaction{upkeep.compaction_needs()};
+  MergeMonitor merges{runtime, disk, storage, replicas, links, requests, router};
 
   // Joining the cluster, and changing its members, replicas and leaders.
   ReplicaManager replica_manager{life,     runtime, membership, routes, storage,

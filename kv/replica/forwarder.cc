@@ -230,7 +230,8 @@ void Forwarder::answered(raft::GroupId group, const std::shared_ptr<Call>& call,
   if (final || (answer && (!call->maybe_done || is_aborted(*answer)))) {
     const std::optional<Conflict> conflict = conflict_in(*answer);
     if (conflict && !is_step_of_commit(call->command))
-      rest(session, call, *conflict);
+      rest(session, call, still_undecided(leaders_.name_of(conflict->decider)),
+           conflict->kind == Conflict::Kind::kStalled ? kStalledRetryAfter : Micros{0});
     else
       finish(session, call, std::move(answer));
     number_waiting(group, session);
@@ -244,7 +245,11 @@ void Forwarder::answered(raft::GroupId group, const std::shared_ptr<Call>& call,
     call->maybe_done = true;
   } else if (error.code != Errc::kNoLeader && error.code != Errc::kShuttingDown &&
              error.code != Errc::kFenced && !call->maybe_done) {
-    finish(session, call, std::move(answer));  // a refusal that no other node would lift
+    // A leader holds a write only briefly for its merges. The rest of the timeout is spent here.
+    if (error.reason == ErrorReason::kMergeBacklog && !is_step_of_commit(call->command))
+      rest(session, call, error, Micros{0});
+    else
+      finish(session, call, std::move(answer));  // a refusal that no other node would lift
     number_waiting(group, session);
     return;
   }
@@ -255,13 +260,11 @@ void Forwarder::answered(raft::GroupId group, const std::shared_ptr<Call>& call,
 }
 
 /// The call gives its number up, so that the calls behind it are not held up.
-void Forwarder::rest(Session& session, const std::shared_ptr<Call>& call,
-                     const Conflict& conflict) {
+void Forwarder::rest(Session& session, const std::shared_ptr<Call>& call, Error why, Micros pause) {
   session.calls.erase(std::exchange(call->sequence, 0));
   ++call->attempt_id;
-  call->waits_for = conflict.decider;
-  call->rests_until = runtime_.now();
-  if (conflict.kind == Conflict::Kind::kStalled) call->rests_until += kStalledRetryAfter;
+  call->rests_for = std::move(why);
+  call->rests_until = runtime_.now() + pause;
   session.resting.push_back(call);
 }
 
@@ -269,7 +272,7 @@ void Forwarder::rest(Session& session, const std::shared_ptr<Call>& call,
 void Forwarder::wake_resting(Session& session, Micros now) {
   for (const auto& call : std::exchange(session.resting, {})) {
     if (now + kStalledRetryAfter >= call->deadline)
-      end(session, call, still_undecided(leaders_.name_of(call->waits_for)));
+      end(session, call, call->rests_for);
     else if (now < call->rests_until)
       session.resting.push_back(call);
     else

@@ -57,7 +57,7 @@ class Forwarder {
     std::size_t bytes = 0;
     Done done;  // null once it has ended
     Micros rests_until{0};
-    raft::GroupId waits_for = 0;  // decides the transaction whose lock it has met
+    Error rests_for{};  // what it is told if its time ends while it rests
   };
   struct Session {
     std::uint64_t client = 0;
@@ -71,7 +71,7 @@ class Forwarder {
     std::uint64_t next_sequence = 1;
     std::map<std::uint64_t, std::shared_ptr<Call>> calls;  // numbered, not ended
     std::deque<std::shared_ptr<Call>> unnumbered;          // wait for the session, or for room
-    std::vector<std::shared_ptr<Call>> resting;            // have met a lock, and have no number
+    std::vector<std::shared_ptr<Call>> resting;   // are to be sent again, and have no number
     std::vector<std::shared_ptr<Call>> stranded;  // await an answer in a session that has expired
     Micros used_at{0};
     std::size_t bytes = 0;
@@ -83,7 +83,7 @@ class Forwarder {
   void attempt(raft::GroupId group, Session& session, const std::shared_ptr<Call>& call);
   void answered(raft::GroupId group, const std::shared_ptr<Call>& call, std::uint64_t attempt_id,
                 Result<Answer> answer, raft::NodeId from);
-  void rest(Session& session, const std::shared_ptr<Call>& call, const Conflict& conflict);
+  void rest(Session& session, const std::shared_ptr<Call>& call, Error why, Micros pause);
   void wake_resting(Session& session, Micros now);
   void session_lost(raft::GroupId group, Session& session);
   /// Has a call of an expired session numbered anew, unless that could execute it twice.

@@ -90,7 +90,7 @@ class Leaders {
   /// Notes that `node` does not lead the group and points to `leader`, which may be nobody.
   virtual void redirected(raft::GroupId group, NodeNumber node, NodeNumber leader) = 0;
   /// Whether the replica here is no longer wanted, and its group may go on without it: it hears no
-  /// leader, or a wanted member leads.
+  /// leader, or a wanted member leads. Or whether it cannot apply as fast as its group writes.
   [[nodiscard]] virtual bool left_behind(raft::GroupId group) const = 0;
   /// Returns "partition 3", or nothing if there is no other partition to tell it from.
   [[nodiscard]] virtual std::string name_of(raft::GroupId /*group*/) const { return {}; }

@@ -48,6 +48,8 @@ enum class RequestKind : std::uint16_t {
   kKeepLead = 41,  // a group whose leadership an operator has moved to the receiver -> nothing
   // From feature level 6 on.
   kLoad = 47,  // LoadReport -> nothing: kv/node/peers/disk_load.h
+  // An older node refuses this one too, and then does not wait for the sender's merges.
+  kWriteRate = 52,  // WriteRateReport -> nothing: kv/node/replication/merge_monitor.h
 };
 
 struct WriteRequest {

@@ -106,6 +106,9 @@ struct NodeSeams {
   std::size_t commit_page_bytes = kCommitPageBytes;
   /// With Storage::kBackgroundSync it is `files`, and otherwise null.
   wal::DeferredSyncs* deferred_syncs = nullptr;
+  /// So many file descriptors may be used for the database's tables.
+  std::size_t table_descriptors = 512;
+  MergeTimer* merge_timer = nullptr;  // null but in the simulator
 };
 
 }  // namespace cairn::kv

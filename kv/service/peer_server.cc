@@ -259,6 +259,14 @@ bool serve_load(Services& parts, const PeerRequest& asked) {
   return true;
 }
 
+bool serve_write_rate(Services& parts, const PeerRequest& asked) {
+  const auto report = from_plain_form<WriteRateReport>(asked.body);
+  if (!report) return false;
+  parts.merges.heard(asked.reply.peer, *report);
+  asked.reply(AdminReply{});
+  return true;
+}
+
 bool serve_by_kind(Services& parts, const PeerRequest& asked) {
   switch (asked.kind) {
     case RequestKind::kWrite:
@@ -277,6 +285,8 @@ bool serve_by_kind(Services& parts, const PeerRequest& asked) {
       return serve_keep_lead(parts, asked);
     case RequestKind::kLoad:
       return serve_load(parts, asked);
+    case RequestKind::kWriteRate:
+      return serve_write_rate(parts, asked);
     case RequestKind::kRead:
       return serve_get(parts, asked);
     case RequestKind::kScan:

@@ -53,6 +53,8 @@ void add_limit_metrics(const Services& parts, Samples& out) {
             double(parts.quota_blocked_writes.size()));
   add_queue_refusals("log", parts.writes.refused().log, out);
   add_queue_refusals("proposals", parts.writes.refused().proposals, out);
+  add_queue_refusals("merges", parts.pacer.refused(), out);
+  parts.pacer.add_metrics(out);
 }
 
 void add_lease_metrics(const Services& parts, Samples& out) {

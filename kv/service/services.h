@@ -50,8 +50,9 @@ struct Services : NodeParts {
   AccessControl access{runtime, policy_needs(), policy_submit()};
   Gate gate{life, runtime, membership, routes, disk, access.rights};
   ConflictQueue conflicts{runtime, replicas, storage};
-  Writes writes{life,  runtime, membership, routes,    storage,   replicas,
-                links, levels,  router,     forwarder, conflicts, map_waits};
+  WritePacer pacer{runtime, ticker, replicas, merges};
+  Writes writes{life,   runtime, membership, routes,    storage, replicas, links,
+                levels, router,  forwarder,  conflicts, pacer,   map_waits};
   WriteRouter write_router{routes, writes, write_detours()};
 
   // Revisions, reads and watches.

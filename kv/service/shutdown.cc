@@ -19,6 +19,7 @@ constexpr Micros kRoomLook = std::chrono::milliseconds{1000};
 /// Ends all work, so that no caller is left waiting. It may be repeated. The order matters: a call
 /// that ends may hand its work to a later part, as a proposal does that is then forwarded.
 void end_all_calls(Services& parts, const Error& error) {
+  parts.pacer.end_all(error);
   parts.replicas.end_all(error);
   parts.conflicts.end_all(error);
   parts.quota_blocked_writes.end_all(error);

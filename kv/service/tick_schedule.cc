@@ -38,6 +38,8 @@ void expire_calls(Services& parts) {
   parts.closed_revisions.tick();
   parts.named_revisions.tick();
   parts.conflicts.tick();
+  parts.merges.tick();
+  parts.pacer.tick();
   parts.transfers.tick();
   parts.admin.tick();
   parts.resharder.tick();
@@ -49,7 +51,7 @@ bool has_waiting_calls(const Services& parts) {
          parts.requests.waited_for() || parts.all_partition_reads.waited_for() ||
          parts.closed_revisions.waited_for() || parts.named_revisions.waited_for() ||
          parts.conflicts.waited_for() || parts.transfers.waited_for() || parts.admin.waited_for() ||
-         parts.resharder.waited_for();
+         parts.resharder.waited_for() || parts.pacer.waited_for();
 }
 
 void maintain_without_disk(Services& parts) {

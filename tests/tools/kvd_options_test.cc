@@ -140,7 +140,7 @@ TEST_F(KvdOptionsTest, FewFiles_FewerConnections) {
   ASSERT_EQ(read({}), "");
   EXPECT_FALSE(fit_connections(16'384, options_));
   EXPECT_EQ(options_.http.connections_max, 10'000u);
-  EXPECT_EQ(options_.http.watchers_max, 16'384u - 600 - 128 - 10'000);
+  EXPECT_EQ(options_.http.watchers_max, 16'384u - 16'384 / 8 - 88 - 128 - 10'000);
   const auto told = fit_connections(4096, options_);
   ASSERT_TRUE(told);
   EXPECT_NE(told->find("4096"), std::string::npos) << *told;

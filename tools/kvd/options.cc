@@ -6,6 +6,7 @@
 
 #include "cairn/http/option_ranges.h"
 #include "http/server/option_rows.h"
+#include "kv/host/process.h"
 #include "net/ip_network.h"
 #include "tools/kvd/etcd.h"
 #include "tools/kvd/flags.h"
@@ -135,14 +136,15 @@ std::optional<std::string> share_tls_with_peers(const Settings& settings, kv::Op
 }  // namespace
 
 std::optional<std::string> fit_connections(std::size_t files_max, KvdOptions& options) {
-  constexpr std::size_t kOwnFiles = 600;  // log, tables, peers
+  constexpr std::size_t kOwnFiles = 88;  // log, peers
   constexpr std::size_t kFilesOfThread = 5;
   constexpr std::size_t kRefusedFiles = 2 * 64;  // connections that are told there are too many
   std::size_t& http = options.http.connections_max;
   std::size_t& native = options.store.client_limits.connections_max;
   const std::size_t etcd = options.store.etcd.empty() ? 0 : http;
   const std::size_t wanted = http + etcd + (options.store.client.empty() ? 0 : native);
-  const std::size_t own = kOwnFiles + kFilesOfThread * options.http.io_threads;
+  const std::size_t own =
+      kOwnFiles + kv::table_descriptors_of(files_max) + kFilesOfThread * options.http.io_threads;
   const std::size_t room = files_max - std::min(files_max / 2, own);
   const std::size_t files = std::max<std::size_t>(room - std::min(room / 2, kRefusedFiles), 1);
   // Watchers get the files that other connections leave over, but at least a fifth of all.

@@ -18,8 +18,11 @@ class DiskGuard {
  public:
   explicit DiskGuard(std::uint64_t segment_bytes) : segment_bytes_(segment_bytes) {}
 
-  /// What is there, and what LevelDB holds: bytes not yet flushed, bytes of tables.
-  void seen(const DiskSpace& space, std::uint64_t unflushed_bytes, std::uint64_t table_bytes) {
+  /// What is there, and what LevelDB holds: bytes not yet flushed, bytes of tables, and those of
+  /// them that the merge of level 0 takes.
+  void seen(const DiskSpace& space, std::uint64_t unflushed_bytes, std::uint64_t table_bytes,
+            std::uint64_t level0_merge_bytes = 0) {
+    level0_merge_ = level0_merge_bytes;
     space_ = space;
     unflushed_ = unflushed_bytes;
     tables_ = table_bytes;
@@ -74,11 +77,12 @@ class DiskGuard {
     const std::uint64_t kept = line_ + std::min(kClientRoomMax, space_.total / 32);
     return low_ ? 0 : space_.free - std::min(space_.free, kept);
   }
-  /// With so much free the size of the tables makes no difference.
+  /// With so much free, only the tables of the first two levels make a difference.
   [[nodiscard]] static bool ample(const DiskSpace& space) { return space.free > kAmple; }
 
  private:
   static constexpr std::uint64_t kReserveMax = 64ull << 20;
+  /// LevelDB bounds its merges below level 0 to 25 tables.
   static constexpr std::uint64_t kCompactionMax = 256ull << 20;
   static constexpr std::uint64_t kClientRoomMax = 256ull << 20;
   static constexpr std::uint64_t kUnflushedMin = 8ull << 20;
@@ -92,7 +96,9 @@ class DiskGuard {
     const std::uint64_t segment = std::min(segment_bytes_, space_.total / 8);
     const std::uint64_t flush = unflushed_ + unflushed_ / 2;
     // What a flush makes will be part of the next compaction.
-    const std::uint64_t compaction = std::min(tables_ + unflushed_, kCompactionMax);
+    const std::uint64_t of_level0 = level0_merge_ + unflushed_;
+    const std::uint64_t compaction =
+        of_level0 > kCompactionMax ? of_level0 : std::min(tables_ + unflushed_, kCompactionMax);
     kept_ = reserve + segment + flush;
     line_ = reserve + segment + flush + compaction;
     merge_ = flush + compaction;
@@ -105,7 +111,7 @@ class DiskGuard {
   const std::uint64_t segment_bytes_;
   DiskSpace space_;
   std::uint64_t unflushed_ = 0;
-  std::uint64_t tables_ = 0;
+  std::uint64_t tables_ = 0, level0_merge_ = 0;
   std::uint64_t kept_ = 0;
   std::uint64_t line_ = 0, merge_ = 0;
   int roomy_looks_ = 0;

@@ -4,6 +4,8 @@
 #include <string>
 #include <utility>
 
+#include "kv/storage/merge_backlog.h"
+
 namespace cairn::kv {
 namespace {
 
@@ -49,14 +51,14 @@ void DiskMonitor::look() {
 }
 
 void DiskMonitor::seen(const DiskSpace& space, std::uint64_t table_bytes) {
-  disk_.seen(space, storage_.engine().metrics().unflushed_bytes, table_bytes);
+  disk_.seen(space, storage_.engine().metrics().unflushed_bytes, table_bytes,
+             storage_.engine().backlog().level0_merge_bytes);
   // Each flush lets the log be cut further.
   if (disk_.low() && !life_.withdrawn() &&
       storage_.engine().metrics().unflushed_bytes > kLowFlushBytes)
     storage_.start_flush();
   if (disk_.low() == was_low_) return;
   was_low_ = disk_.low();
-  storage_.engine().hurry(disk_.low());
   if (disk_.low())
     runtime_.log(LogLine::Level::kError,
                  "the disk is nearly full: writes are refused, deletes are not");

@@ -106,6 +106,9 @@ Result<void> NodeStorage::open_engine(std::uint64_t cluster_id, FeatureLevel off
   engine_options.block_cache_bytes = std::min(options.memory_bytes / 4, kBlockCacheMax);
   engine_options.record_cache_bytes = engine_options.block_cache_bytes;
   engine_options.metadata_table_bytes = options.memory_bytes / 8;
+  engine_options.open_files_max = open_tables_within(
+      options.memory_bytes / 2, seams.table_descriptors, engine_options.write_buffer_bytes);
+  engine_options.merge_timer = seams.merge_timer;
   engine_options.feature_level = offered;
   if (may_compress()) engine_options.compression = TableCompression::kOnceAllowed;
   open_event_log(cluster_id);

@@ -37,8 +37,10 @@ void Router::redirected(raft::GroupId group, NodeNumber node, NodeNumber leader)
 /// Once a wanted member leads, it may remove this one at any moment, and then answers it no more.
 bool Router::left_behind(raft::GroupId group) const {
   const Replica* here = replicas_.find(group);
-  if (here == nullptr || here->leads() || membership_.wants(group)) return false;
+  if (here == nullptr || here->leads()) return false;
   const raft::NodeId leader = here->core().leader();
+  if (outrun_ && here->caught_up() && leader != raft::kNobody) return true;
+  if (membership_.wants(group)) return false;
   return leader == raft::kNobody || membership_.record().wants(group, leader);
 }
 

@@ -32,6 +32,8 @@ class Router final : public Leaders {
   [[nodiscard]] bool take_wide_sessions() const override;
   bool send_write(NodeNumber to, raft::GroupId group, const std::string& command, Micros deadline,
                   Written done) override;
+  /// While this is set, the followers here count as left behind, so their leaders get their reads.
+  void set_outrun(bool outrun) { outrun_ = outrun; }
 
  private:
   bool propose_here(raft::GroupId group, const std::string& command, Micros deadline, Written done);
@@ -42,6 +44,7 @@ class Router final : public Leaders {
   const PeerLinks& links_;
   PeerRequests& requests_;
   FeatureLevels& levels_;
+  bool outrun_ = false;
 };
 
 }  // namespace cairn::kv

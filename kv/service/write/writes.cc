@@ -39,6 +39,23 @@ void Writes::submit(raft::GroupId group, Command&& command, Micros deadline,
     repeat_if_moved(group, command, deadline, done);
   if (command.epoch == 0) command.epoch = routes_.epoch();
   keep_answer(command);
+  const Replica* const here = replicas_.find(group);
+  const auto cost =
+      here != nullptr && here->leads() ? pacer_.must_wait(*here, command) : std::nullopt;
+  if (!cost) return propose(group, std::move(command), deadline, std::move(done));
+  using Wait = WritePacer::Wait;
+  const bool brief = command.session.client != 0 || is_step_of_commit(command);
+  pacer_.hold(group, *cost, brief ? Wait::kBrief : Wait::kUntilDeadline, deadline,
+              [this, group, deadline, command = std::move(command),
+               done = std::move(done)](std::optional<Error> refused) mutable {
+                if (!refused) refused = refuse_changes(life_, membership_);
+                if (refused) return done(std::move(*refused));
+                propose(group, std::move(command), deadline, std::move(done));
+              });
+}
+
+void Writes::propose(raft::GroupId group, Command&& command, Micros deadline,
+                     Callback<Answer>&& done) {
   Replica* r = replicas_.find(group);
   if (auto refused = levels_.admit(command, r)) return done(std::move(*refused));
   if (r == nullptr || !r->leads()) {
@@ -78,6 +95,20 @@ void Writes::repeat_if_moved(raft::GroupId group, const Command& command, Micros
 void Writes::serve_peer(NodeNumber from, std::uint64_t id, const WriteRequest& write,
                         const Command& command, Micros deadline) {
   runtime_.cluster_clock().saw(write.after);
+  const Replica* const here = replicas_.find(write.group);
+  const auto cost =
+      here != nullptr && here->leads() ? pacer_.must_wait(*here, command) : std::nullopt;
+  if (!cost) return propose_for_peer(from, id, write, command, deadline);
+  pacer_.hold(write.group, *cost, WritePacer::Wait::kBrief, deadline,
+              [=, this](std::optional<Error> refused) {
+                if (!refused) refused = refuse_changes(life_, membership_);
+                if (refused) return reply(from, id, Refusal{std::move(*refused), 0});
+                propose_for_peer(from, id, write, command, deadline);
+              });
+}
+
+void Writes::propose_for_peer(NodeNumber from, std::uint64_t id, const WriteRequest& write,
+                              const Command& command, Micros deadline) {
   Replica* r = replicas_.find(write.group);
   if (r == nullptr || !r->leads())
     return reply(

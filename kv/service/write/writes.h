@@ -18,6 +18,7 @@
 #include "kv/replica/routes.h"
 #include "kv/replica/rpc.h"
 #include "kv/service/write/conflict_queue.h"
+#include "kv/service/write/write_pacer.h"
 
 namespace cairn::kv {
 
@@ -34,7 +35,7 @@ class Writes {
   Writes(const Lifecycle& life, NodeRuntime& runtime, const Membership& membership,
          const Routes& routes, NodeStorage& storage, const ReplicaSet& replicas, PeerLinks& links,
          FeatureLevels& levels, Router& router, Forwarder& forwarder, ConflictQueue& conflicts,
-         MapWaits& map_waits)
+         WritePacer& pacer, MapWaits& map_waits)
       : life_(life),
         runtime_(runtime),
         membership_(membership),
@@ -46,6 +47,7 @@ class Writes {
         router_(router),
         forwarder_(forwarder),
         conflicts_(conflicts),
+        pacer_(pacer),
         map_waits_(map_waits) {}
 
   /// A command without an epoch gets that of the present map. One that concerns_all_partitions()
@@ -57,6 +59,10 @@ class Writes {
   [[nodiscard]] const Refused& refused() const { return refused_; }
 
  private:
+  /// These two go on with a write that need not wait for merges, or has done so.
+  void propose(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer>&& done);
+  void propose_for_peer(NodeNumber from, std::uint64_t id, const WriteRequest& write,
+                        const Command& command, Micros deadline);
   void repeat_if_moved(raft::GroupId group, const Command& command, Micros deadline,
                        Callback<Answer>& done);
   /// Says for how long the answer to a command with an idempotency key is kept for repeats.
@@ -86,6 +92,7 @@ class Writes {
   Router& router_;
   Forwarder& forwarder_;
   ConflictQueue& conflicts_;
+  WritePacer& pacer_;
   MapWaits& map_waits_;
 
   Refused refused_;

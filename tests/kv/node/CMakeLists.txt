@@ -24,6 +24,7 @@ cairn_test(kv_node_test
     health_log_test.cc
     log_commits_test.cc
     log_write_batcher_test.cc
+    merge_pace_test.cc
     node_log_test.cc
     parts_test.cc
     prefix_delete_test.cc

@@ -88,6 +88,15 @@ TEST(DiskGuard, LargeDisk_KeepsABoundedReserve) {
   EXPECT_TRUE(guard.low());
 }
 
+TEST(DiskGuard, LargeLevel0_MustFitASecondTime) {
+  DiskGuard guard(64 * kMiB);
+  guard.seen({2'054 * kMiB, 1'000'000 * kMiB}, 10 * kMiB, 0, 1'900 * kMiB);
+  EXPECT_FALSE(guard.low());
+  guard.seen({1'900 * kMiB, 1'000'000 * kMiB}, 10 * kMiB, 0, 1'900 * kMiB);
+  EXPECT_TRUE(guard.low());
+  EXPECT_FALSE(guard.lets_merge());
+}
+
 TEST(DiskGuard, Start_NeedsASegmentAndTheFlushOfWhatItBringsBack) {
   DiskGuard guard(4 * kMiB);
   EXPECT_TRUE(guard.lets_start()) << "nothing is known against it";

@@ -32,6 +32,24 @@ TEST_F(ForwarderTest, First_OpensASession_ThenNumbersFromOne) {
   EXPECT_EQ(take().command.session.acknowledged, 2u);
 }
 
+TEST_F(ForwarderTest, RefusedForMerges_IsSentAgain_AndToldSoBeforeItsDeadline) {
+  open_session();
+  const Write a = write("a", seconds(2));
+  std::uint64_t attempts = 0;
+  while (!a->ended() && !sent_.empty()) {
+    const Sent sent = take();
+    ++attempts;
+    EXPECT_EQ(sent.command.session.acknowledged, attempts) << "it holds no number meanwhile";
+    pass(milliseconds(440));
+    sent.done(Error(Errc::kOverloaded).because(ErrorReason::kMergeBacklog), sent.to);
+    pass(milliseconds(20));
+  }
+  EXPECT_EQ(attempts, 4u);
+  ASSERT_TRUE(a->ended());
+  EXPECT_EQ(a->code(), Errc::kOverloaded);
+  EXPECT_EQ(a->committed(), Committed::kNo);
+}
+
 TEST_F(ForwarderTest, Opening_ReplyLost_IsTriedAgainUnderTheSameId) {
   const Write a = write("a");
   const Sent lost = take();

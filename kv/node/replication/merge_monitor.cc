@@ -1,0 +1,110 @@
+#include "kv/node/replication/merge_monitor.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <functional>
+#include <utility>
+#include <vector>
+
+namespace cairn::kv {
+namespace {
+
+constexpr Micros kRateToldEvery = std::chrono::milliseconds{50};
+/// A peer that freezes or is cut off must not hold the writers back for longer.
+constexpr Micros kRateHoldsFor = std::chrono::seconds{1};
+constexpr double kWritesAveragedOverSeconds = 0.2;
+
+}  // namespace
+
+void MergeMonitor::count(std::uint64_t bytes) {
+  constexpr std::uint64_t kLooksPerBuffer = 8;
+  if (counted_since_tick_ >= write_buffer_bytes(runtime_.options()) / kLooksPerBuffer) tick();
+  counted_since_tick_ += bytes;
+}
+
+void MergeMonitor::tick() {
+  counted_since_tick_ = 0;
+  if (!storage_.has_engine()) return;
+  const Micros now = runtime_.now();
+  std::erase_if(peers_,
+                [now](const auto& peer) { return now - peer.second.heard_at > kRateHoldsFor; });
+  const MergeBacklog backlog = storage_.engine().backlog();
+  backlog_bytes_ = backlog.pending_bytes;
+  own_rate_ = pace_.update(backlog, now);
+  if (own_rate_ || told_limit_) {
+    const std::set<NodeNumber> leaders = leaders_of_partitions();
+    if (own_rate_) *own_rate_ /= std::max<std::size_t>(leaders.size(), 1);
+    measure_writes(now);
+    tell(leaders, now);
+  }
+  // Merges rest only while nobody is near the limit. On a full disk they free the space.
+  const bool near_limit = own_rate_ && 2 * written_per_second_ >= static_cast<double>(*own_rate_);
+  storage_.engine().hurry(near_limit || disk_.low());
+  outrun_ = own_rate_ == std::uint64_t{0} || (outrun_ && !storage_.apply().idle());
+  router_.set_outrun(outrun_);
+}
+
+std::set<NodeNumber> MergeMonitor::leaders_of_partitions() const {
+  std::set<NodeNumber> leaders;
+  for (const auto& [group, replica] : replicas_)
+    if (group != kMetadataGroup && replica->core().leader() != raft::kNobody)
+      leaders.insert(node_of(replica->core().leader()));
+  return leaders;
+}
+
+void MergeMonitor::measure_writes(Micros now) {
+  const std::uint64_t total = storage_.engine().metrics().written_bytes;
+  const auto written = static_cast<double>(total - std::exchange(written_bytes_, total));
+  const double seconds =
+      std::chrono::duration<double>(now - std::exchange(measured_at_, now)).count();
+  written_per_second_ = (written_per_second_ * kWritesAveragedOverSeconds + written) /
+                        (kWritesAveragedOverSeconds + seconds);
+}
+
+/// A report that is lost is not repeated: the next one follows, or the last one expires.
+void MergeMonitor::tell(const std::set<NodeNumber>& leaders, Micros now) {
+  if (own_rate_ && told_limit_ && now - told_at_ < kRateToldEvery) return;
+  told_at_ = now;
+  told_limit_ = own_rate_.has_value();
+  const WriteRateReport report{own_rate_, leaders.contains(runtime_.self())};
+  for (const NodeNumber leader : leaders)
+    if (leader != runtime_.self())
+      (void)calls_.try_request(leader, net::Channel::kControl, RequestKind::kWriteRate,
+                               to_plain_form(report), now + kRateHoldsFor,
+                               [](const std::optional<RpcReply>&) {});
+}
+
+void MergeMonitor::heard(NodeNumber from, const WriteRateReport& report) {
+  if (report.bytes_per_second)
+    peers_[from] = {*report.bytes_per_second, report.leads, runtime_.now()};
+  else
+    peers_.erase(from);
+}
+
+std::optional<WriteLimit> MergeMonitor::limit_of(const Replica& leader) const {
+  std::optional<WriteLimit> lowest;
+  const auto need = [&lowest](const WriteLimit& limit) {
+    if (!lowest || limit.bytes_per_second < lowest->bytes_per_second) lowest = limit;
+  };
+  if (own_rate_) need({*own_rate_, runtime_.self()});
+  if (peers_.empty()) return lowest;
+  const std::vector<raft::NodeId>& voters = leader.core().config().voters;
+  std::size_t missing = voters.size() / 2 + 1;  // to a majority, of nodes without a limit
+  std::vector<WriteLimit> limited;
+  for (const raft::NodeId voter : voters) {
+    const NodeNumber node = node_of(voter);
+    if (!links_.answers(node)) continue;
+    const auto peer = peers_.find(node);
+    if (peer != peers_.end() && peer->second.leads) need({peer->second.bytes_per_second, node});
+    if (peer != peers_.end())
+      limited.push_back({peer->second.bytes_per_second, node});
+    else if (missing > 0)
+      --missing;
+  }
+  std::ranges::stable_sort(limited, std::greater(), &WriteLimit::bytes_per_second);
+  if (missing > 0 && missing <= limited.size()) need(limited[missing - 1]);
+  return lowest;
+}
+
+}  // namespace cairn::kv

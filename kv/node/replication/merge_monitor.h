@@ -1,0 +1,92 @@
+// Knows how fast the databases of this node and of its followers can take writes. A node whose
+// merges are behind tells the leaders of its replicas, and a leader goes by the nodes that it
+// needs.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+
+#include "kv/command/plain_form.h"
+#include "kv/node/disk/disk_guard.h"
+#include "kv/node/disk/merge_pace.h"
+#include "kv/node/disk/node_storage.h"
+#include "kv/node/peers/peer_links.h"
+#include "kv/node/peers/replica_set.h"
+#include "kv/node/peers/router.h"
+#include "kv/node/runtime/node_runtime.h"
+#include "kv/replica/roles.h"
+
+namespace cairn::kv {
+
+/// The body of RequestKind::kWriteRate.
+struct WriteRateReport {
+  std::optional<std::uint64_t> bytes_per_second{};  // for each leader; none: there is no limit
+  bool leads = false;                               // The sender leads a partition.
+  friend void plain_fields(auto& f, OfType<WriteRateReport> auto& x) {
+    f(x.bytes_per_second, x.leads);
+  }
+};
+
+struct WriteLimit {
+  std::uint64_t bytes_per_second = 0;
+  NodeNumber node = 0;  // whose merges set it
+};
+
+class MergeMonitor {
+ public:
+  MergeMonitor(NodeRuntime& runtime, const DiskGuard& disk, NodeStorage& storage,
+               const ReplicaSet& replicas, const PeerLinks& links, PeerCalls& calls, Router& router)
+      : runtime_(runtime),
+        disk_(disk),
+        storage_(storage),
+        replicas_(replicas),
+        links_(links),
+        calls_(calls),
+        router_(router),
+        pace_(write_buffer_bytes(runtime.options())) {}
+
+  /// Call it every few hundredths of a second while anything is written.
+  void tick();
+  /// Notes a write that is about to be proposed. Writers can fill a small buffer between two ticks.
+  void count(std::uint64_t bytes);
+  void heard(NodeNumber from, const WriteRateReport& report);
+
+  /// Returns the limit for all writes of this node, as a group that it leads has to keep it. The
+  /// group needs this node and a majority. It also needs each member that leads another partition,
+  /// since a blocked apply thread would stop that one.
+  [[nodiscard]] std::optional<WriteLimit> limit_of(const Replica& leader) const;
+  [[nodiscard]] std::uint64_t backlog_bytes() const { return backlog_bytes_; }
+  /// Says whether other nodes write faster than the replicas here can apply.
+  [[nodiscard]] bool is_outrun() const { return outrun_; }
+
+ private:
+  struct PeerRate {
+    std::uint64_t bytes_per_second = 0;
+    bool leads = false;
+    Micros heard_at{0};
+  };
+
+  [[nodiscard]] std::set<NodeNumber> leaders_of_partitions() const;
+  void measure_writes(Micros now);
+  void tell(const std::set<NodeNumber>& leaders, Micros now);
+
+  NodeRuntime& runtime_;
+  const DiskGuard& disk_;
+  NodeStorage& storage_;
+  const ReplicaSet& replicas_;
+  const PeerLinks& links_;
+  PeerCalls& calls_;
+  Router& router_;
+
+  MergePace pace_;
+  std::optional<std::uint64_t> own_rate_;  // for each leader
+  std::map<NodeNumber, PeerRate> peers_;   // those that have a limit
+  std::uint64_t backlog_bytes_ = 0, written_bytes_ = 0, counted_since_tick_ = 0;
+  double written_per_second_ = 0;
+  Micros measured_at_{0}, told_at_{0};
+  bool told_limit_ = false, outrun_ = false;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,180 @@
+#include "kv/service/write/write_pacer.h"
+
+#include <algorithm>
+#include <chrono>
+#include <string>
+#include <utility>
+
+#include "kv/command/commit_command.h"
+#include "kv/replica/errors.h"
+#include "kv/requests/range_rules.h"
+
+namespace cairn::kv {
+namespace {
+
+constexpr std::size_t kPacedWritesMax = 65'536;
+constexpr std::uint64_t kPacedBytesMax = 64u << 20;
+/// A node or a client sends a write again after a second without an answer.
+constexpr Micros kBriefWaitMax = std::chrono::milliseconds{500};
+/// A write that enters the log later before its deadline might end with an unknown outcome.
+constexpr Micros kLeftForCommit = std::chrono::milliseconds{500};
+/// Writers may be ahead of the rate by this much, which must span a tick.
+constexpr double kBurstSeconds = 0.04;
+/// An item takes about so much of the write buffer besides its key and its value.
+constexpr std::uint64_t kRecordOverheadBytes = 128;
+
+bool changes_items(const Command& command) {
+  if (command.kind == CommandKind::kTable)
+    return is_range_txn(command) || (is_commit_command(command) && !ends_transactions(command));
+  return command.kind == CommandKind::kWrite || command.kind == CommandKind::kTxn ||
+         command.kind == CommandKind::kRemovePrefix;
+}
+
+/// An estimate is enough, since the limit follows what the write buffer really takes.
+std::uint64_t cost_of(const Command& command) {
+  std::uint64_t bytes = command.record.size() + command.txn.bytes();
+  for (const Operation& op : command.operations) bytes += op.key.size() + op.value.size();
+  const std::size_t records =
+      std::max<std::size_t>(command.operations.size() + command.txn.members(), 1) +
+      (command.idempotency_key.empty() ? 0 : 2);
+  return bytes + records * kRecordOverheadBytes;
+}
+
+bool has_credit(double debt, double bytes_per_second) {
+  return debt < bytes_per_second * kBurstSeconds;
+}
+
+std::string merges_are_behind(NodeNumber node) {
+  return "node " + std::to_string(node) + " cannot merge its tables as fast as they are written";
+}
+
+}  // namespace
+
+double WritePacer::share_of(const WriteLimit& limit) const {
+  return static_cast<double>(limit.bytes_per_second) / static_cast<double>(queues_.size());
+}
+
+std::optional<std::uint64_t> WritePacer::must_wait(const Replica& leader, const Command& command) {
+  if (!changes_items(command)) return std::nullopt;
+  const std::uint64_t cost = cost_of(command);
+  merges_.count(cost);
+  const std::optional<WriteLimit> limit = merges_.limit_of(leader);
+  if (!limit && !queues_.contains(leader.group())) return std::nullopt;
+  if (queues_.empty()) ticked_at_ = runtime_.now();
+  ticker_.wake_after(1);
+  Queue& queue = queues_[leader.group()];
+  if (!queue.empty() || (limit && !has_credit(queue.debt, share_of(*limit)))) return cost;
+  queue.debt += static_cast<double>(cost);
+  return std::nullopt;
+}
+
+void WritePacer::hold(raft::GroupId group, std::uint64_t cost, Wait wait, Micros deadline,
+                      Resume resume) {
+  const Micros now = runtime_.now();
+  if (size_ >= kPacedWritesMax || bytes_ >= kPacedBytesMax) {
+    ++refused_;
+    refused_at_ = now;
+    return resume(overloaded("too many writes wait for the merges of tables: write more slowly"));
+  }
+  Micros until = deadline - std::min(kLeftForCommit, (deadline - now) / 2);
+  if (wait == Wait::kBrief) until = std::min(until, now + kBriefWaitMax);
+  queues_[group].held[static_cast<std::size_t>(wait)].push_back({cost, until, std::move(resume)});
+  ++size_;
+  ++delayed_;
+  bytes_ += cost;
+}
+
+void WritePacer::release(raft::GroupId group, Queue& queue, double seconds,
+                         std::vector<Held>& released) {
+  const Replica* const leader = replicas_.find(group);
+  const auto limit =
+      leader != nullptr && leader->leads() ? merges_.limit_of(*leader) : std::nullopt;
+  const double rate = limit ? share_of(*limit) : 0;
+  queue.debt = limit ? std::max(queue.debt - rate * seconds, 0.0) : 0;
+  if (limit && !queue.empty()) {
+    last_limit_ = *limit;
+    waited_at_ = runtime_.now();
+  }
+  while (!queue.empty() && (!limit || has_credit(queue.debt, rate))) {
+    std::deque<Held>& next = queue.held[queue.turn++ % queue.held.size()];
+    if (next.empty()) continue;
+    if (limit) queue.debt += static_cast<double>(next.front().cost);
+    released.push_back(std::move(next.front()));
+    next.pop_front();
+  }
+}
+
+/// The writes are resumed last, because their callbacks may bring new ones.
+void WritePacer::tick() {
+  const Micros now = runtime_.now();
+  const double seconds =
+      std::chrono::duration<double>(now - std::exchange(ticked_at_, now)).count();
+  std::vector<Held> released, late;
+  for (auto& [group, queue] : queues_) {
+    release(group, queue, seconds, released);
+    for (std::deque<Held>& held : queue.held) {
+      for (Held& write : held)
+        if (write.until <= now) late.push_back({write.cost, write.until, std::move(write.resume)});
+      std::erase_if(held, [now](const Held& write) { return write.until <= now; });
+    }
+  }
+  std::erase_if(queues_,
+                [](const auto& one) { return one.second.empty() && one.second.debt == 0; });
+  for (const std::vector<Held>* ended : {&released, &late}) {
+    size_ -= ended->size();
+    for (const Held& write : *ended) bytes_ -= write.cost;
+  }
+  refused_ += late.size();
+  if (!late.empty()) refused_at_ = now;
+  log_changes(now);
+  for (const Held& write : released) write.resume(std::nullopt);
+  for (const Held& write : late)
+    write.resume(overloaded(merges_are_behind(last_limit_.node) + ": write more slowly")
+                     .because(ErrorReason::kMergeBacklog));
+}
+
+void WritePacer::end_all(const Error& error) {
+  size_ = bytes_ = 0;
+  for (const auto& [group, queue] : std::exchange(queues_, {}))
+    for (const std::deque<Held>& held : queue.held)
+      for (const Held& write : held) write.resume(error);
+}
+
+bool WritePacer::is_recent(const std::optional<Micros>& time) const {
+  return time && runtime_.now() - *time < std::chrono::seconds{2};
+}
+
+void WritePacer::log_changes(Micros now) {
+  if (!slowed_.look(is_recent(waited_at_), now)) return;
+  if (slowed_.value())
+    runtime_.write({LogLine::Level::kWarning,
+                    "writes are slowed down, because " + merges_are_behind(last_limit_.node),
+                    "writes_slowed"});
+  else
+    runtime_.write({LogLine::Level::kInfo, "writes no longer wait for merges", "writes_resumed"});
+}
+
+void WritePacer::add_warnings(std::vector<NodeWarning>& warnings) const {
+  constexpr const char* kAdvice = ": write less, or give that node a faster disk or more memory";
+  const auto backlog = [this] {
+    return " (the merge backlog here is " + std::to_string(merges_.backlog_bytes() >> 20) + " MiB)";
+  };
+  const bool refuses = is_recent(refused_at_);
+  if (refuses || (slowed_.value() && is_recent(waited_at_)))
+    warnings.push_back({"writes are slowed down to " +
+                            std::to_string(last_limit_.bytes_per_second >> 10) + " KiB/s" +
+                            (refuses ? " and some are refused" : "") + ", because " +
+                            merges_are_behind(last_limit_.node) + backlog() + kAdvice,
+                        refuses});
+  else if (merges_.is_outrun() && merges_.backlog_bytes() != 0)
+    warnings.push_back({merges_are_behind(runtime_.self()) + backlog() + kAdvice});
+}
+
+void WritePacer::add_metrics(Samples& out) const {
+  out.gauge("cairn_merge_writes_waiting", "writes that wait here for the merges of tables",
+            static_cast<double>(size_));
+  out.counter("cairn_merge_writes_delayed_total",
+              "writes that had to wait for the merges of tables", delayed_);
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,86 @@
+// Holds the writes of the partitions that this node leads to the rate that their replicas can merge
+// (kv/node/replication/merge_monitor.h). A write waits here before it enters the log, so one whose
+// time runs out is refused as not committed. Event loop only.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "cairn/kv/error.h"
+#include "cairn/kv/status.h"
+#include "kv/command/command.h"
+#include "kv/node/peers/replica_set.h"
+#include "kv/node/replication/merge_monitor.h"
+#include "kv/node/runtime/node_runtime.h"
+#include "kv/node/runtime/samples.h"
+#include "kv/node/runtime/steady.h"
+#include "kv/node/runtime/ticker.h"
+
+namespace cairn::kv {
+
+class WritePacer {
+ public:
+  /// A wait is brief if its sender would take a longer silence for a lost request, or holds locks.
+  enum class Wait : std::uint8_t { kUntilDeadline, kBrief };
+  /// Gets nothing if the write may go on, which includes that this node no longer leads.
+  using Resume = std::function<void(std::optional<Error>)>;
+
+  WritePacer(NodeRuntime& runtime, Ticker& ticker, const ReplicaSet& replicas, MergeMonitor& merges)
+      : runtime_(runtime), ticker_(ticker), replicas_(replicas), merges_(merges) {}
+
+  /// Returns what the command costs if it has to wait. Otherwise it is counted as written. Only
+  /// changes of items ever wait: leases, locks and the cluster's own commands go on.
+  [[nodiscard]] std::optional<std::uint64_t> must_wait(const Replica& leader,
+                                                       const Command& command);
+  /// Follows must_wait(). `resume` runs once, and within this call only if the queue is full.
+  void hold(raft::GroupId group, std::uint64_t cost, Wait wait, Micros deadline, Resume resume);
+
+  void tick();
+  void end_all(const Error& error);
+  [[nodiscard]] bool waited_for() const { return !queues_.empty(); }
+  [[nodiscard]] std::uint64_t refused() const { return refused_; }
+  void add_warnings(std::vector<NodeWarning>& warnings) const;
+  void add_metrics(Samples& out) const;
+
+ private:
+  struct Held {
+    std::uint64_t cost = 0;
+    Micros until{0};
+    Resume resume;
+  };
+  struct Queue {
+    /// By Wait. They take turns, or brief waits would always end behind the long ones.
+    std::array<std::deque<Held>, 2> held;
+    std::size_t turn = 0;
+    double debt = 0;  // bytes that were written ahead of the rate
+
+    [[nodiscard]] bool empty() const { return held[0].empty() && held[1].empty(); }
+  };
+
+  /// Each group with a queue gets the same share of a limit.
+  [[nodiscard]] double share_of(const WriteLimit& limit) const;
+  void release(raft::GroupId group, Queue& queue, double seconds, std::vector<Held>& released);
+  void log_changes(Micros now);
+  [[nodiscard]] bool is_recent(const std::optional<Micros>& time) const;
+
+  NodeRuntime& runtime_;
+  Ticker& ticker_;
+  const ReplicaSet& replicas_;
+  MergeMonitor& merges_;
+
+  std::map<raft::GroupId, Queue> queues_;  // of the groups with a debt, or with writes that wait
+  std::size_t size_ = 0;
+  std::uint64_t bytes_ = 0, delayed_ = 0, refused_ = 0;
+  Micros ticked_at_{0};
+  WriteLimit last_limit_;  // that a write has waited for
+  std::optional<Micros> waited_at_, refused_at_;
+  Steady<bool> slowed_{false, std::chrono::seconds{3}};
+};
+
+}  // namespace cairn::kv
