@@ -188,6 +188,7 @@ also_with_etcd_clients() {
 long() { run_tests release -L full && also_with_etcd_clients release etcd-long; }
 upgrade() { run_tests release -L upgrade; }
 growth() { CAIRN_BIN=build/release/bin python3 -B tests/process/growth.py; }
+large() { CAIRN_BIN=build/release/bin python3 -B tests/process/large.py | show; }
 transfer() { python3 -B benchmarks/transfer.py | show; }
 pipelines() {
   conda_program >/dev/null || { skip "neither micromamba, mamba nor conda is on the PATH"; return; }
