@@ -18,9 +18,9 @@ constexpr microseconds kFirstPass = std::chrono::seconds{2};
 constexpr microseconds kRest = std::chrono::minutes{10};
 constexpr std::int64_t kReadBytes = 256 << 10;
 constexpr std::size_t kCountBytes = 32 << 10;  // many more may be passed over for them
-/// A count may keep deleted records on the disk up to this share of its group's tables. The share
-/// doubles with the scrub's allowance of entries, but only twice.
-constexpr std::uint64_t kKeptGarbageShare = 16, kKeptGarbageGrowthMax = 4;
+/// A count may keep deleted records on the disk up to this share of all tables. The share doubles
+/// with the scrub's allowance of entries, so that a count ends at last under steady deletes.
+constexpr std::uint64_t kKeptGarbageShare = 16;
 constexpr std::uint64_t kKeptGarbageBytesMin = 1u << 20;
 constexpr int kTimeShare = 16;
 constexpr microseconds kTimeCreditMax = microseconds{std::chrono::seconds{1}} / kTimeShare;
@@ -52,7 +52,8 @@ struct Scrubber::Counting {
   std::shared_ptr<Engine> engine;
   std::uint64_t applied_before = 0;  // of all groups: the database keeps whatever is overwritten
   std::uint64_t deleted_before = 0;  // bytes that can be reclaimed in spite of the count
-  std::uint64_t table_bytes = 0;
+  std::vector<raft::GroupId> all_groups;
+  std::uint64_t table_bytes = 0;      // of those
   std::unique_ptr<StateView> moment;  // gone before the engine
   StateView::Count sum;
   bool failed = false;
@@ -215,6 +216,7 @@ void Scrubber::step_items() {
     }
     counting_ = std::make_shared<Counting>();
     counting_->group = groups_.back();
+    counting_->all_groups = hooks_.groups_to_count();
     counting_->engine = data_.shared_engine();
     const EngineMetrics metrics = counting_->engine->metrics();
     counting_->applied_before = metrics.applied_entries;
@@ -228,7 +230,8 @@ void Scrubber::step_items() {
     if (!now->moment) {
       auto taken = now->engine->state_view(now->group);
       if (taken) now->moment = std::move(*taken);
-      now->table_bytes = now->engine->table_bytes(now->group);
+      for (const raft::GroupId group : now->all_groups)
+        now->table_bytes += now->engine->table_bytes(group);
     }
     now->failed = !now->moment || !now->moment->count(now->sum, kCountBytes);
   };
@@ -248,7 +251,7 @@ void Scrubber::step_items() {
 
 void Scrubber::end_costly_count() {
   const EngineMetrics metrics = counting_->engine->metrics();
-  const std::uint64_t growth = std::min(patience_ / patience_min_, kKeptGarbageGrowthMax);
+  const std::uint64_t growth = patience_ / patience_min_;
   const std::uint64_t kept_max =
       growth * std::max(counting_->table_bytes / kKeptGarbageShare, kKeptGarbageBytesMin);
   if (metrics.applied_entries <= counting_->applied_before + patience_ &&
