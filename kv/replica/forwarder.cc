@@ -18,6 +18,7 @@ constexpr Micros kReplyTimeout = std::chrono::milliseconds{1000};
 constexpr Micros kReplyTimeoutPerByte{8};
 constexpr Micros kRetryAfter = std::chrono::milliseconds{20};
 constexpr Micros kStalledRetryAfter = std::chrono::milliseconds{200};
+constexpr Micros kMergeRetryAfter = std::chrono::milliseconds{100};  // from the last attempt
 constexpr unsigned kRedirectsMax = 3;
 /// A larger write waits until a leader is known. Sent to one member after another, it would hold up
 /// their votes on a thin link.
@@ -59,6 +60,19 @@ bool is_aborted(const Answer& answer) {
   const std::optional<Conflict> conflict = conflict_in(answer);
   return conflict && conflict->kind == Conflict::Kind::kAborted && !conflict->terms &&
          !conflict->missing;
+}
+
+/// Returns the refusal of any call that waits in the session because merges are behind.
+std::optional<Error> merge_refusal_in(const auto& session) {
+  const auto was_refused = [](const auto& call) {
+    return call->rests_for.reason == ErrorReason::kMergeBacklog;
+  };
+  if (session.unnumbered.empty()) return std::nullopt;
+  for (const auto& call : session.unnumbered)
+    if (was_refused(call)) return call->rests_for;
+  for (const auto& [sequence, call] : session.calls)
+    if (was_refused(call)) return call->rests_for;
+  return std::nullopt;
 }
 
 }  // namespace
@@ -247,7 +261,7 @@ void Forwarder::answered(raft::GroupId group, const std::shared_ptr<Call>& call,
              error.code != Errc::kFenced && !call->maybe_done) {
     // A leader holds a write only briefly for its merges. The rest of the timeout is spent here.
     if (error.reason == ErrorReason::kMergeBacklog && !is_step_of_commit(call->command))
-      rest(session, call, error, Micros{0});
+      rest(session, call, error, call->sent_at + kMergeRetryAfter - runtime_.now());
     else
       finish(session, call, std::move(answer));  // a refusal that no other node would lift
     number_waiting(group, session);
@@ -383,12 +397,16 @@ void Forwarder::tick() {
     wake_resting(session, now);
     give_up_stranded(group, session, now);
     std::vector<std::shared_ptr<Call>> late_unnumbered;
+    // Behind writes that wait for merges, a call is told so while it can still be told "no".
+    const std::optional<Error> paced = merge_refusal_in(session);
+    const auto is_paced = [&paced](const Call& call) { return paced && !call.maybe_done; };
     std::erase_if(session.unnumbered, [&](const std::shared_ptr<Call>& call) {
-      if (call->deadline > now) return false;
+      if (call->deadline > now + (is_paced(*call) ? kStalledRetryAfter : Micros{0})) return false;
       late_unnumbered.push_back(call);
       return true;
     });
-    for (const auto& call : late_unnumbered) end(session, call, deadline_error(group, *call));
+    for (const auto& call : late_unnumbered)
+      end(session, call, is_paced(*call) ? *paced : deadline_error(group, *call));
     for (const auto& call : again) {
       const auto found = session.calls.find(call->sequence);
       if (found == session.calls.end() || found->second != call) continue;

@@ -10,6 +10,8 @@
 namespace cairn::kv {
 namespace {
 
+/// The node stops its writers well before that. The rest is for renewals and locks, which go on.
+constexpr std::size_t kBuffersUntilBlocked = 3;
 constexpr std::size_t kMovedAtOnce = 256u << 10;
 /// Rests while there is room: the background works a third of the time.
 constexpr double kEase = 2;
@@ -53,7 +55,7 @@ MergeBacklog Flusher::backlog() const {
 }
 
 bool Flusher::blocks_writes() const {
-  return running_ && failure_.ok() && buffer_.bytes() >= 2 * buffer_bytes_;
+  return running_ && failure_.ok() && buffer_.bytes() >= kBuffersUntilBlocked * buffer_bytes_;
 }
 
 bool Flusher::is_full() const {
@@ -83,7 +85,7 @@ leveldb::Status Flusher::write(const leveldb::WriteBatch& batch,
                                std::span<const AppliedIndex> applied) {
   {
     Lock lock(mutex_);
-    // Two tables full: LevelDB is behind. Without an executor its work is over when a call returns.
+    // Without an executor its work is over when a call returns.
     if (env_.has_executor()) round_ended_.wait(lock, [this] { return !blocks_writes(); });
     if (!failure_.ok()) return failure_;
     writing_ = true;
@@ -187,7 +189,7 @@ void Flusher::item_ended() {
 
 double Flusher::ease() const {
   if (closing_ || hurried_ || flushed_bytes_ < awaited_bytes_) return 0;
-  // Writes wait when the buffer has taken twice its size.
+  // The node stops its writers before the buffer has taken twice its size.
   const double buffer =
       3 - 2 * static_cast<double>(filling_bytes_) / static_cast<double>(buffer_bytes_);
   const double files = (int{kLevel0StopFiles} - 1 - level0_files_) / kLevel0EaseFiles;

@@ -7,8 +7,8 @@
 // that its memtable had (see leveldb_env.h); if LevelDB has nothing scheduled any more and that log
 // is still there, it never will.
 //
-// The steps of a round run where LevelDB's work runs: whoever writes waits only when two rounds'
-// worth has gathered.
+// The steps of a round run where LevelDB's work runs: whoever writes waits only when three
+// rounds' worth has gathered.
 #pragma once
 
 #include <leveldb/db.h>

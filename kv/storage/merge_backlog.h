@@ -2,7 +2,7 @@
 //
 // A flush waits for the merge that is running, and level 0 takes no table beyond its twelfth.
 // LevelDB merges the level that is furthest above its target first, so level 0 may also wait for
-// the levels below it. The apply thread blocks once a second write buffer is full meanwhile.
+// the levels below it. The apply thread blocks once three buffers' worth has gathered meanwhile.
 #pragma once
 
 #include <array>

@@ -12,7 +12,7 @@ constexpr double kSpeedAveragedOverSeconds = 4;
 constexpr double kBuffersInBacklog = 6;
 /// A merge that drops deleted keys writes next to nothing, and must not stop the writers by that.
 constexpr double kBacklogSecondsMax = 60;
-/// In write buffers. The apply thread blocks at 2. The rest is for the writes that are in the log
+/// In write buffers. The apply thread blocks at 3. The rest is for the writes that are in the log
 /// already, and for those that are never paced.
 constexpr double kBufferSlowsAt = 1, kBufferStopsAt = 1.75;
 

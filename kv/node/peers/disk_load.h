@@ -29,7 +29,7 @@ struct LoadReport {
   friend bool operator==(const LoadReport&, const LoadReport&) = default;
 };
 
-/// LevelDB takes no further table at twelve files in level 0, and a write waits at two full
+/// LevelDB takes no further table at twelve files in level 0, and a write waits at three full
 /// buffers.
 [[nodiscard]] constexpr DiskLoad::Backlog backlog_of(std::uint64_t buffered_bytes,
                                                      std::size_t buffer_bytes,

@@ -13,6 +13,11 @@ namespace {
 constexpr Micros kRateToldEvery = std::chrono::milliseconds{50};
 /// A peer that freezes or is cut off must not hold the writers back for longer.
 constexpr Micros kRateHoldsFor = std::chrono::seconds{1};
+/// A node that would need so long for one write buffer no longer asks to be waited for as a leader,
+/// or a hung disk would stop all partitions. It gets there after ten seconds or more.
+constexpr std::uint64_t kStuckBufferSeconds = 200;
+/// A node that was outrun reads for itself again once it has had no limit for so long.
+constexpr Micros kRecoveredAfter = std::chrono::milliseconds{500};
 constexpr double kWritesAveragedOverSeconds = 0.2;
 
 }  // namespace
@@ -41,7 +46,8 @@ void MergeMonitor::tick() {
   // Merges rest only while nobody is near the limit. On a full disk they free the space.
   const bool near_limit = own_rate_ && 2 * written_per_second_ >= static_cast<double>(*own_rate_);
   storage_.engine().hurry(near_limit || disk_.low());
-  outrun_ = own_rate_ == std::uint64_t{0} || (outrun_ && !storage_.apply().idle());
+  const bool has_recovered = now - told_at_ > kRecoveredAfter && storage_.apply().idle();
+  outrun_ = own_rate_ == std::uint64_t{0} || (outrun_ && !has_recovered);
   router_.set_outrun(outrun_);
 }
 
@@ -67,7 +73,10 @@ void MergeMonitor::tell(const std::set<NodeNumber>& leaders, Micros now) {
   if (own_rate_ && told_limit_ && now - told_at_ < kRateToldEvery) return;
   told_at_ = now;
   told_limit_ = own_rate_.has_value();
-  const WriteRateReport report{own_rate_, leaders.contains(runtime_.self())};
+  const bool is_stuck =
+      own_rate_ &&
+      *own_rate_ * leaders.size() < write_buffer_bytes(runtime_.options()) / kStuckBufferSeconds;
+  const WriteRateReport report{own_rate_, leaders.contains(runtime_.self()) && !is_stuck};
   for (const NodeNumber leader : leaders)
     if (leader != runtime_.self())
       (void)calls_.try_request(leader, net::Channel::kControl, RequestKind::kWriteRate,

@@ -13,7 +13,8 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::size_t kPacedWritesMax = 65'536;
-constexpr std::uint64_t kPacedBytesMax = 64u << 20;
+/// The writes that wait may take a quarter of the memory, within these bounds.
+constexpr std::uint64_t kPacedBytesMin = 16u << 20, kPacedBytesMax = 64u << 20;
 /// A node or a client sends a write again after a second without an answer.
 constexpr Micros kBriefWaitMax = std::chrono::milliseconds{500};
 /// A write that enters the log later before its deadline might end with an unknown outcome.
@@ -45,7 +46,12 @@ bool has_credit(double debt, double bytes_per_second) {
 }
 
 std::string merges_are_behind(NodeNumber node) {
-  return "node " + std::to_string(node) + " cannot merge its tables as fast as they are written";
+  return (node != 0 ? "node " + std::to_string(node) : "a node") +
+         " cannot merge its tables as fast as they are written";
+}
+
+Error write_more_slowly(const std::string& why) {
+  return overloaded(why + ": write more slowly").because(ErrorReason::kMergeBacklog);
 }
 
 }  // namespace
@@ -71,10 +77,12 @@ std::optional<std::uint64_t> WritePacer::must_wait(const Replica& leader, const 
 void WritePacer::hold(raft::GroupId group, std::uint64_t cost, Wait wait, Micros deadline,
                       Resume resume) {
   const Micros now = runtime_.now();
-  if (size_ >= kPacedWritesMax || bytes_ >= kPacedBytesMax) {
+  const auto bytes_max = std::clamp<std::uint64_t>(runtime_.options().memory_bytes / 4,
+                                                   kPacedBytesMin, kPacedBytesMax);
+  if (size_ >= kPacedWritesMax || bytes_ >= bytes_max) {
     ++refused_;
     refused_at_ = now;
-    return resume(overloaded("too many writes wait for the merges of tables: write more slowly"));
+    return resume(write_more_slowly("too many writes wait for the merges of tables"));
   }
   Micros until = deadline - std::min(kLeftForCommit, (deadline - now) / 2);
   if (wait == Wait::kBrief) until = std::min(until, now + kBriefWaitMax);
@@ -98,7 +106,8 @@ void WritePacer::release(raft::GroupId group, Queue& queue, double seconds,
   while (!queue.empty() && (!limit || has_credit(queue.debt, rate))) {
     std::deque<Held>& next = queue.held[queue.turn++ % queue.held.size()];
     if (next.empty()) continue;
-    if (limit) queue.debt += static_cast<double>(next.front().cost);
+    if (limit && next.front().until > ticked_at_)
+      queue.debt += static_cast<double>(next.front().cost);
     released.push_back(std::move(next.front()));
     next.pop_front();
   }
@@ -109,28 +118,32 @@ void WritePacer::tick() {
   const Micros now = runtime_.now();
   const double seconds =
       std::chrono::duration<double>(now - std::exchange(ticked_at_, now)).count();
-  std::vector<Held> released, late;
+  const auto is_late = [now](const Held& write) { return write.until <= now; };
+  std::vector<Held> ended;
   for (auto& [group, queue] : queues_) {
-    release(group, queue, seconds, released);
+    release(group, queue, seconds, ended);
     for (std::deque<Held>& held : queue.held) {
       for (Held& write : held)
-        if (write.until <= now) late.push_back({write.cost, write.until, std::move(write.resume)});
-      std::erase_if(held, [now](const Held& write) { return write.until <= now; });
+        if (is_late(write)) ended.push_back({write.cost, write.until, std::move(write.resume)});
+      std::erase_if(held, is_late);
     }
   }
   std::erase_if(queues_,
                 [](const auto& one) { return one.second.empty() && one.second.debt == 0; });
-  for (const std::vector<Held>* ended : {&released, &late}) {
-    size_ -= ended->size();
-    for (const Held& write : *ended) bytes_ -= write.cost;
+  size_ -= ended.size();
+  for (const Held& write : ended) {
+    bytes_ -= write.cost;
+    if (!is_late(write)) continue;
+    ++refused_;
+    refused_at_ = now;
   }
-  refused_ += late.size();
-  if (!late.empty()) refused_at_ = now;
   log_changes(now);
-  for (const Held& write : released) write.resume(std::nullopt);
-  for (const Held& write : late)
-    write.resume(overloaded(merges_are_behind(last_limit_.node) + ": write more slowly")
-                     .because(ErrorReason::kMergeBacklog));
+  for (const Held& write : ended) {
+    if (is_late(write))
+      write.resume(write_more_slowly(merges_are_behind(last_limit_.node)));
+    else
+      write.resume(std::nullopt);
+  }
 }
 
 void WritePacer::end_all(const Error& error) {

@@ -100,10 +100,10 @@ void Writes::serve_peer(NodeNumber from, std::uint64_t id, const WriteRequest& w
       here != nullptr && here->leads() ? pacer_.must_wait(*here, command) : std::nullopt;
   if (!cost) return propose_for_peer(from, id, write, command, deadline);
   pacer_.hold(write.group, *cost, WritePacer::Wait::kBrief, deadline,
-              [=, this](std::optional<Error> refused) {
+              [this, from, id, write, deadline](std::optional<Error> refused) {
                 if (!refused) refused = refuse_changes(life_, membership_);
                 if (refused) return reply(from, id, Refusal{std::move(*refused), 0});
-                propose_for_peer(from, id, write, command, deadline);
+                propose_for_peer(from, id, write, decode_command(write.command).value(), deadline);
               });
 }
 

@@ -50,6 +50,19 @@ TEST_F(ForwarderTest, RefusedForMerges_IsSentAgain_AndToldSoBeforeItsDeadline) {
   EXPECT_EQ(a->committed(), Committed::kNo);
 }
 
+TEST_F(ForwarderTest, QueuedBehindWritesThatWaitForMerges_IsToldSoToo) {
+  open_session();
+  for (int i = 0; i < 1'000; ++i) (void)write("ahead");
+  const Write last = write("last", milliseconds(600));
+  pass(milliseconds(200));
+  const Sent first = take();
+  first.done(Error(Errc::kOverloaded).because(ErrorReason::kMergeBacklog), first.to);
+  pass(milliseconds(300));
+  ASSERT_TRUE(last->ended());
+  EXPECT_EQ(last->code(), Errc::kOverloaded);
+  EXPECT_EQ(last->committed(), Committed::kNo);
+}
+
 TEST_F(ForwarderTest, Opening_ReplyLost_IsTriedAgainUnderTheSameId) {
   const Write a = write("a");
   const Sent lost = take();
