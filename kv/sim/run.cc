@@ -48,6 +48,7 @@ WorldOptions world_options(const Plan& plan, ConfigChanges* config) {
   }
   o.handover_chunk_bytes = plan.handover_chunk_bytes;
   o.commit_page_bytes = plan.commit_page_bytes;
+  o.merge_bytes_per_second = plan.merge_bytes_per_second;
   o.adjust = [&plan, config](Options& options) {
     options.partitions = plan.options.partitions;
     options.replicas = plan.options.replicas;
@@ -157,6 +158,8 @@ class Run {
       if (std::ranges::any_of(newest_record(world_).nodes, &ClusterNode::vacated))
         vacated_under_faults_ = true;
     }
+    for (NodeId id = 1; plan_.merge_bytes_per_second != 0 && id <= world_.nodes(); ++id)
+      world_.merges(id).set_rate(0);
     if (!visitors_lack_answer() || plan_.past_budget) visitors_.stop();
     reshards_.stop();
     config_.stop();
@@ -314,6 +317,8 @@ class Run {
     probes["snapshots-installed"] = c.snapshots;
     probes["oracle-stability"] = liveness_.stood();
     probes["oracle-availability"] = availability_.judged();
+    if (plan_.merge_bytes_per_second != 0)
+      probes["writes-refused-for-merges"] = availability_.paced();
     probes["minority-failed-for-good"] = outage_played_ ? 1 : 0;
     probes["spares-killed"] = spares_killed_;
     if (plan_.heals()) {

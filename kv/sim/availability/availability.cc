@@ -169,6 +169,7 @@ bool Availability::is_owed(const ClientEvent& begin, Time timeout) const {
 bool Availability::may_have_lost_write(const ClientEvent& begin) const {
   // A repeat that meets a limit does not show what became of the first attempt.
   if (table_full_at_ >= begin.at) return true;
+  if (changed_at_ >= begin.at && merges_were_busy(begin)) return true;
   if (begin.repeatable) return false;
   const auto deposed = deposed_at_.find(begin.node);
   if (deposed != deposed_at_.end() && deposed->second >= begin.at) return true;
@@ -182,6 +183,13 @@ bool Availability::may_be_overloaded(const ClientEvent& begin) const {
   return table_full_at_ >= begin.at || world_.now() < serving_since_ + kAvailableWithin;
 }
 
+/// A leader goes by what a follower has said up to a second ago.
+bool Availability::merges_were_busy(const ClientEvent& begin) const {
+  for (NodeId node = 1; plan_.merge_bytes_per_second != 0 && node <= world_.nodes(); ++node)
+    if (world_.merges(node).busy_until() + std::chrono::seconds{1} >= begin.at) return true;
+  return false;
+}
+
 void Availability::judge(const ClientEvent& begin, const Error& error, bool owed) {
   const auto fail = [&](const std::string& though) {
     const Span span{.call = begin.call, .node = begin.node, .begin = begin.at, .end = world_.now()};
@@ -192,6 +200,10 @@ void Availability::judge(const ClientEvent& begin, const Error& error, bool owed
   if ((code == Errc::kCorrupt || code == Errc::kIo || code == Errc::kInternal) &&
       !disk_or_memory_failed_)
     return fail("no disk has failed and no node has run out of memory");
+  if (error.reason == ErrorReason::kMergeBacklog) {
+    ++paced_;
+    if (error.committed == Committed::kNo && merges_were_busy(begin)) return;
+  }
   if (!owed || code < Errc::kOverloaded || code > Errc::kOutcomeUnknown) return;
   if (code == Errc::kOverloaded && may_be_overloaded(begin)) return;
   if (error.committed != Committed::kNo && may_have_lost_write(begin)) return;

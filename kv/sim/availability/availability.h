@@ -30,6 +30,8 @@ class Availability final : public Observer {
   [[nodiscard]] bool are_majority(const std::set<NodeId>& nodes) const;
   /// Counts the calls that were owed an answer, whether they got it or not.
   [[nodiscard]] std::uint64_t judged() const { return judged_; }
+  /// Counts the writes that were refused because merges were behind.
+  [[nodiscard]] std::uint64_t paced() const { return paced_; }
 
   void on_node(const NodeEvent& event) override;
   void on_group(const GroupEvent& event) override;
@@ -46,6 +48,7 @@ class Availability final : public Observer {
   [[nodiscard]] bool is_owed(const ClientEvent& begin, Time timeout) const;
   [[nodiscard]] bool may_have_lost_write(const ClientEvent& begin) const;
   [[nodiscard]] bool may_be_overloaded(const ClientEvent& begin) const;
+  [[nodiscard]] bool merges_were_busy(const ClientEvent& begin) const;
   void judge(const ClientEvent& begin, const Error& error, bool owed);
 
   World& world_;
@@ -65,7 +68,7 @@ class Availability final : public Observer {
   Time session_missed_at_{0};  // when a write last found its session expired
   std::map<std::uint64_t, ClientEvent> begun_;  // by call, without their texts
   std::vector<Node::GroupGlance> groups_;       // reused
-  std::uint64_t judged_ = 0;
+  std::uint64_t judged_ = 0, paced_ = 0;
 };
 
 }  // namespace cairn::kv::sim

@@ -46,6 +46,7 @@ class Draw {
     zones();
     clocks();
     healing();
+    merges();
     return plan_;
   }
 
@@ -335,6 +336,16 @@ class Draw {
     if (plan_.losses) plan_.outage = plan_.kills_spares = false;
   }
 
+  /// A write buffer takes 64 KiB, and its flush takes seconds.
+  void merges() {
+    if (!profile_.slow_merges) return;
+    raft::Random r = random("plan-merges");
+    plan_.merge_bytes_per_second = r.between(4u << 10, 8u << 10);
+    plan_.options.memory_bytes = 512u << 10;
+    plan_.clients = plan_.request.clients.value_or(4);
+    plan_.timeout = std::chrono::seconds{5};
+  }
+
   const Profile& profile_;
   Plan plan_;
 };
@@ -371,6 +382,8 @@ std::string Plan::describe() const {
   if (link.bytes_per_second != 0)
     text = "links of " + std::to_string(link.bytes_per_second >> 10) + " KiB/s and " +
            std::to_string(link.delay.count()) + " us one way, " + text;
+  if (merge_bytes_per_second != 0)
+    text = "merges of " + std::to_string(merge_bytes_per_second >> 10) + " KiB/s, " + text;
   if (zones != 0) text = std::to_string(zones) + " zones, " + text;
   if (heals())
     text = "replacing after " + std::to_string(options.replace_after.count()) + " ms, " + text;

@@ -108,7 +108,8 @@ struct Plan {
   NetworkLaw network;
   LinkShape link;  // of all links
   Cost log, apply;
-  Options options;  // limits and timeouts; the rest is the world's
+  std::uint64_t merge_bytes_per_second = 0;  // while faults strike; 0: merges take no time
+  Options options;                           // limits and timeouts; the rest is the world's
   /// Of these nodes the logs are never cut: they can give by entries what others give by snapshots.
   std::set<NodeId> ample_logs;
 

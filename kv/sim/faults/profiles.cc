@@ -350,6 +350,22 @@ Profile order_profile() {
   return with_levels(Levels::kNewest, p);
 }
 
+Profile slow_merges_profile() {
+  Profile p =
+      crowded("slow-merges", "writers that outrun the merges, beside reads, leases and locks",
+              {WorkloadKind::kLeases, WorkloadKind::kLocks}, {});
+  p.slow_merges = true;
+  p.sometimes_calm = false;
+  p.length_min = Time(10'000'000);
+  p.length_max = Time(15'999'000);
+  p.fault_every_min = Time(8'000'000);
+  p.fault_every_max = Time(63'000'000);
+  p.keys_min = p.keys_max = 48;
+  p.value_min = 2'000;
+  p.value_max = 3'999;
+  return with_levels(Levels::kNewest, p);
+}
+
 std::vector<Profile> by_feature() {
   using enum Fault;
   using enum WorkloadKind;
@@ -374,6 +390,7 @@ std::vector<Profile> by_feature() {
       ranges_profile(),
       wrong_clocks_profile(),
       order_profile(),
+      slow_merges_profile(),
       partitions_profile(),
       resharding_profile(),
       unhurried(Time(350'000), crowded("features", "all of these at once, while members change",

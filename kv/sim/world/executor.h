@@ -65,11 +65,17 @@ class SimExecutor final : public wal::Executor {
 
   /// What is posted from now on waits until then.
   void stall_until(Time when) { busy_until_ = std::max(busy_until_, when); }
+  /// Likewise, but through the node's own fault, so it does not count as slowed.
+  void block_until(Time when) {
+    stall_until(when);
+    blocked_until_ = when;
+  }
   /// Every task costs so many times as much.
   void slow_down(std::int64_t factor) { slowness_ = std::max<std::int64_t>(1, factor); }
   /// Says whether its tasks cost more than usual, or wait longer than any usual stall.
   [[nodiscard]] bool is_slowed() const {
-    return slowness_ > 1 || busy_until_ > queue_.now() + std::chrono::milliseconds{200};
+    return slowness_ > 1 ||
+           busy_until_ > std::max(queue_.now(), blocked_until_) + std::chrono::milliseconds{200};
   }
   [[nodiscard]] const char* kind() const { return kind_; }
   /// The life is over: posts are dropped.
@@ -82,7 +88,7 @@ class SimExecutor final : public wal::Executor {
   Cost cost_;
   raft::Random random_;
   Memory* memory_;
-  Time busy_until_{0};
+  Time busy_until_{0}, blocked_until_{0};
   std::int64_t slowness_ = 1;
   bool ended_ = false;
 };

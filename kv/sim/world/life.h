@@ -4,6 +4,7 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "kv/sim/world/world.h"
@@ -58,7 +59,8 @@ struct World::Life {
   raft::Random chance;
   Witness witness;
   Time paused_until{0};
-  Time paused_slot{0};  // where the next event goes that the pause holds up
+  Time paused_slot{0};                 // where the next event goes that the pause holds up
+  std::optional<Time> outrun_until{};  // when its apply thread last ended a wait as a follower
   std::map<raft::GroupId, GroupEvent::State> seen;  // of its groups, by observers
   std::unique_ptr<SimTransport> transport;
   std::map<std::uint64_t, std::shared_ptr<Pending>> pending;  // by number: calls without an answer

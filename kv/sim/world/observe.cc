@@ -14,6 +14,20 @@ constexpr Time kWatchEvery{2'000};
 
 }  // namespace
 
+/// A majority does not wait for one follower, which may then fall behind as a slow node does, even
+/// if it is elected before it has caught up. The writers of a leader must never get that far.
+void World::block_apply(NodeId id, Time until) {
+  constexpr Time kCaughtUpAfter = std::chrono::seconds{1};
+  Life& life = *members_.at(id).life;
+  const bool leads = std::ranges::any_of(life.seen, [](const auto& group) {
+    return group.first != kMetadataGroup && group.second.role == raft::Role::kLeader;
+  });
+  if (leads && (!life.outrun_until || now() > *life.outrun_until + kCaughtUpAfter))
+    return life.apply.block_until(until);
+  life.outrun_until = until;
+  life.apply.stall_until(until);
+}
+
 void World::watch_leaders() {
   next_watch_ = now() + kWatchEvery;
   for (const auto& [id, member] : members_) {

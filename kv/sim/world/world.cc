@@ -64,6 +64,9 @@ World::Member& World::make_member(NodeId id) {
   member.clocks.wall_offset_ms =
       static_cast<std::int64_t>(clocks_.between(0, 2 * span)) - static_cast<std::int64_t>(span);
   member.adjusted = member.options;
+  if (options_.merge_bytes_per_second != 0)
+    member.merges = std::make_unique<SimMerges>(queue_, options_.merge_bytes_per_second,
+                                                std::bind_front(&World::block_apply, this, id));
   return member;
 }
 
@@ -150,6 +153,8 @@ NodeSeams World::seams_of(Member& member) {
   if (options_.handover_chunk_bytes != 0)
     seams.handover_chunk_bytes = options_.handover_chunk_bytes;
   if (options_.commit_page_bytes != 0) seams.commit_page_bytes = options_.commit_page_bytes;
+  if (member.merges) member.merges->begin_life();
+  seams.merge_timer = member.merges.get();
   seams.witness = observers_.empty() ? nullptr : &life.witness;
   return seams;
 }

@@ -21,6 +21,7 @@
 #include "kv/service/node.h"
 #include "kv/sim/world/event_queue.h"
 #include "kv/sim/world/executor.h"
+#include "kv/sim/world/merges.h"
 #include "kv/sim/world/network.h"
 #include "kv/sim/world/observer.h"
 #include "kv/sim/world/trace.h"
@@ -45,6 +46,8 @@ struct WorldOptions {
   FeatureLevel level = kFirstLevel;
   std::size_t handover_chunk_bytes = 0;  // 0: as in kvd
   std::size_t commit_page_bytes = 0;     // likewise
+  /// How fast the nodes write their tables; 0: it takes no time.
+  std::uint64_t merge_bytes_per_second = 0;
 };
 
 /// What became of a call. A crash of the node that held it leaves the outcome unknown.
@@ -132,6 +135,8 @@ class World {
   void slow_down(NodeId id, Part part, std::int64_t factor);
   /// The executor of its log stands still for so long.
   void hang_disk(NodeId id, Time span);
+  /// Needs WorldOptions::merge_bytes_per_second.
+  [[nodiscard]] SimMerges& merges(NodeId id) { return *members_.at(id).merges; }
   [[nodiscard]] bool is_paused(NodeId id) const;
   /// Says whether one of its executors is slowed down, or hangs.
   [[nodiscard]] bool is_slowed(NodeId id) const;
@@ -227,6 +232,7 @@ class World {
     wal::MemoryFileSystem disk;
     std::uint64_t disk_bytes = 0;  // 0: the node is not told of any limit
     MachineClocks clocks;
+    std::unique_ptr<SimMerges> merges;
     std::unique_ptr<Life> life;
     std::uint64_t power_cut_at = 0;  // disk().changes() at which it comes; 0: none
     CrashKind power_cut = CrashKind::kPower;
@@ -244,6 +250,7 @@ class World {
   [[nodiscard]] static bool power_is_gone(const Member& member);
   /// True if a power cut came, and was carried out.
   bool look_for_power_cut(NodeId id);
+  void block_apply(NodeId id, Time until);
   void watch_leaders();
   void watch_groups(NodeId id);
   void run_task(Event& event, Life* life);

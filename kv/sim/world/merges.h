@@ -1,0 +1,54 @@
+// The time that the flushes and merges of one node take. Without this they take none.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <functional>
+#include <utility>
+
+#include "kv/sim/world/event_queue.h"
+#include "kv/storage/merge_backlog.h"
+
+namespace cairn::kv::sim {
+
+class SimMerges final : public MergeTimer {
+ public:
+  /// `block` makes the node's apply thread wait until the given time.
+  SimMerges(const EventQueue& queue, std::uint64_t bytes_per_second,
+            std::function<void(Time)> block)
+      : queue_(queue), bytes_per_second_(bytes_per_second), block_(std::move(block)) {}
+
+  /// 0 makes them take no time. The work that has begun ends now.
+  void set_rate(std::uint64_t bytes_per_second) {
+    bytes_per_second_ = bytes_per_second;
+    busy_until_ = std::min(busy_until_, queue_.now());
+  }
+  void begin_life() {
+    set_rate(bytes_per_second_);
+    written_bytes_ = 0;
+  }
+  [[nodiscard]] Time busy_until() const { return busy_until_; }
+  /// Counts how often the apply thread had to wait.
+  [[nodiscard]] std::uint64_t blocks() const { return blocks_; }
+
+  void count(std::uint64_t written_bytes) override {
+    const std::uint64_t before = std::exchange(written_bytes_, written_bytes);
+    if (written_bytes <= before || bytes_per_second_ == 0) return;
+    const std::uint64_t takes = (written_bytes - before) * 1'000'000 / bytes_per_second_;
+    busy_until_ = std::max(busy_until_, queue_.now()) + Time(static_cast<std::int64_t>(takes));
+  }
+  bool is_busy() const override { return queue_.now() < busy_until_; }
+  void block_writer() override {
+    ++blocks_;
+    block_(busy_until_);
+  }
+
+ private:
+  const EventQueue& queue_;
+  std::uint64_t bytes_per_second_;
+  const std::function<void(Time)> block_;
+  std::uint64_t written_bytes_ = 0, blocks_ = 0;
+  Time busy_until_{0};
+};
+
+}  // namespace cairn::kv::sim
