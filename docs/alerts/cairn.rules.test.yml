@@ -308,3 +308,15 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, job: cairn}
             exp_annotations: {summary: "The last good backup is older than two intervals of its schedule"}
+
+  - name: a short load waits for merges; then a long one does
+    interval: 1m
+    input_series:
+      - {series: 'cairn_merge_writes_delayed_total{job="cairn",instance="n1"}', values: '0+600x5 3000x24 3000+600x30'}
+    alert_rule_test:
+      - {alertname: CairnMergesBehind, eval_time: 20m}
+      - alertname: CairnMergesBehind
+        eval_time: 55m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: cairn, instance: n1}
+            exp_annotations: {summary: "Writes at n1 wait for merges: kvctl status names the node"}

@@ -140,6 +140,12 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Syncs on {{ $labels.instance }} take {{ $value }} s: each write waits for them"
+      - alert: CairnMergesBehind
+        expr: rate(cairn_merge_writes_delayed_total[5m]) > 1
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Writes at {{ $labels.instance }} wait for merges: kvctl status names the node"
       - alert: CairnLeadersChangeOften
         expr: increase(cairn_leader_changes_total[15m]) / count without (partition) (cairn_has_leader) > 5
         for: 15m
