@@ -32,6 +32,7 @@
 #include "kv/node/replication/backups.h"
 #include "kv/node/replication/compaction.h"
 #include "kv/node/replication/memory_budget.h"
+#include "kv/node/replication/merge_monitor.h"
 #include "kv/node/replication/raft_driver.h"
 #include "kv/node/replication/upkeep.h"
 #include "kv/node/runtime/health_log.h"
@@ -104,6 +105,7 @@ struct NodeParts {
   Upkeep upkeep{life, runtime, membership, disk, storage, disk_monitor, replicas, outbox};
   Compaction compaction{upkeep.compaction_needs()};
   MemoryBudget memory_budget{life, runtime, disk, storage, replicas, upkeep, compaction};
+  MergeMonitor merges{runtime, disk, storage, replicas, links, requests, router};
 
   // Joining the cluster, and changing its members, replicas and leaders.
   ReplicaManager replica_manager{life,     runtime, membership, routes, storage,

@@ -18,6 +18,7 @@ constexpr Micros kReplyTimeout = std::chrono::milliseconds{1000};
 constexpr Micros kReplyTimeoutPerByte{8};
 constexpr Micros kRetryAfter = std::chrono::milliseconds{20};
 constexpr Micros kStalledRetryAfter = std::chrono::milliseconds{200};
+constexpr Micros kMergeRetryAfter = std::chrono::milliseconds{100};  // from the last attempt
 constexpr unsigned kRedirectsMax = 3;
 /// A larger write waits until a leader is known. Sent to one member after another, it would hold up
 /// their votes on a thin link.
@@ -60,6 +61,19 @@ bool is_aborted(const Answer& answer) {
   const std::optional<Conflict> conflict = conflict_in(answer);
   return conflict && conflict->kind == Conflict::Kind::kAborted && !conflict->terms &&
          !conflict->missing;
+}
+
+/// Returns the refusal of any call that waits in the session because merges are behind.
+std::optional<Error> merge_refusal_in(const auto& session) {
+  const auto was_refused = [](const auto& call) {
+    return call->rests_for.reason == ErrorReason::kMergeBacklog;
+  };
+  if (session.unnumbered.empty()) return std::nullopt;
+  for (const auto& call : session.unnumbered)
+    if (was_refused(call)) return call->rests_for;
+  for (const auto& [sequence, call] : session.calls)
+    if (was_refused(call)) return call->rests_for;
+  return std::nullopt;
 }
 
 }  // namespace
@@ -231,7 +245,8 @@ void Forwarder::answered(raft::GroupId group, const std::shared_ptr<Call>& call,
   if (final || (answer && (!call->maybe_done || is_aborted(*answer)))) {
     const std::optional<Conflict> conflict = conflict_in(*answer);
     if (conflict && !is_step_of_commit(call->command))
-      rest(session, call, *conflict);
+      rest(session, call, still_undecided(leaders_.name_of(conflict->decider)),
+           conflict->kind == Conflict::Kind::kStalled ? kStalledRetryAfter : Micros{0});
     else
       finish(session, call, std::move(answer));
     number_waiting(group, session);
@@ -245,7 +260,11 @@ void Forwarder::answered(raft::GroupId group, const std::shared_ptr<Call>& call,
     call->maybe_done = true;
   } else if (error.code != Errc::kNoLeader && error.code != Errc::kShuttingDown &&
              error.code != Errc::kFenced && !call->maybe_done) {
-    finish(session, call, std::move(answer));  // a refusal that no other node would lift
+    // A leader holds a write only briefly for its merges. The rest of the timeout is spent here.
+    if (error.reason == ErrorReason::kMergeBacklog && !is_step_of_commit(call->command))
+      rest(session, call, error, call->sent_at + kMergeRetryAfter - runtime_.now());
+    else
+      finish(session, call, std::move(answer));  // a refusal that no other node would lift
     number_waiting(group, session);
     return;
   }
@@ -256,13 +275,11 @@ void Forwarder::answered(raft::GroupId group, const std::shared_ptr<Call>& call,
 }
 
 /// The call gives its number up, so that the calls behind it are not held up.
-void Forwarder::rest(Session& session, const std::shared_ptr<Call>& call,
-                     const Conflict& conflict) {
+void Forwarder::rest(Session& session, const std::shared_ptr<Call>& call, Error why, Micros pause) {
   session.calls.erase(std::exchange(call->sequence, 0));
   ++call->attempt_id;
-  call->waits_for = conflict.decider;
-  call->rests_until = runtime_.now();
-  if (conflict.kind == Conflict::Kind::kStalled) call->rests_until += kStalledRetryAfter;
+  call->rests_for = std::move(why);
+  call->rests_until = runtime_.now() + pause;
   session.resting.push_back(call);
 }
 
@@ -270,7 +287,7 @@ void Forwarder::rest(Session& session, const std::shared_ptr<Call>& call,
 void Forwarder::wake_resting(Session& session, Micros now) {
   for (const auto& call : std::exchange(session.resting, {})) {
     if (now + kStalledRetryAfter >= call->deadline)
-      end(session, call, still_undecided(leaders_.name_of(call->waits_for)));
+      end(session, call, call->rests_for);
     else if (now < call->rests_until)
       session.resting.push_back(call);
     else
@@ -381,12 +398,16 @@ void Forwarder::tick() {
     wake_resting(session, now);
     give_up_stranded(group, session, now);
     std::vector<std::shared_ptr<Call>> late_unnumbered;
+    // Behind writes that wait for merges, a call is told so while it can still be told "no".
+    const std::optional<Error> paced = merge_refusal_in(session);
+    const auto is_paced = [&paced](const Call& call) { return paced && !call.maybe_done; };
     std::erase_if(session.unnumbered, [&](const std::shared_ptr<Call>& call) {
-      if (call->deadline > now) return false;
+      if (call->deadline > now + (is_paced(*call) ? kStalledRetryAfter : Micros{0})) return false;
       late_unnumbered.push_back(call);
       return true;
     });
-    for (const auto& call : late_unnumbered) end(session, call, deadline_error(group, *call));
+    for (const auto& call : late_unnumbered)
+      end(session, call, is_paced(*call) ? *paced : deadline_error(group, *call));
     for (const auto& call : again) {
       const auto found = session.calls.find(call->sequence);
       if (found == session.calls.end() || found->second != call) continue;
