@@ -50,7 +50,18 @@ RevisionGaps merge_gaps(RevisionGaps gaps, const RevisionGaps& more) {
   gaps.insert(gaps.end(), more.begin(), more.end());
   std::sort(gaps.begin(), gaps.end());
   gaps.erase(std::unique(gaps.begin(), gaps.end()), gaps.end());
-  if (gaps.size() > kGapsMax) gaps.erase(gaps.begin(), gaps.end() - std::ptrdiff_t{kGapsMax});
+  const RevisionGaps all = gaps;
+  std::erase_if(gaps, [&all](const RevisionGap& gap) {
+    return std::ranges::any_of(all, [&gap](const RevisionGap& wider) {
+      return wider != gap && wider.resumed == wider.known && !is_open_gap(gap) &&
+             wider.known <= gap.known && gap.until <= wider.until;
+    });
+  });
+  while (gaps.size() > kGapsMax) {
+    if (!is_open_gap(gaps[0]) && !is_open_gap(gaps[1]))
+      gaps[1] = {gaps[0].known, gaps[0].known, std::max(gaps[0].until, gaps[1].until)};
+    gaps.erase(gaps.begin());
+  }
   return gaps;
 }
 

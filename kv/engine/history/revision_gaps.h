@@ -46,7 +46,8 @@ using RevisionGaps = std::vector<RevisionGap>;
 
 [[nodiscard]] std::string encode_gaps(const RevisionGaps& gaps);
 [[nodiscard]] std::optional<RevisionGaps> decode_gaps(std::string_view bytes);
-/// Returns the newest gaps of both lists, in order and each once.
+/// Returns the gaps of both lists, in order and each once. If they are too many, the oldest become
+/// one, which also covers the revisions between them.
 [[nodiscard]] RevisionGaps merge_gaps(RevisionGaps gaps, const RevisionGaps& more);
 
 /// The table has one record, and none while it has no gaps.

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <chrono>
+#include <future>
 #include <limits>
+#include <memory>
 #include <optional>
 
 #include "kv/node/disk/background_sync.h"
@@ -81,11 +83,26 @@ bool NodeStorage::may_apply(std::span<const raft::Entry> entries) {
 }
 
 Result<Revision> NodeStorage::skip_lost_revisions(Revision newest) {
-  if (!wal_->may_lack_commits() || newest == 0) return newest;
   const Revision last = newest + kUnsyncedRevisions;
+  if (!wal_->may_lack_commits() || newest == 0) {
+    // An earlier start may have noted this gap, and stopped cleanly before its first write.
+    const auto has_gap = [&](raft::GroupId group) {
+      return engine_->in_gap(group, last - 1) && !engine_->in_gap(group, last);
+    };
+    return std::ranges::any_of(map_.groups(), has_gap) ? last : newest;
+  }
   for (const raft::GroupId group : map_.groups())
     if (auto noted = engine_->open_gap(group, newest, newest, last); !noted)
       return data_error(noted.error(), "");
+  // The log does not hold the gap, and once it has grown no later start could find it again.
+  const auto flushed = std::make_shared<std::promise<boost::system::error_code>>();
+  std::future<boost::system::error_code> outcome = flushed->get_future();
+  engine_->flush([flushed](const boost::system::result<FlushPoint>& point) {
+    flushed->set_value(point ? boost::system::error_code() : point.error());
+  });
+  if (const boost::system::error_code failure = outcome.get())
+    return engine_->metrics().disk_full ? Error(Errc::kDiskFull, kShortage)
+                                        : data_error(failure, "");
   return last;
 }
 

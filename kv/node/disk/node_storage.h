@@ -72,9 +72,9 @@ class NodeStorage final : public LocalData {
   void commit_log(std::function<void()> durable);
   /// Says whether committed entries may be applied. If not, the log has failed.
   [[nodiscard]] bool may_apply(std::span<const raft::Entry> entries);
-  /// After a crash with background syncs: notes in all partitions that the revisions behind
-  /// `newest` may have been given to lost writes, and returns the last of them. Otherwise it
-  /// returns `newest`.
+  /// After a crash with background syncs: notes durably in all partitions that the revisions behind
+  /// `newest` may have been given to lost writes. Returns the last of them until the store has
+  /// passed it, and otherwise `newest`.
   [[nodiscard]] Result<Revision> skip_lost_revisions(Revision newest);
   /// Deals with a read of the log that failed for another reason than a trimmed range.
   void log_read_failed(const boost::system::error_code& code);

@@ -114,6 +114,30 @@ TEST_F(BackgroundSyncTest, RevisionOfALostWrite_IsSkipped_AndEndsAWatchThatSawIt
             Errc::kCompacted);
 }
 
+TEST_F(BackgroundSyncTest, RevisionOfALostWrite_StillEndsAWatch_AfterManyMoreKills) {
+  Revision lost = 0;
+  for (int i = 0; i < 100 && (i == 0 || store_->get("k").value()->mod_revision == lost); ++i) {
+    open().put("k", "kept").value();
+    store_->flush().value();
+    lost = store_->put("k", "lost").value().revision;
+    cut_power(Disk::Crash::kLoseUnsynced);
+    open();
+  }
+  for (int kill = 0; kill < 20; ++kill) {  // A partition keeps 16 gaps.
+    store_->put("other", "v").value();
+    cut_power(Disk::Crash::kKeepAll);
+    const auto batch = open().ask(EventsRequest{{.prefix = "k", .after = lost}});
+    ASSERT_EQ(batch ? Errc::kInternal : batch.error().code, Errc::kCompacted) << "kill " << kill;
+  }
+}
+
+TEST_F(BackgroundSyncTest, RevisionsThatMayBeLost_AreSkipped_AfterACleanStopWithoutAWrite) {
+  const Revision before = open().put("k", "v").value().revision;
+  cut_power(Disk::Crash::kKeepAll);
+  ASSERT_TRUE(StoreAccess::open({.data_dir = "/store", .segment_bytes = 64u << 10}, disk_));
+  EXPECT_GE(time_of(open().put("k", "w").value().revision) - time_of(before), seconds{1});
+}
+
 TEST_F(BackgroundSyncTest, KilledProcess_LosesNothing) {
   Store& store = open();
   for (int step = 0; step < 50; ++step) store.write(accounts(step)).value();
