@@ -23,8 +23,8 @@ struct Envelope {
 [[nodiscard]] std::size_t raft_message_bytes(const raft::Message& message);
 [[nodiscard]] std::size_t raft_batch_base_bytes();
 
-/// encode_frame() of RaftBatch{messages, wall_ms} without building one: the hot path.
+/// encode_frame() of RaftBatch{messages, wall_ms, durable} without building one: the hot path.
 void encode_raft_batch(std::span<const GroupMessage> messages, std::uint64_t wall_ms,
-                       const Envelope& envelope, std::string& out);
+                       const Envelope& envelope, std::string& out, LogPosition durable = {});
 
 }  // namespace cairn::net

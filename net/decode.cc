@@ -75,6 +75,12 @@ bool decode(schema::Hello::Reader from, const FrameHeader& header, Hello& to) {
   to.wall_ms = from.getWallMs();
   to.record_epoch = from.getRecordEpoch();
   to.rejoin = from.getRejoin();
+  to.recovered_batch = from.getRecoveredBatch();
+  // A value of a later release counts as the last one known here, which allows the least.
+  to.suspended =
+      std::min(static_cast<Hello::Suspended>(from.getSuspended()), Hello::Suspended::kMoved);
+  to.receiver =
+      std::min(static_cast<Hello::Receiver>(from.getReceiver()), Hello::Receiver::kNeeded);
   to.access_control = from.getAccessControl();
   return decode_boots(from, to) && decode(from.getFounding(), to.founding) &&
          decode_address(from.getHttp(), to.http) && decode_address(from.getClient(), to.client) &&

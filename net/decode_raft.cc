@@ -101,6 +101,7 @@ bool decode_body(Reader from, raft::Body& to) {
 bool decode_raft_batch(schema::RaftBatch::Reader from, raft::NodeId sender, raft::NodeId receiver,
                        RaftBatch& to) {
   to.wall_ms = from.getWallMs();
+  to.durable = {from.getBootNonce(), from.getDurableBatch()};
   const auto list = from.getMessages();
   if (list.size() > kRaftMessagesMax) return false;
   to.messages.reserve(list.size());

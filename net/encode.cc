@@ -110,6 +110,9 @@ void encode(const Hello& m, const Envelope& e, std::string& out) {
     root.setWallMs(m.wall_ms);
     root.setRecordEpoch(m.record_epoch);
     root.setRejoin(m.rejoin);
+    root.setRecoveredBatch(m.recovered_batch);
+    root.setSuspended(static_cast<std::uint8_t>(m.suspended));
+    root.setReceiver(static_cast<std::uint8_t>(m.receiver));
     root.setAccessControl(m.access_control);
     set_bytes(m.client, [&](auto data) { root.setClient(data); });
     set_bytes(m.etcd, [&](auto data) { root.setEtcd(data); });
@@ -127,7 +130,7 @@ void encode(const HelloReply& m, const Envelope& e, std::string& out) {
 }
 
 void encode(const RaftBatch& m, const Envelope& e, std::string& out) {
-  encode_raft_batch(m.messages, m.wall_ms, e, out);
+  encode_raft_batch(m.messages, m.wall_ms, e, out, m.durable);
 }
 
 void encode(const Request& m, const Envelope& e, std::string& out) {

@@ -102,7 +102,7 @@ std::size_t raft_batch_base_bytes() {
 }
 
 void encode_raft_batch(std::span<const GroupMessage> messages, std::uint64_t wall_ms,
-                       const Envelope& envelope, std::string& out) {
+                       const Envelope& envelope, std::string& out, LogPosition durable) {
   if (messages.size() > kRaftMessagesMax) throw std::length_error("messages above their cap");
   std::size_t words =
       root_words<schema::RaftBatch>() + list_words<schema::RaftMessage>(messages.size());
@@ -114,6 +114,8 @@ void encode_raft_batch(std::span<const GroupMessage> messages, std::uint64_t wal
   }
   const auto write = [&](schema::RaftBatch::Builder batch) {
     batch.setWallMs(wall_ms);
+    batch.setBootNonce(durable.nonce);
+    batch.setDurableBatch(durable.batch);
     if (messages.empty()) return;
     auto list = batch.initMessages(static_cast<capnp::uint>(messages.size()));
     capnp::uint i = 0;

@@ -28,6 +28,9 @@ struct Hello {
   accessControl @15 :Bool;
   etcd @16 :Data;
   zone @17 :Data;
+  recoveredBatch @18 :UInt64;
+  suspended @19 :UInt8;
+  receiver @20 :UInt8;
 }
 
 enum Channel {
@@ -74,6 +77,8 @@ enum Verdict {
 struct RaftBatch {
   wallMs @0 :UInt64;
   messages @1 :List(RaftMessage);
+  bootNonce @2 :UInt64;
+  durableBatch @3 :UInt64;
 }
 
 struct RaftMessage {

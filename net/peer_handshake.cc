@@ -62,6 +62,7 @@ void PeerSet::Impl::on_hello(Link& link, DecodedFrame frame) {
     return reject(link.id, "certificate");
   }
   if (link.asks) return reject(link.id, "unexpected");  // only an answer may come
+  if (!link.dialled) emit([hello](PeerEvents& e) { e.on_dialled(hello); });
   if (!link.dialled && options.self < frame.from) return on_question(link, frame);
   if (link.dialled && hello.channel != link.channel) return reject(link.id, "unexpected");
   link.heard = true;
@@ -138,6 +139,9 @@ void PeerSet::Impl::on_hello_reply(Link& link, const HelloReply& reply, std::uin
     return go_up_if_agreed(id);
   }
   if (link.dialled) peers.at(link.peer).lines[slot(link.channel)].backoff = options.backoff_max;
+  // The peer runs, so the reason for which an earlier connection failed holds no more.
+  if (const auto known = peers.find(link.peer); known != peers.end())
+    known->second.trouble = "not_admitted";
   const PeerRefusal refusal{reply.verdict, theirs, reply.successor, reply.access_control};
   emit([from = link.peer, refusal](PeerEvents& e) { e.on_refused(from, refusal); });
   drop(id);

@@ -97,7 +97,7 @@ void PeerSet::Impl::send_raft(raft::NodeId to, raft::GroupId group, raft::Messag
   peer.gathered.push_back({group, std::move(message)});
 }
 
-void PeerSet::Impl::flush(raft::NodeId id, Peer& peer, std::uint64_t wall_ms) {
+void PeerSet::Impl::flush(raft::NodeId id, Peer& peer, std::uint64_t wall_ms, LogPosition durable) {
   const ConnectionId connection = peer.lines[slot(Channel::kControl)].up;
   const Envelope envelope{cluster_id, options.self, id};
   const std::span<const GroupMessage> all(peer.gathered);
@@ -112,7 +112,7 @@ void PeerSet::Impl::flush(raft::NodeId id, Peer& peer, std::uint64_t wall_ms) {
     }
     std::string frame;
     frame.reserve(bytes);
-    encode_raft_batch(all.subspan(begin, end - begin), wall_ms, envelope, frame);
+    encode_raft_batch(all.subspan(begin, end - begin), wall_ms, envelope, frame, durable);
     if (!transmit(connection, std::move(frame))) metrics.messages_dropped += end - begin;
     begin = end;
   }
@@ -173,12 +173,12 @@ bool PeerSet::send(raft::NodeId to, Channel channel, const PeerMessage& message)
   return impl_->send(to, channel, message);
 }
 
-void PeerSet::flush() {
+void PeerSet::flush(LogPosition durable) {
   std::uint64_t wall_ms = 0;
   for (auto& [id, peer] : impl_->peers) {
     if (peer.gathered.empty()) continue;
     if (wall_ms == 0) wall_ms = impl_->clock.wall_ms();
-    impl_->flush(id, peer, wall_ms);
+    impl_->flush(id, peer, wall_ms, durable);
   }
 }
 

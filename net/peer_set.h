@@ -41,6 +41,8 @@ class PeerEvents {
     (void)hello;
     return {verdict};
   }
+  /// The sender of this hello has dialled this node, whatever becomes of the connection.
+  virtual void on_dialled(const Hello& /*hello*/) {}
   /// What a peer answered to our hello when it refused us.
   virtual void on_refused(raft::NodeId peer, const PeerRefusal& refusal) = 0;
   /// Both sides accepted. A channel goes up and down any number of times.
@@ -90,7 +92,8 @@ class PeerSet {
   void send_raft(raft::NodeId to, raft::GroupId group, raft::Message message);
   /// False if it surely was not sent.
   bool send(raft::NodeId to, Channel channel, const PeerMessage& message);
-  void flush();
+  /// `durable` must cover what the queued messages promise.
+  void flush(LogPosition durable = {});
 
   [[nodiscard]] bool up(raft::NodeId peer, Channel channel) const;
   /// Why the last connection to a peer ended or was not made, in the transport's words; empty: none

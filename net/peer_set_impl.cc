@@ -15,6 +15,12 @@ bool speaks_of_a_frame(const char* reason) {
   return false;
 }
 
+bool is_refusal(std::string_view bytes) {
+  const auto frame = decode_checked_frame(bytes);
+  const auto* reply = frame ? std::get_if<HelloReply>(&frame->message) : nullptr;
+  return reply != nullptr && reply->verdict != HelloReply::Verdict::kAccepted;
+}
+
 }  // namespace
 
 boost::system::result<void> PeerSet::Impl::start() {
@@ -146,7 +152,12 @@ void PeerSet::Impl::on_open(ConnectionId id, bool dialled) {
 
 void PeerSet::Impl::on_frame(ConnectionId id, std::string_view bytes) {
   Link* const link = find(id);
-  if (stopped || link == nullptr || link->state == Link::State::kRefused) return;
+  if (stopped || link == nullptr) return;
+  if (link->state == Link::State::kRefused) {
+    // Where both have refused, each would wait for the other to close.
+    if (is_refusal(bytes)) drop(id);
+    return;
+  }
   drain_due = true;
   ++metrics.frames_received;
   metrics.bytes_received += bytes.size();

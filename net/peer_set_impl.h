@@ -106,7 +106,7 @@ struct PeerSet::Impl : std::enable_shared_from_this<PeerSet::Impl> {
   // peer_set.cc: sending
   void send_raft(raft::NodeId to, raft::GroupId group, raft::Message message);
   bool send(raft::NodeId to, Channel channel, const PeerMessage& message);
-  void flush(raft::NodeId id, Peer& peer, std::uint64_t wall_ms);
+  void flush(raft::NodeId id, Peer& peer, std::uint64_t wall_ms, LogPosition durable);
   [[nodiscard]] ConnectionId up(raft::NodeId peer, Channel channel) const;
   [[nodiscard]] std::size_t queue_room(ConnectionId id, Channel channel) const;
   bool transmit(ConnectionId id, std::string frame);

@@ -65,6 +65,16 @@ struct FoundingRecord {
 
 /// First frame on every connection, both ways.
 struct Hello {
+  /// Why the sender takes no part in its cluster (kv/node/members/suspension.h).
+  enum class Suspended : std::uint8_t { kNone = 0, kRolledBack, kMoved };
+  /// What the sender knows of the receiver's node.
+  enum class Receiver : std::uint8_t {
+    kUnsaid = 0,  // by an older release
+    kSpare,       // Each of its groups has a leader and a majority without it.
+    kConnected,   // Some process is connected under its id.
+    kNeeded,
+  };
+
   std::uint16_t protocol_min = kProtocolMin;
   std::uint16_t protocol_max = kProtocolMax;
   std::uint32_t feature_level = 1;
@@ -86,8 +96,11 @@ struct Hello {
   std::string client;  // advertised native door, may be empty
   /// Access control is on in the sender's cluster. A node that waits to join learns it so.
   bool access_control = false;
-  std::string etcd;    // where it serves etcd's clients; may be empty
-  std::string zone{};  // the one that it was started with; may be empty
+  std::string etcd;                   // where it serves etcd's clients; may be empty
+  std::string zone{};                 // the one that it was started with; may be empty
+  std::uint64_t recovered_batch = 0;  // the last that this boot found in its log; 0: unsaid
+  Suspended suspended = Suspended::kNone;
+  Receiver receiver = Receiver::kUnsaid;
 };
 
 /// Says yes or why not; a refused connection is closed after it.
@@ -113,10 +126,17 @@ struct GroupMessage {
   raft::Message message;
 };
 
+/// How much of a node's log is durable. Every later boot of its directory must have that much.
+struct LogPosition {
+  std::uint64_t nonce = 0;  // of the boot; 0: unsaid
+  std::uint64_t batch = 0;
+};
+
 /// Raft messages of many groups to one peer; heartbeats of all groups travel together.
 struct RaftBatch {
   std::vector<GroupMessage> messages;
   std::uint64_t wall_ms = 0;  // sender's clock, for the cluster's date; 0: unheard
+  LogPosition durable{};
 };
 
 /// A call on the peer; `body` belongs to kv. Answered by a Reply with the same id, or not at all

@@ -136,6 +136,11 @@ class Wal {
   /// whose commits had ended.
   [[nodiscard]] virtual bool may_lack_commits() const = 0;
 
+  /// Batches are numbered over all lives of a log. These return the last one that open() found,
+  /// and the last one that is durable. A later open() finds at least that, unless data were lost.
+  [[nodiscard]] virtual std::uint64_t recovered_batch() const = 0;
+  [[nodiscard]] virtual std::uint64_t durable_batch() const = 0;
+
   // What follows adds records to the pending batch; nothing is durable before commit()'s Done.
   virtual void append(GroupId group, std::uint64_t index, std::uint64_t term, std::uint8_t kind,
                       std::string_view data) = 0;  // index <= last truncates from index on

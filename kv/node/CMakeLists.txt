@@ -12,6 +12,7 @@ cairn_library(kv_node
   peers/peer_links.cc
   peers/peer_requests.cc
   peers/router.cc
+  replication/log_mismatch.cc
   replication/raft_driver.cc
   runtime/node_runtime.cc
   runtime/ticker.cc
@@ -91,6 +92,7 @@ cairn_library(kv_node
   members/reconciler.cc
   members/record_manager.cc
   members/replica_manager.cc
+  members/suspension.cc
   peers/leader_gossip.cc
   peers/refusals.cc
   peers/round_trips.cc
@@ -143,6 +145,7 @@ cairn_library(kv_node
   ../service/admission/holdings_monitor.cc
   ../service/admission/lease_checks.cc
   ../service/admission/policy_stand_in.cc
+  ../service/admission/token_date.cc
   ../service/admission/txn_checks.cc
   ../service/leases/fenced_queries.cc
   ../service/leases/keep_alives.cc

@@ -20,6 +20,7 @@
 #include "kv/node/members/reconciler.h"
 #include "kv/node/members/record_manager.h"
 #include "kv/node/members/replica_manager.h"
+#include "kv/node/members/suspension.h"
 #include "kv/node/peers/beats.h"
 #include "kv/node/peers/feature_levels.h"
 #include "kv/node/peers/leader_gossip.h"
@@ -118,8 +119,10 @@ struct NodeParts {
   Reconciler reconciler{membership, gossip, replica_manager, records, balance};
   Healer healer{runtime, membership, links, gossip, levels, records, balance};
   Joining joining{life, runtime, membership, refusals, directory, links};
-  PeerAdmission admission{life,  runtime, membership, refusals, directory, storage,
-                          links, levels,  damage,     admin,    joining};
+  Suspension suspension{life, runtime, refusals, directory, links};
+  PeerAdmission admission{life,    runtime,  membership, refusals, directory,
+                          storage, replicas, links,      requests, levels,
+                          gossip,  damage,   admin,      joining,  suspension};
   HealthLog health{routes.map(), std::bind_front(&NodeRuntime::write, &runtime)};
 
  private:

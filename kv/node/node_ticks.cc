@@ -159,7 +159,6 @@ void maintain_logs(NodeParts& parts) {
 void follow_cluster_record(NodeParts& parts) {
   parts.replica_manager.campaign_first();
   reconcile_groups(parts);
-  parts.admission.watch_refusal();
   for (const NodeNumber node : parts.links.drop_departed()) parts.states.forget_node(node);
   parts.replica_manager.create_wanted();
 }

@@ -38,6 +38,18 @@ std::uint64_t ClusterClock::agreed_date_ms() const {
   return weight_ == kAgreed && !step_ ? date_ms() : 0;
 }
 
+std::uint64_t ClusterClock::token_date_ms() const {
+  const std::uint64_t floor_ms = token_floor_ms_.load(kRelaxed);
+  if (floor_ms == 0) return date_ms();
+  return std::max({date_ms(), floor_ms, to_ms(token_ahead_.load(kRelaxed))});
+}
+
+void ClusterClock::set_token_floor(std::uint64_t running_ms, std::uint64_t fixed_ms) {
+  token_ahead_.store(milliseconds(std::min(running_ms, kLastDateMs)) - clock_.monotonic(),
+                     kRelaxed);
+  token_floor_ms_.store(fixed_ms, kRelaxed);
+}
+
 void ClusterClock::note(Readings& readings, raft::NodeId peer, std::uint64_t ms) const {
   const Micros now = clock_.monotonic();
   readings[peer] = {milliseconds(std::min(ms, kLastDateMs)) - now, now};

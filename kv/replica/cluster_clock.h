@@ -23,7 +23,7 @@
 
 namespace cairn::kv {
 
-/// Only the event loop uses it, but for date_ms().
+/// Only the event loop uses it, but for date_ms() and token_date_ms().
 class ClusterClock {
  public:
   using Micros = std::chrono::microseconds;
@@ -38,6 +38,16 @@ class ClusterClock {
   [[nodiscard]] std::uint64_t earliest_date_ms() const;
   /// Says whether a majority is heard, and no step is waited out.
   [[nodiscard]] bool is_settled() const { return hears_majority_ && !step_; }
+
+  /// Says whether a peer's clock has been heard, or the node is its cluster's only member.
+  [[nodiscard]] bool is_confirmed() const { return weight_ > 1; }
+  /// Returns the date for what other nodes will see, or 0 while it rests on the own clock alone.
+  [[nodiscard]] std::uint64_t confirmed_date_ms() const { return is_confirmed() ? date_ms() : 0; }
+
+  /// Returns the date by which tokens expire.
+  [[nodiscard]] std::uint64_t token_date_ms() const;
+  /// From now on that date is at least `fixed_ms`, and `running_ms` plus the time that has passed.
+  void set_token_floor(std::uint64_t running_ms, std::uint64_t fixed_ms);
 
   /// Returns what this node's own wall clock shows. It is for telling the peers.
   [[nodiscard]] std::uint64_t own_vote_ms() const { return clock_.wall_ms(); }
@@ -87,6 +97,8 @@ class ClusterClock {
 
   const net::Clock& clock_;
   std::atomic<Micros> ahead_;
+  std::atomic<Micros> token_ahead_{Micros{0}};
+  std::atomic<std::uint64_t> token_floor_ms_{0};  // 0: tokens go by the date alone
   Readings votes_, agreed_;
   /// So many clocks were heard at once, or it is kAgreed. More of them overrule the date at once.
   std::size_t weight_ = 0;

@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "kv/cluster/membership.h"
 
@@ -19,7 +20,7 @@ inline constexpr const char* kShortage = "the disk is full or too many files are
 class Lifecycle {
  public:
   enum class Phase {
-    kJoining,  // It belongs to no cluster yet, and has neither log nor engine.
+    kJoining,  // It belongs to no cluster yet or is suspended, and has neither log nor engine.
     kRunning,
     kStopping,
     kStopped,
@@ -47,6 +48,8 @@ class Lifecycle {
   void begin_stopping() { advance(Phase::kStopping); }
   void finish_stopping() { advance(Phase::kStopped); }
 
+  /// Notes why a node that belongs to a cluster does not begin to run.
+  void suspend(std::string why) { suspension_ = std::move(why); }
   void set_log_full(bool full);
   /// Fences the node without telling the program. Returns false if it is too late for that.
   bool withdraw(const std::string& why);
@@ -75,6 +78,8 @@ class Lifecycle {
   [[nodiscard]] bool ended() const { return failed() || stopped(); }
   /// It is empty unless the node has been faulted.
   [[nodiscard]] const std::string& fault_reason() const { return fault_reason_; }
+  /// It is empty unless the node is suspended.
+  [[nodiscard]] const std::string& suspension() const { return suspension_; }
 
  private:
   void advance(Phase to) { phase_ = std::max(phase_, to); }
@@ -82,6 +87,7 @@ class Lifecycle {
   Phase phase_ = Phase::kJoining;
   Fault fault_ = Fault::kNone;
   std::string fault_reason_;
+  std::string suspension_;
   bool reported_ = false;
   Observer* observer_ = nullptr;
 };

@@ -112,7 +112,7 @@ class ReplicaHost {
   /// The clock that the groups share of which this node is the only member. Their stamps then rise
   /// along the node's log, so what a full log holds back is above all that it has taken.
   [[nodiscard]] virtual RevisionClock* shared_revisions() { return nullptr; }
-  /// The date for stamps, in milliseconds since 1970 (cluster_clock.h).
+  /// The date for stamps, in milliseconds since 1970, or 0 if there is none (cluster_clock.h).
   [[nodiscard]] virtual std::uint64_t date_ms() const = 0;
   /// Notes a revision that is committed, and returns the newest that the node has heard of.
   virtual Revision newest_revision(Revision /*committed*/) { return 0; }

@@ -40,7 +40,7 @@ enum class Distrust {
   kSetsAside,   // they are damaged: it comes back as a new member
   kRebuilds,    // its database is damaged, and made again from the log
   kServesNone,  // they are damaged, and the others are too few to give them back
-  kDisowned,    // its peers know a newer life of this node: as kSetsAside
+  kDisowned,    // they were rolled back: as kSetsAside, once the others have a majority
   kReplaced,    // the cluster record names another directory in its place: as kSetsAside
   kSuperseded,  // its cluster was recovered without it, as another one: as kSetsAside
 };

@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <chrono>
 #include <optional>
+#include <string>
 #include <utility>
 #include <variant>
 
 #include "kv/cluster/placement/cluster_record.h"
+#include "kv/node/replication/log_mismatch.h"
 #include "kv/replica/replica.h"
 #include "kv/replica/rpc.h"
 #include "kv/service/peer_server.h"
@@ -108,6 +110,7 @@ void PeerDispatch::on_raft(NodeNumber from, net::RaftBatch& batch) {
   parts_.runtime.cluster_clock().heard_vote(from, batch.wall_ms);
   parts_.beats.stamped(from, batch.wall_ms, parts_.runtime.now(),
                        parts_.runtime.options().heartbeat);
+  parts_.links.heard(from, batch.durable);
   const raft::NodeId member = parts_.membership.member_of(from);
   for (net::GroupMessage& m : batch.messages) {
     Replica* r = parts_.replicas.find(m.group);
@@ -117,12 +120,28 @@ void PeerDispatch::on_raft(NodeNumber from, net::RaftBatch& batch) {
     // Without room it could not store its vote, and would only unseat the leader.
     if (parts_.life.lacks_room() && std::holds_alternative<raft::TimeoutNow>(m.message.body))
       continue;
+    if (shows_rollback(from, *r, m.message)) return;
     const auto* append = std::get_if<raft::AppendRequest>(&m.message.body);
     if (append != nullptr && !append->entries.empty()) parts_.driver.peer_appends(from);
     m.message.from = member;
     m.message.to = parts_.membership.member();
     r->step(std::move(m.message));
   }
+}
+
+bool PeerDispatch::shows_rollback(NodeNumber from, const Replica& replica,
+                                  const raft::Message& message) {
+  const LogMismatch mismatch = find_log_mismatch(replica, parts_.storage.wal(), message);
+  if (mismatch == LogMismatch::kNone) return false;
+  const std::string group = parts_.routes.map().group_name(replica.group());
+  const std::string leader = "node " + std::to_string(from);
+  parts_.suspension.rolled_back(
+      mismatch == LogMismatch::kLostEntries
+          ? "its directory was rolled back: it lacks entries of " + group +
+                " that it has acknowledged to " + leader
+          : "disks were rolled back: " + leader + " leads " + group +
+                " without entries that are committed here, which this directory alone may have");
+  return true;
 }
 
 void PeerDispatch::on_gossip(NodeNumber from, const net::Gossip& word) {

@@ -21,6 +21,7 @@ class PeerDispatch final : public net::PeerEvents {
   net::Hello make_hello(NodeNumber to, net::Channel channel) override;
   void on_hello(const net::Hello& hello, std::function<void(Verdict)> verdict) override;
   net::HelloReply reply_to_refused(const net::Hello& hello, Verdict verdict) override;
+  void on_dialled(const net::Hello& hello) override { parts_.suspension.dialled_by(hello); }
   void on_refused(NodeNumber peer, const net::PeerRefusal& refusal) override;
   void on_up(NodeNumber peer, net::Channel channel, const net::Hello& hello) override;
   void on_down(NodeNumber peer, net::Channel channel) override;
@@ -29,6 +30,8 @@ class PeerDispatch final : public net::PeerEvents {
 
  private:
   void on_raft(NodeNumber from, net::RaftBatch& batch);
+  /// Suspends this node and returns true if the message proves that a disk was rolled back.
+  bool shows_rollback(NodeNumber from, const Replica& replica, const raft::Message& message);
   void on_gossip(NodeNumber from, const net::Gossip& word);
   /// Asks the peer for its cluster record if `epoch` is newer than what this node has.
   void fetch_record(NodeNumber peer, std::uint64_t epoch);

@@ -11,6 +11,7 @@
 #include "kv/service/cluster_report.h"
 #include "kv/service/reshard_call.h"
 #include "kv/service/status_report.h"
+#include "net/address.h"
 
 namespace cairn::kv {
 namespace {
@@ -154,7 +155,23 @@ void answer_peer(Services& parts, raft::GroupId /*group*/, ConfigRequest&& asked
 
 // The cluster.
 
+/// A node that has moved waits until a member dials it, and the change may need its vote. So it is
+/// dialled at its new address for as long as the call lasts.
+void dial_moved_nodes(Services& parts, const MemberChange& change, Callback<MemberPlan>& done) {
+  if (change.update.empty() || change.dry_run || !parts.life.works() || !parts.links.networked())
+    return;
+  for (const Member& moved : change.update)
+    if (parts.links.all().contains(moved.id) && !parts.links.up(moved.id) &&
+        net::parse_dialable(moved.peer))
+      parts.links.add(moved.id, moved.peer);
+  done = [&parts, done = std::move(done)](Result<MemberPlan> plan) {
+    if (!plan && parts.life.works()) parts.links.follow_record();
+    done(std::move(plan));
+  };
+}
+
 void answer(Services& parts, MemberChange&& asked, Callback<MemberPlan> done) {
+  dial_moved_nodes(parts, asked, done);
   parts.admin.change_members(asked, parts.ticker.deadline_of(asked.timeout), std::move(done));
 }
 

@@ -89,6 +89,7 @@ void say_started(Services& parts) {
 Result<void> open_directory(Services& parts) {
   if (auto locked = parts.directory.lock(); !locked) return locked;
   parts.access.stand_in.recall();
+  parts.access.token_date.recall();
   auto identified = parts.directory.open_identity();
   if (!identified && identified.error().code == Errc::kCorrupt) {
     if (auto cleared = parts.damage.identity_at_start(identified.error()); !cleared) return cleared;
@@ -96,6 +97,7 @@ Result<void> open_directory(Services& parts) {
   }
   if (!identified) return identified;
   parts.requests.begin_boot(parts.directory.identity().nonce());
+  if (auto decided = parts.suspension.open(); !decided || parts.suspension.active()) return decided;
   if (parts.directory.identity().founded()) return open_founded(parts);
   if (auto recalled = parts.joining.recall_former_life(); !recalled) return recalled;
   if (!parts.runtime.options().cluster.empty() || parts.joining.returns()) return {};
@@ -125,16 +127,24 @@ Result<void> open_data(Services& parts) {
 
 Result<void> start_parts(Services& parts, net::PeerEvents& events) {
   if (parts.runtime.seams().transport != nullptr && !parts.runtime.options().peer.empty()) {
-    parts.links.open(events);
+    parts.links.open(events, [&parts] {
+      const Identity& identity = parts.directory.identity();
+      return net::LogPosition{identity.nonce(),
+                              parts.storage.has_log() ? parts.storage.wal().durable_batch() : 0};
+    });
     parts.links.set_cluster_id(parts.directory.identity().founding().cluster_id);
-    if (parts.life.joining())
+    if (parts.suspension.active())
+      parts.suspension.add_peers();
+    else if (parts.life.joining())
       parts.joining.add_peers();
     else
       parts.links.follow_record();
     if (auto started = parts.links.start(); !started) return started;
   }
   say_started(parts);
-  if (parts.life.joining()) parts.joining.start();
+  if (const auto unused = parts.admission.unused_list_warning())
+    parts.runtime.log(LogLine::Level::kWarning, unused->text);
+  if (parts.life.joining() && !parts.suspension.active()) parts.joining.start();
   if (parts.life.running()) start_running(parts);
   parts.ticker.wake_after(0);
   parts.driver.schedule_ready();
@@ -143,6 +153,7 @@ Result<void> start_parts(Services& parts, net::PeerEvents& events) {
 }
 
 Result<bool> has_started(const Services& parts) {
+  if (parts.suspension.active()) return Error(Errc::kFenced, parts.suspension.reason());
   if (parts.life.withdrawn() && !parts.life.lacks_room())
     return Error(Errc::kIo, parts.life.fault_reason());
   for (raft::GroupId group = 0; group <= parts.routes.partitions(); ++group) {

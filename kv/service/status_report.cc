@@ -74,6 +74,7 @@ void add_cut_off_warning(const Services& parts, std::vector<NodeWarning>& warnin
 void add_findings(const Services& parts, const Principal* viewer, NodeStatus& status) {
   const Options& options = parts.runtime.options();
   add_cut_off_warning(parts, status.warnings);
+  if (auto unused = parts.admission.unused_list_warning()) status.warnings.push_back(*unused);
   parts.access.add_warnings(status.warnings);
   add_zone_warning(parts, status.warnings);
   add_network_warnings(parts, status.warnings);
@@ -132,7 +133,7 @@ std::vector<std::string> report_not_ready(const Services& parts) {
     if (std::string why = observer->obstacle(); !why.empty()) reasons.push_back(std::move(why));
   if (parts.balance.draining()) reasons.push_back("draining: other nodes lead its partitions");
   if (parts.life.stop_requested()) reasons.push_back("stopping");
-  if (parts.life.joining()) reasons.push_back(parts.joining.reason());
+  if (parts.life.joining() && !parts.suspension.active()) reasons.push_back(parts.joining.reason());
   const ClusterNode* const me = parts.membership.record().node(parts.runtime.self());
   if (me != nullptr && me->peer.empty() && !parts.runtime.options().peer.empty())
     reasons.push_back("the cluster does not know this node's peer address yet");

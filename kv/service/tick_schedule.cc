@@ -107,7 +107,10 @@ void TickSchedule::tick() {
   if (looks && comes(look)) parts_.disk_monitor.look();
   if (looks && comes(kTicksPerDirectoryLook)) parts_.directory.check_in_place();
   if (comes(kTicksPerUpkeep)) parts_.adjust_date();
-  if (comes(kTicksPerUpkeep) && (life.works() || life.joining())) check_health(parts_);
+  if (comes(kTicksPerUpkeep) && parts_.suspension.active())
+    parts_.suspension.tick();
+  else if (comes(kTicksPerUpkeep) && (life.works() || life.joining()))
+    check_health(parts_);
   if (life.running() && comes(kTicksPerUpkeep)) {
     maintain_without_disk(parts_);
     if (parts_.upkeep.storage_is_sound()) maintain_with_disk(parts_);

@@ -119,14 +119,30 @@ std::string progress_of(const json::object& cluster, std::uint64_t change) {
          kv::count_text(partitions.size(), "partition") + " in place";
 }
 
+/// Says why the answering node is not connected to the nodes that are joining.
+std::string obstacles_of(const Context& context, const json::object& cluster) {
+  const auto status = json_object(context.client.send({"GET", "/v1/node", {}, ""}).response.body);
+  std::string text;
+  for (const json::object& node : json_objects(cluster, "nodes")) {
+    if (json_text(node, "membership") != "joining") continue;
+    for (const json::object& peer : json_objects(status, "peers"))
+      if (const std::string trouble = json_text(peer, "trouble");
+          !trouble.empty() && json_number(peer, "node") == json_number(node, "id"))
+        text += "; node " + json_text(node, "id") + " is not connected: " + printable(trouble);
+  }
+  return text;
+}
+
 int wait_for(const Context& context, std::uint64_t change) {
   const auto end = std::chrono::steady_clock::now() + context.settings.duration("wait-timeout");
   std::string told;
   for (;;) {
     HttpResponse response;
     if (int status = exchange(context, {"GET", "/v1/cluster", {}, ""}, response)) return status;
-    const std::string progress = progress_of(json_object(response.body), change);
+    const json::object cluster = json_object(response.body);
+    std::string progress = progress_of(cluster, change);
     if (progress.empty()) return kDone;
+    progress += obstacles_of(context, cluster);
     if (progress != told) say(progress);
     told = progress;
     if (std::chrono::steady_clock::now() > end)

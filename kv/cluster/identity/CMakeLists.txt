@@ -4,6 +4,7 @@ cairn_library(kv_identity COLD
   identity.cc
   judge.cc
   last_policy.cc
+  markers.cc
   quarantine.cc
   sealed_file.cc
 )

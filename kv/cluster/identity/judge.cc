@@ -70,4 +70,10 @@ Judgement judge(const net::Hello& hello, const Identity& me,
   return continues(hello, known->second) ? accepted : refused(Verdict::kWiped);
 }
 
+bool has_lost_log(const net::Hello& hello, const net::LogPosition& reported) {
+  if (hello.recovered_batch == 0 || reported.nonce == hello.nonce) return false;
+  return hello.recovered_batch < reported.batch &&
+         std::ranges::count(hello.boots, reported.nonce, &net::BootNonce::nonce) != 0;
+}
+
 }  // namespace cairn::kv

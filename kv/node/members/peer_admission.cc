@@ -18,7 +18,9 @@ namespace cairn::kv {
 namespace {
 
 constexpr Micros kAskEvery = std::chrono::milliseconds{500};
-constexpr Micros kRefusalHolds = std::chrono::seconds{1};
+/// A restarted machine resets the old connection at once, so only one that has vanished takes so
+/// long.
+constexpr Micros kConnectedAnswersWithin = std::chrono::seconds{1};
 constexpr Micros kRejoinTimeout = std::chrono::seconds{3};
 /// A member of a restored cluster that was never met may just have been started before its restore.
 /// Its empty directory must keep asking for so long before it takes the place of the restored one.
@@ -42,8 +44,49 @@ net::Hello PeerAdmission::make_hello(NodeNumber to, net::Channel channel) const 
   hello.zone = runtime_.options().zone;
   hello.wall_ms = runtime_.cluster_clock().own_vote_ms();
   hello.record_epoch = membership_.record().epoch;
+  if (storage_.has_log()) hello.recovered_batch = storage_.wal().recovered_batch();
+  hello.receiver = view_of(to);
   joining_.describe(hello);
+  suspension_.describe(hello);
   return hello;
+}
+
+net::Hello::Receiver PeerAdmission::view_of(NodeNumber node) const {
+  using enum net::Hello::Receiver;
+  if (links_.up(node)) return kConnected;
+  if (!life_.works() || membership_.removed()) return kNeeded;
+  const raft::NodeId member = membership_.member_of(node);
+  const ClusterRecord& record = membership_.record();
+  for (raft::GroupId group = 0; group < record.groups.size(); ++group) {
+    const Replica* const here = replicas_.find(group);
+    const raft::Configuration wanted{.voters = record.groups[group].voters};
+    const raft::Configuration& config =
+        here != nullptr && here->has_state() ? here->core().config() : wanted;
+    for (const auto* voters : {&config.voters, &config.voters_outgoing})
+      if (std::ranges::count(*voters, member) != 0 &&
+          !(gossip_.is_led(group) && have_majority_without(*voters, member)))
+        return kNeeded;
+  }
+  return kSpare;
+}
+
+bool PeerAdmission::have_majority_without(const std::vector<raft::NodeId>& voters,
+                                          raft::NodeId member) const {
+  const auto answers = [&](raft::NodeId voter) {
+    return voter != member && membership_.is_member(voter) && links_.reaches(node_of(voter)) &&
+           !requests_.is_silent(node_of(voter));
+  };
+  return 2 * static_cast<std::size_t>(std::ranges::count_if(voters, answers)) > voters.size();
+}
+
+Judgement PeerAdmission::judge_hello(const net::Hello& hello) const {
+  Judgement judgement =
+      judge(hello, directory_.identity(), known_members(), membership_.record().epoch);
+  const auto known = links_.all().find(hello.node);
+  if (judgement.verdict == Verdict::kAccepted && known != links_.all().end() &&
+      has_lost_log(hello, known->second.durable))
+    judgement.verdict = Verdict::kWiped;
+  return judgement;
 }
 
 void PeerAdmission::on_hello(const net::Hello& hello, const std::function<void(Verdict)>& verdict) {
@@ -51,8 +94,15 @@ void PeerAdmission::on_hello(const net::Hello& hello, const std::function<void(V
     verdict(Verdict::kBusy);
     return;
   }
-  const Judgement judgement =
-      judge(hello, directory_.identity(), known_members(), membership_.record().epoch);
+  if (suspension_.active()) suspension_.heard(hello);
+  if (hello.suspended == net::Hello::Suspended::kRolledBack) links_.set_refused(hello.node, true);
+  if (suspension_.active() || hello.suspended != net::Hello::Suspended::kNone)
+    return verdict(Verdict::kBusy);
+  if (hello.receiver == net::Hello::Receiver::kConnected && !links_.up(hello.node))
+    taken_at_.insert(hello.node);
+  else
+    taken_at_.erase(hello.node);
+  const Judgement judgement = judge_hello(hello);
   const bool may_enter = judgement.verdict == Verdict::kAccepted || hello.rejoin;
   const bool too_old = may_enter && levels_.refuses(hello);
   links_.set_too_old(hello.node, too_old);
@@ -70,7 +120,38 @@ void PeerAdmission::on_hello(const net::Hello& hello, const std::function<void(V
     verdict(judgement.verdict);
     return;
   }
-  // The peer's boot is stored durably before anything that it says counts.
+  if (!ask_connected(hello, verdict)) store_and_admit(hello, verdict);
+}
+
+bool PeerAdmission::ask_connected(const net::Hello& hello,
+                                  const std::function<void(Verdict)>& verdict) {
+  const auto known = links_.all().find(hello.node);
+  if (!life_.running() || known == links_.all().end() || !links_.answers(hello.node)) return false;
+  const PeerFacts& connected = known->second;
+  if (connected.incarnation != hello.incarnation || connected.nonce == hello.nonce) return false;
+  const Micros asked = runtime_.now();
+  const auto answered = [this, hello, verdict, asked](const std::optional<RpcReply>& reply) {
+    if (!life_.works()) return verdict(Verdict::kBusy);
+    // The reply may be queued behind other messages, which are a sign of life too.
+    const PeerFacts* const other = links_.up(hello.node) ? &links_.all().at(hello.node) : nullptr;
+    if (other == nullptr || other->nonce == hello.nonce || (!reply && other->heard_at <= asked))
+      return store_and_admit(hello, verdict);
+    if (reply && std::exchange(waiting_copies_[hello.node], hello.nonce) != hello.nonce)
+      runtime_.log(LogLine::Level::kWarning,
+                   "a copy of node " + std::to_string(hello.node) +
+                       " waits while the original answers: stop the copy");
+    verdict(Verdict::kBusy);
+  };
+  return requests_.try_request(hello.node, net::Channel::kControl, RequestKind::kPing, {},
+                               asked + kConnectedAnswersWithin, answered);
+}
+
+/// The peer's boot is stored durably before anything that it says counts.
+void PeerAdmission::store_and_admit(const net::Hello& hello,
+                                    const std::function<void(Verdict)>& verdict) {
+  // A boot that is refused by now must not replace the stored one.
+  if (const Verdict now = judge_hello(hello).verdict; now != Verdict::kAccepted)
+    return verdict(now);
   directory_.change_identity(
       [node = hello.node, triple = triple_of(hello)](Identity& identity) -> Result<void> {
         const auto known = identity.peers().find(node);
@@ -79,9 +160,7 @@ void PeerAdmission::on_hello(const net::Hello& hello, const std::function<void(V
       },
       [this, hello, verdict](const Result<void>& stored) {
         // The cluster record may have changed while it was being stored.
-        const Judgement again =
-            judge(hello, directory_.identity(), known_members(), membership_.record().epoch);
-        verdict(stored ? again.verdict : Verdict::kBusy);
+        verdict(stored ? judge_hello(hello).verdict : Verdict::kBusy);
       });
 }
 
@@ -104,9 +183,10 @@ void PeerAdmission::on_refused(NodeNumber peer, const net::PeerRefusal& refusal)
     why.verdict = Verdict::kForeignCluster;  // whatever else it says
     why.successor = 0;
   }
+  links_.set_foreign_cluster(peer, why.verdict == Verdict::kForeignCluster ? why.cluster_id : 0);
+  if (why.verdict == Verdict::kWiped && suspension_.active()) return;  // as its hello has asked
   if (why.verdict == Verdict::kBusy) {
-    if (!directory_.identity().founded())
-      refusals_.end(peer);  // it asks for this node's place by now
+    if (!life_.running()) refusals_.end(peer);  // it asks for this node's place by now
     return;
   }
   // A removed node with an old record refuses all newer nodes, which means nothing for them.
@@ -117,32 +197,52 @@ void PeerAdmission::on_refused(NodeNumber peer, const net::PeerRefusal& refusal)
   if (!directory_.identity().founded())
     joining_.ask_to_rejoin();
   else
-    wiped_by_.emplace(peer, runtime_.now());
+    suspension_.rolled_back("its directory was rolled back or copied: node " +
+                            std::to_string(peer) + " knows a newer state of it");
 }
 
 void PeerAdmission::on_up(NodeNumber peer) {
-  wiped_by_.erase(peer);
+  taken_at_.erase(peer);
   refusals_.end(peer);
   applicants_.erase(peer);
 }
 
-void PeerAdmission::watch_refusal() {
-  for (const auto& [peer, since] : wiped_by_) {
-    if (runtime_.now() - since < kRefusalHolds) continue;
-    damage_.disowned(Distrust::kDisowned,
-                     "its peers know a newer life of this node than this directory");
-    return;
-  }
-}
-
 std::vector<std::string> PeerAdmission::obstacles() const {
   std::vector<std::string> all;
-  if (const auto refused = refusals_.any(); refused && !links_.any_up() && !life_.joining())
+  if (suspension_.active()) return {suspension_.reason()};
+  // A node that was added and has never been met has no part in anything yet.
+  Refusals of_members = refusals_;
+  of_members.keep([this](NodeNumber node) { return membership_.member_of(node) != raft::kNobody; });
+  if (const auto refused = of_members.any(); refused && !links_.any_up() && !life_.joining())
     all.push_back(text_of(*refused, directory_.identity().founding().cluster_id,
                           runtime_.options().data_dir));
+  if (!taken_at_.empty() && !links_.any_up() && life_.running())
+    all.push_back("its peers make it wait while another process of node " +
+                  std::to_string(runtime_.self()) + " is connected: if this is a copy, stop it");
   for (std::string& reason : std::array{address_reason(), restored_alone()})
     if (!reason.empty()) all.push_back(std::move(reason));
   return all;
+}
+
+/// A sole founder has met every node that has ever been a member, so a list that is only out of
+/// date names no stranger.
+std::optional<NodeWarning> PeerAdmission::unused_list_warning() const {
+  const Identity& identity = directory_.identity();
+  const std::vector<net::Founder>& founders = identity.founding().founders;
+  if (!life_.running() || founders.size() != 1 || founders[0].incarnation != identity.incarnation())
+    return std::nullopt;
+  std::string strangers;
+  for (const Member& listed : runtime_.options().cluster)
+    if (membership_.record().node(listed.id) == nullptr && !identity.peers().contains(listed.id) &&
+        listed.id != runtime_.self())
+      strangers += " " + std::to_string(listed.id) + "=" + listed.peer;
+  if (strangers.empty()) return std::nullopt;
+  const bool is_alone = membership_.record().nodes.size() == 1;
+  return NodeWarning{
+      "--cluster is not in effect, because this directory has founded a cluster alone" +
+          std::string(is_alone ? " and holds its only copy" : "") + ": run kvctl member add" +
+          strangers + ", or take them off the list",
+      is_alone};
 }
 
 std::vector<KnownMember> PeerAdmission::known_members() const {

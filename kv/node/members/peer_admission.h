@@ -5,18 +5,25 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
+#include "cairn/kv/status.h"
 #include "kv/cluster/identity/judge.h"
 #include "kv/cluster/membership.h"
 #include "kv/node/disk/node_directory.h"
 #include "kv/node/disk/node_storage.h"
 #include "kv/node/members/admin_calls.h"
 #include "kv/node/members/joining.h"
+#include "kv/node/members/suspension.h"
 #include "kv/node/peers/feature_levels.h"
+#include "kv/node/peers/leader_gossip.h"
 #include "kv/node/peers/peer_links.h"
+#include "kv/node/peers/peer_requests.h"
 #include "kv/node/peers/refusals.h"
+#include "kv/node/peers/replica_set.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/repair/damage.h"
 #include "kv/replica/lifecycle.h"
@@ -30,19 +37,24 @@ class PeerAdmission {
 
   PeerAdmission(const Lifecycle& life, NodeRuntime& runtime, const Membership& membership,
                 Refusals& refusals, NodeDirectory& directory, NodeStorage& storage,
-                PeerLinks& links, FeatureLevels& levels, Damage& damage, AdminCalls& admin,
-                Joining& joining)
+                const ReplicaSet& replicas, PeerLinks& links, PeerRequests& requests,
+                FeatureLevels& levels, const LeaderGossip& gossip, Damage& damage,
+                AdminCalls& admin, Joining& joining, Suspension& suspension)
       : life_(life),
         runtime_(runtime),
         membership_(membership),
         refusals_(refusals),
         directory_(directory),
         storage_(storage),
+        replicas_(replicas),
         links_(links),
+        requests_(requests),
         levels_(levels),
+        gossip_(gossip),
         damage_(damage),
         admin_(admin),
-        joining_(joining) {}
+        joining_(joining),
+        suspension_(suspension) {}
 
   [[nodiscard]] net::Hello make_hello(NodeNumber to, net::Channel channel) const;
   void on_hello(const net::Hello& hello, const std::function<void(Verdict)>& verdict);
@@ -51,13 +63,22 @@ class PeerAdmission {
   [[nodiscard]] net::HelloReply reply_to_refused(const net::Hello& hello, Verdict verdict) const;
   void on_refused(NodeNumber peer, const net::PeerRefusal& refusal);
   void on_up(NodeNumber peer);
-  /// Sets the data aside if a peer keeps saying that it knows a newer life of this node.
-  void watch_refusal();
 
   /// Tells operators why no peer talks to this node, where they can do something about it.
   [[nodiscard]] std::vector<std::string> obstacles() const;
+  /// Warns if a node that has founded a cluster alone is told of others by its options.
+  [[nodiscard]] std::optional<NodeWarning> unused_list_warning() const;
 
  private:
+  [[nodiscard]] Judgement judge_hello(const net::Hello& hello) const;
+  /// Asks the process that is connected under the sender's id whether it still runs, and admits the
+  /// sender only if it does not. Returns false if there is no such process.
+  bool ask_connected(const net::Hello& hello, const std::function<void(Verdict)>& verdict);
+  void store_and_admit(const net::Hello& hello, const std::function<void(Verdict)>& verdict);
+  [[nodiscard]] net::Hello::Receiver view_of(NodeNumber node) const;
+  /// Says whether those of the voters that answer are a majority without `member`.
+  [[nodiscard]] bool have_majority_without(const std::vector<raft::NodeId>& voters,
+                                           raft::NodeId member) const;
   [[nodiscard]] std::vector<KnownMember> known_members() const;
   /// Handles a new directory under a known node's id. It is refused while the known one is
   /// connected; otherwise the metadata group gives it the node's place, as a new member.
@@ -78,11 +99,15 @@ class PeerAdmission {
   Refusals& refusals_;
   NodeDirectory& directory_;
   NodeStorage& storage_;
+  const ReplicaSet& replicas_;
   PeerLinks& links_;
+  PeerRequests& requests_;
   FeatureLevels& levels_;
+  const LeaderGossip& gossip_;
   Damage& damage_;
   AdminCalls& admin_;
   Joining& joining_;
+  Suspension& suspension_;
 
   /// An empty directory that asks for a peer's place.
   struct Applicant {
@@ -90,7 +115,8 @@ class PeerAdmission {
     Micros next_request{0};
   };
 
-  std::map<NodeNumber, Micros> wiped_by_;  // since when each peer has disowned this directory
+  std::set<NodeNumber> taken_at_;  // peers that have another process under this node's id
+  std::map<NodeNumber, std::uint64_t> waiting_copies_;  // the nonce of the last that was logged
   std::map<NodeNumber, Applicant> applicants_;
 };
 

@@ -25,6 +25,7 @@ std::string trouble_text(const char* reason) {
   if (std::strcmp(reason, "refused") == 0) return "connection refused";
   if (std::strcmp(reason, "timeout") == 0) return "no answer in time";
   if (std::strcmp(reason, "closed") == 0) return "it closed the connection";
+  if (std::strcmp(reason, "not_admitted") == 0) return "it runs, but has not admitted this node";
   if (std::strcmp(reason, "unreachable") == 0) return "no route to host";
   if (std::strcmp(reason, "unresolved") == 0) return "its name does not resolve";
   if (std::strcmp(reason, "garbage") == 0 || std::strcmp(reason, "wrong_door") == 0)
@@ -34,7 +35,8 @@ std::string trouble_text(const char* reason) {
 
 }  // namespace
 
-void PeerLinks::open(net::PeerEvents& events) {
+void PeerLinks::open(net::PeerEvents& events, std::function<net::LogPosition()> durable) {
+  durable_ = std::move(durable);
   const NodeSeams& seams = runtime_.seams();
   net::PeerSetOptions options;
   options.self = runtime_.self();
@@ -93,7 +95,9 @@ void PeerLinks::connected(NodeNumber peer, const net::Hello& hello) {
   facts.etcd = hello.etcd;
   facts.zone = hello.zone;
   facts.refused = false;
+  facts.foreign_cluster = 0;
   facts.incarnation = hello.incarnation;
+  facts.nonce = hello.nonce;
   facts.level = hello.feature_level;
   facts.fitness.preference = Fitness::Preference::kNone;  // It may have restarted.
   facts.load_told.reset();
@@ -117,6 +121,19 @@ void PeerLinks::heard(NodeNumber peer, const net::Gossip& word) {
 void PeerLinks::heard(NodeNumber peer, LoadReport load) {
   if (const auto facts = facts_.find(peer); facts != facts_.end())
     facts->second.load = std::move(load);
+}
+
+void PeerLinks::heard(NodeNumber peer, const net::LogPosition& durable) {
+  const auto facts = facts_.find(peer);
+  // A late frame may be of an earlier boot, or of an earlier directory.
+  if (facts == facts_.end() || durable.nonce != facts->second.nonce) return;
+  net::LogPosition& known = facts->second.durable;
+  if (durable.nonce != known.nonce || durable.batch > known.batch) known = durable;
+}
+
+void PeerLinks::set_foreign_cluster(NodeNumber peer, std::uint64_t cluster_id) {
+  if (const auto facts = facts_.find(peer); facts != facts_.end())
+    facts->second.foreign_cluster = cluster_id;
 }
 
 void PeerLinks::set_load_told(NodeNumber peer, std::optional<LoadReport> load) {
@@ -189,6 +206,12 @@ std::vector<PeerStatus> PeerLinks::statuses() const {
       peer.trouble =
           "refused: it does not offer the cluster's feature level; upgrade it, or lift its "
           "--feature-level";
+    else if (!peer.up && facts.foreign_cluster != 0 &&
+             std::strcmp(set_->trouble(node), "not_admitted") == 0)
+      peer.trouble = "refused: it belongs to another cluster, " +
+                     cluster_text(facts.foreign_cluster) +
+                     ", as a node does that was first started without --cluster; start it with its "
+                     "own directory, or with an empty one and --cluster";
     else if (!peer.up && set_)
       peer.trouble = facts.refused ? "refused: its directory is not the one that this id had"
                                    : trouble_text(set_->trouble(node));

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -33,6 +34,9 @@ struct PeerFacts {
   Micros round_trip{0};     // 0: not known
   LoadReport load{};
   std::optional<LoadReport> load_told{};  // what it has heard of this node
+  std::uint64_t nonce = 0;                // of the boot that connected last
+  net::LogPosition durable{};             // the furthest that it has reported
+  std::uint64_t foreign_cluster = 0;      // that its last refusal named, if that is not ours
 };
 
 class PeerLinks {
@@ -41,7 +45,8 @@ class PeerLinks {
       : runtime_(runtime), membership_(membership) {}
 
   /// Prepares the connections, so that peers can be added before start().
-  void open(net::PeerEvents& events);
+  /// `durable` is asked whenever Raft messages leave.
+  void open(net::PeerEvents& events, std::function<net::LogPosition()> durable);
   /// Begins to listen and to dial.
   [[nodiscard]] Result<void> start();
   void stop() {
@@ -63,6 +68,7 @@ class PeerLinks {
   void connected(NodeNumber peer, const net::Hello& hello);
   void heard(NodeNumber peer, const net::Gossip& word);
   void heard(NodeNumber peer, LoadReport load);
+  void heard(NodeNumber peer, const net::LogPosition& durable);
   void set_load_told(NodeNumber peer, std::optional<LoadReport> load);
   /// Notes a sign of life.
   void heard(NodeNumber peer);
@@ -70,6 +76,7 @@ class PeerLinks {
   bool set_refused(NodeNumber peer, bool refused);
   /// Notes whether a known peer is refused for its feature level.
   void set_too_old(NodeNumber peer, bool too_old);
+  void set_foreign_cluster(NodeNumber peer, std::uint64_t cluster_id);
   void set_round_trip(NodeNumber peer, Micros round_trip);
 
   [[nodiscard]] const std::map<NodeNumber, PeerFacts>& all() const { return facts_; }
@@ -99,7 +106,7 @@ class PeerLinks {
   /// Queues the message until flush().
   void send_raft(raft::GroupId group, raft::Message&& message);
   void flush() {
-    if (set_) set_->flush();
+    if (set_) set_->flush(durable_());
   }
   bool send_bulk(raft::NodeId member, const net::PeerMessage& message);
   [[nodiscard]] bool bulk_has_room(raft::NodeId member) const;
@@ -110,6 +117,7 @@ class PeerLinks {
 
   std::map<NodeNumber, PeerFacts> facts_;
   std::map<NodeNumber, Micros> departed_;  // each stays connected until then
+  std::function<net::LogPosition()> durable_;
   std::unique_ptr<net::PeerSet> set_;
 };
 

@@ -94,7 +94,7 @@ class RaftDriver final : public ReplicaHost {
   /// One of the groups holds the metadata.
   bool has_several_partitions() const override { return is_dirty_.size() > 2; }
   RevisionClock* shared_revisions() override { return &shared_revisions_; }
-  std::uint64_t date_ms() const override { return runtime_.date_ms(); }
+  std::uint64_t date_ms() const override { return runtime_.cluster_clock().confirmed_date_ms(); }
   Revision newest_revision(Revision committed) override {
     runtime_.cluster_clock().saw(committed);
     return runtime_.cluster_clock().newest_revision();

@@ -16,7 +16,8 @@ namespace cairn::kv {
 AccessControl::AccessControl(NodeRuntime& runtime, const PolicyCopy::Needs& needs, Submit submit)
     : copy(needs),
       stand_in(runtime, needs),
-      rights(copy, std::bind_front(&NodeRuntime::date_ms, &runtime)),
+      token_date(runtime),
+      rights(copy, std::bind_front(&ClusterClock::token_date_ms, &runtime.cluster_clock())),
       service({runtime, needs.routes, needs.replicas, needs.data, rights, std::move(submit)}),
       runtime_(runtime),
       life_(needs.life) {
@@ -29,13 +30,14 @@ AccessControl::AccessControl(NodeRuntime& runtime, const PolicyCopy::Needs& need
 }
 
 void AccessControl::publish() {
-  published->publish({copy.shared(), runtime_.date_ms()});
+  published->publish({copy.shared(), rights.date_ms()});
 }
 
 void AccessControl::tick() {
   copy.tick();
   if (life_.works()) service.tick();
   if (life_.works()) stand_in.remember(copy.shared());
+  token_date.tick(*copy.shared());
   if (!copy.shared()->enabled) return;
   publish();
   if (runtime_.now() < next_review_) return;
@@ -47,10 +49,11 @@ std::optional<std::chrono::milliseconds> AccessControl::admin_token_left() const
   const Policy& policy = *copy.shared();
   const std::uint64_t end_ms = policy.enabled ? administrators_end_ms(policy, 0) : 0;
   if (end_ms == 0) return std::nullopt;
-  return std::chrono::milliseconds(end_ms) - std::chrono::milliseconds(runtime_.date_ms());
+  return std::chrono::milliseconds(end_ms) - std::chrono::milliseconds(rights.date_ms());
 }
 
 void AccessControl::add_warnings(std::vector<NodeWarning>& out) const {
+  token_date.add_warnings(out);
   const auto left = admin_token_left();
   if (!left || *left >= kExpiryNotice) return;
   out.push_back({"the last token of an administrator " + expiry_text(*left) +
@@ -60,7 +63,7 @@ void AccessControl::add_warnings(std::vector<NodeWarning>& out) const {
 
 void AccessControl::add_metrics(Samples& out) const {
   const Policy& policy = *copy.shared();
-  const std::uint64_t now_ms = runtime_.date_ms();
+  const std::uint64_t now_ms = rights.date_ms();
   out.gauge("cairn_access_enabled", "1 while access control is on", policy.enabled ? 1 : 0);
   out.gauge("cairn_auth_revision", "the revision of this node's copy of users, roles and tokens",
             static_cast<double>(policy.revision));

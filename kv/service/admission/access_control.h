@@ -16,6 +16,7 @@
 #include "kv/node/runtime/samples.h"
 #include "kv/service/admission/guarded_view.h"
 #include "kv/service/admission/policy_stand_in.h"
+#include "kv/service/admission/token_date.h"
 
 namespace cairn::kv {
 
@@ -33,6 +34,7 @@ class AccessControl {
 
   PolicyCopy copy;
   PolicyStandIn stand_in;
+  TokenDate token_date;
   Rights rights;
   AuthService service;
   WaitingReads waiting{rights};

@@ -251,7 +251,8 @@ std::optional<Error> Gate::check_read(const Intent& what) const {
   if (what.kind == Intent::Kind::kGet)
     if (auto bad = check_key(what.key)) return bad;
   if (what.timeout.over()) return no_time_left();
-  if (!life_.serves_reads()) return refuse_changes(life_, membership_);
+  if (!life_.serves_reads() || !life_.suspension().empty())
+    return refuse_changes(life_, membership_);
   return std::nullopt;
 }
 

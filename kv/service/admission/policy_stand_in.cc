@@ -97,7 +97,8 @@ std::optional<Error> PolicyStandIn::refuse(const Intent& what, const Caller& who
         "this node cannot check credentials until it has its cluster's users: ask another node, "
         "or read this one's log");
   const Principal user = resolve_principal(*last_, who.login->credentials);
-  if (auto refused = refuse_auth_status(user.status_at(runtime_.date_ms()))) return refused;
+  if (auto refused = refuse_auth_status(user.status_at(runtime_.cluster_clock().token_date_ms())))
+    return refused;
   return refuse_needs(user, what);
 }
 

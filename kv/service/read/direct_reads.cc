@@ -168,7 +168,7 @@ class DirectReads::Reader {
     guest_ = known.get();
     // A token while access control is off may mean that this node has yet to hear of it.
     if (guest_->unrestricted()) return who_.login->credentials.token.empty();
-    return guest_->status_at(source.cluster_clock->date_ms()) == AuthStatus::kUser;
+    return guest_->status_at(source.cluster_clock->token_date_ms()) == AuthStatus::kUser;
   }
 
   [[nodiscard]] bool is_restricted() const { return guest_ != nullptr && !guest_->unrestricted(); }

@@ -41,7 +41,7 @@ bool timeline_lags(const Engine& engine, raft::GroupId group, const GroupMainten
                    std::uint64_t now_ms, std::uint64_t date_ms) {
   const GroupTime& time = maintenance.time;
   if (!time.has_timeline || group == kMetadataGroup) return false;
-  if (time.date > revision_at(date_ms + kDateBackMs)) return true;
+  if (date_ms != 0 && time.date > revision_at(date_ms + kDateBackMs)) return true;
   if (now_ms < time.last_entry_ms + kLogTimeKeptEveryMs) return false;
   const auto window_ms = static_cast<std::uint64_t>(maintenance.history.window.count());
   return maintenance.history_due_ms != 0 || engine.holdings(group, false).first_expiry_ms != 0 ||
@@ -64,7 +64,7 @@ HistoryManager::HistoryManager(const Lifecycle& life, NodeRuntime& runtime, cons
 }
 
 Revision HistoryManager::present() const {
-  return std::max(std::max<Revision>(revision_at(runtime_.date_ms() + 1), 1) - 1,
+  return std::max(std::max<Revision>(revision_at(driver_.date_ms() + 1), 1) - 1,
                   runtime_.cluster_clock().newest_revision());
 }
 
@@ -158,7 +158,7 @@ std::optional<Command> HistoryManager::next_task(const Replica& leader) {
   const GroupMaintenance maintenance = engine.maintenance(group);
   if (maintenance.usage_incomplete) return count_usage_command();
   const bool expires = maintenance.history_due_ms != 0 && maintenance.history_due_ms <= now_ms;
-  if (expires || timeline_lags(engine, group, maintenance, now_ms, runtime_.date_ms()))
+  if (expires || timeline_lags(engine, group, maintenance, now_ms, driver_.date_ms()))
     return history_command({});
   return std::nullopt;
 }

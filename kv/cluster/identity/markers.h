@@ -1,0 +1,29 @@
+// Small files in the data directory by which one start of a node tells the next something. Older
+// releases ignore them, so they need no feature level. kv/FORMAT.md has their contents.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "cairn/kv/error.h"
+#include "wal/file_system.h"
+
+namespace cairn::kv {
+
+enum class Marker {
+  kRolledBack,  // why this directory must not vote or serve
+  kAddress,     // the peer address at which this directory last took part
+  kTokenDate,   // a date by which tokens have expired, in decimal milliseconds since 1970
+};
+
+/// Returns nullopt if there is none. Errors: kCorrupt, kNewerFormat and kIo.
+[[nodiscard]] Result<std::optional<std::string>> read_marker(wal::FileSystem& files,
+                                                             const std::string& dir, Marker marker);
+/// These two are durable when they return.
+[[nodiscard]] Result<void> write_marker(wal::FileSystem& files, const std::string& dir,
+                                        Marker marker, std::string_view text);
+[[nodiscard]] Result<void> remove_marker(wal::FileSystem& files, const std::string& dir,
+                                         Marker marker);
+
+}  // namespace cairn::kv

@@ -1,0 +1,76 @@
+// Keeps a directory out of its cluster while it must not act as the member that it names: it was
+// rolled back, or it may be a copy at another address. A suspended node opens neither its log nor
+// its database, so it cannot vote or serve. It only exchanges hellos, which no peer accepts, and is
+// opened again when they have settled the matter (docs/disks.md).
+#pragma once
+
+#include <map>
+#include <optional>
+#include <string>
+
+#include "kv/cluster/placement/cluster_record.h"
+#include "kv/node/disk/node_directory.h"
+#include "kv/node/peers/peer_links.h"
+#include "kv/node/peers/refusals.h"
+#include "kv/node/runtime/node_runtime.h"
+#include "kv/replica/lifecycle.h"
+#include "net/wire.h"
+
+namespace cairn::kv {
+
+class Suspension {
+ public:
+  Suspension(Lifecycle& life, NodeRuntime& runtime, const Refusals& refusals,
+             NodeDirectory& directory, PeerLinks& links)
+      : life_(life), runtime_(runtime), refusals_(refusals), directory_(directory), links_(links) {}
+
+  /// Decides whether this start is suspended. It blocks, and is called before the data are opened.
+  [[nodiscard]] Result<void> open();
+  [[nodiscard]] bool active() const { return cause_ != Cause::kNone; }
+  /// Adds the members that the directory knows as peers.
+  void add_peers();
+
+  /// Stops a running node at once, records the verdict durably and has the node opened again.
+  void rolled_back(const std::string& why);
+
+  void describe(net::Hello& hello) const;
+  void heard(const net::Hello& hello);
+  /// A member dials only the addresses in its record, so its call shows that the record leads here.
+  void dialled_by(const net::Hello& hello);
+  /// Sets the data of a rolled-back directory aside once its groups have majorities without it.
+  void tick();
+
+  /// Tells operators what the node waits for, and what they can do.
+  [[nodiscard]] std::string reason() const;
+
+ private:
+  using Cause = net::Hello::Suspended;
+  using View = net::Hello::Receiver;
+  struct Heard {
+    View view = View::kUnsaid;
+    Micros at{0};
+  };
+
+  [[nodiscard]] bool has_moved(const std::optional<std::string>& last_address) const;
+  void suspend(Cause cause, std::string why);
+  [[nodiscard]] bool is_current(const Heard& heard) const;
+  [[nodiscard]] bool a_peer_says(View view) const;
+  [[nodiscard]] bool is_spare() const;
+  /// Opens the node again after `write`. If that fails, the program is told.
+  void reopen_after(NodeDirectory::Change write);
+
+  Lifecycle& life_;
+  NodeRuntime& runtime_;
+  const Refusals& refusals_;
+  NodeDirectory& directory_;
+  PeerLinks& links_;
+
+  Cause cause_ = Cause::kNone;
+  std::string why_;
+  ClusterRecord record_;
+  std::map<NodeNumber, Heard> heard_;
+  std::optional<Micros> spare_since_;
+  bool reopens_ = false;
+};
+
+}  // namespace cairn::kv

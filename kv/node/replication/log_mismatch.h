@@ -1,0 +1,22 @@
+// Finds in a leader's message the proof that a disk was rolled back, before the Raft core acts on
+// it.
+#pragma once
+
+#include "kv/replica/replica.h"
+#include "raft/message.h"
+#include "wal/wal.h"
+
+namespace cairn::kv {
+
+enum class LogMismatch {
+  kNone,
+  kLostEntries,       // The replica lacks what it has acknowledged.
+  kDifferentEntries,  // The leader has another entry where the replica has a committed one.
+};
+
+/// No message that is late or repeated shows a mismatch: each rule rests on what a replica makes
+/// durable before it acknowledges, and on entries that every later leader must have.
+[[nodiscard]] LogMismatch find_log_mismatch(const Replica& replica, const wal::Wal& log,
+                                            const raft::Message& message);
+
+}  // namespace cairn::kv

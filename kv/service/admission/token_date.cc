@@ -1,0 +1,97 @@
+#include "kv/service/admission/token_date.h"
+
+#include <algorithm>
+#include <charconv>
+#include <chrono>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "kv/cluster/identity/markers.h"
+
+namespace cairn::kv {
+namespace {
+
+/// The date is stored so long before a token expires, which is more than an idle node sleeps. A
+/// restart in that time ends the token early.
+constexpr std::uint64_t kStoredAheadMs = 3'000;
+constexpr std::uint64_t kDateToleranceMs = 1'000;
+constexpr Micros kTokenDateRetry = std::chrono::seconds{10};
+
+}  // namespace
+
+void TokenDate::recall() {
+  if (!runtime_.seams().keeps_last_policy) return;
+  const auto read =
+      read_marker(*runtime_.seams().files, runtime_.options().data_dir, Marker::kTokenDate);
+  if (!read)
+    return runtime_.log(LogLine::Level::kWarning,
+                        "tokens expire by the clock alone: " + read.error().message());
+  const std::string text = read->value_or("0");
+  std::from_chars(text.data(), text.data() + text.size(), stored_ms_);
+  if (stored_ms_ != 0)
+    runtime_.cluster_clock().set_token_floor(stored_ms_, stored_ms_ + kStoredAheadMs);
+  // Whoever is locked out cannot read the status.
+  std::vector<NodeWarning> warnings;
+  add_warnings(warnings);
+  for (const NodeWarning& warning : warnings) runtime_.log(LogLine::Level::kWarning, warning.text);
+}
+
+void TokenDate::tick(const Policy& policy) {
+  if (!runtime_.seams().keeps_last_policy) return;
+  ClusterClock& clock = runtime_.cluster_clock();
+  if (clocks_went_back() && stored_ms_ > clock.date_ms()) {
+    clock.set_token_floor(0, 0);
+    is_ahead_ = true;
+  }
+  if (!clock.is_confirmed() || storing_ || runtime_.now() < next_store_) return;
+  const std::uint64_t now_ms = clock.token_date_ms();
+  const auto is_due = [&](const auto& token) {
+    const std::uint64_t end_ms = token.second.expires_ms;
+    return end_ms > stored_ms_ + kStoredAheadMs && end_ms <= now_ms + kStoredAheadMs;
+  };
+  if (is_ahead_ || std::ranges::any_of(policy.tokens, is_due)) store(now_ms);
+}
+
+bool TokenDate::clocks_went_back() {
+  const ClusterClock& clock = runtime_.cluster_clock();
+  const std::uint64_t agreed_ms = clock.agreed_date_ms();
+  if (agreed_ms == 0) return false;
+  // Peers that have started with their clocks behind correct nothing.
+  return agreed_ms + kDateToleranceMs < std::exchange(last_agreed_ms_, agreed_ms) &&
+         clock.offset() <= std::chrono::milliseconds{kDateToleranceMs};
+}
+
+void TokenDate::store(std::uint64_t date_ms) {
+  storing_ = true;
+  is_ahead_ = false;
+  const auto written = std::make_shared<Result<void>>();
+  runtime_.run(
+      Worker::kLog,
+      [written, date_ms, files = runtime_.seams().files, dir = runtime_.options().data_dir] {
+        *written = write_marker(*files, dir, Marker::kTokenDate, std::to_string(date_ms));
+      },
+      [this, written, date_ms] {
+        storing_ = false;
+        if (*written) {
+          stored_ms_ = date_ms;
+          return;
+        }
+        is_ahead_ = is_ahead_ || date_ms < stored_ms_;
+        next_store_ = runtime_.now() + kTokenDateRetry;
+        runtime_.log(LogLine::Level::kWarning,
+                     "the date for tokens was not stored: " + written->error().message());
+      });
+}
+
+void TokenDate::add_warnings(std::vector<NodeWarning>& out) const {
+  const ClusterClock& clock = runtime_.cluster_clock();
+  if (clock.token_date_ms() <= clock.date_ms() + 3 * kStoredAheadMs) return;
+  out.push_back(
+      {"its clock is behind a date that it has seen before, so tokens expire by that date: set the "
+       "clock; if it was ahead then, stop the node and remove " +
+       runtime_.options().data_dir + "/token-date"});
+}
+
+}  // namespace cairn::kv
