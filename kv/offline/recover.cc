@@ -32,6 +32,7 @@ struct RepairPlan {
   bool is_needed = false;
   RecoveryLosses losses;
   std::optional<FillingBackup> backup;
+  std::set<raft::GroupId> outdated;  // The backup has a newer state of these than any survivor.
 };
 
 Error refusal_of_loss(const RecoveryLosses& losses) {
@@ -65,6 +66,8 @@ class Recoverer {
     if (auto made = make_record(); !made) return made.error();
     Recovery recovery = report();
     if (auto done = carry_out_ ? carry_out() : plan_repair(); !done) return done.error();
+    for (RecoveredPart& part : recovery.parts)
+      part.outdated = repair_.outdated.contains(part.group);
     recovery.cluster = next_.cluster_id;
     recovery.losses = repair_.losses;
     if (repair_.backup) recovery.backup_ms = repair_.backup->summary.header.wall_ms;
@@ -76,6 +79,7 @@ class Recoverer {
   /// more. Never could one lead by its new log under the old cluster's id, beside those given up.
   /// The metadata group comes last, so a repeat sees there that the repair may be unfinished.
   Result<void> carry_out() {
+    for (const raft::GroupId group : repair_.outdated) parts_.erase(group);
     // Only the gaps come before, because a repeat no longer knows that somebody was given up.
     Result<void> done = note_gaps();
     if (done) done = write_identities();
@@ -97,6 +101,7 @@ class Recoverer {
       if (auto recorded = survivor->identity->record_recovery(founding_, next_, generation);
           !recorded)
         return recorded;
+      if (auto cleared = survivor->forget_rollbacks(survivors_); !cleared) return cleared;
     }
     return {};
   }
@@ -173,6 +178,10 @@ class Recoverer {
       if (tail->record) newer(*tail->record);
       tails_[group] = std::move(*tail);
     }
+    for (const auto& [group, parts] : parts_)
+      if (const ClusterNode* holder = next_.node(parts.front().survivor->identity->node());
+          holder != nullptr && group < next_.groups.size() && !next_.wants(group, holder->member()))
+        left_behind_.insert(group);
     found_unused_groups();
     std::set<NodeNumber> alive;
     for (const auto& s : survivors_) {
@@ -236,9 +245,19 @@ class Recoverer {
 
   /// It changes the survivors' overlays.
   Result<void> plan_repair() {
+    std::optional<FillingBackup> backup;
+    if (!options_.backup.empty()) {
+      auto opened = open_backup();
+      if (!opened) return opened.error();
+      drop_outdated(backup.emplace(std::move(*opened)));
+      if (!repair_.outdated.empty() && backup->map.epoch() > next_.partition_map().epoch())
+        return Error(Errc::kConfiguration,
+                     "keys have moved between partitions since these directories were current, "
+                     "and the backup is newer: use kvctl restore");
+    }
     Result<GroupHomes> homes = apply_tails(true);
     if (!homes) return homes.error();
-    if (homes->empty())
+    if (homes->empty() && repair_.outdated.empty())
       return Error(Errc::kConfiguration,
                    "no partition has a replica in these directories: name another survivor too, or "
                    "restore a backup");
@@ -255,13 +274,29 @@ class Recoverer {
     auto losses = homes ? survey_losses(next_, *homes) : homes.error();
     if (!losses) return losses.error();
     repair_.losses = std::move(*losses);
-    if (!options_.backup.empty()) return open_backup();
+    if (backup) {
+      repair_.backup = std::move(backup);
+      name_cluster();
+      return {};
+    }
     return repair_.losses.has_lost_keys() && !options_.gives_up ? refusal_of_loss(repair_.losses)
                                                                 : Result<void>();
   }
 
+  /// Revisions rise along a partition's log, so they order two of its states whatever clocks say.
+  void drop_outdated(const FillingBackup& backup) {
+    const PartitionMap map = next_.partition_map();
+    for (const auto& [partition, changed] : backup.census.last_changes()) {
+      if (partition >= map.size()) break;
+      const raft::GroupId group = map.group_of_partition(partition);
+      if (!parts_.contains(group) || changed <= tails_.at(group).revision) continue;
+      repair_.outdated.insert(group);
+      parts_.erase(group);
+    }
+  }
+
   /// After an attempt that was cut off, the identities have another id than the logs.
-  Result<void> open_backup() {
+  Result<FillingBackup> open_backup() const {
     auto backup = FillingBackup::open(files_, options_.backup);
     if (!backup) return backup.error();
     const LogTail& tail = tails_.at(kMetadataGroup);
@@ -273,9 +308,7 @@ class Recoverer {
       return Error(Errc::kForeign, options_.backup + " is a backup of cluster " +
                                        cluster_text(cluster) + ", and the survivors are of " +
                                        cluster_text(former_));
-    repair_.backup = std::move(*backup);
-    name_cluster();
-    return {};
+    return backup;
   }
 
   Result<void> repair() {
@@ -302,16 +335,6 @@ class Recoverer {
     }
     for (const auto& survivor : survivors_)
       if (auto flushed = survivor->flush_engine(); !flushed) return flushed;
-    return {};
-  }
-
-  /// An odd replica stands aside, and nobody else could lead with what its log has.
-  static Result<void> trust_state(const SurvivingLog& part) {
-    Engine& engine = *part.survivor->engine;
-    bool flushed = false;
-    if (engine.mark_odd(part.log.group, 0))
-      engine.flush([&](boost::system::result<FlushPoint> point) { flushed = point.has_value(); });
-    if (!flushed) return Error(Errc::kIo, part.survivor->dir + "/engine could not be written");
     return {};
   }
 
@@ -358,7 +381,7 @@ class Recoverer {
     term += kTermsAhead;
     SurvivingLog& best = parts.front();
     if (best.state.odd_at != 0)
-      if (auto trusted = trust_state(best); !trusted) return trusted;
+      if (auto trusted = best.survivor->trust_state(group); !trusted) return trusted;
     wal::Wal& log = *best.survivor->log;
     if (best.log.last_index == 0) return found_again(best.log, config);
     // A replica that had begun to retire would go on with that when its node starts.
@@ -437,6 +460,8 @@ class Recoverer {
       part.last_term = best.log.last_term;
       part.commit = std::max(best.log.hard_state.commit, best.state.applied);
       part.odd = best.state.odd_at != 0;
+      part.revision = tails_.at(group).revision;
+      part.left_behind = left_behind_.contains(group);
       const auto& keys = tails_.at(group).keys;
       for (auto key = keys.rbegin(); key != keys.rend() && part.last_keys.size() < kKeysTold; ++key)
         if (std::find(part.last_keys.begin(), part.last_keys.end(), *key) == part.last_keys.end())
@@ -453,6 +478,7 @@ class Recoverer {
   std::vector<std::unique_ptr<Survivor>> survivors_;
   SurvivingLogs parts_;
   std::map<raft::GroupId, LogTail> tails_;
+  std::set<raft::GroupId> left_behind_;
   ClusterRecord next_;
   net::FoundingRecord founding_;  // of the new cluster
   std::uint64_t former_ = 0;      // the cluster that was

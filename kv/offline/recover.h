@@ -29,6 +29,9 @@ struct RecoveredPart {
   /// much: it is taken as it is.
   bool odd = false;
   std::uint32_t partition = kNoPartition;  // the metadata group has none
+  std::uint64_t revision = 0;              // of its last entry, which dates it
+  bool left_behind = false;  // The group has been moved off this survivor, and may have gone on.
+  bool outdated = false;     // The backup is newer, and is taken instead.
 };
 
 /// What the survivors lack beyond the ends of their logs.
@@ -49,7 +52,8 @@ struct RecoveryLosses {
   }
 };
 
-/// What becomes of keys that no survivor has. Without either, the recovery is refused.
+/// What becomes of keys that no survivor has. Without either, the recovery is refused. The backup
+/// also replaces each partition of which it has a newer state than any survivor.
 struct RecoveryOptions {
   bool gives_up = false;
   std::string backup{};  // the file that they are taken from

@@ -4,6 +4,7 @@
 
 #include "kv/engine/core/holding_records.h"
 #include "kv/engine/core/lease_records.h"
+#include "kv/engine/snapshot/snapshot_chunk.h"
 
 namespace cairn::kv {
 namespace {
@@ -20,6 +21,12 @@ bool is_waiter_timer(std::string_view key) {
 }
 
 }  // namespace
+
+bool LockCensus::partition_begin(std::uint32_t partition, const StreamHead& head) {
+  if (const std::optional<GroupRecord> record = decode_replicated(head.replicated))
+    last_changes_[partition] = record->last_change;
+  return true;
+}
 
 bool LockCensus::entry(std::uint32_t partition, std::string_view key, std::string_view value) {
   transactions_.note(partition, key, value);

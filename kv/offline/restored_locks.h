@@ -18,10 +18,15 @@ namespace cairn::kv {
 /// What a walk over a backup finds of locks.
 class LockCensus final : public BackupVisitor {
  public:
+  bool partition_begin(std::uint32_t partition, const StreamHead& head) override;
   bool entry(std::uint32_t partition, std::string_view key, std::string_view value) override;
 
   /// The same walk finds the decisions of transactions.
   [[nodiscard]] const RestoredTxns& transactions() const { return transactions_; }
+  /// It also finds the revision of each partition's last change.
+  [[nodiscard]] const std::map<std::uint32_t, Revision>& last_changes() const {
+    return last_changes_;
+  }
   [[nodiscard]] std::uint64_t held() const { return held_; }
   /// Returns the names of the first few locks that are held.
   [[nodiscard]] const std::vector<std::string>& names() const { return names_; }
@@ -30,6 +35,7 @@ class LockCensus final : public BackupVisitor {
 
  private:
   RestoredTxns transactions_;
+  std::map<std::uint32_t, Revision> last_changes_;
   std::uint64_t held_ = 0;
   std::vector<std::string> names_;
   std::map<std::uint32_t, std::uint32_t> waiter_timers_;  // by partition

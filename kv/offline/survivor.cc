@@ -1,8 +1,10 @@
 #include "kv/offline/survivor.h"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
+#include "kv/cluster/identity/markers.h"
 #include "kv/offline/overlay_file_system.h"
 
 namespace cairn::kv {
@@ -152,6 +154,23 @@ Result<void> Survivor::flush_engine() {
   engine->flush([&](boost::system::result<FlushPoint> point) { flushed = point.has_value(); });
   if (!flushed) return Error(Errc::kIo, dir + "/engine could not be written");
   return {};
+}
+
+Result<void> Survivor::trust_state(raft::GroupId group) {
+  if (!engine->mark_odd(group, 0)) return Error(Errc::kIo, dir + "/engine could not be written");
+  return flush_engine();
+}
+
+Result<void> Survivor::forget_rollbacks(const std::vector<std::unique_ptr<Survivor>>& all) {
+  for (const auto& other : all) {
+    const Identity& peer = *other->identity;
+    const auto met = identity->peers().find(peer.node());
+    if (met == identity->peers().end() ||
+        std::ranges::count(peer.boots(), met->second.nonce, &net::BootNonce::nonce) != 0)
+      continue;
+    if (auto forgotten = identity->forget_peer(peer.node()); !forgotten) return forgotten;
+  }
+  return remove_marker(*files, dir, Marker::kRolledBack);
 }
 
 bool belong_together(const Survivor& a, const Survivor& b) {

@@ -4,6 +4,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "kv/cluster/identity/identity.h"
 #include "kv/engine/engine.h"
@@ -36,6 +37,10 @@ struct Survivor {
   /// identity names by now. Nothing of it can be used afterwards.
   [[nodiscard]] Result<void> close();
   [[nodiscard]] Result<void> flush_engine();
+  /// An odd replica stands aside, and nobody else could lead with what its log has.
+  [[nodiscard]] Result<void> trust_state(raft::GroupId group);
+  /// The new cluster begins with `all` directories as they are, even if some were rolled back.
+  [[nodiscard]] Result<void> forget_rollbacks(const std::vector<std::unique_ptr<Survivor>>& all);
   /// Makes what was added to the log durable.
   [[nodiscard]] Result<void> commit_log();
   /// Applies the group's entries after `applied` and up to `last`, committed or not.

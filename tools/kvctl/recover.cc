@@ -5,6 +5,7 @@
 #include <cmath>
 #include <cstdio>
 
+#include "cairn/kv/item.h"
 #include "http/text/times.h"
 #include "kv/offline/recover.h"
 #include "tools/kvctl/flags.h"
@@ -37,6 +38,31 @@ std::string keys_of(const kv::RecoveredPart& part) {
 std::string backup_date(const kv::Recovery& recovery) {
   std::string text;
   http::append_time(text, http::WallTime(std::chrono::milliseconds(recovery.backup_ms)));
+  return text;
+}
+
+/// Returns when the part's last entry was made, or nothing if it has none.
+std::string date_of(const kv::RecoveredPart& part) {
+  std::string text;
+  if (part.revision != 0)
+    http::append_time(text,
+                      std::chrono::floor<std::chrono::milliseconds>(kv::time_of(part.revision)));
+  return text;
+}
+
+/// Tells of the survivors' copies that the cluster had gone beyond.
+std::string old_copies_text(const kv::Recovery& recovery) {
+  std::string text;
+  for (const kv::RecoveredPart& p : recovery.parts) {
+    const std::string copy = "partition " + part_name(p) + ": the copy on node " +
+                             std::to_string(p.survivor) +
+                             (p.revision != 0 ? " of " + date_of(p) : "");
+    if (p.outdated)
+      text += copy + " is older than the backup, which is taken instead\n";
+    else if (p.left_behind && p.group != kv::kMetadataGroup)
+      text += copy + " may be outdated, because other nodes had replaced it; --fill-from takes a " +
+              "backup if that is newer\n";
+  }
   return text;
 }
 
@@ -97,6 +123,7 @@ std::string as_json(const kv::Recovery& recovery, bool done) {
   for (const kv::NodeNumber node : recovery.survivors) survivors.emplace_back(node);
   for (const kv::NodeNumber node : recovery.dead) dead.emplace_back(node);
   for (const kv::RecoveredPart& p : recovery.parts) {
+    if (p.outdated) continue;
     boost::json::array keys;
     for (const std::string& key : p.last_keys) keys.emplace_back(key);
     parts.push_back(boost::json::object{{"partition", part_name(p)},
@@ -105,6 +132,8 @@ std::string as_json(const kv::Recovery& recovery, bool done) {
                                         {"term", std::to_string(p.last_term)},
                                         {"committed", std::to_string(p.commit)},
                                         {"odd", p.odd},
+                                        {"date", date_of(p)},
+                                        {"left_behind", p.left_behind},
                                         {"last_keys", std::move(keys)}});
   }
   out["done"] = done;
@@ -119,11 +148,13 @@ std::string as_json(const kv::Recovery& recovery, bool done) {
 }
 
 std::string as_text(const kv::Recovery& recovery, bool done) {
-  TextTable table({"PARTITION", "FROM NODE", "LOG UP TO", "TERM", "KNOWN COMMITTED", "LAST KEYS"});
+  TextTable table(
+      {"PARTITION", "FROM NODE", "LOG UP TO", "TERM", "KNOWN COMMITTED", "DATE", "LAST KEYS"});
   for (const kv::RecoveredPart& p : recovery.parts)
-    table.add({part_name(p), std::to_string(p.survivor), std::to_string(p.last),
-               std::to_string(p.last_term), std::to_string(p.commit), keys_of(p)});
-  std::string text = table.text();
+    if (!p.outdated)
+      table.add({part_name(p), std::to_string(p.survivor), std::to_string(p.last),
+                 std::to_string(p.last_term), std::to_string(p.commit), date_of(p), keys_of(p)});
+  std::string text = table.text() + old_copies_text(recovery);
   for (const kv::RecoveredPart& p : recovery.parts)
     if (p.odd)
       text += "partition " + part_name(p) +
@@ -168,7 +199,8 @@ int recover(const Context& context) {
   if (recovery && !recovery->dead.empty()) say(warning_of_two_clusters(*recovery));
   if (recovery && !recovery->losses.has_lost_keys() &&
       (options.gives_up || !options.backup.empty()))
-    say("the survivors have the keys of all partitions, so none are given up");
+    say(std::string("the survivors have the keys of all partitions, so none are given up") +
+        (options.backup.empty() ? "" : ", and the backup has no newer state of any"));
   if (recovery && yes) recovery = kv::recover(files, dirs, true, options);
   if (!recovery) return fail(kRefused, recovery.error().message());
   const bool written =
@@ -199,7 +231,7 @@ Verb recover_verb() {
            {.name = "fill-from",
             .kind = Kind::kPath,
             .argument = "FILE",
-            .help = "take the keys of such partitions from this backup",
+            .help = "take lost partitions from this backup, and all that are newer in it",
             .flag_only = true}},
           recover};
 }

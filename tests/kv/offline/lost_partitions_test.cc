@@ -111,6 +111,25 @@ TEST(LostPartition, IsRefusedByName_AndGivenUpOnRequest) {
   }
 }
 
+TEST(LostPartition, OfWhichOnlyOldCopiesSurvive_IsFilledFromANewerBackup) {
+  LosingStory s(3, 4, 5);
+  s.put_many(1, 0, kLossKeys);
+  s.converge();
+  for (const NodeId id : {4U, 5U}) {
+    s.world.crash(id, CrashKind::kPower);
+    s.bench.take(s.world, id);
+    ASSERT_TRUE(s.world.start(id));
+  }
+  for (int i = 0; i < kLossKeys; ++i) ASSERT_TRUE(s.put_until_ok(1, loss_key(i), "later"));
+  s.bench.fill_from(take_backup(s, 1).value());
+  const auto done = s.bench.recover(true);
+  ASSERT_TRUE(done) << done.error().message();
+  EXPECT_TRUE(std::ranges::any_of(done->parts, &RecoveredPart::outdated));
+  Successor next(s.bench, *done);
+  for (int i = 0; i < kLossKeys; ++i) EXPECT_EQ(next.get(next.at, loss_key(i)), "later");
+  next.expect_sound();
+}
+
 TEST(LostPartition, IsFilledFromABackup_OfAnyNumberOfPartitions) {
   for (const auto& [then, now] : {std::pair{6U, 6U}, {1U, 6U}, {4U, 6U}, {6U, 3U}}) {
     SCOPED_TRACE(std::to_string(then) + " to " + std::to_string(now));
