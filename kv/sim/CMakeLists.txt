@@ -18,10 +18,12 @@ cairn_library(sim
   faults/plan.cc
   faults/plan_line.cc
   faults/profiles.cc
+  operators/clones.cc
   operators/config_changes.cc
   operators/ghosts.cc
   operators/mishaps.cc
   operators/reshards.cc
+  operators/rollbacks.cc
   operators/upgrades.cc
   oracles/backup_items.cc
   oracles/durable_log.cc

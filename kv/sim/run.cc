@@ -10,10 +10,12 @@
 #include "kv/sim/availability/outage.h"
 #include "kv/sim/availability/spares.h"
 #include "kv/sim/faults/nemesis.h"
+#include "kv/sim/operators/clones.h"
 #include "kv/sim/operators/config_changes.h"
 #include "kv/sim/operators/ghosts.h"
 #include "kv/sim/operators/mishaps.h"
 #include "kv/sim/operators/reshards.h"
+#include "kv/sim/operators/rollbacks.h"
 #include "kv/sim/operators/upgrades.h"
 #include "kv/sim/oracles/holdings_check.h"
 #include "kv/sim/oracles/ledger.h"
@@ -196,6 +198,16 @@ class Run {
     world_.dismiss(&availability_);
     if (plan_.ghosts) Ghosts(world_).haunt();
     if (plan_.mishaps) play_mishaps(world_);
+    if (plan_.copies) play_copies();
+  }
+
+  void play_copies() {
+    world_.dismiss(&upgrades_);
+    world_.dismiss(&workloads_);
+    world_.run_for(seconds{4});  // The last faults of the run end.
+    world_.start_all();
+    play_clones(world_);
+    if (go_on()) rollbacks_ = play_rollbacks(world_, plan_.nodes);
   }
 
   // --- judgements
@@ -320,6 +332,11 @@ class Run {
       probes["nodes-lost-and-replaced"] = nodes_lost_;
       probes["node-vacated-under-faults"] = vacated_under_faults_ ? 1 : 0;
     }
+    if (plan_.copies) {
+      probes["rollbacks-detected"] = rollbacks_.detected;
+      probes["rollbacks-recovered"] = rollbacks_.recovered ? 1 : 0;
+      probes["rollback-losses-excused"] = rollbacks_.excused;
+    }
     probes["lease-reads"] = probes["lease-reads-at-once"] = 0;
     probes["visitor-calls"] = visitors_.succeeded();
     probes["builds-replaced"] = upgrades_.replacements();
@@ -366,6 +383,7 @@ class Run {
   Visitors visitors_;
   Workloads workloads_;
   Liveness liveness_;
+  RollbackOutcome rollbacks_;
   bool outage_played_ = false;
   std::size_t spares_killed_ = 0, nodes_lost_ = 0;
   bool vacated_under_faults_ = false;

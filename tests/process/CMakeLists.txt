@@ -26,7 +26,7 @@ target_link_libraries(kvd_with_faults PRIVATE cairn::server cairn::wal)
 foreach(name alerts backup bench catch_up client_door clients corruption crash disk_full faults filesystems
              hostile hosts kvctl_coordination manners member operate operator partitions proxy recover rolling rot soak states tls
              coordination access limits holdings audit secrets console_files
-             restore scheduled_backups settings spanning synced_folder transfer transfer_partitions import_dialects
+             copies restore scheduled_backups settings spanning synced_folder transfer transfer_partitions import_dialects
              trust sites io_threads healing)
   set(command ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py)
   if(name STREQUAL soak)

@@ -83,6 +83,8 @@ struct Plan {
   bool ghosts = false;
   /// Once all is judged, the cluster meets an operator's mishaps (mishaps.h).
   bool mishaps = false;
+  /// Once all is judged, machines are cloned (clones.h) and disks rolled back (rollbacks.h).
+  bool copies = false;
   /// Once all is judged, a minority fails for good (outage.h).
   bool outage = false;
   /// Once all is judged, as many nodes die as the cluster says that it can spare (spares.h).

@@ -249,7 +249,20 @@ std::vector<Profile> by_operation() {
       "bad-week", "wrong and removed directories, new addresses, full disks, half a restore",
       {kNoRoomToOverwrite, kDrain, kPowerCut});
   week.mishaps = true;
-  return {replicas, week, wide_area_profile(), healing_profile(),
+  Profile copies = directed("copies", "machines are cloned, and any disks go back to any snapshots",
+                            {kKill, kPowerCut});
+  copies.copies = true;
+  copies.length_max = Time(2'000'000);
+  Profile copies_of_five = copies;
+  copies_of_five.info = {"copies-of-five", "the same with five nodes and several partitions"};
+  copies_of_five.nodes = 5;
+  copies_of_five.small = false;
+  return {replicas,
+          week,
+          copies,
+          copies_of_five,
+          wide_area_profile(),
+          healing_profile(),
           with_leases(directed("q4-paused-machines", "leases on virtual machines that are paused",
                                {kMachinePause, kIsolate, kClog}))};
 }

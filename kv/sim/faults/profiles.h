@@ -30,6 +30,7 @@ struct Profile {
   bool reshards = false;     // their number changes, and each run takes only one workload
   bool wide_area = false;    // links are always long and thin; else sometimes a little
   bool heals = false;        // dead nodes are always replaced; else sometimes
+  bool copies = false;       // in the end machines are cloned, and disks rolled back
   std::set<WorkloadKind> workloads{};
   Time length_min{2'000'000};
   Time length_max{16'000'000};

@@ -16,6 +16,7 @@ constexpr Time kWatchEvery{2'000};
 
 void World::watch_leaders() {
   next_watch_ = now() + kWatchEvery;
+  if (allows_rival_leaders_) return;
   for (const auto& [id, member] : members_) {
     if (!member.life || !member.life->node) continue;
     member.life->node->glance(glances_);

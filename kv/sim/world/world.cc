@@ -73,6 +73,18 @@ NodeId World::add_node() {
   return id;
 }
 
+NodeId World::add_clone(NodeId original, const std::string& address, const std::string& peer,
+                        const std::vector<kv::Member>& cluster) {
+  const NodeId id = add_node();
+  Member& clone = members_.at(id);
+  clone.address = address;
+  clone.options = members_.at(original).options;
+  clone.options.peer = peer;
+  clone.options.cluster = cluster;
+  clone.disk.load(disk(original).image());
+  return id;
+}
+
 void World::list_members(NodeId id, const std::set<NodeId>& members) {
   std::vector<kv::Member>& listed = members_.at(id).options.cluster;
   listed.clear();
@@ -204,7 +216,8 @@ Result<void> World::start(NodeId id) {
   lives_.push_back(id);
   member.life = std::make_unique<Life>(*this, life, id, member.clocks);
   if (!member.options.peer.empty()) {
-    member.life->transport = network_.attach(id, life, member.life->home, member.options.peer);
+    const std::string& address = member.address.empty() ? member.options.peer : member.address;
+    member.life->transport = network_.attach(id, life, member.life->home, address);
   }
   note(id, {LogLine::Level::kInfo, "starts"});
   const Options options = options_for(id);

@@ -84,6 +84,10 @@ class World {
   void start_all();  // a refused start is a failure of the world
   /// One more machine, that no founder knows: it waits to be added to the cluster. Its id.
   NodeId add_node();
+  /// One more machine with a copy of this node's disk. The network knows it at `address`, and its
+  /// options have `peer` and `cluster`. Returns the machine's id, which is not its node's.
+  NodeId add_clone(NodeId original, const std::string& address, const std::string& peer,
+                   const std::vector<kv::Member>& cluster);
   /// Whom its options list as members, from its next start on.
   void list_members(NodeId id, const std::set<NodeId>& members);
   /// Sets the feature level that a node offers from its next start on.
@@ -119,6 +123,8 @@ class World {
   void wipe(NodeId id);
   /// Another cluster takes the place of this one: its terms begin again.
   void forget_leaders() { leaders_.clear(); }
+  /// While it is on, two nodes may lead one term, as they do in two clusters.
+  void allow_rival_leaders(bool allowed) { allows_rival_leaders_ = allowed; }
   /// All its executors stand still until then (what was queued before goes on).
   void stall(NodeId id, Time span);
   /// Nothing of it runs until then: what is due meanwhile comes afterwards, in order.
@@ -222,8 +228,9 @@ class World {
   struct Life;
   class Witness;
   struct Member {
-    Options options;   // as every start begins from
-    Options adjusted;  // as the last start had them
+    Options options;      // as every start begins from
+    Options adjusted;     // as the last start had them
+    std::string address;  // of a clone; other machines are at their options' peer address
     wal::MemoryFileSystem disk;
     std::uint64_t disk_bytes = 0;  // 0: the node is not told of any limit
     MachineClocks clocks;
@@ -278,6 +285,7 @@ class World {
   std::uint64_t events_ = 0;
   Time next_watch_{0};
   std::map<std::pair<raft::GroupId, raft::Term>, NodeId> leaders_;
+  bool allows_rival_leaders_ = false;
   std::vector<Observer*> observers_;
   std::vector<Node::GroupGlance> glances_;  // reused
   std::deque<std::string> log_;

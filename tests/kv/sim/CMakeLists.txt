@@ -17,6 +17,7 @@ cairn_test(kv_sim_wide_area_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulat
   SOURCES wide_area_test.cc preferred_leader_test.cc)
 cairn_test(kv_sim_healing_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated
   SOURCES healing_test.cc)
+cairn_test(kv_sim_copies_test LIBS cairn::sim LABELS unit simulated SOURCES copies_test.cc)
 cairn_test(kv_sim_upgrade_test LIBS cairn::sim LABELS unit simulated SOURCES upgrade_test.cc)
 cairn_test(kv_sim_workloads_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated
   SOURCES workloads_test.cc)

@@ -1,0 +1,178 @@
+// Disks that go back to a snapshot, addresses that change, and options and clocks that mislead.
+#include <algorithm>
+
+#include "tests/kv/sim/damage_story.h"
+
+namespace cairn::kv::sim {
+namespace {
+
+struct CopyStory : DamageStory {
+  using DamageStory::DamageStory;
+
+  void go_back(NodeId id, const wal::MemoryFileSystem::Image& snapshot) {
+    world.crash(id, CrashKind::kProcess);
+    world.disk(id).load(snapshot);
+    ASSERT_TRUE(world.start(id));
+  }
+  bool says(NodeId id, const std::string& words) {
+    const auto holds = [&] {
+      return world.running(id) &&
+             std::ranges::any_of(world.node(id).not_ready_reasons(),
+                                 [&](const std::string& reason) {
+                                   return reason.find(words) != std::string::npos;
+                                 });
+    };
+    for (int look = 0; look < 100 && !holds(); ++look) world.run_for(milliseconds{100});
+    return holds();
+  }
+  std::string warnings(NodeId id) {
+    std::string all;
+    for (const NodeWarning& warning : world.node(id).status().warnings) all += warning.text;
+    return all;
+  }
+  bool change(const MemberChange& change) {
+    const auto ask = [change](Node& node, Callback<MemberPlan> done) {
+      node.change_members(change, std::move(done));
+    };
+    return finish(world.call<MemberPlan>(1, ask)).has_value();
+  }
+};
+
+TEST(SimCopies, RolledBackWhileAnotherIsBehind_NeitherVotesNorServes_AndLosesNothing) {
+  for (const bool was_leader : {false, true}) {
+    CopyStory story(3);
+    ASSERT_TRUE(story.up());
+    const NodeId leader = story.leader_up();
+    const NodeId behind = leader % 3 + 1, follower = behind % 3 + 1;
+    const NodeId back = was_leader ? leader : follower, witness = was_leader ? follower : leader;
+    const auto snapshot = story.world.disk(back).image();
+    story.world.crash(behind, CrashKind::kProcess);
+    story.put_many(leader, 0, 5);
+    story.go_back(back, snapshot);
+    ASSERT_TRUE(story.says(back, "kvctl recover")) << story.reasons();
+    story.world.run_for(seconds{15});
+    EXPECT_FALSE(story.set_aside(back)) << "the others have no majority";
+
+    story.world.crash(witness, CrashKind::kProcess);
+    story.world.crash(back, CrashKind::kPower);
+    ASSERT_TRUE(story.world.start(back) && story.world.start(behind));
+    story.world.run_for(seconds{10});
+    EXPECT_EQ(story.world.leader(), 0u);
+    EXPECT_EQ(story.get(back, "k0", {.consistency = Consistency::kEventual})[0], '?');
+    ASSERT_TRUE(story.world.start(witness));
+    story.back_with_all(back, 5);
+  }
+}
+
+TEST(SimCopies, RolledBackAndRestartedOften_LearnsItFromTheLeadersHeartbeat) {
+  CopyStory story(4);
+  ASSERT_TRUE(story.up());
+  const NodeId leader = story.leader_up(), back = leader % 3 + 1;
+  const auto snapshot = story.world.disk(back).durable_image();
+  story.put_many(leader, 0, 5);
+  story.converge();
+  story.world.isolate(back);
+  story.go_back(back, snapshot);
+  for (int start = 0; start < 40; ++start) {  // Each makes its log look one batch longer.
+    story.world.crash(back, CrashKind::kLoseUnsynced);
+    ASSERT_TRUE(story.world.start(back));
+  }
+  story.world.rejoin(back);
+  story.back_with_all(back, 5);
+  EXPECT_NE(story.note(back).find("that it has acknowledged"), std::string::npos);
+}
+
+TEST(SimCopies, MajorityRolledBackUnseen_TheThirdDoesNotServeItsOwnLog_AndKeepsItInQuarantine) {
+  CopyStory story(5);
+  ASSERT_TRUE(story.up());
+  const auto one = story.world.disk(1).image(), two = story.world.disk(2).image();
+  story.put_many(1, 0, 5);
+  story.converge();
+  story.world.crash(3, CrashKind::kProcess);
+  story.world.crash(2, CrashKind::kProcess);
+  story.go_back(1, one);
+  story.go_back(2, two);
+  ASSERT_TRUE(story.ready());
+  ASSERT_TRUE(story.world.start(3));
+  EXPECT_NE(story.get(3, "k4"), "value-4");
+  story.back_with_all(3, 0);
+  EXPECT_NE(story.note(3).find("committed here"), std::string::npos);
+}
+
+TEST(SimCopies, PodsWhoseNamesStay_ServeAtNewAddresses_WithoutAnOperator) {
+  int pod = 0;
+  CopyStory story(6, 3, [&pod](Options& options) {
+    if (pod != 0) options.peer = "127.0.0." + std::to_string(pod) + ":9001";
+  });
+  ASSERT_TRUE(story.up());
+  story.put_many(1, 0, 3);
+  pod = 1;
+  for (const std::vector<NodeId>& restarted : {std::vector<NodeId>{1}, {3}, {1, 2, 3}}) {
+    ++pod;
+    for (const NodeId id : restarted) story.world.crash(id, CrashKind::kPower);
+    ASSERT_TRUE(story.up());
+    story.expect_all(restarted.front(), 3);
+  }
+  for (NodeId id = 1; id <= 3; ++id) EXPECT_EQ(story.member(id), id);
+}
+
+/// Nodes that are started without a list found a cluster each.
+void without_list(Options& options) {
+  options.cluster.clear();
+}
+
+TEST(SimCopies, ListGivenToANodeThatRanAlone_IsReported_UnlessItIsOnlyOutOfDate) {
+  bool listed = false;
+  CopyStory story(7, 2, [&listed](Options& options) {
+    if (!listed) without_list(options);
+  });
+  ASSERT_TRUE(story.world.start(1) && story.ready());
+  listed = true;
+  ASSERT_TRUE(story.restart(1));
+  EXPECT_NE(story.warnings(1).find("kvctl member add 2=127.0.0.1:9002"), std::string::npos);
+  EXPECT_NE(story.world.recent_log().find("--cluster is not in effect"), std::string::npos);
+
+  ASSERT_TRUE(story.world.start(2));
+  ASSERT_TRUE(story.change({.add = {{2, "127.0.0.1:9002"}}}) && story.settled(1, 3));
+  ASSERT_TRUE(story.change({.remove = {2}}) && story.settled(1, 5));
+  story.world.crash(2, CrashKind::kProcess);
+  ASSERT_TRUE(story.restart(1));
+  EXPECT_EQ(story.warnings(1).find("--cluster"), std::string::npos);
+}
+
+TEST(SimCopies, AddedNodeHasFoundedItsOwnCluster_StatusNamesThat_AndTheMemberStaysReady) {
+  CopyStory story(8, 2, without_list);
+  story.world.allow_rival_leaders(true);
+  ASSERT_TRUE(story.up());
+  ASSERT_TRUE(story.change({.add = {{2, "127.0.0.1:9002"}}}));
+  story.world.run_for(seconds{1});
+  const NodeStatus status = story.world.node(1).status();
+  EXPECT_EQ(status.not_ready, std::vector<std::string>());
+  EXPECT_NE(status.peers.at(0).trouble.find("without --cluster"), std::string::npos);
+}
+
+TEST(SimCopies, ClockAYearAheadAtAStart_DatesNothingBeforeAPeerIsHeard) {
+  CopyStory story(Story::newest(9, 3, [](Options& options) {
+    options.partitions = 3;
+    options.replicas = 1;
+  }));
+  ASSERT_TRUE(story.up() && story.at_level());
+  std::string key = "k";
+  while (story.world.node(1).ring(key).nodes.at(0) != 3) key += "k";
+  const Revision before = story.finish(story.world.put(3, key, "1")).value().revision;
+  ASSERT_TRUE(story.world.stop(3));
+  story.world.isolate(3);
+  story.world.set_wall_offset(3, std::int64_t{365} * 24 * 3'600'000);
+  ASSERT_TRUE(story.world.start(3));
+  ASSERT_TRUE(story.put_until_ok(3, key, "2"));
+  story.world.rejoin(3);
+  ASSERT_TRUE(story.ready());
+  story.world.run_for(seconds{3});
+  for (const NodeId id : {1u, 3u}) {
+    const Revision after = story.finish(story.world.put(id, key, "3")).value().revision;
+    EXPECT_LT(time_of(after) - time_of(before), seconds{600});
+  }
+}
+
+}  // namespace
+}  // namespace cairn::kv::sim

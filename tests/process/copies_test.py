@@ -1,0 +1,185 @@
+"""Machines are snapshotted, rolled back and cloned, and start with wrong options and clocks."""
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+import unittest
+from unittest import mock
+
+import cluster as processes
+from cluster import Cluster, free_ports, read_all, wait_until
+
+CLOCK_BEHIND = """
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+extern "C" int clock_gettime(clockid_t id, timespec* t) {
+  const long failed = syscall(SYS_clock_gettime, id, t);
+  if (id == CLOCK_REALTIME || id == CLOCK_REALTIME_COARSE) t->tv_sec %= 86400;
+  return int(failed);
+}"""
+
+
+def snapshot(node, name):
+    """Copies the directory of a running node at one instant."""
+    copy = f"{node.data_dir}.{name}"
+    node.kill(signal.SIGSTOP)
+    os.waitpid(node.process.pid, os.WUNTRACED)
+    shutil.copytree(node.data_dir, copy)
+    node.kill(signal.SIGCONT)
+    return copy
+
+
+def roll_back(node, copy):
+    node.kill()
+    shutil.rmtree(node.data_dir)
+    os.rename(copy, node.data_dir)
+    node.start()
+
+
+def says(node, words):
+    wait_until(lambda: words in " ".join(node.reasons()), 5, f"node {node.id} says {words}")
+
+
+def has_quarantine(node):
+    return os.path.exists(os.path.join(node.data_dir, "quarantine"))
+
+
+class UnlistedNode(processes.Node):
+    """Is started without --cluster until it is given a list."""
+    members = ""
+
+    def command(self):
+        command = super().command()
+        at = command.index("--cluster")
+        command[at:at + 2] = ["--cluster", self.members] if self.members else []
+        return command
+
+
+class Unlisted(Cluster):
+    node_class = UnlistedNode
+
+
+class Copies(unittest.TestCase):
+    def test_RolledBackWhileAnotherIsDown_WaitsAcrossARestart_ThenRejoinsWithAllWrites(self):
+        with Cluster() as cluster:
+            leader = cluster.leader()
+            back, behind = (node for node in cluster.nodes if node is not leader)
+            copy = snapshot(back, "snapshot")
+            behind.kill()
+            leader.write("paid", b"yes")
+            roll_back(back, copy)
+            says(back, "kvctl recover")
+            leader.kill()
+            back.kill()
+            back.start()
+            behind.start()
+            says(back, "rolled back")
+            self.assertEqual(back.get("paid", "?consistency=eventual").status, 503)
+            self.assertFalse(has_quarantine(back))
+            cluster.start()
+            self.assertEqual(read_all(back), {"paid": "yes"})
+            self.assertIn("rolled back", back.log_text())
+
+    def test_ClonesAtOtherAddresses_ServeNothing_UntilTheyAreASeparateCluster(self):
+        with Cluster() as cluster:
+            cluster.nodes[0].write("k", b"copied")
+            staging = Cluster()
+            self.addCleanup(staging.__exit__, None, None, None)
+            wait_until(lambda: all(node.get("k", "?consistency=eventual").status == 200
+                                   for node in cluster.nodes), 5, "all have the key")
+            for node, clone in zip(cluster.nodes, staging.nodes):
+                shutil.move(snapshot(node, "clone"), clone.data_dir)
+                clone.start()
+            for clone in staging.nodes:
+                says(clone, "separate cluster")
+                self.assertEqual(clone.put("k", b"staging").status, 503)
+            cluster.nodes[0].write("k", b"production")
+            for clone in staging.nodes:
+                clone.stop()
+            status, _, said = cluster.kvctl(
+                "member", "update", "--data-dir", ",".join(n.data_dir for n in staging.nodes),
+                *(f"{n.id}={n.peer}" for n in staging.nodes))
+            self.assertEqual(status, 0, said)
+            staging.start()
+            self.assertEqual(read_all(staging.nodes[0]), {"k": "copied"})
+            self.assertEqual(read_all(cluster.nodes[2]), {"k": "production"})
+            self.assertFalse(any(map(has_quarantine, cluster.nodes)))
+
+    def test_OneOfTwoMoves_MemberUpdateAtTheOtherBringsItBack(self):
+        with Cluster(size=2) as cluster:
+            one, two = cluster.nodes
+            one.stop()
+            one.peer_port = free_ports(1)[0]
+            one.start()
+            says(one, "member update")
+            status, _, said = cluster.kvctl("member", "update", f"1={one.peer}", "--wait", node=two)
+            self.assertEqual(status, 0, said)
+            cluster.wait_ready()
+
+    def test_RecoverFromASurvivorThatIsOlderThanTheBackup_TakesTheBackup(self):
+        with Cluster() as cluster:
+            one, two, three = cluster.nodes
+            three.write("k", b"old")
+            self.assertEqual(read_all(three), {"k": "old"})
+            three.stop()
+            one.write("k", b"new")
+            backup = os.path.join(cluster.dir, "backup")
+            self.assertEqual(cluster.kvctl("backup", backup)[0], 0)
+            one.kill()
+            two.kill()
+            recover = ["recover", "--survivor", three.data_dir]
+            self.assertRegex(cluster.kvctl(*recover, node=one)[1], r"\n0 +3 .* \d{4}-\d\d-\d\dT")
+            status, out, said = cluster.kvctl(*recover, "--fill-from", backup, "--yes", node=one)
+            self.assertEqual((status, "older than the backup" in out), (0, True), out + said)
+            three.start()
+            cluster.wait_ready()
+            self.assertEqual(read_all(three), {"k": "new"})
+
+    def test_NodeThatRanAlone_ReportsItsUnusedList_AndTheForeignNodeThatIsAdded(self):
+        with Unlisted(size=1) as cluster:
+            one, two = cluster.nodes[0], cluster.add_node()
+            one.stop()
+            one.members = f"1={one.peer},2={two.peer},3=127.0.0.1:{free_ports(1)[0]}"
+            cluster.start()
+            self.assertIn("--cluster is not in effect", one.log_text())
+            self.assertIn("kvctl member add 2=", cluster.kvctl("status")[1])
+            said = cluster.kvctl("member", "add", f"2={two.peer}", "--wait", "--wait-timeout",
+                                 f"{int(2 * processes.PATIENCE)}s")[2]
+            self.assertIn("first started without --cluster", said)
+            self.assertTrue(one.ready(), one.reasons())
+
+    @unittest.skipIf(os.environ.get("CAIRN_SANITIZE"), "a sanitizer has its own clock_gettime")
+    def test_ExpiredToken_StaysExpiredIn1970_UntilTheStoredDateIsRemoved(self):
+        with Cluster(size=1) as cluster:
+            node = cluster.nodes[0]
+            admin = wait_until(lambda: cluster.kvctl("auth", "init")[1].strip(), 10, "auth init")
+            file = pathlib.Path(cluster.dir, "admin.token")
+            file.touch(0o600)
+            file.write_text(admin)
+            brief = cluster.kvctl("--token-file", str(file), "auth", "token", "create", "admin",
+                                  "--ttl", "2s")[1].strip()
+
+            def status(token):
+                return node.put("k", b"v", Authorization="Bearer " + token).status
+            wait_until(lambda: status(brief) == 401, 5, "the token expires")
+            library = os.path.join(cluster.dir, "clock.so")
+            subprocess.run(["c++", "-shared", "-fPIC", "-xc++", "-", "-o", library], check=True,
+                           text=True, input=CLOCK_BEHIND)
+
+            def restart_in_1970():
+                node.kill()
+                with mock.patch.dict(os.environ, LD_PRELOAD=library):
+                    cluster.start()
+                wait_until(lambda: status(admin) == 200, 5, "a valid token works")
+            for _ in range(2):
+                restart_in_1970()
+                self.assertEqual(status(brief), 401)
+            os.remove(os.path.join(node.data_dir, "token-date"))
+            restart_in_1970()
+            self.assertEqual(status(brief), 200)
+
+
+if __name__ == "__main__":
+    unittest.main()
