@@ -5,6 +5,7 @@
 
 #include "kv/cluster/identity/founding_record.h"
 #include "kv/cluster/placement/handover_command.h"
+#include "kv/node/disk/recovery.h"
 #include "raft/core.h"
 
 namespace cairn::kv {
@@ -53,6 +54,16 @@ void note_entry(const SurvivingLog& part, const wal::LogEntry& entry, LogTail& t
   if (record && record->epoch == epoch + 1) tail.record = *record;
 }
 
+/// Says whether `other` has committed an entry that the best log lacks, as only a rollback allows.
+bool is_contradicted(const SurvivingLog& best, const SurvivingLog& other) {
+  const std::uint64_t commit =
+      std::min(std::max(other.log.hard_state.commit, other.state.applied), other.log.last_index);
+  if (commit == 0 || other.log.config == kRetiredConfig) return false;
+  const auto own = other.survivor->log->term_at(other.log.group, commit);
+  const auto taken = best.survivor->log->term_at(best.log.group, commit);
+  return commit > best.log.last_index || (own && taken && *own != *taken);
+}
+
 }  // namespace
 
 Result<SurvivingLogs> find_surviving_logs(const std::vector<std::unique_ptr<Survivor>>& survivors) {
@@ -90,6 +101,14 @@ Result<SurvivingLogs> find_surviving_logs(const std::vector<std::unique_ptr<Surv
       };
       return rank(a) > rank(b);
     });
+  for (const auto& [group, parts] : found)
+    for (const SurvivingLog& other : parts)
+      if (is_contradicted(parts.front(), other))
+        return Error(Errc::kForeign,
+                     other.survivor->dir + " has committed writes that " +
+                         parts.front().survivor->dir +
+                         " has replaced after a rollback: leave out the directory whose writes "
+                         "are to be given up, and add its node afterwards");
   return found;
 }
 

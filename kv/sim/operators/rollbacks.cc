@@ -216,7 +216,10 @@ class Rollbacks final : public Observer {
     // An operator would leave emptied directories out, and add their nodes afterwards.
     if (!emptied_.empty()) return false;
     outcome_.recovered = true;
-    if (const Result<void> done = recover_all(); !done) return fail(0, done.error().message());
+    if (const Result<void> done = recover_all(); !done) {
+      const bool has_two_histories = done.error().code == Errc::kForeign && !voters_.empty();
+      return !has_two_histories && fail(0, done.error().message());
+    }
     former_.clear();
     return heals() || fail(0, "the recovered cluster does not serve");
   }

@@ -11,7 +11,8 @@
 // - an acknowledged write is lost. That is excused only if a node whose snapshot is older than the
 //   write has voted in its group before it learned of its loss, or if the rollback has left no
 //   copy.
-// If one node has rejoined before a later verdict takes the majority, the writes are not judged.
+// The writes are not judged if the operator would have to leave a directory out: one that was set
+// aside before a later verdict took the majority, or one of two histories after such a vote.
 #pragma once
 
 #include <cstddef>
