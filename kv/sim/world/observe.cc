@@ -30,6 +30,7 @@ void World::block_apply(NodeId id, Time until) {
 
 void World::watch_leaders() {
   next_watch_ = now() + kWatchEvery;
+  if (allows_rival_leaders_) return;
   for (const auto& [id, member] : members_) {
     if (!member.life || !member.life->node) continue;
     member.life->node->glance(glances_);
