@@ -342,6 +342,9 @@ class Draw {
     raft::Random r = random("plan-merges");
     plan_.merge_bytes_per_second = r.between(4u << 10, 8u << 10);
     plan_.options.memory_bytes = 512u << 10;
+    // A replica serves nothing while its snapshot waits for a flush, so nobody may need one.
+    plan_.options.log_entries_kept = 1u << 20;
+    plan_.options.log_bytes_kept = 1ull << 30;
     plan_.clients = plan_.request.clients.value_or(4);
     plan_.timeout = std::chrono::seconds{5};
   }
