@@ -211,6 +211,8 @@ class Rollbacks final : public Observer {
           others_have_majorities(id) && voters_.empty())
         return fail(id, "does not rejoin:" + reasons);
     }
+    // A forgotten vote can give a term two leaders, and only the hashes tell their entries apart.
+    if (!voters_.empty() && reasons.find("kvctl heal") != std::string::npos) return false;
     if (reasons.find("kvctl recover") == std::string::npos)
       return fail(0, "the cluster does not heal, and names no remedy:" + reasons);
     // An operator would leave emptied directories out, and add their nodes afterwards.

@@ -13,6 +13,7 @@
 //   copy.
 // The writes are not judged if the operator would have to leave a directory out: one that was set
 // aside before a later verdict took the majority, or one of two histories after such a vote.
+// Nor are they if such a vote has made replicas diverge, and a node names kvctl heal.
 #pragma once
 
 #include <cstddef>
