@@ -55,6 +55,9 @@ bool decode_boots(schema::Hello::Reader from, Hello& to) {
     if (!to.boots.empty() && boot.boot <= to.boots.back().boot) return false;
     to.boots.push_back(boot);
   }
+  const auto batches = from.getRecoveredBatches();
+  if (batches.size() > boots.size()) return false;
+  for (const std::uint64_t batch : batches) to.recovered_batches.push_back(batch);
   return to.boots.back() == BootNonce{to.boot, to.nonce};
 }
 
@@ -75,7 +78,8 @@ bool decode(schema::Hello::Reader from, const FrameHeader& header, Hello& to) {
   to.wall_ms = from.getWallMs();
   to.record_epoch = from.getRecordEpoch();
   to.rejoin = from.getRejoin();
-  to.recovered_batch = from.getRecoveredBatch();
+  to.address_digest = from.getAddressDigest();
+  to.addresses_corrected = from.getAddressesCorrected();
   // A value of a later release counts as the last one known here, which allows the least.
   to.suspended =
       std::min(static_cast<Hello::Suspended>(from.getSuspended()), Hello::Suspended::kMoved);

@@ -14,6 +14,7 @@ std::size_t words(const Hello& m) {
                   list_words<schema::BootNonce>(m.boots.size()) + words_of(m.http.size()) +
                   words_of(m.client.size()) + words_of(m.etcd.size()) + words_of(m.zone.size()) +
                   list_words<schema::Founder>(m.founding.founders.size());
+  n += m.recovered_batches.size();
   for (const Founder& founder : m.founding.founders) n += words_of(founder.address.size());
   return n;
 }
@@ -110,7 +111,12 @@ void encode(const Hello& m, const Envelope& e, std::string& out) {
     root.setWallMs(m.wall_ms);
     root.setRecordEpoch(m.record_epoch);
     root.setRejoin(m.rejoin);
-    root.setRecoveredBatch(m.recovered_batch);
+    if (const capnp::uint n = count(m.recovered_batches.size(), m.boots.size()); n != 0) {
+      auto batches = root.initRecoveredBatches(n);
+      for (capnp::uint at = 0; at < n; ++at) batches.set(at, m.recovered_batches[at]);
+    }
+    root.setAddressDigest(m.address_digest);
+    root.setAddressesCorrected(m.addresses_corrected);
     root.setSuspended(static_cast<std::uint8_t>(m.suspended));
     root.setReceiver(static_cast<std::uint8_t>(m.receiver));
     root.setAccessControl(m.access_control);

@@ -28,9 +28,11 @@ struct Hello {
   accessControl @15 :Bool;
   etcd @16 :Data;
   zone @17 :Data;
-  recoveredBatch @18 :UInt64;
+  recoveredBatches @18 :List(UInt64);  # of the last of the boots
   suspended @19 :UInt8;
   receiver @20 :UInt8;
+  addressDigest @21 :UInt64;
+  addressesCorrected @22 :Bool;
 }
 
 enum Channel {

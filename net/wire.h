@@ -96,11 +96,15 @@ struct Hello {
   std::string client;  // advertised native door, may be empty
   /// Access control is on in the sender's cluster. A node that waits to join learns it so.
   bool access_control = false;
-  std::string etcd;                   // where it serves etcd's clients; may be empty
-  std::string zone{};                 // the one that it was started with; may be empty
-  std::uint64_t recovered_batch = 0;  // the last that this boot found in its log; 0: unsaid
+  std::string etcd;    // where it serves etcd's clients; may be empty
+  std::string zone{};  // the one that it was started with; may be empty
+  /// The last batch that each of the last of `boots` found in its log, oldest first; 0: unsaid.
+  std::vector<std::uint64_t> recovered_batches{};
   Suspended suspended = Suspended::kNone;
   Receiver receiver = Receiver::kUnsaid;
+  /// A hash of the addresses that the sender's record has for all but the receiver; 0: unsaid.
+  std::uint64_t address_digest = 0;
+  bool addresses_corrected = false;  // They were changed offline, and are not committed yet.
 };
 
 /// Says yes or why not; a refused connection is closed after it.

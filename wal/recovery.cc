@@ -35,7 +35,7 @@ class Recovery {
     if (chain_.empty()) {
       if (auto made = begin_new_log(); !made) return made.error();
     } else {
-      log_.last_batch = end.batch - (end.clean ? 2 : 1);
+      if (options_.recovered) options_.recovered(end.batch - (end.clean ? 2 : 1));
       if (auto ready = settle(end); !ready) return ready.error();
       drop_what_is_not_needed();
     }

@@ -38,7 +38,6 @@ struct RecoveredLog {
   SegmentMap segments;
   LogTail tail;
   bool may_lack_commits = false;
-  std::uint64_t last_batch = 0;  // that was found; a clean stop is none
 };
 
 /// Changes nothing on the disk unless all of the log was found sound.

@@ -51,6 +51,8 @@ struct WalOptions {
   // If set, it must be the log's file system. A commit then ends when its records are written, and
   // they are durable with the next DeferredSyncs::sync(). The home executor writes them.
   DeferredSyncs* deferred_syncs = nullptr;
+  /// Is told the last batch that open() has found, before open() adds one. A clean stop is none.
+  std::function<void(std::uint64_t batch)> recovered{};
 };
 
 /// One entry as the log keeps it; `kind` and `data` are opaque here.
@@ -136,9 +138,8 @@ class Wal {
   /// whose commits had ended.
   [[nodiscard]] virtual bool may_lack_commits() const = 0;
 
-  /// Batches are numbered over all lives of a log. These return the last one that open() found,
-  /// and the last one that is durable. A later open() finds at least that, unless data were lost.
-  [[nodiscard]] virtual std::uint64_t recovered_batch() const = 0;
+  /// Batches are numbered over all lives of a log. This returns the last one that is durable. A
+  /// later open() finds at least that, unless data were lost.
   [[nodiscard]] virtual std::uint64_t durable_batch() const = 0;
 
   // What follows adds records to the pending batch; nothing is durable before commit()'s Done.

@@ -25,7 +25,6 @@ WalImpl::WalImpl(std::shared_ptr<SegmentStore> store, RecoveredLog log, const Wa
       disk_(disk),
       chores_(options.chores != nullptr ? *options.chores : disk),
       may_lack_commits_(log.may_lack_commits),
-      recovered_batch_(log.last_batch),
       groups_(std::move(log.groups)),
       segments_(std::move(log.segments)),
       tail_(log.tail),

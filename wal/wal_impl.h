@@ -32,7 +32,6 @@ class WalImpl final : public Wal {
 
   const std::vector<RecoveredGroup>& recovered() const override { return recovered_; }
   bool may_lack_commits() const override { return may_lack_commits_; }
-  std::uint64_t recovered_batch() const override { return recovered_batch_; }
   std::uint64_t durable_batch() const override { return durable_batch_; }
   void append(GroupId group, std::uint64_t index, std::uint64_t term, std::uint8_t kind,
               std::string_view data) override;
@@ -133,7 +132,6 @@ class WalImpl final : public Wal {
   Executor& chores_;
   std::vector<RecoveredGroup> recovered_;
   const bool may_lack_commits_;
-  const std::uint64_t recovered_batch_;
 
   GroupMap groups_;
   SegmentMap segments_;

@@ -1,5 +1,7 @@
 #include "kv/node/node_parts.h"
 
+#include <algorithm>
+#include <cstddef>
 #include <utility>
 
 #include "kv/engine/engine.h"
@@ -8,6 +10,12 @@ namespace cairn::kv {
 
 NodeParts::NodeParts(const NodeSeams& seams, Options options)
     : runtime(seams, std::move(options), life) {}
+
+void NodeParts::adjust_date() {
+  const auto has_joined = [](const ClusterNode& node) { return node.incarnation != 0; };
+  runtime.cluster_clock().adjust(
+      static_cast<std::size_t>(std::ranges::count_if(membership.record().nodes, has_joined)));
+}
 
 DiskLoad NodeParts::disk_load(NodeNumber node) const {
   if (node != runtime.self()) return gossip.disk_load(node);

@@ -56,7 +56,8 @@ namespace cairn::kv {
 struct NodeParts {
   NodeParts(const NodeSeams& seams, Options options);
 
-  void adjust_date() { runtime.cluster_clock().adjust(membership.record().nodes.size()); }
+  /// Sets the date by the clocks of the members. One that has not joined yet has no clock.
+  void adjust_date();
   /// Returns how much more a node's disk can take. Of this node it is measured now.
   [[nodiscard]] DiskLoad disk_load(NodeNumber node) const;
 

@@ -111,7 +111,12 @@ Result<void> open_data(Services& parts) {
   const Identity& identity = parts.directory.identity();
   parts.records.load();
   if (auto there = look_for_log(files, dir, identity.has_log()); !there) return there;
-  if (auto opened = parts.storage.open_log(identity.founding().cluster_id); !opened) return opened;
+  const auto recovered_batch = [&parts](std::uint64_t batch) {
+    parts.suspension.note_recovered(batch);
+  };
+  if (auto opened = parts.storage.open_log(identity.founding().cluster_id, recovered_batch);
+      !opened)
+    return opened;
   if (auto whole = look_at_manifest(files, dir, parts.storage.wal()); !whole) return whole;
   if (auto opened = open_checked_engine(parts); !opened) {
     const bool can_rebuild = opened.error().code == Errc::kCorrupt &&

@@ -1,6 +1,8 @@
 #include "kv/cluster/identity/judge.h"
 
 #include <algorithm>
+#include <cstddef>
+#include <iterator>
 
 #include "kv/cluster/identity/founding_record.h"
 
@@ -71,9 +73,12 @@ Judgement judge(const net::Hello& hello, const Identity& me,
 }
 
 bool has_lost_log(const net::Hello& hello, const net::LogPosition& reported) {
-  if (hello.recovered_batch == 0 || reported.nonce == hello.nonce) return false;
-  return hello.recovered_batch < reported.batch &&
-         std::ranges::count(hello.boots, reported.nonce, &net::BootNonce::nonce) != 0;
+  const auto reporter = std::ranges::find(hello.boots, reported.nonce, &net::BootNonce::nonce);
+  if (reporter == hello.boots.end()) return false;
+  const std::vector<std::uint64_t>& found = hello.recovered_batches;
+  const std::ptrdiff_t later_boots = std::min(hello.boots.end() - reporter - 1, std::ssize(found));
+  return std::any_of(found.end() - later_boots, found.end(),
+                     [&](std::uint64_t batch) { return batch != 0 && batch < reported.batch; });
 }
 
 }  // namespace cairn::kv

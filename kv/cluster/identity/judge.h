@@ -53,7 +53,7 @@ struct Judgement {
 [[nodiscard]] Judgement judge(const net::Hello& hello, const Identity& me,
                               const std::vector<KnownMember>& members, std::uint64_t record_epoch);
 
-/// Says whether the sender has started with a shorter log than an earlier boot of it has reported.
+/// Says whether the sender has ever started with a shorter log than an earlier boot has reported.
 [[nodiscard]] bool has_lost_log(const net::Hello& hello, const net::LogPosition& reported);
 
 }  // namespace cairn::kv

@@ -8,13 +8,19 @@
 namespace cairn::kv {
 namespace {
 
-constexpr std::size_t kMarkerBytesMax = 4'096;
-constexpr std::array<SealedFileKind, 3> kMarkerFiles{{{"rolled-back", 7, 1, kMarkerBytesMax},
-                                                      {"address", 8, 1, kMarkerBytesMax},
-                                                      {"token-date", 9, 1, kMarkerBytesMax}}};
+constexpr std::size_t kMarkerBytesMax = 16'384;
+constexpr std::array<SealedFileKind, 4> kMarkerFiles{
+    {{"rolled-back", 7, 1, kMarkerBytesMax},
+     {"address", 8, 1, kMarkerBytesMax},
+     {"token-date", 9, 1, kMarkerBytesMax},
+     {"recovered-batches", 10, 1, kMarkerBytesMax}}};
 
 const SealedFileKind& file_of(Marker marker) {
   return kMarkerFiles.at(static_cast<std::size_t>(marker));
+}
+
+std::string path_of(const std::string& dir, Marker marker) {
+  return dir + "/" + std::string(file_of(marker).name);
 }
 
 }  // namespace
@@ -29,8 +35,15 @@ Result<void> write_marker(wal::FileSystem& files, const std::string& dir, Marker
   return write_sealed(files, dir, file_of(marker), text.substr(0, kMarkerBytesMax));
 }
 
+Result<void> rename_marker(wal::FileSystem& files, const std::string& dir, Marker from, Marker to) {
+  auto done = files.rename(path_of(dir, from), path_of(dir, to));
+  if (done) done = files.sync_directory(dir);
+  if (!done) return Error(Errc::kIo, path_of(dir, to) + ": " + done.error().message());
+  return {};
+}
+
 Result<void> remove_marker(wal::FileSystem& files, const std::string& dir, Marker marker) {
-  const std::string path = dir + "/" + std::string(file_of(marker).name);
+  const std::string path = path_of(dir, marker);
   const auto there = files.exists(path);
   if (there && !*there) return {};
   auto done = files.remove(path);

@@ -12,17 +12,21 @@
 namespace cairn::kv {
 
 enum class Marker {
-  kRolledBack,  // why this directory must not vote or serve
-  kAddress,     // the peer address at which this directory last took part
-  kTokenDate,   // a date by which tokens have expired, in decimal milliseconds since 1970
+  kRolledBack,        // why this directory must not vote or serve
+  kAddress,           // the peer address at which this directory last took part
+  kTokenDate,         // a date by which tokens have expired, in decimal milliseconds since 1970
+  kRecoveredBatches,  // how much of the log each boot has found
 };
 
 /// Returns nullopt if there is none. Errors: kCorrupt, kNewerFormat and kIo.
 [[nodiscard]] Result<std::optional<std::string>> read_marker(wal::FileSystem& files,
                                                              const std::string& dir, Marker marker);
-/// These two are durable when they return.
+/// These three are durable when they return.
 [[nodiscard]] Result<void> write_marker(wal::FileSystem& files, const std::string& dir,
                                         Marker marker, std::string_view text);
+/// It needs no free space. Reading `to` afterwards gives kCorrupt.
+[[nodiscard]] Result<void> rename_marker(wal::FileSystem& files, const std::string& dir,
+                                         Marker from, Marker to);
 [[nodiscard]] Result<void> remove_marker(wal::FileSystem& files, const std::string& dir,
                                          Marker marker);
 

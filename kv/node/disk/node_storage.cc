@@ -49,7 +49,8 @@ std::size_t write_buffer_bytes(const Options& options) {
                                  64u << 20);
 }
 
-Result<void> NodeStorage::open_log(std::uint64_t cluster_id) {
+Result<void> NodeStorage::open_log(std::uint64_t cluster_id,
+                                   std::function<void(std::uint64_t)> recovered) {
   const NodeSeams& seams = runtime_.seams();
   const Options& options = runtime_.options();
   std::string detail;
@@ -61,6 +62,7 @@ Result<void> NodeStorage::open_log(std::uint64_t cluster_id) {
   const bool alone = seams.transport == nullptr;
   wal_options.first_segment_share = alone ? 1024 : 64;
   if (alone) wal_options.segments_to_double = 8;
+  wal_options.recovered = std::move(recovered);
   wal_options.deferred_syncs = seams.deferred_syncs;
   wal_options.total_bytes_max =
       fitted_bytes(options, std::max(kLogFilesBytes, 4 * options.segment_bytes), 8);

@@ -52,7 +52,9 @@ class NodeStorage final : public LocalData {
   /// Call it before the log is opened.
   void connect(Events events) { events_ = std::move(events); }
 
-  [[nodiscard]] Result<void> open_log(std::uint64_t cluster_id);
+  /// `recovered` is wal::WalOptions::recovered.
+  [[nodiscard]] Result<void> open_log(std::uint64_t cluster_id,
+                                      std::function<void(std::uint64_t)> recovered = {});
   [[nodiscard]] Result<void> open_engine(std::uint64_t cluster_id, FeatureLevel offered);
   /// Writes the mark of a clean stop. The log takes no record afterwards.
   void close_log(std::function<void(bool clean)> done);

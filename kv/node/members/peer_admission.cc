@@ -44,10 +44,9 @@ net::Hello PeerAdmission::make_hello(NodeNumber to, net::Channel channel) const 
   hello.zone = runtime_.options().zone;
   hello.wall_ms = runtime_.cluster_clock().own_vote_ms();
   hello.record_epoch = membership_.record().epoch;
-  if (storage_.has_log()) hello.recovered_batch = storage_.wal().recovered_batch();
   hello.receiver = view_of(to);
   joining_.describe(hello);
-  suspension_.describe(hello);
+  suspension_.describe(hello, membership_.record());
   return hello;
 }
 

@@ -95,7 +95,12 @@ void Suspension::rolled_back(const std::string& why) {
   });
 }
 
-void Suspension::describe(net::Hello& hello) const {
+void Suspension::note_recovered(std::uint64_t batch) {
+  recovered_batches_ = {batch};
+}
+
+void Suspension::describe(net::Hello& hello, const ClusterRecord& /*record*/) const {
+  hello.recovered_batches = recovered_batches_;
   if (!active()) return;
   hello.suspended = cause_;
   hello.incarnation = 0;  // This makes older releases refuse it too.

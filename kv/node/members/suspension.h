@@ -4,9 +4,11 @@
 // opened again when they have settled the matter (docs/disks.md).
 #pragma once
 
+#include <cstdint>
 #include <map>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/node/disk/node_directory.h"
@@ -33,9 +35,17 @@ class Suspension {
   /// Stops a running node at once, records the verdict durably and has the node opened again.
   void rolled_back(const std::string& why);
 
-  void describe(net::Hello& hello) const;
+  /// Sets the data of a suspended node aside, because its cluster was recovered without it.
+  void superseded(NodeNumber by, std::uint64_t successor);
+  /// Records durably how much of the log this boot has found, so that later boots can still prove a
+  /// rollback to a peer. It blocks, and is called before the log grows.
+  void note_recovered(std::uint64_t batch);
+
+  /// `record` is the cluster record of a node that is not suspended.
+  void describe(net::Hello& hello, const ClusterRecord& record) const;
   void heard(const net::Hello& hello);
   /// A member dials only the addresses in its record, so its call shows that the record leads here.
+  /// The call of a copy that was given other addresses shows nothing.
   void dialled_by(const net::Hello& hello);
   /// Sets the data of a rolled-back directory aside once its groups have majorities without it.
   void tick();
@@ -70,6 +80,7 @@ class Suspension {
   ClusterRecord record_;
   std::map<NodeNumber, Heard> heard_;
   std::optional<Micros> spare_since_;
+  std::vector<std::uint64_t> recovered_batches_;  // as in net::Hello
   bool reopens_ = false;
 };
 
