@@ -62,7 +62,8 @@ int begin_connect(const Endpoint& endpoint, std::string& error,
                   std::chrono::milliseconds lookup_timeout) {
   const auto found = net::look_up({endpoint.host, endpoint.port}, lookup_timeout);
   if (found) return begin_connect(*found, error);
-  error = std::string(net::kUnresolved.sentence) + ": " + found.error().message();
+  error = net::kUnresolved.sentence;
+  error += ": " + found.error().message();
   return -1;
 }
 
