@@ -10,13 +10,13 @@ from unittest import mock
 import cluster as processes
 from cluster import Cluster, free_ports, read_all, wait_until
 
-CLOCK_BEHIND = """
+WRONG_CLOCK = """
 #include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 extern "C" int clock_gettime(clockid_t id, timespec* t) {
   const long failed = syscall(SYS_clock_gettime, id, t);
-  if (id == CLOCK_REALTIME || id == CLOCK_REALTIME_COARSE) t->tv_sec %= 86400;
+  if (id == CLOCK_REALTIME || id == CLOCK_REALTIME_COARSE) t->tv_sec CHANGE;
   return int(failed);
 }"""
 
@@ -44,6 +44,25 @@ def says(node, words):
 
 def has_quarantine(node):
     return os.path.exists(os.path.join(node.data_dir, "quarantine"))
+
+
+def wrong_clock(cluster, change):
+    """Nodes that start in this context apply `change` to the seconds of their wall clocks."""
+    library = os.path.join(cluster.dir, f"clock{change.encode().hex()}.so")
+    if not os.path.exists(library):
+        subprocess.run(["c++", "-shared", "-fPIC", "-xc++", "-", "-o", library], check=True,
+                       text=True, input=WRONG_CLOCK.replace("CHANGE", change))
+    return mock.patch.dict(os.environ, LD_PRELOAD=library)
+
+
+def make_tokens(cluster, ttl):
+    """Returns a token without an end, and one that expires."""
+    admin = wait_until(lambda: cluster.kvctl("auth", "init")[1].strip(), 10, "auth init")
+    file = pathlib.Path(cluster.dir, "admin.token")
+    file.touch(0o600)
+    file.write_text(admin)
+    return admin, cluster.kvctl("--token-file", str(file), "auth", "token", "create", "admin",
+                                "--ttl", ttl)[1].strip()
 
 
 class UnlistedNode(processes.Node):
@@ -154,23 +173,15 @@ class Copies(unittest.TestCase):
     def test_ExpiredToken_StaysExpiredIn1970_UntilTheStoredDateIsRemoved(self):
         with Cluster(size=1) as cluster:
             node = cluster.nodes[0]
-            admin = wait_until(lambda: cluster.kvctl("auth", "init")[1].strip(), 10, "auth init")
-            file = pathlib.Path(cluster.dir, "admin.token")
-            file.touch(0o600)
-            file.write_text(admin)
-            brief = cluster.kvctl("--token-file", str(file), "auth", "token", "create", "admin",
-                                  "--ttl", "2s")[1].strip()
+            admin, brief = make_tokens(cluster, "2s")
 
             def status(token):
                 return node.put("k", b"v", Authorization="Bearer " + token).status
             wait_until(lambda: status(brief) == 401, 5, "the token expires")
-            library = os.path.join(cluster.dir, "clock.so")
-            subprocess.run(["c++", "-shared", "-fPIC", "-xc++", "-", "-o", library], check=True,
-                           text=True, input=CLOCK_BEHIND)
 
             def restart_in_1970():
                 node.kill()
-                with mock.patch.dict(os.environ, LD_PRELOAD=library):
+                with wrong_clock(cluster, "%= 86400"):
                     cluster.start()
                 wait_until(lambda: status(admin) == 200, 5, "a valid token works")
             for _ in range(2):
@@ -179,6 +190,29 @@ class Copies(unittest.TestCase):
             os.remove(os.path.join(node.data_dir, "token-date"))
             restart_in_1970()
             self.assertEqual(status(brief), 200)
+
+    @unittest.skipIf(os.environ.get("CAIRN_SANITIZE"), "a sanitizer has its own clock_gettime")
+    def test_TokenExpiresOnANodeThatHearsNoPeer_StaysExpiredIn1970_UntilPeersCorrectTheDate(self):
+        with Cluster(size=2) as cluster:
+            one, two = cluster.nodes
+            admin, daily = make_tokens(cluster, "24h")
+
+            def status(token):
+                return one.get("k", "?consistency=eventual", Authorization="Bearer " + token).status
+            wait_until(lambda: status(daily) == 404, 5, "the node knows the token")
+            one.stop()
+            two.stop()
+            with wrong_clock(cluster, "+= 365 * 86400"):
+                one.start()
+            wait_until(pathlib.Path(one.data_dir, "token-date").exists, 5, "the date is stored")
+            one.kill()
+            with wrong_clock(cluster, "%= 86400"):
+                one.start()
+            wait_until(lambda: status(admin) == 404, 5, "a valid token works")
+            self.assertEqual(status(daily), 401)
+            one.kill()
+            cluster.start()
+            wait_until(lambda: status(daily) == 404, 10, "the token works by the agreed date")
 
 
 if __name__ == "__main__":

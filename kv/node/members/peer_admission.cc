@@ -26,6 +26,18 @@ constexpr Micros kRejoinTimeout = std::chrono::seconds{3};
 /// Its empty directory must keep asking for so long before it takes the place of the restored one.
 constexpr Micros kRestoreGrace = std::chrono::seconds{5};
 
+/// Says whether `record` has an address that the local replica of the metadata group does not know.
+bool has_corrected_addresses(const ClusterRecord& record, const Identity& identity,
+                             Engine& engine) {
+  ClusterRecord applied = first_cluster_record(identity.founding());
+  if (const auto item = engine.get(kMetadataGroup, kClusterKey); item && item->has_value())
+    if (auto decoded = decode_cluster_record((**item).value)) applied = std::move(*decoded);
+  return std::ranges::any_of(record.nodes, [&](const ClusterNode& node) {
+    const ClusterNode* const known = applied.node(node.id);
+    return known != nullptr && known->peer != node.peer;
+  });
+}
+
 }  // namespace
 
 net::Hello PeerAdmission::make_hello(NodeNumber to, net::Channel channel) const {
@@ -44,6 +56,9 @@ net::Hello PeerAdmission::make_hello(NodeNumber to, net::Channel channel) const 
   hello.zone = runtime_.options().zone;
   hello.wall_ms = runtime_.cluster_clock().own_vote_ms();
   hello.record_epoch = membership_.record().epoch;
+  hello.addresses_corrected =
+      storage_.has_engine() &&
+      has_corrected_addresses(membership_.record(), directory_.identity(), storage_.engine());
   hello.receiver = view_of(to);
   joining_.describe(hello);
   suspension_.describe(hello, membership_.record());
@@ -175,6 +190,8 @@ net::HelloReply PeerAdmission::reply_to_refused(const net::Hello& hello, Verdict
 }
 
 void PeerAdmission::on_refused(NodeNumber peer, const net::PeerRefusal& refusal) {
+  if (refusal.successor != 0 && suspension_.active())
+    return suspension_.superseded(peer, refusal.successor);
   if (refusal.successor != 0 && life_.works()) return superseded(peer, refusal.successor);
   net::PeerRefusal why = refusal;
   const std::uint64_t mine = directory_.identity().founding().cluster_id;

@@ -3,11 +3,14 @@
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <string_view>
 #include <utility>
 
 #include "kv/cluster/identity/founding_record.h"
 #include "kv/cluster/identity/markers.h"
 #include "kv/cluster/identity/quarantine.h"
+#include "kv/cluster/placement/hash.h"
+#include "kv/command/bytes.h"
 
 namespace cairn::kv {
 namespace {
@@ -30,6 +33,36 @@ bool lists_other_machines(const Options& options, const ClusterRecord& record) {
          std::ranges::none_of(options.cluster, is_recorded);
 }
 
+constexpr unsigned kHalfDigestBits = 32;
+
+/// The upper half covers the sender's address, and the lower half those of all but the receiver.
+std::uint64_t address_digest(const ClusterRecord& record, NodeNumber sender, NodeNumber receiver) {
+  std::string own, all;
+  for (const ClusterNode& node : record.nodes) {
+    if (node.id == sender) own = node.peer;
+    if (node.id != receiver) all += std::to_string(node.id) + "=" + node.peer + " ";
+  }
+  return hash_bytes(own, {}) << kHalfDigestBits | hash_bytes(all, {}) >> kHalfDigestBits;
+}
+
+/// Says whether the sender is where the record has it, and nobody has given it other peers offline.
+bool is_recorded_member(const net::Hello& hello, const ClusterRecord& record) {
+  const std::uint64_t expected = address_digest(record, hello.node, hello.to);
+  if (hello.address_digest == 0 || hello.address_digest == expected) return true;
+  return !hello.addresses_corrected && (hello.address_digest ^ expected) >> kHalfDigestBits == 0;
+}
+
+/// Returns the batches by the nonces of their boots.
+std::map<std::uint64_t, std::uint64_t> decode_recovered_batches(std::string_view bytes) {
+  std::map<std::uint64_t, std::uint64_t> batches;
+  ByteReader reader(bytes);
+  for (std::size_t left = bytes.size() / (2 * sizeof(std::uint64_t)); left > 0; --left) {
+    const auto nonce = reader.le<std::uint64_t>();
+    batches[nonce] = reader.le<std::uint64_t>();
+  }
+  return batches;
+}
+
 }  // namespace
 
 Result<void> Suspension::open() {
@@ -39,6 +72,7 @@ Result<void> Suspension::open() {
   if (identity.founded())
     record_ = identity.cluster().epoch != 0 ? identity.cluster()
                                             : first_cluster_record(identity.founding());
+  bool is_new_address = false;
   if (!options.peer.empty()) {
     const auto stored = read_marker(files, options.data_dir, Marker::kAddress);
     if (!stored && stored.error().code != Errc::kCorrupt) return stored.error();
@@ -48,17 +82,19 @@ Result<void> Suspension::open() {
                                  ", and it listens at " + options.peer);
       return {};
     }
-    if (last_address != options.peer)
-      if (auto done = write_marker(files, options.data_dir, Marker::kAddress, options.peer); !done)
-        return done;
+    is_new_address = last_address != options.peer;
   }
-  if (!identity.founded()) return {};
-  const auto verdict = read_marker(files, options.data_dir, Marker::kRolledBack);
-  if (!verdict && verdict.error().code != Errc::kCorrupt) return verdict.error();
-  // A verdict that cannot be read still holds.
-  if (const std::optional<std::string> why = verdict ? *verdict : verdict.error().detail)
-    suspend(Cause::kRolledBack, *why);
-  return {};
+  if (identity.founded()) {
+    const auto verdict = read_marker(files, options.data_dir, Marker::kRolledBack);
+    if (!verdict && verdict.error().code != Errc::kCorrupt) return verdict.error();
+    // A verdict that cannot be read still holds.
+    if (!verdict || *verdict) {
+      suspend(Cause::kRolledBack, verdict ? **verdict : "it has found that disks were rolled back");
+      return {};
+    }
+  }
+  if (!is_new_address) return {};
+  return write_marker(files, options.data_dir, Marker::kAddress, options.peer);
 }
 
 /// An address that has always differed from the record's, as behind NAT, is no move. A directory
@@ -91,16 +127,61 @@ void Suspension::rolled_back(const std::string& why) {
   life_.suspend(why);
   life_.withdraw(why);
   reopen_after([files = seams.files, dir = runtime_.options().data_dir, why](Identity&) {
-    return write_marker(*files, dir, Marker::kRolledBack, why);
+    const Result<void> written = write_marker(*files, dir, Marker::kRolledBack, why);
+    // The name alone is the verdict, and a full disk can still rename a file.
+    return written ? written : rename_marker(*files, dir, Marker::kAddress, Marker::kRolledBack);
+  });
+}
+
+void Suspension::superseded(NodeNumber by, std::uint64_t successor) {
+  const std::string why = "cluster " + cluster_text(record_.cluster_id) +
+                          " was recovered without this directory and goes on as cluster " +
+                          cluster_text(successor);
+  if (reopens_) return;
+  // With an empty directory, a copy could take the place of its original.
+  if (cause_ == Cause::kMoved) {
+    const std::string advice = why + ": empty the directory if this node is to join that cluster";
+    if (why_ != advice) suspend(cause_, advice);
+    return;
+  }
+  const NodeSeams& seams = runtime_.seams();
+  FormerLife life{{}, record_, why + ", says node " + std::to_string(by), runtime_.date_ms()};
+  life.record.cluster_id = successor;
+  if (seams.witness != nullptr) seams.witness->distrusts(Distrust::kSuperseded, life.why);
+  const std::string& dir = runtime_.options().data_dir;
+  runtime_.log(LogLine::Level::kError, life.why + ": its data go to " + dir + "/quarantine");
+  reopen_after([files = seams.files, dir, life](Identity&) {
+    return mark_for_setting_aside(*files, dir, life);
   });
 }
 
 void Suspension::note_recovered(std::uint64_t batch) {
-  recovered_batches_ = {batch};
+  const Options& options = runtime_.options();
+  if (options.peer.empty()) return;
+  wal::FileSystem& files = *runtime_.seams().files;
+  const auto warn = [this](const Error& error) {
+    runtime_.log(LogLine::Level::kWarning, "its peers may miss a rollback: " + error.message());
+  };
+  const auto stored = read_marker(files, options.data_dir, Marker::kRecoveredBatches);
+  if (!stored) warn(stored.error());
+  auto batches = decode_recovered_batches(stored ? stored->value_or("") : "");
+  batches[directory_.identity().nonce()] = batch;
+  std::string bytes;
+  recovered_batches_.clear();
+  for (const net::BootNonce& boot : directory_.identity().boots()) {
+    const std::uint64_t found = batches[boot.nonce];
+    if (found == 0 && recovered_batches_.empty()) continue;
+    recovered_batches_.push_back(found);
+    append_le(bytes, boot.nonce);
+    append_le(bytes, found);
+  }
+  if (auto done = write_marker(files, options.data_dir, Marker::kRecoveredBatches, bytes); !done)
+    warn(done.error());
 }
 
-void Suspension::describe(net::Hello& hello, const ClusterRecord& /*record*/) const {
+void Suspension::describe(net::Hello& hello, const ClusterRecord& record) const {
   hello.recovered_batches = recovered_batches_;
+  hello.address_digest = address_digest(active() ? record_ : record, hello.node, hello.to);
   if (!active()) return;
   hello.suspended = cause_;
   hello.incarnation = 0;  // This makes older releases refuse it too.
@@ -113,7 +194,8 @@ void Suspension::heard(const net::Hello& hello) {
 }
 
 void Suspension::dialled_by(const net::Hello& hello) {
-  if (cause_ != Cause::kMoved || reopens_ || hello.founding.cluster_id != record_.cluster_id)
+  if (cause_ != Cause::kMoved || reopens_ || hello.founding.cluster_id != record_.cluster_id ||
+      !is_recorded_member(hello, record_))
     return;
   const Options& options = runtime_.options();
   runtime_.log(LogLine::Level::kInfo, "node " + std::to_string(hello.node) + " reaches it at " +

@@ -6,9 +6,11 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "kv/cluster/identity/markers.h"
+#include "kv/replica/revision_clock.h"
 
 namespace cairn::kv {
 namespace {
@@ -18,6 +20,14 @@ namespace {
 constexpr std::uint64_t kStoredAheadMs = 3'000;
 constexpr std::uint64_t kDateToleranceMs = 1'000;
 constexpr Micros kTokenDateRetry = std::chrono::seconds{10};
+/// It follows a stored date that no peer has confirmed.
+constexpr std::string_view kUnconfirmedSuffix = " unconfirmed";
+
+/// Says whether a majority has agreed on a date that is not behind the data.
+bool has_plausible_date(const ClusterClock& clock) {
+  return clock.agreed_date_ms() + kDateToleranceMs >=
+         kRevisionEpochMs + (clock.newest_revision() >> kRevisionCounterBits);
+}
 
 }  // namespace
 
@@ -30,6 +40,7 @@ void TokenDate::recall() {
                         "tokens expire by the clock alone: " + read.error().message());
   const std::string text = read->value_or("0");
   std::from_chars(text.data(), text.data() + text.size(), stored_ms_);
+  is_unconfirmed_ = text.ends_with(kUnconfirmedSuffix);
   if (stored_ms_ != 0)
     runtime_.cluster_clock().set_token_floor(stored_ms_, stored_ms_ + kStoredAheadMs);
   // Whoever is locked out cannot read the status.
@@ -41,17 +52,18 @@ void TokenDate::recall() {
 void TokenDate::tick(const Policy& policy) {
   if (!runtime_.seams().keeps_last_policy) return;
   ClusterClock& clock = runtime_.cluster_clock();
-  if (clocks_went_back() && stored_ms_ > clock.date_ms()) {
+  const bool is_reviewed = is_unconfirmed_ && has_plausible_date(clock);
+  if ((clocks_went_back() || is_reviewed) && stored_ms_ > clock.date_ms()) {
     clock.set_token_floor(0, 0);
     is_ahead_ = true;
   }
-  if (!clock.is_confirmed() || storing_ || runtime_.now() < next_store_) return;
+  if (storing_ || runtime_.now() < next_store_) return;
   const std::uint64_t now_ms = clock.token_date_ms();
   const auto is_due = [&](const auto& token) {
     const std::uint64_t end_ms = token.second.expires_ms;
     return end_ms > stored_ms_ + kStoredAheadMs && end_ms <= now_ms + kStoredAheadMs;
   };
-  if (is_ahead_ || std::ranges::any_of(policy.tokens, is_due)) store(now_ms);
+  if (is_ahead_ || is_reviewed || std::ranges::any_of(policy.tokens, is_due)) store(now_ms);
 }
 
 bool TokenDate::clocks_went_back() {
@@ -66,16 +78,24 @@ bool TokenDate::clocks_went_back() {
 void TokenDate::store(std::uint64_t date_ms) {
   storing_ = true;
   is_ahead_ = false;
+  const ClusterClock& clock = runtime_.cluster_clock();
+  // A date that has run on from the stored one is as certain as that was.
+  const bool is_unconfirmed = date_ms > clock.date_ms()
+                                  ? is_unconfirmed_ && !has_plausible_date(clock)
+                                  : !clock.is_confirmed();
+  std::string text = std::to_string(date_ms);
+  if (is_unconfirmed) text += kUnconfirmedSuffix;
   const auto written = std::make_shared<Result<void>>();
   runtime_.run(
       Worker::kLog,
-      [written, date_ms, files = runtime_.seams().files, dir = runtime_.options().data_dir] {
-        *written = write_marker(*files, dir, Marker::kTokenDate, std::to_string(date_ms));
+      [written, text, files = runtime_.seams().files, dir = runtime_.options().data_dir] {
+        *written = write_marker(*files, dir, Marker::kTokenDate, text);
       },
-      [this, written, date_ms] {
+      [this, written, date_ms, is_unconfirmed] {
         storing_ = false;
         if (*written) {
           stored_ms_ = date_ms;
+          is_unconfirmed_ = is_unconfirmed;
           return;
         }
         is_ahead_ = is_ahead_ || date_ms < stored_ms_;

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <map>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "kv/offline/addresses.h"
@@ -84,11 +85,19 @@ class Clones final : public Observer {
 
   void separate() {
     world_.allow_rival_leaders(true);
-    for (const auto& [original, clone] : clones_) {
+    std::vector<NodeId> waiting;
+    for (const auto& [original, clone] : clones_) waiting.push_back(clone);
+    while (!waiting.empty()) {
+      std::swap(waiting[chance_.next() % waiting.size()], waiting.back());
+      const NodeId clone = waiting.back();
+      waiting.pop_back();
       world_.crash(clone, CrashKind::kProcess);
       const auto changed =
           change_addresses(world_.disk(clone), {world_.options_of(clone).data_dir}, addresses_);
       expect(changed && world_.start(clone), "a clone does not take its new addresses");
+      // The others still have the originals' addresses, so no call of this one may free them.
+      world_.run_for(std::chrono::seconds{2});
+      for (const NodeId other : waiting) expect_idle(other);
     }
     const NodeId first = clones_.begin()->second;
     if (!expect(are_ready(first, first + originals_ - 1) && takes_write(first, "clone"),

@@ -32,6 +32,7 @@ class Rollbacks final : public Observer {
     if (cut_off != 0) world_.isolate(cut_off);
     for (NodeId id = 1; id <= members_; ++id)
       if (restored_.contains(id) || chance(chance_, 400)) start(id);
+    if (restored_.contains(cut_off)) restart_often(cut_off);
     pass(std::chrono::seconds{4});
     expect_detected(cut_off);
     if (cut_off != 0) world_.rejoin(cut_off);
@@ -42,7 +43,6 @@ class Rollbacks final : public Observer {
     for (const NodeId id : world_.running()) {
       if (!chance(chance_, 400)) continue;
       world_.crash(id, CrashKind::kPower);
-      started_again_.insert(id);
       if (restored_.contains(id)) down.push_back(id);
     }
     for (const NodeId id : down) start(id);
@@ -65,7 +65,7 @@ class Rollbacks final : public Observer {
     const bool is_former =
         former_.contains(event.from) && member_of(event.from) == former_.at(event.from);
     const bool is_restored = is_former && restored_.contains(event.from);
-    if (is_restored && !started_again_.contains(event.from) && knows_better(event.to, event.from))
+    if (is_restored && knows_better(event.to, event.from))
       fail(event.from, "speaks to node " + std::to_string(event.to) + ", which knows better");
     for (const net::GroupMessage& sent : event.messages) {
       const auto* ask = std::get_if<raft::VoteRequest>(&sent.message.body);
@@ -141,6 +141,14 @@ class Rollbacks final : public Observer {
       const std::vector<DiskSnapshot>& all = snapshots_.at(id);
       restored_[id] = all[chance_.next() % all.size()];
       world_.disk(id).load(restored_[id].image);
+    }
+  }
+
+  /// Each start adds to the log, which soon is as long as the peers know it.
+  void restart_often(NodeId id) {
+    for (std::uint64_t count = chance_.between(0, 12); count > 0; --count) {
+      world_.crash(id, CrashKind::kProcess);
+      start(id);
     }
   }
 
@@ -318,7 +326,6 @@ class Rollbacks final : public Observer {
   /// What a life has been promised by a node.
   std::map<std::pair<LifeId, NodeId>, std::map<raft::GroupId, Promise>> promised_;
   std::set<NodeId> told_, emptied_;
-  std::set<NodeId> started_again_;  // Their logs may have grown to the length that peers know.
   std::map<raft::GroupId, std::set<NodeId>> voters_;  // that have voted after their rollback
   std::map<NodeId, Time> spare_at_;
   std::size_t writes_ = 0;

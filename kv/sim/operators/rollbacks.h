@@ -3,8 +3,7 @@
 //
 // A peer *knows better* than a rolled-back node if it has run ever since it got a vote or an
 // acknowledgement that the snapshot lacks. The world fails with "ROLLBACK" if
-// - in its first start after the rollback, such a node sends that peer a Raft message, or runs
-//   beside it without learning of its loss;
+// - such a node sends that peer a Raft message, or runs beside it without learning of its loss;
 // - it votes or serves as its former member after it has learned of it, also after a restart;
 // - a node sets its data aside while one of its groups has no majority without it;
 // - the cluster neither heals nor names the operator's step, or that step does not help;

@@ -1,6 +1,9 @@
 // Disks that go back to a snapshot, addresses that change, and options and clocks that mislead.
 #include <algorithm>
+#include <cerrno>
 
+#include "kv/offline/addresses.h"
+#include "kv/offline/recover.h"
 #include "tests/kv/sim/damage_story.h"
 
 namespace cairn::kv::sim {
@@ -64,7 +67,7 @@ TEST(SimCopies, RolledBackWhileAnotherIsBehind_NeitherVotesNorServes_AndLosesNot
   }
 }
 
-TEST(SimCopies, RolledBackAndRestartedOften_LearnsItFromTheLeadersHeartbeat) {
+TEST(SimCopies, RolledBackAndRestartedOften_LearnsItFromTheLeadersHeartbeat_IfItsHelloCannotTell) {
   CopyStory story(4);
   ASSERT_TRUE(story.up());
   const NodeId leader = story.leader_up(), back = leader % 3 + 1;
@@ -75,11 +78,88 @@ TEST(SimCopies, RolledBackAndRestartedOften_LearnsItFromTheLeadersHeartbeat) {
   story.go_back(back, snapshot);
   for (int start = 0; start < 40; ++start) {  // Each makes its log look one batch longer.
     story.world.crash(back, CrashKind::kLoseUnsynced);
+    ASSERT_TRUE(story.world.disk(back).remove("node/recovered-batches"));
     ASSERT_TRUE(story.world.start(back));
   }
   story.world.rejoin(back);
   story.back_with_all(back, 5);
   EXPECT_NE(story.note(back).find("that it has acknowledged"), std::string::npos);
+}
+
+TEST(SimCopies, RolledBackAndRestartedOften_LearnsItFromAFollower) {
+  CopyStory story(10);
+  ASSERT_TRUE(story.up());
+  const NodeId back = story.leader_up();
+  const auto snapshot = story.world.disk(back).durable_image();
+  story.put_many(back, 0, 5);
+  story.converge();
+  story.world.crash(back % 3 + 1, CrashKind::kProcess);
+  story.world.isolate(back);
+  story.go_back(back, snapshot);
+  for (int start = 0; start < 40; ++start) {
+    story.world.crash(back, CrashKind::kLoseUnsynced);
+    ASSERT_TRUE(story.world.start(back));
+  }
+  story.world.rejoin(back);
+  EXPECT_TRUE(story.says(back, "knows a newer state")) << story.reasons();
+  EXPECT_EQ(story.world.leader(), 0u);
+}
+
+TEST(SimCopies, VerdictOnAFullDisk_HoldsAtTheNextStart) {
+  CopyStory story(11);
+  ASSERT_TRUE(story.up());
+  const NodeId leader = story.leader_up(), back = leader % 3 + 1;
+  const auto snapshot = story.world.disk(back).image();
+  story.put_many(leader, 0, 5);
+  story.converge();
+  story.world.crash(back % 3 + 1, CrashKind::kProcess);
+  story.world.isolate(back);
+  story.go_back(back, snapshot);
+  story.world.run_for(seconds{1});
+  story.world.disk(back).fail(wal::MemoryFileSystem::Call::kWrite, 1, ENOSPC);
+  story.world.rejoin(back);
+  ASSERT_TRUE(story.says(back, "it has found that disks were rolled back")) << story.reasons();
+  story.world.crash(leader, CrashKind::kProcess);
+  story.world.crash(back, CrashKind::kLoseUnsynced);
+  ASSERT_TRUE(story.world.start(back));
+  EXPECT_TRUE(story.says(back, "neither votes nor serves")) << story.reasons();
+}
+
+TEST(SimCopies, SuspendedAndLeftOutOfARecovery_SetsItsDataAside_AndCanBeAdded) {
+  CopyStory story(12, 2);
+  ASSERT_TRUE(story.up());
+  const auto snapshot = story.world.disk(2).image();
+  story.put_many(1, 0, 5);
+  story.converge();
+  story.go_back(2, snapshot);
+  ASSERT_TRUE(story.says(2, "kvctl recover")) << story.reasons();
+  ASSERT_TRUE(story.world.stop(1));
+  ASSERT_TRUE(recover(story.world.disk(1), {"node"}, true));
+  story.world.forget_leaders();
+  ASSERT_TRUE(story.world.start(1));
+  ASSERT_TRUE(story.says(2, "kvctl member add 2=")) << story.reasons();
+  EXPECT_NE(story.note(2).find("was recovered without"), std::string::npos);
+  ASSERT_TRUE(story.change({.add = {{2, "127.0.0.1:9002"}}}) && story.ready(seconds{30}));
+  story.expect_all(2, 5);
+}
+
+TEST(SimCopies, ClonesAreUpdatedOneByOne_TheOthersStaySuspended) {
+  CopyStory story(13);
+  ASSERT_TRUE(story.up());
+  story.world.allow_rival_leaders(true);
+  const std::vector<Member> staging{
+      {1, "127.0.0.1:9501"}, {2, "127.0.0.1:9502"}, {3, "127.0.0.1:9503"}};
+  for (const Member& member : staging)
+    ASSERT_TRUE(
+        story.world.start(story.world.add_clone(member.id, member.peer, member.peer, staging)));
+  for (const NodeId clone : {6u, 5u, 4u}) {  // The first two commit their addresses.
+    EXPECT_TRUE(story.says(clone, "separate cluster")) << story.reasons();
+    story.world.crash(clone, CrashKind::kProcess);
+    ASSERT_TRUE(change_addresses(story.world.disk(clone), {"node"}, staging));
+    ASSERT_TRUE(story.world.start(clone));
+    story.world.run_for(seconds{5});
+  }
+  EXPECT_TRUE(story.ready());
 }
 
 TEST(SimCopies, MajorityRolledBackUnseen_TheThirdDoesNotServeItsOwnLog_AndKeepsItInQuarantine) {
@@ -149,6 +229,16 @@ TEST(SimCopies, AddedNodeHasFoundedItsOwnCluster_StatusNamesThat_AndTheMemberSta
   const NodeStatus status = story.world.node(1).status();
   EXPECT_EQ(status.not_ready, std::vector<std::string>());
   EXPECT_NE(status.peers.at(0).trouble.find("without --cluster"), std::string::npos);
+}
+
+TEST(SimCopies, LoneNodeRestartsWhileANewcomerIsMissing_GoesOnDatingItsWrites) {
+  CopyStory story(14, 2, without_list);
+  ASSERT_TRUE(story.world.start(1) && story.ready());
+  ASSERT_TRUE(story.change({.add = {{2, "127.0.0.1:9002"}}}) && story.restart(1));
+  const Revision before = story.finish(story.world.put(1, "k", "1")).value().revision;
+  story.world.run_for(seconds{30});
+  const Revision after = story.finish(story.world.put(1, "k", "2")).value().revision;
+  EXPECT_GT(time_of(after) - time_of(before), seconds{29});
 }
 
 TEST(SimCopies, ClockAYearAheadAtAStart_DatesNothingBeforeAPeerIsHeard) {
