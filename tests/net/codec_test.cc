@@ -126,6 +126,7 @@ TEST(Codec_Hello, LargestOneFitsAnUntrustedConnection) {
   for (std::uint64_t i = 1; i <= kHelloBootsMax; ++i) hello.boots.push_back({i, ~i});
   hello.boot = hello.boots.back().boot;
   hello.nonce = hello.boots.back().nonce;
+  hello.recovered_batches.assign(kHelloBootsMax, 1);
   hello.http = std::string(kAddressBytesMax, 'h');
   hello.founding = {1, 1, 3, 1, 0, {}};
   for (std::uint64_t node = 1; node <= kFoundersMax; ++node) {

@@ -93,6 +93,9 @@ inline Hello random_hello(Random& random) {
   m.client = random.address();
   m.etcd = random.address();
   m.frame_bytes_max = random.number();
+  if (random.flip()) m.recovered_batches.push_back(random.number());
+  m.address_digest = random.number();
+  m.addresses_corrected = random.flip();
   m.wall_ms = random.number();
   return m;
 }
@@ -223,7 +226,8 @@ inline bool same(const Hello& a, const Hello& b) {
   const auto all = [](const Hello& m) {
     return std::tie(m.protocol_min, m.protocol_max, m.feature_level, m.channel, m.node, m.to,
                     m.incarnation, m.boot, m.nonce, m.boots, m.founding, m.http, m.frame_bytes_max,
-                    m.wall_ms, m.client, m.etcd);
+                    m.wall_ms, m.client, m.etcd, m.recovered_batches, m.address_digest,
+                    m.addresses_corrected);
   };
   return all(a) == all(b);
 }
