@@ -4,6 +4,7 @@
 #include <utility>
 
 namespace cairn::kv::sim {
+inline namespace closed_loop {
 
 namespace {
 
@@ -180,4 +181,5 @@ void Trouble::end() {
   world_.start_all();
 }
 
+}  // namespace closed_loop
 }  // namespace cairn::kv::sim

@@ -9,6 +9,8 @@
 #include "kv/sim/world/world.h"
 
 namespace cairn::kv::sim {
+// The simulator has a Workload of its own, whose symbols these must not share.
+inline namespace closed_loop {
 
 struct WorkloadOptions {
   int clients = 5;
@@ -75,4 +77,5 @@ class Trouble {
   bool ended_ = false;
 };
 
+}  // namespace closed_loop
 }  // namespace cairn::kv::sim
