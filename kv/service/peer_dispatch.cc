@@ -17,6 +17,15 @@ namespace cairn::kv {
 namespace {
 
 constexpr Micros kRecordTimeout = std::chrono::seconds{2};
+/// A follower that can tell by the terms that its entries differ has withdrawn by then.
+constexpr Micros kOutrunFor = std::chrono::milliseconds{1'500};
+
+/// Says whether a follower has committed entries behind the end of this leader's log.
+bool outruns_leader(const Replica& replica, const raft::Message& message) {
+  const auto* ack = std::get_if<raft::AppendReply>(&message.body);
+  return ack != nullptr && !ack->rejected && ack->index > replica.last() && replica.leads() &&
+         message.term == replica.core().term();
+}
 
 }  // namespace
 
@@ -131,6 +140,16 @@ void PeerDispatch::on_raft(NodeNumber from, net::RaftBatch& batch) {
 
 bool PeerDispatch::shows_rollback(NodeNumber from, const Replica& replica,
                                   const raft::Message& message) {
+  // If a forgotten vote has given a term two leaders, only the leader can notice.
+  if (outruns_leader(replica, message)) {
+    const Micros now = parts_.runtime.now();
+    const auto since = outrun_since_.try_emplace({replica.group(), message.term}, now).first;
+    if (now - since->second < kOutrunFor) return false;
+    parts_.suspension.rolled_back(
+        "disks were rolled back: it leads " + parts_.routes.map().group_name(replica.group()) +
+        " without entries that are committed at node " + std::to_string(from));
+    return true;
+  }
   const LogMismatch mismatch = find_log_mismatch(replica, parts_.storage.wal(), message);
   if (mismatch == LogMismatch::kNone) return false;
   const std::string group = parts_.routes.map().group_name(replica.group());

@@ -3,8 +3,10 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <set>
 #include <string_view>
+#include <utility>
 
 #include "kv/service/services.h"
 #include "net/peer_set.h"
@@ -39,6 +41,8 @@ class PeerDispatch final : public net::PeerEvents {
 
   Services& parts_;
   std::set<NodeNumber> asked_for_record_;
+  /// When a follower first acknowledged more than the log holds, by group and term.
+  std::map<std::pair<raft::GroupId, raft::Term>, Micros> outrun_since_;
 };
 
 }  // namespace cairn::kv
