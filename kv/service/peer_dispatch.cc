@@ -140,7 +140,7 @@ void PeerDispatch::on_raft(NodeNumber from, net::RaftBatch& batch) {
 
 bool PeerDispatch::shows_rollback(NodeNumber from, const Replica& replica,
                                   const raft::Message& message) {
-  // If a forgotten vote has given a term two leaders, only the leader can notice.
+  // A follower cannot tell if its term has had two leaders, or if no entry of the term reaches it.
   if (outruns_leader(replica, message)) {
     const Micros now = parts_.runtime.now();
     const auto since = outrun_since_.try_emplace({replica.group(), message.term}, now).first;

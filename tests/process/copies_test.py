@@ -1,4 +1,5 @@
 """Machines are snapshotted, rolled back and cloned, and start with wrong options and clocks."""
+import contextlib
 import os
 import pathlib
 import shutil
@@ -198,8 +199,10 @@ class Copies(unittest.TestCase):
             admin, daily = make_tokens(cluster, "24h")
 
             def status(token):
-                return one.get("k", "?consistency=eventual", Authorization="Bearer " + token).status
-            wait_until(lambda: status(daily) == 404, 5, "the node knows the token")
+                with contextlib.suppress(OSError):  # It may not listen yet.
+                    return one.ask("GET", "/metrics", None,
+                                   {"Authorization": "Bearer " + token}).status
+            wait_until(lambda: status(daily) == 200, 5, "the node knows the token")
             one.stop()
             two.stop()
             with wrong_clock(cluster, "+= 365 * 86400"):
@@ -208,11 +211,11 @@ class Copies(unittest.TestCase):
             one.kill()
             with wrong_clock(cluster, "%= 86400"):
                 one.start()
-            wait_until(lambda: status(admin) == 404, 5, "a valid token works")
+            wait_until(lambda: status(admin) == 200, 5, "a valid token works")
             self.assertEqual(status(daily), 401)
             one.kill()
             cluster.start()
-            wait_until(lambda: status(daily) == 404, 10, "the token works by the agreed date")
+            wait_until(lambda: status(daily) == 200, 10, "the token works by the agreed date")
 
 
 if __name__ == "__main__":
