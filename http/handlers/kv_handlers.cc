@@ -192,7 +192,11 @@ void list(HandlerContext& context, Call&& call, Responder&& respond) {
     return answer_bad_request(call, std::move(*complaint), respond);
   }
   if (prefix && (start || end)) {
-    return answer_bad_request(call, "the parameter prefix excludes start and end", respond);
+    return answer_bad_request(
+        call,
+        "the parameter prefix excludes start and end in a list: leave out prefix, and send whole "
+        "keys as start and end, as in start=log/&end=log/2025",
+        respond);
   }
   if (options.count_only && (options.keys_only || !options.cursor.empty())) {
     return answer_bad_request(call, "the parameter count_only excludes keys_only and cursor",

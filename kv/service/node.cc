@@ -18,8 +18,13 @@
 #include "cairn/kv/status.h"
 #include "kv/access/intent.h"
 #include "kv/cluster/placement/cluster_map.h"
+#include "kv/cluster/placement/hash.h"
+#include "kv/command/bounds.h"
 #include "kv/command/builders.h"
 #include "kv/command/command.h"
+#include "kv/command/hex.h"
+#include "kv/command/plain_form.h"
+#include "kv/command/range.h"
 #include "kv/engine/engine.h"
 #include "kv/node/members/joining.h"
 #include "kv/node/node_ticks.h"
@@ -42,6 +47,23 @@
 
 namespace cairn::kv {
 namespace {
+
+/// No plain cursor begins with it, so a release that knows no bounds refuses such a cursor.
+constexpr char kBoundedCursorLead = 'b';
+
+/// Returns what each cursor of a delete with these bounds begins with. Without bounds it is empty.
+std::string bounds_mark_of(const RemovePrefixOptions& options) {
+  if (!has_bounds(options)) return {};
+  const std::uint64_t hash = hash_bytes(to_plain_form(KeyRange{options.start, options.end}), {});
+  return kBoundedCursorLead + encode_hex(to_plain_form(hash));
+}
+
+Callback<RemovePrefixResult> marking_cursor(std::string mark, Callback<RemovePrefixResult> done) {
+  return [mark = std::move(mark), done = std::move(done)](Result<RemovePrefixResult> result) {
+    if (result && result->next) result->next->insert(0, mark);
+    done(std::move(result));
+  };
+}
 
 void give_result(const Callback<PutResult>& done, Answer& a) {
   done(PutResult{a.revision, a.version, a.created, std::move(a.previous), a.replayed});
@@ -197,10 +219,20 @@ void Node::explained_command(Command command, std::uint32_t partition, Timeout t
 void Node::remove_prefix(std::string prefix, RemovePrefixOptions options,
                          Callback<RemovePrefixResult> done, Caller who) {
   const auto traced = time_and_trace(*parts_, {"remove-prefix", options.explain}, who, done);
+  if (!options.end.empty() && options.start > options.end)
+    return done(Error(Errc::kBadRequest, "start must not be greater than end"));
+  const std::string mark = bounds_mark_of(options);
+  std::string_view position = options.cursor;
+  if (position.starts_with(kBoundedCursorLead)) {
+    if (mark.empty() || !position.starts_with(mark))
+      return done(Error(Errc::kBadRequest, "repeat the start and end that this cursor came with"));
+    position.remove_prefix(mark.size());
+  }
+  if (!mark.empty()) done = marking_cursor(mark, std::move(done));
   // A cursor that does not decode points behind the last partition, which the gate refuses.
   ScanCursor cursor;
   if (!options.cursor.empty())
-    cursor = decode_cursor(options.cursor).value_or(ScanCursor{kNoPartition, {}});
+    cursor = decode_cursor(position).value_or(ScanCursor{kNoPartition, {}});
   // One of a newer map may name a group that this node has not heard of.
   if (cursor.pass.epoch > parts_->routes.epoch() && cursor.partition >= parts_->routes.groups())
     return done(keys_moved());

@@ -8,7 +8,7 @@ import unittest
 
 from access_test import Tools, bearing
 from audit_test import AuditedCluster
-from cluster import BIN, PATIENCE, free_ports, wait_until
+from cluster import BIN, PATIENCE, Cluster, free_ports, wait_until
 from old_release import FOURTH, MixedCluster, MixedNode
 
 KEYS = [f"log/{i}" for i in range(1, 6)]
@@ -41,6 +41,33 @@ class Present(unittest.TestCase):
             self.assertEqual(keys_at(node, ann), ["log/1", "log/4", "log/5"])
             line = node.line_with(action="delete_prefix", user="ann", prefix="log/", result="ok")
             self.assertEqual((line["start"], line["end"]), ("log/2", "log/4"))
+
+    def test_a_cursor_goes_on_only_with_the_bounds_of_its_delete(self):
+        with Cluster(size=1, flags=["--partitions", "2"]) as cluster:
+            node = cluster.nodes[0]
+            for key in KEYS:
+                node.write(key, b"v")
+
+            def delete(query):
+                return node.ask("DELETE", "/v1/kv?prefix=log/&limit=1" + query)
+            cursor = delete("&end=log/4").json()["next"]
+            left = keys_at(node)
+            for other in ("", "&end=log/5", "&start=log/4", "&start=log/1&end=log/4"):
+                refused = delete(f"{other}&cursor={cursor}")
+                self.assertEqual(refused.status, 400, other)
+                self.assertIn("repeat the start and end", refused.json()["detail"])
+                self.assertEqual(refused.json()["committed"], "no")
+            self.assertEqual(delete("&start=log/4&end=log/2").status, 400)
+            self.assertEqual(keys_at(node), left)
+            while cursor:
+                cursor = delete(f"&end=log/4&cursor={cursor}").json()["next"]
+            self.assertEqual(keys_at(node), KEYS[3:])
+
+    def test_a_list_with_a_prefix_and_a_bound_says_what_to_send(self):
+        with Cluster(size=1) as cluster:
+            refused = cluster.nodes[0].ask("GET", "/v1/kv?prefix=log/&end=log/3")
+            self.assertEqual(refused.status, 400)
+            self.assertIn("leave out prefix", refused.json()["detail"])
 
 
 class NativeNode(MixedNode):

@@ -30,7 +30,8 @@ TEST_P(Contract, RemovePrefix_WithBounds_DeletesOnlyBetweenThem) {
   // The first prefix is in one partition, and the second in all.
   for (const std::string& p : {key("p/"), "removed by " + GetParam() + "/"}) {
     put_letters(kv(), p);
-    EXPECT_EQ(remove_in_steps(kv(), p, {.start = p + "d", .end = p + "b"}), 0u);
+    EXPECT_EQ(outcome_of(kv().remove_prefix(p, {.start = p + "d", .end = p + "b"})), "bad_request");
+    EXPECT_EQ(remove_in_steps(kv(), p, {.start = p + "b", .end = p + "b"}), 0u);
     EXPECT_EQ(remove_in_steps(kv(), p, {.limit = 1, .start = p + "b", .end = p + "e"}), 3u);
     EXPECT_EQ(letters_at(kv(), p), "aef");
     EXPECT_EQ(remove_in_steps(kv(), p, {.end = p}), 0u);
