@@ -6,6 +6,7 @@ import io
 import json
 import os
 import pathlib
+import re
 import signal
 import subprocess
 import sys
@@ -67,6 +68,15 @@ class Verdicts(Bench):
                 self.assertRegex(form, "the offered rate was missed.*40 of 44 operations failed "
                                        "with overloaded")
                 self.assertNotIn("offered rate is below", form)
+
+    def test_a_low_rate_is_not_overstated(self):
+        for rate, least in (("1", 2), ("0.2", 5)):
+            out = self.bench("--rate", rate, "--duration", "2s")
+            seconds, done, offered = re.search(
+                r"([\d.]+) s: \d+ ops, ([\d.]+) a second.*offered were ([\d.]+) ", out).groups()
+            self.assertEqual(offered, rate)
+            self.assertGreaterEqual(float(seconds), least)
+            self.assertTrue(0 < float(done) <= float(rate), out)
 
     def test_what_was_never_sent_fails_the_clauses(self):
         flood = ("--rate", "2000000", "--duration", "200ms")
@@ -156,6 +166,7 @@ class LongRuns(Bench):
         self.assertIn("--verify was not done", report["warnings"][0])
         self.assertNotIn("verify", report)
         self.assertGreater(report["ops"], 0)
+        self.assertLessEqual(report["ops_per_second"], 20)
         self.assertLess(report.get("not_sent", 0), 1000, "the rest of ten minutes is not owed")
         self.assertIn('"cut_short":true', self.page.read_text())
         self.assertRegex(self.progress, r" a second, 0 errors, p99 .*, 9m\d+s left")

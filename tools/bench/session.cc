@@ -83,6 +83,16 @@ void count_unsent_until(Clock::time_point end, RunReport& run) {
   run.tally.not_sent = std::min(run.tally.not_sent, due - std::min(due, run.tally.operations));
 }
 
+/// Each operation of an open loop takes one interval of the schedule. A clock that stopped at the
+/// last answer would leave out the last interval, and show more than the offered rate.
+void include_last_interval(RunReport& run) {
+  if (run.offered <= 0 || run.tally.operations == 0) return;
+  const std::chrono::duration<double> scheduled(static_cast<double>(run.tally.operations) /
+                                                run.offered);
+  run.tally.last = std::max(
+      run.tally.last, run.tally.first + std::chrono::duration_cast<Clock::duration>(scheduled));
+}
+
 std::string endpoints_of(const Options& options) {
   std::string text = options.embedded;
   const auto add = [&text](const std::string& url) { text += (text.empty() ? "" : ",") + url; };
@@ -304,6 +314,7 @@ std::optional<Trouble> Session::run_once(const Phase& phase, const std::string& 
   run.tally = std::move(result.tally);
   if (interrupted_ || !result.lost.empty())
     count_unsent_until(interrupted_ ? interrupted_at_.load() : end, run);
+  include_last_interval(run);
   ClientUse use;
   const double span = std::chrono::duration<double>(end - begin).count();
   use.cpu = (own_cpu_seconds() - cpu) / std::max(span, 1e-9);

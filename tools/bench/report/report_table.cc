@@ -15,6 +15,15 @@ constexpr double kHidden = 1.1;
 constexpr std::size_t kMarksMax = 20;
 constexpr std::size_t kBarMax = 40;
 
+/// A rate below 10 has up to three decimals, so that 0.2 does not read as 0.
+std::string rate_text(double rate) {
+  if (rate >= 10) return fixed(rate, 0);
+  std::string text = fixed(rate, rate < 1 ? 3 : 1);
+  text.erase(text.find_last_not_of('0') + 1);
+  if (text.ends_with('.')) text.pop_back();
+  return text;
+}
+
 std::string latency_table(const Report& report, const Tally& tally) {
   std::vector<Row> rows{{""}};
   for (auto& name : figure_names()) rows[0].push_back(name == "p999" ? "p99.9" : std::move(name));
@@ -76,8 +85,8 @@ std::string runs_text(const Report& report) {
   std::sort(rates.begin(), rates.end());
   std::sort(p99s.begin(), p99s.end());
   const std::size_t middle = (rates.size() - 1) / 2;
-  return std::to_string(rates.size()) + " runs: " + fixed(rates[middle], 0) + " a second (" +
-         fixed(rates.front(), 0) + " to " + fixed(rates.back(), 0) + "), p99 " +
+  return std::to_string(rates.size()) + " runs: " + rate_text(rates[middle]) + " a second (" +
+         rate_text(rates.front()) + " to " + rate_text(rates.back()) + "), p99 " +
          format_latency(p99s[middle]) + " (" + format_latency(p99s.front()) + " to " +
          format_latency(p99s.back()) + "); shown is the run of median throughput\n";
 }
@@ -91,14 +100,14 @@ std::string ramp_text(const Report& report) {
     for (const ClauseVerdict& clause : step.clauses) {
       if (!clause.met) verdict += (verdict.empty() ? "not " : ", not ") + clause.text;
     }
-    rows.push_back({fixed(step.run.offered, 0), fixed(tally.per_second(), 0),
+    rows.push_back({rate_text(step.run.offered), rate_text(tally.per_second()),
                     format_latency(static_cast<double>(tally.latency.quantile(0.5))),
                     format_latency(static_cast<double>(tally.latency.quantile(0.99))),
                     format_latency(static_cast<double>(tally.latency.max())),
                     std::to_string(tally.errors), verdict});
   }
   if (!report.knee) return in_columns(rows) + "no knee: the first step has failed\n";
-  const std::string rate = fixed(report.ramp[*report.knee].run.offered, 0) + " a second";
+  const std::string rate = rate_text(report.ramp[*report.knee].run.offered) + " a second";
   if (report.found_knee()) return in_columns(rows) + "knee: " + rate + "\n";
   return in_columns(rows) + "no knee found: every rate up to " + rate +
          " was met; let --ramp go higher\n";
@@ -124,6 +133,9 @@ std::string servers_text(const RunReport& run) {
   const Tally& tally = run.tally;
   if (tally.seconds() < 1) return "";
   const auto time_of = [&](int part) { return (tally.last - tally.first) * part / kParts; };
+  // An open loop ends with its last answer, so its last interval may have no sample.
+  const std::chrono::duration<double> interval(run.offered > 0 ? 1 / run.offered : 0);
+  const auto sampled_until = tally.last - std::chrono::duration_cast<Clock::duration>(interval);
   const auto cell = [](const std::optional<double>& bytes) {
     return bytes ? format_size(*bytes) : "-";
   };
@@ -139,8 +151,9 @@ std::string servers_text(const RunReport& run) {
       Row& row = rows.emplace_back(Row{printable(server.node) + " " + kResources[i].title,
                                        cell(server.samples.front().bytes[i])});
       for (int part = 1; part <= kParts; ++part) {
-        const auto sample = std::ranges::lower_bound(server.samples, tally.first + time_of(part),
-                                                     {}, &ServerSample::at);
+        const auto sample = std::ranges::lower_bound(
+            server.samples, std::min(tally.first + time_of(part), sampled_until), {},
+            &ServerSample::at);
         row.push_back(sample == server.samples.end() ? "-" : cell(sample->bytes[i]));
       }
       row.push_back(cell(peak.bytes[i]));
@@ -215,9 +228,9 @@ std::string report_table(const Report& report) {
   std::string out = settings_text(report) + environment_line(report.environment) + "\n\n" +
                     ramp_text(report) + runs_text(report);
   out += fixed(tally.seconds(), 1) + " s: " + std::to_string(tally.operations) + " ops, " +
-         fixed(tally.per_second(), 0) + " a second, " + kv::count_text(tally.errors, "error");
+         rate_text(tally.per_second()) + " a second, " + kv::count_text(tally.errors, "error");
   if (tally.conflicts > 0) out += ", " + std::to_string(tally.conflicts) + " conflicts tried again";
-  if (run.offered > 0) out += "; offered were " + fixed(run.offered, 0) + " a second";
+  if (run.offered > 0) out += "; offered were " + rate_text(run.offered) + " a second";
   if (tally.not_sent > 0) out += ", of which " + std::to_string(tally.not_sent) + " never sent";
   out += "\n";
   for (const auto& [code, count] : tally.errors_by_code) {
