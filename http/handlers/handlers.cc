@@ -26,8 +26,16 @@ std::string unknown_path_advice(std::string_view path) {
     if (meant != Endpoint::kNone)
       return std::string("no such route: use ") + label(meant) + ", without the trailing slash";
   }
-  if (const Endpoint meant = route("/v1" + std::string(path)).endpoint; meant != Endpoint::kNone)
-    return std::string("no such route: use ") + label(meant);
+  // The guesses add or drop the version, put the first word in the plural, and drop what follows
+  // it.
+  const std::string bare(path.starts_with("/v1/") ? path.substr(3) : path);
+  const std::string word = bare.substr(0, bare.find('/', 1));
+  for (const std::string& guess :
+       {"/v1" + bare, bare, "/v1" + word + "s" + bare.substr(word.size()), "/v1" + word}) {
+    if (const Endpoint meant = route(guess).endpoint; meant != Endpoint::kNone)
+      return std::string("no such route: use ") + label(meant) +
+             "; /v1/openapi.json lists all routes";
+  }
   return "no such route: keys are at /v1/kv/{key}, and /v1/openapi.json lists all routes";
 }
 

@@ -23,7 +23,8 @@ void check_not_replaced(NodeParts& parts) {
 
 void start_replicas(NodeParts& parts) {
   if (const ClusterNode* me = parts.membership.record().node(parts.runtime.self());
-      me != nullptr && !me->peer.empty() && me->peer != parts.runtime.options().peer)
+      me != nullptr && !me->peer.empty() && !parts.runtime.options().peer.empty() &&
+      me->peer != parts.runtime.options().peer)
     parts.runtime.log(LogLine::Level::kWarning,
                       "its peers know it at " + me->peer + ", and it listens at " +
                           parts.runtime.options().peer +

@@ -201,7 +201,7 @@ Result<std::unique_ptr<wal::FileLock>> claim(wal::FileSystem& files, const std::
   auto lock = files.lock(dir + "/LOCK");
   if (lock) return std::move(*lock);
   if (lock.error() == boost::system::errc::resource_unavailable_try_again)
-    return Error(Errc::kLocked, dir + " is open in another process");
+    return Error(Errc::kLocked, dir + " is open in another process or in this one");
   return failed(lock.error());
 }
 

@@ -281,7 +281,10 @@ Result<Salvage> salvage(wal::FileSystem& files, const std::string& dir, const st
   wal::Result<std::unique_ptr<wal::FileLock>> lock;
   if (is_there(files, dir + "/LOCK")) lock = files.lock(dir + "/LOCK");
   if (!lock && lock.error() == boost::system::errc::resource_unavailable_try_again)
-    return Error(Errc::kLocked, dir + " is open in another process: stop that node first");
+    return Error(
+        Errc::kLocked,
+        dir +
+            " is open in another process or in this one: stop that node or close that store first");
   return Salvager(files, dir).run(prefix, take);
 }
 

@@ -91,6 +91,8 @@ std::optional<Error> wrong_storage(const Options& o) {
     return wrong("storage", "must be kDurable with peers, who rely on what a member has stored");
   if (o.storage == Storage::kMemory) {
     if (!o.data_dir.empty()) return wrong("data_dir", "must be empty with Storage::kMemory");
+    if (!o.create_if_missing)
+      return wrong("create_if_missing", "must be true with Storage::kMemory, which starts empty");
     if (o.storage_bytes_max < (16u << 20))
       return wrong("storage_bytes_max", "must be at least 16 MiB");
     return std::nullopt;

@@ -16,6 +16,13 @@ class Reading(Transfer):
         return {change["key"]: change["new"] for change in changes}
 
 
+class EmptyNames(Reading):
+    def test_a_prefix_makes_no_key_of_an_empty_cell(self):
+        self.refused("key,value\n,1\n", "--prefix", "c5/", saying="line 2: a key cannot be empty")
+        self.refused("A=1\n=1\n", "--prefix", "c5/", saying="line 2")
+        self.assertEqual(self.texts("c5/"), {})
+
+
 class EnvFiles(Reading):
     def test_what_shells_write_comes_back(self):
         values = ["it's mine", "' '", "two words", "room #4", "a\nb's\n\tc", 'say "hi"',

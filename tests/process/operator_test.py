@@ -89,6 +89,17 @@ class Operator(unittest.TestCase):
             status, _, err = cluster.kvctl("member", "update", "9=127.0.0.1:1", node=one)
             self.assertEqual((status, "not a member" in err), (1, True), err)
 
+    def test_LoneNodeWithoutItsPeerAddress_WarnsOfNoPeers(self):
+        with Cluster(size=1) as cluster:
+            node = cluster.nodes[0]
+            node.write("k", b"v")
+            self.assertEqual(node.stop(), 0)
+            alone = node.command()[:node.command().index("--peer")]
+            node.command = lambda: alone
+            cluster.start()
+            node.write("k", b"w")
+            self.assertEqual(lines(node, "its peers know it at"), [])
+
     def test_AllNodesMove_TheirDirectoriesAreTold(self):
         with Cluster() as cluster:
             cluster.nodes[0].write("k", b"v")

@@ -276,6 +276,11 @@ class KvctlTest(DoorTest):
             self.assertEqual(self.refused(2, word, "k"),
                              f'error: there is no command "{word}"; did you mean {ours}?\n')
 
+    def test_help_for_a_misspelt_command_suggests_the_right_one(self):
+        self.assertEqual(self.kvctl("help", "imprt"), (
+            0, self.ok("help"), 'warning: there is no command "imprt"; did you mean import?\n'))
+        self.ok("help", "completion")
+
     def test_help_has_groups_and_begins_with_the_everyday_commands(self):
         groups = self.ok("help").decode().split("\n\nflags:")[0].split("\n\n")[2:]
         self.assertRegex(groups[0], r"\AEveryday commands:\n  put .*\n  get .*\n  del ")

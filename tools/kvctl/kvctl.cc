@@ -219,7 +219,12 @@ int kvctl_main(std::vector<std::string> words) {
   words.erase(words.begin() + static_cast<std::ptrdiff_t>(at));
   if (name == "help") {
     const Verb* verb = words.empty() ? nullptr : find_verb(words[0]);
-    return print(verb ? verb_help(*verb) : general_help()) ? kDone : kRefused;
+    const bool printed = print(verb ? verb_help(*verb) : general_help());
+    // The status stays 0, since scripts for earlier releases may rely on it.
+    if (!verb && !words.empty() && !words[0].starts_with('-') && words[0] != "help" &&
+        words[0] != "completion")
+      say("warning: there is no command \"" + words[0] + '"' + advice_on_unknown_verb(words[0]));
+    return printed ? kDone : kRefused;
   }
   if (name == "completion") {
     const std::string script = words.size() == 1 ? completion(words[0]) : "";

@@ -199,6 +199,7 @@ Record record_of(CsvRow row, const CsvLayout& layout) {
   Record record{.key = std::move(row.cells[layout.key]),
                 .value = std::move(row.cells[layout.value]),
                 .line = row.line};
+  if (record.key.empty()) throw BadInput(row.line, "a key cannot be empty");
   if (!is_utf8(record.key) || !is_utf8(record.value))
     throw BadInput(row.line, "it is not UTF-8 text; save the file as CSV UTF-8");
   return record;

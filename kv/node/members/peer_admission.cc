@@ -324,7 +324,8 @@ std::string PeerAdmission::address_reason() const {
   const ClusterNode* const me = membership_.record().node(runtime_.self());
   if (me == nullptr || me->peer.empty() || me->peer == options.peer || membership_.removed())
     return {};
-  if (links_.any_up()) return {};
+  // A node without a peer address is the only voter, so it needs no peer to reach it.
+  if (options.peer.empty() || links_.any_up()) return {};
   return "its peers look for it at " + me->peer + ", and it listens at " + options.peer +
          ": kvctl member update " + std::to_string(runtime_.self()) + "=" + options.peer +
          " tells them; if all nodes have moved, stop them and use --data-dir";

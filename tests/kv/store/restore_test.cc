@@ -79,6 +79,7 @@ TEST_F(RestoreTest, Directory_IsReadOnceItIsClosed_AndStaysAsItWas) {
   open();
   for (const std::string key : {"a/1", "a/2", "b/1"}) put(key, key);
   EXPECT_EQ(read_all().error().code, Errc::kLocked);
+  EXPECT_NE(read_all().error().detail.find("close that store"), std::string::npos);
   close();
   const auto before = files();
   EXPECT_EQ(read_all().value().items, 3u);

@@ -284,6 +284,8 @@ TEST_F(SurprisesTest, MissingStore_IsNotCreatedIfThatIsForbidden) {
   open().put("k", "v").value();
   close();
   EXPECT_TRUE(existing("store").value().get("k").value());
+  const auto in_memory = Store::open({.storage = Storage::kMemory, .create_if_missing = false});
+  EXPECT_NE(in_memory.error().detail.find("must be true with Storage::kMemory"), std::string::npos);
 }
 
 std::string incompressible(std::mt19937_64& random, std::size_t size) {
