@@ -47,9 +47,8 @@ class DirectoryCheck {
     const auto lock = files_.lock(dir_ + "/LOCK");
     if (!lock) {
       if (lock.error() == boost::system::errc::resource_unavailable_try_again)
-        return Error(Errc::kLocked, dir_ +
-                                        " is open in another process or in this one: stop that "
-                                        "node or close that store first");
+        return Error(Errc::kLocked,
+                     dir_ + " is open in another process or in this one: stop that node first");
       return Error(Errc::kIo, dir_ + "/LOCK: " + lock.error().message());
     }
     if (!check_identity()) return std::move(report_);

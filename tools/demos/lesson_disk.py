@@ -52,10 +52,12 @@ def tell_lie(lie: str, node: Node, copy: pathlib.Path) -> None:
          "The directory of node 3 is replaced by a copy from before its last start")
 
 
-def refuse_and_recover(first: Node, second: Node, third: Node) -> None:
-    wait_until(lambda: list(directory_of(third).glob("quarantine/*/note")),
-               "node 3 does not notice the damage")
-    info("Node 3 moves its data to quarantine/, and does not vote")
+def refuse_and_recover(lie: str, first: Node, second: Node, third: Node) -> None:
+    is_old = lie == "old-copy"
+    sign = "rolled-back" if is_old else "quarantine/*/note"
+    wait_until(lambda: list(directory_of(third).glob(sign)), "node 3 does not notice the damage")
+    info("Node 3 learns that it was rolled back, and does not vote" if is_old else
+         "Node 3 moves its data to quarantine/, and does not vote")
     status, _ = second.ask("GET", "/v1/kv/balance", seconds=30)
     expect(status == 503, f"a read was answered with {status}")
     info("A read at node 2 is refused with 503")
@@ -96,7 +98,7 @@ def run(args: argparse.Namespace) -> None:
         wait_until(lambda: second.ask("GET", "/healthz")[0], "node 2 does not start")
         info("Nodes 2 and 3 are started")
         if args.lie != "lost-sync":
-            refuse_and_recover(first, second, third)
+            refuse_and_recover(args.lie, first, second, third)
         balance = second.get("balance")
         expect(balance == (OLD if args.lie == "lost-sync" else NEW), f"a read returns {balance}")
         info(f"A read at node 2 returns {balance}: " + ("ok" if balance == NEW else "broken"))

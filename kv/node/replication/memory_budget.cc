@@ -7,7 +7,7 @@ namespace cairn::kv {
 namespace {
 
 /// The database keeps about so much beside a key and its value.
-constexpr std::uint64_t kBytesPerItem = 64;
+constexpr std::uint64_t kMemoryBytesPerItem = 64;
 /// A store that stays overfull rests so many times as long as its last compaction took.
 constexpr int kOverfullRestFactor = 10;
 constexpr Micros kOverfullRestMin = std::chrono::seconds{1};
@@ -46,7 +46,7 @@ std::uint64_t MemoryBudget::live_bytes() const {
   for (const auto& [group, replica] : replicas_) {
     EngineView::UsageProgress read;
     if (group != kMetadataGroup && view->usage_step(group, {.limit = 1}, read).has_value())
-      bytes += read.usage.total.bytes + read.usage.total.keys * kBytesPerItem;
+      bytes += read.usage.total.bytes + read.usage.total.keys * kMemoryBytesPerItem;
   }
   return bytes;
 }
