@@ -41,11 +41,11 @@ foreach(name alerts backup bench catch_up client_door clients corruption crash d
     set_property(TEST process_${name} APPEND PROPERTY
                  ENVIRONMENT "CAIRN_PATIENCE=4" "CAIRN_SANITIZE=${CAIRN_SANITIZE}")
   endif()
-  if(name MATCHES "^(access|audit|backup|coordination|hostile|limits|manners|tls)$")
+  if(name MATCHES "^(audit|backup|coordination|hostile|limits|manners|tls)$")
     cairn_test_with_threads(process_${name} process ${Python3_EXECUTABLE} ${command})
   elseif(name MATCHES "^(clients|proxy)$")
     cairn_test_with_threads(process_${name} foreign ${Python3_EXECUTABLE} ${command})
-  elseif(name MATCHES "^(bench|corruption|crash|faults|holdings|operate|rolling|settings|spanning|trust)$")
+  elseif(name MATCHES "^(access|bench|corruption|crash|faults|holdings|operate|rolling|settings|spanning|trust)$")
     cairn_test_with_threads(process_${name} full ${Python3_EXECUTABLE} ${command})
   endif()
 endforeach()

@@ -42,7 +42,8 @@ list(GET strides 0 alone)
 list(GET strides 1 cluster)
 add_test(NAME errno_sweep COMMAND errno_sweep --stride ${alone})
 add_test(NAME errno_sweep_cluster COMMAND errno_sweep --nodes 3 --stride ${cluster})
-set_tests_properties(errno_sweep errno_sweep_cluster PROPERTIES LABELS "unit;simulated" TIMEOUT 900)
+set_tests_properties(errno_sweep PROPERTIES LABELS "unit;simulated" TIMEOUT 900)
+set_tests_properties(errno_sweep_cluster PROPERTIES LABELS "full;simulated" TIMEOUT 900)
 
 # Likewise for memory. Whose an allocation is, the program finds in its own symbols.
 if(NOT CAIRN_SANITIZE)
