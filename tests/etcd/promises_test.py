@@ -227,7 +227,9 @@ class RoundedRevisions(Case):
         self.restart()
         for _ in range(5):
             start = self.put("e")
-            self.put("between")
+            # Writes of one millisecond have revisions in a row, which may all round to `start`.
+            while self.put("between") < start + 100:
+                pass
             self.node.call("kv/compaction", revision=self.put("e"))
             start = int(next(self.watch("e", start))["compact_revision"])
             self.assert_follows(self.watch("e", start), "e", start)
