@@ -178,10 +178,12 @@ class Recoverer {
       if (tail->record) newer(*tail->record);
       tails_[group] = std::move(*tail);
     }
+    const auto is_wanted = [this](const SurvivingLog& part) {
+      const ClusterNode* const holder = next_.node(part.survivor->identity->node());
+      return holder != nullptr && next_.wants(part.log.group, holder->member());
+    };
     for (const auto& [group, parts] : parts_)
-      if (const ClusterNode* holder = next_.node(parts.front().survivor->identity->node());
-          holder != nullptr && group < next_.groups.size() && !next_.wants(group, holder->member()))
-        left_behind_.insert(group);
+      if (std::ranges::none_of(parts, is_wanted)) left_behind_.insert(group);
     found_unused_groups();
     std::set<NodeNumber> alive;
     for (const auto& s : survivors_) {

@@ -105,8 +105,8 @@ Result<SurvivingLogs> find_surviving_logs(const std::vector<std::unique_ptr<Surv
     for (const SurvivingLog& other : parts)
       if (is_contradicted(parts.front(), other))
         return Error(Errc::kForeign,
-                     other.survivor->dir + " has committed writes that " +
-                         parts.front().survivor->dir +
+                     other.survivor->dir + " has committed writes of group " +
+                         std::to_string(group) + " that " + parts.front().survivor->dir +
                          " has replaced after a rollback: leave out the directory whose writes "
                          "are to be given up, and add its node afterwards");
   return found;

@@ -157,14 +157,48 @@ class Copies(unittest.TestCase):
             cluster.wait_ready()
             self.assertEqual(read_all(three), {"k": "new"})
 
-    def test_NodeThatRanAlone_ReportsItsUnusedList_AndTheForeignNodeThatIsAdded(self):
+    def test_RecoverFromAReplicaThatWasReplaced_NeedsAFlag_AndSaysWhatIsLost(self):
+        with Cluster(size=5, flags=["--replace-after", "3s"]) as cluster:
+            def holders(node):
+                return node.ask("GET", "/v1/ring/k").json()["nodes"]
+            watcher = next(n for n in cluster.nodes if n.id not in holders(cluster.nodes[0]))
+            old = cluster.nodes[holders(watcher)[0] - 1]
+            old.write("k", b"old")
+            self.assertEqual(read_all(old), {"k": "old"})
+            old.stop()
+            wait_until(lambda: f"other members hold the replicas of node {old.id}"
+                       in cluster.kvctl("status")[1], 30, "the replica is replaced")
+            running = [node for node in cluster.nodes if node is not old]
+            wait_until(lambda: all(old.id not in holders(n) for n in running), 10, "all know it")
+            other = next(node for node in running if node.id not in holders(node))
+            other.stop()
+            for node in running:
+                if node is not other:
+                    node.kill()
+            recover = ["recover", "--survivor", f"{old.data_dir},{other.data_dir}", "--yes"]
+            status, _, said = cluster.kvctl(*recover, node=old)
+            self.assertEqual((status, "other nodes had replaced it" in said), (1, True), said)
+            status, out, said = cluster.kvctl(*recover, "--give-up", node=old)
+            self.assertEqual((status, "later writes are LOST" in out), (0, True), out + said)
+            self.assertNotIn("none are given up", said)
+            old.start()
+            other.start()
+            cluster.wait_ready()
+            self.assertEqual(read_all(other), {"k": "old"})
+
+    def test_NodeThatRanAlone_ReportsItsUnusedList(self):
         with Unlisted(size=1) as cluster:
-            one, two = cluster.nodes[0], cluster.add_node()
+            one = cluster.nodes[0]
             one.stop()
-            one.members = f"1={one.peer},2={two.peer},3=127.0.0.1:{free_ports(1)[0]}"
+            one.members = "1={},2=127.0.0.1:{},3=127.0.0.1:{}".format(one.peer, *free_ports(2))
             cluster.start()
             self.assertIn("--cluster is not in effect", one.log_text())
             self.assertIn("kvctl member add 2=", cluster.kvctl("status")[1])
+
+    def test_AddedNodeWasStartedWithoutAList_MemberAddNamesThat_AndTheMemberStaysReady(self):
+        with Unlisted(size=1) as cluster:
+            one, two = cluster.nodes[0], cluster.add_node()
+            cluster.wait_ready()
             said = cluster.kvctl("member", "add", f"2={two.peer}", "--wait", "--wait-timeout",
                                  f"{int(2 * processes.PATIENCE)}s")[2]
             self.assertIn("first started without --cluster", said)

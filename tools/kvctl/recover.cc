@@ -1,4 +1,5 @@
 // kvctl recover: a cluster whose quorum is lost for good goes on with what survived.
+#include <algorithm>
 #include <boost/json.hpp>
 #include <chrono>
 #include <cinttypes>
@@ -50,6 +51,11 @@ std::string date_of(const kv::RecoveredPart& part) {
   return text;
 }
 
+/// Says whether the partition is taken from a replica that other nodes had replaced.
+bool is_replaced_copy(const kv::RecoveredPart& part) {
+  return part.left_behind && !part.outdated && part.group != kv::kMetadataGroup;
+}
+
 /// Tells of the survivors' copies that the cluster had gone beyond.
 std::string old_copies_text(const kv::Recovery& recovery) {
   std::string text;
@@ -59,9 +65,9 @@ std::string old_copies_text(const kv::Recovery& recovery) {
                              (p.revision != 0 ? " of " + date_of(p) : "");
     if (p.outdated)
       text += copy + " is older than the backup, which is taken instead\n";
-    else if (p.left_behind && p.group != kv::kMetadataGroup)
-      text += copy + " may be outdated, because other nodes had replaced it; --fill-from takes a " +
-              "backup if that is newer\n";
+    else if (is_replaced_copy(p))
+      text +=
+          copy + " may be outdated, because other nodes had replaced it: later writes are LOST\n";
   }
   return text;
 }
@@ -197,8 +203,13 @@ int recover(const Context& context) {
   wal::PosixFileSystem files;
   auto recovery = kv::recover(files, dirs, false, options);
   if (recovery && !recovery->dead.empty()) say(warning_of_two_clusters(*recovery));
-  if (recovery && !recovery->losses.has_lost_keys() &&
-      (options.gives_up || !options.backup.empty()))
+  const bool accepts_loss = options.gives_up || !options.backup.empty();
+  const bool takes_replaced = recovery && std::ranges::any_of(recovery->parts, is_replaced_copy);
+  if (takes_replaced && !accepts_loss)
+    return fail(kRefused, old_copies_text(*recovery) +
+                              "name another survivor too, take what is newer from a backup with "
+                              "--fill-from FILE, or go on with these copies with --give-up");
+  if (recovery && accepts_loss && !takes_replaced && !recovery->losses.has_lost_keys())
     say(std::string("the survivors have the keys of all partitions, so none are given up") +
         (options.backup.empty() ? "" : ", and the backup has no newer state of any"));
   if (recovery && yes) recovery = kv::recover(files, dirs, true, options);
