@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "kv/cluster/identity/founding_record.h"
+#include "kv/cluster/identity/markers.h"
 #include "kv/cluster/identity/sealed_file.h"
 #include "kv/command/bytes.h"
 
@@ -37,6 +38,11 @@ bool boots_fit(const std::vector<net::BootNonce>& boots) {
     }
   }
   return true;
+}
+
+bool is_unannounced(wal::FileSystem& files, const std::string& dir, const net::BootNonce& boot) {
+  const auto marked = read_marker(files, dir, Marker::kUnannouncedBoot);
+  return marked && *marked == std::to_string(boot.nonce);
 }
 
 /// Makes the directory and the names of it and its parents durable: else a power cut could take the
@@ -76,7 +82,12 @@ Result<Identity> Identity::open(wal::FileSystem& files, const std::string& dir, 
     identity.incarnation_ = drawn(random);
   }
   std::vector<net::BootNonce> boots = identity.boots_;
-  boots.push_back({.boot = fresh ? 1 : boots.back().boot + 1, .nonce = drawn(random)});
+  // No peer knows an unannounced boot, so its number is free. Its nonce is not: a copy of the
+  // directory may have gone on with it.
+  if (!fresh && is_unannounced(files, dir, boots.back()))
+    boots.back().nonce = drawn(random);
+  else
+    boots.push_back({.boot = fresh ? 1 : boots.back().boot + 1, .nonce = drawn(random)});
   if (boots.size() > kBootsKept) boots.erase(boots.begin());
   if (auto done = identity.write_identity(identity.founding_, boots, identity.has_log_); !done)
     return done.error();

@@ -52,12 +52,16 @@ bool is_recorded_member(const net::Hello& hello, const ClusterRecord& record) {
   return !hello.addresses_corrected && (hello.address_digest ^ expected) >> kHalfDigestBits == 0;
 }
 
-/// Returns the batches by the nonces of their boots.
-std::map<std::uint64_t, std::uint64_t> decode_recovered_batches(std::string_view bytes) {
+/// Returns the batches by the nonces of their boots. If the current boot has taken the place of one
+/// that ended unannounced, it inherits what that one has found.
+std::map<std::uint64_t, std::uint64_t> decode_recovered_batches(std::string_view bytes,
+                                                                const Identity& identity) {
   std::map<std::uint64_t, std::uint64_t> batches;
   ByteReader reader(bytes);
   for (std::size_t left = bytes.size() / (2 * sizeof(std::uint64_t)); left > 0; --left) {
-    const auto nonce = reader.le<std::uint64_t>();
+    auto nonce = reader.le<std::uint64_t>();
+    if (left == 1 && std::ranges::count(identity.boots(), nonce, &net::BootNonce::nonce) == 0)
+      nonce = identity.nonce();
     batches[nonce] = reader.le<std::uint64_t>();
   }
   return batches;
@@ -164,8 +168,9 @@ void Suspension::note_recovered(std::uint64_t batch) {
   };
   const auto stored = read_marker(files, options.data_dir, Marker::kRecoveredBatches);
   if (!stored) warn(stored.error());
-  auto batches = decode_recovered_batches(stored ? stored->value_or("") : "");
-  batches[directory_.identity().nonce()] = batch;
+  auto batches =
+      decode_recovered_batches(stored ? stored->value_or("") : "", directory_.identity());
+  batches.try_emplace(directory_.identity().nonce(), batch);
   std::string bytes;
   recovered_batches_.clear();
   for (const net::BootNonce& boot : directory_.identity().boots()) {

@@ -2,6 +2,8 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "kv/cluster/identity/identity.h"
+#include "kv/cluster/identity/markers.h"
 #include "kv/offline/addresses.h"
 #include "kv/offline/recover.h"
 #include "tests/kv/sim/damage_story.h"
@@ -87,22 +89,44 @@ TEST(SimCopies, RolledBackAndRestartedOften_LearnsItFromTheLeadersHeartbeat_IfIt
 }
 
 TEST(SimCopies, RolledBackAndRestartedOften_LearnsItFromAFollower) {
-  CopyStory story(10);
-  ASSERT_TRUE(story.up());
-  const NodeId back = story.leader_up();
-  const auto snapshot = story.world.disk(back).durable_image();
-  story.put_many(back, 0, 5);
-  story.converge();
-  story.world.crash(back % 3 + 1, CrashKind::kProcess);
-  story.world.isolate(back);
-  story.go_back(back, snapshot);
-  for (int start = 0; start < 40; ++start) {
-    story.world.crash(back, CrashKind::kLoseUnsynced);
-    ASSERT_TRUE(story.world.start(back));
+  for (const bool starts_count : {true, false}) {
+    CopyStory story(10);
+    ASSERT_TRUE(story.up());
+    const NodeId back = story.leader_up();
+    wal::MemoryFileSystem& disk = story.world.disk(back);
+    const auto snapshot = disk.durable_image();
+    story.put_many(back, 0, 5);
+    story.converge();
+    story.world.crash(back % 3 + 1, CrashKind::kProcess);
+    story.world.isolate(back);
+    story.go_back(back, snapshot);
+    for (int start = 0; start < 40; ++start) {
+      story.world.crash(back, CrashKind::kLoseUnsynced);
+      const std::string nonce = std::to_string(Identity::look(disk, "node").value().nonce());
+      // The marker makes it look as if the process had ended just after it opened its log.
+      ASSERT_TRUE(starts_count || write_marker(disk, "node", Marker::kUnannouncedBoot, nonce));
+      ASSERT_TRUE(story.world.start(back));
+    }
+    story.world.rejoin(back);
+    EXPECT_TRUE(story.says(back, "knows a newer state")) << story.reasons();
+    EXPECT_EQ(story.world.leader(), 0u);
   }
-  story.world.rejoin(back);
-  EXPECT_TRUE(story.says(back, "knows a newer state")) << story.reasons();
-  EXPECT_EQ(story.world.leader(), 0u);
+}
+
+TEST(SimCopies, StartsFailMoreOftenThanPeersLookBack_TheMemberComesBackAsItWas) {
+  bool is_mistaken = false;
+  CopyStory story(15, 2, [&is_mistaken](Options& options) {
+    if (is_mistaken) options.partitions = 7;
+  });
+  ASSERT_TRUE(story.up());
+  story.put_many(1, 0, 3);
+  story.world.crash(2, CrashKind::kProcess);
+  is_mistaken = true;
+  for (std::size_t start = 0; start <= kBootsKept; ++start) ASSERT_FALSE(story.world.start(2));
+  is_mistaken = false;
+  ASSERT_TRUE(story.up()) << story.reasons();
+  EXPECT_EQ(story.member(2), 2u);
+  story.expect_all(2, 3);
 }
 
 TEST(SimCopies, VerdictOnAFullDisk_HoldsAtTheNextStart) {
