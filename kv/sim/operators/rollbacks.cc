@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <chrono>
+#include <functional>
 #include <map>
 #include <set>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -19,6 +21,11 @@ namespace {
 class Rollbacks final : public Observer {
  public:
   Rollbacks(World& world, NodeId members) : world_(world), members_(members) {
+    for (NodeId id = 1; id <= members_; ++id) {
+      former_[id] = member_of(id);
+      for (const Node::GroupStatus& replica : world_.node(id).groups())
+        reached_[{id, replica.group}] = {replica.term, replica.last};
+    }
     world_.observe(this);
   }
   Rollbacks(const Rollbacks&) = delete;
@@ -28,14 +35,14 @@ class Rollbacks final : public Observer {
   RollbackOutcome play() {
     make_history();
     roll_back();
-    const NodeId cut_off = chance(chance_, 300) ? any_node() : 0;
-    if (cut_off != 0) world_.isolate(cut_off);
+    cut_off_ = chance(chance_, 300) ? any_node() : 0;
+    if (cut_off_ != 0) world_.isolate(cut_off_);
     for (NodeId id = 1; id <= members_; ++id)
       if (restored_.contains(id) || chance(chance_, 400)) start(id);
-    if (restored_.contains(cut_off)) restart_often(cut_off);
-    pass(std::chrono::seconds{4});
-    expect_detected(cut_off);
-    if (cut_off != 0) world_.rejoin(cut_off);
+    if (restored_.contains(cut_off_)) restart_often(cut_off_);
+    pass(kLearnsWithin + std::chrono::milliseconds{200});
+    expect_no_reads();
+    if (cut_off_ != 0) world_.rejoin(std::exchange(cut_off_, 0));
     // Those who knew better may forget it now, and those who were behind come back before them.
     std::vector<NodeId> down;
     for (NodeId id = 1; id <= members_; ++id)
@@ -56,8 +63,16 @@ class Rollbacks final : public Observer {
   void on_node(const NodeEvent& event) override {
     if (event.kind != NodeEvent::Kind::kDistrusts) return;
     told_.insert(event.node);
-    if (!restored_.contains(event.node) && voters_.empty())
+    const auto is_named = [&](const auto& misled) {
+      const std::string leads = "leads " + map_.group_name(misled.first) + " without";
+      return event.detail.find(leads) != std::string::npos;
+    };
+    if (!restored_.contains(event.node) && std::ranges::none_of(misled_, is_named))
       fail(event.node, "distrusts a directory that is sound: " + std::string(event.detail));
+  }
+
+  void on_group(const GroupEvent& event) override {
+    if (restored_.empty()) reached_[{event.node, event.group}] = {event.now.term, event.now.last};
   }
 
   void on_sent(const FrameSent& event) override {
@@ -67,7 +82,9 @@ class Rollbacks final : public Observer {
     const bool is_restored = is_former && restored_.contains(event.from);
     if (is_restored && knows_better(event.to, event.from))
       fail(event.from, "speaks to node " + std::to_string(event.to) + ", which knows better");
+    if (restored_.empty()) in_flight_[event.frame].life = event.life;
     for (const net::GroupMessage& sent : event.messages) {
+      if (!restored_.empty()) note_election(event, sent, is_restored);
       const auto* ask = std::get_if<raft::VoteRequest>(&sent.message.body);
       const auto* vote = std::get_if<raft::VoteReply>(&sent.message.body);
       const auto* ack = std::get_if<raft::AppendReply>(&sent.message.body);
@@ -75,16 +92,17 @@ class Rollbacks final : public Observer {
       if (!votes && (ack == nullptr || ack->rejected)) continue;
       if (is_former && told_.contains(event.from))
         fail(event.from, "votes or acknowledges after it has learned of its loss");
-      if (votes && is_restored) voters_[sent.group].insert(event.from);
       if (restored_.empty())
-        in_flight_[event.frame].push_back({sent.group, sent.message.term, ack ? ack->index : 0});
+        in_flight_[event.frame].promises.push_back(
+            {sent.group, sent.message.term, ack ? ack->index : 0});
     }
   }
 
   void on_ended(const FrameEnded& event) override {
     const auto frame = in_flight_.extract(event.frame);
     if (frame.empty() || !event.delivered) return;
-    for (const Promise& promise : frame.mapped()) {
+    met_[{event.to, event.from}].try_emplace(frame.mapped().life, event.at);
+    for (const Promise& promise : frame.mapped().promises) {
       Promise& known = promised_[{world_.life_of(event.to), event.from}][promise.group];
       known = {promise.group, std::max(known.term, promise.term),
                std::max(known.index, promise.index)};
@@ -98,20 +116,51 @@ class Rollbacks final : public Observer {
     raft::Term term = 0;
     raft::Index index = 0;
   };
+  struct Frame {
+    LifeId life = 0;  // of the sender
+    std::vector<Promise> promises;
+  };
+  using Position = std::pair<raft::Term, raft::Index>;
+  struct Candidacy {
+    Position log;
+    std::set<NodeId> forgetful;  // voters that would have refused without their rollback
+  };
+  struct Write {
+    Time acknowledged{0};
+    std::set<NodeId> copies;  // the disks that have it after the rollback
+  };
   struct DiskSnapshot {
     Image image;
     Time taken{0};
+    LifeId life = 0;
     std::vector<Node::GroupStatus> groups;
   };
 
+  static constexpr Time kLearnsWithin = std::chrono::seconds{4};
+
+  void note_election(const FrameSent& frame, const net::GroupMessage& sent, bool is_restored) {
+    const raft::Term term = sent.message.term;
+    const auto* ask = std::get_if<raft::VoteRequest>(&sent.message.body);
+    const auto* vote = std::get_if<raft::VoteReply>(&sent.message.body);
+    const auto known = candidacies_.find({sent.group, term, frame.from});
+    if (std::holds_alternative<raft::AppendRequest>(sent.message.body) &&
+        known != candidacies_.end())
+      for (const NodeId voter : known->second.forgetful) misled_[sent.group].insert(voter);
+    if (ask ? ask->pre_vote : vote == nullptr || vote->pre_vote || !vote->granted) return;
+    Candidacy& candidacy = candidacies_[{sent.group, term, ask ? frame.from : frame.to}];
+    if (ask) candidacy.log = {ask->last_term, ask->last_index};
+    const Position had = reached_[{frame.from, sent.group}];
+    if (is_restored && (term <= had.first || candidacy.log < had))
+      candidacy.forgetful.insert(frame.from);
+  }
+
   void make_history() {
-    for (NodeId id = 1; id <= members_; ++id) former_[id] = member_of(id);
     for (std::uint64_t step = 0, steps = chance_.between(2, 7); step < steps; ++step) {
       for (const NodeId id : world_.running())
         if (step == 0 || chance(chance_, 400))
           snapshots_[id].push_back(
               {chance(chance_, 500) ? world_.disk(id).image() : world_.disk(id).durable_image(),
-               world_.now(), world_.node(id).groups()});
+               world_.now(), world_.life_of(id), world_.node(id).groups()});
       const NodeId id = any_node();
       if (!world_.running(id))
         start(id);
@@ -127,13 +176,9 @@ class Rollbacks final : public Observer {
     const std::uint64_t per_mille = chance(chance_, 500) ? 0 : 500;
     for (NodeId id = 1; id <= members_; ++id)
       if (chance(chance_, per_mille)) victims.insert(id);
-    for (const NodeId id : world_.running()) {
-      if (victims.contains(id)) continue;
-      for (const auto& [key, at] : acknowledged_)
-        for (const Node::GroupStatus& replica : world_.node(id).groups())
-          if (const auto item = world_.node(id).engine()->get(replica.group, key); item && *item)
-            kept_.insert(key);
-    }
+    for (auto& [key, write] : acknowledged_)
+      for (const NodeId id : world_.running())
+        if (!victims.contains(id) && has_applied(id, key)) write.copies.insert(id);
     // A node that has forgotten its vote may give a term a second leader.
     world_.allow_rival_leaders(true);
     for (const NodeId id : victims) {
@@ -142,6 +187,22 @@ class Rollbacks final : public Observer {
       restored_[id] = all[chance_.next() % all.size()];
       world_.disk(id).load(restored_[id].image);
     }
+    for (auto& [key, write] : acknowledged_) write.copies.merge(logs_with(key));
+  }
+
+  bool has_applied(NodeId id, const std::string& key) {
+    const auto item = world_.node(id).engine()->get(group_of(key), key);
+    return item && *item;
+  }
+
+  std::set<NodeId> logs_with(const std::string& key) {
+    std::set<NodeId> nodes;
+    for (NodeId id = 1; id <= members_; ++id)
+      for (const auto& [path, bytes] : world_.disk(id).durable_image().files)
+        if (path.starts_with(world_.options_of(id).data_dir + "/wal/") &&
+            bytes.find(key) != std::string::npos)
+          nodes.insert(id);
+    return nodes;
   }
 
   /// Each start adds to the log, which soon is as long as the peers know it.
@@ -152,9 +213,18 @@ class Rollbacks final : public Observer {
     }
   }
 
-  [[nodiscard]] bool knows_better(NodeId peer, NodeId node) const {
+  bool has_met_later_start(NodeId peer, NodeId node) {
+    const auto& lives = met_[{peer, node}];
+    const auto later = lives.upper_bound(restored_.at(node).life);
+    return later != lives.end() &&
+           (!restored_.contains(peer) || later->second < restored_.at(peer).taken);
+  }
+
+  bool knows_better(NodeId peer, NodeId node) {
+    if (!world_.running(peer) || told_.contains(peer)) return false;
+    if (has_met_later_start(peer, node)) return true;
     const auto known = promised_.find({world_.life_of(peer), node});
-    if (known == promised_.end() || !world_.running(peer)) return false;
+    if (known == promised_.end()) return false;
     return std::ranges::any_of(restored_.at(node).groups, [&](const Node::GroupStatus& had) {
       const auto promise = known->second.find(had.group);
       return promise != known->second.end() &&
@@ -162,24 +232,32 @@ class Rollbacks final : public Observer {
     });
   }
 
-  void expect_detected(NodeId cut_off) {
-    for (const auto& [id, snapshot] : restored_)
-      for (const NodeId peer : world_.running())
-        if (id != cut_off && peer != cut_off && knows_better(peer, id) && !told_.contains(id))
-          fail(id, "has not learned of its loss from node " + std::to_string(peer));
+  void expect_detected(NodeId id) {
+    for (NodeId peer = 1; peer <= members_; ++peer) {
+      const bool can_learn = world_.running(id) && id != cut_off_ && peer != cut_off_ &&
+                             !told_.contains(id) && knows_better(peer, id);
+      if (!can_learn) continue;
+      const std::pair lives{world_.life_of(id), world_.life_of(peer)};
+      if (world_.now() - beside_since_.try_emplace(lives, world_.now()).first->second >=
+          kLearnsWithin)
+        fail(id, "has not learned of its loss from node " + std::to_string(peer));
+    }
+  }
+
+  void expect_no_reads() {
     for (const NodeId id : std::set<NodeId>(told_)) {
-      const auto read =
-          finish(world_.get(id, "rollback/0", {.consistency = Consistency::kEventual}));
+      const auto read = finish(world_.get(id, key_of(0), {.consistency = Consistency::kEventual}));
       if (read && !has_set_aside(id)) fail(id, "serves a read after it has learned of its loss");
     }
   }
 
-  /// Lets time pass, and watches who sets data aside.
+  /// Lets time pass, and watches who learns of a loss and who sets data aside.
   void pass(Time span) {
     constexpr Time kStep = std::chrono::milliseconds{100}, kNoticed = std::chrono::seconds{3};
     for (; span > Time(0); span -= kStep) {
       world_.run_for(kStep);
       for (NodeId id = 1; id <= members_; ++id) {
+        if (restored_.contains(id) && !outcome_.recovered) expect_detected(id);
         if (others_have_majorities(id)) spare_at_[id] = world_.now();
         if (has_set_aside(id) && emptied_.insert(id).second &&
             world_.now() - spare_at_[id] > kNoticed)
@@ -200,48 +278,73 @@ class Rollbacks final : public Observer {
     });
   }
 
+  /// A forgotten vote can give a term two leaders, and only the hashes tell their entries apart.
+  bool is_of_diverged_replica(const std::string& reason) {
+    return std::ranges::any_of(misled_, [&](const auto& misled) {
+      return reason.starts_with(map_.group_name(misled.first) + " is quarantined");
+    });
+  }
+
   bool heals() {
+    const auto serves = [this](NodeId id) {
+      return std::ranges::all_of(world_.node(id).not_ready_reasons(),
+                                 std::bind_front(&Rollbacks::is_of_diverged_replica, this));
+    };
     for (int second = 0; second < 30; ++second) {
-      for (NodeId id = 1; id <= members_; ++id) start(id);
+      for (NodeId id = 1; id <= members_; ++id)
+        if (!left_out_.contains(id)) start(id);
       pass(std::chrono::seconds{1});
-      if (world_.running().size() == members_ && world_.all_ready()) return true;
+      const std::vector<NodeId> running = world_.running();
+      if (running.size() + left_out_.size() == members_ && std::ranges::all_of(running, serves))
+        return true;
     }
     return false;
   }
 
-  /// Does what the nodes ask for.
-  bool recovers() {
+  std::string all_reasons() {
     std::string reasons;
-    for (const NodeId id : world_.running()) {
+    for (const NodeId id : world_.running())
       for (const std::string& reason : world_.node(id).not_ready_reasons())
         reasons += " node " + std::to_string(id) + ": " + reason + ";";
-      if (told_.contains(id) && member_of(id) == 0 && emptied_.empty() &&
-          others_have_majorities(id) && voters_.empty())
+    return reasons;
+  }
+
+  /// Does what the nodes ask for.
+  bool recovers() {
+    const std::string reasons = all_reasons();
+    for (const NodeId id : told_)
+      if (!emptied_.contains(id) && others_have_majorities(id))
         return fail(id, "does not rejoin:" + reasons);
-    }
-    // A forgotten vote can give a term two leaders, and only the hashes tell their entries apart.
-    if (!voters_.empty() && reasons.find("kvctl heal") != std::string::npos) return false;
     if (reasons.find("kvctl recover") == std::string::npos)
       return fail(0, "the cluster does not heal, and names no remedy:" + reasons);
-    // An operator would leave emptied directories out, and add their nodes afterwards.
-    if (!emptied_.empty()) return false;
     outcome_.recovered = true;
-    if (const Result<void> done = recover_all(); !done) {
-      const bool has_two_histories = done.error().code == Errc::kForeign && !voters_.empty();
-      return !has_two_histories && fail(0, done.error().message());
-    }
+    for (Result<void> done = recover_all(); !done; done = recover_all())
+      if (!leaves_out(done.error())) return fail(0, done.error().message());
     former_.clear();
-    return heals() || fail(0, "the recovered cluster does not serve");
+    return heals() || fail(0, "the recovered cluster does not serve:" + all_reasons());
+  }
+
+  /// Leaves out the directory that a refusal names, if it is empty or holds one of two histories.
+  bool leaves_out(const Error& refusal) {
+    for (NodeId id = 1; id <= members_; ++id) {
+      if (refusal.code != Errc::kForeign || !refusal.detail.starts_with(prefix(id))) continue;
+      const auto is_named = [&](const auto& misled) {
+        return refusal.detail.find("of group " + std::to_string(misled.first) + " ") !=
+               std::string::npos;
+      };
+      return (emptied_.contains(id) || std::ranges::any_of(misled_, is_named)) &&
+             left_out_.insert(id).second;
+    }
+    return false;
   }
 
   Result<void> recover_all() {
     Image all;
     std::vector<std::string> dirs;
-    const auto prefix = [](NodeId id) { return std::to_string(id) + "-"; };
     for (NodeId id = 1; id <= members_; ++id) {
       world_.crash(id, CrashKind::kProcess);
       const Image own = world_.disk(id).image();
-      dirs.push_back(prefix(id) + world_.options_of(id).data_dir);
+      if (!left_out_.contains(id)) dirs.push_back(prefix(id) + world_.options_of(id).data_dir);
       for (const std::string& dir : own.directories) all.directories.push_back(prefix(id) + dir);
       for (const auto& [path, bytes] : own.files) all.files[prefix(id) + path] = bytes;
     }
@@ -262,29 +365,36 @@ class Rollbacks final : public Observer {
   }
 
   void judge_writes() {
-    for (const auto& [key, at] : acknowledged_) {
+    const std::vector<NodeId> nodes = world_.running();
+    for (const auto& [key, write] : acknowledged_) {
       Result<ReadResult> read = Error(Errc::kTimeout);
       for (int attempt = 0; attempt < 20 && !read; ++attempt) {
         if (attempt > 0) world_.run_for(std::chrono::milliseconds{500});
-        read = finish(world_.get(any_node(), key));
+        read = finish(world_.get(nodes[chance_.next() % nodes.size()], key));
       }
       if (read && read->item) continue;
-      const auto is_older = [&, made = at](NodeId id) { return restored_.at(id).taken <= made; };
-      const bool may_have_no_copy =
-          outcome_.recovered && !kept_.contains(key) &&
-          std::ranges::any_of(restored_, [&](const auto& one) { return is_older(one.first); });
-      const raft::GroupId group = map_.group_of_partition(map_.partition_of(key));
-      if (read && (may_have_no_copy || std::ranges::any_of(voters_[group], is_older)))
+      if (read && may_be_lost(key, write))
         ++outcome_.excused;
       else
         fail(0, key + (read ? " is lost" : " cannot be read: " + read.error().message()));
     }
   }
 
+  bool may_be_lost(const std::string& key, const Write& write) {
+    const auto is_older = [&](NodeId id) { return restored_.at(id).taken <= write.acknowledged; };
+    const auto misled = misled_.find(group_of(key));
+    if (misled != misled_.end() && std::ranges::any_of(misled->second, is_older)) return true;
+    const auto is_given_up = [&](NodeId id) {
+      return left_out_.contains(id) && !emptied_.contains(id);
+    };
+    return outcome_.recovered && std::ranges::all_of(write.copies, is_given_up);
+  }
+
   void write() {
-    const std::string key = "rollback/" + std::to_string(writes_++);
+    const std::string key = key_of(writes_++);
     const WriteOptions options{.timeout = std::chrono::milliseconds{1'500}};
-    if (finish(world_.put(any_node(), key, "v", options))) acknowledged_[key] = world_.now();
+    if (!finish(world_.put(any_node(), key, "v", options))) return;
+    acknowledged_[key] = {world_.now(), restored_.empty() ? std::set<NodeId>() : logs_with(key)};
   }
 
   void start(NodeId id) {
@@ -308,6 +418,11 @@ class Rollbacks final : public Observer {
     const auto there = world_.disk(id).exists(world_.options_of(id).data_dir + "/former");
     return there && *there;
   }
+  static std::string key_of(std::size_t write) { return "rollback/" + std::to_string(write) + "/"; }
+  static std::string prefix(NodeId id) { return std::to_string(id) + "-"; }
+  [[nodiscard]] raft::GroupId group_of(const std::string& key) const {
+    return map_.group_of_partition(map_.partition_of(key));
+  }
   NodeId any_node() { return chance_.between(1, members_); }
   bool fail(NodeId id, const std::string& what) {
     world_.fail("ROLLBACK: " + (id == 0 ? what : "node " + std::to_string(id) + " " + what));
@@ -322,15 +437,20 @@ class Rollbacks final : public Observer {
   std::map<NodeId, raft::NodeId> former_;  // the member that each node was
   std::map<NodeId, std::vector<DiskSnapshot>> snapshots_;
   std::map<NodeId, DiskSnapshot> restored_;
-  std::map<std::uint64_t, std::vector<Promise>> in_flight_;  // by frame
+  std::map<std::uint64_t, Frame> in_flight_;
   /// What a life has been promised by a node.
   std::map<std::pair<LifeId, NodeId>, std::map<raft::GroupId, Promise>> promised_;
-  std::set<NodeId> told_, emptied_;
-  std::map<raft::GroupId, std::set<NodeId>> voters_;  // that have voted after their rollback
+  /// When a node has first heard each life of another one.
+  std::map<std::pair<NodeId, NodeId>, std::map<LifeId, Time>> met_;
+  std::map<std::pair<NodeId, raft::GroupId>, Position> reached_;  // before the rollback
+  std::map<std::tuple<raft::GroupId, raft::Term, NodeId>, Candidacy> candidacies_;
+  std::map<raft::GroupId, std::set<NodeId>> misled_;  // the forgetful voters of its leaders
+  NodeId cut_off_ = 0;
+  std::set<NodeId> told_, emptied_, left_out_;
+  std::map<std::pair<LifeId, LifeId>, Time> beside_since_;
   std::map<NodeId, Time> spare_at_;
   std::size_t writes_ = 0;
-  std::map<std::string, Time> acknowledged_;
-  std::set<std::string> kept_;  // A node that was not rolled back had applied these.
+  std::map<std::string, Write> acknowledged_;
   RollbackOutcome outcome_;
 };
 
