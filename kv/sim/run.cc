@@ -340,6 +340,7 @@ class Run {
     if (plan_.copies) {
       probes["rollbacks-detected"] = rollbacks_.detected;
       probes["rollbacks-recovered"] = rollbacks_.recovered ? 1 : 0;
+      probes["rollback-directories-left-out"] = rollbacks_.left_out;
       probes["rollback-losses-excused"] = rollbacks_.excused;
     }
     probes["lease-reads"] = probes["lease-reads-at-once"] = 0;

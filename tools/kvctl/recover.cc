@@ -66,8 +66,8 @@ std::string old_copies_text(const kv::Recovery& recovery) {
     if (p.outdated)
       text += copy + " is older than the backup, which is taken instead\n";
     else if (is_replaced_copy(p))
-      text +=
-          copy + " may be outdated, because other nodes had replaced it: later writes are LOST\n";
+      text += copy +
+              " may be outdated, because other nodes had replaced it: any later writes are LOST\n";
   }
   return text;
 }

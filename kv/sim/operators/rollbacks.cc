@@ -57,6 +57,7 @@ class Rollbacks final : public Observer {
     write();
     if (heals() || recovers()) judge_writes();
     outcome_.detected = told_.size();
+    outcome_.left_out = left_out_.size();
     return outcome_;
   }
 

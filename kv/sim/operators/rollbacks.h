@@ -26,6 +26,7 @@ namespace cairn::kv::sim {
 struct RollbackOutcome {
   std::size_t detected = 0;  // nodes that have learned of their loss
   std::size_t excused = 0;   // writes that were lost
+  std::size_t left_out = 0;  // directories that the recovery has refused
   bool recovered = false;    // An operator was needed.
 };
 
