@@ -151,7 +151,7 @@ int fail_to_start(const kv::Error& error, const kv::Options& options) {
   return fail(obstacle && obstacle->may_pass ? kCannotGoOn : kBadConfiguration, error.message());
 }
 
-/// Peers refuse a member that has opened its directory 1,000 times without meeting them. A service
+/// Peers refuse a member that has opened its data 1,000 times without meeting them. A service
 /// manager that never gives up must need more than a day for that, and not an hour.
 int fail_to_open(Events& events, const kv::Error& error, const kv::Options& options) {
   const int status = fail_to_start(error, options);

@@ -48,9 +48,9 @@ struct PeerTriple {
 class Identity {
  public:
   /// Makes the directory and draws an incarnation if there is none; writes boot number + 1 with a
-  /// fresh nonce before it returns. The caller holds the directory's lock, and opens what can fail
-  /// for other reasons (ports, WAL) first where it can: each call uses up one of the boots that
-  /// peers can look back on. Errors: kCorrupt, kNewerFormat, kIo, kDiskFull (they name the file),
+  /// fresh nonce before it returns. The caller holds the directory's lock. Each call uses up one of
+  /// the boots that peers can look back on, unless Marker::kUnannouncedBoot names the last one,
+  /// which is then replaced. Errors: kCorrupt, kNewerFormat, kIo, kDiskFull (they name the file),
   /// kForeign (another node's directory).
   [[nodiscard]] static Result<Identity> open(wal::FileSystem& files, const std::string& dir,
                                              std::uint64_t node, const Random64& random);
