@@ -6,6 +6,7 @@ import json
 import os
 import re
 import signal
+import socket
 import subprocess
 import tempfile
 import time
@@ -176,6 +177,15 @@ class Operate(unittest.TestCase):
             before = passed()
             run({"put": "worker", "value": "1"}, {"list": "q/", "limit": 1})
             self.assertLess(passed() - before, 1000)
+
+    def test_a_port_that_is_taken_is_named_with_the_flags_that_change_it(self):
+        taken = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        address = f"127.0.0.1:{taken.getsockname()[1]}"
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        ran = subprocess.run([os.path.join(BIN, "kvd"), "--data-dir", folder, "--http", address],
+                             capture_output=True, text=True, timeout=60 * PATIENCE)
+        self.assertEqual(ran.returncode, 1, ran.stderr)
+        self.assertRegex(ran.stderr, f"address_in_use: {address}; stop .* another port with --http")
 
     def test_metrics_page_is_what_its_manual_says(self):
         with open(METRICS, encoding="utf-8") as file:

@@ -146,6 +146,10 @@ std::optional<int> await_machine(Events& events, const kv::Options& options, con
 
 /// A supervisor gives up at status 2, so an address that has just gone again must not cause it.
 int fail_to_start(const kv::Error& error, const kv::Options& options) {
+  if (error.code == kv::Errc::kAddressInUse)
+    return fail(kCannotGoOn, error.message() +
+                                 "; stop the process that listens there, or choose another port "
+                                 "with --http, --peer, --client or --etcd");
   if (error.code != kv::Errc::kConfiguration) return fail(kCannotGoOn, error.message());
   const auto obstacle = find_start_obstacle(options);
   return fail(obstacle && obstacle->may_pass ? kCannotGoOn : kBadConfiguration, error.message());

@@ -24,8 +24,10 @@ std::optional<StartObstacle> obstacle_at_port(const std::string& flag, const std
     return StartObstacle{port + " needs the address " + address.host() +
                          ", which this machine does not have"};
   if (error != boost::system::errc::address_in_use || options.peer.empty()) return std::nullopt;
-  const kv::Error in_use(kv::Errc::kAddressInUse, port + " is in use: stop what listens there, " +
-                                                      "perhaps a node on " + options.data_dir);
+  const kv::Error in_use(kv::Errc::kAddressInUse,
+                         port +
+                             " is in use: stop the process that listens there, perhaps a kvd on " +
+                             options.data_dir + ", or choose another port");
   return StartObstacle{in_use.message(), false};
 }
 
