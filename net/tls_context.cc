@@ -142,7 +142,7 @@ struct ContextDraft {
     if (!settings.host.empty() && !names_host(own, settings.host))
       return says("does not name this node's host " + settings.host);
     if (settings.signed_by_ca && trust && !trust->vouches_for(chain))
-      return says("no valid authority of " + settings.files.ca + " has signed");
+      return says("no valid CA in " + settings.files.ca + " has signed");
     return {};
   }
 
@@ -155,7 +155,7 @@ struct ContextDraft {
     if (cert.given() != key.given() || (role != TlsRole::kClient && !cert.given()))
       return "TLS needs both a certificate and its key";
     if (role == TlsRole::kPeer && !ca.given())
-      return "peers need the certificate of the authority that signed theirs";
+      return "peers need the certificate of the CA that signed theirs";
     set_rules(settings);
     if (ca.given()) {
       if (std::string wrong = use_authorities(ca); !wrong.empty()) return wrong;

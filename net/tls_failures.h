@@ -12,10 +12,9 @@ inline constexpr std::array<std::pair<std::string_view, std::string_view>, 20> k
     {"tls_expired", "the other end's certificate has expired; it needs a new one"},
     {"tls_not_yet_valid", "the other end's certificate is not valid yet; compare the clocks"},
     {"tls_self_signed",
-     "the other end's certificate is self-signed; it needs one from the trusted authority"},
+     "the other end's certificate is self-signed; it needs one from the trusted CA"},
     {"tls_unknown_authority",
-     "the other end's certificate is from an authority that is not trusted here; check the CA "
-     "file"},
+     "the other end's certificate is from a CA that is not trusted here; check the CA file"},
     {"tls_wrong_host",
      "the other end's certificate does not name its host; use an address that it names"},
     {"tls_wrong_node", "the certificate that it shows is not for this node's address and id"},
@@ -27,7 +26,7 @@ inline constexpr std::array<std::pair<std::string_view, std::string_view>, 20> k
     {"tls_ours_expired", "the other end refused this end's certificate as expired"},
     {"tls_ours_unknown",
      "the other end does not trust this end's certificate, which is self-signed or from another "
-     "authority"},
+     "CA"},
     {"tls_ours_revoked", "the other end refused this end's certificate as revoked"},
     {"tls_ours_refused",
      "the other end refused this end's certificate, most likely for not naming the dialled host"},

@@ -74,7 +74,7 @@ tests:
         eval_time: 3m
         exp_alerts:
           - exp_labels: {severity: ticket, job: cairn, kind: leases}
-            exp_annotations: {summary: "The room for leases is nearly full: kvctl status shows who holds it"}
+            exp_annotations: {summary: "The capacity for leases is nearly used up: kvctl status --users shows who holds it"}
 
   - name: disks
     interval: 30s
@@ -269,7 +269,7 @@ tests:
         eval_time: 55m
         exp_alerts:
           - exp_labels: {severity: ticket, job: cairn, instance: n1}
-            exp_annotations: {summary: "A certificate or authority of n1 has less than 21 days left"}
+            exp_annotations: {summary: "A certificate or CA of n1 has less than 21 days left"}
       - alertname: CairnRevocationListExpiresSoon
         eval_time: 55m
         exp_alerts:
@@ -289,7 +289,7 @@ tests:
         eval_time: 70m
         exp_alerts:
           - exp_labels: {severity: page, job: cairn, instance: n1}
-            exp_annotations: {summary: "A certificate or authority of n1 has less than 3 days left"}
+            exp_annotations: {summary: "A certificate or CA of n1 has less than 3 days left"}
       - alertname: CairnRevocationListAboutToExpire
         eval_time: 70m
         exp_alerts:

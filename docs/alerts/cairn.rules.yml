@@ -67,7 +67,7 @@ groups:
         for: 5m
         labels: {severity: page}
         annotations:
-          summary: "A certificate or authority of {{ $labels.instance }} has less than 3 days left"
+          summary: "A certificate or CA of {{ $labels.instance }} has less than 3 days left"
       - alert: CairnRevocationListAboutToExpire
         expr: min by (job, instance) (cairn_tls_revocation_list_expiry_seconds) < 12 * 3600
         for: 5m
@@ -119,7 +119,7 @@ groups:
         for: 1m
         labels: {severity: ticket}
         annotations:
-          summary: "The room for {{ $labels.kind }} is nearly full: kvctl status shows who holds it"
+          summary: "The capacity for {{ $labels.kind }} is nearly used up: kvctl status --users shows who holds it"
       - alert: CairnClockOff
         expr: abs(cairn_clock_offset_seconds) and on (job, instance) cairn_problems{topic="clock"} > 0
         for: 5m
@@ -169,7 +169,7 @@ groups:
         for: 15m
         labels: {severity: ticket}
         annotations:
-          summary: "A certificate or authority of {{ $labels.instance }} has less than 21 days left"
+          summary: "A certificate or CA of {{ $labels.instance }} has less than 21 days left"
       - alert: CairnRevocationListExpiresSoon
         expr: min by (job, instance) (cairn_tls_revocation_list_expiry_seconds) < 3 * 86400
         for: 15m

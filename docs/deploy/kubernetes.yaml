@@ -44,7 +44,7 @@ metadata:
 spec:
   serviceName: cairn
   replicas: 3
-  podManagementPolicy: Parallel     # a cluster is founded when all founders have met
+  podManagementPolicy: Parallel     # a cluster bootstraps once all initial members have met
   selector:
     matchLabels: {app: cairn}
   template:

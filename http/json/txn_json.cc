@@ -208,7 +208,7 @@ class TxnReader {
     } else if (bytes.stem == "start" || bytes.stem == "end") {
       const bool is_start = bytes.stem == "start";
       if (std::exchange(is_start ? has.start : has.end, true))
-        return json_.complain("the bound comes twice");
+        return json_.complain("this end of the range is given twice");
       (is_start ? op.start : op.end) = bytes.read(json_);
     } else if (name == "by") {
       has.by = true;

@@ -21,8 +21,8 @@ constexpr std::string_view kOpenApiHead =
     R"("openapi":"3.1.0","info":{"title":"Cairn",)"
     R"("version":"1","description":"Any node answers any request. A GET that does not stream is )"
     R"(also a HEAD, and OPTIONS lists the methods of a path. A parameter, a header field of this )"
-    R"(API or a member of a body that an operation does not take is a 400. Answers may gain )"
-    R"(members. Bytes that are not UTF-8 stand in a member whose name ends in _base64.",)"
+    R"(API or a field of a body that an operation does not take is a 400. Answers may gain )"
+    R"(fields. Bytes that are not UTF-8 stand in a field whose name ends in _base64.",)"
     R"("license":{"name":"MIT","identifier":"MIT"}},)"
     R"("servers":[{"url":"/"}],"security":[{"token":[]},{}])";
 

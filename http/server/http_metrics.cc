@@ -124,8 +124,8 @@ std::vector<kv::Sample> HttpMetrics::samples(std::size_t connections, std::size_
                  "Open watches, and requests that wait for a change or a lock.", ""});
   for (std::size_t i = 0; i < refused_.size(); ++i) {
     out.push_back({"cairn_http_refused_total", "", static_cast<double>(refused_[i].value()),
-                   Type::kCounter, "Turned away by the door itself.", "",
-                   with_label({}, "reason", kReasons[i])});
+                   Type::kCounter, "Requests and connections that the HTTP server itself refused.",
+                   "", with_label({}, "reason", kReasons[i])});
   }
   out.push_back({"cairn_http_timeouts_total", "", static_cast<double>(timeouts_.value()),
                  Type::kCounter, "Connections that met a deadline.", ""});

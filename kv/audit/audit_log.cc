@@ -154,7 +154,8 @@ void AuditLog::add_metrics(std::vector<Sample>& out) const {
   add("cairn_audit_failing", failure_.empty() ? 0 : 1, Type::kGauge,
       "1 while the audit log cannot be written");
   add("cairn_audit_failures_total", failures_, Type::kCounter, "attempts to write it that failed");
-  add("cairn_audit_lost_total", lost_, Type::kCounter, "requests whose lines found no room");
+  add("cairn_audit_lost_total", lost_, Type::kCounter,
+      "requests whose audit lines were dropped because the queue was full");
   add("cairn_audit_refused_total", refused_, Type::kCounter,
       "requests that were refused because they could not be recorded");
 }

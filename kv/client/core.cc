@@ -46,7 +46,7 @@ std::optional<Error> Core::refuse(const Call& call) {
   if (left_behind()) return forked_away();
   if (call.asked.over()) return no_time_left();
   if (calls > options_.calls_max || (calls > 1 && bytes > options_.bytes_max)) {
-    Error full(Errc::kOverloaded, "this client has too many calls under way");
+    Error full(Errc::kOverloaded, "this client has too many calls in flight");
     full.retry_after_ms = 10;
     return full;
   }

@@ -61,7 +61,7 @@ constexpr KnownRefusal kRefusals[] = {
     {Errc::kCrossPartition, wire::Refusal::CROSS_PARTITION,
      "the key and its lease live in different partitions: give them a common {tag}"},
     {Errc::kForbidden, wire::Refusal::FORBIDDEN,
-     "rights changed while the request was under way: ask again"},
+     "rights changed while the request was in flight: try again"},
     {Errc::kQuotaExceeded, wire::Refusal::QUOTA_EXCEEDED,
      "a prefix would hold more than its quota: delete keys, or raise the quota"},
     {Errc::kFutureRevision, wire::Refusal::FUTURE_REVISION,

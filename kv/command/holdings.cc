@@ -58,10 +58,10 @@ std::optional<std::string> no_room_text(const Answer& answer) {
   for (const HoldingInfo& kind : kHoldingKinds) {
     const std::string name = kind.name, words = kind.words;
     if (answer.member == name + "/partition")
-      return answer.member + ": the partition has no room for more " + words + "; " + kind.advice;
+      return answer.member + ": the partition is at its limit of " + words + "; " + kind.advice;
     if (answer.member == name + "/share")
-      return answer.member + ": the partition's last room for " + words +
-             " is kept for other users; " + kind.advice;
+      return answer.member + ": the partition's remaining capacity for " + words +
+             " is reserved for other users; " + kind.advice;
     if (answer.member == name + "/user")
       return answer.member + ": this user has as many " + words +
              " in the partition as one user may; wait until some end, or ask an administrator";

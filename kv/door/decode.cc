@@ -188,7 +188,7 @@ const char* read_scan(wire::Scan::Reader from, ScanOptions& to) {
   const auto cursor = from.getCursor();
   if (prefix.size() > kCommandKeyBytesMax || start.size() > kCommandKeyBytesMax ||
       end.size() > kCommandKeyBytesMax || cursor.size() > kCursorBytesMax) {
-    return "a bound of the range is too long";
+    return "the start or the end of the range is too long";
   }
   take(prefix, to.prefix);
   take(start, to.start);

@@ -15,7 +15,7 @@ constexpr std::size_t kSessionsSpare = 16;
 constexpr const char* kAllBytes = "bytes of all connections";
 
 Error overloaded(const char* bound) {
-  Error e(Errc::kOverloaded, std::string("the native door's bound is met: ") + bound);
+  Error e(Errc::kOverloaded, std::string("the native port has reached a limit: ") + bound);
   e.retry_after_ms = 50;
   return e;
 }

@@ -16,25 +16,25 @@ void DoorMetrics::add_to(std::vector<Sample>& samples, std::size_t connections,
   const auto gauge = [&out](const char* name, const char* help, std::size_t value) {
     out.gauge(name, help, static_cast<double>(value));
   };
-  gauge("cairn_client_connections", "Connections of the native door.", connections);
-  gauge("cairn_client_requests_in_flight", "Requests under way on the native door.", in_flight);
-  gauge("cairn_client_bytes", "Requests under way and answers not taken yet, in bytes.", bytes);
-  out.counter("cairn_client_connections_total", "Connections that the native door accepted.",
+  gauge("cairn_client_connections", "Connections to the native port.", connections);
+  gauge("cairn_client_requests_in_flight", "Requests in flight on the native port.", in_flight);
+  gauge("cairn_client_bytes", "Requests in flight and answers not yet read, in bytes.", bytes);
+  out.counter("cairn_client_connections_total", "Connections that the native port accepted.",
               connections_total);
   out.counter("cairn_client_idle_closed_total", "Connections closed because nothing was asked.",
               closed_idle);
   for (std::size_t i = 0; i < requests.size(); ++i) {
-    out.counter("cairn_client_requests_total", "Requests read by the native door.", requests[i],
+    out.counter("cairn_client_requests_total", "Requests received on the native port.", requests[i],
                 label("verb", kVerbs[i]));
   }
   for (const auto& [bound, count] : refused) {
     out.counter("cairn_client_refused_total",
-                "Requests and connections refused by a bound of the native door.", count,
+                "Requests and connections refused at a limit of the native port.", count,
                 label("bound", bound));
   }
   for (const auto& [reason, count] : frames_rejected) {
     out.counter("cairn_client_frames_rejected_total",
-                "Connections of the native door closed for what came on them.", count,
+                "Connections to the native port that were closed because of bad input.", count,
                 label("reason", reason));
   }
 }

@@ -61,7 +61,7 @@ std::vector<NodeWarning> expiry_warnings(const net::TlsFiles& files, const net::
   }
   if (const auto end = status.revocation_list_expires; end && time_until(*end) < kListExpiryNotice)
     all.push_back({"a revocation list in " + files.ca + " " + expiry_text(time_until(*end)) +
-                       ": put a new one there, or its authority's certificates are refused",
+                       ": put a new one there, or its CA's certificates are refused",
                    time_until(*end).count() <= 0});
   return all;
 }
@@ -72,7 +72,7 @@ std::vector<NodeWarning> missing_list_warnings(const net::TlsFiles& files,
   std::vector<NodeWarning> all;
   all.reserve(status.authorities_without_list.size());
   for (const std::string& name : status.authorities_without_list)
-    all.push_back({files.ca + " has revocation lists, but none of the authority " + name +
+    all.push_back({files.ca + " has revocation lists, but none from the CA " + name +
                        ", so its certificates are refused: add its list, even an empty one",
                    true});
   return all;
@@ -198,7 +198,7 @@ void Certificates::add_warnings(std::vector<NodeWarning>& out) const {
     for (NodeWarning& warning : missing_list_warnings(files, status)) add(std::move(warning));
     if (status.authorities_without_list.empty() && has_refused_for_want_of_list(status))
       add({"a certificate was refused because " + files.ca +
-           " has no current revocation list of its authority: add one"});
+           " has no current revocation list from its CA: add one"});
     if (!status.reload_error.empty())
       add({status.reload_error + "; the earlier files stay in force until the next start"});
     if (!status.flaw.empty()) add({status.flaw});
@@ -222,7 +222,7 @@ void Certificates::add_metrics(std::vector<Sample>& out) const {
     };
     if (status.expires)
       add("cairn_tls_certificate_seconds_left", {}, seconds_until(*status.expires), Type::kGauge,
-          "time until the first of this node's certificate, its chain and its authorities ends");
+          "time until the first of this node's certificate, its chain and its CAs expires");
     if (status.revocation_list_expires)
       add("cairn_tls_revocation_list_expiry_seconds", {},
           seconds_until(*status.revocation_list_expires), Type::kGauge,

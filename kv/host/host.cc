@@ -450,7 +450,8 @@ void Host::open_anew() {
 /// in vain.
 void Host::wait_for_space(const Error& full) {
   if (!std::exchange(waits_for_space_, true) && options_.log)
-    options_.log({LogLine::Level::kError, "begins anew once there is space: " + full.message()});
+    options_.log({LogLine::Level::kError,
+                  "the node reopens its data once the disk has free space: " + full.message()});
   loop_.call_after(kSpaceRetry, [this, full] {
     const auto left = space();
     const bool none = left && left->free < options_.segment_bytes;

@@ -29,7 +29,7 @@ nanoseconds this_thread() {
 
 void Host::add_thread_metrics(std::vector<Sample>& out) const {
   constexpr const char* kCpu = "cairn_thread_cpu_seconds_total";
-  constexpr const char* kCpuHelp = "processor time of a thread of the node";
+  constexpr const char* kCpuHelp = "CPU time of a thread of the node";
   constexpr const char* kBusy = "cairn_thread_busy_seconds_total";
   constexpr const char* kBusyHelp =
       "time that a thread spent in its tasks, waits for disk included";

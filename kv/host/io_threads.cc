@@ -68,7 +68,7 @@ void IoThreads::stop() {
 void IoThreads::add_metrics(std::vector<Sample>& out) const {
   const std::vector<IoThread*>& threads = running_->known_to_loop;
   for (std::size_t i = 0; i < threads.size(); ++i)
-    Samples(out).add("cairn_thread_cpu_seconds_total", "processor time of a thread of the node",
+    Samples(out).add("cairn_thread_cpu_seconds_total", "CPU time of a thread of the node",
                      Sample::Type::kCounter,
                      std::chrono::duration<double>(threads[i]->processor_time()).count(),
                      label("thread", "io" + std::to_string(i + 1)));

@@ -78,8 +78,9 @@ struct PageWalk {
     const bool same_moment = page.served.path == ReadPath::kPinned ||
                              page.served.path == ReadPath::kHistory || page.revision == moment;
     if (!needs_one_moment || visited == 0 || same_moment) return std::nullopt;
-    Error lost(Errc::kCompacted,
-               "the moment of this walk is no longer kept: begin again, or set allow_changes");
+    Error lost(
+        Errc::kCompacted,
+        "the snapshot that this scan reads is no longer kept: start again, or set allow_changes");
     lost.revision = page.revision;
     return lost;
   }

@@ -20,8 +20,8 @@ Accounts::Key key_of_user(std::uint64_t principal) {
 }
 
 Error too_much(const char* subject, const Excess& excess) {
-  constexpr std::array kWords{"requests a second", "bytes a second", "requests under way",
-                              "bytes under way", "watches and waits"};
+  constexpr std::array kWords{"requests a second", "bytes a second", "requests in flight",
+                              "bytes in flight", "watches and waits"};
   static_assert(kWords.size() == kLimitNames.size());
   const auto wait_ms = std::chrono::ceil<std::chrono::milliseconds>(excess.wait).count();
   return try_again(Errc::kOverloaded,

@@ -65,7 +65,7 @@ void add_engine_metrics(const EngineMetrics& engine, Samples& out) {
 }
 
 void add_disk_metrics(const NodeParts& parts, Samples& out) {
-  out.gauge("cairn_disk_full", "1 while writes are refused for want of disk space",
+  out.gauge("cairn_disk_full", "1 while writes are refused because the disk is full",
             parts.disk.low() || parts.life.lacks_room());
   if (parts.disk.line() != 0)
     out.gauge("cairn_disk_full_below_bytes", "with less free than this, writes are refused",
@@ -120,17 +120,17 @@ void add_replica_metrics(const NodeParts& parts, Samples& out) {
   }
   out.counter("cairn_leader_changes_total", "changes of leader seen in the partitions here",
               parts.gossip.leader_changes());
-  out.gauge("cairn_forwarded_writes_waiting", "writes under way to other nodes",
+  out.gauge("cairn_forwarded_writes_waiting", "writes in flight to other nodes",
             double(parts.forwarder.waiting()));
   out.counter("cairn_long_read_turns_total", "further steps of counts and of reads of usage",
               parts.reads.turns().turns());
   const Pins& pins = parts.reads.pins();
-  out.gauge("cairn_list_pins", "moments of partitions that are kept for the next pages of lists",
+  out.gauge("cairn_list_pins", "snapshots of partitions that are kept for the next pages of lists",
             double(pins.size()));
-  out.counter("cairn_list_pins_missed_total", "pages of partitions whose moment was no longer kept",
-              pins.missed());
-  out.counter("cairn_list_pins_evicted_total", "moments that were dropped to free their memory",
-              pins.evicted());
+  out.counter("cairn_list_pins_missed_total",
+              "pages of partitions whose snapshot was no longer kept", pins.missed());
+  out.counter("cairn_list_pins_evicted_total",
+              "snapshots of lists that were dropped to free their memory", pins.evicted());
   out.gauge("cairn_memory_bytes", "memory in use, by part", double(pins.bytes()),
             label("part", std::string("list_pins")));
 }
@@ -202,7 +202,7 @@ void add_replication_metrics(const NodeParts& parts, Samples& out) {
   out.counter("cairn_snapshots_failed_total", "snapshot streams that failed, either way",
               parts.inbox.counters().install_failed + parts.outbox.counters().send_failed);
   out.counter("cairn_snapshots_no_room_total",
-              "snapshot streams, either way, that the receiver's disk had no room for",
+              "snapshots, sent or received, for which the receiver had too little free space",
               parts.inbox.counters().no_room + parts.outbox.counters().no_room);
 }
 

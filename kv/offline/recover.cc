@@ -148,7 +148,7 @@ class Recoverer {
     if (founding.cluster_id == 0) founding = founding_of(newest);
     if (founding.cluster_id == 0)
       return Error(Errc::kCorrupt,
-                   "nothing that can be read says how the cluster was founded: name another "
+                   "nothing that can be read says how the cluster was bootstrapped: name another "
                    "survivor too");
     if (newest.epoch == 0) newest = first_cluster_record(founding);
     const std::uint64_t salt = parts_.empty() ? 0 : parts_.begin()->second[0].log.hard_state.term;

@@ -18,11 +18,11 @@ namespace {
 constexpr std::size_t kVerifiedBytes = 1u << 20;
 constexpr const char* kReseed =
     "in a cluster: set this directory aside and let the node come back as a new one; alone: "
-    "restore a backup, or save the keys that are whole with kvctl export '' --data-dir DIR or "
+    "restore a backup, or save the keys that are intact with kvctl export '' --data-dir DIR or "
     "read_directory()";
 constexpr const char* kNewIdentity =
     "in a larger cluster: start the node, and it comes back from its peers; alone: kvctl recover "
-    "--survivor DIR makes it anew";
+    "--survivor DIR rebuilds it";
 constexpr const char* kUpgrade = "start it with the version that wrote it, or a later one";
 
 /// A node that is opened and never started asks no clock for anything that matters.

@@ -12,11 +12,11 @@ namespace {
 constexpr const char* kRemedy =
     "; the other members alone are no majority, so nothing is changed: restore this disk or a "
     "backup (kvctl restore); kvctl verify says what is damaged, and kvctl export '' --data-dir DIR "
-    "or read_directory() saves the keys that are whole";
+    "or read_directory() saves the keys that are intact";
 
 constexpr const char* kIdentityRemedy =
     ": no majority of others is known that could give these data back, so nothing is changed: "
-    "kvctl recover --survivor DIR makes the file anew, or restore it or a backup (kvctl restore); "
+    "kvctl recover --survivor DIR rebuilds the file, or restore it or a backup (kvctl restore); "
     "in a larger cluster say with --cluster who the others are";
 
 /// Between the turns of two nodes that have both found rot: time for the others to see that the
@@ -125,7 +125,8 @@ Result<void> Damage::identity_at_start(const Error& error) {
   const std::uint64_t wall_ms = seams_.clock->wall_ms();
   const Identity::Remains left = Identity::remains(*seams_.files, dir);
   if (!left.has_data) {
-    runtime_.log(LogLine::Level::kWarning, "begins anew, for it never had data: " + what);
+    runtime_.log(LogLine::Level::kWarning,
+                 "the node starts as a new one, because it never had data: " + what);
     if (auto aside = set_identity_aside(*seams_.files, dir, what, wall_ms); !aside)
       return aside.error();
     return {};
@@ -187,7 +188,7 @@ void Damage::database_failed() {
 void Damage::disowned(Distrust what, const std::string& why) {
   if (leaving_ || !life_.works() || !seams_.reopen) return;
   show(what, why);
-  runtime_.log(LogLine::Level::kWarning, "begins anew with an empty directory: " + why);
+  runtime_.log(LogLine::Level::kWarning, "the node starts again with an empty directory: " + why);
   end_life(why, true, 0, [this] { leaving_ = false; });  // tried again while it is refused
 }
 

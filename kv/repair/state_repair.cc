@@ -43,7 +43,7 @@ struct StateRepair::Job {
 void StateRepair::start(raft::GroupId group, NodeNumber leader, const StateComparison& wish,
                         Callback<StateReport> done) {
   if (job_) {
-    Error e(Errc::kOverloaded, "another comparison is under way at this node");
+    Error e(Errc::kOverloaded, "another comparison is running on this node");
     e.retry_after_ms = 500;
     return done(std::move(e));
   }

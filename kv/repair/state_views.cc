@@ -12,7 +12,7 @@ constexpr std::size_t kViewChunkBytes = 1u << 20;
 constexpr Micros kViewStandstill = std::chrono::seconds{30};
 
 Error comparison_gone() {
-  return Error(Errc::kTimeout, "the comparison is not under way any more: begin anew");
+  return Error(Errc::kTimeout, "the comparison is no longer running: start it again");
 }
 
 Error unreadable(const boost::system::error_code& code) {

@@ -173,7 +173,7 @@ Result<Saga::Held> Saga::wait_for_other(Held seen) {
   for (;;) {
     const Result<std::optional<Held>> now = load(seen.key);
     if (!now) return now.error();
-    if (!*now) return Error(Errc::kBadRequest, "this saga was forgotten while it was under way");
+    if (!*now) return Error(Errc::kBadRequest, "this saga was forgotten while it was running");
     if (!(*now)->record.under_way() || (*now)->revision == seen.revision) return **now;
     seen = **now;
     if (const Result<void> slept = sleep(options_.abandoned_after); !slept) return slept.error();

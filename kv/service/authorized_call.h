@@ -173,7 +173,7 @@ class AuthorizedCall : public std::enable_shared_from_this<AuthorizedCall<Call>>
   void repeat() {
     const Micros now = parts_.runtime.now();
     if (!shows_credentials() || now >= deadline())
-      return done_(overloaded("rights changed while the request was under way: try again"));
+      return done_(overloaded("rights changed while the request was in flight: try again"));
     const Micros wait = std::max(begun_ + call_.wait() - now, Micros{0});
     call_.allow(wait, deadline() - now - wait);
     admit();

@@ -17,7 +17,7 @@ void add_watch_metrics(const Services& parts, Samples& out) {
   const EventLog::Metrics log = parts.storage.event_log()->metrics();
   const Watches& watches = parts.watches;
   const Watches::Counters& counted = watches.counters();
-  out.gauge("cairn_watch_polls", "requests for events that are under way", double(watches.size()));
+  out.gauge("cairn_watch_polls", "requests for events that are in flight", double(watches.size()));
   out.counter("cairn_watch_events_total", "events given to watchers", counted.events);
   out.counter("cairn_watch_slow_reads_total", "steps of watchers that were behind",
               counted.slow_reads);

@@ -148,7 +148,8 @@ void Shutdown::on_withdrawn(const Error& error) {
 }
 
 void Shutdown::on_awaiting_room(const std::string& why) {
-  parts_.runtime.log(LogLine::Level::kError, why + ": it begins anew once there is room");
+  parts_.runtime.log(LogLine::Level::kError,
+                     why + ": the node reopens its data once the disk has free space");
   reopen_with_room();
 }
 

@@ -54,7 +54,7 @@ Result<void> open_founded(Services& parts) {
   if (parts.runtime.options().partitions != 0 && parts.runtime.options().partitions != founded &&
       !parts.directory.identity().cluster().resharding.map)
     return Error(Errc::kConfiguration,
-                 "partitions: the cluster was founded with " + std::to_string(founded) +
+                 "partitions: the cluster was bootstrapped with " + std::to_string(founded) +
                      ": start the node with that number or with none, and use kvctl partitions");
   auto opened = open_data(parts);
   if (!opened && opened.error().code == Errc::kCorrupt)

@@ -133,7 +133,7 @@ class Run {
     world_.run_until([&] { return newest_record(world_).epoch != 0; }, seconds{30});
     const ClusterRecord first = newest_record(world_);
     if (!world_.run_until([&] { return world_.all_ready(); }, seconds{30})) {
-      world_.fail("LIVENESS: the cluster was not founded and ready within 30 s: " +
+      world_.fail("LIVENESS: the cluster was not bootstrapped and ready within 30 s: " +
                   liveness_.reasons());
     }
     // Groups that the cluster has evened out have a later configuration already.

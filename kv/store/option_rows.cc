@@ -35,7 +35,7 @@ OptionRows identity_rows(Options& o) {
      "this node's rack or data centre; replicas are spread over the zones", {.argument = "NAME"}},
     {"partitions", &o.partitions, kPartitions, "partitions",
      "partitions of a new cluster. Later: kvctl partitions",
-     {.zero_means = "what was founded", .default_text = "",
+     {.zero_means = "the number that the cluster has", .default_text = "",
       .default_note = "1, or what the cluster has"}},
     {"replicas", &o.replicas, kReplicas, "replicas",
      "replicas of each partition of a new cluster; all nodes if there are fewer. Later: "

@@ -86,8 +86,9 @@ Result<void> prepare_poll(const WatchOptions& watch, const Routes& routes, std::
 }
 
 Error events_gone(std::string detail, Revision oldest) {
-  Error error(Errc::kCompacted,
-              std::move(detail) + ": read anew, and watch from the revision of that answer");
+  Error error(
+      Errc::kCompacted,
+      std::move(detail) + ": read the keys again, and watch from the revision of that answer");
   error.revision = oldest;
   return error;
 }

@@ -68,8 +68,9 @@ Result<WatchCursor> decode_watch_cursor(std::string_view text, std::uint64_t clu
   if (!in.ok() || form != kWatchCursorForm)
     return Error(Errc::kBadRequest, "the cursor is not one that a watch gave: pass it unchanged");
   if (cursor.cluster != cluster)
-    return Error(Errc::kBadRequest,
-                 "the cursor is of another cluster: read anew, and watch from that revision");
+    return Error(
+        Errc::kBadRequest,
+        "the cursor is from another cluster: read the keys again, and watch from that revision");
   return cursor;
 }
 

@@ -245,7 +245,7 @@ TEST_F(Tls, Files_ThatCannotServe_AreNamed) {
   EXPECT_THAT(refusal(files("none")), HasSubstr("none.pem cannot be read"));
   EXPECT_THAT(refusal({node.key, node.key, node.ca}), HasSubstr("has no certificate"));
   EXPECT_THAT(refusal({node.cert, node.cert, node.ca}), HasSubstr("has no private key"));
-  EXPECT_THAT(refusal({node.cert, node.key}), HasSubstr("authority"));
+  EXPECT_THAT(refusal({node.cert, node.key}), HasSubstr("the certificate of the CA"));
 }
 
 }  // namespace

@@ -77,7 +77,7 @@ class Holdings(unittest.TestCase):
             self.assertEqual(warning in status, is_told)
         wait_until(lambda: warning in self.node.log_text(), 5, "the log warns")
         self.node.ask("DELETE", f"/v1/leases/{granted[0].json()['id']}", None, bearer(self.ann))
-        wait_until(lambda: "user ann has room for leases again" in self.node.log_text(), 5,
+        wait_until(lambda: "user ann is below its limit of leases again" in self.node.log_text(), 5,
                    "the log tells of the room")
 
     def test_the_first_write_of_a_new_cluster_meets_the_newest_level_and_its_limits(self):

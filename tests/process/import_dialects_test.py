@@ -220,7 +220,7 @@ class Tables(Reading):
             self.assertNotIn("warning", self.said)
         self.assertEqual(self.read('[{"key":"a","value":"MQ=="}]'), {"a": "MQ=="})
         self.assertIn("--format consul decodes them", self.said)
-        self.refused('[{"key":"a"}]', saying='the member "value" is missing')
+        self.refused('[{"key":"a"}]', saying='the field "value" is missing')
 
     def test_yaml_and_ini_are_named_with_a_way_to_convert_them(self):
         for given in ("---\na: 1\n", "db:\n  url: http://a/?b=1\n", "# all\n- A=1\n", "a: 1, b=2"):

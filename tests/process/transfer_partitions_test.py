@@ -61,10 +61,10 @@ class PartitionsBelowLevelFive(Transfer):
 
         self.load(lines(numbered("moment/", 200, "1")))
         self.assertEqual(export_while_all_change("2"), {"2"})
-        self.assertIn("a moment of its own", self.said)
+        self.assertIn("from a separate snapshot", self.said)
         self.kvctl("history", "10m")
         self.assertEqual(export_while_all_change("3"), {"2"})
-        self.assertNotIn("a moment of its own", self.said)
+        self.assertNotIn("from a separate snapshot", self.said)
 
 
 class UndoUnderQuota(Transfer):

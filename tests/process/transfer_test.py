@@ -149,8 +149,8 @@ class Formats(Transfer):
         for given, saying in (
                 (good + '{"key":"x","value":"v"\n' + good, "line 1501: the record that begins"),
                 (good + '{"key":"x","value":"cut', "line 1501: the text ends"),
-                (good + '{"key":"x","vaule":"v"}', 'line 1501: unknown member "vaule"'),
-                (good + '{"key":"x"}', 'line 1501: the member "value" is missing'),
+                (good + '{"key":"x","vaule":"v"}', 'line 1501: unknown field "vaule"'),
+                (good + '{"key":"x"}', 'line 1501: the field "value" is missing'),
                 (good + '{"key":"x","value_base64":"*"}', "line 1501: \"value_base64\" is not"),
                 (good + '{"key":"x","value":"v","ttl":0}', 'line 1501: "ttl" must be'),
                 (good + '{"key":"x","value":"\\ud800"}', "line 1501: a string has half"),
@@ -168,7 +168,7 @@ class Formats(Transfer):
                 ("A=“x”\n", "line 1: the value begins with"),
                 ("A=1\nB=café\n".encode("latin-1"), "line 2: it is not UTF-8"),
                 ("A=1\nB=2".encode("utf-16")[:-1], "line 2: it is not UTF-8"),
-                ('[{"name":"a","text":"true"}]', 'lack the members "key" and "value"'),
+                ('[{"name":"a","text":"true"}]', 'lack the fields "key" and "value"'),
                 ('{"header":{"raft_term":1},"kvs":[{"key":"YQ=="}]}', "--keys-only")):
             with self.subTest(saying=saying):
                 self.refused(given, "--prefix", "bad/", saying=saying)
@@ -406,7 +406,7 @@ class Failures(Transfer):
         export = self.kvctl("export", "e/", *Intercepting(self, "cursor", kill_and_change).flags)
         values = [json.loads(line)["value"] for line in export.splitlines()]
         self.assertEqual(values, ["new", *["v"] * 298, "new"])
-        self.assertIn("beginning again", self.said)
+        self.assertIn("the export starts again", self.said)
 
     def test_an_import_outlasts_the_leader(self):
         leader = self.cluster.leader()

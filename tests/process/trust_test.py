@@ -160,7 +160,7 @@ class Authorities(unittest.TestCase):
         self.node.trust("east.pem", "east.crl", "other.pem")
         status = self.node.kvctl("status", "--output", "json")
         self.assertEqual(status.returncode, 1)
-        self.assertIn("none of the authority /CN=other", json.loads(status.stdout)["problems"][0])
+        self.assertIn("none from the CA /CN=other", json.loads(status.stdout)["problems"][0])
         wait_until(lambda: "/CN=other" in self.node.log_text(), 10, "the log names it too")
         self.node.trust("root.pem", "east.pem", "east.crl", "other.pem", revoke("o.crl", "other"))
         self.assertEqual(self.node.kvctl("status").returncode, 0)
@@ -270,7 +270,7 @@ class Renewals(unittest.TestCase):
             for stem, says in (("pki/server-only", "lacks clientAuth"),
                                ("ours/node2", "is for another node than node 1"),
                                ("ours/wrong-host", "does not name this node's host 127.0.0.1"),
-                               ("foreign/node1", "no valid authority of")):
+                               ("foreign/node1", "no valid CA in")):
                 one.use(stem)
                 one.kill(signal.SIGHUP)
                 one.await_line(says)

@@ -331,7 +331,7 @@ std::optional<Trouble> Session::run_once(const Phase& phase, const std::string& 
   run.bottleneck = find_bottleneck(watched.spans, run.tally, phase.rate, use);
   if (!use.in_process && use.share >= kClientLimit) {
     say("warning: the load generator used " + fixed(100 * use.share, 0) +
-        " % of its thread's time on a processor: it may be the limit; see --threads");
+        " % of a CPU core in its thread: it may be the limit; see --threads");
   }
   if (!result.lost.empty()) return Trouble{kUnreachable, result.lost};
   if (interrupted_) return Trouble{kFailed, kInterrupted};

@@ -130,7 +130,8 @@ int backup_to_stream(const Context& context, int file, const std::string& name) 
   if (!trouble.empty()) return fail(kRefused, trouble);
   if (error) return download_failed(*error);
   if (!*checked)
-    return fail(kRefused, "the backup is not whole, try again: " + checked->error().message());
+    return fail(kRefused,
+                "the backup is incomplete or damaged, try again: " + checked->error().message());
   return print_summary(context, name, **checked, true);
 }
 
@@ -170,7 +171,8 @@ int backup_to_file(const Context& context, const std::string& path) {
   const auto summary = opened ? check_backup(*opened, nullptr) : opened.error();
   if (!summary) {
     ::unlink(part.c_str());
-    return fail(kRefused, "the backup is not whole, try again: " + summary.error().message());
+    return fail(kRefused,
+                "the backup is incomplete or damaged, try again: " + summary.error().message());
   }
   const auto slash = path.rfind('/');
   const std::string dir = slash == std::string::npos ? "." : path.substr(0, slash + 1);

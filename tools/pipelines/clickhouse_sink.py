@@ -111,7 +111,7 @@ def check_gap(table: Table, message: dict[str, Any], accepted_after: int | None)
 def copy(nats: JetStream, stream: str, table: Table, accept_gap_after: int | None) -> None:
     passed = table.last_sequence()
     if nats.request(f"$JS.API.STREAM.INFO.{stream}")["state"]["last_seq"] < passed:
-        sys.exit("error: the table is ahead of the stream, which was made anew or has lost its "
+        sys.exit("error: the table is ahead of the stream, which was recreated or has lost its "
                  "end; name a new --table")
     for batch in batches(nats, stream, passed):
         for sequence, message in batch:

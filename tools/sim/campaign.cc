@@ -108,7 +108,7 @@ class Campaign {
     const double cpu = std::max(1e-3, seconds_of(used.ru_utime) + seconds_of(used.ru_stime));
     std::printf("%.0f virtual seconds in %.1f: %.0f times real time\n", virtual_seconds_, seconds(),
                 virtual_seconds_ / std::max(1e-3, seconds()));
-    std::printf("per second of processor time: %.1f seeds, %.0f virtual seconds, %.0f events\n",
+    std::printf("per second of CPU time: %.1f seeds, %.0f virtual seconds, %.0f events\n",
                 static_cast<double>(done_) / cpu, virtual_seconds_ / cpu,
                 static_cast<double>(events_) / cpu);
     std::printf("all traces together: %016llx\n", static_cast<unsigned long long>(traces_));

@@ -140,7 +140,7 @@ Outcome Processes::wait() {
   if (WIFSIGNALED(status)) {
     const int signal = WTERMSIG(status);
     const bool slow = signal == SIGXCPU || signal == SIGKILL;
-    outcome.failure = slow ? "HANG: it used up its processor time"
+    outcome.failure = slow ? "HANG: it used up its CPU time"
                            : "CRASH: it died of signal " + std::to_string(signal);
   }
   return outcome;

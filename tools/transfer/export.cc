@@ -36,8 +36,8 @@ class Exporter {
     } catch (const RequestFailure& failure) {
       if (failure.code() != "compacted" && failure.code() != "upgrade_pending") throw;
     }
-    say("warning: below feature level 5, each partition is read at a moment of its own. Finish the "
-        "upgrade, or turn on history with `kvctl history 10m`");
+    say("warning: below feature level 5, each partition is read from a separate snapshot. Finish "
+        "the upgrade, or turn on history with `kvctl history 10m`");
     return until_whole(query_, false);
   }
 
@@ -47,9 +47,10 @@ class Exporter {
       if (auto whole = read_once(query, count_down_ttls)) return std::move(*whole);
       if (attempt == kExportAttemptsMax)
         throw Failure(
-            "the nodes keep losing the moment of the list. Run it again when they are stable, or "
+            "the nodes keep losing the snapshot of the list. Run it again when they are stable, or "
             "turn on history and give --at");
-      say("the nodes have lost the moment of the list, as after a restart; beginning again");
+      say("the nodes have lost the snapshot of the list, as after a restart; the export starts "
+          "again");
     }
   }
 
@@ -84,7 +85,7 @@ class Exporter {
           "give --allow-partial");
     if (!std::exchange(told_of_filter_, true))
       say("warning: keys that you may not read are left out, and the parts between them are read "
-          "at moments of their own");
+          "from separate snapshots");
   }
 
   /// A read at a revision shows the whole ttl of a put. Only the present knows what is left of it.

@@ -106,7 +106,7 @@ Format format_of_list(JsonInput& json) {
     return Format::kNestedJson;
   if (!first.whole) return Format::kConsul;
   throw BadInput(
-      "it is a JSON list, but its objects lack the members \"key\" and \"value\". Rename theirs, "
+      "it is a JSON list, but its objects lack the fields \"key\" and \"value\". Rename theirs, "
       "as with `jq 'map({key: .Name, value: .Value})'`");
 }
 

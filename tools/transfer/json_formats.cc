@@ -69,12 +69,12 @@ class RecordMembers {
   }
   void skip_one_of(const std::string& name, std::initializer_list<std::string_view> names,
                    const char* otherwise) {
-    if (!is_one_of(name, names)) json_.fail("unknown member " + in_quotes(name) + "; " + otherwise);
+    if (!is_one_of(name, names)) json_.fail("unknown field " + in_quotes(name) + "; " + otherwise);
     json_.any_value();
   }
   [[nodiscard]] bool has_value() const { return has_value_; }
   void give_to(const RecordSink& sink) {
-    if (!has_key_) throw BadInput(record.line, "the member \"key\" is missing");
+    if (!has_key_) throw BadInput(record.line, "the field \"key\" is missing");
     sink(std::move(record));
   }
 
@@ -123,10 +123,9 @@ void read_list_of_pairs(JsonInput& json, const RecordSink& sink, SourceReport& r
   json.array([&] {
     RecordMembers members(json);
     read_export_members(json, members,
-                        "an element has key, value, ttl and lease. Drop other members with "
+                        "an element has key, value, ttl and lease. Drop other fields with "
                         "`jq 'map({key, value})'`");
-    if (!members.has_value())
-      throw BadInput(members.record.line, "the member \"value\" is missing");
+    if (!members.has_value()) throw BadInput(members.record.line, "the field \"value\" is missing");
     all_are_base64 = all_are_base64 && http::decode_padded_base64(members.record.value);
     any_is_padded = any_is_padded || members.record.value.ends_with('=');
     members.give_to(sink);
@@ -194,7 +193,7 @@ class EtcdReader {
   void read_dump_member(const std::string& name) {
     if (name == "kvs") return json_.array([this] { read(); });
     if (!is_one_of(name, {"header", "more", "count"}))
-      json_.fail("unknown member " + in_quotes(name) + "; etcdctl get -w json does not write it");
+      json_.fail("unknown field " + in_quotes(name) + "; etcdctl get -w json does not write it");
     const std::string value = json_.any_value();
     if (name == "more" && value == "true") more_ = true;
     if (name == "count") count_ += parse_number(value).value_or(0);
@@ -221,7 +220,7 @@ void read_json_lines(TextInput& text, const RecordSink& sink) {
       throw BadInput(line, std::string("the record that begins here fails in ") + mistake.what());
     }
     if (!members.has_value())
-      throw BadInput(line, "the member \"value\" is missing. For nested JSON give --format json");
+      throw BadInput(line, "the field \"value\" is missing. For nested JSON give --format json");
     members.give_to(sink);
   }
 }
@@ -247,7 +246,7 @@ void read_scan(TextInput& text, const RecordSink& sink, SourceReport& report) {
     if (takes_null(json)) return;
     if (name == "items") return json.array(read_item);
     if (!is_one_of(name, {"next", "revision", "filtered"}))
-      json.fail("unknown member " + in_quotes(name) + "; for nested JSON give --format json");
+      json.fail("unknown field " + in_quotes(name) + "; for nested JSON give --format json");
     if (json.any_value() != "false" && name != "revision") report.incomplete = true;
   });
   json.expect_end();

@@ -74,7 +74,7 @@ function ttlWarning(differences) {
 async function plan(range, typed, signal) {
   const past = await readAll(range, momentOf(typed), signal).catch((/** @type {unknown} */ e) => {
     if (codeOf(e) !== "compacted") throw e;
-    throw new Error("the history does not go back so far: choose a later moment. " +
+    throw new Error("the history does not go back so far: choose a later time. " +
       "`kvctl history` shows and sets how much is kept");
   });
   const present = await readAll(range, {}, signal);

@@ -86,7 +86,7 @@ class JsonDecoder {
     std::size_t members = 0;
     in_.object([&](std::string_view name) {
       // The reader compares each name with all before it.
-      if (++members > kMembersMax) return over_limit("an object has too many members");
+      if (++members > kMembersMax) return over_limit("an object has too many fields");
       const auto row = std::ranges::find_if(
           type.fields, [&](const Field& each) { return names_field(name, each.name); });
       if (row == type.fields.end()) return skip();

@@ -109,7 +109,7 @@ Decision Founding::from_record(std::uint64_t node, const net::FoundingRecord& re
   if (!valid_founding_record(record)) {
     return {.kind = Decision::Kind::kMismatch,
             .record = {},
-            .why = named(node) + " shows a founding record that contradicts itself"};
+            .why = named(node) + " shows a bootstrap record that contradicts itself"};
   }
   const net::Founder* me = find_founder(record, node_);
   if (me == nullptr) {
@@ -150,8 +150,8 @@ Decision Founding::found_or_wait() const {
     const bool gone = !missing.empty();
     return {.kind = Decision::Kind::kWait,
             .record = {},
-            .why = (gone ? "waiting for the other founders: node "
-                         : "waiting for other founders to see all of them: node ") +
+            .why = (gone ? "waiting for the other initial members: node "
+                         : "waiting for the initial members to reach each other: node ") +
                    (gone ? missing : unsure)};
   }
   record.cluster_id = compute_cluster_id(record);

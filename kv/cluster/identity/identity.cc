@@ -340,7 +340,7 @@ Result<void> Identity::write_again() {
 
 Result<void> Identity::record_founding(const net::FoundingRecord& record) {
   if (!valid_founding_record(record)) {
-    return Error(Errc::kBadRequest, "not a valid founding record");
+    return Error(Errc::kBadRequest, "the bootstrap record is not valid");
   }
   if (founded()) {
     if (record == founding_) return {};

@@ -20,7 +20,7 @@ constexpr std::uint64_t kNewClusterBytesMax = 64ull << 20;
 constexpr const char* kNoMajority = "their groups have no majority";
 constexpr const char* kNoSpareNode = "there is no spare node";
 constexpr const char* kNoSpareInZone = "every spare node would put too many replicas into one zone";
-constexpr const char* kNoSpareRoom = "the disks of the spare nodes lack room";
+constexpr const char* kNoSpareRoom = "the spare nodes have too little free space";
 constexpr const char* kStillMoving = "other replicas are still moving";
 
 bool has(const Voters& voters, raft::NodeId member) {
@@ -247,7 +247,7 @@ class Planner {
     Prospect prospect{node.id, kReturning, {}, outlook_.probation(node.id)};
     if (!may_begin(prospect)) return prospect;
     plan_.next = with_share_back(node);
-    if (!plan_.next) prospect.reason = "a disk lacks room";
+    if (!plan_.next) prospect.reason = "a disk has too little free space";
     return prospect;
   }
 

@@ -312,8 +312,9 @@ bool NodeStorage::has_room(raft::GroupId group, std::uint64_t bytes) {
     return true;
   }
   if (lack_room_.insert(group).second)
-    runtime_.log(LogLine::Level::kError, "the disk has no room for a snapshot of " +
-                                             map_.group_name(group) + ": it comes once there is");
+    runtime_.log(LogLine::Level::kError, "the disk has too little free space for a snapshot of " +
+                                             map_.group_name(group) +
+                                             ": the snapshot is sent once there is enough");
   return false;
 }
 

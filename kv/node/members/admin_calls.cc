@@ -55,7 +55,7 @@ void AdminCalls::ask(RequestKind kind, raft::GroupId group, const Asked& asked, 
                      Callback<typename Asked::Reply> done) {
   if (auto refused = refuse_changes(life_, membership_)) return done(std::move(*refused));
   if (size() >= kCallsMax)
-    return done(Error(Errc::kOverloaded, "too many changes of the cluster are under way"));
+    return done(Error(Errc::kOverloaded, "too many changes of the cluster are in progress"));
   Result<std::string> body = AdminCodec<Asked>::encode(asked, levels_.peer_form());
   // A node without replicas sees no level in force, and a new one may not have seen it yet.
   if (!body && levels_.others_may_span())

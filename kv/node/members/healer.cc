@@ -32,11 +32,11 @@ std::string prospect_text(const Prospect& prospect) {
   switch (prospect.state) {
     case kOff:
     case kBlocked:
-      return "the replicas of " + who + " are not made anew" + why;
+      return "the replicas of " + who + " are not rebuilt" + why;
     case kWaiting:
-      return "the replicas of " + who + " will be made anew on other members" + when + why;
+      return "the replicas of " + who + " will be rebuilt on other members" + when + why;
     case kMoving:
-      return "the replicas of " + who + " are being made anew on other members";
+      return "the replicas of " + who + " are being rebuilt on other members";
     case kVacated:
       return "other members hold the replicas of " + who + " until it returns";
     case kReturning:

@@ -45,7 +45,7 @@ void Joining::try_founding() {
     case Kind::kWait:
       return;
     case Kind::kMismatch:
-      runtime_.log(LogLine::Level::kError, "the cluster is not founded: " + decision.why);
+      runtime_.log(LogLine::Level::kError, "the cluster cannot be bootstrapped: " + decision.why);
       return;
     case Kind::kWiped:
       rejoin_ = true;
@@ -95,9 +95,10 @@ void Joining::join_by(const ClusterRecord& record) {
   // Once the number has changed, nodes may have been set up with any of its values.
   const std::uint32_t asked = runtime_.options().partitions;
   if (asked != 0 && asked != target_.partitions && !record.resharding.map) {
-    runtime_.log(LogLine::Level::kError, "it does not join: the cluster was founded with " +
-                                             count_text(target_.partitions, "partition") +
-                                             ", and this node asks for another number");
+    runtime_.log(LogLine::Level::kError,
+                 "this node does not join: the cluster was bootstrapped with " +
+                     count_text(target_.partitions, "partition") +
+                     ", and this node asks for another number");
     return;
   }
   const ClusterNode* me = record.node(runtime_.self());
@@ -148,12 +149,12 @@ std::string Joining::reason() const {
   bool listed = false;
   for (const Member& m : options.cluster) listed = listed || m.id == runtime_.self();
   if (!listed) return "not a member yet: " + add;
-  const std::string unfounded = "the cluster is not founded yet: ";
+  const std::string unfounded = "the cluster is not bootstrapped yet: ";
   const std::string missing = unreached_text(links_.statuses());
   if (missing.empty())
     return unfounded +
            (founding_ && !founding_under_way_ ? founding_->decide().why : "it is being recorded");
-  return unfounded + "not every founder was reached: " + missing +
+  return unfounded + "not every initial member was reached: " + missing +
          "; if the cluster exists already, this node is not a member yet: " + add;
 }
 
@@ -213,14 +214,14 @@ void Joining::founded(const Result<void>& recorded) {
   Result<void> opened = recorded ? events_.open_data() : recorded;
   if (!opened) {
     const std::string what =
-        "the founded cluster's data could not be opened: " + opened.error().message();
+        "the new cluster's data could not be opened: " + opened.error().message();
     if (opened.error().code == Errc::kDiskFull && runtime_.seams().reopen)
       return life_.await_room(what);
     opened.error().code == Errc::kInternal ? life_.fail(what) : life_.mark_faulted(what);
     return;
   }
   runtime_.log(LogLine::Level::kInfo,
-               (target_.cluster_id != 0 ? std::string("joined: ") : std::string("founded: ")) +
+               (target_.cluster_id != 0 ? std::string("joined: ") : std::string("bootstrapped: ")) +
                    count_text(membership_.record().partition_map().serving(), "partition") +
                    " on " + count_text(membership_.record().nodes.size(), "node"));
   target_ = {};

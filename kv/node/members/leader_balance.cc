@@ -223,10 +223,11 @@ void LeaderBalance::hand_leaders_over() {
     const std::uint64_t choice = spreads ? group : runtime_.random();
     last = runtime_.now();
     if (is_unfit_ && !draining_)
-      runtime_.log(LogLine::Level::kWarning,
-                   own_.handicap == Handicap::kNone
-                       ? "hands its partitions over, because other nodes' disks sync much faster"
-                       : "hands its partitions over, because other nodes' disks have more room");
+      runtime_.log(
+          LogLine::Level::kWarning,
+          own_.handicap == Handicap::kNone
+              ? "hands its partitions over, because other nodes' disks sync much faster"
+              : "hands its partitions over, because other nodes' disks have more free space");
     (void)r->transfer(ready[choice % ready.size()]);
   }
   driver_.schedule_ready();

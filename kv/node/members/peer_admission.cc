@@ -255,7 +255,7 @@ std::optional<NodeWarning> PeerAdmission::unused_list_warning() const {
   if (strangers.empty()) return std::nullopt;
   const bool is_alone = membership_.record().nodes.size() == 1;
   return NodeWarning{
-      "--cluster is not in effect, because this directory has founded a cluster alone" +
+      "--cluster is not in effect, because this directory has bootstrapped a cluster alone" +
           std::string(is_alone ? " and holds its only copy" : "") + ": run kvctl member add" +
           strangers + ", or take them off the list",
       is_alone};

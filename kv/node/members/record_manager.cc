@@ -104,7 +104,7 @@ void RecordManager::propose(const ClusterRecord& next, Callback<std::uint64_t> d
     return;
   }
   if (proposing_) {
-    Error busy(Errc::kChangeUnderWay, "another change of the cluster record is under way");
+    Error busy(Errc::kChangeUnderWay, "another change of the cluster record is in progress");
     busy.retry_after_ms = 200;
     done(std::move(busy));
     return;
@@ -126,7 +126,7 @@ void RecordManager::propose(const ClusterRecord& next, Callback<std::uint64_t> d
         done(Error(Errc::kNoLeader, "leadership of the metadata group was lost"));
         return;
       case ProposeResult::Kind::kOverloaded:
-        done(Error(Errc::kOverloaded, "too many writes are under way in the metadata group"));
+        done(Error(Errc::kOverloaded, "too many writes are in flight in the metadata group"));
         return;
       case ProposeResult::Kind::kUnknown:
         done(Error(Errc::kOutcomeUnknown, "look at the cluster before repeating it",

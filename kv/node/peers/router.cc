@@ -96,7 +96,7 @@ bool Router::propose_here(raft::GroupId group, const std::string& command, Micro
         done(Error(Errc::kNoLeader), membership_.self());
         return;
       case ProposeResult::Kind::kOverloaded:
-        done(Error(Errc::kOverloaded, "too many writes are under way in this partition"),
+        done(Error(Errc::kOverloaded, "too many writes are in flight in this partition"),
              membership_.self());
         return;
       case ProposeResult::Kind::kUnknown:

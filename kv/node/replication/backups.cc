@@ -18,7 +18,7 @@ constexpr Micros kChunkWithin = std::chrono::seconds{20};
 constexpr Micros kStandstill = std::chrono::seconds{60};  // holds disk space for nobody
 
 Error gone() {
-  return Error(Errc::kTimeout, "the backup is not under way any more: begin anew");
+  return Error(Errc::kTimeout, "the backup is no longer running: start it again");
 }
 
 Error no_replica(std::uint32_t partition) {
@@ -78,7 +78,7 @@ void PartitionStream::read(const std::shared_ptr<PartitionStream>& self,
 
 Result<std::uint64_t> Backups::begin(const net::FoundingRecord& cluster, std::uint64_t wall_ms) {
   if (jobs_.size() >= kJobsMax) {
-    Error e(Errc::kOverloaded, "two backups are under way on this node");
+    Error e(Errc::kOverloaded, "two backups are already running on this node");
     e.retry_after_ms = 5'000;
     return e;
   }

@@ -104,7 +104,7 @@ Compaction::Needs Upkeep::compaction_needs() {
   needs.refusal = [this]() -> std::optional<Error> {
     if (auto refused = refuse_changes(life_, membership_)) return refused;
     if (!disk_.low() || disk_.lets_merge()) return std::nullopt;
-    return Error(Errc::kDiskFull, "the disk has no room to merge tables: free some space first");
+    return Error(Errc::kDiskFull, "the disk is too full to merge tables: free some space first");
   };
   needs.flush = [this](std::function<void(bool)> done) { storage_.flush_engine(std::move(done)); };
   needs.step = [this](const std::string& from, Callback<CompactionStep> done) {

@@ -50,7 +50,8 @@ std::string advice_for_quorum(const std::vector<HealthFacts::Peer>& peers) {
 
 std::string advice_for_missing(NodeNumber node, bool founded) {
   if (!founded)
-    return "start it, or correct its address in --cluster: a new cluster needs every founder";
+    return "start it, or correct its address in --cluster: a new cluster needs all its initial "
+           "members";
   return "start it, or if it is lost for good: kvctl member replace " + std::to_string(node) +
          " NEW-ID=HOST:PORT";
 }

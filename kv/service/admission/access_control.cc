@@ -90,7 +90,7 @@ void AccessControl::add_metrics(Samples& out) const {
                 counted.by_status[static_cast<std::size_t>(status)],
                 label("reason", std::string(reason)));
   out.counter("cairn_access_judged_again_total",
-              "requests judged again because rights changed while they were under way",
+              "requests checked again because rights changed while they were in flight",
               counted.judged_again);
 }
 

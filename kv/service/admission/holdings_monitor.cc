@@ -167,7 +167,7 @@ void HoldingsMonitor::log_users() {
   }
   for (const auto& [user, words] : std::exchange(near_limit_, std::move(still_near)))
     runtime_.write({LogLine::Level::kInfo,
-                    "user " + name_of(user) + " has room for " + words + " again",
+                    "user " + name_of(user) + " is below its limit of " + words + " again",
                     "user_below_limit"});
 }
 
@@ -179,8 +179,8 @@ void HoldingsMonitor::log_rooms() {
     if (told)
       runtime_.write({LogLine::Level::kWarning, room.warning(), "room_nearly_full"});
     else
-      runtime_.write(
-          {LogLine::Level::kInfo, "there is room for " + room.words + " again", "room_available"});
+      runtime_.write({LogLine::Level::kInfo, "there is capacity for " + room.words + " again",
+                      "room_available"});
   }
 }
 
@@ -212,12 +212,14 @@ void HoldingsMonitor::add_metrics(Samples& out) const {
     out.gauge("cairn_holdings", "what clients make this node keep besides items, by kind",
               static_cast<double>(room.held), label("kind", room.name));
   for (const Room& room : all)
-    out.gauge("cairn_holdings_used_ratio", "the used share of the fullest room of each kind",
-              room.fullness, label("kind", room.name));
+    out.gauge("cairn_holdings_used_ratio",
+              "the highest share of a capacity that is in use, for each kind", room.fullness,
+              label("kind", room.name));
   for (const Room& room : all)
     for (const auto& [bound, count] : room.refused)
-      out.counter("cairn_holdings_refused_total", "requests refused for want of room, by bound",
-                  count, label("kind", room.name) + label("bound", bound));
+      out.counter("cairn_holdings_refused_total",
+                  "requests refused because a capacity was used up, by limit", count,
+                  label("kind", room.name) + label("bound", bound));
 }
 
 }  // namespace cairn::kv

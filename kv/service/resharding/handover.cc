@@ -179,8 +179,8 @@ void Handover::check_room() {
     auto answered = while_running([this, round, node = node](bool has_room) {
       if (!has_room)
         round->obstacle = "the disk of node " + std::to_string(node) +
-                          " lacks room for the keys of partition " + std::to_string(move_.to) +
-                          ": free some space there";
+                          " has too little free space for the keys of partition " +
+                          std::to_string(move_.to) + ": free some space there";
       if (--round->unanswered > 0) return;
       obstacle_ = round->obstacle;
       room_until_ = copied_bytes_ + kRoomCheckedEvery;

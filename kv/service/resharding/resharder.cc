@@ -172,7 +172,7 @@ Result<std::string> Resharder::serve_room(std::string_view body) {
   const auto asked = decode_peer_message<RoomRequest>(body);
   if (!asked) return asked.error();
   if (needs_.has_room_here(asked->bytes)) return std::string();
-  return no_disk_space("the disk lacks room for the keys");
+  return no_disk_space("the disk has too little free space for the keys");
 }
 
 void Resharder::add_metrics(Samples& out) const {

@@ -231,10 +231,9 @@ void ClosedRevisions::send_close(raft::GroupId group) {
   if (cannot_write(needs_.replicas.find(group)))
     return close_ended(
         group, revision,
-        no_disk_space(
-            needs_.routes.map().group_name(group) +
-            " can write no log entry, so it cannot be read at one moment with the others; "
-            "free or repair its disk, or list with eventual consistency"));
+        no_disk_space(needs_.routes.map().group_name(group) +
+                      " can write no log entry, so it cannot be read in one snapshot with the "
+                      "others; free or repair its disk, or list with eventual consistency"));
   if (!needs_.life.works())
     return close_ended(group, revision, Error(Errc::kShuttingDown, "this node serves no more"));
   ++closing_entries_;

@@ -60,7 +60,7 @@ void Commits::submit(Command&& command, Micros deadline, Callback<Answer> done) 
   const std::size_t bytes = coordinated_bytes(command);
   if (running_ >= kCoordinatorsMax || bytes_ > kCoordinatedBytesMax) {
     ++refused_;
-    return done(overloaded("too many transactions across partitions are under way at this node"));
+    return done(overloaded("too many transactions across partitions are in flight on this node"));
   }
   ++running_;
   bytes_ += bytes;

@@ -139,7 +139,7 @@ void Writes::propose_for_peer(NodeNumber from, std::uint64_t id, const WriteRequ
                                                                        : node_of(result.leader));
             break;
           case ProposeResult::Kind::kOverloaded:
-            answer = Refusal{Error(Errc::kOverloaded, "too many writes are under way"), 0};
+            answer = Refusal{Error(Errc::kOverloaded, "too many writes are in flight"), 0};
             break;
           case ProposeResult::Kind::kUnknown:
             answer = Refusal{Error(Errc::kOutcomeUnknown, {}, Committed::kUnknown), 0};
@@ -161,7 +161,7 @@ void Writes::not_proposed(raft::GroupId group, Micros deadline, const ProposeRes
                           const Callback<Answer>& done) {
   if (result.kind == ProposeResult::Kind::kOverloaded) {
     ++refused_.proposals;
-    done(overloaded("too many writes are under way in this partition"));
+    done(overloaded("too many writes are in flight in this partition"));
     return;
   }
   auto again = decode_command(result.command);

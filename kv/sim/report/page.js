@@ -89,7 +89,7 @@ function aboutMessage(m) {
     () => "I hear you." + (a ? `\nread round ${a}: yes, you lead.` : ""),
     () => "what is the newest committed index? A client reads here.",
     () => a ? `read at ${a}` : "I cannot say yet.", () => "take over: campaign at once.", () => "" ][kind]();
-  const end = ended < 0 ? "still under way at the end" : delivered ? `arrives after ${time(ended - at)}` : "lost with its connection";
+  const end = ended < 0 ? "still in flight at the end" : delivered ? `arrives after ${time(ended - at)}` : "lost with its connection";
   return `<b>${KINDS[kind][0]}</b>, node ${from} → ${to}, term ${term}\n${says}\n<i>${time(at)}, ${end}</i>`;
 }
 function aboutPart(node, p) {

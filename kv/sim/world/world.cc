@@ -132,8 +132,8 @@ void World::not_opened_anew(NodeId id, const Error& error) {
   const bool disk =
       error.code == Errc::kDiskFull || error.code == Errc::kIo || error.code == Errc::kCorrupt;
   if (disk && members_.at(id).failure_allowed)
-    return tell(NodeEvent::Kind::kCrashed, id, "could not be opened anew");
-  fail("node " + std::to_string(id) + " is not opened anew: " + error.message());
+    return tell(NodeEvent::Kind::kCrashed, id, "could not be reopened");
+  fail("node " + std::to_string(id) + " is not reopened: " + error.message());
 }
 
 World::~World() {

@@ -77,7 +77,7 @@ TEST_F(HoldingsTest, OneUser_GetsNineTenthsOfTheKeys_AndOthersTheRest) {
   EXPECT_EQ(fill_keys(kAnn), 90);
   EXPECT_EQ(refusal_.error, Errc::kOverloaded);
   EXPECT_EQ(refusal_.member, "idempotency_keys/share");
-  EXPECT_NE(refusal_of(refusal_).detail.find("kept for other users"), std::string::npos);
+  EXPECT_NE(refusal_of(refusal_).detail.find("reserved for other users"), std::string::npos);
   EXPECT_EQ(fill_keys(kBob), 9);
   EXPECT_EQ(fill_keys(0), 1);
   EXPECT_EQ(refusal_.member, "idempotency_keys/partition");

@@ -57,7 +57,7 @@ TEST_F(Unfounded, JoiningWaitsForEveryFounder) {
   add_node();
   add_node();
   EXPECT_TRUE(node(1).life.joining());
-  EXPECT_NE(node(1).joining.reason().find("not every founder"), std::string::npos);
+  EXPECT_NE(node(1).joining.reason().find("not every initial member"), std::string::npos);
   add_node();
   for (const auto& one : nodes) EXPECT_TRUE(one->parts->life.running());
   EXPECT_EQ(node(1).membership.record(), node(3).membership.record());

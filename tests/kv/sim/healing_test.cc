@@ -75,7 +75,7 @@ TEST(SimHealing, FiveNodesLoseTwo_GoOnServing_AndTakeThemBack) {
     const std::string name = "node " + std::to_string(lost);
     story.world.crash(lost, CrashKind::kProcess);
     story.world.run_for(seconds{5});
-    CAIRN_EXPECT_SAYS(story.findings_at(1), name + " will be made anew on other members in 6 s");
+    CAIRN_EXPECT_SAYS(story.findings_at(1), name + " will be rebuilt on other members in 6 s");
     EXPECT_FALSE(story.world.run_until([&] { return !story.world.all_ready(); }, seconds{15}))
         << "a balancer would drop the nodes that take replicas: " << story.reasons();
     CAIRN_EXPECT_SAYS(story.findings_at(1), "other members hold the replicas of " + name);
@@ -85,7 +85,7 @@ TEST(SimHealing, FiveNodesLoseTwo_GoOnServing_AndTakeThemBack) {
   story.world.crash(3, CrashKind::kProcess);
   story.world.run_for(seconds{15});
   story.expect_all(1, 40);
-  CAIRN_EXPECT_SAYS(story.findings_at(1), "node 3 are not made anew: there is no spare node");
+  CAIRN_EXPECT_SAYS(story.findings_at(1), "node 3 are not rebuilt: there is no spare node");
 
   ASSERT_TRUE(story.up());
   CAIRN_EXPECT_SAYS(story.findings_at(1), "node 5 has returned, and gets its share");
@@ -113,7 +113,7 @@ TEST(SimHealing, TheSettingIsLive) {
   ASSERT_TRUE(story.up());
   story.world.crash(4, CrashKind::kProcess);
   story.world.run_for(seconds{15});
-  CAIRN_EXPECT_SAYS(story.findings_at(1), "are not made anew: replace_after is off");
+  CAIRN_EXPECT_SAYS(story.findings_at(1), "are not rebuilt: replace_after is off");
   for (NodeId node = 1; node <= 3; ++node)
     story.world.node(node).reconfigure([](Options& o) { o.replace_after = seconds{10}; });
   story.world.run_for(seconds{4});
@@ -246,7 +246,7 @@ TEST(SimUpkeep, ASplitWithoutRoom_SaysSo_AndLeavesTheDiskToClients) {
     ASSERT_TRUE(story.put(1, "probe", "1"));
     story.world.run_for(milliseconds{100});
   }
-  CAIRN_EXPECT_SAYS(story.findings_at(1), "it waits: the disk of node 1 lacks room");
+  CAIRN_EXPECT_SAYS(story.findings_at(1), "it waits: the disk of node 1 has too little free space");
   story.world.set_disk_size(1, 200 * kMiB);
   EXPECT_TRUE(story.has_partitions(1, 2));
 }

@@ -127,7 +127,7 @@ std::string saturated(const std::vector<Span>& spans, const Bottleneck& found,
                       const ClientUse& client) {
   if (!client.in_process && client.share >= kClientLimit)
     return "the load generator: " + percent(client.share) +
-           " of its thread's time on a processor; give it --threads or a machine";
+           " of a CPU core in its thread; give it --threads or a machine";
   if (!found.stages.empty() && found.stages.front().share >= kBusy) {
     const StageUse& top = found.stages.front();
     return std::string(about(top.stage)) + " of " + top.node + ": busy " + percent(top.share) +

@@ -125,7 +125,7 @@ TEST_F(Founding_Story, OneIsMissing_TheyWaitForIt) {
   meet(1, 2);
   const auto waiting = decision(1);
   EXPECT_EQ(waiting.kind, Kind::kWait);
-  EXPECT_EQ(waiting.why, "waiting for the other founders: node 3");
+  EXPECT_EQ(waiting.why, "waiting for the other initial members: node 3");
   EXPECT_EQ(kind(2), Kind::kWait);
 }
 
@@ -134,10 +134,10 @@ TEST_F(Founding_Story, OneGoesDownBeforeAllMet_TheyWaitForIt) {
   meet(1, 2);
   nodes_[1].founding->lost(2);
   meet(1, 3);
-  EXPECT_EQ(decision(1).why, "waiting for the other founders: node 2");
+  EXPECT_EQ(decision(1).why, "waiting for the other initial members: node 2");
   meet(2, 3);
   meet(1, 2);
-  EXPECT_EQ(decision(1).why, "waiting for other founders to see all of them: node 2, 3");
+  EXPECT_EQ(decision(1).why, "waiting for the initial members to reach each other: node 2, 3");
   talk();
   EXPECT_EQ(kind(1), Kind::kFound);
 }
@@ -224,7 +224,7 @@ TEST_F(Founding_Story, LostWhileOneHasFounded_NoSecondRecord) {
   meet(2, 3);
   talk();
   EXPECT_EQ(kind(2), Kind::kWait);
-  EXPECT_EQ(decision(3).why, "waiting for other founders to see all of them: node 1, 2");
+  EXPECT_EQ(decision(3).why, "waiting for the initial members to reach each other: node 1, 2");
   meet(1, 3);
   EXPECT_EQ(kind(3), Kind::kAdopt);
   meet(1, 2);

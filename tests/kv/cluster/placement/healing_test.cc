@@ -176,7 +176,7 @@ TEST(Healing, ADiskWithoutRoom_GetsNothing) {
   const int on_first = cluster.held_by(1), on_dead = cluster.held_by(5);
   while (cluster.step()) continue;
   EXPECT_EQ(cluster.held_by(5), on_dead);
-  EXPECT_EQ(cluster.of(5).reason, "the disks of the spare nodes lack room");
+  EXPECT_EQ(cluster.of(5).reason, "the spare nodes have too little free space");
   for (const NodeNumber node : {2, 3, 4}) cluster.facts.nodes[node].room = 10ull << 30;
   ASSERT_TRUE(cluster.step());
   EXPECT_EQ(cluster.held_by(5), 0);

@@ -204,7 +204,7 @@ export class Cluster {
       return this.#retry(call);
     }
     if (!(await this.#slots.acquire(timeoutMs, request.signal))) {
-      throw finalError(call, new UnavailableError("too many calls are under way"));
+      throw finalError(call, new UnavailableError("too many calls are in flight"));
     }
     try {
       return await this.#retry(call);

@@ -49,7 +49,7 @@ async def _one_moment(cluster: Cluster, prefix: bytes, revision: int | None,
             except CairnError as error:
                 if error.code not in ("compacted", "upgrade_pending"):
                     raise
-            warnings.warn("below feature level 5, each partition is read at a moment of its own: "
+            warnings.warn("below feature level 5, each partition is read from a separate snapshot: "
                           "finish the upgrade, or turn on history", RuntimeWarning)
     return await _whole_list(cluster, prefix, revision, allow_partial)
 
@@ -71,7 +71,7 @@ async def _whole_list(cluster: Cluster, prefix: bytes, revision: int | None,
             items += page
         else:
             return items, listing.revision
-    raise UnavailableError("the nodes keep losing the moment of the list: try again later")
+    raise UnavailableError("the nodes keep losing the snapshot of the list: try again later")
 
 
 def _table(pa: Any, items: list[Item], wanted: Sequence[str] | None, revision: int) -> Any:

@@ -98,12 +98,12 @@ def _context_of(tls: Tls | bool | None) -> ssl.SSLContext | None:
     if not tls or tls is True or hasattr(tls, "wrap_bio"):  # asyncio takes True for the defaults.
         return cast(ssl.SSLContext | None, tls)
     if not isinstance(tls, (str, os.PathLike)):
-        raise TypeError("tls is an ssl.SSLContext, or the path of the authority's certificate")
+        raise TypeError("tls is an ssl.SSLContext, or the path of the CA's certificate")
     try:
         return ssl.create_default_context(cafile=os.fspath(tls))
     except OSError as cause:
         # The message does not repeat the path, which may be the text of a key.
-        raise ValueError(f"tls must name the authority's PEM file: {cause}") from None
+        raise ValueError(f"tls must name the CA's PEM file: {cause}") from None
 
 
 def _parameter(value: Any) -> str:
@@ -230,7 +230,7 @@ class Cluster:
             async with asyncio.timeout(timeout):
                 await slots.acquire()
         except TimeoutError:
-            raise self._final(call, UnavailableError("too many calls are under way")) from None
+            raise self._final(call, UnavailableError("too many calls are in flight")) from None
         try:
             return await self._retry(call)
         finally:
