@@ -430,7 +430,7 @@ std::optional<std::string> partitions_warning(std::size_t partitions, std::size_
   const std::size_t each = nodes == 0 ? 0 : partitions * std::min(replicas, nodes) / nodes;
   if (each <= kReplicasPerNodeMax) return std::nullopt;
   return std::to_string(partitions) + " partitions give each node " + std::to_string(each) +
-         " replicas, which costs memory and CPU time and gains nothing: " +
+         " replicas, which costs memory and processor time and gains nothing: " +
          std::to_string(2 * nodes) + " partitions use all nodes";
 }
 
