@@ -66,6 +66,8 @@ inline constexpr FeatureLevel kBackgroundSyncLevel = kSixthLevel;
 inline constexpr FeatureLevel kPrefixBoundsLevel = kSeventhLevel;
 /// A transaction may carry a result, which its idempotency key keeps.
 inline constexpr FeatureLevel kTxnResultLevel = kSeventhLevel;
+/// A database may keep large values in files beside its tables.
+inline constexpr FeatureLevel kValueFilesLevel = kSeventhLevel;
 
 /// The highest level that this build can apply.
 inline constexpr FeatureLevel kNewestLevel = kSeventhLevel;

@@ -5,6 +5,7 @@ cairn_library(kv_engine
   ../storage/cursor.cc
   ../storage/database.cc
   ../storage/database_compaction.cc
+  ../storage/database_values.cc
   ../storage/dead_ranges.cc
   ../storage/flusher.cc
   ../storage/gap_hints.cc
@@ -25,6 +26,10 @@ cairn_library(kv_engine
   ../storage/table_check.cc
   ../storage/table_cursor.cc
   ../storage/types.cc
+  ../storage/value_files.cc
+  ../storage/value_format.cc
+  ../storage/value_mover.cc
+  ../storage/value_reader.cc
   ../storage/write_buffer.cc
   applier.cc
   snapshot/backup_source.cc

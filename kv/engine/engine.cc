@@ -54,7 +54,9 @@ class EngineImpl final : public Engine {
     if (auto done = label_.check(options_, detail); !done) return done;
     if (auto done = load_groups(); !done) return done;
     if (auto done = gaps_.load(*database_); !done) return done;
-    return installs_.load();
+    if (auto done = installs_.load(); !done) return done;
+    database_->value_files().remove_unrecorded();
+    return {};
   }
 
   std::vector<EngineGroup> groups() const override {
@@ -109,7 +111,8 @@ class EngineImpl final : public Engine {
     const Group* const known = groups_.find(group);
     if (known == nullptr) return 0;
     const std::uint64_t generation = known->published.generation.load(std::memory_order_acquire);
-    return database_->table_bytes(generation_prefix(group, generation));
+    const std::string prefix = generation_prefix(group, generation);
+    return database_->table_bytes(prefix) + database_->value_files().live_bytes(prefix);
   }
 
   boost::system::result<std::vector<ApplyResult>> apply(std::span<const ApplyItem> items) override {
@@ -142,6 +145,11 @@ class EngineImpl final : public Engine {
   }
   bool has_garbage(bool calm) const override { return database_->garbage().has_work(calm); }
   bool collect_garbage(bool calm) override { return database_->garbage().step(calm); }
+  void allow_value_copies(bool allowed) override { database_->allow_value_copies(allowed); }
+  std::vector<std::string> value_files() const override { return database_->value_files().names(); }
+  std::optional<FileFault> check_value_file(std::string_view name) const override {
+    return database_->check_value_file(value_file_number(name).value_or(0));
+  }
   void reclaim() override {
     const std::string* const place = applier_.vacated().next();
     if (place != nullptr && !database_->failed()) database_->merge_at(*place);
@@ -369,6 +377,7 @@ class EngineImpl final : public Engine {
           group.published.idempotency_records.load(std::memory_order_relaxed);
     });
     out.garbage = database_->garbage().metrics();
+    out.value_files = database_->value_files().metrics();
     out.level0_files = static_cast<std::uint64_t>(database_->level0_files());
     out.failed = database_->failed() || applier_broken_;
     out.corrupt = database_->is_corrupt();
@@ -397,30 +406,6 @@ class EngineImpl final : public Engine {
     return {};
   }
 
-  EngineResult<StateHash> count_hash(raft::GroupId id, std::uint64_t generation) const {
-    StateHash hash;
-    Cursor cursor(*database_, generation_prefix(id, generation), nullptr, false);
-    for (; cursor.valid(); cursor.next()) schema_.hash(cursor.key(), cursor.value(), hash);
-    if (auto done = cursor.status(); !done) return done.error();
-    return hash;
-  }
-
-  /// Counted anew where it was not written with this very record: by an earlier version, say.
-  EngineResult<StateHash> load_hash(raft::GroupId id, const GroupRecord& record) {
-    std::string bytes;
-    const EngineResult<bool> found = database_->get(state_hash_key(id), &bytes);
-    if (!found) return found.error();
-    if (*found)
-      if (const auto hash = StateHash::decode(bytes, record)) return *hash;
-    EngineResult<StateHash> counted = count_hash(id, record.generation);
-    if (!counted) return counted;
-    if (*found) counted->odd_at = StateHash::decode_odd(bytes, record);
-    leveldb::WriteBatch batch;  // that it need not be counted at every start
-    batch.Put(state_hash_key(id), counted->encode(record));
-    if (auto done = database_->write(batch, {}); !done) return done.error();
-    return counted;
-  }
-
   EngineResult<void> load_groups() {
     std::vector<AppliedIndex> applied;
     Cursor cursor(*database_, groups_prefix(), nullptr, false);
@@ -430,7 +415,7 @@ class EngineImpl final : public Engine {
       const std::optional<GroupRecord> record = decode_group(cursor.value());
       if (!id || !record) return database_->corrupt();
       auto group = std::make_unique<Group>(*id, schema_, options_);
-      const EngineResult<StateHash> items = load_hash(*id, *record);
+      const EngineResult<StateHash> items = load_state_hash(*database_, schema_, *id, *record);
       if (!items) return items.error();
       if (auto done = group->adopt(*record, *items, *database_); !done) return done;
       group->find_greatest_key(*database_);

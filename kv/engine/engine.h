@@ -27,6 +27,7 @@
 #include "kv/engine/core/holdings_report.h"
 #include "kv/engine/core/packed_items.h"
 #include "kv/storage/compaction_step.h"
+#include "kv/storage/table_check.h"
 #include "kv/storage/types.h"
 #include "raft/types.h"
 #include "wal/executor.h"
@@ -285,6 +286,7 @@ struct EngineMetrics {
   std::uint64_t sessions = 0, idempotency_records = 0, level0_files = 0;
   std::uint64_t history_bytes = 0, recent_records_bytes = 0;
   GarbageMetrics garbage{};
+  ValueFileMetrics value_files{};
   bool failed = false;
   bool corrupt = false;    // it failed because of what it read, not because of the disk
   bool disk_full = false;  // or for want of room, or of files: opened anew with some, it goes on
@@ -320,7 +322,7 @@ class Engine {
   /// The group is no longer here: one batch forgets it, its records go in small steps (maintain()).
   /// What readers on other threads still hold of it stays sound. No-op if there is none. Apply.
   [[nodiscard]] virtual boost::system::result<void> remove_group(raft::GroupId group) = 0;
-  /// About how many bytes of it are in tables on disk.
+  /// About how many bytes of it are on disk, in tables and value files.
   [[nodiscard]] virtual std::uint64_t table_bytes(raft::GroupId group) const = 0;
 
   /// Applies entries of any groups, each group's in order and strictly +1. Every WriteBatch carries
@@ -353,9 +355,17 @@ class Engine {
   virtual void reclaim() = 0;
   /// Says whether collect_garbage() may have work. `calm`: nobody writes, so less is worth it.
   [[nodiscard]] virtual bool has_garbage(bool calm) const = 0;
-  /// Compacts one range that holds many deleted records, and returns false if there was none. It
-  /// blocks as compact() does, and must not run beside it.
+  /// Compacts one range that holds many deleted records, and collects some value files. Returns
+  /// false if there was neither. It blocks as compact() does, and must not run beside it.
   [[nodiscard]] virtual bool collect_garbage(bool calm) = 0;
+  /// Says whether flushes may take space to copy live values out of files that are mostly dead. At
+  /// first they may not.
+  virtual void allow_value_copies(bool allowed) = 0;
+  /// Returns the names of the value files that the database consists of.
+  [[nodiscard]] virtual std::vector<std::string> value_files() const = 0;
+  /// Checks every byte of one, and its count of live bytes. A file that has been collected has no
+  /// fault. Nor is a wrong count one: it is noted in the metrics, and the file is collected.
+  [[nodiscard]] virtual std::optional<FileFault> check_value_file(std::string_view name) const = 0;
   /// Runs one step of a full compaction, which begins with an empty `from`. It blocks until the
   /// background executor has merged about `bytes` of tables, and fails if there is no executor.
   [[nodiscard]] virtual boost::system::result<CompactionStep> compact(const std::string& from,

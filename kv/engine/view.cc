@@ -60,7 +60,7 @@ std::optional<std::size_t> visit(std::string_view key, std::string_view record, 
     page.last_key.assign(key);
     return key.size() + record.size();
   }
-  const std::optional<ItemMeta> meta = parse_item_trailer(record);
+  const std::optional<ItemMeta> meta = parse_stored_item(record);
   if (!meta) return std::nullopt;
   const std::string_view value = record.substr(0, range.keys_only ? 0 : meta->value_size);
   if (!range.keys_only && hash128(value) != meta->value_hash) return std::nullopt;
@@ -293,6 +293,7 @@ EngineResult<Page> SnapshotView::scan_present(raft::GroupId group, const GroupRe
   const bool fill_cache = !range.count_only && database_.next_scan_fills_cache();
   Cursor cursor(database_, space_prefix(group, record.generation, Space::kCurrent), frozen,
                 fill_cache, Cursor::Begin::kNowhere);
+  cursor.leave_values_in_files();
   for (go_to_first(cursor, range); cursor.valid() && within(range, cursor.key());
        range.reverse ? cursor.prev() : cursor.next()) {
     if (shown && !shown->contains(cursor.key())) {
@@ -306,6 +307,7 @@ EngineResult<Page> SnapshotView::scan_present(raft::GroupId group, const GroupRe
       page.more = true;
       break;
     }
+    if (!range.count_only && !range.keys_only && !cursor.load_value()) break;
     const std::optional<std::size_t> visited = visit(cursor.key(), cursor.value(), range, page);
     if (!visited) return database_.corrupt();
     bytes += *visited;

@@ -97,6 +97,8 @@ void Scrubber::step() {
       return step_log();
     case Phase::kTables:
       return step_table();
+    case Phase::kValues:
+      return step_value_file();
     case Phase::kItems:
       return step_items();
   }
@@ -170,8 +172,8 @@ void Scrubber::list_tables() {
 
 void Scrubber::step_table() {
   if (tables_.empty()) {
-    phase_ = Phase::kItems;
-    groups_ = hooks_.groups_to_count();
+    phase_ = Phase::kValues;
+    if (const auto engine = data_.shared_engine()) value_files_ = engine->value_files();
     return step();
   }
   const auto look = std::make_shared<Look>();
@@ -201,6 +203,29 @@ void Scrubber::look_again(const std::string& path) {
       },
       [this, look] {
         busy_ = false;
+        if (!look->fault.empty()) found(look->fault);
+        spent(look->bytes);
+      });
+}
+
+/// The engine checks only what it has recorded and keeps the file meanwhile, so one look is enough.
+void Scrubber::step_value_file() {
+  const std::shared_ptr<Engine> engine = data_.shared_engine();
+  if (value_files_.empty() || !engine) {
+    phase_ = Phase::kItems;
+    groups_ = hooks_.groups_to_count();
+    return step();
+  }
+  const auto look = std::make_shared<Look>();
+  elsewhere(
+      [look, engine, files = &files_, path = dir_ + "/engine/" + value_files_.back()] {
+        if (const auto size = files->file_size(path)) look->bytes = *size;
+        const auto fault = engine->check_value_file(path);
+        if (fault && !fault->unread)
+          look->fault = path + " at " + std::to_string(fault->offset) + ": " + fault->what;
+      },
+      [this, look] {
+        value_files_.pop_back();
         if (!look->fault.empty()) found(look->fault);
         spent(look->bytes);
       });

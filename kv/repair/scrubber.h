@@ -1,8 +1,9 @@
 // Reads again, at a set rate, what lies on the disk and nobody asks for, so that rot is found while
 // the others still have what it destroyed (hazard W11): the files that say who this node is, the
 // log's segments with all their records, CURRENT, the manifest and every block of the database's
-// tables. Then it counts each group's items: what was altered so that every checksum holds is still
-// not what was applied. On the home executor; the reading itself is done on executors.
+// tables and value files. Then it counts each group's items: what was altered so that every
+// checksum holds is still not what was applied. On the home executor; the reading itself is done on
+// executors.
 //
 // A pass begins soon after the start and then now and then, and goes through all of it once. While
 // a group is counted, what is overwritten there keeps its place on the disk, and what was written
@@ -66,7 +67,7 @@ class Scrubber {
   [[nodiscard]] const ScrubCounters& counters() const { return counters_; }
 
  private:
-  enum class Phase { kResting, kIdentity, kLog, kTables, kItems };
+  enum class Phase { kResting, kIdentity, kLog, kTables, kValues, kItems };
   struct Counting;
 
   void step();
@@ -76,6 +77,7 @@ class Scrubber {
   void list_tables();
   void step_table();
   void look_again(const std::string& path);
+  void step_value_file();
   void step_items();
   void end_costly_count();
   void counted(const Counting& all);
@@ -98,7 +100,7 @@ class Scrubber {
   /// The newest one when the pass began. A log may grow faster than it is read, and a pass that
   /// followed it would never come to the tables.
   std::uint64_t final_segment_ = 0;
-  std::vector<std::string> tables_;
+  std::vector<std::string> tables_, value_files_;
   std::vector<raft::GroupId> groups_;
   std::shared_ptr<Counting> counting_;
   const std::uint64_t patience_min_;

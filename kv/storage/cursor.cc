@@ -93,6 +93,15 @@ void Cursor::settle(Way way) {
     if (moment_->reports) database_.garbage_.saw_gap(*key);
     tables_->forget_unknown_gap();
   }
+  if (valid_ && loads_values_ && is_placed(key_, value_)) read_placed_value();
+}
+
+void Cursor::read_placed_value() {
+  loaded_.assign(value_);
+  const auto status = database_.values_.reader().load(loaded_, ValueReader::Reading::kAhead);
+  valid_ = status.ok();
+  value_ = valid_ ? std::string_view(loaded_) : std::string_view();
+  if (!valid_) load_failure_ = status;
 }
 
 bool Cursor::pick_nearest(Way way) {
@@ -145,13 +154,13 @@ void Cursor::pass_deleted(Way way) {
 }
 
 EngineResult<void> Cursor::status() const {
-  const leveldb::Status status = tables_->status();
+  const leveldb::Status status = load_failure_.ok() ? tables_->status() : load_failure_;
   if (status.ok()) return {};
   return database_.failure(status);
 }
 
 EngineResult<void> Cursor::passed() const {
-  if (tables_->status().ok()) return {};
+  if (load_failure_.ok() && tables_->status().ok()) return {};
   return EngineError::kFailed;
 }
 

@@ -25,7 +25,8 @@ EngineResult<void> check_current(wal::FileSystem& files, const std::string& dire
     *detail = directory + ": " + names.error().message();
     return EngineError::kFailed;
   }
-  const bool tables = std::any_of(names->begin(), names->end(), is_table);
+  const bool tables = std::ranges::any_of(
+      *names, [](const std::string& name) { return is_table(name) || value_file_number(name); });
   if (std::find(names->begin(), names->end(), "CURRENT") != names->end()) {
     // What it holds instead of a name would be in LevelDB's words.
     const auto current = files.open(directory + "/CURRENT", wal::OpenMode::kRead);
@@ -57,7 +58,13 @@ Database::Database(wal::FileSystem& files, const std::string& directory,
       timer_(options.merge_timer),
       records_(options.record_cache_bytes),
       garbage_(*this, GapHints(files, directory)),
-      flusher_(*env_, buffer_, options.write_buffer_bytes),
+      values_(files, directory, *env_, options),
+      value_mover_(values_, *env_, options,
+                   [this](const leveldb::Status& status) {
+                     (void)failure(status);
+                     failed_.store(true, std::memory_order_relaxed);
+                   }),
+      flusher_(*env_, buffer_, value_mover_, options.write_buffer_bytes),
       cache_(counting_blocks(
           std::unique_ptr<leveldb::Cache>(leveldb::NewLRUCache(options.block_cache_bytes)))),
       filter_(leveldb::NewBloomFilterPolicy(kBloomBitsPerKey)),
@@ -67,7 +74,8 @@ Database::Database(wal::FileSystem& files, const std::string& directory,
   silence_.reset(silence);
   flusher_.around_move({std::bind_front(&GarbageCollector::before_move, &garbage_),
                         std::bind_front(&GarbageCollector::after_move, &garbage_),
-                        [this] { return lasting_.move_ahead(buffer_, *db_); }});
+                        [this] { return lasting_.move_ahead(buffer_, *db_, value_mover_); }});
+  flusher_.after_round([this] { values_.remove_dropped(flusher_.flushes()); });
 }
 
 EngineResult<std::unique_ptr<Database>> Database::open(wal::FileSystem& files,
@@ -101,8 +109,9 @@ EngineResult<std::unique_ptr<Database>> Database::open(wal::FileSystem& files,
                                     ? leveldb::kSnappyCompression
                                     : leveldb::kNoCompression;
   leveldb::DB* db = nullptr;
-  const leveldb::Status status = leveldb::DB::Open(leveldb_options, directory, &db);
+  leveldb::Status status = leveldb::DB::Open(leveldb_options, directory, &db);
   out->db_.reset(db);
+  if (status.ok()) status = out->values_.open(*db);
   if (!status.ok()) {
     *detail = out->env_->health().broken() ? out->env_->health().failure() : status.ToString();
     if (out->starved()) return make_error_code(boost::system::errc::no_space_on_device);
@@ -171,7 +180,9 @@ void Database::wait_for_buffer() {
 
 MergeBacklog Database::backlog() const {
   if (timer_ != nullptr) run_due_work();
-  return flusher_.backlog();
+  MergeBacklog backlog = flusher_.backlog();
+  backlog.pending_bytes += values_.pending_bytes();
+  return backlog;
 }
 
 EngineResult<void> Database::write(const leveldb::WriteBatch& batch,
@@ -193,11 +204,11 @@ void Database::flush(Flusher::Done done, FlushPace pace) {
   run_due_work();
 }
 
-EngineResult<bool> Database::get(std::string_view key, std::string* value,
-                                 const Moment& moment) const {
+EngineResult<bool> Database::get_stored(std::string_view key, std::string* value,
+                                        const Moment& moment, std::size_t loaded_bytes_max) const {
   const WriteBuffer::Found found = buffer_.get(key, value, moment ? &moment->buffer : nullptr);
   if (found != WriteBuffer::Found::kUnknown) return found == WriteBuffer::Found::kPresent;
-  return get_from_tables(key, value, moment);
+  return get_from_tables(key, value, moment, loaded_bytes_max);
 }
 
 EngineResult<bool> Database::get_cached(std::string_view key, std::string* value) const {
@@ -205,21 +216,23 @@ EngineResult<bool> Database::get_cached(std::string_view key, std::string* value
   const WriteBuffer::Found found = buffer_.get(key, value, nullptr);
   if (found != WriteBuffer::Found::kUnknown) return found == WriteBuffer::Found::kPresent;
   if (records_.find(key, value)) return true;
-  const EngineResult<bool> there = get_from_tables(key, value, nullptr);
+  const EngineResult<bool> there = get_from_tables(key, value, nullptr, SIZE_MAX);
   if (there && *there) records_.keep(key, *value, era);
   return there;
 }
 
 EngineResult<bool> Database::get_from_tables(std::string_view key, std::string* value,
-                                             const Moment& moment) const {
+                                             const Moment& moment,
+                                             std::size_t loaded_bytes_max) const {
   leveldb::ReadOptions options;
   options.verify_checksums = true;
   if (moment) options.snapshot = moment->tables;
   const leveldb::Status status = db_->Get(options, slice(key), value);
   settle();
-  if (status.ok()) return true;
   if (status.IsNotFound()) return false;
-  return failure(status);
+  if (!status.ok()) return failure(status);
+  if (!is_placed(key, *value) || value_size_in(*value) > loaded_bytes_max) return true;
+  return load_value(key, value, moment);
 }
 
 /// LevelDB merges a table that was read in vain too often: once for every 16 KiB of it, and a
@@ -242,6 +255,7 @@ Moment Database::moment() const {
   std::unique_ptr<const leveldb::Snapshot, decltype(release)> tables(nullptr, release);
   moment->buffer = buffer_.freeze([&] {
     moment->dead = garbage_.dead_ranges().current();  // first, so that its era is never too new
+    moment->values = values_.pin();
     tables.reset(db_->GetSnapshot());
   });
   moment->tables = tables.release();

@@ -26,6 +26,8 @@
 #include "kv/storage/leveldb_env.h"
 #include "kv/storage/table_cursor.h"
 #include "kv/storage/types.h"
+#include "kv/storage/value_files.h"
+#include "kv/storage/value_mover.h"
 #include "kv/storage/write_buffer.h"
 
 namespace cairn::kv {
@@ -40,6 +42,7 @@ struct FrozenDatabase {
   const leveldb::Snapshot* tables = nullptr;
   std::shared_ptr<const DeadRanges> dead;
   bool reports = true;  // Its cursors tell the GarbageCollector of the deleted keys that they pass.
+  ValueFiles::Pin values;
 };
 /// A frozen moment of the database; released with its last owner, before the database goes.
 using Moment = std::shared_ptr<const FrozenDatabase>;
@@ -59,6 +62,19 @@ class Cursor {
   /// Ends the walk at a deleted key that is >= `suffix`, or below it on the way down, instead of
   /// passing all that follow. `suffix` must outlive the cursor; an empty one sets no end.
   void stop_at(std::string_view suffix) { stop_ = suffix; }
+  /// From now on value() gives a placed record as it is (kv/storage/value_format.h), and no value
+  /// file is read unless load_value() asks for that.
+  void leave_values_in_files() { loads_values_ = false; }
+  /// Makes value() the whole, checked record. After an error the cursor is not valid.
+  EngineResult<void> load_value() {
+    if (!is_placed(key_, value_)) return {};
+    read_placed_value();
+    return valid_ ? EngineResult<void>() : status();
+  }
+  /// Returns the size of the whole record, wherever its value is.
+  std::size_t record_bytes() const {
+    return is_placed(key_, value_) ? value_size_in(value_) + kItemTrailerBytes : value_.size();
+  }
   /// To the first key >= `suffix`; from there with next().
   void seek(std::string_view suffix);
   /// To the last key < `suffix`, empty: to the last of all; from there with prev().
@@ -85,6 +101,7 @@ class Cursor {
   /// Makes the nearest key of all the present one, and returns true if that is a deleted one.
   bool pick_nearest(Way way);
   void pass_deleted(Way way);
+  void read_placed_value();
 
   const Database& database_;
   const std::string prefix_;
@@ -97,6 +114,9 @@ class Cursor {
   bool valid_ = false;
   const bool checks_each_step_;
   std::string_view key_, value_;
+  bool loads_values_ = true;
+  std::string loaded_;
+  leveldb::Status load_failure_;
 };
 
 class Database {
@@ -111,9 +131,13 @@ class Database {
   Database& operator=(const Database&) = delete;
 
   // --- apply thread ---
+  /// A batch that replaces an item for which value_files().may_hold() is true must delete its key
+  /// first. Only then does the flush look for the old value, and count it as dead.
   EngineResult<void> write(const leveldb::WriteBatch& batch, std::span<const AppliedIndex> applied);
   void flush(Flusher::Done done, FlushPace pace = FlushPace::kAtOnce);
   Flusher& flusher() { return flusher_; }
+  /// Flushes may write value files once they hold all that has been written so far.
+  void allow_value_files() { value_mover_.allow_from(flusher_.batches()); }
   /// Has LevelDB merge the newest table whose range holds `key` into older ones below it, if there
   /// are any. It returns before that is done.
   void merge_at(std::string_view key);
@@ -121,8 +145,9 @@ class Database {
   // --- any thread ---
   /// With TableCompression::kOnceAllowed: tables are compressed from the next flush on.
   void allow_compression() { compression_allowed_ = true; }
-  /// Compacts about `bytes` of tables from the key `from` on, and waits until that is done. It
-  /// needs a background executor and must not run on it. One call at a time.
+  /// Compacts about `bytes` of tables from the key `from` on, and waits until that is done. The
+  /// first steps collect value files instead. It needs a background executor and must not run on
+  /// it. One call at a time.
   EngineResult<CompactionStep> compact(const std::string& from, std::uint64_t bytes);
   /// Does the same for one range.
   EngineResult<void> compact(const KeyRange& keys);
@@ -131,9 +156,23 @@ class Database {
   /// must not run on the background executor, nor beside compact().
   bool between_flushes(const std::function<void()>& work);
   GarbageCollector& garbage() const { return garbage_; }
+  ValueFiles& value_files() const { return values_; }
+  void allow_value_copies(bool allowed);
+  bool has_value_garbage(bool calm) const;
+  /// Makes one flush for the sake of value files, and returns false if none was needed or has
+  /// ended. It must not run on the background executor, nor beside compact().
+  bool collect_values(bool calm);
+  /// See ValueFiles::check().
+  std::optional<FileFault> check_value_file(std::uint64_t number) const;
   /// False: no such key. `*value` is replaced.
   EngineResult<bool> get(std::string_view key, std::string* value,
-                         const Moment& moment = nullptr) const;
+                         const Moment& moment = nullptr) const {
+    return get_stored(key, value, moment, SIZE_MAX);
+  }
+  /// Does the same, but gives a placed record as it is if its value is above `loaded_bytes_max`.
+  EngineResult<bool> get_stored(std::string_view key, std::string* value,
+                                const Moment& moment = nullptr,
+                                std::size_t loaded_bytes_max = 0) const;
   /// Reads the newest record as get() does, but through the record cache. It is for clients' gets.
   EngineResult<bool> get_cached(std::string_view key, std::string* value) const;
   Moment moment() const;
@@ -170,8 +209,11 @@ class Database {
   Database(wal::FileSystem& files, const std::string& directory, const EngineOptions& options,
            wal::Executor* background);
   EngineError failure(const leveldb::Status& status) const noexcept;
-  EngineResult<bool> get_from_tables(std::string_view key, std::string* value,
-                                     const Moment& moment) const;
+  EngineResult<bool> get_from_tables(std::string_view key, std::string* value, const Moment& moment,
+                                     std::size_t loaded_bytes_max) const;
+  EngineResult<bool> load_value(std::string_view key, std::string* record,
+                                const Moment& moment) const;
+  std::uint64_t stored_bytes() const;
   void reopen_once_compression_is_allowed(leveldb::Options options, const std::string& directory);
   /// Without an executor: LevelDB's work is done now, that no later call waits for it.
   /// With a MergeTimer that is left to run_due_work(), whose callers hold no locks.
@@ -188,6 +230,8 @@ class Database {
   mutable WriteBuffer buffer_{records_};
   mutable GarbageCollector garbage_;
   mutable LastingMoments lasting_;
+  mutable ValueFiles values_;
+  ValueMover value_mover_;
   Flusher flusher_;
   std::unique_ptr<leveldb::Cache> cache_;
   std::unique_ptr<const leveldb::FilterPolicy> filter_;

@@ -130,17 +130,32 @@ EngineResult<void> Database::compact(const KeyRange& keys) {
   return {};
 }
 
+std::uint64_t Database::stored_bytes() const {
+  const ValueFileMetrics values = values_.metrics();
+  return table_bytes_between(*db_, "", slice(kPastAllKeys)) + values.bytes + values.retired_bytes;
+}
+
+/// Value files go first, because their collection leaves old places in the tables.
 EngineResult<CompactionStep> Database::compact(const std::string& from, std::uint64_t bytes) {
   if (failed() || !env_->has_executor()) return EngineError::kFailed;
   CompactionStep step;
-  step.bytes_before = table_bytes_between(*db_, "", slice(kPastAllKeys));
+  step.bytes_before = stored_bytes();
+  const std::string below_all_keys(1, '\0');
+  if (from.empty()) values_.mark_all_garbage();
+  if (from <= below_all_keys && values_.has_marked()) {
+    (void)collect_values(false);
+    if (auto status = flusher_.between_rounds([] { return leveldb::Status(); }); !status.ok())
+      return failure(status);
+    return CompactionStep{below_all_keys, step.bytes_before, stored_bytes()};
+  }
+  values_.remove_dropped(flusher_.flushes());
   step.next = end_of_range(*db_, from, bytes);
   const leveldb::Slice begin(from);
   const leveldb::Slice end = step.next ? leveldb::Slice(*step.next) : slice(kPastAllKeys);
   const leveldb::Status status =
       flusher_.between_rounds([&] { return compact_range(*db_, begin, end, {}); });
   if (!status.ok()) return failure(status);
-  step.bytes_after = table_bytes_between(*db_, "", slice(kPastAllKeys));
+  step.bytes_after = stored_bytes();
   return step;
 }
 

@@ -7,6 +7,8 @@
 #include <new>
 #include <string>
 
+#include "kv/storage/value_mover.h"
+
 namespace cairn::kv {
 namespace {
 
@@ -58,6 +60,10 @@ bool Flusher::blocks_writes() const {
   return running_ && failure_.ok() && buffer_.bytes() >= kBuffersUntilBlocked * buffer_bytes_;
 }
 
+bool Flusher::wants_round() const {
+  return round_forced_ || !wanted_.empty() || buffer_.bytes() >= buffer_bytes_;
+}
+
 bool Flusher::is_full() const {
   const std::lock_guard lock(mutex_);
   return blocks_writes();
@@ -99,7 +105,7 @@ leveldb::Status Flusher::write(const leveldb::WriteBatch& batch,
     merge(applied_, applied);
     ++changes_;
     written_bytes_ += batch.ApproximateSize();
-    if (!running_ && (!wanted_.empty() || buffer_.bytes() >= buffer_bytes_)) begin_round(calls);
+    if (!running_ && wants_round()) begin_round(calls);
   }
   for (auto& call : calls) env_.post(std::move(call));
   return leveldb::Status::OK();
@@ -114,6 +120,19 @@ void Flusher::flush(Done done, FlushPace pace) {
     if (!running_) begin_round(calls);
   }
   for (auto& call : calls) env_.post(std::move(call));
+}
+
+void Flusher::run_round() {
+  Calls calls;
+  Lock lock(mutex_);
+  const std::uint64_t round = begun_ + 1;
+  round_forced_ = true;
+  if (!running_ && !writing_) begin_round(calls);
+  lock.unlock();
+  for (auto& call : calls) env_.post(std::move(call));
+  if (!env_.has_executor()) return;
+  lock.lock();
+  round_ended_.wait(lock, [&] { return flushes_ >= round || !failure_.ok(); });
 }
 
 leveldb::Status Flusher::between_rounds(const std::function<leveldb::Status()>& work) {
@@ -147,7 +166,8 @@ void Flusher::begin_round(Calls& calls) {
   if (!failure_.ok() || db_ == nullptr) {
     return answer(wanted_, make_error_code(EngineError::kFailed), calls);
   }
-  if (changes_ == flushed_changes_) return answer(wanted_, flushed_, calls);
+  if (!std::exchange(round_forced_, false) && changes_ == flushed_changes_)
+    return answer(wanted_, flushed_, calls);
   Round round;
   round.point.applied = applied_;
   round.changes = changes_;
@@ -234,16 +254,19 @@ leveldb::Status Flusher::move_records(std::uint64_t batches) noexcept {
   try {
     if (before_round_) before_round_();
     if (before_move_) before_move_();
+    values_.begin(*db_, batches);
     if (move_hooks_.before) move_hooks_.before(batches);
     if (move_hooks_.move_ahead)
       if (auto status = move_hooks_.move_ahead(); !status.ok()) return status;
     leveldb::WriteBatch batch;
-    while (!closing_ && buffer_.next(kMovedAtOnce, batch)) {
+    while (!closing_ && buffer_.next(kMovedAtOnce, batch, values_)) {
       const leveldb::Status status = db_->Write(leveldb::WriteOptions(), &batch);
       if (!status.ok()) return status;
       batch.Clear();
       env_.rest();
     }
+    if (closing_) return leveldb::Status::IOError("the database is closed");
+    if (auto status = values_.finish(buffer_.moving().bytes()); !status.ok()) return status;
     if (move_hooks_.after) move_hooks_.after(batches);
     return leveldb::Status::OK();
   } catch (...) {
@@ -281,11 +304,12 @@ void Flusher::look_for_table(Calls& calls) {
   flushed_changes_ = running_->changes;
   flushed_bytes_ = running_->bytes;
   ++flushes_;
+  if (after_round_) calls.push_back(after_round_);
   answer(running_->waiting, running_->point, calls);
   running_.reset();
   round_ended_.notify_all();
   // The apply thread does it, if it is about to change the buffer.
-  if (!writing_ && (!wanted_.empty() || buffer_.bytes() >= buffer_bytes_)) begin_round(calls);
+  if (!writing_ && wants_round()) begin_round(calls);
 }
 
 }  // namespace cairn::kv

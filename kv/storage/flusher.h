@@ -38,8 +38,8 @@ class Flusher {
   using Done = std::function<void(boost::system::result<FlushPoint>)>;
 
   /// A round begins by itself when `buffer` has taken about so many bytes.
-  Flusher(LevelDbEnv& env, WriteBuffer& buffer, std::size_t buffer_bytes)
-      : env_(env), buffer_(buffer), buffer_bytes_(buffer_bytes) {}
+  Flusher(LevelDbEnv& env, WriteBuffer& buffer, ValueMover& values, std::size_t buffer_bytes)
+      : env_(env), buffer_(buffer), values_(values), buffer_bytes_(buffer_bytes) {}
 
   /// Before it nothing is flushed. Not while a write() is under way.
   void attach(leveldb::DB* db);
@@ -51,6 +51,8 @@ class Flusher {
   /// Like before_round(), for a task that needs LevelDB's memtable empty. It precedes the hooks
   /// below.
   void before_move(std::function<void()> task) { before_move_ = std::move(task); }
+  /// Runs `task` in the background once a round is durable, before anybody is told.
+  void after_round(std::function<void()> task) { after_round_ = std::move(task); }
   /// These run in the background around the move of each round's records, and are told how many
   /// batches have been written up to that round. Set them before the first write.
   struct MoveHooks {
@@ -66,6 +68,9 @@ class Flusher {
   leveldb::Status write(const leveldb::WriteBatch& batch, std::span<const AppliedIndex> applied);
   /// Apply thread. `done` runs by LevelDbEnv::post or in item_ended().
   void flush(Done done, FlushPace pace);
+  /// Has one more round made, even if nothing has changed. With an executor it waits for its end,
+  /// and must not run there. Any other thread may call it.
+  void run_round();
   /// Runs `work` while LevelDB's memtable is empty, and holds the next round back meanwhile. A
   /// manual compaction needs this: it flushes the memtable, which must never be half a round.
   leveldb::Status between_rounds(const std::function<leveldb::Status()>& work);
@@ -86,6 +91,8 @@ class Flusher {
   }
   std::uint64_t written_bytes() const noexcept { return written_bytes_; }
   std::uint64_t buffered_bytes() const noexcept { return filling_bytes_; }
+  /// Counts the batches that have been written. Apply thread.
+  std::uint64_t batches() const noexcept { return changes_; }
   std::uint64_t flushes() const noexcept { return flushes_; }
   /// One more than flushes() while one is under way.
   std::uint64_t begun() const noexcept { return begun_; }
@@ -106,6 +113,7 @@ class Flusher {
   // With mutex_ held; what is to be called afterwards is added to `calls`.
   [[nodiscard]] bool memtable_empty() const;
   [[nodiscard]] bool blocks_writes() const;
+  [[nodiscard]] bool wants_round() const;
   void measure_levels();
   void begin_round(Calls& calls);
   void answer(std::vector<Done>& waiting, const boost::system::result<FlushPoint>& outcome,
@@ -121,8 +129,9 @@ class Flusher {
 
   LevelDbEnv& env_;
   WriteBuffer& buffer_;
+  ValueMover& values_;
   const std::size_t buffer_bytes_;
-  std::function<void()> before_round_, before_move_;
+  std::function<void()> before_round_, before_move_, after_round_;
   MoveHooks move_hooks_;
   std::atomic<std::uint64_t> written_bytes_{0}, flushed_bytes_{0}, flushes_{0}, begun_{0};
   std::atomic<std::uint64_t> awaited_bytes_{0};  // somebody waits until so many are flushed
@@ -138,6 +147,7 @@ class Flusher {
   leveldb::Status failure_;            // the first one: nothing is written after it
   bool writing_ = false;               // the apply thread uses the buffer
   bool paused_ = false;                // no further round may move its records
+  bool round_forced_ = false;          // the next round is made even without changes
   bool moving_ = false;                // the background uses the database
   std::uint64_t changes_ = 0;          // batches written since the database was opened
   std::vector<AppliedIndex> applied_;  // of what is written, sorted

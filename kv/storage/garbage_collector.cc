@@ -53,6 +53,7 @@ std::optional<SurveyedGap> gap_around(const Database& database, const Moment& mo
                                       const std::string& probe) {
   SurveyedGap found;
   Cursor cursor(database, {}, moment, false, Cursor::Begin::kNowhere);
+  cursor.leave_values_in_files();
   cursor.seek(probe);
   if (!cursor.passed()) return std::nullopt;
   if (cursor.valid()) found.gap.above = cursor.key();
@@ -120,6 +121,7 @@ void GarbageCollector::find_gaps_at_start() {
 void GarbageCollector::sample_tables(std::uint64_t table_bytes) {
   const std::uint64_t stride = std::max(table_bytes / kTableSamples, kTableSampleBytesMin);
   Cursor cursor(database_, {}, nullptr, false, Cursor::Begin::kNowhere);
+  cursor.leave_values_in_files();
   std::optional<std::string> key = std::string();
   for (std::uint64_t samples = 0; key && samples < 2 * kTableSamples; ++samples) {
     cursor.seek(*key);
@@ -159,6 +161,7 @@ void GarbageCollector::saw_run(const KeyRange& keys, std::uint64_t at) {
       FrozenDatabase now = *whole;
       now.reports = false;
       Cursor cursor(database_, {}, Moment(whole, &now), false, Cursor::Begin::kNowhere);
+      cursor.leave_values_in_files();
       cursor.stop_at(keys.end);
       cursor.seek(keys.start);
       if (cursor.valid() && cursor.key() < keys.end) absent->end = cursor.key();
@@ -191,7 +194,7 @@ GarbageMap::Terms GarbageCollector::terms(bool calm) const {
 }
 
 bool GarbageCollector::has_work(bool calm) const {
-  if (runs_.has_probes()) return true;
+  if (runs_.has_probes() || database_.has_value_garbage(calm)) return true;
   if (database_.can_compact() && map_.may_have_work(terms(calm))) return true;
   const std::lock_guard lock(mutex_);
   return !reported_.empty();
@@ -203,13 +206,14 @@ bool GarbageCollector::step(bool calm) {
     return database_.between_flushes(
         [&] { index_.set_gaps(survey(reported, false, *index_.current()->era)); });
   }
-  if (!database_.can_compact()) return false;
+  const bool has_collected = database_.collect_values(calm);
+  if (!database_.can_compact()) return has_collected;
   const std::optional<KeyRange> keys = map_.take(
       terms(calm), {[this](const KeyRange& range) { return database_.table_bytes(range); },
                     [this](const std::string& start, std::uint64_t bytes) {
                       return database_.end_of_tables(start, bytes);
                     }});
-  if (!keys || !database_.compact(*keys)) return false;
+  if (!keys || !database_.compact(*keys)) return has_collected;
   ++compactions_;
   return true;
 }

@@ -17,7 +17,7 @@ namespace {
 constexpr std::size_t kVersionBytesAtOnce = 256u << 10;
 
 struct KeyVersion {
-  std::string_view key;
+  const Memtable::Entry* entry = nullptr;
   const Memtable::Value* value = nullptr;
 };
 
@@ -30,29 +30,34 @@ std::vector<std::vector<KeyVersion>> versions_by_moment(
     for (const Memtable::Value* value = entry.newest; value != nullptr; value = value->older) {
       const auto first = static_cast<std::size_t>(
           std::ranges::lower_bound(moments, value->sequence) - moments.begin());
-      if (first < std::exchange(taken, first)) versions[first].push_back({entry.key(), value});
+      if (first < std::exchange(taken, first)) versions[first].push_back({&entry, value});
     }
   }
   return versions;
 }
 
-leveldb::Status write_versions(std::span<const KeyVersion> versions, leveldb::DB& db) {
+leveldb::Status write_versions(std::span<const KeyVersion> versions, leveldb::DB& db,
+                               ValueMover& values) {
   leveldb::WriteBatch batch;
-  for (const auto& [key, value] : versions) {
+  for (const auto& [entry, value] : versions) {
+    if (values.take(*entry, *value)) continue;
+    const std::string_view key = entry->key();
     value->removed ? batch.Delete(slice(key)) : batch.Put(slice(key), slice(value->bytes()));
     if (batch.ApproximateSize() < kVersionBytesAtOnce) continue;
     if (auto status = db.Write(leveldb::WriteOptions(), &batch); !status.ok()) return status;
     batch.Clear();
   }
+  if (auto status = values.write_taken(); !status.ok()) return status;
   return db.Write(leveldb::WriteOptions(), &batch);
 }
 
 /// The gaps of `before` do not hold for the newer tables, but compactions still wait for its era.
-Moment in_tables_alone(const FrozenDatabase& before, leveldb::DB& db) {
+Moment in_tables_alone(const FrozenDatabase& before, leveldb::DB& db, ValueFiles::Pin values) {
   auto frozen = std::make_unique<FrozenDatabase>();
   frozen->buffer.at = before.buffer.at;
   frozen->dead = std::make_shared<const DeadRanges>(DeadRanges{.era = before.dead->era});
   frozen->reports = false;
+  frozen->values = std::move(values);
   frozen->tables = db.GetSnapshot();
   return {frozen.release(), [&db](const FrozenDatabase* ended) {
             db.ReleaseSnapshot(ended->tables);
@@ -98,7 +103,8 @@ std::vector<std::shared_ptr<LastingMoment>> LastingMoments::take_within(const Me
 }
 
 /// Other readers do not see LevelDB's states in between, because the table overrides these keys.
-leveldb::Status LastingMoments::move_ahead(WriteBuffer& buffer, leveldb::DB& db) {
+leveldb::Status LastingMoments::move_ahead(WriteBuffer& buffer, leveldb::DB& db,
+                                           ValueMover& values) {
   const auto moments = take_within(buffer.moving());
   if (moments.empty()) return {};
   std::vector<Memtable::Sequence> sequences;
@@ -106,8 +112,8 @@ leveldb::Status LastingMoments::move_ahead(WriteBuffer& buffer, leveldb::DB& db)
   for (const auto& moment : moments) sequences.push_back(moment->get()->buffer.at);
   const auto versions = versions_by_moment(buffer.moving(), sequences);
   for (std::size_t i = 0; i < moments.size(); ++i) {
-    if (auto status = write_versions(versions[i], db); !status.ok()) return status;
-    moments[i]->replace(in_tables_alone(*moments[i]->get(), db));
+    if (auto status = write_versions(versions[i], db, values); !status.ok()) return status;
+    moments[i]->replace(in_tables_alone(*moments[i]->get(), db, values.pin()));
   }
   buffer.moved_upto(sequences.back());
   return {};

@@ -40,7 +40,8 @@ class LastingMoments {
       const std::function<LastingMoment::Frozen()>& freeze);
   /// Background, before the buffer's table moves to `db`: moves those of its records that lasting
   /// moments see, and bases these moments on `db` alone.
-  [[nodiscard]] leveldb::Status move_ahead(WriteBuffer& buffer, leveldb::DB& db);
+  [[nodiscard]] leveldb::Status move_ahead(WriteBuffer& buffer, leveldb::DB& db,
+                                           ValueMover& values);
 
  private:
   /// Returns the moments that see nothing newer than `table`, oldest first.

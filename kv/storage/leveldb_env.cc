@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "kv/storage/manifest.h"
+#include "kv/storage/value_format.h"
 #include "wal/shortage.h"
 
 namespace cairn::kv {
@@ -32,12 +33,6 @@ std::optional<std::uint64_t> number_before(std::string_view suffix, std::string_
 
 std::optional<std::uint64_t> log_number(std::string_view path) {
   return number_before(kLogSuffix, path);
-}
-
-leveldb::Status fault_status(const std::string& path, const FileFault& fault) {
-  const std::string what = "at " + std::to_string(fault.offset) + ": " + fault.what;
-  return fault.unread ? leveldb::Status::IOError(path, what)
-                      : leveldb::Status::Corruption(path, what);
 }
 
 class HeldLock final : public LevelDbBase<leveldb::FileLock> {
@@ -319,8 +314,9 @@ leveldb::Status LevelDbEnv::NewWritableFile(const std::string& path,
       names_unsynced_ = true;
     }
     // Manifests and what becomes CURRENT name other files: those names must be durable first.
-    *result = is_table(path)      ? make_table_file(path, std::move(*opened), health_,
-                                                    table_bytes_written_, [this] { rest(); })
+    const bool has_data = is_table(path) || value_file_number(path);
+    *result = has_data ? make_table_file(path, std::move(*opened), health_, table_bytes_written_,
+                                         [this] { rest(); })
               : is_manifest(path) ? make_manifest_file(path, std::move(*opened), health_, *this)
                                   : make_writable_file(path, std::move(*opened), health_, this);
     return leveldb::Status::OK();

@@ -64,6 +64,8 @@ class LevelDbEnv final : public LevelDbBase<leveldb::Env>, private NameSync {
   void keep_tables_below(std::uint64_t number) noexcept;
 
   const DiskHealth& health() const noexcept { return health_; }
+  DiskHealth& health() noexcept { return health_; }
+  /// It includes value files.
   std::uint64_t table_bytes_written() const noexcept { return table_bytes_written_; }
 
   /// The log of the memtable that is being filled; 0: none yet.

@@ -8,6 +8,7 @@
 #include "kv/storage/leveldb_base.h"
 #include "kv/storage/manifest.h"
 #include "kv/storage/read_ahead.h"
+#include "kv/storage/value_format.h"
 #include "wal/shortage.h"
 
 namespace cairn::kv {
@@ -104,7 +105,7 @@ class RandomReader final : public LevelDbBase<leveldb::RandomAccessFile> {
 };
 
 /// LevelDB flushes after each block and record, but relies on nothing before Sync or Close: the
-/// buffer is written out only there, or when it is full.
+/// buffer is written out only there, or when it is full. A value file alone is read before that.
 class BufferedWriter final : public LevelDbBase<leveldb::WritableFile> {
  public:
   BufferedWriter(std::string path, std::unique_ptr<wal::File> file, DiskHealth& health,
@@ -114,7 +115,8 @@ class BufferedWriter final : public LevelDbBase<leveldb::WritableFile> {
         health_(health),
         names_(names),
         written_(written),
-        rest_(std::move(rest)) {}
+        rest_(std::move(rest)),
+        is_read_early_(value_file_number(path_).has_value()) {}
 
   leveldb::Status Append(const leveldb::Slice& data) noexcept override {
     if (!file_) return leveldb::Status::OK();
@@ -131,7 +133,9 @@ class BufferedWriter final : public LevelDbBase<leveldb::WritableFile> {
     return leveldb::Status::OK();
   }
 
-  leveldb::Status Flush() noexcept override { return leveldb::Status::OK(); }
+  leveldb::Status Flush() noexcept override {
+    return is_read_early_ ? write_out() : leveldb::Status::OK();
+  }
 
   leveldb::Status Sync() noexcept override {
     if (!file_) return leveldb::Status::OK();
@@ -188,6 +192,7 @@ class BufferedWriter final : public LevelDbBase<leveldb::WritableFile> {
   NameSync* const names_;
   std::atomic<std::uint64_t>* const written_;
   const std::function<void()> rest_;
+  const bool is_read_early_;
   std::string buffer_;
   std::uint64_t offset_ = 0;  // where the buffer will be written
   std::uint64_t synced_ = 0;
@@ -300,6 +305,12 @@ leveldb::Status to_status(const std::string& path,
 
 leveldb::Status broken_status(const std::string& path) noexcept {
   return leveldb::Status::IOError(path, "an earlier failure: nothing more is written");
+}
+
+leveldb::Status fault_status(const std::string& path, const FileFault& fault) {
+  const std::string what = "at " + std::to_string(fault.offset) + ": " + fault.what;
+  return fault.unread ? leveldb::Status::IOError(path, what)
+                      : leveldb::Status::Corruption(path, what);
 }
 
 std::string numbered_name(std::uint64_t number, std::string_view suffix) {

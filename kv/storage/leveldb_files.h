@@ -11,6 +11,7 @@
 #include <string>
 #include <string_view>
 
+#include "kv/storage/table_check.h"
 #include "wal/file_system.h"
 
 namespace cairn::kv {
@@ -39,6 +40,8 @@ class DiskHealth {
 /// NotFound, or IOError with the system's words.
 leveldb::Status to_status(const std::string& path, const boost::system::error_code& error) noexcept;
 leveldb::Status broken_status(const std::string& path) noexcept;
+/// IOError if the bytes could not be read, and otherwise Corruption.
+leveldb::Status fault_status(const std::string& path, const FileFault& fault);
 
 /// "000012.log"
 std::string numbered_name(std::uint64_t number, std::string_view suffix);
@@ -61,8 +64,8 @@ class NameSync {
 /// `file` null: what is written is dropped. `names` not null: names are synced before the file is.
 leveldb::WritableFile* make_writable_file(std::string path, std::unique_ptr<wal::File> file,
                                           DiskHealth& health, NameSync* names);
-/// A table. It reaches the disk piece by piece; `rest` is called between two pieces. Its bytes are
-/// added to `written`.
+/// A table or a value file. It reaches the disk piece by piece; `rest` is called between two
+/// pieces. Its bytes are added to `written`.
 leveldb::WritableFile* make_table_file(std::string path, std::unique_ptr<wal::File> file,
                                        DiskHealth& health, std::atomic<std::uint64_t>& written,
                                        std::function<void()> rest);

@@ -120,6 +120,7 @@ void Memtable::set(Entry& entry, std::string_view bytes, bool removed, Sequence 
   }
   value->sequence = now;
   value->removed = removed;
+  if (removed) entry.was_removed = true;
   value->size = static_cast<std::uint32_t>(bytes.size());
   if (!bytes.empty()) std::memcpy(static_cast<void*>(value + 1), bytes.data(), bytes.size());
 }

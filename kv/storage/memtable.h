@@ -40,6 +40,7 @@ class Memtable {
     Value* newest = nullptr;  // none yet: nobody sees the entry
     Entry* same_hash = nullptr;
     std::uint32_t key_size = 0;
+    bool was_removed = false;  // at any time since the table began
     // The key's bytes follow.
     std::string_view key() const { return {reinterpret_cast<const char*>(this + 1), key_size}; }
     /// As it was after the batch `at`; null: unknown here then.

@@ -81,9 +81,11 @@ void RunFinder::search_around(const std::string& probe) const {
   const Moment moment = database_.moment();
   if (database_.failed() || moment->dead->run_around(probe) != nullptr) return;
   Cursor down(database_, {}, moment, false, Cursor::Begin::kNowhere);
+  down.leave_values_in_files();
   down.seek_below(probe);
   if (!down.passed()) return;
   Cursor up(database_, {}, nullptr, false, Cursor::Begin::kNowhere);
+  up.leave_values_in_files();
   up.seek(down.valid() ? key_after(down.key()) : std::string());
 }
 

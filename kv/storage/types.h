@@ -37,6 +37,12 @@ struct EngineOptions {
   /// It applies to the tables that are written. Tables of both kinds are always read.
   TableCompression compression = TableCompression::kOff;
   MergeTimer* merge_timer = nullptr;  // only without a background executor
+  /// From kValueFilesLevel on, a flush writes values of at least this size to value files. With 0
+  /// it writes none, but those that exist are still read and collected.
+  std::size_t value_file_threshold = 0;
+  int open_value_files_max = 256;  // besides `open_files_max`; it is rounded up to a multiple of 16
+  /// The database opens although value files are missing or cut short, and collects none.
+  bool salvages = false;
 };
 
 /// LevelDB's merges cut their output into tables of this size.
@@ -72,6 +78,16 @@ struct GarbageMetrics {
   std::uint64_t blocks_read = 0;    // by cursors
   std::uint64_t marks_passed = 0;   // deleted keys of the write buffer that cursors stepped over
   std::uint64_t deleted_bytes = 0;  // of all records that were deleted since it was opened
+};
+
+struct ValueFileMetrics {
+  std::uint64_t files = 0, bytes = 0, live_bytes = 0;
+  std::uint64_t retired_bytes = 0;  // of collected files that a view still keeps on the disk
+  // The rest counts since the database was opened.
+  std::uint64_t written_bytes = 0;
+  std::uint64_t relocated_bytes = 0;  // of those, what was copied from collected files
+  std::uint64_t reads = 0;            // calls to the file system, for gets and scans
+  std::uint64_t miscounts = 0;        // how often a file's count of live bytes has proved wrong
 };
 
 /// What the engine reports when a flush has reached the disk: applied index of each group in it.

@@ -7,6 +7,7 @@
 #include "kv/storage/leveldb_base.h"
 #include "kv/storage/leveldb_slice.h"
 #include "kv/storage/prefetch.h"
+#include "kv/storage/value_mover.h"
 
 namespace cairn::kv {
 // --- writing
@@ -68,7 +69,7 @@ void WriteBuffer::seal() {
   cache_.end_era();
 }
 
-bool WriteBuffer::next(std::size_t bytes_max, leveldb::WriteBatch& out) {
+bool WriteBuffer::next(std::size_t bytes_max, leveldb::WriteBatch& out, ValueMover& values) {
   // Nobody changes a table that moves, and only this thread lets it go.
   const auto begin = std::as_const(*moving_).begin();
   if (next_ == begin) return false;
@@ -82,7 +83,7 @@ bool WriteBuffer::next(std::size_t bytes_max, leveldb::WriteBatch& out) {
     const Memtable::Value* const value = next_->newest;
     if (value == nullptr) continue;
     cache_.forget(next_->key());
-    if (value->sequence <= moved_upto_) continue;
+    if (value->sequence <= moved_upto_ || values.take(*next_, *value)) continue;
     if (value->removed) {
       out.Delete(slice(next_->key()));
     } else {

@@ -21,6 +21,8 @@
 
 namespace cairn::kv {
 
+class ValueMover;
+
 class WriteBuffer {
  public:
   using Table = std::shared_ptr<const Memtable>;
@@ -49,8 +51,9 @@ class WriteBuffer {
   void moved_upto(Memtable::Sequence at) { moved_upto_ = at; }
   /// Adds the next records of the table that moves, up to about `bytes_max`, and returns false if
   /// none were left. The highest key comes first: LevelDB's skip list then finds each place with
-  /// one comparison a level, a third of what rising keys take.
-  [[nodiscard]] bool next(std::size_t bytes_max, leveldb::WriteBatch& out);
+  /// one comparison a level, a third of what rising keys take. It leaves out the records that
+  /// `values` takes.
+  [[nodiscard]] bool next(std::size_t bytes_max, leveldb::WriteBatch& out, ValueMover& values);
   /// LevelDB has them all.
   void moved();
 

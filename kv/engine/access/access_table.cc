@@ -42,9 +42,9 @@ EngineResult<bool> is_still_attached(const Applying& entry, const Cursor& cursor
   if (!entry.group.owns(cursor.key())) return false;
   std::string item;
   const auto found =
-      entry.database.get(entry.group.current_prefix + std::string(cursor.key()), &item);
+      entry.database.get_stored(entry.group.current_prefix + std::string(cursor.key()), &item);
   if (!found || !*found) return found;
-  const std::optional<ItemMeta> meta = parse_item_trailer(item);
+  const std::optional<ItemMeta> meta = parse_stored_item(item);
   if (!meta) return entry.database.corrupt();
   return meta->mod_revision == decode_revision(cursor.value());
 }

@@ -32,8 +32,7 @@ EngineResult<void> DatabaseLabel::check(const EngineOptions& options, std::strin
                    : ": a level cannot be lowered, so raise or remove --feature-level");
     return EngineError::kNewerFormat;
   }
-  level_ = identity->format;
-  if (level_ >= kCompressionLevel) database_.allow_compression();
+  adopt(identity->format);
   if (identity->cluster == cluster_ && identity->node == node_) return {};
   if (options.takes_over && identity->node == node_) return write(identity->format);
   *detail = "the database belongs to node " + std::to_string(identity->node) +
@@ -50,9 +49,14 @@ EngineResult<void> DatabaseLabel::write(FeatureLevel level) {
   leveldb::WriteBatch batch;
   batch.Put(identity_key(), encode_identity({level, cluster_, node_}));
   if (auto done = database_.write(batch, {}); !done) return done;
+  adopt(level);
+  return {};
+}
+
+void DatabaseLabel::adopt(FeatureLevel level) {
   level_ = level;
   if (level >= kCompressionLevel) database_.allow_compression();
-  return {};
+  if (level >= kValueFilesLevel) database_.allow_value_files();
 }
 
 }  // namespace cairn::kv

@@ -29,6 +29,7 @@ class DatabaseLabel {
 
  private:
   EngineResult<void> write(FeatureLevel level);
+  void adopt(FeatureLevel level);
 
   Database& database_;
   const std::uint64_t cluster_;

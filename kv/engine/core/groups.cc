@@ -4,6 +4,34 @@
 #include <utility>
 
 namespace cairn::kv {
+namespace {
+
+EngineResult<StateHash> count_state_hash(const Database& database, const Schema& schema,
+                                         raft::GroupId id, std::uint64_t generation) {
+  StateHash hash;
+  Cursor cursor(database, generation_prefix(id, generation), nullptr, false);
+  for (; cursor.valid(); cursor.next()) schema.hash(cursor.key(), cursor.value(), hash);
+  if (auto done = cursor.status(); !done) return done.error();
+  return hash;
+}
+
+}  // namespace
+
+EngineResult<StateHash> load_state_hash(Database& database, const Schema& schema, raft::GroupId id,
+                                        const GroupRecord& record) {
+  std::string bytes;
+  const EngineResult<bool> found = database.get(state_hash_key(id), &bytes);
+  if (!found) return found.error();
+  if (*found)
+    if (const auto hash = StateHash::decode(bytes, record)) return *hash;
+  EngineResult<StateHash> counted = count_state_hash(database, schema, id, record.generation);
+  if (!counted) return counted;
+  if (*found) counted->odd_at = StateHash::decode_odd(bytes, record);
+  leveldb::WriteBatch batch;  // that it need not be counted at every start
+  batch.Put(state_hash_key(id), counted->encode(record));
+  if (auto done = database.write(batch, {}); !done) return done.error();
+  return counted;
+}
 
 EngineResult<void> Group::adopt(const GroupRecord& head, const StateHash& state,
                                 const Database& database) {
@@ -31,6 +59,7 @@ EngineResult<void> Group::adopt(const GroupRecord& head, const StateHash& state,
 
 void Group::find_greatest_key(const Database& database) {
   Cursor cursor(database, current_prefix, nullptr, false, Cursor::Begin::kNowhere);
+  cursor.leave_values_in_files();
   cursor.seek_below({});
   if (!cursor.passed()) return;
   began_empty = !cursor.valid();

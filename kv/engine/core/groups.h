@@ -128,6 +128,11 @@ struct Group {
   }
 };
 
+/// Reads a group's hash. It is counted again where it was not written with this very record, as by
+/// an earlier version.
+[[nodiscard]] EngineResult<StateHash> load_state_hash(Database& database, const Schema& schema,
+                                                      raft::GroupId id, const GroupRecord& record);
+
 /// Groups are added and dropped by the apply thread; any thread may look, and may go on looking at
 /// one that was dropped: it is kept aside.
 class Groups {

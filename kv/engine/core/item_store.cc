@@ -53,7 +53,8 @@ EngineResult<MetadataTable::Entry*> ItemStore::look_up(Group& group, std::string
       EngineResult<MetadataTable::Entry> read = read_metadata(group, key);
       if (!read) return read.error();
       prior = *read;
-      if (group.needs_replaced && read->present() && value_.size() <= kReadRecordKeptMax)
+      if (group.needs_replaced && read->present() && value_.size() <= kReadRecordKeptMax &&
+          !is_placed(value_))
         recent_.keep(name, read->word, value_);
     }
     entry = &table_.add(name);
@@ -69,7 +70,7 @@ EngineResult<MetadataTable::Entry*> ItemStore::look_up(Group& group, std::string
   if (MetadataTable::Entry* const known = table_.find(name)) return known;
   const EngineResult<MetadataTable::Entry> read = metadata_of(key, record);
   if (!read) return read.error();
-  if (group.needs_replaced) recent_.keep(name, read->word, record);
+  if (group.needs_replaced && !is_placed(record)) recent_.keep(name, read->word, record);
   return &(table_.add(name) = *read);
 }
 
@@ -82,7 +83,8 @@ EngineResult<MetadataTable::Entry> ItemStore::read_metadata(Group& group, std::s
   if (group.began_empty && table_.has_all()) return MetadataTable::Entry();
   if (group.greatest_key && key > *group.greatest_key) return MetadataTable::Entry();
   ++counters_.table_misses;
-  const EngineResult<bool> there = database_.get(item_key(group, key), &value_);
+  const EngineResult<bool> there = database_.get_stored(
+      item_key(group, key), &value_, nullptr, group.needs_replaced ? kReadRecordKeptMax : 0);
   if (!there) return there.error();
   if (!*there) return MetadataTable::Entry();
   return metadata_of(key, value_);
@@ -90,7 +92,7 @@ EngineResult<MetadataTable::Entry> ItemStore::read_metadata(Group& group, std::s
 
 EngineResult<MetadataTable::Entry> ItemStore::metadata_of(std::string_view key,
                                                           std::string_view record) const {
-  const std::optional<ItemMeta> meta = parse_item_trailer(record);
+  const std::optional<ItemMeta> meta = parse_stored_item(record);
   if (!meta) return database_.corrupt();
   MetadataTable::Entry entry;
   entry.create_revision = meta->create_revision;
@@ -168,7 +170,7 @@ void ItemStore::put(Group& group, Revision revision, std::string_view key, std::
   group.hash.toggle(key_hash, before ^ entry.word);
   value_.assign(value);
   append_item_trailer(value_, meta);
-  changes_.put(item_key(group, key), value_);
+  replace_record(item_key(group, key), was, value_);
   tell(group, {key, revision, was, entry}, value_);
   if (report_ == nullptr) return;
   report_->push_back({ItemChange::Kind::kPut, std::string(key), std::string(value),
@@ -213,6 +215,7 @@ void ItemStore::transfer(Group& group, std::string_view key, std::string_view re
   group.hash.toggle(StateHash::key_hash(key), entry.word ^ after.word);
   tell(group, {key, group.record.last_revision, entry, after, {}, true}, record);
   if (record.empty()) return erase(group, key, entry);
+  replace_record(item_key(group, key), entry, record);
   if (group.greatest_key && key > *group.greatest_key) group.greatest_key->assign(key);
   entry.create_revision = after.create_revision;
   entry.mod_revision = after.mod_revision;
@@ -220,7 +223,14 @@ void ItemStore::transfer(Group& group, std::string_view key, std::string_view re
   entry.word = after.word;
   entry.value_size = after.value_size;
   table_.set_unwritten(entry);
-  changes_.put(item_key(group, key), record);
+}
+
+/// The deletion tells the flush that a value in a file may have died.
+void ItemStore::replace_record(std::string_view full_key, const MetadataTable::Entry& before,
+                               std::string_view record) {
+  if (before.present() && database_.value_files().may_hold(before.value_size))
+    changes_.remove(full_key);
+  changes_.put(full_key, record);
 }
 
 void ItemStore::tell(Group& group, ItemUpdate update, std::string_view record) {

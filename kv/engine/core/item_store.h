@@ -101,6 +101,8 @@ class ItemStore {
   void tell(Group& group, ItemUpdate update, std::string_view record);
   std::string_view replaced_record(Group& group, const ItemUpdate& update,
                                    const MetadataTable::Name& name);
+  void replace_record(std::string_view full_key, const MetadataTable::Entry& before,
+                      std::string_view record);
   void erase(const Group& group, std::string_view key, MetadataTable::Entry& entry);
   /// Returns the key in the database, valid until the next call.
   std::string_view item_key(const Group& group, std::string_view key);

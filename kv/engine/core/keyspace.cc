@@ -11,7 +11,7 @@ namespace {
 
 constexpr char kEngineArea = 0;
 constexpr char kGroupArea = 1;
-constexpr std::uint8_t kItemForm = 1;
+constexpr std::uint8_t kItemForm = kWholeItemForm;
 constexpr std::uint8_t kFirstHeadForm = 1;  // of a group at the first level
 constexpr std::uint8_t kLevelledHeadForm = 2;
 constexpr std::size_t kUsualHeadBytes = 384;
@@ -242,6 +242,10 @@ void append_item_trailer(std::string& out, const ItemMeta& meta) {
 }
 
 std::optional<ItemMeta> parse_item_trailer(std::string_view record) {
+  return is_placed(record) ? std::nullopt : parse_stored_item(record);
+}
+
+std::optional<ItemMeta> parse_stored_item(std::string_view record) {
   if (record.size() < kItemTrailerBytes) return std::nullopt;
   const std::size_t value_size = record.size() - kItemTrailerBytes;
   // The size is checked above, so the fields are read without further checks: a scan does this for
@@ -261,7 +265,8 @@ std::optional<ItemMeta> parse_item_trailer(std::string_view record) {
   field(meta.value_hash.low);
   field(meta.value_hash.high);
   field(form);
-  if (form != kItemForm || meta.value_size != value_size) return std::nullopt;
+  if ((form != kItemForm || meta.value_size != value_size) && !is_placed(record))
+    return std::nullopt;
   return meta;
 }
 

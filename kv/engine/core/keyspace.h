@@ -12,6 +12,7 @@
 #include "kv/command/feature_level.h"
 #include "kv/engine/core/timeline.h"
 #include "kv/storage/hash.h"
+#include "kv/storage/value_format.h"
 #include "raft/types.h"
 
 namespace cairn::kv {
@@ -146,11 +147,12 @@ struct ItemMeta {
   std::uint32_t value_size = 0;
   Hash128 value_hash;
 };
-/// Bytes that follow the value in a record of Space::kCurrent.
-inline constexpr std::size_t kItemTrailerBytes = 8 * 4 + 4 + 16 + 1;
+/// The trailer follows the value in a record of Space::kCurrent.
 void append_item_trailer(std::string& out, const ItemMeta& meta);
 /// nullopt if this is no such record. The hash is not compared with the value.
 [[nodiscard]] std::optional<ItemMeta> parse_item_trailer(std::string_view record);
+/// Also takes a placed record, so it is only for what this node's database gives.
+[[nodiscard]] std::optional<ItemMeta> parse_stored_item(std::string_view record);
 /// Cuts the trailer off; nullopt if the record is damaged, value hash included.
 [[nodiscard]] std::optional<Item> to_item(std::string_view key, std::string&& record);
 

@@ -8,6 +8,7 @@
 #include "kv/engine/core/keyspace.h"
 #include "kv/storage/leveldb_env.h"
 #include "kv/storage/manifest.h"
+#include "kv/storage/value_files.h"
 
 namespace cairn::kv {
 namespace {
@@ -58,6 +59,14 @@ std::optional<FeatureLevel> labelled_level(leveldb::DB& database) {
   return identity ? std::optional(identity->format) : std::nullopt;
 }
 
+std::optional<std::map<std::uint64_t, std::uint64_t>> value_file_sizes(leveldb::DB& database) {
+  RecordedValueFiles recorded;
+  if (!read_value_files(database, &recorded).ok()) return std::nullopt;
+  std::map<std::uint64_t, std::uint64_t> sizes;
+  for (const auto& [number, file] : recorded.files) sizes.emplace(number, file.bytes);
+  return sizes;
+}
+
 }  // namespace
 
 bool has_unnamed_tables(wal::FileSystem& files, const std::string& directory) {
@@ -76,6 +85,32 @@ std::optional<std::map<raft::GroupId, raft::Index>> look_at_groups(wal::FileSyst
 std::optional<FeatureLevel> look_at_level(wal::FileSystem& files, const std::string& directory) {
   if (!files_in_use(files, directory)) return std::nullopt;
   return look_into(files, directory, labelled_level);
+}
+
+std::optional<std::map<std::uint64_t, std::uint64_t>> look_at_value_files(
+    wal::FileSystem& files, const std::string& directory) {
+  if (!files_in_use(files, directory)) return std::nullopt;
+  return look_into(files, directory, value_file_sizes);
+}
+
+std::string find_engine_damage(wal::FileSystem& files, const std::string& directory,
+                               std::uint64_t bytes_max) {
+  if (std::string damage = find_damage(files, directory, bytes_max); !damage.empty()) return damage;
+  const auto recorded = look_at_value_files(files, directory);
+  if (!recorded) return {};
+  std::uint64_t checked = 0;
+  for (const auto& [number, bytes] : *recorded) {
+    if (checked >= bytes_max) break;
+    checked += bytes;
+    const std::string path = directory + '/' + value_file_name(number);
+    const auto file = files.open(path, wal::OpenMode::kRead);
+    if (!file && file.error() == boost::system::errc::no_such_file_or_directory)
+      return path + " at 0: the file is missing";
+    const auto fault = file ? check_value_file(**file, number, bytes) : std::nullopt;
+    if (fault && !fault->unread)
+      return path + " at " + std::to_string(fault->offset) + ": " + fault->what;
+  }
+  return {};
 }
 
 }  // namespace cairn::kv

@@ -3,6 +3,7 @@
 // its last edits, these are the newest data.
 #pragma once
 
+#include <cstdint>
 #include <map>
 #include <optional>
 #include <string>
@@ -24,5 +25,12 @@ namespace cairn::kv {
 /// Returns the feature level that the database is labelled with, if there is one that can be read.
 [[nodiscard]] std::optional<FeatureLevel> look_at_level(wal::FileSystem& files,
                                                         const std::string& directory);
+/// Returns the size of each value file that the database records, by its number. Other value files
+/// are what a crash has left. nullopt: the tables cannot be read.
+[[nodiscard]] std::optional<std::map<std::uint64_t, std::uint64_t>> look_at_value_files(
+    wal::FileSystem& files, const std::string& directory);
+/// Does what find_damage() does, and goes on to the recorded value files if the tables are sound.
+[[nodiscard]] std::string find_engine_damage(wal::FileSystem& files, const std::string& directory,
+                                             std::uint64_t bytes_max = 256ull << 20);
 
 }  // namespace cairn::kv

@@ -27,9 +27,10 @@ std::uint64_t StateHash::word_of(std::uint64_t key_hash, const ItemMeta& meta) n
 }
 
 std::uint64_t StateHash::word_of_record(std::uint64_t key_hash, std::string_view record) noexcept {
-  std::optional<ItemMeta> meta = parse_item_trailer(record);
+  std::optional<ItemMeta> meta = parse_stored_item(record);
   if (!meta) return hash64(record, ~key_hash);  // not an item, and equal to none
-  meta->value_hash = hash128(record.substr(0, meta->value_size));
+  // A value has matched its hash on its way into a file, and has a checksum there.
+  if (!is_placed(record)) meta->value_hash = hash128(record.substr(0, meta->value_size));
   return word_of(key_hash, *meta);
 }
 

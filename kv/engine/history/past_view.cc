@@ -166,6 +166,7 @@ PastCursor::PastCursor(const Database& database, const Moment& moment, raft::Gro
       index_(database, space_prefix(group, generation, Space::kOldItemIndex), moment, true,
              Cursor::Begin::kNowhere),
       old_items_(database, moment, group, generation, range.revision) {
+  items_.leave_values_in_files();
   items_.stop_at(range_.reverse ? range_.start : range_.end);
 }
 
@@ -212,7 +213,7 @@ EngineResult<void> PastCursor::look_at_key() {
   link_.reset();
   std::optional<OldItems::Later> present;
   if (items_.valid() && items_.key() == key_) {
-    const std::optional<ItemMeta> meta = parse_item_trailer(items_.value());
+    const std::optional<ItemMeta> meta = parse_stored_item(items_.value());
     if (!meta) return database_.corrupt();
     unchanged_ = meta->mod_revision <= range_.revision;
     present = {meta->create_revision, meta->mod_revision};
@@ -229,6 +230,8 @@ EngineResult<void> PastCursor::look_at_key() {
 }
 
 EngineResult<std::string_view> PastCursor::record() {
+  if (!link_ && !range_.keys_only)
+    if (auto loaded = items_.load_value(); !loaded) return loaded.error();
   if (!link_) return items_.value();
   EngineResult<std::string> read = old_items_.read(key_, *link_);
   if (!read) return read.error();

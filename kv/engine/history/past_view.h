@@ -81,7 +81,7 @@ class PastCursor {
   [[nodiscard]] const std::string& key() const { return key_; }
   /// Says whether the key had an item at the range's revision.
   [[nodiscard]] bool existed() const { return unchanged_ || link_.has_value(); }
-  /// Returns the record of that item, valid until the next call.
+  /// Returns the record of that item, valid until the next call. With `keys_only` it may be placed.
   [[nodiscard]] EngineResult<std::string_view> record();
 
  private:

@@ -194,6 +194,7 @@ EngineResult<Answer> Items::remove_prefix(Applying& entry) {
   // The cursor's keys lack the prefix, with which every key of the range begins.
   const std::string end =
       range.end.starts_with(command.prefix) ? range.end.substr(command.prefix.size()) : "";
+  cursor.leave_values_in_files();
   cursor.stop_at(end);
   cursor.seek(std::string_view(range.start).substr(command.prefix.size()));
   std::size_t bytes = 0;
@@ -206,7 +207,7 @@ EngineResult<Answer> Items::remove_prefix(Applying& entry) {
     }
     key = command.prefix;
     key.append(cursor.key());
-    bytes += key.size() + cursor.value().size();
+    bytes += key.size() + cursor.record_bytes();
     if (!group_.owns(key)) continue;
     const auto known = entry.items.look_up(group_, key, cursor.value());
     if (!known) return known.error();

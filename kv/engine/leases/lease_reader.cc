@@ -68,10 +68,11 @@ EngineResult<void> list_attached(const FrozenGroup& group, LeaseId id, std::size
   std::string item;
   for (std::size_t bytes = 0; cursor.valid() && !report.more; cursor.next()) {
     if (!group.owns(cursor.key())) continue;
-    const auto found = group.database.get(items + std::string(cursor.key()), &item, group.moment);
+    const auto found =
+        group.database.get_stored(items + std::string(cursor.key()), &item, group.moment);
     if (!found) return found.error();
     if (!*found) continue;
-    const std::optional<ItemMeta> meta = parse_item_trailer(item);
+    const std::optional<ItemMeta> meta = parse_stored_item(item);
     if (!meta) return group.database.corrupt();
     if (meta->mod_revision != decode_revision(cursor.value())) continue;
     bytes += cursor.key().size();

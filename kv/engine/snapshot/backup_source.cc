@@ -122,6 +122,7 @@ EngineResult<FeatureLevel> level_needed(const Database& database, const Moment& 
   if (record.level == kFirstLevel) return needed;
   Cursor cursor(database, generation_prefix(group, record.generation), moment, false,
                 Cursor::Begin::kNowhere);
+  cursor.leave_values_in_files();
   const auto seek = [&cursor](Space space) {
     cursor.seek(std::string(1, static_cast<char>(space)));
   };

@@ -122,6 +122,7 @@ EngineResult<bool> Installs::clean_up() {
   bool all = false;
   {
     Cursor cursor(database_, prefix, nullptr, false, Cursor::Begin::kNowhere);
+    cursor.leave_values_in_files();
     // Spares a walk over what the last step removed.
     cursor.seek(clean_from_.starts_with(prefix) ? clean_from_.substr(prefix.size()) : "");
     std::size_t bytes = 0;
@@ -132,7 +133,7 @@ EngineResult<bool> Installs::clean_up() {
       bytes += clean_from_.size() + cursor.value().size();
       ++keys;
       batch.Delete(clean_from_);
-      database_.garbage().note(clean_from_, clean_from_.size() + cursor.value().size());
+      database_.garbage().note(clean_from_, clean_from_.size() + cursor.record_bytes());
     }
     if (auto done = cursor.status(); !done) return failed_step(done);
     all = !cursor.valid();

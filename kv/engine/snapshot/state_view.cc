@@ -31,6 +31,7 @@ class GroupStateView final : public StateView {
     Page page;
     std::size_t bytes = 0;
     Cursor cursor(database_, prefix_, moment_, false, Cursor::Begin::kNowhere);
+    cursor.leave_values_in_files();
     cursor.seek(range.after.empty() ? "" : range.after + '\0');
     for (; cursor.valid(); cursor.next()) {
       const std::string_view key = cursor.key();
@@ -43,7 +44,7 @@ class GroupStateView final : public StateView {
       bytes += key.size() + cursor.value().size();
       const std::uint64_t hash = StateHash::key_hash(key);
       if ((range.buckets >> StateHash::bucket_of(hash) & 1) == 0) continue;
-      const auto meta = parse_item_trailer(cursor.value());
+      const auto meta = parse_stored_item(cursor.value());
       page.entries.push_back({std::string(key), StateHash::word_of_record(hash, cursor.value()),
                               meta ? meta->mod_revision : 0});
     }
@@ -58,6 +59,7 @@ class GroupStateView final : public StateView {
     const std::uint64_t end = so_far.bytes + bytes_max;
     Cursor cursor(database_, generation_prefix(group_, record_.generation), moment_, false,
                   Cursor::Begin::kNowhere);
+    cursor.leave_values_in_files();
     cursor.seek(so_far.after.empty() ? "" : so_far.after + '\0');
     so_far.after.clear();
     for (; cursor.valid(); cursor.next()) {
@@ -118,10 +120,8 @@ bool add_records(std::span<const ItemRecord> items, const std::string& prefix,
   for (const ItemRecord& item : items) {
     if (item.key.empty()) return false;
     const std::string full_key = prefix + item.key;
-    if (!item.record) {
-      batch.Delete(full_key);
-      continue;
-    }
+    batch.Delete(full_key);  // The old value may be in a file.
+    if (!item.record) continue;
     if (!to_item(item.key, std::string(*item.record))) return false;
     batch.Put(full_key, *item.record);
   }

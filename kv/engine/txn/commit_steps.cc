@@ -161,6 +161,7 @@ EngineResult<Answer> decide_batch(Applying& entry, const Decide& decide, RemoteK
 EngineResult<void> remove_older_keys(Applying& late, const std::string& prefix) {
   const KeyRange range = range_of_prefix(prefix);
   Cursor cursor(late.database, late.group.current_prefix, nullptr, true, Cursor::Begin::kNowhere);
+  cursor.leave_values_in_files();
   cursor.stop_at(range.end);
   for (cursor.seek(range.start); cursor.valid() && range.contains(cursor.key()); cursor.next()) {
     if (!late.group.owns(cursor.key())) continue;

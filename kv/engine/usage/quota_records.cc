@@ -13,10 +13,11 @@ EngineResult<void> count_items(const Database& database, const Group& group,
   };
   if (!uncounted || !may_go_on()) return {};
   Cursor cursor(database, group.current_prefix + prefix, nullptr, false, Cursor::Begin::kNowhere);
+  cursor.leave_values_in_files();
   for (cursor.seek(*uncounted); cursor.valid() && may_go_on(); cursor.next()) {
     if (cursor.value().size() < kItemTrailerBytes) return database.corrupt();
     const Volume item{
-        1, prefix.size() + cursor.key().size() + cursor.value().size() - kItemTrailerBytes};
+        1, prefix.size() + cursor.key().size() + cursor.record_bytes() - kItemTrailerBytes};
     const bool counts = keys == nullptr || keys->contains(prefix + std::string(cursor.key()));
     for (const auto measure : kMeasures) {
       visited.*measure += item.*measure;

@@ -210,11 +210,12 @@ std::uint64_t UsageTable::word_of(const Node& node) {
 /// The database holds all earlier entries, and this one changes no item.
 EngineResult<void> UsageTable::count_from(const Database& database, const std::string& first) {
   Cursor cursor(database, group_.current_prefix, nullptr, false, Cursor::Begin::kNowhere);
+  cursor.leave_values_in_files();
   std::size_t keys = 0, bytes = 0;
   for (cursor.seek(first); cursor.valid() && keys < kCountStepKeys && bytes < kCountStepBytes;
        cursor.next()) {
     if (cursor.value().size() < kItemTrailerBytes) return database.corrupt();
-    const std::size_t size = cursor.key().size() + cursor.value().size() - kItemTrailerBytes;
+    const std::size_t size = cursor.key().size() + cursor.record_bytes() - kItemTrailerBytes;
     add(cursor.key(), {1, size});
     ++keys;
     bytes += size;

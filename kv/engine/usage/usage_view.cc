@@ -123,6 +123,7 @@ EngineResult<void> UsageWalk::list_counters(Cursor& counters) {
 EngineResult<void> UsageWalk::walk_items(Cursor* counters, std::uint64_t keys_max) {
   Cursor items(database_, items_prefix_ + asked_.prefix, moment_, false, Cursor::Begin::kNowhere);
   const std::string from = std::exchange(so_far_.next, std::nullopt).value_or("");
+  items.leave_values_in_files();
   items.seek(from);
   if (counters != nullptr && !from.empty()) counters->seek(from.substr(0, from.find('/')));
   std::uint64_t& keys_read = so_far_.keys_read;
@@ -153,8 +154,8 @@ EngineResult<void> UsageWalk::walk_items(Cursor* counters, std::uint64_t keys_ma
     if (items.value().size() < kItemTrailerBytes) return database_.corrupt();
     const std::size_t key_bytes = asked_.prefix.size() + items.key().size();
     if (!only_owned_ || only_owned_->owned.contains(asked_.prefix + std::string(items.key())))
-      add(child, 1, key_bytes + items.value().size() - kItemTrailerBytes);
-    bytes_read += items.value().size();
+      add(child, 1, key_bytes + items.record_bytes() - kItemTrailerBytes);
+    bytes_read += items.record_bytes();
     items.next();
   }
   if (counters != nullptr)

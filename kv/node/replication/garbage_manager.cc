@@ -32,6 +32,7 @@ void GarbageManager::maintain(const EngineMetrics& metrics) {
       is_calm() ? unflushed >= kGarbageFlushedWhileCalm
                 : unflushed >= kGarbageFlushedUnderLoad && now - flushed_at_ >= kGarbageFlushEvery;
   if (due && !storage_.flush_under_way()) storage_.start_flush();
+  storage_.engine().allow_value_copies(!disk_.low() || disk_.lets_merge());
   if (!busy_) step();
 }
 

@@ -8,6 +8,7 @@ cairn_test(kv_engine_test
     ../storage/manifest_test.cc
     ../storage/read_ahead_test.cc
     ../storage/reopen_test.cc
+    ../storage/value_files_test.cc
     apply_test.cc
     cluster_test.cc
     crash_test.cc
@@ -18,6 +19,7 @@ cairn_test(kv_engine_test
     holdings_test.cc
     idempotency_test.cc
     item_changes_test.cc
+    large_values_test.cc
     level_test.cc
     metadata_table_test.cc
     prior_log_test.cc

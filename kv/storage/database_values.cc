@@ -1,0 +1,52 @@
+// What the database does with its value files, besides flushes: reads, collection and checks.
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "kv/storage/database.h"
+
+namespace cairn::kv {
+
+/// A read without a moment is cheaper, but a flush may remove the file before it gets there. So it
+/// is repeated with a moment, and only that one can find damage.
+EngineResult<bool> Database::load_value(std::string_view key, std::string* record,
+                                        const Moment& moment) const {
+  const leveldb::Status status = values_.reader().load(*record, ValueReader::Reading::kAlone);
+  if (status.ok()) return true;
+  if (moment) return failure(status);
+  return get(key, record, this->moment());
+}
+
+/// Without space for copies nobody calls collect_values(), but a view may end and free some.
+void Database::allow_value_copies(bool allowed) {
+  values_.allow_copies(allowed);
+  if (allowed) return;
+  values_.post_removal(flusher_.flushes());
+  settle();
+}
+
+bool Database::has_value_garbage(bool calm) const {
+  return !failed() && (values_.has_garbage(calm) || values_.has_removable(flusher_.flushes()));
+}
+
+bool Database::collect_values(bool calm) {
+  if (failed()) return false;
+  values_.remove_dropped(flusher_.flushes());
+  if (!values_.has_garbage(calm)) return false;
+  values_.request_collection(calm);
+  const std::uint64_t before = flusher_.flushes();
+  flusher_.run_round();
+  run_due_work();
+  return flusher_.flushes() > before;
+}
+
+std::optional<FileFault> Database::check_value_file(std::uint64_t number) const {
+  const Moment now = moment();
+  std::optional<FileFault> fault = values_.check(*db_, now->tables, number);
+  settle();
+  return fault;
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,396 @@
+#include "kv/storage/value_files.h"
+
+#include <leveldb/iterator.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "kv/command/bytes.h"
+#include "kv/storage/leveldb_slice.h"
+
+namespace cairn::kv {
+namespace {
+
+using namespace std::string_view_literals;
+
+constexpr std::string_view kValueFileKeys = "\0Vf"sv, kValueGenerationKeys = "\0Vg"sv;
+/// It sorts last, so a walk over the list never runs into the deleted keys that may follow.
+constexpr std::string_view kNextValueFileKey = "\0Vn"sv;
+
+/// Files below this share of a write buffer are joined once there are so many of them.
+constexpr std::uint64_t kSmallValueFileShare = 16, kSmallValueFilesMax = 32;
+/// A flush looks through at most so many times the bytes that it may copy.
+constexpr std::uint64_t kCollectedPerCopied = 4;
+
+std::string value_file_key(std::uint64_t file) {
+  std::string key(kValueFileKeys);
+  append_be(key, file);
+  return key;
+}
+
+std::string encode_value_file(const ValueFile& file) {
+  std::string bytes;
+  for (const std::uint64_t field : {file.bytes, file.live_bytes, file.threshold})
+    append_le(bytes, field);
+  return bytes;
+}
+
+ValueFile decode_value_file(ByteReader& in) {
+  return {in.le<std::uint64_t>(), in.le<std::uint64_t>(), in.le<std::uint64_t>()};
+}
+
+leveldb::ReadOptions checked_reads(const leveldb::Snapshot* snapshot) {
+  leveldb::ReadOptions options;
+  options.verify_checksums = true;
+  options.snapshot = snapshot;
+  return options;
+}
+
+bool add_listed(std::string_view key, std::string_view value, RecordedValueFiles& recorded) {
+  ByteReader in(value);
+  if (key == kNextValueFileKey) {
+    recorded.next_number = in.le<std::uint64_t>();
+  } else if (key.starts_with(kValueGenerationKeys)) {
+    recorded.live_bytes.emplace(key.substr(kValueGenerationKeys.size()), in.le<std::uint64_t>());
+  } else if (key.starts_with(kValueFileKeys)) {
+    ByteReader number(key.substr(kValueFileKeys.size()));
+    recorded.files.emplace(number.be<std::uint64_t>(), decode_value_file(in));
+    if (!number.done()) return false;
+  } else {
+    return false;
+  }
+  return in.done();
+}
+
+}  // namespace
+
+leveldb::Status read_value_files(leveldb::DB& db, RecordedValueFiles* recorded) {
+  std::string ignored;
+  const leveldb::Status any = db.Get(checked_reads(nullptr), slice(kNextValueFileKey), &ignored);
+  if (!any.ok()) return any.IsNotFound() ? leveldb::Status() : any;
+  const std::unique_ptr<leveldb::Iterator> at(db.NewIterator(checked_reads(nullptr)));
+  for (at->Seek(slice(kValueFileKeys)); at->Valid() && at->status().ok(); at->Next()) {
+    if (!add_listed(view_of(at->key()), view_of(at->value()), *recorded)) break;
+    if (view_of(at->key()) == kNextValueFileKey) return {};
+  }
+  if (!at->status().ok()) return at->status();
+  return leveldb::Status::Corruption("the list of value files is damaged");
+}
+
+leveldb::Status look_up_place(leveldb::DB& db, const leveldb::Snapshot* snapshot,
+                              std::string_view key, std::string* record,
+                              std::optional<ValuePlace>* place) {
+  const leveldb::Status status = db.Get(checked_reads(snapshot), slice(key), record);
+  *place = status.ok() && is_placed(*record) ? std::optional(place_in(*record)) : std::nullopt;
+  return status.IsNotFound() ? leveldb::Status() : status;
+}
+
+ValueFiles::ValueFiles(wal::FileSystem& files, std::string directory, LevelDbEnv& env,
+                       const EngineOptions& options)
+    : file_system_(files),
+      directory_(std::move(directory)),
+      env_(env),
+      buffer_bytes_(options.write_buffer_bytes),
+      salvages_(options.salvages),
+      reader_(files, directory_, env.health(),
+              static_cast<std::size_t>(options.open_value_files_max)),
+      smallest_(options.value_file_threshold != 0 ? options.value_file_threshold
+                                                  : std::numeric_limits<std::uint64_t>::max()) {}
+
+leveldb::Status ValueFiles::open(leveldb::DB& db) {
+  if (auto status = read_value_files(db, &recorded_); !status.ok()) return status;
+  empty_ = recorded_.files.empty();
+  for (const auto& [number, file] : recorded_.files) {
+    smallest_ = std::min(smallest_, file.threshold);
+    totals_.bytes += file.bytes;
+    totals_.live_bytes += file.live_bytes;
+    if (salvages_) continue;
+    const std::string path = reader_.path_of(number);
+    std::uint64_t bytes = 0;
+    leveldb::Status status = env_.GetFileSize(path, &bytes);
+    if (status.IsNotFound()) return leveldb::Status::Corruption(path, "the file is missing");
+    if (!status.ok()) return status;
+    if (bytes != file.bytes)
+      return leveldb::Status::Corruption(path, "the file has " + std::to_string(bytes) +
+                                                   " bytes instead of " +
+                                                   std::to_string(file.bytes));
+  }
+  std::vector<std::string> names;
+  if (auto status = env_.GetChildren(directory_, &names); !status.ok()) return status;
+  for (const std::string& name : names) {
+    const std::optional<std::uint64_t> number = value_file_number(name);
+    if (!number || recorded_.files.contains(*number)) continue;
+    unrecorded_[*number] = {};
+    recorded_.next_number = std::max(recorded_.next_number, *number + 1);
+  }
+  return {};
+}
+
+// --- removal
+
+void ValueFiles::remove_unrecorded() {
+  {
+    const std::lock_guard lock(mutex_);
+    dropped_.merge(unrecorded_);
+  }
+  remove_dropped(0);
+}
+
+ValueFiles::Pin ValueFiles::pin() const {
+  const std::lock_guard lock(mutex_);
+  return pin_;
+}
+
+/// A snapshot sees all that the moves before its pin have done, and may see a part of the next one.
+bool ValueFiles::is_removable(const ValueFile& file, std::uint64_t flushes) const {
+  if (file.dropped_in > flushes) return false;
+  return std::ranges::none_of(older_pins_, [&file](const auto& weak) {
+    const Pin moves = weak.lock();
+    return moves && file.created_in <= *moves + 1 && *moves < file.dropped_in;
+  });
+}
+
+bool ValueFiles::has_removable(std::uint64_t flushes) const {
+  const std::lock_guard lock(mutex_);
+  return std::ranges::any_of(dropped_,
+                             [&](const auto& one) { return is_removable(one.second, flushes); });
+}
+
+/// A removal need not be durable, since a start removes the file again.
+void ValueFiles::remove_dropped(std::uint64_t flushes) {
+  std::vector<std::uint64_t> removable;
+  {
+    const std::lock_guard lock(mutex_);
+    for (const auto& [number, file] : dropped_)
+      if (is_removable(file, flushes)) removable.push_back(number);
+  }
+  for (const std::uint64_t number : removable) {
+    const leveldb::Status status = env_.RemoveFile(reader_.path_of(number));
+    if (!status.ok() && !status.IsNotFound()) continue;
+    reader_.forget(number);
+    const std::lock_guard lock(mutex_);
+    if (const auto gone = dropped_.extract(number)) totals_.retired_bytes -= gone.mapped().bytes;
+  }
+}
+
+void ValueFiles::post_removal(std::uint64_t flushes) {
+  if (!has_removable(flushes) || removal_posted_.exchange(true)) return;
+  env_.post([this, flushes] {
+    removal_posted_ = false;
+    remove_dropped(flushes);
+  });
+}
+
+// --- the flush
+
+std::uint64_t ValueFiles::create(std::uint64_t threshold) {
+  const std::lock_guard lock(mutex_);
+  const std::uint64_t number = recorded_.next_number++;
+  recorded_.files[number] = {.threshold = threshold != 0 ? threshold : smallest_,
+                             .created_in = *pin_ + 1};
+  if (threshold == 0) relocating_to_ = number;
+  empty_ = false;
+  return number;
+}
+
+void ValueFiles::count_added(std::string_view key, const ValuePlace& place) {
+  const std::uint64_t bytes = entry_bytes(key, place);
+  const std::string generation(key.substr(0, kGenerationPrefixBytes));
+  const std::lock_guard lock(mutex_);
+  ValueFile& file = recorded_.files.at(place.file);
+  file.bytes += bytes;
+  file.live_bytes += bytes;
+  recorded_.live_bytes[generation] += bytes;
+  changed_files_.insert(place.file);
+  changed_generations_.insert(generation);
+  totals_.bytes += bytes;
+  totals_.live_bytes += bytes;
+  totals_.written_bytes += bytes;
+  if (place.file == relocating_to_) totals_.relocated_bytes += bytes;
+}
+
+void ValueFiles::count_dead(std::string_view key, const ValuePlace& place) {
+  const std::uint64_t bytes = entry_bytes(key, place);
+  const std::string generation(key.substr(0, kGenerationPrefixBytes));
+  const std::lock_guard lock(mutex_);
+  std::uint64_t& of_generation = recorded_.live_bytes[generation];
+  of_generation -= std::min(of_generation, bytes);
+  changed_generations_.insert(generation);
+  const auto found = recorded_.files.find(place.file);
+  if (found == recorded_.files.end()) {
+    ++totals_.miscounts;
+    return;
+  }
+  ValueFile& file = found->second;
+  if (file.live_bytes < bytes) note_miscount(file);
+  const std::uint64_t counted = std::min(file.live_bytes, bytes);
+  file.live_bytes -= counted;
+  totals_.live_bytes -= counted;
+  changed_files_.insert(place.file);
+}
+
+void ValueFiles::note_miscount(ValueFile& file) {
+  ++totals_.miscounts;
+  file.must_go = true;
+}
+
+void ValueFiles::drop(std::uint64_t file) {
+  const std::lock_guard lock(mutex_);
+  ValueFile& gone = dropped_.insert(recorded_.files.extract(file)).position->second;
+  gone.dropped_in = *pin_ + 1;
+  if (gone.live_bytes != 0) note_miscount(gone);
+  totals_.bytes -= gone.bytes;
+  totals_.live_bytes -= gone.live_bytes;
+  totals_.retired_bytes += gone.bytes;
+  changed_files_.insert(file);
+  empty_ = recorded_.files.empty();
+}
+
+void ValueFiles::record_changes(leveldb::WriteBatch& batch) {
+  const std::lock_guard lock(mutex_);
+  if (changed_files_.empty()) return;
+  const auto put_number = [&batch](std::string_view key, std::uint64_t number) {
+    std::string bytes;
+    append_le(bytes, number);
+    batch.Put(slice(key), bytes);
+  };
+  for (const std::uint64_t number : std::exchange(changed_files_, {})) {
+    if (const auto file = recorded_.files.find(number); file != recorded_.files.end())
+      batch.Put(value_file_key(number), encode_value_file(file->second));
+    else
+      batch.Delete(value_file_key(number));
+  }
+  for (const std::string& generation : std::exchange(changed_generations_, {})) {
+    const std::string key = std::string(kValueGenerationKeys) + generation;
+    if (const std::uint64_t bytes = recorded_.live_bytes[generation]; bytes != 0) {
+      put_number(key, bytes);
+    } else {
+      batch.Delete(key);
+      recorded_.live_bytes.erase(generation);
+    }
+  }
+  put_number(kNextValueFileKey, recorded_.next_number);
+}
+
+void ValueFiles::end_move() {
+  const std::lock_guard lock(mutex_);
+  older_pins_.push_back(pin_);
+  pin_ = std::make_shared<const std::uint64_t>(*pin_ + 1);
+  std::erase_if(older_pins_, [](const auto& weak) { return weak.expired(); });
+  std::uint64_t pending = 0;
+  for (const auto* one : due(Effort::kUsual)) pending += one->second.live_bytes;
+  pending_ = std::min(pending, buffer_bytes_);
+}
+
+// --- collection
+
+/// At half, a byte is copied for each byte that is freed, and the files take at most twice the
+/// space of their live values.
+std::vector<const ValueFiles::Files::value_type*> ValueFiles::due(Effort effort) const {
+  if (salvages_) return {};
+  const auto is_small = [this](const Files::value_type& one) {
+    return one.second.bytes < buffer_bytes_ / kSmallValueFileShare;
+  };
+  const bool joins_small =
+      std::cmp_greater_equal(std::ranges::count_if(recorded_.files, is_small), kSmallValueFilesMax);
+  const std::uint64_t dead_share = effort == Effort::kThorough ? 3 : 2;
+  std::vector<const Files::value_type*> found;
+  for (const Files::value_type& one : recorded_.files) {
+    const ValueFile& file = one.second;
+    const bool is_worth_copying = file.must_go || (joins_small && is_small(one)) ||
+                                  (file.bytes - file.live_bytes) * dead_share >= file.bytes;
+    if (file.live_bytes == 0 || (effort != Effort::kNoCopies && is_worth_copying))
+      found.push_back(&one);
+  }
+  return found;
+}
+
+std::map<std::uint64_t, std::uint64_t> ValueFiles::choose(std::uint64_t live_bytes_max) {
+  const std::lock_guard lock(mutex_);
+  auto candidates = due(std::exchange(requested_, std::nullopt)
+                            .value_or(copies_allowed_ ? Effort::kUsual : Effort::kNoCopies));
+  std::ranges::stable_sort(candidates, {}, [](const Files::value_type* one) {
+    return static_cast<double>(one->second.live_bytes) / static_cast<double>(one->second.bytes);
+  });
+  std::map<std::uint64_t, std::uint64_t> chosen;
+  std::uint64_t live_bytes = 0, bytes = 0;
+  for (const auto* one : candidates) {
+    if (live_bytes >= live_bytes_max || bytes >= kCollectedPerCopied * live_bytes_max) break;
+    live_bytes += one->second.live_bytes;
+    bytes += one->second.bytes;
+    chosen.emplace(one->first, one->second.bytes);
+  }
+  return chosen;
+}
+
+bool ValueFiles::has_garbage(bool calm) const {
+  const std::lock_guard lock(mutex_);
+  return !due(calm ? Effort::kThorough : Effort::kUsual).empty();
+}
+
+void ValueFiles::request_collection(bool calm) {
+  const std::lock_guard lock(mutex_);
+  requested_ = calm ? Effort::kThorough : Effort::kUsual;
+}
+
+void ValueFiles::mark_all_garbage() {
+  const std::lock_guard lock(mutex_);
+  for (auto& [number, file] : recorded_.files)
+    if (file.live_bytes != file.bytes) file.must_go = true;
+}
+
+bool ValueFiles::has_marked() const {
+  const std::lock_guard lock(mutex_);
+  return !salvages_ &&
+         std::ranges::any_of(recorded_.files, [](const auto& one) { return one.second.must_go; });
+}
+
+std::optional<FileFault> ValueFiles::check(leveldb::DB& db, const leveldb::Snapshot* snapshot,
+                                           std::uint64_t file) {
+  std::string record;
+  leveldb::Status status = db.Get(checked_reads(snapshot), value_file_key(file), &record);
+  if (status.IsNotFound()) return std::nullopt;
+  if (!status.ok()) return FileFault{0, status.ToString(), true};
+  ByteReader in(record);
+  const ValueFile listed = decode_value_file(in);
+  const auto opened = file_system_.open(reader_.path_of(file), wal::OpenMode::kRead);
+  if (!opened)
+    return FileFault{0, opened.error().message(),
+                     opened.error() != boost::system::errc::no_such_file_or_directory};
+  std::uint64_t live_bytes = 0;
+  std::optional<ValuePlace> place;
+  auto fault = check_value_file(**opened, file, listed.bytes, [&](const FiledValue& value) {
+    status = look_up_place(db, snapshot, value.key, &record, &place);
+    if (place == value.place) live_bytes += entry_bytes(value.key, value.place);
+    return status.ok();
+  });
+  if (fault) return fault;
+  if (!status.ok()) return FileFault{0, status.ToString(), true};
+  const std::lock_guard lock(mutex_);
+  const auto now = recorded_.files.find(file);
+  if (live_bytes != listed.live_bytes && now != recorded_.files.end()) note_miscount(now->second);
+  return std::nullopt;
+}
+
+std::vector<std::string> ValueFiles::names() const {
+  const std::lock_guard lock(mutex_);
+  std::vector<std::string> all;
+  for (const auto& [number, file] : recorded_.files) all.push_back(value_file_name(number));
+  return all;
+}
+
+std::uint64_t ValueFiles::live_bytes(std::string_view generation_prefix) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = recorded_.live_bytes.find(generation_prefix);
+  return found != recorded_.live_bytes.end() ? found->second : 0;
+}
+
+ValueFileMetrics ValueFiles::metrics() const {
+  const std::lock_guard lock(mutex_);
+  ValueFileMetrics out = totals_;
+  out.files = recorded_.files.size();
+  out.reads = reader_.reads();
+  return out;
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,145 @@
+// Which value files the database consists of, how much of each is live, and when one may go.
+//
+// LevelDB holds this list. A flush changes it in the same batches as the places that it describes,
+// so every snapshot of LevelDB and every state after a crash has a list that fits its places.
+//
+// The counts of live bytes only say which files are worth collecting. A wrong count wastes space or
+// work, but loses no value, because each entry is looked up before its file is dropped.
+#pragma once
+
+#include <leveldb/db.h>
+#include <leveldb/write_batch.h>
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <limits>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "kv/storage/leveldb_env.h"
+#include "kv/storage/types.h"
+#include "kv/storage/value_format.h"
+#include "kv/storage/value_reader.h"
+
+namespace cairn::kv {
+
+struct ValueFile {
+  std::uint64_t bytes = 0, live_bytes = 0;
+  std::uint64_t threshold = 0;  // None of its values is smaller.
+  // The rest is not recorded. Flushes are counted from 1 since the database was opened.
+  std::uint64_t created_in = 0, dropped_in = 0;
+  bool must_go = false;  // It is collected however little of it is dead.
+};
+
+struct RecordedValueFiles {
+  std::map<std::uint64_t, ValueFile> files;
+  std::map<std::string, std::uint64_t, std::less<>> live_bytes;  // by the prefix of a generation
+  std::uint64_t next_number = 1;
+};
+[[nodiscard]] leveldb::Status read_value_files(leveldb::DB& db, RecordedValueFiles* recorded);
+
+/// Sets `*record` to what LevelDB has for the item, and `*place` to its place if it has one.
+[[nodiscard]] leveldb::Status look_up_place(leveldb::DB& db, const leveldb::Snapshot* snapshot,
+                                            std::string_view key, std::string* record,
+                                            std::optional<ValuePlace>* place);
+
+/// Any thread may call it, except where noted.
+class ValueFiles {
+ public:
+  ValueFiles(wal::FileSystem& files, std::string directory, LevelDbEnv& env,
+             const EngineOptions& options);
+
+  /// Reads the list, and checks that its files are there. It comes before any other call.
+  [[nodiscard]] leveldb::Status open(leveldb::DB& db);
+  /// Removes the files that a crash has left. The database must have proved sound by then.
+  void remove_unrecorded();
+  [[nodiscard]] ValueReader& reader() { return reader_; }
+  /// Says whether a value of that size can be in a file, now or after the next flush.
+  [[nodiscard]] bool may_hold(std::size_t value_bytes) const { return value_bytes >= smallest_; }
+
+  /// Keeps every file that a snapshot of LevelDB can point into. It must be taken before the
+  /// snapshot, and no flush may begin between the two.
+  using Pin = std::shared_ptr<const std::uint64_t>;
+  [[nodiscard]] Pin pin() const;
+  /// The first `flushes` flushes are durable.
+  [[nodiscard]] bool has_removable(std::uint64_t flushes) const;
+  void remove_dropped(std::uint64_t flushes);
+  /// Leaves the same to the background.
+  void post_removal(std::uint64_t flushes);
+
+  // --- the flush, while it moves records
+  [[nodiscard]] bool empty() const { return empty_; }
+  /// `threshold` is 0 for a file that takes over the values of others.
+  [[nodiscard]] std::uint64_t create(std::uint64_t threshold);
+  void count_added(std::string_view key, const ValuePlace& place);
+  void count_dead(std::string_view key, const ValuePlace& place);
+  /// Returns the sizes of the files to collect now, which have about `live_bytes_max` to copy.
+  [[nodiscard]] std::map<std::uint64_t, std::uint64_t> choose(std::uint64_t live_bytes_max);
+  /// No record of LevelDB points into the file any more.
+  void drop(std::uint64_t file);
+  /// Adds the changes of the list since the last call.
+  void record_changes(leveldb::WriteBatch& batch);
+  void end_move();
+
+  // --- collection
+  /// Until that is allowed, a flush drops only the files from which nothing has to be copied.
+  void allow_copies(bool allowed) { copies_allowed_ = allowed; }
+  /// While nobody writes, `calm` is set, and less garbage is worth the work.
+  [[nodiscard]] bool has_garbage(bool calm) const;
+  /// Has the next flush collect what has_garbage() has found.
+  void request_collection(bool calm);
+  /// Has every file collected that has any garbage now.
+  void mark_all_garbage();
+  [[nodiscard]] bool has_marked() const;
+  /// Returns what the next flush will have to copy, as far as that is known.
+  [[nodiscard]] std::uint64_t pending_bytes() const {
+    return copies_allowed_ ? pending_.load() : 0;
+  }
+
+  /// Checks every byte of a file, and its count against the places in `snapshot`, whose files must
+  /// be pinned. A wrong count is no fault: the file is collected, which ends the error.
+  [[nodiscard]] std::optional<FileFault> check(leveldb::DB& db, const leveldb::Snapshot* snapshot,
+                                               std::uint64_t file);
+  [[nodiscard]] std::vector<std::string> names() const;
+  [[nodiscard]] std::uint64_t live_bytes(std::string_view generation_prefix) const;
+  [[nodiscard]] ValueFileMetrics metrics() const;
+
+ private:
+  enum class Effort { kNoCopies, kUsual, kThorough };
+  using Files = std::map<std::uint64_t, ValueFile>;
+
+  // These need the mutex.
+  [[nodiscard]] std::vector<const Files::value_type*> due(Effort effort) const;
+  [[nodiscard]] bool is_removable(const ValueFile& file, std::uint64_t flushes) const;
+  void note_miscount(ValueFile& file);
+
+  wal::FileSystem& file_system_;
+  const std::string directory_;
+  LevelDbEnv& env_;
+  const std::uint64_t buffer_bytes_;
+  const bool salvages_;
+  ValueReader reader_;
+  std::uint64_t smallest_;  // It does not change after open().
+  std::atomic<bool> empty_{true}, copies_allowed_{false}, removal_posted_{false};
+  std::atomic<std::uint64_t> pending_{0};
+
+  mutable std::mutex mutex_;  // It is innermost, and never held during I/O.
+  RecordedValueFiles recorded_;
+  std::set<std::uint64_t> changed_files_;
+  std::set<std::string, std::less<>> changed_generations_;
+  Files dropped_, unrecorded_;
+  Pin pin_ = std::make_shared<const std::uint64_t>(0);  // holds the number of moves that have ended
+  std::vector<std::weak_ptr<const std::uint64_t>> older_pins_;
+  std::optional<Effort> requested_;
+  ValueFileMetrics totals_;
+  std::uint64_t relocating_to_ = 0;
+};
+
+}  // namespace cairn::kv

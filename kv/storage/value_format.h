@@ -1,0 +1,80 @@
+// The bytes of value files, and of the records that point into them (kv/FORMAT.md).
+//
+// This is all that the storage knows of items: which keys are theirs, and that their records are a
+// value and a trailer. A placed record has the value's place instead of the value.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "kv/storage/table_check.h"
+#include "wal/file_system.h"
+
+namespace cairn::kv {
+
+/// An item's key begins with its group and generation, and then the number of its space.
+inline constexpr std::size_t kGenerationPrefixBytes = 1 + 4 + 8;
+/// Bytes that follow the value in an item's record. The last is the record's form.
+inline constexpr std::size_t kItemTrailerBytes = 8 * 4 + 4 + 16 + 1;
+inline constexpr char kWholeItemForm = 1, kPlacedItemForm = 2;
+inline constexpr std::size_t kPlacedRecordBytes = 8 + 8 + 4 + kItemTrailerBytes;
+
+[[nodiscard]] inline bool is_item_key(std::string_view key) {
+  return key.size() > kGenerationPrefixBytes && key[0] == 1 && key[kGenerationPrefixBytes] == 1;
+}
+/// `record` must be an item's.
+[[nodiscard]] inline bool is_placed(std::string_view record) {
+  return record.size() == kPlacedRecordBytes && record.back() == kPlacedItemForm;
+}
+[[nodiscard]] inline bool is_placed(std::string_view key, std::string_view record) {
+  return is_placed(record) && is_item_key(key);
+}
+
+struct ValuePlace {
+  std::uint64_t file = 0, offset = 0;
+  std::uint32_t bytes = 0;  // fewer than the value has, if it is compressed
+  friend bool operator==(const ValuePlace&, const ValuePlace&) = default;
+};
+
+/// Says whether `record` is a whole item's, with a value that matches its trailer.
+[[nodiscard]] bool is_sound_item(std::string_view record);
+/// `record` is the item's present record, whole or placed.
+[[nodiscard]] std::string placed_record(const ValuePlace& place, std::string_view record);
+[[nodiscard]] ValuePlace place_in(std::string_view placed);
+[[nodiscard]] std::size_t value_size_in(std::string_view placed);
+
+[[nodiscard]] std::string value_file_name(std::uint64_t number);
+[[nodiscard]] std::optional<std::uint64_t> value_file_number(std::string_view path);
+
+/// A value's checksum follows it in the file.
+inline constexpr std::size_t kValueChecksumBytes = 8;
+
+/// One entry of a value file.
+struct FiledValue {
+  std::string_view key;
+  ValuePlace place;
+  std::string_view bytes;
+};
+/// Returns the entry for a file that has `file_bytes` so far.
+[[nodiscard]] FiledValue filed_value(std::uint64_t file, std::uint64_t file_bytes,
+                                     std::string_view key, std::string_view bytes);
+/// Returns what stands before and after the value's bytes.
+[[nodiscard]] std::string entry_head(const FiledValue& value);
+[[nodiscard]] std::string entry_tail(const FiledValue& value);
+/// Returns how much of its file an entry takes.
+[[nodiscard]] std::uint64_t entry_bytes(std::string_view key, const ValuePlace& place);
+
+/// Turns what was read at the place of `placed`, checksum included, into the item's whole record.
+/// Returns false if it is damaged.
+[[nodiscard]] bool make_whole_record(std::string_view placed, std::string& read);
+
+/// Checks the first `bytes` of a file, and shows each entry to `visit` until that returns false.
+[[nodiscard]] std::optional<FileFault> check_value_file(
+    const wal::File& file, std::uint64_t number, std::uint64_t bytes,
+    const std::function<bool(const FiledValue&)>& visit = nullptr);
+
+}  // namespace cairn::kv

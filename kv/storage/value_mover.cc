@@ -1,0 +1,151 @@
+#include "kv/storage/value_mover.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "kv/storage/compression.h"
+#include "kv/storage/leveldb_slice.h"
+
+namespace cairn::kv {
+
+ValueMover::ValueMover(ValueFiles& files, LevelDbEnv& env, const EngineOptions& options,
+                       Failed failed)
+    : files_(files),
+      env_(env),
+      threshold_(options.value_file_threshold),
+      buffer_bytes_(options.write_buffer_bytes),
+      compresses_(options.compression != TableCompression::kOff),
+      failed_(std::move(failed)) {}
+
+void ValueMover::begin(leveldb::DB& db, std::uint64_t batches) {
+  db_ = &db;
+  separates_ = threshold_ != 0 && batches >= allowed_from_;
+  collects_ = false;
+}
+
+bool ValueMover::is_large(const Memtable::Value& value) const {
+  return separates_ && value.size >= kItemTrailerBytes &&
+         value.size - kItemTrailerBytes >= threshold_;
+}
+
+bool ValueMover::take(const Memtable::Entry& entry, const Memtable::Value& value) {
+  if (!is_large(value) && (!entry.was_removed || files_.empty())) return false;
+  if (!is_item_key(entry.key())) return false;
+  taken_.push_back({&entry, &value});
+  return true;
+}
+
+/// Values are written in the order of their keys, which is the order of most scans.
+leveldb::Status ValueMover::write_taken() {
+  if (taken_.empty()) return {};
+  if (taken_.front().entry->key() > taken_.back().entry->key()) std::ranges::reverse(taken_);
+  for (const auto& [entry, value] : std::exchange(taken_, {}))
+    if (auto status = write(*entry, *value); !status.ok()) return reported(status);
+  return reported(commit());
+}
+
+/// A value that does not match its trailer stays in the tables, where the scrub will find it.
+leveldb::Status ValueMover::write(const Memtable::Entry& entry, const Memtable::Value& value) {
+  const std::string_view key = entry.key(), record = value.bytes();
+  if (entry.was_removed)
+    if (auto status = release(key); !status.ok()) return status;
+  if (!is_large(value) || !is_sound_item(record)) {
+    value.removed ? batch_.Delete(slice(key)) : batch_.Put(slice(key), slice(record));
+    return commit_if_full();
+  }
+  const std::string_view plain = record.substr(0, record.size() - kItemTrailerBytes);
+  const auto compressed = compresses_ ? compress_block(plain) : std::nullopt;
+  const bool gains = compressed && compressed->size() < plain.size();
+  return append(key, gains ? *compressed : plain, record);
+}
+
+leveldb::Status ValueMover::release(std::string_view key) {
+  std::optional<ValuePlace> place;
+  leveldb::Status status = look_up_place(*db_, nullptr, key, &record_, &place);
+  if (place) files_.count_dead(key, *place);
+  return status;
+}
+
+leveldb::Status ValueMover::append(std::string_view key, std::string_view bytes,
+                                   std::string_view record) {
+  if (!file_) {
+    file_number_ = files_.create(collects_ ? 0 : threshold_);
+    file_bytes_ = 0;
+    leveldb::WritableFile* created = nullptr;
+    leveldb::Status status = env_.NewWritableFile(files_.reader().path_of(file_number_), &created);
+    file_.reset(created);
+    if (!status.ok()) return status;
+  }
+  const FiledValue value = filed_value(file_number_, file_bytes_, key, bytes);
+  const std::string head = entry_head(value), tail = entry_tail(value);
+  for (const leveldb::Slice& part : {slice(head), slice(bytes), slice(tail)})
+    if (auto status = file_->Append(part); !status.ok()) return status;
+  file_bytes_ += entry_bytes(key, value.place);
+  files_.count_added(key, value.place);
+  batch_.Put(slice(key), placed_record(value.place, record));
+  return commit_if_full();
+}
+
+leveldb::Status ValueMover::commit_if_full() {
+  constexpr std::size_t kPlacesAtOnceBytes = 1u << 20;
+  if (batch_.ApproximateSize() < kPlacesAtOnceBytes) return {};
+  leveldb::Status status = commit();
+  env_.rest();
+  return status;
+}
+
+/// Readers may follow a place as soon as LevelDB has it.
+leveldb::Status ValueMover::commit() {
+  if (file_)
+    if (auto status = file_->Flush(); !status.ok()) return status;
+  files_.record_changes(batch_);
+  leveldb::Status status = db_->Write(leveldb::WriteOptions(), &batch_);
+  batch_.Clear();
+  return status;
+}
+
+/// The file's name is synced before the manifest's next edit, as that of a table is.
+leveldb::Status ValueMover::close_file() {
+  const std::unique_ptr<leveldb::WritableFile> file = std::move(file_);
+  return file ? file->Sync() : leveldb::Status();
+}
+
+/// Values that have outlived their file get a file of their own, since they will probably last.
+leveldb::Status ValueMover::finish(std::size_t moved_bytes) {
+  if (auto status = write_taken(); !status.ok()) return status;
+  if (auto status = close_file(); !status.ok()) return reported(status);
+  collects_ = true;
+  for (const auto& [number, bytes] : files_.choose(std::max(moved_bytes, buffer_bytes_)))
+    if (auto status = collect(number, bytes); !status.ok()) return reported(status);
+  if (auto status = close_file(); !status.ok()) return reported(status);
+  files_.end_move();
+  return {};
+}
+
+/// The file is dropped only if each of its bytes has passed its check, so no key can be overlooked.
+leveldb::Status ValueMover::collect(std::uint64_t number, std::uint64_t bytes) {
+  std::unique_ptr<wal::File> file;
+  leveldb::Status status = files_.reader().open(number, &file);
+  if (!status.ok()) return status;
+  std::optional<ValuePlace> place;
+  const auto fault = check_value_file(*file, number, bytes, [&](const FiledValue& value) {
+    status = look_up_place(*db_, nullptr, value.key, &record_, &place);
+    if (place != value.place) return status.ok();
+    files_.count_dead(value.key, value.place);
+    status = append(value.key, value.bytes, record_);
+    return status.ok();
+  });
+  if (!status.ok()) return status;
+  if (fault) return fault_status(files_.reader().path_of(number), *fault);
+  files_.drop(number);
+  env_.rest();
+  return commit();
+}
+
+leveldb::Status ValueMover::reported(leveldb::Status status) const {
+  if (!status.ok()) failed_(status);
+  return status;
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,84 @@
+// The part of a flush that concerns value files. It writes large values to a new file and gives
+// LevelDB their places, counts the values that have died, and collects files that are mostly dead.
+//
+// A flush is LevelDB's only writer, so a place that it looks up stays true until it changes it.
+// A value is in its file before LevelDB has its place, and the file is synced before the table that
+// holds this place is begun. The log covers everything until then.
+#pragma once
+
+#include <leveldb/db.h>
+#include <leveldb/env.h>
+#include <leveldb/write_batch.h>
+
+#include <algorithm>
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <limits>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "kv/storage/leveldb_env.h"
+#include "kv/storage/memtable.h"
+#include "kv/storage/types.h"
+#include "kv/storage/value_files.h"
+
+namespace cairn::kv {
+
+/// It runs where LevelDB's work runs. After a failure it must not be used again.
+class ValueMover {
+ public:
+  using Failed = std::function<void(const leveldb::Status&)>;
+  ValueMover(ValueFiles& files, LevelDbEnv& env, const EngineOptions& options, Failed failed);
+
+  /// Flushes may write files if they hold this batch. Any thread may call it.
+  void allow_from(std::uint64_t batch) { allowed_from_ = std::min(allowed_from_.load(), batch); }
+
+  /// Begins the flush that holds the first `batches` batches.
+  void begin(leveldb::DB& db, std::uint64_t batches);
+  /// Returns true if the record concerns value files. Then write_taken() gives it to LevelDB, and
+  /// the caller must not. Between two of those calls, keys must either rise or fall.
+  [[nodiscard]] bool take(const Memtable::Entry& entry, const Memtable::Value& value);
+  [[nodiscard]] leveldb::Status write_taken();
+  /// Follows the last record of a flush that has moved `moved_bytes`. It collects in proportion to
+  /// these, so that writers cannot make garbage faster than it goes.
+  [[nodiscard]] leveldb::Status finish(std::size_t moved_bytes);
+  [[nodiscard]] ValueFiles::Pin pin() const { return files_.pin(); }
+
+ private:
+  struct Taken {
+    const Memtable::Entry* entry = nullptr;
+    const Memtable::Value* value = nullptr;
+  };
+
+  [[nodiscard]] bool is_large(const Memtable::Value& value) const;
+  leveldb::Status write(const Memtable::Entry& entry, const Memtable::Value& value);
+  leveldb::Status release(std::string_view key);
+  /// Adds `bytes` to the open file, and their place with the trailer of `record` to the batch.
+  leveldb::Status append(std::string_view key, std::string_view bytes, std::string_view record);
+  leveldb::Status collect(std::uint64_t number, std::uint64_t bytes);
+  leveldb::Status commit();
+  leveldb::Status commit_if_full();
+  leveldb::Status close_file();
+  leveldb::Status reported(leveldb::Status status) const;
+
+  ValueFiles& files_;
+  LevelDbEnv& env_;
+  const std::size_t threshold_, buffer_bytes_;
+  const bool compresses_;
+  const Failed failed_;
+  std::atomic<std::uint64_t> allowed_from_{std::numeric_limits<std::uint64_t>::max()};
+
+  leveldb::DB* db_ = nullptr;
+  bool separates_ = false, collects_ = false;
+  std::vector<Taken> taken_;
+  leveldb::WriteBatch batch_;
+  std::unique_ptr<leveldb::WritableFile> file_;  // null: none is open
+  std::uint64_t file_number_ = 0, file_bytes_ = 0;
+  std::string record_;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,51 @@
+// Reads values from their files, of which a bounded number is kept open. Any thread may use it.
+#pragma once
+
+#include <leveldb/cache.h>
+#include <leveldb/status.h>
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+
+#include "kv/storage/leveldb_files.h"
+#include "kv/storage/value_format.h"
+#include "wal/file_system.h"
+
+namespace cairn::kv {
+
+class ValueReader {
+ public:
+  ValueReader(wal::FileSystem& files, std::string directory, DiskHealth& health,
+              std::size_t open_files_max);
+
+  /// kAhead is for scans: the neighbours of a key in its flush are its neighbours in the file.
+  enum class Reading { kAlone, kAhead };
+  /// Replaces a placed record by the whole one, which is checked. Only a moment keeps the file from
+  /// being removed, so without one a Corruption is no proof of damage.
+  [[nodiscard]] leveldb::Status load(std::string& record, Reading reading);
+
+  [[nodiscard]] std::string path_of(std::uint64_t file) const;
+  /// Opens the file for the caller alone. A missing file is a Corruption.
+  [[nodiscard]] leveldb::Status open(std::uint64_t file, std::unique_ptr<wal::File>* opened) const;
+  /// Closes a file that has been removed.
+  void forget(std::uint64_t file);
+  [[nodiscard]] std::uint64_t reads() const { return reads_; }
+
+ private:
+  /// Reads up to `*bytes`, and sets that to how many there were.
+  leveldb::Status read(std::uint64_t file, std::uint64_t offset, char* out, std::size_t* bytes);
+  leveldb::Status read_ahead(const ValuePlace& place, char* out, std::size_t* bytes);
+
+  wal::FileSystem& files_;
+  const std::string directory_;
+  DiskHealth& health_;
+  const std::unique_ptr<leveldb::Cache> open_files_;
+  /// No other reader has this number, and it changes with each removal of a file.
+  std::atomic<std::uint64_t> version_;
+  std::atomic<std::uint64_t> reads_{0};
+};
+
+}  // namespace cairn::kv
