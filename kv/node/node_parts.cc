@@ -32,6 +32,13 @@ wal::Task NodeParts::before_install() {
   };
 }
 
+SnapshotInbox::WriteRate NodeParts::install_rate() {
+  return [this] {
+    merges.tick();
+    return merges.own_rate();
+  };
+}
+
 States::Quarantined NodeParts::on_quarantine() {
   return [this](raft::GroupId group, raft::Index index) {
     outbox.keep_members(group, {});

@@ -95,7 +95,7 @@ struct NodeParts {
   // Raft, snapshots, backups and repair.
   SnapshotOutbox outbox{runtime, requests, replicas, storage,
                         runtime.options().snapshot_bytes_per_second};
-  SnapshotInbox inbox{runtime, requests, replicas, storage, before_install()};
+  SnapshotInbox inbox{runtime, requests, replicas, storage, before_install(), install_rate()};
   BackupCuts backup_cuts{runtime, routes.map(), requests, router, replicas, storage, reads};
   Backups backups{runtime, routes.map(), requests, router, replicas, storage, reads, backup_cuts};
   States states{runtime, routes.map(),   requests,       replicas,
@@ -132,6 +132,7 @@ struct NodeParts {
 
  private:
   wal::Task before_install();
+  SnapshotInbox::WriteRate install_rate();
   States::Quarantined on_quarantine();
 };
 

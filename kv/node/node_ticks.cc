@@ -40,8 +40,9 @@ void space_candidates(NodeParts& parts) {
 
 /// A replica may be removed while a read waits there, and then gets no read index any more.
 void redirect_reads_left_behind(const NodeParts& parts) {
+  constexpr Micros kAnswerWithin = std::chrono::milliseconds{100};
   for (const auto& [group, replica] : parts.replicas)
-    if (parts.router.left_behind(group)) replica->end_unanswered_reads();
+    if (parts.router.left_behind(group)) replica->redirect_reads(kAnswerWithin);
 }
 
 Fitness::Handicap handicap_of(const NodeParts& parts) {

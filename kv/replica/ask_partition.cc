@@ -10,13 +10,13 @@
 namespace cairn::kv {
 
 /// Another node is better if it leads with a lease, or if this one would never be told how far to
-/// read.
+/// read, or would take long to get there.
 bool Reads::reads_here(raft::GroupId group, const Freshness& fresh) const {
   const Replica* here = replicas_.find(group);
   if (here == nullptr || !here->may_show()) return false;
   if (fresh.lease && here->leases() && !here->leads() && leaders_.leader_of(group) != raft::kNobody)
     return false;
-  if (!leaders_.left_behind(group)) return true;
+  if (!leaders_.left_behind(group) && !here->is_far_behind()) return true;
   const std::shared_ptr<Engine> engine = data_.shared_engine();
   return fresh.eventual && engine && engine->revision(group) >= fresh.min_revision;
 }

@@ -198,7 +198,8 @@ void Replica::update_read_permit() {
 /// Readiness means that a read index was once reached: one is asked for though no reader waits.
 void Replica::seek_readiness() {
   constexpr Micros kRound = std::chrono::seconds{1};
-  if (caught_up_ || seeking_readiness_ || resigned_ || core_.leader() == raft::kNobody) return;
+  if (caught_up_ && !far_behind_) return;
+  if (seeking_readiness_ || resigned_ || core_.leader() == raft::kNobody) return;
   seeking_readiness_ = true;
   await_read_index(host_.now() + kRound, [this](ReadIndexResult) { seeking_readiness_ = false; });
 }
@@ -265,6 +266,7 @@ void Replica::finish_reads() {
 void Replica::finish_round(const Round& round) {
   reads_ -= round.waiters.size();
   caught_up_ = true;
+  far_behind_ = false;
   confirmed_at_ = std::max(confirmed_at_, round.confirms);
   update_read_permit();
   PhaseSpans spans;
@@ -357,6 +359,7 @@ void Replica::compacted(raft::Index index, raft::Term term) {
 bool Replica::wants_snapshot(raft::NodeId from, raft::Term term, const raft::SnapshotMeta& meta) {
   const bool wanted = !resigned_ && !frozen_ && awake().wants_snapshot(from, term, meta);
   host_.mark_dirty(*this);
+  if (wanted && !std::exchange(far_behind_, true)) redirect_reads(Micros{0});
   return wanted;
 }
 
@@ -458,15 +461,16 @@ void Replica::expire() {
     w.done(leader == raft::kNobody ? ReadIndexResult::kNoLeader : ReadIndexResult::kTimeout);
 }
 
-void Replica::end_unanswered_reads() {
-  constexpr Micros kAnswerWithin = std::chrono::milliseconds{100};
+void Replica::redirect_reads(Micros waited) {
   std::vector<Waiter> waiters;
-  if (core_.leader() == raft::kNobody) waiters = std::exchange(reads_gathered_, {});
-  std::erase_if(rounds_, [&, now = host_.now()](Round& round) {
-    if (now - round.asked < kAnswerWithin) return false;
-    std::ranges::move(round.waiters, std::back_inserter(waiters));
+  if (core_.leader() == raft::kNobody || far_behind_) waiters = std::exchange(reads_gathered_, {});
+  const auto ends = [&, now = host_.now()](const Round& round) {
+    if (now - round.asked < waited || !round.confirms) return false;
+    std::ranges::copy(round.waiters, std::back_inserter(waiters));
     return true;
-  });
+  };
+  std::erase_if(rounds_, ends);
+  std::erase_if(reads_waiting_, [&ends](const auto& waiting) { return ends(waiting.second); });
   reads_ -= waiters.size();
   for (Waiter& w : waiters) w.done(ReadIndexResult::kNoLeader);
 }

@@ -142,6 +142,8 @@ class Replica {
   [[nodiscard]] raft::Index last() const { return std::max(core_.last_index(), applied_); }
   /// A read index was reached once since this boot.
   [[nodiscard]] bool caught_up() const { return caught_up_; }
+  /// A snapshot is arriving, or no read index has been reached since one did.
+  [[nodiscard]] bool is_far_behind() const { return far_behind_ && !leads(); }
   /// False for one that has just begun, until its first snapshot: what is applied here is nothing.
   [[nodiscard]] bool has_state() const { return applied_ > 0 || !core_.config().voters.empty(); }
   /// Where a majority found that the state here is not what the log makes of it; 0: nowhere.
@@ -248,8 +250,9 @@ class Replica {
 
   /// Ends what is past its deadline. Called a few times a second.
   void expire();
-  /// Ends with kNoLeader the reads that no leader seems to answer, so that they can go elsewhere.
-  void end_unanswered_reads();
+  /// Ends with kNoLeader the reads that have waited so long for their read index, or for the state
+  /// to reach it, so that they can go elsewhere.
+  void redirect_reads(Micros waited);
   /// Ends everything that waits: not proposed yet → kNotProposed, else kUnknown; reads → `reads`.
   void end_all(ReadIndexResult reads);
 
@@ -328,6 +331,7 @@ class Replica {
   Micros prompt_until_{0};
   bool frozen_ = false;
   bool caught_up_ = false;
+  bool far_behind_ = false;
   bool seeking_readiness_ = false;
   bool resigned_ = false;
   bool last_word_ = false;

@@ -14,6 +14,13 @@ constexpr std::uint64_t kMoreRoom = 1u << 20;
 /// The replica serves only once all of the snapshot is in tables. So they are written while it
 /// arrives, after so many chunks, and not only when the write buffer is full.
 constexpr std::uint64_t kChunksPerFlush = 32;
+constexpr Micros kHeldChunksLookEvery = std::chrono::milliseconds{5};
+/// A sender gives up after ten seconds without an acknowledgement, and would begin again.
+constexpr Micros kChunkHeldAtMost = std::chrono::seconds{4};
+
+std::uint64_t plain_bytes_of(const net::SnapshotChunk& chunk) {
+  return std::max<std::uint64_t>(chunk.bytes.size(), chunk.plain_bytes);
+}
 
 }  // namespace
 
@@ -62,18 +69,37 @@ void SnapshotInbox::on_chunk(raft::NodeId from, net::SnapshotChunk chunk) {
   install->progress = runtime_.now();
   // Each chunk is word from the leader: it keeps this follower's election timer quiet.
   Replica* replica = replicas_.find(chunk.group);
-  if (replica == nullptr || !replica->wants_snapshot(from, chunk.term, chunk.meta)) {
+  if (replica == nullptr || !replica->wants_snapshot(from, chunk.term, chunk.meta) ||
+      install->held.size() > kWindowChunksMax) {
     fail(install);
     return;
   }
-  const std::uint64_t bytes = std::max<std::uint64_t>(chunk.bytes.size(), chunk.plain_bytes);
+  const std::uint64_t bytes = plain_bytes_of(chunk);
   install->bytes += bytes;
   if (!data_.has_room(chunk.group, bytes)) {
     outgrown_[chunk.group] = install->bytes;
     fail(install, true);
     return;
   }
-  add(install, std::move(chunk));
+  install->held.push_back(std::move(chunk));
+  if (install->held.size() == 1) add_held(install);
+}
+
+/// A snapshot that outran the merges would block the apply thread, and all other groups with it.
+void SnapshotInbox::add_held(const std::shared_ptr<Install>& install) {
+  while (current(install) && !install->held.empty()) {
+    const std::optional<std::uint64_t> rate = write_rate_();
+    const Micros now = runtime_.now(), waited = now - install->added_at;
+    if (rate && waited < kChunkHeldAtMost &&
+        static_cast<double>(*rate) * std::chrono::duration<double>(waited).count() <
+            static_cast<double>(install->added_bytes * installs_.size()))
+      return runtime_.after(kHeldChunksLookEvery, [this, install] { add_held(install); });
+    net::SnapshotChunk chunk = std::move(install->held.front());
+    install->held.pop_front();
+    install->added_bytes = plain_bytes_of(chunk);
+    install->added_at = install->progress = now;
+    add(install, std::move(chunk));
+  }
 }
 
 bool SnapshotInbox::begin(raft::NodeId from, const net::SnapshotChunk& chunk) {

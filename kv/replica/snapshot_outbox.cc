@@ -10,7 +10,7 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::uint64_t kSnapshotChunkBytesMin = 4u << 10, kSnapshotChunkBytes = 256u << 10;
-constexpr std::uint64_t kWindowChunksMin = 8, kWindowChunksMax = 64;
+constexpr std::uint64_t kWindowChunksMin = 8;
 constexpr std::size_t kStreamsMax = 4;
 /// What timers that ring late lose may be caught up.
 constexpr Micros kSlack = std::chrono::milliseconds{10};

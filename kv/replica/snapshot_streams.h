@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -19,6 +20,9 @@
 #include "net/wire.h"
 
 namespace cairn::kv {
+
+/// A sender has at most so many chunks of a stream unacknowledged.
+inline constexpr std::uint64_t kWindowChunksMax = 64;
 
 struct SnapshotCounters {
   std::uint64_t sent = 0, send_failed = 0, installed = 0, install_failed = 0;
@@ -107,15 +111,19 @@ class SnapshotOutbox {
 /// likes: the room on this disk bounds it, not a word of the peer's (hazard Z12).
 class SnapshotInbox {
  public:
+  /// Returns the bytes a second that the merges of tables allow, or nothing if there is no limit.
+  using WriteRate = std::function<std::optional<std::uint64_t>()>;
+
   /// `before_write` runs before each step that writes the engine. It must release entries that are
   /// held back, because they have to be applied before the state is replaced.
   SnapshotInbox(Runtime& runtime, PeerCalls& peers, const LocalReplicas& replicas, LocalData& data,
-                std::function<void()> before_write)
+                std::function<void()> before_write, WriteRate write_rate)
       : runtime_(runtime),
         peers_(peers),
         replicas_(replicas),
         data_(data),
-        before_write_(std::move(before_write)) {}
+        before_write_(std::move(before_write)),
+        write_rate_(std::move(write_rate)) {}
   void on_chunk(raft::NodeId from, net::SnapshotChunk chunk);
   /// Streams die with their connection: a sender that starts anew may number them alike.
   void peer_down(raft::NodeId peer);
@@ -141,11 +149,16 @@ class SnapshotInbox {
     std::uint64_t bytes = 0;   // that have come
     bool finishing = false;
     Micros progress{0};
+    std::deque<net::SnapshotChunk> held;  // for the merges; the sender's window bounds them
+    Micros added_at{0};
+    std::uint64_t added_bytes = 0;                     // of the last chunk that went to the engine
     std::shared_ptr<SnapshotSink> sink;                // touched on the apply executor only
     std::shared_ptr<boost::system::error_code> error;  // likewise, then read on home
   };
   [[nodiscard]] bool may_fit(raft::GroupId group) const;
   bool begin(raft::NodeId from, const net::SnapshotChunk& chunk);
+  /// Adds the held chunks that the rate allows, and comes back for the others.
+  void add_held(const std::shared_ptr<Install>& install);
   void add(const std::shared_ptr<Install>& install, net::SnapshotChunk&& chunk);
   void finish(const std::shared_ptr<Install>& install);
   void flipped(const std::shared_ptr<Install>& install, const EngineGroup& state);
@@ -161,6 +174,7 @@ class SnapshotInbox {
   const LocalReplicas& replicas_;
   LocalData& data_;
   const std::function<void()> before_write_;
+  const WriteRate write_rate_;
   std::map<raft::GroupId, std::shared_ptr<Install>> installs_;
   std::map<raft::GroupId, std::uint64_t> outgrown_;  // bytes that came until there was no room
   SnapshotCounters counters_;

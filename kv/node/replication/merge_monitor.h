@@ -57,6 +57,8 @@ class MergeMonitor {
   /// group needs this node and a majority. It also needs each member that leads another partition,
   /// since a blocked apply thread would stop that one.
   [[nodiscard]] std::optional<WriteLimit> limit_of(const Replica& leader) const;
+  /// Returns what each leader may write to this node a second, or nothing if there is no limit.
+  [[nodiscard]] std::optional<std::uint64_t> own_rate() const { return own_rate_; }
   [[nodiscard]] std::uint64_t backlog_bytes() const { return backlog_bytes_; }
   /// Says whether other nodes write faster than the replicas here can apply.
   [[nodiscard]] bool is_outrun() const { return outrun_; }

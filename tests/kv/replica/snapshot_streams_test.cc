@@ -54,7 +54,7 @@ class Side : public test::FakeRoles {
   bool has_room(raft::GroupId, std::uint64_t bytes) override { return bytes <= disk; }
   SnapshotOutbox outbox(std::uint64_t rate) { return {*this, *this, *this, *this, rate}; }
   SnapshotInbox inbox() {
-    return {*this, *this, *this, *this, [] {}};
+    return {*this, *this, *this, *this, [] {}, [this] { return write_rate; }};
   }
   void run_home() {
     while (!home.empty()) {
@@ -69,6 +69,7 @@ class Side : public test::FakeRoles {
   test::SmallEngine engine;
   test::QuietReplica quiet;
   std::uint64_t disk = 1ull << 40;
+  std::optional<std::uint64_t> write_rate;
   bool room = true, gone = false, sendable = true;
   std::deque<net::PeerMessage> sent;
   std::deque<std::function<void()>> home;
@@ -120,6 +121,27 @@ TEST_F(SnapshotStreams, ManyChunks_EqualState_FlushedBeforeTheReset) {
   EXPECT_EQ(follower_.steps, (std::vector<std::string>{"flush", "reset"}));
   EXPECT_EQ(follower_.quiet.replica->applied(), 60u);
   EXPECT_EQ(digest(leader_), digest(follower_));
+}
+
+TEST_F(SnapshotStreams, MergesAreBehind_TheInstallKeepsToTheirRate) {
+  fill(60);
+  follower_.write_rate = 240'000;
+  const Micros begun = follower_.time;
+  start();
+  carry();
+  EXPECT_GT(follower_.time - begun, seconds(8));
+  EXPECT_LT(follower_.time - begun, seconds(11));
+  EXPECT_EQ(digest(leader_), digest(follower_));
+}
+
+TEST_F(SnapshotStreams, MergesHang_ChunksAreStillAcknowledgedBeforeTheSenderGivesUp) {
+  fill(60);
+  follower_.write_rate = 0;
+  const Micros begun = follower_.time;
+  start();
+  carry();
+  EXPECT_EQ(inbox_.counters().installed, 1u);
+  EXPECT_LT(follower_.time - begun, seconds(5) * chunks_);
 }
 
 TEST_F(SnapshotStreams, SmallState_OneChunkIsFirstAndLast) {
