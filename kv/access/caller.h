@@ -31,6 +31,8 @@ struct CallTerms {
   bool all_or_nothing = false;
   /// What the request writes is stamped above this revision, as with WriteOptions::min_revision.
   std::uint64_t min_revision = 0;
+  /// A thread of the program waits for the answer, as in AuthStamp.
+  bool blocks_thread = false;
 };
 
 struct Caller {

@@ -16,6 +16,7 @@ inline constexpr std::uint64_t kNoPolicyYet = 1;
 inline void attach_auth_stamp(Command& command, const AuthStamp& auth_stamp) {
   command.principal = auth_stamp.principal;
   command.auth_revision = auth_stamp.auth_revision;
+  command.blocks_thread = auth_stamp.blocks_thread;
   command.node_session = auth_stamp.principal != 0 && command.session.client == 0;
 }
 

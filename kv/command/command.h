@@ -89,12 +89,16 @@ struct SessionStamp {
 struct AuthStamp {
   std::uint64_t principal = 0;  // the user's id; 0 is the program, or anybody while access is off
   std::uint64_t auth_revision = 0;  // 0 is a command of the program or of a node, which needs none
+  /// A thread of the program waits for the answer. The threads bound the number of such commands,
+  /// so they may wait for merges even in a full queue. It is not part of a command's bytes.
+  bool blocks_thread = false;
 };
 
 struct Command {
   CommandKind kind = CommandKind::kWrite;
-  std::uint64_t principal = 0;  // these two are the command's AuthStamp
+  std::uint64_t principal = 0;  // these three are the command's AuthStamp
   std::uint64_t auth_revision = 0;
+  bool blocks_thread = false;
   /// `session` is that of the node which forwarded the command, and not the principal's own.
   bool node_session = false;
   std::uint32_t epoch = 0;  // of the placement that routed it; checked at apply

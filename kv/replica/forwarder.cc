@@ -93,7 +93,7 @@ void Forwarder::submit(raft::GroupId group, Command command, Micros deadline, Do
       session.calls.empty())
     session_lost(group, session);
   // A call that may be done must not be told "no", and has passed its leader's bounds already.
-  if (!maybe_done &&
+  if (!maybe_done && !command.blocks_thread &&
       (session.bytes + bytes > kQueueBytesMax || session.unnumbered.size() >= kQueueMax)) {
     Error full(Errc::kOverloaded, "too many writes wait for another node");
     full.retry_after_ms = 100;

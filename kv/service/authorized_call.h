@@ -203,6 +203,10 @@ class AuthorizedCall : public std::enable_shared_from_this<AuthorizedCall<Call>>
   std::shared_ptr<const Principal> judged_;
 };
 
+[[nodiscard]] inline AuthContext pass_of_program(const Caller& who) {
+  return {who, {.blocks_thread = who.terms.blocks_thread}};
+}
+
 /// Runs a call of the program once the revision that it names is known.
 template <class Call>
 void run_when_named(Services& parts, const std::shared_ptr<Call>& call, const Caller& who,
@@ -214,7 +218,7 @@ void run_when_named(Services& parts, const std::shared_ptr<Call>& call, const Ca
                                 allow_until(*call, deadline, parts.runtime.now());
                                 if (auto refused = parts.gate.admit(call->intent(), who))
                                   return done(std::move(*refused));
-                                run_routed(parts, *call, {who}, std::move(done));
+                                run_routed(parts, *call, pass_of_program(who), std::move(done));
                               });
 }
 
@@ -232,7 +236,7 @@ void pass_gate(Services& parts, Call&& call, Caller&& who, Callback<typename Cal
   if (!parts.named_revisions.accepts(what, who))
     return run_when_named(parts, std::make_shared<Call>(std::forward<Call>(call)), who,
                           std::move(done));
-  run_routed(parts, call, {who}, std::move(done));
+  run_routed(parts, call, pass_of_program(who), std::move(done));
 }
 
 }  // namespace cairn::kv

@@ -175,8 +175,8 @@ std::size_t waiting_bytes(const auto& /*options*/) {
 template <auto Method, class T, class... Arguments>
 void call_node(const Store::Impl& store, Committed if_dropped, Callback<T>& done,
                Arguments&... arguments) {
-  const bool is_plain = PlainCallScope::active() || store.is_inner;
-  const std::size_t bytes = is_plain ? 0 : (waiting_bytes(arguments) + ...);
+  const bool is_plain = PlainCallScope::active();
+  const std::size_t bytes = is_plain || store.is_inner ? 0 : (waiting_bytes(arguments) + ...);
   WaitingCalls& waiting = store.host->waiting_calls();
   if (bytes != 0 && !waiting.admit(bytes)) {
     return store.async<T>(Committed::kNo, std::move(done), [](Node&, const Callback<T>& answer) {
@@ -184,9 +184,10 @@ void call_node(const Store::Impl& store, Committed if_dropped, Callback<T>& done
     });
   }
   store.async<T>(if_dropped, std::move(done),
-                 [&waiting, bytes, who = store.who, ... kept = std::move(arguments)](
+                 [&waiting, bytes, is_plain, who = store.who, ... kept = std::move(arguments)](
                      Node& node, Callback<T> answer) mutable {
                    if (bytes != 0) waiting.leave(bytes);
+                   who.terms.blocks_thread = is_plain;
                    (node.*Method)(std::move(kept)..., std::move(answer), std::move(who));
                  });
 }

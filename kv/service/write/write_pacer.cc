@@ -23,6 +23,11 @@ constexpr Micros kLeftForCommit = std::chrono::milliseconds{500};
 constexpr double kBurstSeconds = 0.04;
 /// An item takes about so much of the write buffer besides its key and its value.
 constexpr std::uint64_t kRecordOverheadBytes = 128;
+/// A step of a lock costs at most so much.
+constexpr std::uint64_t kLockStepBytesMax = 2048;
+/// The steps of locks that pass the queue take at least so long to fill one write buffer.
+constexpr Micros kLockStepsFillBufferIn = std::chrono::seconds{100};
+constexpr Micros kLockStepsBurst = std::chrono::seconds{1};
 
 bool changes_items(const Command& command) {
   if (command.kind == CommandKind::kTable)
@@ -39,6 +44,48 @@ std::uint64_t cost_of(const Command& command) {
       std::max<std::size_t>(command.operations.size() + command.txn.members(), 1) +
       (command.idempotency_key.empty() ? 0 : 2);
   return bytes + records * kRecordOverheadBytes;
+}
+
+struct LockSteps {
+  int steps = 0, other_writes = 0;
+
+  void add(bool is_step, bool writes) {
+    if (is_step)
+      ++steps;
+    else if (writes)
+      ++other_writes;
+  }
+  void add(const Operation& op) { add(op.kind == Operation::Kind::kRemove || op.lease != 0, true); }
+  void add(const TxnOp& op) {
+    using enum TxnOp::Kind;
+    add(op.kind == kRemove || (op.kind == kPut && op.lease != 0),
+        op.kind != kGet && op.kind != kList);
+  }
+  void add(const RangeOp& op) {
+    using enum RangeOp::Kind;
+    add((op.kind == kRemove && op.keys.end.empty()) || (op.kind == kPut && op.lease != 0),
+        op.kind != kRead);
+  }
+  template <class Op>
+  void add(const std::vector<Op>& operations) {
+    for (const Op& op : operations) add(op);
+  }
+};
+
+/// etcd's clients take a lock or a leadership by putting one key with a lease, and give it up by
+/// deleting that key. Nothing else tells their transactions from other writes. The calls of the
+/// embedding program are left out, so that none overtakes an earlier one for the same key.
+bool looks_like_lock_step(const Command& command) {
+  if (command.auth_revision == 0 && command.session.client == 0) return false;
+  LockSteps found;
+  found.add(command.operations);
+  found.add(command.txn.then);
+  found.add(command.txn.otherwise);
+  if (const auto txn = is_range_txn(command) ? range_txn_of(command) : std::nullopt) {
+    found.add(txn->then);
+    found.add(txn->otherwise);
+  }
+  return found.steps == 1 && found.other_writes == 0;
 }
 
 bool has_credit(double debt, double bytes_per_second) {
@@ -60,6 +107,17 @@ double WritePacer::share_of(const WriteLimit& limit) const {
   return static_cast<double>(limit.bytes_per_second) / static_cast<double>(queues_.size());
 }
 
+bool WritePacer::passes_as_lock(const Command& command, std::uint64_t cost) {
+  const Micros now = runtime_.now();
+  if (cost > kLockStepBytesMax || locks_paid_at_ > now + kLockStepsBurst ||
+      !looks_like_lock_step(command))
+    return false;
+  const auto buffer = static_cast<std::int64_t>(write_buffer_bytes(runtime_.options()));
+  locks_paid_at_ = std::max(locks_paid_at_, now) +
+                   kLockStepsFillBufferIn * static_cast<std::int64_t>(cost) / buffer;
+  return true;
+}
+
 std::optional<std::uint64_t> WritePacer::must_wait(const Replica& leader, const Command& command) {
   if (!changes_items(command)) return std::nullopt;
   const std::uint64_t cost = cost_of(command);
@@ -69,7 +127,8 @@ std::optional<std::uint64_t> WritePacer::must_wait(const Replica& leader, const 
   if (queues_.empty()) ticked_at_ = runtime_.now();
   ticker_.wake_after(1);
   Queue& queue = queues_[leader.group()];
-  if (!queue.empty() || (limit && !has_credit(queue.debt, share_of(*limit)))) return cost;
+  const bool is_held = !queue.empty() || (limit && !has_credit(queue.debt, share_of(*limit)));
+  if (is_held && !passes_as_lock(command, cost)) return cost;
   queue.debt += static_cast<double>(cost);
   return std::nullopt;
 }
@@ -79,14 +138,14 @@ void WritePacer::hold(raft::GroupId group, std::uint64_t cost, Wait wait, Micros
   const Micros now = runtime_.now();
   const auto bytes_max = std::clamp<std::uint64_t>(runtime_.options().memory_bytes / 4,
                                                    kPacedBytesMin, kPacedBytesMax);
-  if (size_ >= kPacedWritesMax || bytes_ >= bytes_max) {
+  if (wait != Wait::kEvenIfFull && (size_ >= kPacedWritesMax || bytes_ >= bytes_max)) {
     ++refused_;
     refused_at_ = now;
     return resume(write_more_slowly("too many writes wait for the merges of tables"));
   }
   Micros until = deadline - std::min(kLeftForCommit, (deadline - now) / 2);
   if (wait == Wait::kBrief) until = std::min(until, now + kBriefWaitMax);
-  queues_[group].held[static_cast<std::size_t>(wait)].push_back({cost, until, std::move(resume)});
+  queues_[group].held[wait == Wait::kBrief ? 1 : 0].push_back({cost, until, std::move(resume)});
   ++size_;
   ++delayed_;
   bytes_ += cost;

@@ -27,7 +27,8 @@ namespace cairn::kv {
 class WritePacer {
  public:
   /// A wait is brief if its sender would take a longer silence for a lost request, or holds locks.
-  enum class Wait : std::uint8_t { kUntilDeadline, kBrief };
+  /// kEvenIfFull lasts until the deadline too, and is for AuthStamp::blocks_thread.
+  enum class Wait : std::uint8_t { kUntilDeadline, kBrief, kEvenIfFull };
   /// Gets nothing if the write may go on, which includes that this node no longer leads.
   using Resume = std::function<void(std::optional<Error>)>;
 
@@ -35,7 +36,8 @@ class WritePacer {
       : runtime_(runtime), ticker_(ticker), replicas_(replicas), merges_(merges) {}
 
   /// Returns what the command costs if it has to wait. Otherwise it is counted as written. Only
-  /// changes of items ever wait: leases, locks and the cluster's own commands go on.
+  /// changes of items ever wait: leases, locks and the cluster's own commands go on. So do the
+  /// writes that locks are made of in etcd's API, up to a small rate.
   [[nodiscard]] std::optional<std::uint64_t> must_wait(const Replica& leader,
                                                        const Command& command);
   /// Follows must_wait(). `resume` runs once, and within this call only if the queue is full.
@@ -55,7 +57,7 @@ class WritePacer {
     Resume resume;
   };
   struct Queue {
-    /// By Wait. They take turns, or brief waits would always end behind the long ones.
+    /// The long waits and the brief ones. They take turns, or the brief ones would always expire.
     std::array<std::deque<Held>, 2> held;
     std::size_t turn = 0;
     double debt = 0;  // bytes that were written ahead of the rate
@@ -63,6 +65,8 @@ class WritePacer {
     [[nodiscard]] bool empty() const { return held[0].empty() && held[1].empty(); }
   };
 
+  /// Says whether the command may be a step of a lock, and the rate of such steps allows it now.
+  [[nodiscard]] bool passes_as_lock(const Command& command, std::uint64_t cost);
   /// Each group with a queue gets the same share of a limit.
   [[nodiscard]] double share_of(const WriteLimit& limit) const;
   void release(raft::GroupId group, Queue& queue, double seconds, std::vector<Held>& released);
@@ -78,7 +82,8 @@ class WritePacer {
   std::size_t size_ = 0;
   std::uint64_t bytes_ = 0, delayed_ = 0, refused_ = 0;
   Micros ticked_at_{0};
-  WriteLimit last_limit_;  // that a write has waited for
+  Micros locks_paid_at_{0};  // when the steps of locks so far will have been within their rate
+  WriteLimit last_limit_;    // that a write has waited for
   std::optional<Micros> waited_at_, refused_at_;
   Steady<bool> slowed_{false, std::chrono::seconds{3}};
 };

@@ -45,7 +45,8 @@ void Writes::submit(raft::GroupId group, Command&& command, Micros deadline,
   if (!cost) return propose(group, std::move(command), deadline, std::move(done));
   using Wait = WritePacer::Wait;
   const bool brief = command.session.client != 0 || is_step_of_commit(command);
-  pacer_.hold(group, *cost, brief ? Wait::kBrief : Wait::kUntilDeadline, deadline,
+  const Wait otherwise = command.blocks_thread ? Wait::kEvenIfFull : Wait::kUntilDeadline;
+  pacer_.hold(group, *cost, brief ? Wait::kBrief : otherwise, deadline,
               [this, group, deadline, command = std::move(command),
                done = std::move(done)](std::optional<Error> refused) mutable {
                 if (!refused) refused = refuse_changes(life_, membership_);

@@ -71,6 +71,7 @@ class SlowMerges : public Story {
     WorldOptions options = newest(seed, nodes, [=](Options& o) {
       o.memory_bytes = memory;
       o.partitions = partitions;
+      o.log_bytes_kept = 1u << 20;
     });
     options.unchecked_options = true;
     options.merge_bytes_per_second = kFastMerges;
@@ -184,6 +185,83 @@ TEST(SlowMergesTest, LeaderOfAnotherPartition_IsWaitedFor_ButNotWithAHungDisk) {
   EXPECT_LT(story.written, 250u);
   EXPECT_EQ(story.world.merges(hung).blocks(), 0u);
   EXPECT_TRUE(story.world.run_until([&] { return story.written > 500; }, seconds{40}));
+}
+
+TEST(SlowMergesTest, FollowerThatGetsASnapshot_PassesItsReadsOn_AndNeverBlocks) {
+  for (const std::uint64_t seed : seeds(2)) {
+    SlowMerges story(seed, 3, 8u << 20);
+    const NodeId behind = story.follower(1);
+    story.world.isolate(behind);
+    story.start_writers(story.leader);
+    story.world.run_for(seconds{12});
+    story.stopped = true;
+    story.world.merges(behind).set_rate(kSlowMerges * 2);
+    story.world.rejoin(behind);
+    const auto installed = [&] { return story.metric(behind, "cairn_snapshots_installed_total"); };
+    story.world.run_for(seconds{2});
+    story.expect_service(behind, seconds{5});
+    EXPECT_EQ(installed(), 0);
+    EXPECT_TRUE(story.world.run_until([&] { return installed() == 1; }, seconds{90}));
+    EXPECT_EQ(story.world.merges(behind).blocks(), 0u);
+
+    story.world.run_for(seconds{2});
+    story.world.isolate(behind);
+    const ReadOptions recent{.consistency = Consistency::kBounded, .max_age = seconds{60}};
+    EXPECT_EQ(story.get(behind, "other", recent), "1") << "it reads here again";
+  }
+}
+
+/// The first is what etcd's clients send, and the others are what the server does for Lock.
+TEST(SlowMergesTest, LocksOfEtcd_GoOn_ButNoBulkLoadPassesAsLocks) {
+  for (const std::uint64_t seed : seeds(2)) {
+    SlowMerges story(seed, 3, 8u << 20);
+    story.world.merges(story.leader).set_rate(kStuckMerges);
+    const NodeId at = story.follower(seed % 2);
+    story.start_writers(story.leader);
+    ASSERT_TRUE(story.world.run_until([&] { return !story.refused.empty(); }, seconds{60}));
+    const auto lease =
+        story.ask(at, LeaseRequest{.action = LeaseRequest::Action::kGrant, .ttl = seconds{60}});
+    const RangeOp put{.kind = RangeOp::Kind::kPut, .keys = {"lock/1"}, .lease = lease.value().id};
+    Txn claim{.then = {TxnOp::put("lock/2", "")}, .otherwise = {TxnOp::get("lock/2")}};
+    claim.then[0].lease = lease->id;
+    const Caller guest{.kind = Caller::Kind::kGuest};
+    const auto ask = [&](const auto& txn) {
+      return story.finish(story.world.request(at, txn, guest)).has_value();
+    };
+    const Time begun = story.world.now();
+    EXPECT_TRUE(ask(RangeTxn{.then = {put, {.keys = {"lock/", "lock0"}}}}));
+    EXPECT_TRUE(ask(RangeTxn{.then = {{RangeOp::Kind::kRemove, {"lock/1"}}}}));
+    EXPECT_TRUE(ask(claim));
+    EXPECT_TRUE(ask(Txn{.then = {TxnOp::remove("lock/2")}}));
+    EXPECT_LT(story.world.now() - begun, milliseconds{500});
+
+    const auto of_program = story.world.remove(story.leader, "other");
+    std::vector<CallPtr<RemoveResult>> deletes;
+    for (int i = 0; i < 1000; ++i)
+      deletes.push_back(story.world.remove(story.leader, std::to_string(i), {}, guest));
+    story.world.run_for(seconds{1});
+    EXPECT_FALSE(of_program->done());
+    EXPECT_LT(std::ranges::count_if(deletes, [](const auto& call) { return call->done(); }), 200);
+  }
+}
+
+TEST(SlowMergesTest, FullQueue_RefusesAtOnce_ButNotACallThatBlocksAThread) {
+  SlowMerges story(1, 1);
+  story.world.merges(1).set_rate(kStuckMerges);
+  CallPtr<PutResult> last;
+  for (int i = 0; i < 200; ++i) {
+    last = story.world.put(1, std::to_string(i), std::string(100'000, 'v'));
+    story.world.run_for(milliseconds{5});
+  }
+  ASSERT_TRUE(last->done() && !last->ok());
+  EXPECT_EQ(last->answer->error().reason, ErrorReason::kMergeBacklog);
+
+  const Caller plain{.terms = {.blocks_thread = true}};
+  const auto waiting = story.world.put(1, "plain", "v", {}, plain);
+  story.world.run_for(seconds{1});
+  EXPECT_FALSE(waiting->done());
+  story.world.merges(1).set_rate(kFastMerges);
+  EXPECT_TRUE(story.finish(waiting));
 }
 
 TEST(SlowMergesTest, NodeThatStops_RefusesTheWritesThatWait) {
