@@ -64,6 +64,23 @@ void add_engine_metrics(const EngineMetrics& engine, Samples& out) {
             label("part", std::string("engine_unflushed")));
 }
 
+void add_value_file_metrics(const ValueFileMetrics& values, Samples& out) {
+  out.gauge("cairn_value_files", "value files in use", double(values.files));
+  out.gauge("cairn_value_file_bytes", "size of the value files in use", double(values.bytes));
+  out.gauge("cairn_value_file_live_bytes", "bytes of value files that items still refer to",
+            double(values.live_bytes));
+  out.gauge("cairn_value_file_retired_bytes",
+            "size of the collected value files that are not yet removed",
+            double(values.retired_bytes));
+  out.counter("cairn_value_file_written_bytes_total", "bytes written to value files",
+              values.written_bytes);
+  out.counter("cairn_value_file_relocated_bytes_total",
+              "bytes of live values that garbage collection has copied", values.relocated_bytes);
+  out.counter("cairn_value_file_reads_total", "reads of value files", values.reads);
+  out.counter("cairn_value_file_miscounts_total",
+              "value files whose count of live bytes was found wrong", values.miscounts);
+}
+
 void add_disk_metrics(const NodeParts& parts, Samples& out) {
   out.gauge("cairn_disk_full", "1 while writes are refused for want of disk space",
             parts.disk.low() || parts.life.lacks_room());
@@ -82,7 +99,11 @@ void add_disk_metrics(const NodeParts& parts, Samples& out) {
                 parts.storage.syncs(), {}, out);
   if (parts.storage.has_log())
     add_log_metrics(parts.storage.wal().metrics(), parts.runtime.self(), out);
-  if (parts.storage.has_engine()) add_engine_metrics(parts.storage.engine().metrics(), out);
+  if (parts.storage.has_engine()) {
+    const EngineMetrics engine = parts.storage.engine().metrics();
+    add_engine_metrics(engine, out);
+    add_value_file_metrics(engine.value_files, out);
+  }
   out.gauge("cairn_merge_backlog_bytes", "what the overdue merges of tables have yet to write",
             double(parts.merges.backlog_bytes()));
   out.gauge("cairn_quarantines", "folders of damaged or outdated data that were set aside",

@@ -10,6 +10,7 @@
 
 #include "kv/cluster/identity/founding_record.h"
 #include "kv/cluster/identity/quarantine.h"
+#include "kv/command/count_text.h"
 #include "kv/command/lease_command.h"
 #include "kv/command/lease_id.h"
 #include "kv/command/lifetime_word.h"
@@ -37,6 +38,7 @@ class Salvager {
     node_.dir = dir;
     node_.overlay = std::make_unique<OverlayFileSystem>(files);
     node_.files = node_.overlay.get();
+    node_.salvages = true;
   }
 
   Result<Salvage> run(const std::string& prefix, const std::function<bool(Item&&)>& take) {
@@ -66,6 +68,11 @@ class Salvager {
     raft::GroupId group = 0;
     HashedKeys keys;
     const std::function<bool(Item&&)>& take;
+  };
+
+  struct LostValues {
+    std::uint64_t count = 0;
+    std::string key;  // of one of them
   };
 
   static bool is_partition(const EngineGroup& state) {
@@ -199,33 +206,48 @@ class Salvager {
   void read_group(const Reading& reading, const KeyRange& keys) {
     out_.partitions.push_back({partition_in(reading.group), revisions_[reading.group]});
     EngineView::Range range{.start = keys.start, .end = keys.end};
-    if (read_range(reading, range)) return;
+    bool is_read = read_range(reading, range);
     range.reverse = true;
-    if (read_range(reading, range)) return;
+    is_read = is_read || read_range(reading, range);
     const auto quoted = [](const std::string& key) {
       return '"' + key.substr(0, key.find('\0')) + '"';
     };
+    if (const LostValues lost = std::exchange(lost_values_, {}); lost.count > 0)
+      out_.lacks.push_back(name_of(reading.group) + " has damaged value files, so " +
+                           count_text(lost.count, "key") + " cannot be read, such as " +
+                           quoted(lost.key));
+    if (is_read) return;
     out_.lacks.push_back(
         name_of(reading.group) + " is damaged, so its keys after " + quoted(range.start) +
         (range.end.empty() ? "" : " and before " + quoted(range.end)) + " are missing");
   }
 
-  /// Narrows the range to what is left. Returns false at the first key that cannot be read.
+  /// Narrows the range to what is left. Returns false at the first key that cannot be read. A key
+  /// that has only lost its value is skipped, because a value file serves keys all over the range.
   bool read_range(const Reading& reading, EngineView::Range& range) {
     const std::unique_ptr<EngineView> view = node_.engine->view();
-    for (range.limit = 1024; range.limit > 0;) {
+    constexpr std::uint64_t kPageItemsMax = 1024;
+    range.limit = kPageItemsMax;
+    for (range.keys_only = false;;) {
       const auto page = view->scan(reading.group, range);
       if (!page) {
-        range.limit /= 2;
+        if (range.keys_only) return false;
+        range.keys_only = range.limit == 1;
+        range.limit = std::max<std::uint64_t>(range.limit / 2, 1);
         continue;
       }
-      for (std::size_t i = 0; i < page->items.size() && !ended_; ++i)
-        take_item(reading, page->items[i]);
+      for (std::size_t i = 0; i < page->items.size() && !ended_; ++i) {
+        if (!range.keys_only)
+          take_item(reading, page->items[i]);
+        else if (reading.keys.contains(page->items[i].key))
+          lost_values_ = {lost_values_.count + 1, std::string(page->items[i].key)};
+      }
       if (!page->more || ended_) return true;
       (range.reverse ? range.end : range.start) =
           range.reverse ? page->last_key : page->last_key + '\0';
+      range.keys_only = false;
+      range.limit = std::min(2 * range.limit, kPageItemsMax);
     }
-    return false;
   }
 
   void take_item(const Reading& reading, const PackedItems::View& stored) {
@@ -269,7 +291,8 @@ class Salvager {
   ClusterRecord record_;
   std::map<raft::GroupId, Revision> revisions_;  // before any forced command
   Salvage out_;
-  bool ended_ = false;  // by the caller
+  LostValues lost_values_;  // in the group that is being read
+  bool ended_ = false;      // by the caller
 };
 
 }  // namespace

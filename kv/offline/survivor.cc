@@ -96,6 +96,7 @@ Result<void> Survivor::open_engine(std::uint64_t cluster, const std::string& pat
   std::string detail;
   EngineOptions engine_options;
   engine_options.takes_over = true;
+  engine_options.salvages = salvages;
   auto database = Engine::open(*files, path, cluster, owner.node, engine_options, nullptr, &detail);
   if (!database)
     return Error(

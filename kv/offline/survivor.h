@@ -19,6 +19,7 @@ struct Survivor {
   std::string dir;
   std::unique_ptr<wal::FileSystem> overlay;  // of a look that changes nothing
   wal::FileSystem* files = nullptr;
+  bool salvages = false;  // see EngineOptions
   std::unique_ptr<wal::FileLock> lock;
   LogOwner owner;
   std::unique_ptr<Identity> identity;  // null while its files are damaged

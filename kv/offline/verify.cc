@@ -4,12 +4,14 @@
 #include <utility>
 
 #include "kv/cluster/identity/identity.h"
+#include "kv/engine/core/look.h"
 #include "kv/engine/snapshot/snapshot_chunk.h"
 #include "kv/offline/lost_identity.h"
 #include "kv/offline/overlay_file_system.h"
 #include "kv/service/node.h"
 #include "kv/storage/manifest.h"
 #include "kv/storage/table_check.h"
+#include "kv/storage/value_format.h"
 #include "wal/manual_executor.h"
 
 namespace cairn::kv {
@@ -57,6 +59,7 @@ class DirectoryCheck {
       return std::move(report_);
     }
     check_engine_files();
+    check_value_files();
     check_state();
     return std::move(report_);
   }
@@ -90,7 +93,7 @@ class DirectoryCheck {
       if (!is_table(name) && !is_manifest(name)) continue;
       const std::string path = engine + '/' + name;
       if (in_use && !in_use->contains(name)) {
-        report_.notes.push_back(path + ": a crash left it, the database does not use it");
+        note_leftover(path);
         continue;
       }
       const auto file = files_.open(path, wal::OpenMode::kRead);
@@ -103,6 +106,33 @@ class DirectoryCheck {
       if (is_table(name)) ++report_.tables;
       if (fault) report_.findings.push_back({path, fault->offset, fault->what, kReseed});
     }
+  }
+
+  /// The tables list the value files. If they cannot be read, that is a finding already.
+  void check_value_files() {
+    const std::string engine = dir_ + "/engine";
+    const auto names = files_.list(engine);
+    const auto in_use = names ? look_at_value_files(files_, engine) : std::nullopt;
+    if (!in_use) return;
+    for (const std::string& name : *names)
+      if (const auto number = value_file_number(name); number && !in_use->contains(*number))
+        note_leftover(engine + '/' + name);
+    for (const auto& [number, bytes] : *in_use) {
+      const std::string path = engine + '/' + value_file_name(number);
+      const auto file = files_.open(path, wal::OpenMode::kRead);
+      if (!file) {
+        finding(path, Error(Errc::kIo, file.error().message()));
+        continue;
+      }
+      ++report_.value_files;
+      report_.bytes += bytes;
+      if (const auto fault = check_value_file(**file, number, bytes))
+        report_.findings.push_back({path, fault->offset, fault->what, kReseed});
+    }
+  }
+
+  void note_leftover(const std::string& path) {
+    report_.notes.push_back(path + ": a crash left it, the database does not use it");
   }
 
   std::optional<FileFault> check_manifest(const std::string& path, const wal::File& file) {

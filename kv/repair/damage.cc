@@ -4,7 +4,7 @@
 #include <set>
 #include <utility>
 
-#include "kv/storage/table_check.h"
+#include "kv/engine/core/look.h"
 
 namespace cairn::kv {
 namespace {
@@ -210,7 +210,7 @@ void Damage::end_life(const std::string& why, bool names_file, std::uint64_t suc
       [files = seams_.files, dir = options_.data_dir, life, names_file,
        successor](Identity& identity) mutable {
         if (successor == 0) life.founding = identity.founding();
-        const std::string at = names_file ? "" : find_damage(*files, dir + "/engine");
+        const std::string at = names_file ? "" : find_engine_damage(*files, dir + "/engine");
         if (!at.empty()) life.why += ": " + at;
         return mark_for_setting_aside(*files, dir, life);
       },

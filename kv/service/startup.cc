@@ -9,10 +9,10 @@
 #include "kv/cluster/identity/quarantine.h"
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/command/count_text.h"
+#include "kv/engine/core/look.h"
 #include "kv/node/disk/recovery.h"
 #include "kv/node/node_ticks.h"
 #include "kv/replica/seams.h"
-#include "kv/storage/table_check.h"
 
 namespace cairn::kv {
 namespace {
@@ -22,7 +22,7 @@ Result<void> look_through_engine(Services& parts) {
   const NodeSeams& seams = parts.runtime.seams();
   const std::string& dir = parts.runtime.options().data_dir;
   if (!is_engine_doubted(*seams.files, dir)) return {};
-  const std::string at = find_damage(*seams.files, dir + "/engine", ~std::uint64_t{0});
+  const std::string at = find_engine_damage(*seams.files, dir + "/engine", ~std::uint64_t{0});
   if (!at.empty()) return Error(Errc::kCorrupt, at);
   parts.damage.found_none();
   return trust_engine(*seams.files, dir);

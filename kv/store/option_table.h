@@ -58,7 +58,8 @@ template <class Enum>
 struct OptionDetails {
   /// What the help calls the value. Numbers, sizes and times have a default.
   const char* argument = "";
-  /// If it is set, 0 is allowed besides the range, and means this. A time's flag takes the word.
+  /// If it is set, 0 is allowed besides the range, and means this. The flag of a time or
+  /// of a size takes the word.
   const char* zero_means = nullptr;
   /// What the flag takes, if that is not the row's range.
   std::optional<OptionRange> flag_range{};

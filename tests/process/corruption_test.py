@@ -40,6 +40,18 @@ def damage_tables(node):
         flip(table, count=max(8, os.path.getsize(table) // 512))
 
 
+def value_files(node):
+    return sorted(glob.glob(os.path.join(node.data_dir, "engine", "*.val")))
+
+
+def damage_value_file(node):
+    flip(value_files(node)[0])
+
+
+def remove_value_file(node):
+    os.remove(value_files(node)[0])
+
+
 def damage_current(node):
     flip(os.path.join(node.data_dir, "engine", "CURRENT"), 3)
 
@@ -106,6 +118,17 @@ class Corruption(unittest.TestCase):
                 wait_until(lambda: other.put("k", b"v").status == 200, 10, "a write without it")
                 node.start()
                 cluster.wait_ready()
+
+    def test_OneOfThree_ValueFileDamagedOrLost_ComesBackWithAllData(self):
+        with Cluster(flags=["--value-file-threshold", "1"]) as cluster:
+            wait_until(lambda: all(n.metric("cairn_feature_level") >= 7 for n in cluster.nodes), 10,
+                       "value files are allowed")
+            self.fill(cluster.nodes[0], "first")
+            for node, damage in zip(cluster.nodes, [damage_value_file, remove_value_file]):
+                self.assertEqual(len(read_all(node, "&prefix=first")), FILL)
+                self.comes_back(cluster, node, damage)
+                with open(os.path.join(node.data_dir, "quarantine", "1", "note")) as file:
+                    self.assertIn(".val", file.read())
 
     def test_Alone_DamagedLog_RefusesWithFileOffsetAndWhatToDo(self):
         cluster = Cluster(size=1)

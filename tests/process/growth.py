@@ -42,7 +42,7 @@ def table_bytes(node):
     total = 0
     for entry in os.scandir(os.path.join(node.data_dir, "engine")):
         try:
-            total += entry.stat().st_size if entry.name.endswith(".ldb") else 0
+            total += entry.stat().st_size if entry.name.endswith((".ldb", ".val")) else 0
         except FileNotFoundError:
             pass  # A compaction has just removed it.
     return total

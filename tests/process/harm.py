@@ -16,7 +16,8 @@ def files_of(directory):
     for folder, _, names in sorted(os.walk(directory)):
         for name in sorted(names):
             kind = next((k for start, k in KINDS if name.startswith(start)),
-                        "table" if name.endswith(".ldb") else name)
+                        "table" if name.endswith(".ldb") else
+                        "value file" if name.endswith(".val") else name)
             path = os.path.relpath(os.path.join(folder, name), directory)
             kinds.setdefault(kind, []).append(path)
     if segments := kinds.get("segment"):  # the newest is a kind of its own: nothing links to it

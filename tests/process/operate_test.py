@@ -138,7 +138,8 @@ class Operate(unittest.TestCase):
             self.assertEqual([result["node"] for result in results], [1, 2, 3])
             for node, result in zip(cluster.nodes, results):
                 self.assertGreater(int(result["bytes_before"]), 2_000_000)
-                tables = glob.glob(os.path.join(node.data_dir, "engine", "*.ldb"))
+                tables = [path for path in glob.glob(os.path.join(node.data_dir, "engine", "*"))
+                          if path.endswith((".ldb", ".val"))]
                 self.assertLess(sum(map(os.path.getsize, tables)), 100_000)
 
     def test_sigterm_gives_a_load_balancer_its_time(self):

@@ -164,6 +164,14 @@ TEST_F(KvdOptionsTest, Limits_ReachStoreAndDoor) {
   EXPECT_EQ(options_.http.allowed_origins, std::vector<std::string>{"https://ui.example"});
 }
 
+TEST_F(KvdOptionsTest, ValueFileThreshold_IsASizeOrOff) {
+  ASSERT_EQ(read({"--value-file-threshold", "4KiB"}), "");
+  EXPECT_EQ(options_.store.value_file_threshold, 4096u);
+  ASSERT_EQ(read({"--value-file-threshold", "off"}), "");
+  EXPECT_EQ(options_.store.value_file_threshold, 0u);
+  EXPECT_NE(read({"--value-file-threshold", "0"}).find("or off"), std::string::npos);
+}
+
 TEST_F(KvdOptionsTest, TlsFlags_HoldForPeersToo_UnlessTheyHaveTheirOwn) {
   ASSERT_EQ(
       read({"--tls-cert=c", "--tls-key=k", "--tls-ca=a", "--peer-tls-ca=p", "--tls-mode=allow"}),

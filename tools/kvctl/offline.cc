@@ -54,7 +54,8 @@ int verify_directory(const Context& context, const std::string& dir) {
     }
     std::string text = dir + ": node " + std::to_string(report->node) + " of cluster " +
                        format_id(report->cluster) + ", " + std::to_string(report->tables) +
-                       " tables, " + mebibytes(report->bytes) + "\n" +
+                       " tables, " + std::to_string(report->value_files) + " value files, " +
+                       mebibytes(report->bytes) + "\n" +
                        (report->groups.empty() ? "" : groups.text());
     for (const auto& note : report->notes) text += "note: " + note + "\n";
     if (report->findings.empty()) text += "nothing is wrong\n";

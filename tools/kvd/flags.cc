@@ -93,7 +93,7 @@ std::vector<Setting> settings_of(const kv::OptionTable& table) {
                     .max = range.max,
                     .fallback_comment = row.details.default_note};
     std::visit(FieldDescriber{range.unit, setting}, row.field);
-    if (setting.kind == Setting::Kind::kDuration && row.details.zero_means != nullptr)
+    if (setting.kind != Setting::Kind::kNumber && row.details.zero_means != nullptr)
       setting.zero_word = row.details.zero_means;
     if (row.details.verbatim) setting.kind = Setting::Kind::kText;
     if (row.details.default_text != nullptr) setting.fallback = row.details.default_text;

@@ -85,7 +85,8 @@ class DiskGuard {
 
  private:
   static constexpr std::uint64_t kReserveMax = 64ull << 20;
-  /// LevelDB bounds its merges below level 0 to 25 tables.
+  /// LevelDB bounds its merges below level 0 to 25 tables. The collection of value files copies
+  /// less, and never runs beside a merge.
   static constexpr std::uint64_t kCompactionMax = 256ull << 20;
   static constexpr std::uint64_t kClientRoomMax = 256ull << 20;
   static constexpr std::uint64_t kUnflushedMin = 8ull << 20;

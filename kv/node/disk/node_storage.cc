@@ -7,10 +7,10 @@
 #include <memory>
 #include <optional>
 
+#include "kv/engine/core/look.h"
 #include "kv/node/disk/background_sync.h"
 #include "kv/node/disk/recovery.h"
 #include "kv/replica/seams.h"
-#include "kv/storage/table_check.h"
 
 namespace cairn::kv {
 namespace {
@@ -137,8 +137,12 @@ Result<void> NodeStorage::open_engine(std::uint64_t cluster_id, FeatureLevel off
   engine_options.block_cache_bytes = std::min(options.memory_bytes / 4, kBlockCacheMax);
   engine_options.record_cache_bytes = engine_options.block_cache_bytes;
   engine_options.metadata_table_bytes = options.memory_bytes / 8;
+  // Value files get a quarter of the descriptors, and those that the tables have no memory for.
   engine_options.open_files_max = open_tables_within(
-      options.memory_bytes / 2, seams.table_descriptors, engine_options.write_buffer_bytes);
+      options.memory_bytes / 2, seams.table_descriptors / 4 * 3, engine_options.write_buffer_bytes);
+  engine_options.open_value_files_max = static_cast<int>(
+      seams.table_descriptors - static_cast<std::size_t>(engine_options.open_files_max));
+  engine_options.value_file_threshold = options.value_file_threshold;
   engine_options.merge_timer = seams.merge_timer;
   engine_options.feature_level = offered;
   if (may_compress()) engine_options.compression = TableCompression::kOnceAllowed;
@@ -149,7 +153,7 @@ Result<void> NodeStorage::open_engine(std::uint64_t cluster_id, FeatureLevel off
                                 nullptr, event_log_, &runtime_.executor(Worker::kScrub));
   if (!engine) {
     if (engine.error() == EngineError::kCorrupt)
-      if (const std::string at = find_damage(*seams.files, options.data_dir + "/engine");
+      if (const std::string at = find_engine_damage(*seams.files, options.data_dir + "/engine");
           !at.empty())
         detail = at;
     return data_error(engine.error(), detail);

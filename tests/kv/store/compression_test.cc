@@ -24,7 +24,7 @@ std::optional<BackupSummary> check_backup(std::string_view bytes, BackupFault* f
 
 class CompressionTest : public StoreFixture {
  protected:
-  static constexpr std::size_t kItems = 500, kValueSize = 2000, kBytes = kItems * kValueSize;
+  static constexpr std::size_t kItems = 1000, kValueSize = 1000, kBytes = kItems * kValueSize;
 
   static std::string text_of(std::size_t number) {
     std::string text;

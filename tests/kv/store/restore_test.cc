@@ -5,7 +5,7 @@
 #include <iterator>
 #include <map>
 
-#include "tests/kv/store/support.h"
+#include "tests/kv/store/threads.h"
 
 namespace cairn::kv {
 namespace {
@@ -109,6 +109,76 @@ TEST_F(RestoreTest, DamagedTable_CostsOnlyTheKeysOfOneBlock) {
   EXPECT_GT(saved.items, 9000u);
   EXPECT_LT(saved.items, 10'000u);
   EXPECT_FALSE(saved.lacks.empty());
+}
+
+/// Four value files, each with every fourth of 400 keys.
+class ValueFilesTest : public RestoreTest {
+ protected:
+  static std::string value_of(const std::string& key) { return key + std::string(2000, '.'); }
+  void fill() {
+    for (int file = 0; file < 4; ++file) {
+      Options uncompressed = options();
+      uncompressed.compress = false;
+      open(uncompressed);
+      ASSERT_TRUE(eventually(store(), [this] { return store().status().feature_level >= 7; }));
+      WriteBatch batch;
+      for (int i = file; i < 400; i += 4) batch.put(std::to_string(i), value_of(std::to_string(i)));
+      store().write(batch).value();
+      store().compact().value();
+      close();
+    }
+  }
+  static std::vector<std::string> value_files_in(const std::string& data_dir) {
+    std::vector<std::string> paths;
+    for (const auto& entry : std::filesystem::directory_iterator(data_dir + "/engine"))
+      if (entry.path().extension() == ".val") paths.push_back(entry.path());
+    return paths;
+  }
+  DirectoryContents salvage() const {
+    const auto is_whole = [](const Item& item) { return item.value == value_of(item.key); };
+    return read_directory(directory(), {}, is_whole).value();
+  }
+};
+
+TEST_F(ValueFilesTest, Damage_IsNamedByVerify_AndCostsOnlyTheValuesThatItHits) {
+  fill();
+  EXPECT_EQ(verify_directory(directory()).value().value_files, 4u);
+  EXPECT_EQ(salvage().items, 400u);
+  const std::vector<std::string> paths = value_files_in(directory());
+  damage(paths.at(0), 1000);
+  damage(paths.at(0), 150'000);
+  const DirectoryReport damaged = verify_directory(directory()).value();
+  ASSERT_FALSE(damaged.findings.empty());
+  EXPECT_EQ(damaged.findings[0].file, paths[0]);
+  EXPECT_EQ(salvage().items, 398u);
+
+  std::filesystem::remove(paths.at(1));
+  const std::vector<Finding> findings = verify_directory(directory()).value().findings;
+  EXPECT_EQ(std::ranges::count(findings, paths[1], &Finding::file), 1);
+  const DirectoryContents saved = salvage();
+  EXPECT_EQ(saved.items, 298u);
+  ASSERT_EQ(saved.lacks.size(), 1u);
+  EXPECT_NE(saved.lacks[0].find("102 keys cannot be read"), std::string::npos) << saved.lacks[0];
+}
+
+TEST_F(ValueFilesTest, FileThatACrashLeft_IsNoDamage) {
+  fill();
+  std::ofstream(directory() + "/engine/000900.val") << "half a fi";
+  const DirectoryReport report = verify_directory(directory()).value();
+  EXPECT_TRUE(report.findings.empty());
+  EXPECT_EQ(report.notes.size(), 1u);
+}
+
+TEST_F(ValueFilesTest, StoreThatWritesNone_StillReadsThem_AndItsBackupHasTheirValues) {
+  fill();
+  open({.data_dir = directory(), .value_file_threshold = 0});
+  put("more", value_of("more"));
+  store().compact().value();
+  EXPECT_EQ(value_files_in(directory()).size(), 4u);
+  restore({.backup = take_backup(), .data_dir = directory("new")}).value();
+  open(options("new"));
+  EXPECT_EQ(get("7"), value_of("7"));
+  EXPECT_EQ(get("more"), value_of("more"));
 }
 
 TEST_F(RestoreTest, StoreThatIsTooDamagedToOpen_NamesTheWayToItsKeys) {

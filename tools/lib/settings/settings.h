@@ -36,7 +36,7 @@ struct Setting {
   std::uint64_t max = UINT64_MAX;
   bool flag_only = false;        // neither in the file nor in the environment
   std::string fallback_comment;  // what the help says instead of the default
-  std::string zero_word{};       // of a duration: it stands for 0, even outside the range
+  std::string zero_word{};       // of a time or a size: it stands for 0, even outside the range
 };
 
 class Settings {

@@ -33,11 +33,12 @@ inline constexpr std::uint64_t kKiB = 1024, kMiB = 1024 * kKiB, kGiB = 1024 * kM
                                kTiB = 1024 * kGiB;
 inline constexpr std::uint64_t kSecond = 1000, kMinute = 60 * kSecond, kHour = 60 * kMinute;
 
-// 0 is allowed too for these four, and means "none" or "not given".
+// 0 is allowed too for these five, and means "none" or "not given".
 inline constexpr OptionRange kNodeId{kCount, 1, UINT32_MAX};
 inline constexpr OptionRange kPartitions{kCount, 1, 4096};
 inline constexpr OptionRange kLeaseDriftPpm{kCount, 1000, 200'000};
 inline constexpr OptionRange kReplaceAfter{kMilliseconds, kSecond, kHour * 24 * 365};
+inline constexpr OptionRange kValueFileThreshold{kBytes, 1, 8 * kMiB};
 
 inline constexpr OptionRange kReplicas{kCount, 1, 7};
 inline constexpr OptionRange kHeartbeat{kMilliseconds, 10, 10 * kSecond};

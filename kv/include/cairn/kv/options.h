@@ -240,6 +240,10 @@ struct Options {
   /// If it is false and `data_dir` holds no store, open() fails with kConfiguration and creates
   /// nothing. So an unmounted volume or a misspelt path does not open as an empty store.
   bool create_if_missing = true;
+  /// Values of at least so many bytes are kept in value files, where merges do not rewrite them,
+  /// from feature level 7 on. 0 keeps all values in the tables. It may differ between nodes and
+  /// between starts, and applies to the values that are written afterwards.
+  std::uint64_t value_file_threshold = 1024;
 };
 
 /// Checks ranges and consistency; the error's detail names the field.

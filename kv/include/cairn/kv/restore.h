@@ -103,10 +103,11 @@ struct DirectoryReport {
   std::uint64_t node = 0;
   std::uint64_t cluster = 0;  // 0: not founded yet
   std::uint64_t tables = 0;
-  std::uint64_t bytes = 0;  // of tables and manifests read
+  std::uint64_t bytes = 0;  // of tables, value files and manifests read
   std::vector<VerifiedGroup> groups;
   std::vector<std::string> notes;  // not wrong, worth knowing
   std::vector<Finding> findings;   // empty: all is well
+  std::uint64_t value_files = 0;
 };
 
 /// Reads all of a data directory, and changes nothing. Damage is no error, but stands in the
