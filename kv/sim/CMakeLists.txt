@@ -39,6 +39,7 @@ cairn_library(sim
   oracles/model_handovers.cc
   oracles/range_model.cc
   oracles/txn_model.cc
+  oracles/value_files_check.cc
   report/text_trace.cc
   workloads/access.cc
   workloads/clients.cc

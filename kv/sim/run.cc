@@ -19,6 +19,7 @@
 #include "kv/sim/operators/upgrades.h"
 #include "kv/sim/oracles/holdings_check.h"
 #include "kv/sim/oracles/ledger.h"
+#include "kv/sim/oracles/value_files_check.h"
 #include "kv/sim/report/probes.h"
 #include "kv/sim/workloads/clients.h"
 #include "kv/sim/workloads/visitors.h"
@@ -64,6 +65,9 @@ WorldOptions world_options(const Plan& plan, ConfigChanges* config) {
       options.unflushed_entries_max = 1u << 20;
     }
     options.memory_bytes = plan.options.memory_bytes;
+    options.snapshot_bytes_per_second = plan.options.snapshot_bytes_per_second;
+    options.value_file_threshold =
+        options.node_id == plan.without_value_files ? 0 : plan.options.value_file_threshold;
     options.lease_drift_ppm = plan.options.lease_drift_ppm;
     options.idempotency_keys_max = plan.options.idempotency_keys_max;
     options.history = plan.options.history;
@@ -232,6 +236,7 @@ class Run {
       for (const std::string& failure : visitors_.judge(models)) world_.fail(failure);
     workloads_.judge(models);
     judge_holdings();
+    value_files_checked_ = check_value_files(world_);
     if (plan_.calm) judge_calm();
     const WitnessVerdict witness = judge_calls(clients_.seen(), models, plan_.partitions);
     if (exact)
@@ -323,6 +328,7 @@ class Run {
     probes["oracle-promises-compared"] = c.compared;
     probes["oracle-commits-by-quorum"] = c.quorums;
     probes["oracle-configurations-in-force"] = c.in_force;
+    probes["oracle-value-files"] = value_files_checked_;
     probes["oracle-votes"] = c.votes;
     probes["oracle-acks"] = c.acks;
     probes["oracle-entries"] = c.committed;
@@ -391,6 +397,7 @@ class Run {
   RollbackOutcome rollbacks_;
   bool outage_played_ = false;
   std::size_t spares_killed_ = 0, nodes_lost_ = 0;
+  std::uint64_t value_files_checked_ = 0;
   bool vacated_under_faults_ = false;
 };
 

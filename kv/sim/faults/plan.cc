@@ -47,6 +47,7 @@ class Draw {
     clocks();
     healing();
     merges();
+    value_files();
     return plan_;
   }
 
@@ -344,11 +345,16 @@ class Draw {
     raft::Random r = random("plan-merges");
     plan_.merge_bytes_per_second = r.between(4u << 10, 8u << 10);
     plan_.options.memory_bytes = 512u << 10;
-    // A replica serves nothing while its snapshot waits for a flush, so nobody may need one.
-    plan_.options.log_entries_kept = 1u << 20;
-    plan_.options.log_bytes_kept = 1ull << 30;
+    // The rate is also the size of a chunk, which must be well below that of a write buffer.
+    plan_.options.snapshot_bytes_per_second = 16u << 10;
     plan_.clients = plan_.request.clients.value_or(4);
     plan_.timeout = std::chrono::seconds{5};
+  }
+
+  void value_files() {
+    raft::Random r = random("plan-value-files");
+    if (chance(r, 500)) plan_.options.value_file_threshold = log_uniform(r, 1, 32);
+    if (chance(r, 500)) plan_.without_value_files = r.between(1, plan_.nodes + 1);
   }
 
   const Profile& profile_;
@@ -389,6 +395,8 @@ std::string Plan::describe() const {
            std::to_string(link.delay.count()) + " us one way, " + text;
   if (merge_bytes_per_second != 0)
     text = "merges of " + std::to_string(merge_bytes_per_second >> 10) + " KiB/s, " + text;
+  if (const auto from = options.value_file_threshold; from != Options().value_file_threshold)
+    text = "value files from " + count_text(from, "byte") + ", " + text;
   if (zones != 0) text = std::to_string(zones) + " zones, " + text;
   if (heals())
     text = "replacing after " + std::to_string(options.replace_after.count()) + " ms, " + text;

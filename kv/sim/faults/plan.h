@@ -114,6 +114,7 @@ struct Plan {
   Options options;                           // limits and timeouts; the rest is the world's
   /// Of these nodes the logs are never cut: they can give by entries what others give by snapshots.
   std::set<NodeId> ample_logs;
+  NodeId without_value_files = 0;  // This node keeps all values in its tables.
 
   // Clients.
   std::size_t clients = 4;

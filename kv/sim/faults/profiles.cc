@@ -367,7 +367,6 @@ Profile slow_merges_profile() {
   Profile p =
       crowded("slow-merges", "writers that outrun the merges, beside reads, leases and locks",
               {WorkloadKind::kLeases, WorkloadKind::kLocks}, {});
-  p.faults = {Fault::kReset};
   p.slow_merges = true;
   p.sometimes_calm = false;
   p.length_min = Time(10'000'000);

@@ -17,6 +17,7 @@ WorldOptions options(std::size_t nodes) {
   WorldOptions o;
   o.seed = 7;
   o.nodes = nodes;
+  o.level = kNewestLevel;
   // Small enough that segments are born, filled and recycled, and the engine is flushed.
   o.adjust = [](Options& options) {
     options.log_entries_kept = 100;
@@ -62,7 +63,8 @@ Outcome SweepStory::run() {
   return refused_ ? Outcome::kRefused : Outcome::kSucceeded;
 }
 
-/// Three lives: a founding, a start after an orderly stop, a start after a kill.
+/// Four lives: a founding, two starts after an orderly stop, a start after a kill. The first stop
+/// writes a value file, and the second one collects it.
 void SweepStory::live() {
   begin_life();
   writes(0, 50);
@@ -70,10 +72,21 @@ void SweepStory::live() {
   step();
   if (!world_.stop(1)) broke("the node did not stop in time");
   begin_life();
-  writes(50, 80);
+  writes(50, 65);
+  step();
+  for (const char* prefix : {"k2", "k3", "k4"}) remove_prefix(1, prefix);
+  look_at_fence();
+  step();
+  if (!world_.stop(1)) broke("the node did not stop in time");
+  begin_life();
+  if (!faulty_) {
+    const ValueFileMetrics values = world_.node(1).engine()->metrics().value_files;
+    if (values.files == 0 || values.live_bytes != values.bytes) broke("no file was collected");
+  }
+  writes(65, 80);
   step();
   remove_prefix(1, "k1");
-  remove(1, "k2");
+  remove(1, "k5");
   look_at_fence();
   world_.crash(1, CrashKind::kProcess);
   begin_life();

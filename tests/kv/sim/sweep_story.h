@@ -1,4 +1,4 @@
-// The fixed scenario of the sweeps: nodes that live three lives, while one thing fails once, and
+// The fixed scenario of the sweeps: nodes that live four lives, while one thing fails once, and
 // what every acknowledgement promised.
 #pragma once
 
@@ -29,19 +29,19 @@ enum class Outcome {
 };
 
 /// Node 1 is the one with the fault; clients write at every node. Writes, removals, a prefix
-/// removal, an orderly stop, a kill, and a power cut at the end, after which everything promised is
+/// removal, orderly stops, a kill, and a power cut at the end, after which everything promised is
 /// looked at.
 class SweepStory {
  public:
   using Calls = std::array<std::uint64_t, wal::MemoryFileSystem::kCalls>;
 
-  /// `at_step`, if any, runs between any two steps of the three lives: the moment to let something
+  /// `at_step`, if any, runs between any two steps of the four lives: the moment to let something
   /// fail. Without a failure the scenario must go through.
   explicit SweepStory(std::size_t nodes, std::function<void(SweepStory&)> at_step = {});
   /// Something else than its disk fails node 1.
   void expect_trouble() { faulty_ = true; }
   [[nodiscard]] World& world() { return world_; }
-  /// The three lives are over: nothing may fail any more.
+  /// The four lives are over: nothing may fail any more.
   [[nodiscard]] bool is_judging() const { return judging_; }
 
   Outcome run();
