@@ -72,4 +72,9 @@ ContenderPtr open_cairn_uncompressed(const std::string& directory, Sync sync) {
       kv::Options{.data_dir = directory, .compress = false, .storage = storage_of(sync)});
 }
 
+ContenderPtr open_cairn_without_value_files(const std::string& directory, Sync sync) {
+  return std::make_unique<CairnContender>(
+      kv::Options{.data_dir = directory, .storage = storage_of(sync), .value_file_threshold = 0});
+}
+
 }  // namespace cairn::embedded

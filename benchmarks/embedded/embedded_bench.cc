@@ -1,12 +1,12 @@
 // One embedded Cairn node beside LevelDB, RocksDB and LMDB. benchmarks/README.md describes the
 // rows.
 #include <algorithm>
-#include <charconv>
 #include <fstream>
 #include <iostream>
 #include <sstream>
 #include <stdexcept>
 
+#include "benchmarks/embedded/arguments.h"
 #include "benchmarks/embedded/report.h"
 
 namespace cairn::embedded {
@@ -55,14 +55,6 @@ std::vector<Entrant> stores_in(const std::string& list) {
   wanted.insert(stores.front().name);
   std::erase_if(stores, [&wanted](const Entrant& store) { return !wanted.contains(store.name); });
   return stores;
-}
-
-std::uint32_t positive_number(const std::string& text) {
-  std::uint32_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error != std::errc() || end != text.data() + text.size() || number == 0)
-    throw std::invalid_argument("'" + text + "' is not a positive number");
-  return number;
 }
 
 void run(const std::vector<std::string>& arguments) {

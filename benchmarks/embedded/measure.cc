@@ -63,7 +63,8 @@ double bytes_in(const std::string& directory, bool tables_only) {
   std::uintmax_t bytes = 0;
   for (const auto& file : std::filesystem::recursive_directory_iterator(directory)) {
     const std::string name = file.path().filename();
-    const bool is_table = name.ends_with(".ldb") || name.ends_with(".sst") || name == "data.mdb";
+    const bool is_table = name.ends_with(".ldb") || name.ends_with(".val") ||
+                          name.ends_with(".sst") || name == "data.mdb";
     if (file.is_regular_file() && (is_table || !tables_only)) bytes += file.file_size();
   }
   return static_cast<double>(bytes);

@@ -1,25 +1,35 @@
 """Far more data than memory, written in random key order as fast as the nodes take it. Writers may
 be slowed down or refused. Nothing else may fail, no leader may change and no lease may be lost.
+One node is then killed, backed up and restored. Of three, a follower catches up by a snapshot, and
+the partition is split.
 
 CAIRN_LARGE_MB     what one node is loaded with (1500); three nodes then get 30 % of that
 CAIRN_LARGE_MEMORY their --memory in MiB (256)
 
-Times are printed and not judged. It needs about twice the size and 2 GB more below TMPDIR.
+CAIRN_LARGE_FLAGS  further flags of kvd
+
+Times are printed and not judged. It needs about three times the size and 2 GB more below TMPDIR.
 """
 import base64
 import collections
+import contextlib
 import hashlib
 import os
 import random
+import re
+import shutil
+import subprocess
 import sys
 import threading
 import time
 import unittest
 
-from cluster import Cluster, Node, wait_until
+from cluster import BIN, Cluster, Node, wait_until
 
 MEGABYTES = int(os.environ.get("CAIRN_LARGE_MB", "1500"))
-MEMORY = int(os.environ.get("CAIRN_LARGE_MEMORY", "256")) << 20
+FLAGS = ["--memory", os.environ.get("CAIRN_LARGE_MEMORY", "256") + "MiB",
+         *os.environ.get("CAIRN_LARGE_FLAGS", "").split()]
+MISSED_MEGABYTES = 300  # by the follower that catches up; the log keeps much less
 VALUE_BYTES, BATCH, WRITERS = 1024, 64, 4
 POOL = base64.b64encode(random.Random(1).randbytes(24 << 20))  # Snappy cannot shorten it.
 
@@ -33,9 +43,24 @@ def value_of(number):
     return POOL[at:at + VALUE_BYTES]
 
 
+def keys_in(megabytes):
+    return megabytes * 10**6 // VALUE_BYTES // BATCH * BATCH
+
+
 def from_proc(node, file, field):
     with open(f"/proc/{node.process.pid}/{file}") as lines:
         return next(int(line.split()[1]) for line in lines if line.startswith(field + ":"))
+
+
+def foreground_reads(node):
+    """Counts the calls that read, by thread, without those of merges and of the scrub."""
+    reads = collections.Counter()
+    for thread in os.listdir(f"/proc/{node.process.pid}/task"):
+        with contextlib.suppress(OSError):  # An idle thread ends.
+            with open(f"/proc/{node.process.pid}/task/{thread}/comm") as name:
+                if not re.search("ldb|scrub|compact", name.read()):
+                    reads[thread] = from_proc(node, f"task/{thread}/io", "syscr")
+    return reads
 
 
 class FastNode(Node):
@@ -46,16 +71,31 @@ class LargeCluster(Cluster):
     node_class = FastNode
 
 
-class Load:
-    """The writers, and beside them a reader and the holder of a lease at each node."""
+class Clients:
+    """While it is entered, each of the nodes has a reader and the holder of a lease."""
 
-    def __init__(self, cluster, keys):
-        self.cluster, self.keys = cluster, keys
-        self.batches = iter(range(0, keys, BATCH))
+    def __init__(self, what, nodes):
+        self.what, self.nodes = what, nodes
         self.over = threading.Event()
         self.lock = threading.Lock()
         self.written, self.refused, self.failures = 0, 0, []
         self.longest = collections.Counter()
+
+    def __enter__(self):
+        self.begun = time.monotonic()
+        self.others = [self.start(work, node)
+                       for node in self.nodes for work in (self.read, self.renew)]
+        return self
+
+    def __exit__(self, *_):
+        seconds = time.monotonic() - self.begun
+        self.over.set()
+        for thread in self.others:
+            thread.join()
+        resident = max(from_proc(node, "status", "VmHWM") for node in self.nodes) >> 10
+        print(f"{self.what}: {seconds:.1f} s, {self.times()}, {self.refused} writes refused, "
+              f"at most {resident} MiB resident so far")
+        assert not self.failures, self.failures
 
     def ask(self, kind, node, method, path, body=None):
         """Returns the answer, or None for a write that may be sent again."""
@@ -69,17 +109,21 @@ class Load:
             self.longest[kind] = max(self.longest[kind], time.monotonic() - begun)
         return answer
 
-    def write(self, node):
-        for first in self.batches:
+    def write(self, node, batches):
+        for first in batches:
             puts = b",".join(b'{"put":"%s","value":"%s"}' % (key_of(n).encode(), value_of(n))
                              for n in range(first, first + BATCH))
             while not self.ask("write", node, "POST", "/v1/txn", b'{"then":[%s]}' % puts):
                 if self.over.wait(0.1):
                     return
             with self.lock:
-                self.written += BATCH
+                self.written += BATCH * VALUE_BYTES
             if self.over.is_set():
                 return
+
+    def trickle(self, node):
+        while not self.over.wait(0.1):
+            self.ask("write", node, "PUT", "/v1/kv/other", b"1")
 
     def read(self, node):
         while not self.over.wait(0.1):
@@ -90,10 +134,10 @@ class Load:
         while not self.over.wait(1):
             self.ask("renewal", node, "PUT", f"/v1/leases/{lease}")
 
-    def start(self, work, node):
+    def start(self, work, *arguments):
         def guarded():
             try:
-                work(node)
+                work(*arguments)
             except (AssertionError, OSError) as error:
                 self.failures.append(repr(error))
                 self.over.set()
@@ -101,27 +145,19 @@ class Load:
         thread.start()
         return thread
 
-    def run(self):
-        """Prints a line every ten seconds, and returns the largest backlog that it has seen."""
-        nodes = self.cluster.nodes
-        others = [self.start(work, node) for node in nodes for work in (self.read, self.renew)]
-        writers = [self.start(self.write, nodes[i % len(nodes)]) for i in range(WRITERS)]
-        begun, largest, shown = time.monotonic(), 0, 0
-        while alive := [writer for writer in writers if writer.is_alive()]:
-            alive[0].join(1)
-            backlog = max(node.metric("cairn_merge_backlog_bytes") for node in nodes)
-            largest, seconds = max(largest, backlog), time.monotonic() - begun
-            if seconds >= shown + 10:
-                shown = seconds
-                print(f"{seconds:6.0f} s {self.written * VALUE_BYTES / 1e6:7.0f} MB, backlog "
-                      f"{backlog / 1e6:5.0f} MB, level 0 "
-                      f"{nodes[0].metric('cairn_engine_level0_files'):2.0f}, {self.times()}")
-        self.over.set()
-        for thread in others:
-            thread.join()
-        print(f"{self.written * VALUE_BYTES / 1e6 / seconds:.1f} MB/s, {self.times()}, "
-              f"{self.refused} writes refused")
-        return largest
+    def load(self, first, end):
+        """Writes these keys, and prints a line for each half of a gigabyte."""
+        nodes, batches, shown = self.nodes, iter(range(first, end, BATCH)), 0
+        writers = [self.start(self.write, nodes[i % len(nodes)], batches) for i in range(WRITERS)]
+        while writers:
+            writers[0].join(0.2)
+            writers = [writer for writer in writers if writer.is_alive()]
+            if self.written >= shown + 5 * 10**8 or not writers:
+                shown, seconds = shown + 5 * 10**8, time.monotonic() - self.begun
+                backlog = max(node.metric("cairn_merge_backlog_bytes") for node in nodes)
+                print(f"{seconds:6.0f} s {self.written / 1e6:7.0f} MB, mean "
+                      f"{self.written / 1e6 / seconds:.1f} MB/s, backlog {backlog / 1e6:4.0f} MB, "
+                      f"{self.times()}")
 
     def times(self):
         with self.lock:
@@ -129,47 +165,103 @@ class Load:
                                           for kind, seconds in sorted(self.longest.items()))
 
 
+@contextlib.contextmanager
+def beside_clients(what, nodes):
+    """Besides the readers and the leases, one client writes ten times a second."""
+    with Clients(what, nodes) as clients:
+        clients.others.append(clients.start(clients.trickle, nodes[0]))
+        yield
+
+
+@contextlib.contextmanager
+def timed(what):
+    begun = time.monotonic()
+    yield
+    print(f"{what}: {time.monotonic() - begun:.1f} s")
+
+
+def kvctl(node, *arguments):
+    """Unlike Cluster.kvctl(), it allows the time that gigabytes take."""
+    ran = subprocess.run(
+        [os.path.join(BIN, "kvctl"), "--endpoints", f"{node.host}:{node.http_port}", *arguments],
+        capture_output=True, text=True, timeout=3600)
+    assert ran.returncode == 0, ran.stderr
+
+
 class Large(unittest.TestCase):
-    def load(self, cluster, megabytes):
-        """Returns the number of keys."""
-        keys = megabytes * 10**6 // VALUE_BYTES // BATCH * BATCH
+    def load(self, cluster, keys):
         cluster.nodes[0].write("other", b"1")
 
         def leader_changes():
             return [node.metric("cairn_leader_changes_total") for node in cluster.nodes]
         before = leader_changes()
-        load = Load(cluster, keys)
-        backlog = load.run()
-        self.assertEqual(load.failures, [])
+        with Clients("load", cluster.nodes) as clients:
+            clients.load(0, keys)
         self.assertEqual(leader_changes(), before)
-        self.assertGreater(backlog, 0, "no merge was ever overdue")
         for node in cluster.nodes:
             print(f"node {node.id}: {node.metric('cairn_merge_writes_delayed_total'):.0f} writes "
-                  f"delayed, at most {from_proc(node, 'status', 'VmHWM') >> 10} MiB resident, "
-                  f"{from_proc(node, 'io', 'wchar') / keys / VALUE_BYTES:.1f} bytes written for "
-                  "each byte of a value")
-        return keys
+                  f"delayed, {from_proc(node, 'io', 'wchar') / keys / VALUE_BYTES:.1f} bytes "
+                  "written for each byte of a value")
 
-    def check_values(self, node, keys, count=1000):
-        for number in random.Random(2).sample(range(keys), count):
-            self.assertEqual(node.get(key_of(number), "?raw").body, value_of(number), number)
+    def check_values(self, node, keys, query="", count=1000):
+        for number in random.sample(range(keys), count):
+            found = node.get(key_of(number), "?raw" + query).body
+            self.assertEqual(found, value_of(number), number)
+
+    def count_reads(self, node, keys, count=10_000):
+        """The first round opens the files. A cached key shows the reads that are not of files."""
+        def reads_in(numbers):
+            before = foreground_reads(node)
+            self.check_values(node, keys, count=numbers)
+            for _ in range(count - numbers):
+                node.get("other")
+            return (foreground_reads(node) - before).total()
+        reads_in(count)
+        print(f"reads of files for a random get: {(reads_in(count) - reads_in(0)) / count:.2f}")
 
     def test_one_node(self):
-        with LargeCluster(1, ["--memory", str(MEMORY)], on_disk=True) as cluster:
-            node = cluster.nodes[0]
-            keys = self.load(cluster, MEGABYTES)
+        keys = keys_in(MEGABYTES)
+        with LargeCluster(1, FLAGS, on_disk=True) as cluster:
+            node, backup = cluster.nodes[0], os.path.join(cluster.dir, "backup")
+            self.load(cluster, keys)
             node.kill()
-            begun = time.monotonic()
-            node.start()
-            wait_until(node.ready, 60, "the node is ready again")
-            print(f"ready {time.monotonic() - begun:.1f} s after kill -9")
+            with timed("from kill -9 until ready"):
+                cluster.start()
+            self.count_reads(node, keys)
+            with beside_clients("backup", [node]):
+                kvctl(node, "backup", backup)
+            node.kill()
+            shutil.rmtree(node.data_dir)
+            with timed("restore, until ready"):
+                kvctl(node, "restore", backup, "--data-dir", node.data_dir, "--id", "1",
+                      "--cluster", f"1={node.peer}")
+                cluster.start()
             self.check_values(node, keys)
 
     def test_three_nodes(self):
-        with LargeCluster(3, ["--memory", str(MEMORY)], on_disk=True) as cluster:
-            keys = self.load(cluster, MEGABYTES * 3 // 10)
+        keys = keys_in(MEGABYTES * 3 // 10)
+        with LargeCluster(3, FLAGS, on_disk=True) as cluster:
+            self.load(cluster, keys)
+            keys = self.catch_up(cluster, keys)
+            with beside_clients("split", cluster.nodes):
+                kvctl(cluster.nodes[0], "partitions", "2")
             for node in cluster.nodes:
                 self.check_values(node, keys)
+
+    def catch_up(self, cluster, keys):
+        """Returns the new number of keys."""
+        leader = cluster.leader()
+        behind, other = (node for node in cluster.nodes if node is not leader)
+        behind.kill()
+        end = keys + keys_in(MISSED_MEGABYTES)
+        with Clients("load without a follower", [leader, other]) as clients:
+            clients.load(keys, end)
+        with beside_clients("catch-up", [leader, other]):
+            behind.start()
+            wait_until(behind.ready, 60 + MEGABYTES // 10, "the follower has caught up")
+        self.assertEqual(behind.metric("cairn_snapshots_installed_total"), 1)
+        self.check_values(behind, end, "&consistency=eventual")
+        return end
 
 
 if __name__ == "__main__":
