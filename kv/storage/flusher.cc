@@ -266,7 +266,9 @@ leveldb::Status Flusher::move_records(std::uint64_t batches) noexcept {
       env_.rest();
     }
     if (closing_) return leveldb::Status::IOError("the database is closed");
-    if (auto status = values_.finish(buffer_.moving().bytes()); !status.ok()) return status;
+    const bool is_awaited = flushed_bytes_ < awaited_bytes_;
+    if (auto status = values_.finish(is_awaited ? 0 : buffer_.moving().bytes()); !status.ok())
+      return status;
     if (move_hooks_.after) move_hooks_.after(batches);
     return leveldb::Status::OK();
   } catch (...) {

@@ -43,6 +43,7 @@ leveldb::ReadOptions checked_reads(const leveldb::Snapshot* snapshot) {
   leveldb::ReadOptions options;
   options.verify_checksums = true;
   options.snapshot = snapshot;
+  options.fill_cache = snapshot == nullptr;  // Only the scrub has one, and it reads everything.
   return options;
 }
 
@@ -305,17 +306,21 @@ std::vector<const ValueFiles::Files::value_type*> ValueFiles::due(Effort effort)
   return found;
 }
 
-std::map<std::uint64_t, std::uint64_t> ValueFiles::choose(std::uint64_t live_bytes_max) {
+/// Without space for copies no further flush may come, so all dead files go at once.
+std::map<std::uint64_t, std::uint64_t> ValueFiles::choose(std::uint64_t moved_bytes) {
   const std::lock_guard lock(mutex_);
-  auto candidates = due(std::exchange(requested_, std::nullopt)
-                            .value_or(copies_allowed_ ? Effort::kUsual : Effort::kNoCopies));
+  const std::optional<Effort> requested = std::exchange(requested_, std::nullopt);
+  const bool copies = copies_allowed_;
+  if (copies && !requested && moved_bytes == 0) return {};
+  const std::uint64_t copied_max = std::max(moved_bytes, buffer_bytes_);
+  auto candidates = due(copies ? requested.value_or(Effort::kUsual) : Effort::kNoCopies);
   std::ranges::stable_sort(candidates, {}, [](const Files::value_type* one) {
     return static_cast<double>(one->second.live_bytes) / static_cast<double>(one->second.bytes);
   });
   std::map<std::uint64_t, std::uint64_t> chosen;
   std::uint64_t live_bytes = 0, bytes = 0;
   for (const auto* one : candidates) {
-    if (live_bytes >= live_bytes_max || bytes >= kCollectedPerCopied * live_bytes_max) break;
+    if (copies && (live_bytes >= copied_max || bytes >= kCollectedPerCopied * copied_max)) break;
     live_bytes += one->second.live_bytes;
     bytes += one->second.bytes;
     chosen.emplace(one->first, one->second.bytes);
@@ -325,6 +330,7 @@ std::map<std::uint64_t, std::uint64_t> ValueFiles::choose(std::uint64_t live_byt
 
 bool ValueFiles::has_garbage(bool calm) const {
   const std::lock_guard lock(mutex_);
+  if (!copies_allowed_) return !due(Effort::kNoCopies).empty();
   return !due(calm ? Effort::kThorough : Effort::kUsual).empty();
 }
 
@@ -341,7 +347,7 @@ void ValueFiles::mark_all_garbage() {
 
 bool ValueFiles::has_marked() const {
   const std::lock_guard lock(mutex_);
-  return !salvages_ &&
+  return !salvages_ && copies_allowed_ &&
          std::ranges::any_of(recorded_.files, [](const auto& one) { return one.second.must_go; });
 }
 

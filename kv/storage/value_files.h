@@ -80,8 +80,8 @@ class ValueFiles {
   [[nodiscard]] std::uint64_t create(std::uint64_t threshold);
   void count_added(std::string_view key, const ValuePlace& place);
   void count_dead(std::string_view key, const ValuePlace& place);
-  /// Returns the sizes of the files to collect now, which have about `live_bytes_max` to copy.
-  [[nodiscard]] std::map<std::uint64_t, std::uint64_t> choose(std::uint64_t live_bytes_max);
+  /// Returns the sizes of the files to collect now, in proportion to what the flush has moved.
+  [[nodiscard]] std::map<std::uint64_t, std::uint64_t> choose(std::uint64_t moved_bytes);
   /// No record of LevelDB points into the file any more.
   void drop(std::uint64_t file);
   /// Adds the changes of the list since the last call.

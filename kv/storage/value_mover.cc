@@ -14,7 +14,6 @@ ValueMover::ValueMover(ValueFiles& files, LevelDbEnv& env, const EngineOptions& 
     : files_(files),
       env_(env),
       threshold_(options.value_file_threshold),
-      buffer_bytes_(options.write_buffer_bytes),
       compresses_(options.compression != TableCompression::kOff),
       failed_(std::move(failed)) {}
 
@@ -116,7 +115,7 @@ leveldb::Status ValueMover::finish(std::size_t moved_bytes) {
   if (auto status = write_taken(); !status.ok()) return status;
   if (auto status = close_file(); !status.ok()) return reported(status);
   collects_ = true;
-  for (const auto& [number, bytes] : files_.choose(std::max(moved_bytes, buffer_bytes_)))
+  for (const auto& [number, bytes] : files_.choose(moved_bytes))
     if (auto status = collect(number, bytes); !status.ok()) return reported(status);
   if (auto status = close_file(); !status.ok()) return reported(status);
   files_.end_move();

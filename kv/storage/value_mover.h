@@ -44,7 +44,8 @@ class ValueMover {
   [[nodiscard]] bool take(const Memtable::Entry& entry, const Memtable::Value& value);
   [[nodiscard]] leveldb::Status write_taken();
   /// Follows the last record of a flush that has moved `moved_bytes`. It collects in proportion to
-  /// these, so that writers cannot make garbage faster than it goes.
+  /// these, so that writers cannot make garbage faster than it goes. A flush that somebody waits
+  /// for gives 0, and leaves the collection to a later one.
   [[nodiscard]] leveldb::Status finish(std::size_t moved_bytes);
   [[nodiscard]] ValueFiles::Pin pin() const { return files_.pin(); }
 
@@ -67,7 +68,7 @@ class ValueMover {
 
   ValueFiles& files_;
   LevelDbEnv& env_;
-  const std::size_t threshold_, buffer_bytes_;
+  const std::size_t threshold_;
   const bool compresses_;
   const Failed failed_;
   std::atomic<std::uint64_t> allowed_from_{std::numeric_limits<std::uint64_t>::max()};

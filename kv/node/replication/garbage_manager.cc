@@ -32,7 +32,9 @@ void GarbageManager::maintain(const EngineMetrics& metrics) {
       is_calm() ? unflushed >= kGarbageFlushedWhileCalm
                 : unflushed >= kGarbageFlushedUnderLoad && now - flushed_at_ >= kGarbageFlushEvery;
   if (due && !storage_.flush_under_way()) storage_.start_flush();
-  storage_.engine().allow_value_copies(!disk_.low() || disk_.lets_merge());
+  // While a view keeps collected files, more copies would take space and free none.
+  storage_.engine().allow_value_copies(
+      !disk_.low() || (disk_.lets_merge() && metrics.value_files.retired_bytes == 0));
   if (!busy_) step();
 }
 

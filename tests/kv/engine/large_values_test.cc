@@ -50,6 +50,7 @@ class ValueFilesTest : public EngineTest {
   ValueFilesTest() {
     restart();
     run(raise_level());
+    flush();
   }
   ~ValueFilesTest() override { close(); }
 
@@ -57,6 +58,12 @@ class ValueFilesTest : public EngineTest {
     close();
     open(options);
     engine_->allow_value_copies(true);
+  }
+  /// Nobody waits for this flush, so it collects too.
+  bool flush() {
+    bool flushed = false;
+    engine_->flush([&](const auto& point) { flushed = point.has_value(); }, FlushPace::kSteady);
+    return flushed;
   }
   static std::string key_of(int i) { return "k" + std::to_string(100 + i); }
   void put_and_flush(int from, int to, char letter) {
@@ -172,6 +179,25 @@ TEST_F(ValueFilesTest, WithoutSpaceForCopies_OnlyDeadFilesGo) {
   engine_->allow_value_copies(false);
   EXPECT_TRUE(on_disk().empty());
   EXPECT_EQ(files().relocated_bytes, 0u);
+}
+
+TEST_F(ValueFilesTest, WithoutSpaceForCopies_OneFlushDropsAllDeadFiles) {
+  engine_->allow_value_copies(false);
+  constexpr int kMany = 600;  // They fill about ten write buffers.
+  put_and_flush(0, kMany, 'a');
+  run(remove_prefix("k", kMany));
+  ASSERT_TRUE(flush());
+  EXPECT_TRUE(on_disk().empty());
+}
+
+TEST_F(ValueFilesTest, AwaitedFlush_LeavesTheCollectionToLater) {
+  put_and_flush(0, kKeys, 'a');
+  run(remove_prefix("k", kKeys - 1));
+  ASSERT_TRUE(EngineTest::flush());
+  EXPECT_EQ(files().relocated_bytes, 0u);
+  EXPECT_TRUE(engine_->has_garbage(false));
+  EXPECT_TRUE(engine_->collect_garbage(false));
+  EXPECT_LT(files().bytes, 2 * kBytes);
 }
 
 TEST_F(ValueFilesTest, ManySmallFiles_AreJoined) {
@@ -307,7 +333,9 @@ class ValueCrashTest : public ::testing::Test {
     for (raft::Index i = engine.groups().front().applied + 1; i <= kEntries; ++i) {
       const ApplyItem item{kGroup, log_[i - 1]};
       if (!engine.apply({&item, 1})) break;
-      if (i % 20 == 0) engine.flush([&](const auto& point) { promised = point ? i : promised; });
+      if (i % 20 == 0)
+        engine.flush([&](const auto& point) { promised = point ? i : promised; },
+                     FlushPace::kSteady);
       if (i % 50 == 0) (void)engine.collect_garbage(true);
     }
     return promised;

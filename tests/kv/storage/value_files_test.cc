@@ -43,7 +43,7 @@ std::unique_ptr<Database> open_with_value_files(wal::MemoryFileSystem& disk,
 }
 
 void flush_unwatched(Database& database) {
-  database.flush([](const auto& point) { EXPECT_TRUE(point); });
+  database.flush([](const auto& point) { EXPECT_TRUE(point); }, FlushPace::kSteady);
 }
 
 TEST(ValueFiles, WrongCount_IsNoticedAndMended_AndLosesNothing) {
