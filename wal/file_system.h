@@ -53,6 +53,11 @@ class File {
     }
     return {};
   }
+  /// Grows the file to `size` with zeros that hold their disk space but are not written. Where that
+  /// cannot be done it fails with errc::not_supported, and changes nothing.
+  [[nodiscard]] virtual Result<void> allocate(std::uint64_t /*size*/) noexcept {
+    return system_error(ENOTSUP);
+  }
   /// fdatasync. After one failure the caller must not trust or use this file again (hazard W1).
   [[nodiscard]] virtual Result<void> sync() noexcept = 0;
   [[nodiscard]] virtual Result<std::uint64_t> size() const noexcept = 0;

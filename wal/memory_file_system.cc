@@ -46,6 +46,18 @@ class MemoryFileSystem::MemoryFile final : public File {
     return outcome(files_.write_node(*node_, offset, bytes));
   }
 
+  Result<void> allocate(std::uint64_t size) noexcept override {
+    const std::lock_guard lock(files_.mutex_);
+    if (const int e = check(Call::kTruncate, true)) return system_error(e);
+    if (size > kFileBytesMax) return system_error(EFBIG);
+    if (size <= node_->live.size()) return {};
+    if (files_.capacity_ != 0 &&
+        files_.root_->bytes() + size - node_->live.size() > files_.capacity_)
+      return system_error(ENOSPC);
+    node_->resize(size);
+    return {};
+  }
+
   Result<void> sync() noexcept override {
     const std::lock_guard lock(files_.mutex_);
     if (const int e = check(Call::kSync, true)) {

@@ -161,6 +161,13 @@ class PosixFile final : public File {
     return {};
   }
 
+  Result<void> allocate(std::uint64_t size) noexcept override {
+    if (!fits(size, 0)) return system_error(EFBIG);
+    if (uninterrupted([&] { return port::allocate(fd_.get(), static_cast<off_t>(size)); }) != 0)
+      return last_error();
+    return {};
+  }
+
   Result<void> sync() noexcept override {
     if (uninterrupted([&] { return port::sync_data(fd_.get()); }) != 0) return last_error();
     return {};

@@ -24,6 +24,8 @@ struct SegmentFile {
   std::uint64_t seed = 0;  // its header's check
   std::uint64_t file_bytes = 0;
   std::unique_ptr<File> file;
+  /// Behind this the file may be only allocated. Only the task that writes a batch uses it.
+  std::uint64_t filled = 0;
 };
 using SegmentFilePtr = std::shared_ptr<SegmentFile>;
 

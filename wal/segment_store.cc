@@ -19,6 +19,20 @@ constexpr std::string_view kFillingPrefix = "filling-";
 constexpr std::uint64_t kFillStepBytes = 1ull << 20;  // zeros between two syncs of a spare
 constexpr std::size_t kZerosBytes = 64u << 10;
 constexpr std::uint64_t kFirstSegmentMin = 64u << 10;
+/// A sync into space that is only allocated must also write the file's metadata. For large batches
+/// that costs less than zeros do, and for small ones more.
+constexpr std::uint64_t kLargeBatchBytes = 128u << 10, kSmallBatchBytes = 16u << 10;
+constexpr std::uint64_t kAllocatedSegmentMin = 1u << 20;
+constexpr std::uint64_t kFilledAheadBytes = 256u << 10;
+
+Result<void> write_zeros(File& file, std::uint64_t from, std::uint64_t to) {
+  static const std::vector<char> zeros(kZerosBytes, '\0');
+  for (; from < to; from += zeros.size()) {
+    const std::size_t n = std::min<std::uint64_t>(zeros.size(), to - from);
+    if (auto written = file.write_at(from, {zeros.data(), n}); !written) return written;
+  }
+  return {};
+}
 
 /// A failure while no live segment was touched.
 WriteOutcome before_birth(error_code e) {
@@ -85,9 +99,14 @@ bool SegmentStore::outgrows(std::uint64_t segment_bytes, std::uint64_t live_byte
          segments_to_double_ * static_cast<double>(segment_bytes);
 }
 
+bool SegmentStore::has_large_batches() const {
+  return batch_bytes_ >= kLargeBatchBytes;
+}
+
 void SegmentStore::holds(std::uint64_t live_bytes) {
   const std::uint64_t now = segment_bytes_;
-  if (outgrows(now, live_bytes)) spare_bytes_ = std::min(2 * now, largest_bytes_);
+  if (outgrows(now, live_bytes) || (has_large_batches() && live_bytes >= now))
+    spare_bytes_ = std::min(2 * now, largest_bytes_);
 }
 
 void SegmentStore::goes_on_from(std::uint64_t file_bytes) {
@@ -150,7 +169,7 @@ Result<void> SegmentStore::tidy() {
       if (*size == segment_bytes_ || *size == std::min(2 * segment_bytes_, largest_bytes_)) {
         auto file = files_.open(path, OpenMode::kReadWrite);
         if (!file) return file.error();
-        spares_.push_back(Spare{path, std::move(*file), *size, *size});
+        spares_.push_back(Spare{path, std::move(*file), *size, *size, true});
         continue;
       }
     }
@@ -180,14 +199,25 @@ Result<SegmentStore::Spare> SegmentStore::start_spare(std::uint64_t bytes) {
 }
 
 Result<void> SegmentStore::fill_step(Spare* spare) {
-  static const std::vector<char> zeros(kZerosBytes, '\0');
-  const std::uint64_t stop = std::min(spare->bytes, spare->filled + kFillStepBytes);
-  while (spare->filled < stop) {
-    const std::size_t n = std::min<std::uint64_t>(zeros.size(), stop - spare->filled);
-    if (auto w = spare->file->write_at(spare->filled, {zeros.data(), n}); !w) return w;
-    spare->filled += n;
+  if (has_large_batches() && spare->bytes >= kAllocatedSegmentMin) {
+    const Result<void> allocated = spare->file->allocate(spare->bytes);
+    if (!allocated && is_disk_full(allocated.error())) return allocated;
+    spare->may_be_unwritten = allocated.has_value();
+    if (allocated) spare->filled = spare->bytes;
   }
+  const std::uint64_t stop = std::min(spare->bytes, spare->filled + kFillStepBytes);
+  if (auto written = write_zeros(*spare->file, spare->filled, stop); !written) return written;
+  spare->filled = stop;
   return spare->file->sync();
+}
+
+/// Where small batches follow large ones, one of them now and then takes zeros for the next along.
+Result<void> SegmentStore::fill_ahead(SegmentFile& segment, std::uint64_t end) {
+  if (end <= segment.filled || batch_bytes_ > kSmallBatchBytes || deferred_ != nullptr ||
+      segment.file_bytes < kAllocatedSegmentMin)
+    return {};
+  segment.filled = std::min(segment.file_bytes, end + kFilledAheadBytes);
+  return write_zeros(*segment.file, end, segment.filled);
 }
 
 Result<void> SegmentStore::finish_spare(Spare* spare) {
@@ -264,15 +294,17 @@ WriteOutcome SegmentStore::bear(const SegmentHeader& header, const Fill& fill) {
   outcome.born->seed = header.check;
   outcome.born->file_bytes = header.file_bytes;
   outcome.born->file = std::move(spare.file);
+  outcome.born->filled = spare.may_be_unwritten ? 0 : spare.bytes;
   return outcome;
 }
 
 WriteOutcome SegmentStore::write(const SegmentFilePtr& segment, std::uint64_t offset,
                                  std::span<const char> bytes, std::span<const char> mark,
                                  std::uint64_t batch) {
-  if (auto written = segment->file->write_at(offset, bytes); !written) {
-    return WriteOutcome::broken(written.error());
-  }
+  batch_bytes_ = (3 * batch_bytes_ + bytes.size()) / 4;
+  Result<void> written = segment->file->write_at(offset, bytes);
+  if (written && !mark.empty()) written = fill_ahead(*segment, offset + bytes.size());
+  if (!written) return WriteOutcome::broken(written.error());
   const LogReached reached{cluster_id_, node_id_, segment->sequence, offset + bytes.size(), batch};
   const bool closes = mark.empty();
   WriteOutcome outcome;

@@ -105,10 +105,13 @@ class SegmentStore : public std::enable_shared_from_this<SegmentStore> {
     std::unique_ptr<File> file;
     std::uint64_t bytes = 0;   // when whole
     std::uint64_t filled = 0;  // so far
+    bool may_be_unwritten = false;
   };
 
   [[nodiscard]] Result<void> defer_sync(const SegmentFilePtr& segment, const LogReached& reached);
   [[nodiscard]] bool outgrows(std::uint64_t segment_bytes, std::uint64_t live_bytes) const;
+  [[nodiscard]] bool has_large_batches() const;
+  [[nodiscard]] Result<void> fill_ahead(SegmentFile& segment, std::uint64_t end);
   bool wants_spare() const;
   void keep_largest_spares();
   /// One more than is made: a birth then leaves one, and while segments go as fast as they come no
@@ -134,6 +137,7 @@ class SegmentStore : public std::enable_shared_from_this<SegmentStore> {
   std::atomic<std::uint64_t> spare_bytes_;  // of the next spare: the same, or twice as much
   const std::size_t spares_wanted_;
   std::atomic<unsigned> extra_spares_{0};
+  std::atomic<std::uint64_t> batch_bytes_{0};  // a moving average
   const std::function<std::uint64_t()> now_us_;
   const double segments_to_double_;
   DeferredSyncs* const deferred_;

@@ -5,6 +5,7 @@ cairn_test(wal_test
     executor_test.cc
     file_system_test.cc
     format_test.cc
+    log_allocation_test.cc
     log_corruption_test.cc
     log_crash_test.cc
     log_model.cc

@@ -362,5 +362,14 @@ TEST(MemoryFileSystem, SameSeed_SameDisk) {
   EXPECT_NE(run(5), run(6));
 }
 
+TEST_P(FileSystemTest, Allocate_GrowsWithZerosAndKeepsTheContent) {
+  write("a", "abc");
+  const auto file = open("a");
+  const Result<void> allocated = file->allocate(6);
+  if (!allocated && allocated.error() == errc::not_supported) GTEST_SKIP();
+  ASSERT_TRUE(allocated);
+  EXPECT_EQ(read(*file), std::string("abc\0\0\0", 6));
+}
+
 }  // namespace
 }  // namespace cairn::wal::test

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <array>
+#include <cstdint>
 
 namespace cairn::port {
 
@@ -16,6 +17,8 @@ namespace cairn::port {
 /// Makes writes of whole, aligned pages go past the page cache, or through it again. It fails where
 /// the system or the file system cannot do that.
 [[nodiscard]] int bypass_cache(int file, bool bypass) noexcept;
+/// Gives the first `size` bytes their disk space without writing them, or fails with ENOTSUP.
+[[nodiscard]] int allocate(int file, std::int64_t size) noexcept;
 /// Asks a file system that copies on write not to do so for this file, which must still be empty.
 void write_in_place(int file) noexcept;
 /// Returns true only if it is certain that nobody else has the file open.

@@ -25,6 +25,10 @@ int bypass_cache(int file, bool bypass) noexcept {
   return ::fcntl(file, F_SETFL, bypass ? O_DIRECT : 0);
 }
 
+int allocate(int file, std::int64_t size) noexcept {
+  return ::fallocate(file, 0, 0, size);
+}
+
 /// Only btrfs has the choice. Other file systems write in place anyway, or always elsewhere.
 void write_in_place(int file) noexcept {
   struct statfs kind {};

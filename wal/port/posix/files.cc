@@ -31,6 +31,11 @@ int bypass_cache(int /*file*/, bool /*bypass*/) noexcept {
   return -1;
 }
 
+int allocate(int /*file*/, std::int64_t /*size*/) noexcept {
+  errno = ENOTSUP;
+  return -1;
+}
+
 void write_in_place(int /*file*/) noexcept {}
 
 bool is_open_only_here(int /*file*/) noexcept {
