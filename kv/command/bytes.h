@@ -20,6 +20,15 @@ inline void append_le(std::string& out, T value) {
   out.append(bytes, sizeof(T));
 }
 
+/// Appends several fields with one call of the string.
+template <std::unsigned_integral... T>
+requires(sizeof...(T) > 1) inline void append_le(std::string& out, T... values) {
+  char bytes[(sizeof(T) + ...)];
+  char* end = bytes;
+  ((store_le(values, end), end += sizeof(T)), ...);
+  out.append(bytes, static_cast<std::size_t>(end - bytes));
+}
+
 template <std::unsigned_integral T>
 inline void append_be(std::string& out, T value) {
   char bytes[sizeof(T)];

@@ -353,6 +353,17 @@ std::uint32_t ttl_ms_of(std::chrono::milliseconds ttl) {
       static_cast<std::uint64_t>(ttl.count()), std::numeric_limits<std::uint32_t>::max()));
 }
 
+bool is_plain_batch(const Command& command) {
+  constexpr std::size_t kOperationsMin = 64;  // fewer are applied in a small part of a sync's time
+  const auto is_put = [](const Operation& one) { return one.kind == Operation::Kind::kPut; };
+  const Condition& condition = command.condition;
+  return command.kind == CommandKind::kWrite && command.operations.size() >= kOperationsMin &&
+         level_of(command) == kFirstLevel && !condition.if_absent && condition.if_revision == 0 &&
+         !command.return_previous && command.session.client == 0 &&
+         command.idempotency_key.empty() && command.auth_revision == 0 &&
+         std::ranges::all_of(command.operations, is_put);
+}
+
 std::size_t TxnBody::bytes() const {
   std::size_t sum = result.size();
   for (const Compare& c : conditions) sum += c.key.size() + c.end.size() + c.value.size();

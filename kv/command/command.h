@@ -131,6 +131,10 @@ struct Command {
   return command.fence || !command.requirements.empty();
 }
 
+/// Says whether the command is a large batch of puts that asks for nothing else. Its client is told
+/// only the revision, and only a group's state can refuse it (Engine::takes_plain_batches()).
+[[nodiscard]] bool is_plain_batch(const Command& command);
+
 /// Says whether a condition compares a value as a number, or an `add` has a lease or a ttl.
 template <class AnyTxn>
 [[nodiscard]] bool needs_fifth_level(const AnyTxn& txn) {

@@ -9,6 +9,7 @@
 #include "kv/command/txn_codec.h"
 #include "kv/engine/core/cut_point.h"
 #include "kv/engine/core/handover_source.h"
+#include "kv/engine/usage/usage_view.h"
 #include "kv/storage/prefetch.h"
 #include "raft/core.h"
 
@@ -26,6 +27,9 @@ constexpr std::size_t kDecodedAtOnce = 16;
 /// however much has gathered.
 constexpr std::size_t kBatchBytesMax = 8u << 20;
 
+/// The filling of the metadata table begins after 64 misses, and takes a step after every 2.
+constexpr std::size_t kFirstFillCreditBytes = 4u << 20, kFillCreditBytes = 128u << 10;
+
 void fetch_bytes(std::span<const ApplyItem> items) {
   for (const ApplyItem& item : items)
     if (const auto& bytes = item.entry.data) fetch_memory(bytes->data(), bytes->size());
@@ -36,6 +40,7 @@ void fetch_bytes(std::span<const ApplyItem> items) {
 EngineResult<std::vector<ApplyResult>> Applier::apply(std::span<const ApplyItem> items) {
   // A batch that holds a command of a newer version must leave no trace.
   if (has_unknown_command(items)) return EngineError::kUnknownCommand;
+  const std::uint64_t misses_before = counters_.table_misses;
   std::vector<ApplyResult> results;
   results.reserve(items.size());
   const auto first_few = [](std::span<const ApplyItem> all) {
@@ -50,6 +55,9 @@ EngineResult<std::vector<ApplyResult>> Applier::apply(std::span<const ApplyItem>
     if (auto done = apply_decoded(some, first_few(rest), results); !done) return done.error();
   }
   if (auto done = write_out(); !done) return done.error();
+  // Only a call that has read the disk anyway reads more of it.
+  if (counters_.table_misses != misses_before)
+    groups_.for_each([this](Group& group) { fill_table(group); });
   counters_.entries += items.size();
   release_large(items.size());
   return results;
@@ -76,6 +84,22 @@ EngineResult<void> Applier::apply_decoded(std::span<const ApplyItem> items,
     if (auto done = write_out(); !done) return done;
   }
   return {};
+}
+
+/// A session or a retry key may have a stored answer, and leases, locks and quotas have records.
+bool Applier::applies_from_memory(raft::GroupId id, const Command& command) {
+  const Group* const group = groups_.find(id);
+  if (group == nullptr || group->quota_check != nullptr || !group->cut_points.empty()) return false;
+  if (command.kind != CommandKind::kWrite || is_extended(command) || command.return_previous ||
+      command.session.client != 0 || !command.idempotency_key.empty() || !command.decide.empty())
+    return false;
+  if (!priors_.buffers(command.operations.size())) return false;
+  items_.expect({}, {});
+  for (const auto& [type, table] : group->tables)
+    if (table->reads_database(&command, items_)) return false;
+  return std::ranges::all_of(command.operations, [&](const Operation& operation) {
+    return items_.changes_from_memory(*group, operation.key);
+  });
 }
 
 /// The buffers of small commands serve again; what is large is given back.
@@ -201,6 +225,7 @@ EngineResult<void> Applier::apply_entry(Group& group, const raft::Entry& entry,
       result.answer.emplace().error = Errc::kBadRequest;
     }
   }
+  for (ItemObserver* const observer : group.observers) observer->entry_ended();
   group.record.applied = entry.index;
   group.marks.pass(entry.index, group.hash);
   group.record.applied_term = entry.term;
@@ -250,6 +275,20 @@ EngineResult<Answer> Applier::raise_level(Group& group, FeatureLevel level) {
     if (type->since > before)
       if (auto done = table->introduce(database_); !done) return done.error();
   return Answer();
+}
+
+/// It pays only if all keys fit, and if history does not read each replaced record anyway.
+void Applier::fill_table(Group& group) {
+  MetadataFill& fill = group.fill;
+  const bool begins = fill.next_key.empty();
+  if (fill.has_ended || group.needs_replaced ||
+      fill.credit_bytes < (begins ? kFirstFillCreditBytes : kFillCreditBytes))
+    return;
+  if (begins) {
+    const auto keys = counted_keys(database_, database_.moment(), group.id, group.record, {});
+    fill.has_ended = !keys || keys->value_or(UINT64_MAX) > table_.free_entries();
+  }
+  if (!fill.has_ended) items_.fill_table(group);
 }
 
 void Applier::touch(Group& group) {

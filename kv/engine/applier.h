@@ -39,6 +39,7 @@ class Applier {
   /// kUnknownCommand: nothing was applied. Throws BrokenInvariant for entries that are not the next
   /// ones of their group.
   EngineResult<std::vector<ApplyResult>> apply(std::span<const ApplyItem> items);
+  [[nodiscard]] bool applies_from_memory(raft::GroupId id, const Command& command);
   [[nodiscard]] Vacated& vacated() { return items_.vacated(); }
   void set_sink(ChangeSink* sink) { items_.set_sink(sink); }
   [[nodiscard]] std::size_t recent_records_bytes() const { return items_.recent_records_bytes(); }
@@ -70,6 +71,7 @@ class Applier {
   EngineResult<void> pass_cut_points(Group& group, Revision next);
   /// Writes what has been decided, with the applied indexes; only between two entries.
   EngineResult<void> write_out();
+  void fill_table(Group& group);
   void touch(Group& group);
   void release_large(std::size_t used);
 

@@ -25,6 +25,7 @@
 #include "kv/engine/usage/usage_view.h"
 #include "kv/engine/view.h"
 #include "kv/storage/database.h"
+#include "wal/deferred_syncs.h"
 
 namespace cairn::kv {
 namespace {
@@ -124,7 +125,18 @@ class EngineImpl final : public Engine {
     }
   }
 
+  bool applies_from_memory(raft::GroupId group, const Command& command) override {
+    return !applier_broken_ && applier_.applies_from_memory(group, command);
+  }
+
   void report_changes(bool on) override { applier_.report_changes(on); }
+
+  bool takes_plain_batches(raft::GroupId group) const override {
+    const Group* const known = groups_.find(group);
+    // Reads wait for such batches, so apply must not be about to wait for a flush.
+    return known != nullptr && known->published.takes_plain_batches &&
+           buffered_bytes() < 2 * options_.write_buffer_bytes;
+  }
 
   FeatureLevel level(raft::GroupId group) const override {
     const Group* const known = groups_.find(group);
@@ -155,7 +167,7 @@ class EngineImpl final : public Engine {
   }
 
   std::unique_ptr<EngineView> view(EngineView::Life life) const override {
-    return std::make_unique<SnapshotView>(*database_, gaps_, life);
+    return std::make_unique<SnapshotView>(*database_, gaps_, heads_, life);
   }
 
   LeaseReader leases() const override { return {*database_, groups_}; }
@@ -332,8 +344,7 @@ class EngineImpl final : public Engine {
     if (!add_records(items, known->current_prefix, batch)) return EngineError::kBadChunk;
     for (const ItemRecord& item : items)
       table_.forget(table_.name_of(group, known->record.generation, item.key));
-    known->greatest_key.reset();
-    known->began_empty = false;
+    known->forget_which_keys_exist();
     priors_.interrupt();
     return database_->write(batch, {});
   }
@@ -375,6 +386,7 @@ class EngineImpl final : public Engine {
     out.disk_full = database_->starved();
     return out;
   }
+  std::uint64_t buffered_bytes() const override { return database_->flusher().buffered_bytes(); }
 
  private:
   void drop_priors() {
@@ -397,30 +409,6 @@ class EngineImpl final : public Engine {
     return {};
   }
 
-  EngineResult<StateHash> count_hash(raft::GroupId id, std::uint64_t generation) const {
-    StateHash hash;
-    Cursor cursor(*database_, generation_prefix(id, generation), nullptr, false);
-    for (; cursor.valid(); cursor.next()) schema_.hash(cursor.key(), cursor.value(), hash);
-    if (auto done = cursor.status(); !done) return done.error();
-    return hash;
-  }
-
-  /// Counted anew where it was not written with this very record: by an earlier version, say.
-  EngineResult<StateHash> load_hash(raft::GroupId id, const GroupRecord& record) {
-    std::string bytes;
-    const EngineResult<bool> found = database_->get(state_hash_key(id), &bytes);
-    if (!found) return found.error();
-    if (*found)
-      if (const auto hash = StateHash::decode(bytes, record)) return *hash;
-    EngineResult<StateHash> counted = count_hash(id, record.generation);
-    if (!counted) return counted;
-    if (*found) counted->odd_at = StateHash::decode_odd(bytes, record);
-    leveldb::WriteBatch batch;  // that it need not be counted at every start
-    batch.Put(state_hash_key(id), counted->encode(record));
-    if (auto done = database_->write(batch, {}); !done) return done.error();
-    return counted;
-  }
-
   EngineResult<void> load_groups() {
     std::vector<AppliedIndex> applied;
     Cursor cursor(*database_, groups_prefix(), nullptr, false);
@@ -430,7 +418,7 @@ class EngineImpl final : public Engine {
       const std::optional<GroupRecord> record = decode_group(cursor.value());
       if (!id || !record) return database_->corrupt();
       auto group = std::make_unique<Group>(*id, schema_, options_);
-      const EngineResult<StateHash> items = load_hash(*id, *record);
+      const EngineResult<StateHash> items = load_state_hash(*database_, schema_, *id, *record);
       if (!items) return items.error();
       if (auto done = group->adopt(*record, *items, *database_); !done) return done;
       group->find_greatest_key(*database_);
@@ -452,6 +440,7 @@ class EngineImpl final : public Engine {
   const UndecidedTxns none_undecided_{};
   PriorLog priors_;
   LocalGaps gaps_;
+  mutable SnapshotView::NewestHeads heads_;
   ApplyCounters counters_;
   Applier applier_;
   Installs installs_;
@@ -485,9 +474,11 @@ boost::system::result<std::unique_ptr<Engine>> open_engine(
   EngineIdentity identity;
   identity.cluster = cluster_id;
   identity.node = node_id;
+  // With deferred syncs each block of notes would first wait for a sync of the log.
+  const bool notes_priors = dynamic_cast<wal::DeferredSyncs*>(&files) == nullptr;
   auto engine = std::make_unique<EngineImpl>(
       std::move(*database), options, secret, identity,
-      PriorLog(files, directory, cluster_id, options.write_buffer_bytes),
+      PriorLog(files, directory, cluster_id, notes_priors ? options.write_buffer_bytes : 0),
       schema != nullptr ? *schema : Schema::standard());
   if (sink != nullptr) engine->set_sink(std::move(sink));
   if (auto done = engine->load(detail); !done) {

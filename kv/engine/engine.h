@@ -330,9 +330,16 @@ class Engine {
   /// next ones of their group are a broken invariant: std::logic_error. Apply.
   [[nodiscard]] virtual boost::system::result<std::vector<ApplyResult>> apply(
       std::span<const ApplyItem> items) = 0;
+  /// Says whether this command reads no table if it is the group's next entry. In doubt it says no.
+  /// Apply.
+  [[nodiscard]] virtual bool applies_from_memory(raft::GroupId group, const Command& command) = 0;
   /// Turns ApplyResult::changes on or off from the next entry on. It is off at first, since it
   /// copies keys and values. A snapshot or a repair replaces items without such a report.
   virtual void report_changes(bool on) = 0;
+
+  /// Says whether the group's applied state refuses no plain batch (is_plain_batch()): it has no
+  /// quota and no prepared transaction, and has never handed keys over. Such batches keep it so.
+  [[nodiscard]] virtual bool takes_plain_batches(raft::GroupId group) const = 0;
 
   /// Returns the feature level of a group as it is applied here.
   [[nodiscard]] virtual FeatureLevel level(raft::GroupId group) const = 0;
@@ -465,6 +472,8 @@ class Engine {
                                                                raft::Index index,
                                                                const StateBuckets& buckets) = 0;
   [[nodiscard]] virtual EngineMetrics metrics() const = 0;
+  /// Returns EngineMetrics::buffered_bytes, without a lock.
+  [[nodiscard]] virtual std::uint64_t buffered_bytes() const = 0;
 };
 
 }  // namespace cairn::kv

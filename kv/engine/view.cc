@@ -116,21 +116,33 @@ EngineResult<void> TtlCountdown::apply_to(PackedItems& items) const {
   return {};
 }
 
-EngineResult<SnapshotView::Head> SnapshotView::head(raft::GroupId group) const {
+std::shared_ptr<SnapshotView::Heads> SnapshotView::NewestHeads::of(const FrozenDatabase& state) {
   const std::lock_guard lock(mutex_);
-  const auto known = heads_.find(group);
-  if (known != heads_.end()) return known->second;
+  if (!heads_ || at_ != state.buffer.at) heads_ = std::make_shared<Heads>();
+  at_ = state.buffer.at;
+  return heads_;
+}
+
+/// The disk is read without the lock, so that a slow read holds up no other view.
+EngineResult<const SnapshotView::Head*> SnapshotView::head(raft::GroupId group) const {
+  std::unique_lock lock(heads_->mutex);
+  if (const auto known = heads_->read.find(group); known != heads_->read.end())
+    return &known->second;
+  lock.unlock();
   EngineResult<GroupRecord> record = read_group(database_, moment(), group);
   if (!record) return record.error();
   EngineResult<OwnershipPtr> ownership = read_ownership(database_, moment(), group, *record);
   if (!ownership) return ownership.error();
-  return heads_.emplace(group, Head{std::move(*record), std::move(*ownership)}).first->second;
+  lock.lock();
+  return &heads_->read.emplace(group, Head{std::move(*record), std::move(*ownership)})
+              .first->second;
 }
 
 boost::system::result<std::optional<Item>> SnapshotView::get(raft::GroupId group,
                                                              std::string_view key) const {
-  const EngineResult<Head> record = head(group);
-  if (!record) return record.error();
+  const auto known = head(group);
+  if (!known) return known.error();
+  const Head* const record = *known;
   if (record->ownership && !record->ownership->owned.contains(key)) return EngineError::kMoved;
   const Moment frozen = moment();
   auto item = read_item_at(database_, frozen, group, record->generation, key);
@@ -172,8 +184,9 @@ EngineResult<void> SnapshotView::check_kept(raft::GroupId group, const Head& rec
 boost::system::result<std::optional<Item>> SnapshotView::get_at(raft::GroupId group,
                                                                 std::string_view key,
                                                                 Revision revision) const {
-  const EngineResult<Head> record = head(group);
-  if (!record) return record.error();
+  const auto known = head(group);
+  if (!known) return known.error();
+  const Head* const record = *known;
   if (record->ownership && revision <= record->last_revision)
     if (auto owned = check_owned_at(*record->ownership, key, revision); !owned)
       return owned.error();
@@ -184,8 +197,9 @@ boost::system::result<std::optional<Item>> SnapshotView::get_at(raft::GroupId gr
 boost::system::result<std::optional<Item>> SnapshotView::get_before(raft::GroupId group,
                                                                     std::string_view key,
                                                                     Revision revision) const {
-  const EngineResult<Head> record = head(group);
-  if (!record) return record.error();
+  const auto known = head(group);
+  if (!known) return known.error();
+  const Head* const record = *known;
   if (auto kept = check_kept(group, *record, revision); !kept) return kept.error();
   const auto history = read_history_head(database_, moment(),
                                          space_prefix(group, record->generation, Space::kOldItem));
@@ -265,8 +279,9 @@ EngineResult<SnapshotView::Shown> SnapshotView::shown_by(const Head& record, con
 }
 
 boost::system::result<Page> SnapshotView::scan(raft::GroupId group, const Range& range) const {
-  const EngineResult<Head> record = head(group);
-  if (!record) return record.error();
+  const auto known = head(group);
+  if (!known) return known.error();
+  const Head* const record = *known;
   if (range.revision > record->last_revision) return EngineError::kNotReached;
   const EngineResult<Shown> shown = shown_by(*record, range);
   if (!shown) return shown.error();
@@ -276,6 +291,24 @@ boost::system::result<Page> SnapshotView::scan(raft::GroupId group, const Range&
     if (range.revision < record->last_change) return scan_past(group, *record, range, *shown);
   }
   return scan_present(group, *record, range, *shown);
+}
+
+ParkedCursor SnapshotView::cursor_for(const std::string& prefix, const Range& range,
+                                      const Moment& frozen) const {
+  // One step over a cold cache should not push everybody else's blocks out.
+  const bool fills_cache = !range.count_only && database_.next_scan_fills_cache();
+  ParkedCursor parked = lasting_ ? lasting_->take_parked() : ParkedCursor();
+  if (parked.cursor && !range.reverse && parked.fills_cache == fills_cache &&
+      parked.from.starts_with(prefix) &&
+      std::string_view(parked.from).substr(prefix.size()) == range.start) {
+    parked.cursor->stop_at(range.end);
+    return parked;
+  }
+  parked.fills_cache = fills_cache;
+  parked.cursor =
+      std::make_shared<Cursor>(database_, prefix, frozen, fills_cache, Cursor::Begin::kNowhere);
+  go_to_first(*parked.cursor, range);
+  return parked;
 }
 
 EngineResult<Page> SnapshotView::scan_present(raft::GroupId group, const GroupRecord& record,
@@ -289,11 +322,10 @@ EngineResult<Page> SnapshotView::scan_present(raft::GroupId group, const GroupRe
     if (*counted) return page;
   }
   std::size_t bytes = 0, passed = 0;
-  // One step over a cold cache should not push everybody else's blocks out.
-  const bool fill_cache = !range.count_only && database_.next_scan_fills_cache();
-  Cursor cursor(database_, space_prefix(group, record.generation, Space::kCurrent), frozen,
-                fill_cache, Cursor::Begin::kNowhere);
-  for (go_to_first(cursor, range); cursor.valid() && within(range, cursor.key());
+  const std::string prefix = space_prefix(group, record.generation, Space::kCurrent);
+  ParkedCursor kept = cursor_for(prefix, range, frozen);
+  Cursor& cursor = *kept.cursor;
+  for (; cursor.valid() && within(range, cursor.key());
        range.reverse ? cursor.prev() : cursor.next()) {
     if (shown && !shown->contains(cursor.key())) {
       passed += cursor.key().size() + cursor.value().size();
@@ -315,6 +347,10 @@ EngineResult<Page> SnapshotView::scan_present(raft::GroupId group, const GroupRe
     page.last_key.clear();
   else if (!range.count_only && !page.interrupted)
     page.last_key = page.items[page.items.size() - 1].key;
+  if (lasting_ && page.more && !page.interrupted && !shown && !range.reverse) {
+    kept.from.assign(prefix).append(page.last_key).push_back('\0');
+    lasting_->park(std::move(kept));
+  }
   if (range.revision != 0) return page;
   const TtlCountdown ttls{database_, frozen, group, record.generation, record.lease_elapsed};
   if (auto done = ttls.apply_to(page.items); !done) return done.error();
@@ -323,8 +359,9 @@ EngineResult<Page> SnapshotView::scan_present(raft::GroupId group, const GroupRe
 
 boost::system::result<bool> SnapshotView::usage_step(raft::GroupId group, const UsageRequest& asked,
                                                      UsageProgress& so_far) const {
-  const EngineResult<Head> record = head(group);
-  if (!record) return {boost::system::in_place_error, record.error()};
+  const auto known = head(group);
+  if (!known) return {boost::system::in_place_error, known.error()};
+  const Head* const record = *known;
   // The epoch is checked afterwards, and would not show a freeze that has been undone by then.
   if (record->ownership && record->ownership->frozen())
     return {boost::system::in_place_error, make_error_code(EngineError::kMoved)};
@@ -332,28 +369,28 @@ boost::system::result<bool> SnapshotView::usage_step(raft::GroupId group, const 
 }
 
 Revision SnapshotView::revision(raft::GroupId group) const {
-  const EngineResult<Head> record = head(group);
+  const Head* const record = head_or_null(group);
   return record ? record->last_revision : 0;
 }
 
 std::optional<Revision> SnapshotView::last_change(raft::GroupId group) const {
-  const EngineResult<Head> record = head(group);
+  const Head* const record = head_or_null(group);
   if (!record || record->level < kSpanningLevel) return std::nullopt;
   return record->last_change;
 }
 
 std::uint32_t SnapshotView::epoch(raft::GroupId group) const {
-  const EngineResult<Head> record = head(group);
+  const Head* const record = head_or_null(group);
   return epoch_of(record ? record->ownership : nullptr);
 }
 
 raft::Index SnapshotView::applied(raft::GroupId group) const {
-  const EngineResult<Head> record = head(group);
+  const Head* const record = head_or_null(group);
   return record ? record->applied : 0;
 }
 
 Revision SnapshotView::oldest_revision(raft::GroupId group) const {
-  const EngineResult<Head> record = head(group);
+  const Head* const record = head_or_null(group);
   if (!record) return 0;
   const EngineResult<Revision> kept_from = oldest(group, *record);
   return kept_from ? *kept_from : record->last_change;

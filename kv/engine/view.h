@@ -5,6 +5,7 @@
 #include <array>
 #include <chrono>
 #include <map>
+#include <memory>
 #include <mutex>
 
 #include "kv/engine/core/keyspace.h"
@@ -16,12 +17,25 @@
 namespace cairn::kv {
 
 class SnapshotView final : public EngineView {
+  struct Heads;
+
  public:
-  SnapshotView(const Database& database, const LocalGaps& gaps, Life life)
+  /// Views of the same state share the heads that they have read. The engine keeps the newest.
+  class NewestHeads {
+    friend class SnapshotView;
+    std::shared_ptr<Heads> of(const FrozenDatabase& state);
+
+    std::mutex mutex_;
+    Memtable::Sequence at_ = 0;
+    std::shared_ptr<Heads> heads_;
+  };
+
+  SnapshotView(const Database& database, const LocalGaps& gaps, NewestHeads& newest, Life life)
       : database_(database),
         gaps_(gaps),
         brief_(life == Life::kBrief ? database.moment() : nullptr),
-        lasting_(life == Life::kLasting ? database.lasting_moment() : nullptr) {}
+        lasting_(life == Life::kLasting ? database.lasting_moment() : nullptr),
+        heads_(newest.of(*moment())) {}
 
   boost::system::result<std::optional<Item>> get(raft::GroupId group,
                                                  std::string_view key) const override;
@@ -43,11 +57,24 @@ class SnapshotView final : public EngineView {
   struct Head : GroupRecord {
     OwnershipPtr ownership;
   };
+  struct Heads {
+    std::mutex mutex;
+    std::map<raft::GroupId, Head> read;
+  };
   /// The keys that a scan shows. Without a value it shows all that the group stores.
   using Shown = std::optional<HashedKeys>;
 
   Moment moment() const { return lasting_ ? lasting_->get() : brief_; }
-  EngineResult<Head> head(raft::GroupId group) const;
+  /// The head lives as long as the view.
+  EngineResult<const Head*> head(raft::GroupId group) const;
+  const Head* head_or_null(raft::GroupId group) const {
+    const auto known = head(group);
+    return known ? *known : nullptr;
+  }
+  /// Returns a cursor at the range's first key: the one that the page before has left, or a new
+  /// one.
+  ParkedCursor cursor_for(const std::string& prefix, const Range& range,
+                          const Moment& frozen) const;
   static EngineResult<Shown> shown_by(const Head& record, const Range& range);
   EngineResult<Revision> oldest(raft::GroupId group, const Head& record) const;
   /// Fails with kCompacted if a restore or a recovery has cut the revision out of the past.
@@ -66,8 +93,7 @@ class SnapshotView final : public EngineView {
   const LocalGaps& gaps_;
   const Moment brief_;  // One of these two is null.
   const std::shared_ptr<const LastingMoment> lasting_;
-  mutable std::mutex mutex_;
-  mutable std::map<raft::GroupId, Head> heads_;  // read so far
+  const std::shared_ptr<Heads> heads_;
 };
 
 /// Tells what is left of the ttls of a group's present items at the lease time `now_ms`.

@@ -58,7 +58,7 @@ void Cursor::seek_below(std::string_view suffix) {
 
 void Cursor::next() {
   const ReadAhead ahead;
-  step(Way::kUp);
+  buffered_ ? tables_->next() : step(Way::kUp);
   settle(Way::kUp);
   // The next records follow in the same block, which is seldom in the processor's cache.
   if (valid_) fetch_memory(value_.data() + value_.size() + kFetchedAheadBytes, value_.size() + 64);
@@ -70,6 +70,7 @@ void Cursor::prev() {
 }
 
 void Cursor::place(Way way, std::string_view key) {
+  buffered_.reset();
   for (auto& one : buffer_)
     if (one) way == Way::kUp ? one->seek(key) : one->seek_below(key);
   way == Way::kUp ? tables_->seek(key) : tables_->seek_below(key);
@@ -88,14 +89,24 @@ void Cursor::step(Way way) {
 }
 
 void Cursor::settle(Way way) {
-  if (pick_nearest(way)) pass_deleted(way);
+  if (!goes_on_in_tables() && pick_nearest(way)) pass_deleted(way);
   if (const auto& key = tables_->unknown_gap()) {
     if (moment_->reports) database_.garbage_.saw_gap(*key);
     tables_->forget_unknown_gap();
   }
 }
 
+bool Cursor::goes_on_in_tables() {
+  if (!buffered_ || !tables_->valid()) return false;
+  const std::string_view key = tables_->key();
+  if (!key.starts_with(prefix_) || (!buffered_->empty() && key >= *buffered_)) return false;
+  key_ = key;
+  value_ = tables_->value();
+  return true;
+}
+
 bool Cursor::pick_nearest(Way way) {
+  buffered_.reset();
   const auto nearer = [&](std::string_view key) {
     return !valid_ || (way == Way::kUp ? key < key_ : key > key_);
   };
@@ -110,6 +121,7 @@ bool Cursor::pick_nearest(Way way) {
   }
   if (tables_->valid()) {
     if (const std::string_view key = tables_->key(); nearer(key)) {
+      if (way == Way::kUp && !checks_each_step_) buffered_ = valid_ ? key_ : std::string_view();
       valid_ = true;
       removed = false;
       key_ = key;

@@ -85,6 +85,8 @@ class Cursor {
   /// Makes the nearest key of all the present one, and returns true if that is a deleted one.
   bool pick_nearest(Way way);
   void pass_deleted(Way way);
+  /// Takes the tables' key if that comes before `buffered_`, which spares the merge.
+  bool goes_on_in_tables();
 
   const Database& database_;
   const std::string prefix_;
@@ -97,6 +99,9 @@ class Cursor {
   bool valid_ = false;
   const bool checks_each_step_;
   std::string_view key_, value_;
+  /// It is set while a walk upwards is at a key of the tables alone: the write buffer's next key,
+  /// or empty if that has none.
+  std::optional<std::string_view> buffered_;
 };
 
 class Database {

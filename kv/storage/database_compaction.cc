@@ -132,6 +132,7 @@ EngineResult<void> Database::compact(const KeyRange& keys) {
 
 EngineResult<CompactionStep> Database::compact(const std::string& from, std::uint64_t bytes) {
   if (failed() || !env_->has_executor()) return EngineError::kFailed;
+  lasting_.drop_parked();
   CompactionStep step;
   step.bytes_before = table_bytes_between(*db_, "", slice(kPastAllKeys));
   step.next = end_of_range(*db_, from, bytes);

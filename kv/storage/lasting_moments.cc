@@ -68,8 +68,21 @@ Moment LastingMoment::get() const {
 }
 
 void LastingMoment::replace(Moment same_keys) {
+  ParkedCursor dropped;  // without the lock
   const std::lock_guard lock(mutex_);
   frozen_.swap(same_keys);
+  std::swap(parked_, dropped);
+  is_replaced_ = true;
+}
+
+void LastingMoment::park(ParkedCursor parked) const {
+  const std::lock_guard lock(mutex_);
+  if (!is_replaced_) std::swap(parked_, parked);
+}
+
+ParkedCursor LastingMoment::take_parked() const {
+  const std::lock_guard lock(mutex_);
+  return std::exchange(parked_, {});
 }
 
 /// The lock makes a flush find every moment that was taken before its table was sealed.
@@ -80,6 +93,14 @@ std::shared_ptr<const LastingMoment> LastingMoments::add(const std::function<Mom
     std::erase_if(in_memory_, [](const auto& one) { return one.expired(); });
   in_memory_.push_back(moment);
   return moment;
+}
+
+void LastingMoments::drop_parked() {
+  std::unique_lock lock(mutex_);
+  const std::vector<std::weak_ptr<LastingMoment>> all = in_memory_;
+  lock.unlock();
+  for (const auto& weak : all)
+    if (const auto moment = weak.lock()) (void)moment->take_parked();
 }
 
 std::vector<std::shared_ptr<LastingMoment>> LastingMoments::take_within(const Memtable& table) {

@@ -8,6 +8,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -15,7 +16,15 @@
 
 namespace cairn::kv {
 
+class Cursor;
 struct FrozenDatabase;
+
+/// A cursor that a page has left at the first key >= `from`.
+struct ParkedCursor {
+  std::shared_ptr<Cursor> cursor;
+  std::string from;  // with the cursor's prefix
+  bool fills_cache = false;
+};
 
 /// Any thread may use it.
 class LastingMoment {
@@ -27,10 +36,16 @@ class LastingMoment {
   /// Each result shows the same keys. Keep it for one read only.
   [[nodiscard]] Frozen get() const;
   void replace(Frozen same_keys);
+  /// Keeps one cursor for the next page. It holds write buffers and table files, so none is kept
+  /// beyond replace().
+  void park(ParkedCursor parked) const;
+  [[nodiscard]] ParkedCursor take_parked() const;
 
  private:
   mutable std::mutex mutex_;
   Frozen frozen_;
+  mutable ParkedCursor parked_;
+  bool is_replaced_ = false;
 };
 
 class LastingMoments {
@@ -41,6 +56,8 @@ class LastingMoments {
   /// Background, before the buffer's table moves to `db`: moves those of its records that lasting
   /// moments see, and bases these moments on `db` alone.
   [[nodiscard]] leveldb::Status move_ahead(WriteBuffer& buffer, leveldb::DB& db);
+  /// Any thread. Ends the parked cursors, which would keep the tables that a compaction replaces.
+  void drop_parked();
 
  private:
   /// Returns the moments that see nothing newer than `table`, oldest first.

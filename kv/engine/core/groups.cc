@@ -4,6 +4,34 @@
 #include <utility>
 
 namespace cairn::kv {
+namespace {
+
+EngineResult<StateHash> count_state_hash(const Database& database, const Schema& schema,
+                                         raft::GroupId id, std::uint64_t generation) {
+  StateHash hash;
+  Cursor cursor(database, generation_prefix(id, generation), nullptr, false);
+  for (; cursor.valid(); cursor.next()) schema.hash(cursor.key(), cursor.value(), hash);
+  if (auto done = cursor.status(); !done) return done.error();
+  return hash;
+}
+
+}  // namespace
+
+EngineResult<StateHash> load_state_hash(Database& database, const Schema& schema, raft::GroupId id,
+                                        const GroupRecord& record) {
+  std::string bytes;
+  const EngineResult<bool> found = database.get(state_hash_key(id), &bytes);
+  if (!found) return found.error();
+  if (*found)
+    if (const auto hash = StateHash::decode(bytes, record)) return *hash;
+  EngineResult<StateHash> counted = count_state_hash(database, schema, id, record.generation);
+  if (!counted) return counted;
+  if (*found) counted->odd_at = StateHash::decode_odd(bytes, record);
+  leveldb::WriteBatch batch;  // that it need not be counted at every start
+  batch.Put(state_hash_key(id), counted->encode(record));
+  if (auto done = database.write(batch, {}); !done) return done.error();
+  return counted;
+}
 
 EngineResult<void> Group::adopt(const GroupRecord& head, const StateHash& state,
                                 const Database& database) {
@@ -12,8 +40,7 @@ EngineResult<void> Group::adopt(const GroupRecord& head, const StateHash& state,
   marks.reset();
   noted_upto = head.last_revision;
   current_prefix = prefix(Space::kCurrent);
-  greatest_key.reset();
-  began_empty = false;
+  forget_which_keys_exist();
   observers.clear();
   needs_replaced = false;
   history_window_ms = 0;
@@ -27,6 +54,12 @@ EngineResult<void> Group::adopt(const GroupRecord& head, const StateHash& state,
   undecided.reached(record.last_revision);
   publish();
   return {};
+}
+
+void Group::forget_which_keys_exist() {
+  greatest_key.reset();
+  began_empty = false;
+  fill = {};
 }
 
 void Group::find_greatest_key(const Database& database) {
@@ -103,6 +136,10 @@ void Group::publish() {
   // Whoever sees the revision at which keys came must read the generation that has them.
   published.generation.store(record.generation, std::memory_order_release);
   late_in_batch.clear();
+  // Below that level a command is refused for the epoch of its map.
+  published.takes_plain_batches.store(record.level >= kReshardingLevel && quota_check == nullptr &&
+                                          !ownership && undecided.prepared().empty(),
+                                      std::memory_order_release);
   published.last_change.store(record.change_bound(), std::memory_order_release);
   published.last_removal.store(removal_bound(), std::memory_order_release);
   published.revision.store(record.last_revision, std::memory_order_release);

@@ -34,6 +34,13 @@ class CutPoint;
 class HandoverSource;
 class QuotaCheck;
 
+/// How far the metadata table has been filled with a group's items (ItemStore::fill_table()).
+struct MetadataFill {
+  std::size_t credit_bytes = 0;  // of records that may be read, earned by misses
+  std::string next_key;          // empty before the first step
+  bool has_ended = false;
+};
+
 struct Group {
   Group(raft::GroupId id_, const Schema& schema_, const EngineOptions& options_)
       : id(id_), schema(schema_), options(options_) {}
@@ -71,6 +78,7 @@ struct Group {
   /// whoever adds items without the ItemStore must reset them.
   std::optional<std::string> greatest_key;  // no item has a greater key; none if that is unknown
   bool began_empty = false;                 // every item has passed through the metadata table
+  MetadataFill fill;
   /// No item was removed after `last_removal`. That is known only while the record's last change
   /// is `last_noted_change`: a start, a snapshot or a handover may have removed any.
   Revision last_removal = 0, last_noted_change = 0;
@@ -93,6 +101,7 @@ struct Group {
     // The tables of access and quotas set these.
     std::atomic<std::uint64_t> auth_floor{0};
     std::atomic<bool> quotas_pending{false};
+    std::atomic<bool> takes_plain_batches{false};
     std::atomic<bool> has_gaps{false};  // the table of gaps sets it
     PublishedOwnership ownership;
     // These are the fields of GroupTime.
@@ -114,6 +123,8 @@ struct Group {
   /// Takes a head over as the group's own, with what belongs to its generation.
   EngineResult<void> adopt(const GroupRecord& head, const StateHash& state,
                            const Database& database);
+  /// Items were written without the ItemStore.
+  void forget_which_keys_exist();
   /// Sets `greatest_key` and `began_empty` from the database, before any entry is applied.
   void find_greatest_key(const Database& database);
   /// Makes and loads the tables of the group's level that it does not have yet.
@@ -127,6 +138,11 @@ struct Group {
     return space_prefix(id, record.generation, space);
   }
 };
+
+/// Reads a group's hash. It is counted again where it was not written with this very record, as by
+/// an earlier version.
+[[nodiscard]] EngineResult<StateHash> load_state_hash(Database& database, const Schema& schema,
+                                                      raft::GroupId id, const GroupRecord& record);
 
 /// Groups are added and dropped by the apply thread; any thread may look, and may go on looking at
 /// one that was dropped: it is kept aside.

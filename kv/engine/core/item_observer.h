@@ -26,6 +26,8 @@ class ItemObserver {
  public:
   virtual ~ItemObserver() = default;
   virtual void item_changed(const ItemUpdate& update, Changes& changes) = 0;
+  /// Runs after each entry, before the state hash is looked at.
+  virtual void entry_ended() {}
 };
 
 }  // namespace cairn::kv

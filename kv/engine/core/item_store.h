@@ -62,6 +62,8 @@ class ItemStore {
                                               std::string_view record);
   /// Says whether this batch may have changed the key.
   [[nodiscard]] bool maybe_unwritten(const Group& group, std::string_view key);
+  /// Says whether look_up(), put() and remove() of this key would read no table.
+  [[nodiscard]] bool changes_from_memory(const Group& group, std::string_view key);
   /// Reads an item that is present and that this batch has not changed.
   EngineResult<Item> read_item(Group& group, std::string_view key);
 
@@ -82,6 +84,9 @@ class ItemStore {
   [[nodiscard]] Vacated& vacated() { return vacated_; }
   /// Returns the error of a put() or remove() that could not read what it replaced.
   [[nodiscard]] const boost::system::error_code& failure() const { return failure_; }
+  /// Loads the metadata of the group's next items, as many as its misses have paid for. Only
+  /// between two batches. A read that fails ends the filling; a damaged record fails the database.
+  void fill_table(Group& group);
   /// Runs when a batch has been written.
   void trim() { recent_.trim(); }
   [[nodiscard]] const RecentRecords& recent_records() const { return recent_; }
@@ -94,6 +99,8 @@ class ItemStore {
   MetadataTable::Name name_of(const Group& group, std::string_view key);
   /// Completes the change from the key's metadata before it, and tells the sink.
   void tell_sink(Group& group, ChangeView change, const MetadataTable::Entry& before);
+  /// Is for a key that the metadata table lacks.
+  [[nodiscard]] bool is_surely_absent(const Group& group, std::string_view key) const;
   EngineResult<MetadataTable::Entry> read_metadata(Group& group, std::string_view key);
   EngineResult<MetadataTable::Entry> metadata_of(std::string_view key,
                                                  std::string_view record) const;

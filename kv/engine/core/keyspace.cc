@@ -156,14 +156,9 @@ Revision GroupRecord::revision_ago(std::uint64_t ms) const {
 std::string encode_replicated(const GroupRecord& record) {
   std::string out;
   out.reserve(kUsualHeadBytes);
-  append_le(out, record.level == kFirstLevel ? kFirstHeadForm : kLevelledHeadForm);
-  append_le(out, record.applied);
-  append_le(out, record.applied_term);
-  append_le(out, record.config_index);
-  append_le(out, record.last_revision);
-  append_le(out, record.ceiling);
-  append_le(out, record.lease_elapsed);
-  append_le(out, record.epoch);
+  append_le(out, record.level == kFirstLevel ? kFirstHeadForm : kLevelledHeadForm, record.applied,
+            record.applied_term, record.config_index, record.last_revision, record.ceiling,
+            record.lease_elapsed, record.epoch);
   append_level_and_counts(out, record);
   append_sized(out, raft::encode_configuration(record.config));
   if (record.level < kItemTtlLevel) return out;
@@ -202,9 +197,7 @@ std::optional<GroupRecord> decode_replicated(std::string_view bytes) {
 std::string encode_group(const GroupRecord& record) {
   std::string out;
   out.reserve(kUsualHeadBytes);
-  append_le(out, record.generation);
-  append_le(out, record.installed_index);
-  append_le(out, record.installed_term);
+  append_le(out, record.generation, record.installed_index, record.installed_term);
   out += encode_replicated(record);
   return out;
 }

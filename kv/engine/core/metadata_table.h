@@ -71,6 +71,8 @@ class MetadataTable {
   void trim();
   /// Says whether it still has every entry that was ever added.
   bool has_all() const { return has_all_; }
+  /// Returns how many entries can be added without an eviction.
+  std::size_t free_entries() const { return size_ < size_max_ ? size_max_ - size_ : 0; }
 
   std::size_t bytes() const noexcept { return bytes_; }  // any thread
 

@@ -136,13 +136,13 @@ std::optional<PriorLog::Found> PriorLog::recall(const Finder& by) {
 void PriorLog::note(const Finder& by, const Found& found) {
   if (flushes_ < resume_at_) return;
   if (block_.empty()) block_.resize(kHeadBytes);
-  append_le(block_, by.group);
-  append_le(block_, by.number);
-  for (const std::uint64_t field :
-       {by.index, by.term, found.create_revision, found.mod_revision, found.version, found.word})
-    append_le(block_, field);
-  append_le(block_, found.value_size);
+  append_le(block_, by.group, by.number, by.index, by.term, found.create_revision,
+            found.mod_revision, found.version, found.word, found.value_size);
   if (block_.size() + kNoteBytes > block_bytes_) write_block();
+}
+
+bool PriorLog::buffers(std::size_t notes) const {
+  return std::max(block_.size(), kHeadBytes) + (notes + 1) * kNoteBytes <= block_bytes_;
 }
 
 void PriorLog::write_block() {

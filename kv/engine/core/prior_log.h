@@ -50,6 +50,8 @@ class PriorLog {
   /// What `by` found then; entries come in the order of their log.
   [[nodiscard]] std::optional<Found> recall(const Finder& by);
   void note(const Finder& by, const Found& found);
+  /// Says whether so many more notes are taken without a write to the disk.
+  [[nodiscard]] bool buffers(std::size_t notes) const;
   /// So many flushes have begun since the database was opened, each when the one before it was on
   /// disk. True: it is news.
   bool begun(std::uint64_t flushes);

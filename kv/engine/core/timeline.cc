@@ -134,12 +134,10 @@ std::uint64_t Timeline::time_of(Revision revision, const Position& now) const {
 }
 
 void Timeline::append_to(std::string& out) const {
-  for (const std::uint64_t field : {lead_ms_, date_, term_, misdated_.from, misdated_.until})
-    append_le(out, field);
-  append_le(out, static_cast<std::uint8_t>(marks_.size()));
+  append_le(out, lead_ms_, date_, term_, misdated_.from, misdated_.until,
+            static_cast<std::uint8_t>(marks_.size()));
   for (const Mark& mark : marks_)
-    for (const std::uint64_t field : {mark.revision, mark.time_ms, mark.slack_ms, mark.before})
-      append_le(out, field);
+    append_le(out, mark.revision, mark.time_ms, mark.slack_ms, mark.before);
 }
 
 bool Timeline::read_from(ByteReader& in) {

@@ -48,6 +48,7 @@ class UsageTable final : public Table, public ItemObserver {
   }
   EngineResult<Answer> apply(Applying& entry) override;
   void item_changed(const ItemUpdate& update, Changes& changes) override;
+  void entry_ended() override;
   void save(Changes& changes) override;
 
   bool reads_database(const Command* next, ItemStore& /*items*/) const override {
@@ -61,7 +62,7 @@ class UsageTable final : public Table, public ItemObserver {
     UsageCounter counter;
     std::uint32_t children = 0;
     std::uint64_t word = 0;  // in the state hash; 0 while it has no keys
-    bool unsaved = false;
+    bool unhashed = false, unsaved = false;
 
     std::string_view prefix() const { return std::string_view(key).substr(1); }
     std::size_t depth() const { return static_cast<unsigned char>(key.front()); }
@@ -90,7 +91,7 @@ class UsageTable final : public Table, public ItemObserver {
   /// Nothing that is replicated may depend on the order of this map.
   boost::unordered_flat_map<std::string_view, std::unique_ptr<Node>, PrefixHash> nodes_;
   std::array<std::uint32_t, kUsageDepthMax + 1> at_depth_{};
-  std::vector<Node*> unsaved_;
+  std::vector<Node*> unhashed_, unsaved_;
   std::optional<std::string> uncounted_;  // the first key that the counters do not cover
   bool progress_unsaved_ = false;
   std::string key_;  // scratch
@@ -195,9 +196,17 @@ void UsageTable::count_child(Node& parent, bool present) {
 /// The hash follows every entry, whereas the record is written once a batch.
 void UsageTable::changed(Node& node) {
   if (node.counter.keys == 0) node.counter = {};
-  const std::uint64_t word = word_of(node);
-  group_.hash.toggle_other(std::exchange(node.word, word) ^ word);
+  if (!std::exchange(node.unhashed, true)) unhashed_.push_back(&node);
   if (!std::exchange(node.unsaved, true)) unsaved_.push_back(&node);
+}
+
+void UsageTable::entry_ended() {
+  for (Node* const node : unhashed_) {
+    node->unhashed = false;
+    const std::uint64_t word = word_of(*node);
+    group_.hash.toggle_other(std::exchange(node->word, word) ^ word);
+  }
+  unhashed_.clear();
 }
 
 std::uint64_t UsageTable::word_of(const Node& node) {

@@ -231,5 +231,27 @@ TEST_F(RecallTest, Replay_AfterACrash_ReadsHardlyAnyMetadata) {
   EXPECT_EQ(run(put("k2", "again")).version, 3u);
 }
 
+TEST_F(RecallTest, MissesAfterAStart_FillTheTable_IfAllKeysFit) {
+  const auto put_all = [this](int keys, const std::string& suffix) {
+    std::uint64_t versions = 0;
+    for (int i = 0; i < keys; ++i) versions += run(put(std::to_string(i) + suffix, "v")).version;
+    return versions;
+  };
+  run(raise_level());
+  put_all(300, "");
+  ASSERT_TRUE(flush());
+  reopen();
+  run(remove("299"));
+  EXPECT_EQ(put_all(300, ""), 299 * 2 + 1U);
+  EXPECT_EQ(put_all(300, "-new"), 300U);
+  EXPECT_EQ(misses(), 64U);
+
+  put_all(2000, "");  // The table holds 1,024.
+  ASSERT_TRUE(flush());
+  reopen();
+  put_all(300, "-new");
+  EXPECT_EQ(misses(), 300U);
+}
+
 }  // namespace
 }  // namespace cairn::kv::test

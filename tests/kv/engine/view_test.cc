@@ -1,4 +1,7 @@
 // Scans, and moments that stay as they were.
+#include <map>
+#include <random>
+
 #include "tests/kv/engine/fixture.h"
 
 namespace cairn::kv::test {
@@ -126,6 +129,46 @@ TEST_F(ViewTest, DamagedValue_IsCorruptionNotAnAnswer) {
   ASSERT_FALSE(item);
   EXPECT_EQ(item.error(), EngineError::kCorrupt);
   EXPECT_TRUE(engine_->metrics().failed);
+}
+
+TEST_F(ViewTest, PagesOfALastingView_AgreeWithAMap_AmidWritesAndFlushes) {
+  std::mt19937 random(1);
+  std::map<std::string, std::string> model;
+  const auto change_some = [&] {
+    for (auto left = random() % 12; left > 0; --left) {
+      const std::string key = std::to_string(random() % 300), text = std::to_string(random());
+      const bool puts = random() % 3 != 0;
+      run(puts ? put(key, text) : remove(key));
+      puts ? void(model[key] = text) : void(model.erase(key));
+    }
+    if (random() % 25 == 0) (void)flush().value();
+  };
+  for (int round = 0; round < 60; ++round) {
+    change_some();
+    const auto view = engine_->view(EngineView::Life::kLasting);
+    const std::vector<std::pair<std::string, std::string>> expected(model.begin(), model.end());
+    std::vector<std::pair<std::string, std::string>> seen;
+    for (EngineView::Range rest;; change_some()) {
+      rest.limit = 1 + random() % 20;
+      const EngineView::Page page = view->scan(kGroup, rest).value();
+      for (std::size_t i = 0; i < page.items.size(); ++i)
+        seen.emplace_back(page.items[i].key, page.items[i].value);
+      if (!page.more) break;
+      rest.start = page.last_key + '\0';
+      if (random() % 8 == 0) (void)view->scan(kGroup, {.start = "2", .limit = 1}).value();
+    }
+    ASSERT_EQ(seen, expected) << "round " << round;
+  }
+}
+
+TEST_F(ViewTest, LastingView_WithACursorBetweenPages_KeepsNoBufferAfterAFlush) {
+  write_letters();
+  const auto view = engine_->view(EngineView::Life::kLasting);
+  EXPECT_EQ(names(view->scan(kGroup, {.limit = 2}).value()), "a b ");
+  run(remove("c"));
+  ASSERT_TRUE(flush());
+  EXPECT_EQ(view->buffers()[0].id, nullptr);
+  EXPECT_EQ(names(view->scan(kGroup, {.start = std::string("b\0", 2)}).value()), "c d e ");
 }
 
 }  // namespace
