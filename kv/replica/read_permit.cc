@@ -14,6 +14,7 @@ void ReadPermit::enable(const net::Clock& clock, std::uint32_t drift_ppm, bool a
 void ReadPermit::update(const Facts& facts, const std::function<Micros()>& replica_clock) {
   if (facts_.readable && !facts.readable) block();
   if (facts.sole_voter != facts_.sole_voter) sole_voter_ = facts.sole_voter;
+  if (facts.lacks_answered != facts_.lacks_answered) lacks_answered_ = facts.lacks_answered;
   if (facts.lease_end != facts_.lease_end) set(lease_end_, facts.lease_end, replica_clock);
   if (facts.confirmed_at != facts_.confirmed_at)
     set(confirmed_at_, facts.confirmed_at, replica_clock);
@@ -44,21 +45,25 @@ bool ReadPermit::lease_holds() const {
 }
 
 std::optional<std::chrono::milliseconds> ReadPermit::age() const {
-  using std::chrono::milliseconds;
-  constexpr std::int64_t kWallRoundingMs = 2;
   const std::int64_t then_us = confirmed_at_.monotonic_us;
   if (then_us == Instant::kNone) return std::nullopt;
-  const std::int64_t then_ms = confirmed_at_.wall_ms + kWallRoundingMs;
+  return time_since(Micros(then_us), static_cast<std::uint64_t>(confirmed_at_.wall_ms));
+}
+
+std::chrono::milliseconds ReadPermit::time_since(Micros monotonic, std::uint64_t wall_ms) const {
+  using std::chrono::milliseconds;
+  constexpr std::int64_t kWallRoundingMs = 2;
+  const std::int64_t then_ms = static_cast<std::int64_t>(wall_ms) + kWallRoundingMs;
   const milliseconds by_wall(static_cast<std::int64_t>(clock_->wall_ms()) - then_ms);
   const std::chrono::duration<double, std::micro> passed =
-      std::max<Micros>(clock_->monotonic() - Micros(then_us), by_wall);
+      std::max<Micros>(clock_->monotonic() - monotonic, by_wall);
   return std::chrono::ceil<milliseconds>(passed / (1 - drift_ppm_ / 1e6));
 }
 
 std::optional<ReadPermit::Grant> ReadPermit::grant(const Freshness& fresh) const {
   constexpr std::chrono::milliseconds kNoAge{0};
   const std::uint64_t state = state_;
-  if (state % kOneChange != 0 || fresh.revision != 0) return std::nullopt;
+  if (state % kOneChange != 0 || fresh.revision != 0 || lacks_answered_) return std::nullopt;
   if (fresh.lease && lease_holds()) return Grant{state, {ReadPath::kLease, kNoAge}};
   const bool may_be_old = fresh.eventual || fresh.max_age.count() > 0;
   if (sole_voter_)

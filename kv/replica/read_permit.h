@@ -34,6 +34,7 @@ class ReadPermit {
     bool sole_voter = false;  // No other node can commit, or has seen more than is applied here.
     std::optional<Micros> lease_end{};  // set only while all that is committed is applied
     std::optional<Micros> confirmed_at{};
+    bool lacks_answered = false;  // A write was answered and is not applied yet.
     bool operator==(const Facts&) const = default;
   };
   /// Until this is called the permit grants nothing. `alone`: the node has no network.
@@ -58,6 +59,8 @@ class ReadPermit {
   [[nodiscard]] bool holds(const Grant& grant) const {
     return unblocked_since(grant) && (grant.served.path != ReadPath::kLease || lease_holds());
   }
+  /// Returns the most time that can have passed since the clocks showed these two times.
+  [[nodiscard]] std::chrono::milliseconds time_since(Micros monotonic, std::uint64_t wall_ms) const;
 
  private:
   /// A time on both clocks, since a paused virtual machine may show the pause on either one.
@@ -82,7 +85,7 @@ class ReadPermit {
   /// The low bits count the blocks that stand, and the high bits all that were ever set. A replica
   /// that is not readable holds one block.
   std::atomic<std::uint64_t> state_{kOneBlock};
-  std::atomic<bool> sole_voter_{false};
+  std::atomic<bool> sole_voter_{false}, lacks_answered_{false};
   Instant lease_end_, confirmed_at_;
 };
 

@@ -87,8 +87,8 @@ std::optional<Served> Reads::fresh_already(raft::GroupId group, const Freshness&
   if (replica == nullptr || !replica->may_show() || !engine) return std::nullopt;
   if (life_.withdrawn() && replica->last_word())
     return Served{ReadPath::kLocal, std::chrono::milliseconds{0}};
-  const bool reached = engine->revision(group) >= fresh.min_revision;
-  if (!reached) return std::nullopt;
+  if (replica->lacks_answered() && !(life_.withdrawn() && fresh.eventual)) return std::nullopt;
+  if (engine->revision(group) < fresh.min_revision) return std::nullopt;
   const auto age = replica->age_of(replica->confirmed_at());
   if (fresh.eventual) return Served{ReadPath::kLocal, age};
   if (!bounded || !age || *age > fresh.max_age) return std::nullopt;

@@ -15,6 +15,9 @@ constexpr Micros kLate = std::chrono::milliseconds{25};  // a group that hangs h
 // Questions for a read index under way: the core joins them to rounds. More reads share the next
 // one. Each turn may add one, for a whole round trip.
 constexpr std::size_t kRoundsMax = 4096;
+/// After a read has had to wait for an early answer, none is given for so long. Else all reads
+/// beside a bulk load would wait.
+constexpr Micros kLateAnswersFor = std::chrono::milliseconds{250};
 
 }  // namespace
 
@@ -140,6 +143,7 @@ void Replica::await_read_index(Micros deadline, ReadIndexDone done) {
     done(ReadIndexResult::kOverloaded);
     return;
   }
+  if (lacks_answered()) answers_late_until_ = host_.now() + kLateAnswersFor;
   ++reads_;
   reads_gathered_.push_back({deadline, std::move(done)});
   host_.mark_dirty(*this);
@@ -162,7 +166,7 @@ void Replica::tell_clock() {
 }
 
 std::optional<raft::Index> Replica::lease_index() const {
-  if (!leases_ || frozen_ || resigned_) return std::nullopt;
+  if (!leases_ || frozen_ || resigned_ || lacks_answered()) return std::nullopt;
   return core_.lease_read(static_cast<std::uint64_t>(host_.leader_lease_now().count()));
 }
 
@@ -184,6 +188,7 @@ void Replica::await_applied(raft::Index index, Micros deadline, ReadIndexDone do
 void Replica::update_read_permit() {
   if (!read_permit_->enabled()) return;
   ReadPermit::Facts facts{.readable = may_show() && !frozen_ && !resigned_};
+  facts.lacks_answered = lacks_answered();
   if (facts.readable && serves() && (read_permit_->alone() || core_.commit() <= applied_)) {
     const raft::Configuration& members = core_.config();
     facts.sole_voter = members.voters.size() == 1 && members.voters_outgoing.empty() &&
@@ -298,6 +303,7 @@ void Replica::pump(std::vector<PersistUnderWay>& persists) {
   while (core_.has_ready()) carry_out(core_.take_ready(), persists);
   finish_reads();
   update_read_permit();
+  give_early_answers();
   if (prompt_until_.count() != 0 && host_.now() >= prompt_until_) prompt_until_ = {};
   if (leads() || !reads_waiting_.empty() || !caught_up_ || prompt_until_.count() != 0)
     host_.hurry_apply();
@@ -319,6 +325,7 @@ void Replica::carry_out(raft::Ready ready, std::vector<PersistUnderWay>& persist
   }
   if (!ready.committed.empty()) {
     note_stamps(ready.committed);
+    choose_early_answers(ready.committed);
     if (!batch_timings_.empty())
       batch_timings_.committed(ready.committed.back().index, host_.now());
     host_.apply(group_, std::move(ready.committed));
@@ -373,6 +380,8 @@ void Replica::snapshot_installed(raft::NodeId from, const raft::SnapshotMeta& me
   (void)awake();
   frozen_ = resigned_;
   installed_ = meta.index;
+  answered_.clear();
+  answered_bytes_ = 0;
   applied_ = state.applied;
   applied_term_ = state.applied_term;
   told_core_ = applied_;

@@ -4,6 +4,9 @@
 // Three outcomes: a proposal ends with the answer its entry gave when applied; with "not proposed"
 // when it was never in the log, or an entry of another term was committed in its place; or with
 // "unknown" when neither is known by its deadline.
+//
+// A group's only member answers a plain batch when it is committed, if nothing can refuse it, so
+// that it is applied while its client makes the next one. All reads here wait for such entries.
 #pragma once
 
 #include <algorithm>
@@ -107,6 +110,8 @@ class ReplicaHost {
     write.done({ProposeResult::Kind::kAnswer, std::move(write.answer), raft::kNobody,
                 std::move(write.command)});
   }
+  /// Returns Engine::takes_plain_batches().
+  [[nodiscard]] virtual bool takes_plain_batches(raft::GroupId /*group*/) const { return false; }
   /// Says whether odd revisions are left to the decisions of transactions across partitions.
   [[nodiscard]] virtual bool has_several_partitions() const { return false; }
   /// The clock that the groups share of which this node is the only member. Their stamps then rise
@@ -151,7 +156,13 @@ class Replica {
   void set_diverged(raft::Index at);
   /// It has resigned as its group's only member, and all that it ever answered is applied here:
   /// nobody can have written since, so a read needs no quorum's word to be linearizable.
-  [[nodiscard]] bool last_word() const { return last_word_ && !diverged(); }
+  [[nodiscard]] bool last_word() const { return last_word_ && !diverged() && !lacks_answered(); }
+  /// Says whether a write was answered at its commit, and is not applied yet.
+  [[nodiscard]] bool lacks_answered() const { return !answered_.empty(); }
+  /// Returns the revision of the newest such write, or 0.
+  [[nodiscard]] Revision answered_revision() const {
+    return answered_.empty() ? 0 : answered_.back().revision;
+  }
   /// Reads may be answered from what is applied here.
   [[nodiscard]] bool may_show() const { return has_state() && !diverged(); }
   [[nodiscard]] std::size_t waiting() const;
@@ -180,8 +191,8 @@ class Replica {
   void propose(const std::string& command, Micros deadline, ProposeDone done) {
     propose_entry(blank_entry(command), deadline, std::move(done));
   }
-  /// As encode_entry() or blank_entry() made it.
-  void propose_entry(std::string entry, Micros deadline, ProposeDone done);
+  /// As encode_entry() or blank_entry() made it. `plain` is what is_plain_batch() says of it.
+  void propose_entry(std::string entry, Micros deadline, ProposeDone done, bool plain = false);
   /// Makes this leader stamp whatever it proposes from now on with at least this revision.
   void stamp_from(Revision revision) {
     if (revision != 0) revisions_.start_from(revision - 1, 0);
@@ -258,6 +269,7 @@ class Replica {
     std::string entry;
     Micros deadline{0};
     ProposeDone done;
+    bool plain = false;
   };
   struct Pending {
     raft::Index index = 0;
@@ -266,6 +278,12 @@ class Replica {
     Micros proposed{0};
     Micros deadline{0};
     ProposeDone done;
+    bool plain = false;
+  };
+  struct Answered {
+    raft::Index index = 0;
+    Revision revision = 0;
+    std::size_t bytes = 0;
   };
   struct Waiter {
     Micros deadline{0};
@@ -287,6 +305,10 @@ class Replica {
                 raft::Term term, Micros taken);
   /// Calls back whoever proposed the entry, with its spans on the trace.
   void tell(const Pending& pending, ProposeResult&& result, Micros now);
+  /// Notes which of the entries that were just committed are answered before they are applied.
+  void choose_early_answers(const std::vector<raft::Entry>& committed);
+  void give_early_answers();
+  void confirm_early_answer(const ApplyResult& result);
   void resolve(Pending pending, const ApplyResult& result);
   void resolve_orphans(const ApplyResult& result);
   void seek_readiness();
@@ -336,9 +358,12 @@ class Replica {
   std::size_t gathered_bytes_ = 0;
   ProposalBatcher& proposal_batcher_;
   ProposalBatcher::Crowd told_batcher_;
-  bool late_ = false;             // answers take so long that nobody waits for them
-  std::deque<Pending> pending_;   // indexes rise
-  std::vector<Pending> orphans_;  // pending ones whose index was proposed anew
+  bool late_ = false;              // answers take so long that nobody waits for them
+  std::deque<Pending> pending_;    // indexes rise
+  std::vector<Pending> orphans_;   // pending ones whose index was proposed anew
+  std::deque<Answered> answered_;  // the entries that follow `applied_`, without a gap
+  std::size_t answered_bytes_ = 0;
+  Micros answers_late_until_{0};
   BatchTimings batch_timings_;
 
   struct Grown {

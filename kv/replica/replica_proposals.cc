@@ -1,5 +1,6 @@
 // A leader's proposals: gathered, sent off in batches, and answered once they are applied.
 #include <algorithm>
+#include <stdexcept>
 #include <string>
 #include <utility>
 
@@ -13,10 +14,12 @@ constexpr std::size_t kGatheredProposalBytesMax = 32u << 20;
 constexpr std::size_t kGatheredMax = 65'536;
 /// What is gathered goes in any case when it is as much as this.
 constexpr std::size_t kHeldBackBytesMax = 256u << 10;
+/// Bounds what is answered and not applied, and so how long a read waits for it.
+constexpr std::size_t kAnsweredBytesMax = 4u << 20;
 
 }  // namespace
 
-void Replica::propose_entry(std::string entry, Micros deadline, ProposeDone done) {
+void Replica::propose_entry(std::string entry, Micros deadline, ProposeDone done, bool plain) {
   if (!leads()) {
     done({ProposeResult::Kind::kNotProposed, {}, core_.leader(), entry.substr(kEntryHeadBytes)});
     return;
@@ -27,7 +30,7 @@ void Replica::propose_entry(std::string entry, Micros deadline, ProposeDone done
     return;
   }
   gathered_bytes_ += entry.size();
-  gathered_.push_back({std::move(entry), deadline, std::move(done)});
+  gathered_.push_back({std::move(entry), deadline, std::move(done), plain});
   tell_batcher();
   host_.mark_dirty(*this);
 }
@@ -142,8 +145,8 @@ void Replica::remember(std::vector<std::shared_ptr<const std::string>> payloads,
   raft::Index index = first;
   const Micros now = host_.now();
   for (Gathered& g : gathered_) {
-    pending_.push_back(
-        {index, term, std::move(payloads[index - first]), now, g.deadline, std::move(g.done)});
+    pending_.push_back({index, term, std::move(payloads[index - first]), now, g.deadline,
+                        std::move(g.done), g.plain});
     ++index;
   }
   batch_timings_.proposed(first, index - 1, term, taken, now);
@@ -156,6 +159,50 @@ void Replica::tell(const Pending& pending, ProposeResult&& result, Micros now) {
   spans.group = group_;
   const TraceContext::Scope shown(host_.trace(), &spans);
   pending.done(std::move(result));
+}
+
+/// The engine has nothing of this group but plain batches beyond `applied_`, so what it says of its
+/// state holds for the next entry too.
+void Replica::choose_early_answers(const std::vector<raft::Entry>& committed) {
+  auto pending = pending_.begin();
+  for (const raft::Entry& entry : committed) {
+    while (pending != pending_.end() && pending->index < entry.index) ++pending;
+    if (pending == pending_.end() || !pending->plain || pending->index != entry.index ||
+        pending->term != entry.term)
+      return;
+    if (entry.index != applied_ + answered_.size() + 1 || !host_.takes_plain_batches(group_))
+      return;
+    if (!serves() || !alone() || host_.has_several_partitions() ||
+        answered_bytes_ >= kAnsweredBytesMax || host_.now() < answers_late_until_)
+      return;
+    const std::string& payload = *pending->payload;
+    answered_.push_back({entry.index, split_entry(payload)->stamp.revision, payload.size()});
+    answered_bytes_ += payload.size();
+  }
+}
+
+/// The read permit must know of them already.
+void Replica::give_early_answers() {
+  while (lacks_answered() && !pending_.empty() &&
+         pending_.front().index <= answered_.back().index) {
+    const Pending pending = std::move(pending_.front());
+    pending_.pop_front();
+    tell_batcher();
+    const Micros now = host_.now();
+    host_.round_took(now - pending.proposed);
+    ProposeResult outcome{ProposeResult::Kind::kAnswer, {}, core_.leader(), {}};
+    outcome.answer.revision = split_entry(*pending.payload)->stamp.revision;
+    tell(pending, std::move(outcome), now);
+  }
+}
+
+void Replica::confirm_early_answer(const ApplyResult& result) {
+  const Answered& told = answered_.front();
+  if (result.index != told.index || !result.answer || result.answer->error ||
+      result.answer->revision != told.revision)
+    throw std::logic_error("a batch that was answered at its commit has not taken effect");
+  answered_bytes_ -= told.bytes;
+  answered_.pop_front();
 }
 
 void Replica::resolve_orphans(const ApplyResult& result) {
@@ -201,6 +248,7 @@ void Replica::resolve(Pending pending, const ApplyResult& result) {
 }
 
 void Replica::was_applied(const ApplyResult& result) {
+  if (lacks_answered()) confirm_early_answer(result);
   applied_ = result.index;
   applied_term_ = result.term;
   if (!orphans_.empty()) resolve_orphans(result);

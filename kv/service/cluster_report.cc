@@ -245,7 +245,7 @@ PartitionSummary report_summary(const Services& parts) {
   if (here == nullptr || !here->has_state() || !parts.storage.has_engine()) return summary;
   summary.leader = known_leader(parts.router, *here);
   summary.term = here->core().term();
-  summary.revision = parts.storage.engine().revision(group);
+  summary.revision = std::max(parts.storage.engine().revision(group), here->answered_revision());
   summary.compacted = parts.storage.engine().maintenance(group).compacted;
   summary.commit_index = here->commit();
   summary.applied_index = here->applied();

@@ -19,6 +19,15 @@ std::optional<ScanResult> Store::Impl::try_scan(const ScanOptions& options) {
       [&] { return host->direct_reads().scan(options, who, port::system_random); });
 }
 
+std::shared_ptr<RevocableView> Store::Impl::try_view(const ReadOptions& options) {
+  if (is_sampled()) return nullptr;
+  return host->read_directly([&] {
+    std::shared_ptr<RevocableView> lent;
+    host->direct_reads().view(options, who, [&](auto view) { lent = host->lend(std::move(view)); });
+    return lent;
+  });
+}
+
 bool Store::Impl::try_for_each(ScanOptions& options, const std::function<bool(const Item&)>& visit,
                                std::uint64_t& visited) {
   if (is_sampled()) return false;

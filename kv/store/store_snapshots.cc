@@ -45,6 +45,8 @@ Result<ScanResult> Snapshot::scan(const ScanOptions& options) const {
 }
 
 Result<Snapshot> Store::snapshot(ReadOptions options) {
+  if (auto view = impl_->try_view(options))
+    return Snapshot(std::make_unique<Snapshot::Impl>(Snapshot::Impl{std::move(view)}));
   // Lent on the loop: a view that arrives while stop() runs is on the list that stop() takes back.
   auto lent = impl_->wait<std::shared_ptr<RevocableView>>(
       Committed::kNo, [this, h = impl_->host.get(), options](
@@ -107,6 +109,10 @@ class Iterator::Impl {
     if (reverse != reverse_)
       return reverse ? go_back_from_below(current_.key) : go_forward_from(key_after(current_.key));
     Lane& lane = *heap_.back();
+    if (heap_.size() == 1 && lane.position + 1 < lane.page.items.size()) {
+      current_ = lane.page.items[++lane.position];
+      return;
+    }
     if (++lane.position == lane.page.items.size() && lane.page.more && !read_page(lane)) return;
     if (lane.position == lane.page.items.size())
       heap_.pop_back();

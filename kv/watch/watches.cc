@@ -95,6 +95,10 @@ void Watches::advance(const PollPtr& poll) {
   const raft::GroupId group = poll->filter.group;
   if (!reads_here(group)) return former_bounds_of(*poll) ? read_slowly(poll) : pass_on(poll);
   if (is_behind_map(*poll)) return poll->confirmed ? follow_keys(poll) : confirm(poll);
+  // A poll that does not wait must still find the events of all writes that were answered.
+  if (!poll->confirmed && poll->wait_until <= poll->began &&
+      needs_.replicas.find(group)->lacks_answered())
+    return confirm(poll);
   const Revision head = head_of(group);
   if (const Revision limit = limit_of(*poll, head);
       limit != kOpenEnded && limit <= poll->position.value_or(limit))

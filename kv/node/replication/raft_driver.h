@@ -91,6 +91,9 @@ class RaftDriver final : public ReplicaHost {
   void round_took(Micros duration) override;
   void hold_for_share(BlockedWrite&& write) override { hold_(std::move(write)); }
   void hold_for_lock(BlockedWrite&& write) override { hold_for_lock_(std::move(write)); }
+  bool takes_plain_batches(raft::GroupId group) const override {
+    return storage_.has_engine() && storage_.engine().takes_plain_batches(group);
+  }
   /// One of the groups holds the metadata.
   bool has_several_partitions() const override { return is_dirty_.size() > 2; }
   RevisionClock* shared_revisions() override { return &shared_revisions_; }

@@ -106,7 +106,11 @@ Compaction::Needs Upkeep::compaction_needs() {
     if (!disk_.low() || disk_.lets_merge()) return std::nullopt;
     return Error(Errc::kDiskFull, "the disk has no room to merge tables: free some space first");
   };
-  needs.flush = [this](std::function<void(bool)> done) { storage_.flush_engine(std::move(done)); };
+  needs.flush = [this](std::function<void(bool)> done) {
+    // Batches that were answered may still be on their way to the engine.
+    storage_.on_engine([](Engine&) {},
+                       [this, done = std::move(done)] { storage_.flush_engine(done); });
+  };
   needs.step = [this](const std::string& from, Callback<CompactionStep> done) {
     auto step = std::make_shared<boost::system::result<CompactionStep>>();
     runtime_.run(

@@ -9,6 +9,7 @@
 #include "kv/replica/list_cursor.h"
 #include "kv/replica/read_routing.h"
 #include "kv/replica/scans.h"
+#include "kv/service/read/queries.h"
 
 namespace cairn::kv {
 namespace {
@@ -33,9 +34,9 @@ bool is_plain_read(const ReadOptions& options) {
          (options.max_age.count() == 0 || (has_bound && options.max_age.count() > 0));
 }
 
-/// A count takes turns with other reads, and a cursor names pins that only the loop knows.
+/// A count takes turns with other reads.
 bool is_plain_list(const ScanOptions& options) {
-  return is_plain_read(options.read) && !options.count_only && options.cursor.empty();
+  return is_plain_read(options.read) && !options.count_only;
 }
 
 /// Returns a revision that has all changes and that all groups have reached, if there is one.
@@ -48,6 +49,32 @@ std::optional<Revision> closed_in_all(const EngineView& view,
     reached = std::min(reached, revision);
   }
   return changed <= reached ? std::optional(reached) : std::nullopt;
+}
+
+std::vector<raft::GroupId> granted_groups(const std::vector<GroupGrant>& grants) {
+  std::vector<raft::GroupId> groups;
+  groups.reserve(grants.size());
+  for (const GroupGrant& one : grants) groups.push_back(one.group);
+  return groups;
+}
+
+std::optional<ScanResult> read_granted_page(const PartitionMap& map, const EngineView& view,
+                                            const std::vector<GroupGrant>& grants,
+                                            const ScanOptions& options) {
+  const auto read_page = [&](std::size_t index, raft::GroupId group, const EngineView::Range& part,
+                             const Callback<PageReply>& done) {
+    const Served& served = grants[index].grant.served;
+    auto page = view.scan(group, part);
+    if (!page || page->interrupted) return done(Error(Errc::kIo));
+    done(PageReply{.page = std::move(*page), .revision = view.revision(group), .served = served});
+  };
+  std::optional<ScanResult> result;
+  const auto granted = [&grants](const PartitionMap& /*map*/) { return granted_groups(grants); };
+  const auto take = [&result](Result<ScanResult> merged) {
+    if (merged) result = std::move(*merged);
+  };
+  scan_groups(map, granted, options, read_page, take, {}, read_page);
+  return result;
 }
 
 }  // namespace
@@ -227,7 +254,7 @@ std::uint64_t DirectReads::answered() const {
   return sum;
 }
 
-// --- gets and first pages ----------------------------------------------------------------------
+// --- gets, pages and views ---------------------------------------------------------------------
 
 std::optional<ReadResult> DirectReads::get(std::string_view key, const ReadOptions& options,
                                            const Caller& who) {
@@ -278,10 +305,18 @@ std::optional<ScanResult> DirectReads::scan(const ScanOptions& options, const Ca
                                             std::uint64_t (*random)()) {
   if (!is_plain_list(options)) return std::nullopt;
   const Reader reader(*this, who);
-  const ReadSource* const source = reader.source();
-  if (source == nullptr) return std::nullopt;
+  if (reader.source() == nullptr) return std::nullopt;
   const auto range = range_of(options);
   if (!range || !reader.may_list(options, {range->start, range->end})) return std::nullopt;
+  return options.cursor.empty() ? first_page(reader, options, {range->start, range->end}, random)
+                                : later_page(reader, options);
+}
+
+std::optional<ScanResult> DirectReads::first_page(const Reader& reader, const ScanOptions& options,
+                                                  const KeyRange& range,
+                                                  std::uint64_t (*random)()) {
+  const ReadSource* const source = reader.source();
+  const std::uint64_t begun_wall_ms = source->clock->wall_ms();
   std::vector<GroupGrant> grants = reader.grants(options);
   if (grants.empty()) return std::nullopt;
 
@@ -290,43 +325,72 @@ std::optional<ScanResult> DirectReads::scan(const ScanOptions& options, const Ca
     std::unique_ptr<EngineView> view;
   };
   const auto frozen = std::make_shared<Frozen>(Frozen{source->engine, source->engine->view()});
-  if (!reader.is_settled(*frozen->view, grants, {range->start, range->end})) return std::nullopt;
+  if (!reader.is_settled(*frozen->view, grants, range)) return std::nullopt;
   const bool cut = grants.size() > 1 && freshness_of(options.read).is_linearizable() &&
                    frozen->view->last_change(grants.front().group);
   const std::optional<Revision> closed = cut ? closed_in_all(*frozen->view, grants) : 0;
   if (!closed) return std::nullopt;
-  std::vector<raft::GroupId> groups;
-  groups.reserve(grants.size());
-  for (const GroupGrant& one : grants) groups.push_back(one.group);
-  const auto read_page = [&](std::size_t index, raft::GroupId group, const EngineView::Range& part,
-                             const Callback<PageReply>& done) {
-    const Served& served = grants[index].grant.served;
-    auto page = frozen->view->scan(group, part);
-    if (!page || page->interrupted) return done(Error(Errc::kIo));
-    done(PageReply{
-        .page = std::move(*page), .revision = frozen->view->revision(group), .served = served});
-  };
-  std::optional<ScanResult> result;
-  const auto granted = [&groups](const PartitionMap& /*map*/) { return groups; };
-  const auto take = [&result](Result<ScanResult> merged) {
-    if (merged) result = std::move(*merged);
-  };
-  scan_groups(source->map, granted, options, read_page, take, {}, read_page);
+  std::optional<ScanResult> result = read_granted_page(source->map, *frozen->view, grants, options);
   if (!result || !reader.all_hold(grants)) return std::nullopt;
 
   if (cut) result->revision = *closed;
   if (result->next) {
     ListMoment moment{.list = std::max<std::uint64_t>(random(), 1),
                       .revision = std::max(result->revision, cut ? 0 : options.read.min_revision),
-                      .holders = std::vector<NodeNumber>(groups.size(), source->self),
+                      .holders = std::vector<NodeNumber>(grants.size(), source->self),
                       .cut = cut};
     note_pinned_groups(options, source->map, moment);
     const std::shared_ptr<const EngineView> view(frozen, frozen->view.get());
-    if (!source->pin({moment.list, view, std::move(grants), reader.begun()})) return std::nullopt;
+    if (!source->pin({moment.list, view, grants, reader.begun()})) return std::nullopt;
     result->next = encode_list_cursor(moment, *result->next);
+    const std::lock_guard lock(mutex_);
+    lists_[moment.list % lists_.size()] = {moment.list, reader.version(), view,
+                                           grants,      reader.begun(),   begun_wall_ms};
   }
-  reader.count("list", groups.front(), result->served.path);
+  reader.count("list", grants.front().group, result->served.path);
   return result;
+}
+
+std::optional<ScanResult> DirectReads::later_page(const Reader& reader,
+                                                  const ScanOptions& options) {
+  const ReadSource& source = *reader.source();
+  ListMoment moment = decode_list_cursor(options.cursor).value_or(ListCursor{}).moment;
+  if (moment.list == 0 || moment.past || options.read.min_revision > moment.revision)
+    return std::nullopt;
+  std::unique_lock lock(mutex_);
+  OpenList open = lists_[moment.list % lists_.size()];
+  lock.unlock();
+  if (open.list != moment.list || open.source != reader.version()) return std::nullopt;
+  const std::shared_ptr<const EngineView> view = open.view.lock();
+  const std::vector<raft::GroupId> groups = granted_groups(open.grants);
+  if (!view || groups != groups_of_scan(options, source.map)) return std::nullopt;
+  for (auto& [group, permit, grant] : open.grants) {
+    grant.served.path = ReadPath::kPinned;
+    if (auto& age = grant.served.age) *age += permit->time_since(open.begun, open.begun_wall_ms);
+  }
+  std::optional<ScanResult> result = read_granted_page(source.map, *view, open.grants, options);
+  if (!result || !reader.all_hold(open.grants) ||
+      !source.use_pins(moment.list, groups, !result->next))
+    return std::nullopt;
+  if (moment.cut) result->revision = moment.revision;
+  moment.revision = std::max(moment.revision, result->revision);
+  if (result->next) result->next = encode_list_cursor(moment, *result->next);
+  reader.count("list", groups.front(), ReadPath::kPinned);
+  return result;
+}
+
+/// Several partitions need one revision for all, and a guest's view must follow the guest's rights.
+void DirectReads::view(const ReadOptions& options, const Caller& who,
+                       const std::function<void(std::shared_ptr<const PartitionsView>)>& lend) {
+  if (!is_plain_read(options) || who.is_outsider()) return;
+  const Reader reader(*this, who);
+  const ReadSource* const source = reader.source();
+  if (source == nullptr || source->map.size() != 1) return;
+  const std::vector<GroupGrant> grants = reader.grants({.read = options});
+  if (grants.empty() || grants.front().grant.served.path == ReadPath::kLease) return;
+  std::shared_ptr<const EngineView> view = source->engine->view(EngineView::Life::kLasting);
+  if (reader.is_settled(*view, grants, {}) && reader.all_hold(grants))
+    lend(local_view(std::move(view), source->map));
 }
 
 // --- walks -------------------------------------------------------------------------------------
@@ -341,7 +405,7 @@ DirectReads::Walk::~Walk() {
 }
 
 bool DirectReads::Walk::begin() {
-  if (!is_plain_list(options_)) return false;
+  if (!is_plain_list(options_) || !options_.cursor.empty()) return false;
   const Reader reader(reads_, who_);
   if (reader.source() == nullptr) return false;
   auto range = range_of(options_);

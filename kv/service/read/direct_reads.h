@@ -30,6 +30,8 @@
 #include "kv/command/range.h"
 #include "kv/engine/engine.h"
 #include "kv/replica/cluster_clock.h"
+#include "kv/replica/list_cursor.h"
+#include "kv/replica/partitions_view.h"
 #include "kv/replica/read_permit.h"
 #include "net/clock.h"
 #include "wal/process.h"
@@ -69,8 +71,9 @@ struct ReadSource {
   NodeNumber self = 0;
   std::size_t key_bytes_max = 0;
   std::chrono::microseconds slow_after{0};
-  /// These two post to the loop, unless it is far behind. The first returns false then.
+  /// These three post to the loop, unless it is far behind. The first two return false then.
   std::function<bool(FirstPage)> pin;
+  std::function<bool(std::uint64_t list, std::vector<raft::GroupId>, bool has_ended)> use_pins;
   std::function<void(const char* kind, raft::GroupId, ReadPath, std::chrono::microseconds, TraceId)>
       on_slow;
 };
@@ -109,9 +112,13 @@ class DirectReads {
   /// Returns the revision that the group has applied here, or 0 while there is no source.
   [[nodiscard]] Revision revision(raft::GroupId group);
 
-  /// Reads the first page of a list. `random` is asked for a name if the list needs pins.
+  /// Reads the first page of a list, or a later one of a list that has lately begun here. `random`
+  /// is asked for a name if the list needs pins.
   [[nodiscard]] std::optional<ScanResult> scan(const ScanOptions& options, const Caller& who,
                                                std::uint64_t (*random)());
+  /// Takes a program's lasting view, if it can, and gives it to `lend` before drain() can return.
+  void view(const ReadOptions& options, const Caller& who,
+            const std::function<void(std::shared_ptr<const PartitionsView>)>& lend);
 
   /// Reads a range at one moment. Between two calls it holds nothing that drain() must wait for.
   class Walk {
@@ -163,6 +170,23 @@ class DirectReads {
   /// Returns a free slot with the present source, locked by `lock`, or null if all are taken.
   [[nodiscard]] Slot* take_slot(std::unique_lock<std::mutex>& lock);
 
+  [[nodiscard]] std::optional<ScanResult> first_page(const Reader& reader,
+                                                     const ScanOptions& options,
+                                                     const KeyRange& range,
+                                                     std::uint64_t (*random)());
+  [[nodiscard]] std::optional<ScanResult> later_page(const Reader& reader,
+                                                     const ScanOptions& options);
+
+  /// A list whose first page was a direct read. Its pins keep the view for as long as they see fit.
+  struct OpenList {
+    std::uint64_t list = 0;
+    std::uint64_t source = 0;  // its version
+    std::weak_ptr<const EngineView> view;
+    std::vector<GroupGrant> grants;
+    std::chrono::microseconds begun{0};
+    std::uint64_t begun_wall_ms = 0;
+  };
+
   static constexpr std::size_t kSlots = 64;
   /// Two cache lines, because processors fetch them in pairs.
   struct alignas(128) Slot {
@@ -180,8 +204,9 @@ class DirectReads {
   std::atomic<std::uint64_t> auth_revision_{0};
   std::array<Slot, kSlots> slots_;
 
-  std::mutex mutex_;  // guards the two below; it is taken after a slot's
+  std::mutex mutex_;  // guards the three below; it is taken after a slot's
   std::shared_ptr<const ReadSource> source_;
+  std::array<OpenList, 64> lists_;  // A list takes the place that its name gives it.
   /// Those of the walks. drain() empties each, and its walk removes it.
   std::list<std::unique_ptr<EngineView>> views_;
 };

@@ -98,6 +98,11 @@ class LocalView final : public PartitionsView {
 
 }  // namespace
 
+std::shared_ptr<const PartitionsView> local_view(std::shared_ptr<const EngineView> view,
+                                                 const PartitionMap& map) {
+  return std::make_shared<LocalView>(std::move(view), map);
+}
+
 Queries::Queries(NodeRuntime& runtime, Ticker& ticker, const Routes& routes, NodeStorage& storage,
                  const ReplicaSet& replicas, const FeatureLevels& levels, Reads& reads,
                  ClosedRevisions& closed_revisions, ListCuts& cuts)
@@ -236,7 +241,7 @@ void Queries::view(ReadOptions options, Callback<std::shared_ptr<const Partition
     const std::shared_ptr<const EngineView> view =
         storage_.engine().view(EngineView::Life::kLasting);
     if (!has_each_key_once(*view, routes_.map())) return done(keys_moved());
-    done(std::shared_ptr<const PartitionsView>(std::make_shared<LocalView>(view, routes_.map())));
+    done(local_view(view, routes_.map()));
   };
   visit_partitions(routes_.map(), serving_groups, catch_up, std::move(freeze));
 }
@@ -267,8 +272,8 @@ void Queries::freeze_at_one_revision(Micros deadline, int attempts_left, const V
     if (!advanced && attempts_left > 1 && advanced.error().reason == ErrorReason::kPinGone)
       return freeze_at_one_revision(deadline, attempts_left - 1, done);
     if (!advanced) return done(advanced.error());
-    done(std::shared_ptr<const PartitionsView>(std::make_shared<LocalView>(
-        std::make_shared<const CutView>(view, revision, std::move(*changes)), routes_.map())));
+    done(local_view(std::make_shared<const CutView>(view, revision, std::move(*changes)),
+                    routes_.map()));
   };
   visit_partitions(routes_.map(), serving_groups, advance, all_advanced, {.attempts_max = 1});
 }

@@ -19,6 +19,10 @@
 
 namespace cairn::kv {
 
+/// Shows the partitions of `map` as `view` has them.
+[[nodiscard]] std::shared_ptr<const PartitionsView> local_view(
+    std::shared_ptr<const EngineView> view, const PartitionMap& map);
+
 class Queries {
  public:
   Queries(NodeRuntime& runtime, Ticker& ticker, const Routes& routes, NodeStorage& storage,

@@ -84,6 +84,13 @@ std::shared_ptr<const ReadSource> ReadPublisher::make_source() {
   source->slow_after = runtime.options().slow_request;
   source->pin = bounded_post(runtime, posted_,
                              [this](const ReadSource::FirstPage& page) { keep_pins(page); });
+  source->use_pins = bounded_post(
+      runtime, posted_,
+      [this](std::uint64_t list, const std::vector<raft::GroupId>& groups, bool has_ended) {
+        if (!needs_.life.works()) return;
+        for (const raft::GroupId group : groups) (void)needs_.pins.resume(list, group);
+        if (has_ended) needs_.pins.finish(list);
+      });
   source->on_slow = bounded_post(
       runtime, posted_,
       [this](const char* kind, raft::GroupId group, ReadPath path, Micros took, TraceId trace) {

@@ -69,15 +69,17 @@ void Writes::propose(raft::GroupId group, Command&& command, Micros deadline,
     done(overloaded("the log is behind"));
     return;
   }
-  r->propose_entry(encode_entry(command), deadline,
-                   [this, group, deadline, done = std::move(done)](ProposeResult&& result) {
-                     if (result.kind != ProposeResult::Kind::kAnswer)
-                       not_proposed(group, deadline, result, done);
-                     else if (result.command.empty())
-                       done(std::move(result.answer));
-                     else
-                       met_lock(group, deadline, std::move(result), done);
-                   });
+  r->propose_entry(
+      encode_entry(command), deadline,
+      [this, group, deadline, done = std::move(done)](ProposeResult&& result) {
+        if (result.kind != ProposeResult::Kind::kAnswer)
+          not_proposed(group, deadline, result, done);
+        else if (result.command.empty())
+          done(std::move(result.answer));
+        else
+          met_lock(group, deadline, std::move(result), done);
+      },
+      is_plain_batch(command));
 }
 
 void Writes::repeat_if_moved(raft::GroupId group, const Command& command, Micros deadline,

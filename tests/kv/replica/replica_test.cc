@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "tests/kv/replica/manual_clock.h"
 #include "tests/kv/replica/world.h"
 
 namespace cairn::kv {
@@ -89,6 +90,15 @@ class ReplicaTest : public ::testing::Test, protected test::QuietHost {
     Command c;
     c.operations.push_back({Operation::Kind::kPut, key, "v"});
     return encode_command(c);
+  }
+  bool takes_plain_batches(raft::GroupId /*group*/) const override { return true; }
+  std::shared_ptr<Proposal> commit_plain_batch(std::size_t bytes = 1) {
+    auto p = std::make_shared<Proposal>();
+    const Command batch{.operations = {{Operation::Kind::kPut, "k", std::string(bytes, 'v')}}};
+    const auto done = [p](ProposeResult r) { p->results.push_back(std::move(r)); };
+    replica_->propose_entry(encode_entry(batch), time + seconds(5), done, /*plain=*/true);
+    sync();
+    return p;
   }
   std::shared_ptr<Proposal> propose(const std::string& key, Micros timeout = seconds(5)) {
     auto p = std::make_shared<Proposal>();
@@ -426,6 +436,44 @@ TEST_F(ReplicaTest, Resigned_ProposesNothingMore) {
   const auto p = propose("a");
   ASSERT_TRUE(p->ended());
   EXPECT_EQ(p->kind(), Kind::kNotProposed);
+}
+
+TEST_F(ReplicaTest, PlainBatch_IsAnsweredAtItsCommit_AndEveryReadWaitsForIt) {
+  lead_alone();
+  ManualClock clock;
+  replica_->read_permit()->enable(clock, 0, /*alone=*/true);
+  const auto batch = commit_plain_batch();
+  ASSERT_TRUE(batch->ended());
+  EXPECT_FALSE(replica_->read_permit()->grant({}));
+  EXPECT_FALSE(replica_->read_permit()->grant({.eventual = true}));
+  const auto waiting = read();
+  pump();
+  EXPECT_TRUE(waiting->empty());
+  apply_committed();
+  EXPECT_EQ(waiting->size(), 1U);
+  EXPECT_TRUE(replica_->read_permit()->grant({}));
+  ASSERT_EQ(batch->results.size(), 1U);
+  EXPECT_EQ(batch->results[0].answer.revision, stamps_.back().revision);
+  EXPECT_FALSE(commit_plain_batch()->ended()) << "a read has just had to wait";
+}
+
+TEST_F(ReplicaTest, PlainBatch_WaitsForApply_BehindAnotherEntryOrTooManyBytes) {
+  lead_alone();
+  propose("a");
+  EXPECT_FALSE(commit_plain_batch()->ended());
+  settle();
+  EXPECT_TRUE(commit_plain_batch(4 << 20)->ended());
+  EXPECT_FALSE(commit_plain_batch()->ended());
+}
+
+TEST_F(ReplicaTest, PlainBatch_ThatIsNotApplied_EndsReadsWithoutAQuorum_AndMustTakeEffect) {
+  lead_alone();
+  ASSERT_TRUE(commit_plain_batch()->ended());
+  replica_->resign();
+  EXPECT_FALSE(replica_->last_word());
+  const raft::Entry entry = committed_.back();
+  const ApplyResult refused{kGroup, entry.index, entry.term, Answer{.error = Errc::kQuotaExceeded}};
+  EXPECT_THROW(replica_->was_applied(refused), std::logic_error);
 }
 
 }  // namespace

@@ -17,6 +17,29 @@ TEST_F(StoreBatchTest, Batch_PutsAndRemoves_AreOneRevision) {
   EXPECT_EQ(get("old"), "-");
 }
 
+TEST_F(StoreBatchTest, LargeBatch_IsSeenByWhateverFollowsItsAnswer) {
+  for (int way = 0; way < 5; ++way) {
+    open(options("store" + std::to_string(way)));  // A read that has waited delays later answers.
+    WriteBatch batch;
+    for (int i = 0; i < 1000; ++i) batch.put(std::to_string(i), std::string(200, 'v'));
+    const Revision before = store().put("first", "v").value().revision;
+    const Revision revision = store().write(batch).value().revision;
+    const auto revision_of = [](const Result<std::optional<Item>>& got) {
+      return got.value().value_or(Item()).mod_revision;
+    };
+    Revision seen = 0;
+    if (way == 0) seen = revision_of(store().get("999"));
+    if (way == 1) seen = revision_of(store().get("999", {.consistency = Consistency::kEventual}));
+    if (way == 2) seen = revision_of(store().snapshot().value().get("999"));
+    if (way == 3) seen = store().scan({.prefix = "999"}).value().items.at(0).mod_revision;
+    if (way == 4) {
+      const EventsRequest poll{.watch = {.prefix = "999", .after = before}, .wait = {}};
+      seen = store().ask(poll).value().events.at(0).item.mod_revision;
+    }
+    EXPECT_EQ(seen, revision) << "way " << way;
+  }
+}
+
 TEST_F(StoreBatchTest, Batch_OfTooMany_IsRefused) {
   open();
   WriteBatch many;

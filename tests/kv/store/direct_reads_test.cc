@@ -141,6 +141,7 @@ TEST_F(DirectReadsTest, NodeAlone_AnswersReadsWhileItsLoopIsHeld) {
   EXPECT_EQ(store().read("k", causal).value().served.path, ReadPath::kLocal);
   EXPECT_EQ(store().scan({}).value().items.size(), 1U);
   EXPECT_EQ(keys_of(store(), {}), std::vector<std::string>{"k"});
+  EXPECT_EQ(value(store().snapshot().value().get("k")), "v");
 }
 
 TEST_F(DirectReadsTest, BadRequests_AreRefusedAsOnTheLoop) {
@@ -278,10 +279,27 @@ TEST_F(DirectReadsTest, FirstPage_PinsItsMomentForTheNextOnes) {
   ScanResult first;
   EXPECT_TRUE(is_direct([&] { first = store().scan({.limit = 2}).value(); }));
   put("key/1002", "new");
+  const BlockedCallback held(store());
   const ScanResult second = store().scan({.limit = 2, .cursor = first.next.value_or("")}).value();
+  EXPECT_EQ(second.revision, first.revision);
   EXPECT_EQ(second.served.path, ReadPath::kPinned);
   ASSERT_EQ(second.items.size(), 1U);
   EXPECT_EQ(second.items[0].value, "old");
+}
+
+TEST_F(DirectReadsTest, Stop_EndsIteratorsThatAreBetweenPages) {
+  open();
+  put_keys(50);
+  Iterator idle = store().snapshot().value().iterator();
+  const std::jthread reader = repeating([this] {
+    const Result<Snapshot> snapshot = store().snapshot();
+    if (!snapshot) return;
+    for (Iterator it = snapshot->iterator(); it.valid(); it.next()) EXPECT_EQ(it.value(), "old");
+  });
+  put_keys(50);
+  store().stop();
+  while (idle.valid()) idle.next();
+  EXPECT_EQ(idle.status().error().code, Errc::kShuttingDown);
 }
 
 TEST_F(DirectReadsTest, Stop_EndsReadersAndAWalkThatIsHalfDone) {
