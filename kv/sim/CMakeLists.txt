@@ -41,6 +41,7 @@ cairn_library(sim
   oracles/txn_model.cc
   report/text_trace.cc
   workloads/access.cc
+  workloads/bulk.cc
   workloads/clients.cc
   workloads/clocks.cc
   workloads/cluster_model.cc

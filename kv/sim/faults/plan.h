@@ -43,6 +43,7 @@ enum class WorkloadKind {
   kSpanningWatches,
   kSpanningLeases,
   kOrder,
+  kBulk,
 };
 
 /// What is asked for. Beyond seed and profile all is for shrinking and for the curious.

@@ -363,6 +363,20 @@ Profile order_profile() {
   return with_levels(Levels::kNewest, p);
 }
 
+Profile bulk_profile() {
+  using enum Fault;
+  Profile p =
+      crowded("bulk", "large batches, which a node alone answers before it applies them",
+              {WorkloadKind::kBulk}, {kStop, kPowerCutAtWrite, kDiskFull, kDiskHang, kSlowNode});
+  p.nodes = 1;
+  p.small = true;
+  p.length_min = Time(1'000'000);
+  p.length_max = Time(2'999'000);
+  p.fault_every_min = Time(2'000'000);
+  p.fault_every_max = Time(16'000'000);
+  return with_levels(Levels::kNewest, p);
+}
+
 Profile slow_merges_profile() {
   Profile p =
       crowded("slow-merges", "writers that outrun the merges, beside reads, leases and locks",
@@ -404,6 +418,7 @@ std::vector<Profile> by_feature() {
       ranges_profile(),
       wrong_clocks_profile(),
       order_profile(),
+      bulk_profile(),
       slow_merges_profile(),
       partitions_profile(),
       resharding_profile(),

@@ -226,5 +226,6 @@ std::unique_ptr<Workload> make_range_workload(Scene& scene);
 std::unique_ptr<Workload> make_quota_workload(Scene& scene);
 std::unique_ptr<Workload> make_clock_workload(Scene& scene);
 std::unique_ptr<Workload> make_order_workload(Scene& scene);
+std::unique_ptr<Workload> make_bulk_workload(Scene& scene);
 
 }  // namespace cairn::kv::sim

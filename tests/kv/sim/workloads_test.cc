@@ -50,6 +50,10 @@ TEST(SimWorkloads, Consistency_ReachesEveryPath) {
   expect_probes_reached("consistency", {"level-"});
 }
 
+TEST(SimWorkloads, BulkLoads_ReachEveryPath) {
+  expect_probes_reached("bulk", {"bulk-"});
+}
+
 TEST(SimWorkloads, Watches_ReachEveryPath) {
   expect_probes_reached("watches", {"watch-"});
 }
