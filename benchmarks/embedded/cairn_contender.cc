@@ -50,6 +50,13 @@ class CairnContender final : public Contender {
       options.cursor = std::move(*page.next);
     }
   }
+  std::uint64_t scan_from(std::string_view from, std::size_t count) override {
+    std::uint64_t sum = 0;
+    kv::Iterator at = store_.snapshot().value().iterator({.start = std::string(from)});
+    for (; count > 0 && at.valid(); --count, at.next()) sum += checksum_of(at.value());
+    at.status().value();
+    return sum;
+  }
   void compact() override { (void)store_.compact().value(); }
 
  private:

@@ -32,6 +32,8 @@ class Contender {
   [[nodiscard]] virtual std::uint64_t scan_by_callback() { return scan(); }
   /// The same by pages of 1,000, for a store that has such a call.
   [[nodiscard]] virtual std::uint64_t scan_in_pages() { return scan(); }
+  /// Makes an iterator, and returns that sum for `count` items from the key `from` on.
+  [[nodiscard]] virtual std::uint64_t scan_from(std::string_view from, std::size_t count) = 0;
   /// Returns when all data are compacted.
   virtual void compact() = 0;
 };

@@ -39,11 +39,13 @@ class LevelContender : public Contender {
     for (const Record* record : records) batch.Put(record->key, record->value);
     require_ok(db_->Write(writing_, &batch));
   }
-  std::uint64_t scan() override {
+  std::uint64_t scan() override { return scan_from({}, SIZE_MAX); }
+  std::uint64_t scan_from(std::string_view from, std::size_t count) override {
     std::uint64_t sum = 0;
     using Iterator = std::remove_pointer_t<decltype(db_->NewIterator(reading_))>;
     const std::unique_ptr<Iterator> at(db_->NewIterator(reading_));
-    for (at->SeekToFirst(); at->Valid(); at->Next()) {
+    from.empty() ? at->SeekToFirst() : at->Seek({from.data(), from.size()});
+    for (; count > 0 && at->Valid(); --count, at->Next()) {
       const auto value = at->value();
       sum += checksum_of({value.data(), value.size()});
     }

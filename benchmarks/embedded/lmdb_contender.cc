@@ -53,13 +53,16 @@ class LmdbContender final : public Contender {
     for (const Record* record : records) add(transaction, record->key, record->value);
     require_success(::mdb_txn_commit(transaction.release()));
   }
-  std::uint64_t scan() override {
+  std::uint64_t scan() override { return scan_from({}, SIZE_MAX); }
+  std::uint64_t scan_from(std::string_view from, std::size_t count) override {
     const Transaction transaction = begin(MDB_RDONLY);
     MDB_cursor* cursor = nullptr;
     require_success(::mdb_cursor_open(transaction.get(), table_, &cursor));
     std::uint64_t sum = 0;
-    MDB_val key{}, value{};
-    while (::mdb_cursor_get(cursor, &key, &value, MDB_NEXT) == MDB_SUCCESS)
+    MDB_val key = lmdb_bytes(from), value{};
+    for (MDB_cursor_op move = from.empty() ? MDB_FIRST : MDB_SET_RANGE;
+         count > 0 && ::mdb_cursor_get(cursor, &key, &value, move) == MDB_SUCCESS;
+         --count, move = MDB_NEXT)
       sum += checksum_of(view_of(value));
     ::mdb_cursor_close(cursor);
     return sum;

@@ -90,6 +90,7 @@ class Run {
       scans("scan_iterator", "scan of all keys, by an iterator", &Contender::scan);
       scans("scan", "scan of all keys, by for_each", &Contender::scan_by_callback);
       scans("scan_pages", "scan of all keys, in pages of 1,000", &Contender::scan_in_pages);
+      short_scans();
     }
     if (plan_.sections.contains("sizes")) {
       std::this_thread::sleep_until(written + plan_.idle);
@@ -101,6 +102,7 @@ class Run {
       puts("put_8", "durable put, 8 threads", 8);
       reopen(Sync::kLater);
       puts("put_synced_later", "put that is synced later, 1 thread", 1);
+      puts("put_synced_later_4", "put that is synced later, 4 threads", 4);
     }
     return std::move(rows_);
   }
@@ -168,6 +170,22 @@ class Run {
           if (std::invoke(scan, *stores_[store]) != data_.checksum)
             throw std::runtime_error("a scan has found other values");
         return kPasses * data_.records.size();
+      });
+    });
+  }
+
+  void short_scans() {
+    constexpr std::size_t kItems = 20;
+    std::vector<std::uint64_t> before{0};  // the sum of the checksums before each record
+    for (const Record* record : data_.in_order)
+      before.push_back(before.back() + checksum_of(record->value));
+    add({"scan_short", "a new iterator, a seek and 20 items"}, [&](std::size_t store) {
+      return in_threads(1, plan_.slice, 16, [&](std::mt19937_64& random) {
+        const std::size_t first = random() % data_.in_order.size();
+        const std::size_t end = std::min(first + kItems, data_.in_order.size());
+        if (stores_[store]->scan_from(data_.in_order[first]->key, kItems) !=
+            before[end] - before[first])
+          throw std::runtime_error("a scan has found other values");
       });
     });
   }
