@@ -23,11 +23,11 @@ constexpr std::chrono::microseconds kHereCostMax{100};
 }  // namespace
 
 ApplyStage::ApplyStage(std::shared_ptr<Engine> engine, wal::Executor& home, wal::Executor& apply,
-                       std::optional<Alone> alone, Events events)
+                       std::optional<OnHome> on_home, Events events)
     : engine_(std::move(engine)),
       home_(home),
       apply_(apply),
-      alone_(alone),
+      on_home_(std::move(on_home)),
       events_(std::move(events)) {}
 
 void ApplyStage::add(raft::GroupId group, std::vector<raft::Entry> entries) {
@@ -120,28 +120,30 @@ void ApplyStage::start_batch(Batch batch, std::size_t bytes) {
     });
   };
   if (!here) return post(std::move(work));
-  const auto begun = alone_->clock.monotonic();
+  const auto begun = on_home_->clock.monotonic();
   work();
-  here_cost_ += (std::min(alone_->clock.monotonic() - begun, 4 * kHereCostMax) - here_cost_) / 8;
+  here_cost_ += (std::min(on_home_->clock.monotonic() - begun, 4 * kHereCostMax) - here_cost_) / 8;
 }
 
 bool ApplyStage::applies_here(const Batch& batch, std::size_t bytes) {
-  if (!alone_ || batch.size() > kHereMax || bytes > kHereBytesMax) return false;
+  if (!on_home_ || bytes > kHereBytesMax) return false;
+  // The engine can tell only of its next entry whether that reads a table.
+  if (batch.size() > (on_home_->has_peers ? 1 : kHereMax)) return false;
   if (here_cost_ > kHereCostMax) {
     here_cost_ -= here_cost_ / 64;  // home gets another chance
     return false;
   }
-  return elsewhere_->load(std::memory_order_acquire) == 0 &&
-         engine_->metrics().buffered_bytes < alone_->buffered_max &&
-         std::none_of(batch.begin(), batch.end(), [this](const ApplyItem& i) { return walks(i); });
+  return elsewhere_->load(std::memory_order_acquire) == 0 && on_home_->disk_keeps_up() &&
+         std::ranges::all_of(batch, [this](const ApplyItem& item) { return is_brief(item); });
 }
 
-/// It may visit the keys of a range: nobody knows how many.
-bool ApplyStage::walks(const ApplyItem& item) {
-  if (item.entry.kind != raft::EntryKind::kCommand || !item.entry.data) return false;
+bool ApplyStage::is_brief(const ApplyItem& item) {
+  if (item.entry.kind != raft::EntryKind::kCommand || !item.entry.data) return !on_home_->has_peers;
   const auto entry = split_entry(*item.entry.data);
-  return entry && decode_command(entry->command, looked_at_) &&
-         (looked_at_.kind == CommandKind::kRemovePrefix || is_range_txn(looked_at_));
+  if (!entry || !decode_command(entry->command, looked_at_)) return !on_home_->has_peers;
+  if (on_home_->has_peers) return engine_->applies_from_memory(item.group, looked_at_);
+  // Nobody knows how many keys a range has.
+  return looked_at_.kind != CommandKind::kRemovePrefix && !is_range_txn(looked_at_);
 }
 
 void ApplyStage::post(wal::Task work) {

@@ -3,8 +3,8 @@
 // posted to the apply executor, its end comes back as a task.
 //
 // The engine has one writer at a time: the apply executor while anything is posted there, else
-// home. A node alone uses its turn for a few entries that the engine takes at once, since waking
-// another thread and being woken by it costs more than to apply them. What makes it safe:
+// home. Home applies a few entries that the engine takes at once, since waking another thread and
+// being woken by it costs more than to apply them. What makes it safe:
 // - Whatever writes the engine is posted by post() or run(), by home alone. So while home looks at
 //   an idle apply executor, nothing can begin there.
 // - A task counts as under way until the last thing it held is gone. Home reads the count with
@@ -33,13 +33,16 @@ class ApplyStage : public std::enable_shared_from_this<ApplyStage> {
     std::function<void(std::vector<ApplyResult>)> applied;
     std::function<void(boost::system::error_code)> failed;  // the engine is of no more use
   };
-  /// A node without peers, which would wait for what its home applies.
-  struct Alone {
-    const net::Clock& clock;   // what is applied on home must be quick by it
-    std::size_t buffered_max;  // an engine with more may let its writer wait
+  /// Lets home apply entries itself.
+  struct OnHome {
+    const net::Clock& clock;              // what is applied on home must be quick by it
+    std::function<bool()> disk_keeps_up;  // If it does not, the engine may let its writer wait.
+    /// Heartbeats must not wait for the disk, so a member's home applies nothing that reads a
+    /// table.
+    bool has_peers = false;
   };
   ApplyStage(std::shared_ptr<Engine> engine, wal::Executor& home, wal::Executor& apply,
-             std::optional<Alone> alone, Events events);
+             std::optional<OnHome> on_home, Events events);
 
   /// Queues entries; kick() sets them going. Bounded by the cores' unapplied_bytes_max.
   void add(raft::GroupId group, std::vector<raft::Entry> entries);
@@ -83,13 +86,13 @@ class ApplyStage : public std::enable_shared_from_this<ApplyStage> {
   void push_pending();
   void start_batch(Batch batch, std::size_t bytes);
   [[nodiscard]] bool applies_here(const Batch& batch, std::size_t bytes);
-  [[nodiscard]] bool walks(const ApplyItem& item);
+  [[nodiscard]] bool is_brief(const ApplyItem& item);
   void finished(boost::system::result<std::vector<ApplyResult>> results);
 
   std::shared_ptr<Engine> engine_;
   wal::Executor& home_;
   wal::Executor& apply_;
-  const std::optional<Alone> alone_;
+  const std::optional<OnHome> on_home_;
   Events events_;
   /// Of whoever writes the engine: what it failed with. Nothing is applied after it, for there
   /// would be a gap before it.

@@ -95,6 +95,8 @@ struct NodeSeams {
   DirectReads* direct_reads = nullptr;
   /// Options::compress applies. Not in the simulator, whose traces must not depend on Snappy.
   bool may_compress = false;
+  /// A node with peers applies a lone write on its loop, if that reads no table (apply_stage.h).
+  bool member_applies_on_loop = false;
   /// The level from which the host passes log lines on. Any thread may change it.
   std::shared_ptr<std::atomic<LogLine::Level>> log_level =
       std::make_shared<std::atomic<LogLine::Level>>(LogLine::Level::kInfo);

@@ -50,6 +50,7 @@ WorldOptions world_options(const Plan& plan, ConfigChanges* config) {
   }
   o.handover_chunk_bytes = plan.handover_chunk_bytes;
   o.commit_page_bytes = plan.commit_page_bytes;
+  o.members_apply_on_loop = plan.request.seed % 4 == 0;
   o.merge_bytes_per_second = plan.merge_bytes_per_second;
   o.adjust = [&plan, config](Options& options) {
     options.partitions = plan.options.partitions;

@@ -135,6 +135,11 @@ void EventLog::settled(raft::GroupId group, Revision after, Revision upto,
   if (behind) write_files();
 }
 
+bool EventLog::is_behind() const {
+  const std::lock_guard lock(mutex_);
+  return unwritten_bytes_ > kUnwrittenEventBytesMax / 2;
+}
+
 void EventLog::add(GroupEvents& events, std::string_view changes, Revision upto,
                    Revision late_from) {
   Block& open = events.open;

@@ -108,6 +108,8 @@ class EventLog final : public ChangeSink {
   [[nodiscard]] bool trim();
   /// Says, without taking the lock, whether blocks were sealed since the last trim().
   [[nodiscard]] bool has_grown() const { return grown_.load(std::memory_order_relaxed); }
+  /// Says whether so much is unwritten that settled() may soon wait for the disk.
+  [[nodiscard]] bool is_behind() const;
   /// Writes the sealed blocks and removes the files that are no longer needed. It blocks.
   void write_files();
   [[nodiscard]] Metrics metrics() const;

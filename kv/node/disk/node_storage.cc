@@ -319,15 +319,19 @@ bool NodeStorage::has_room(raft::GroupId group, std::uint64_t bytes) {
 
 void NodeStorage::start_apply_stage() {
   const NodeSeams& seams = runtime_.seams();
-  std::optional<ApplyStage::Alone> alone;
-  if (seams.transport == nullptr)
-    alone.emplace(ApplyStage::Alone{*seams.clock, write_buffer_bytes(runtime_.options()) * 3 / 4});
+  const auto disk_keeps_up = [this, most = write_buffer_bytes(runtime_.options()) * 3 / 4] {
+    return engine_->buffered_bytes() < most && !event_log_->is_behind();
+  };
+  const bool has_peers = seams.transport != nullptr;
+  std::optional<ApplyStage::OnHome> on_home;
+  if (!has_peers || seams.member_applies_on_loop)
+    on_home.emplace(ApplyStage::OnHome{*seams.clock, disk_keeps_up, has_peers});
   const auto applied = [this](std::vector<ApplyResult> results) {
     events_.applied(std::move(results));
     if (life_.running() && event_log_->has_grown()) trim_events();
   };
   apply_ = std::make_shared<ApplyStage>(
-      engine_, *seams.loop, *seams.apply, alone,
+      engine_, *seams.loop, *seams.apply, std::move(on_home),
       ApplyStage::Events{applied, [this](boost::system::error_code code) {
                            if (code == EngineError::kUnknownCommand)
                              life_.fail(newer_command_text(runtime_.options().feature_level));

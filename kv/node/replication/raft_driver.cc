@@ -53,7 +53,10 @@ void RaftDriver::process_ready() {
 void RaftDriver::release_writes(Micros interval) {
   const bool paced = interval.count() != 0 && proposal_batcher_.gathers();
   const bool due = paced && write_pace_.is_due(runtime_.now(), interval);
-  for (const raft::GroupId group : proposal_batcher_.begin_turn(due))
+  // Writes that wait for neither a sync nor a peer gain nothing by waiting for each other.
+  const bool shares_nothing =
+      runtime_.seams().transport == nullptr && runtime_.options().storage != Storage::kDurable;
+  for (const raft::GroupId group : proposal_batcher_.begin_turn(due || shares_nothing))
     if (Replica* const stayed = replicas_.find(group)) mark_dirty(*stayed);
   if (paced && proposal_batcher_.open()) write_pace_.left(runtime_.now());
 }
@@ -186,6 +189,7 @@ void RaftDriver::await_peers() {
 }
 
 void RaftDriver::log_committed(std::vector<PersistUnderWay> persists) {
+  pump_scheduled_ = true;              // process_ready() follows below
   for (PersistUnderWay& p : persists)  // a retiring replica promises nothing any more
     if (replicas_.find(p.replica->group()) == p.replica)
       p.replica->persisted(p.token, std::move(p.messages_after));

@@ -165,6 +165,7 @@ NodeSeams World::seams_of(Member& member) {
   if (options_.handover_chunk_bytes != 0)
     seams.handover_chunk_bytes = options_.handover_chunk_bytes;
   if (options_.commit_page_bytes != 0) seams.commit_page_bytes = options_.commit_page_bytes;
+  seams.member_applies_on_loop = options_.members_apply_on_loop;
   if (member.merges) member.merges->begin_life();
   seams.merge_timer = member.merges.get();
   seams.witness = observers_.empty() ? nullptr : &life.witness;

@@ -48,6 +48,7 @@ struct WorldOptions {
   std::size_t commit_page_bytes = 0;     // likewise
   /// How fast the nodes write their tables; 0: it takes no time.
   std::uint64_t merge_bytes_per_second = 0;
+  bool members_apply_on_loop = false;  // See NodeSeams.
 };
 
 /// What became of a call. A crash of the node that held it leaves the outcome unknown.

@@ -18,8 +18,6 @@ namespace {
 using std::chrono::microseconds;
 using test::kGroup;
 
-constexpr std::size_t kUnflushedMax = 1u << 20;
-
 /// Each look at it takes `step`, and so does a batch between two looks.
 class SteppingClock final : public net::Clock {
  public:
@@ -42,11 +40,11 @@ std::vector<raft::Entry> noops(raft::Index& last, std::size_t entries) {
 class ApplyStageTest : public ::testing::Test {
  protected:
   ApplyStageTest() { begin(std::nullopt); }
-  void begin(std::optional<ApplyStage::Alone> alone) {
+  void begin(std::optional<ApplyStage::OnHome> on_home) {
     ApplyStage::Events events;
     events.applied = [this](std::vector<ApplyResult> results) { answers += results.size(); };
     events.failed = [this](boost::system::error_code error) { failures.insert(error.value()); };
-    stage = std::make_shared<ApplyStage>(engine.engine, home, apply, alone, std::move(events));
+    stage = std::make_shared<ApplyStage>(engine.engine, home, apply, on_home, std::move(events));
   }
   void commit(std::size_t entries) { stage->add(kGroup, noops(last, entries)); }
   void commit_now(std::size_t entries) {
@@ -129,7 +127,9 @@ TEST_F(ApplyStageTest, NobodyWaits_TheRoundOfManyClientsDoesNotGather) {
 
 class ApplyStageAlone : public ApplyStageTest {
  protected:
-  ApplyStageAlone() { begin(ApplyStage::Alone{clock, kUnflushedMax}); }
+  ApplyStageAlone() {
+    begin(ApplyStage::OnHome{clock, [] { return true; }});
+  }
 };
 
 TEST_F(ApplyStageAlone, FewEntries_NobodyElseWrites_AreAppliedOnHomeAndToldInATaskOfTheirOwn) {
@@ -171,7 +171,7 @@ TEST_F(ApplyStageAlone, RemovalOfAPrefix_IsAppliedElsewhere) {
 }
 
 TEST_F(ApplyStageAlone, MuchIsNotFlushed_IsAppliedElsewhere) {
-  begin(ApplyStage::Alone{clock, 0});
+  begin(ApplyStage::OnHome{clock, [] { return false; }});
   commit_now(1);
   EXPECT_EQ(apply.pending(), 1u);
 }
@@ -187,6 +187,47 @@ TEST_F(ApplyStageAlone, SlowEngine_KeepsHomeForAWhileNotForGood) {
   }
   EXPECT_GT(elsewhere, 10);
   EXPECT_EQ(applied(), last);
+}
+
+// --- a member
+
+class ApplyStageMember : public ApplyStageTest {
+ protected:
+  ApplyStageMember() {
+    begin(ApplyStage::OnHome{clock, [] { return true; }, true});
+  }
+
+  /// Commits the command, and says whether home has applied it.
+  bool is_applied_on_home(const Command& command) {
+    commit(command);
+    const bool on_home = applied() == last;
+    run_until_idle(home, apply);
+    EXPECT_EQ(applied(), last);
+    return on_home;
+  }
+  static Command put_of(const std::string& key) {
+    Command put;
+    put.operations.push_back({Operation::Kind::kPut, key, "value"});
+    return put;
+  }
+};
+
+TEST_F(ApplyStageMember, LonePutOfAKnownKey_IsAppliedOnHome) {
+  (void)is_applied_on_home(put_of("key"));
+  EXPECT_TRUE(is_applied_on_home(put_of("key")));
+}
+
+TEST_F(ApplyStageMember, WritesThatMayReadATable_AreAppliedElsewhere) {
+  (void)is_applied_on_home(put_of("key"));
+  Command previous = put_of("key"), retried = put_of("key"), forwarded = put_of("key");
+  previous.return_previous = true;
+  retried.idempotency_key = "once";
+  forwarded.session = {.client = 7, .sequence = 1};
+  for (const Command& command : {previous, retried, forwarded})
+    EXPECT_FALSE(is_applied_on_home(command));
+  commit_puts(2, 1);
+  stage->kick(true);
+  EXPECT_EQ(apply.pending(), 1u);
 }
 
 /// For ThreadSanitizer: the engine changes hands again and again.
@@ -209,7 +250,8 @@ TEST(ApplyStageOnThreads, HomeAndTheApplyThread_WriteInTurn) {
   };
   events.failed = [](boost::system::error_code) { FAIL(); };
   stage = std::make_shared<ApplyStage>(engine.engine, home, apply,
-                                       ApplyStage::Alone{clock, kUnflushedMax}, std::move(events));
+                                       ApplyStage::OnHome{clock, [] { return true; }},
+                                       std::move(events));
   home.post(commit);
   done.get_future().wait();
   home.stop();
