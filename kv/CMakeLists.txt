@@ -17,6 +17,7 @@ cairn_library(kv
   host/audit_sinks.cc
   host/audit_writer.cc
   host/backup_turns.cc
+  host/borrowed_turns.cc
   host/callback_executor.cc
   host/certificates.cc
   host/change_notifier.cc

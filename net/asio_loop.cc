@@ -15,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "net/inbox.h"
 #include "net/name_lookup.h"
 #include "net/poller.h"
 #include "wal/port/system.h"
@@ -27,51 +28,12 @@ namespace {
 namespace asio = boost::asio;
 using std::chrono::microseconds;
 
+/// A lone write takes six batches of tasks. A borrower runs no more than this for others.
+constexpr int kBorrowedBatchesMax = 16;
+
 microseconds read_clock(clockid_t id) {
   return std::chrono::duration_cast<microseconds>(port::read_clock(id));
 }
-
-/// Tasks from any thread, taken out in batches: one wake-up of the loop serves all that came while
-/// it was on its way. The lock covers a push or a swap, and no task ever runs under it.
-class Inbox {
- public:
-  /// True if the loop has to be woken.
-  bool push(wal::Task task) {
-    const std::lock_guard lock(mutex_);
-    if (closed_) return false;
-    tasks_.push_back(std::move(task));
-    return !std::exchange(woken_, true);
-  }
-  /// The loop could not be woken: the next push tries again.
-  void sleeps_on() {
-    const std::lock_guard lock(mutex_);
-    woken_ = false;
-  }
-  /// Until the next take() no push asks for a wake-up. Returns false if one is on its way already.
-  bool promise_to_take() {
-    const std::lock_guard lock(mutex_);
-    return !closed_ && !std::exchange(woken_, true);
-  }
-  /// True if nothing more can come.
-  bool take(std::vector<wal::Task>& out) {
-    const std::lock_guard lock(mutex_);
-    woken_ = false;
-    tasks_.swap(out);
-    return closed_;
-  }
-  /// Nothing more comes in. True if the loop has to be woken for what is still there.
-  bool close() {
-    const std::lock_guard lock(mutex_);
-    closed_ = true;
-    return !std::exchange(woken_, true);
-  }
-
- private:
-  std::mutex mutex_;
-  std::vector<wal::Task> tasks_;
-  bool woken_ = false;
-  bool closed_ = false;
-};
 
 /// The thread of a look-up may outlive the loop, and touches it only while this is open.
 struct LookupGate {
@@ -106,16 +68,40 @@ struct AsioLoop::Impl {
   bool turn_requested = false;
   Inbox inbox;
   const std::shared_ptr<LookupGate> lookup_gate = std::make_shared<LookupGate>();
-  std::vector<wal::Task> batch;  // loop thread only, as all below
-  std::vector<Timer> timers;     // heap, the earliest in front
+  /// Each further owner forbids borrowing.
+  const std::shared_ptr<void> no_borrowing = std::make_shared<char>();
+  std::once_flag context_handed_out;
+  std::atomic<bool> has_foreign_handlers{false};
+  std::vector<wal::Task> batch;  // This and the four below belong to the turn.
+  std::vector<wal::Task> deferred;
+  std::vector<Timer> timers;  // heap, the earliest in front
   std::uint64_t timers_made = 0;
   microseconds alarm_at = microseconds::max();
   std::atomic<std::thread::id> thread_id{};
   port::Thread thread;
   std::array<std::optional<wal::ThreadExecutor>, 2> lanes;
 
+  static inline thread_local Impl* borrowed = nullptr;  // by this thread
+
+  /// Every handler of ours on the loop's thread begins with one.
+  class OwnTurn {
+   public:
+    explicit OwnTurn(Impl& loop) : loop_(loop) {
+      loop.inbox.begin_own_turn();
+      loop.poller.begin_turn();
+      for (wal::Task& task : std::exchange(loop.deferred, {})) loop.guarded(std::move(task));
+    }
+    ~OwnTurn() { loop_.inbox.end_own_turn(); }
+    OwnTurn(const OwnTurn&) = delete;
+    OwnTurn& operator=(const OwnTurn&) = delete;
+
+   private:
+    Impl& loop_;
+  };
+
   void run() {
     thread_id = std::this_thread::get_id();
+    inbox.end_own_turn();
     for (;;) {
       try {
         context.run();
@@ -143,9 +129,9 @@ struct AsioLoop::Impl {
 
   /// The tasks that the sockets' owners post run right away: a wake-up would cost a system call.
   void serve_sockets() {
-    const bool drains = inbox.promise_to_take();
+    const OwnTurn turn(*this);
+    const bool drains = inbox.claim();
     guarded([this] {
-      poller.begin_turn();
       poller.dispatch_events();
       await_socket_events();
       poller.end_turn();
@@ -156,27 +142,57 @@ struct AsioLoop::Impl {
   void request_turn() {
     if (turn_requested) return;
     asio::post(context, [this] {
+      const OwnTurn turn(*this);
       turn_requested = false;
-      poller.begin_turn();
       poller.end_turn();
     });
     turn_requested = true;
   }
 
+  /// Passes the inbox's duty to the loop's thread.
   void wake() {
-    asio::post(context, [this] { drain(); });
+    try {
+      asio::post(context, [this] {
+        const OwnTurn turn(*this);
+        drain();
+      });
+    } catch (...) {  // no memory
+      inbox.give_up_duty();
+      throw;
+    }
   }
 
   void drain() {
-    batch.clear();
     const bool last = inbox.take(batch);
-    poller.begin_turn();
-    for (wal::Task& task : batch) guarded(std::exchange(task, nullptr));
+    run_batch();
     if (last) {
       work.reset();
       context.stop();
     }
     poller.end_turn();
+  }
+
+  void run_batch() {
+    poller.begin_turn();
+    for (wal::Task& task : batch) guarded(std::exchange(task, nullptr));
+    batch.clear();
+  }
+
+  /// The caller has the inbox's duty.
+  void borrow_turn() {
+    for (int batches = 0;; ++batches) {
+      const Inbox::Borrowed got = inbox.borrow(batch, [this, batches] {
+        return batches < kBorrowedBatchesMax && borrowed == nullptr &&
+               no_borrowing.use_count() == 1 && !has_foreign_handlers;
+      });
+      if (got == Inbox::Borrowed::kAllDone) return;
+      // Tasks have run, so a failure is no longer the caller's alone.
+      if (got == Inbox::Borrowed::kWakeLoop) return guarded([this] { wake(); });
+      borrowed = this;
+      run_batch();
+      guarded([this] { poller.end_borrowed_turn(); });
+      borrowed = nullptr;
+    }
   }
 
   void set_alarm(microseconds now) {
@@ -185,8 +201,8 @@ struct AsioLoop::Impl {
     alarm.expires_after(std::max(microseconds{0}, alarm_at - now));
     alarm.async_wait([this](const boost::system::error_code& error) {
       if (error) return;  // set anew, for an earlier time
+      const OwnTurn turn(*this);
       alarm_at = microseconds::max();
-      poller.begin_turn();
       fire();
       poller.end_turn();
     });
@@ -244,21 +260,51 @@ Poller& AsioLoop::poller() {
 }
 
 boost::asio::io_context& AsioLoop::context() {
-  return impl_->context;
+  Impl& m = *impl_;
+  // Handlers run in order, so this one keeps the later ones behind a turn that is borrowed now.
+  std::call_once(m.context_handed_out, [&m] {
+    m.has_foreign_handlers = true;
+    asio::post(m.context, [&m] {
+      const Impl::OwnTurn turn(m);
+      m.poller.end_turn();
+    });
+  });
+  return m.context;
 }
 
 bool AsioLoop::on_loop_thread() const {
-  return impl_->thread_id == std::this_thread::get_id();
+  return Impl::borrowed == impl_.get() || impl_->thread_id == std::this_thread::get_id();
 }
 
 void AsioLoop::post(wal::Task task) {
-  if (!impl_->inbox.push(std::move(task))) return;
-  try {
-    impl_->wake();
-  } catch (...) {  // no memory
-    impl_->inbox.sleeps_on();
-    throw;
-  }
+  if (impl_->inbox.push(std::move(task), Impl::borrowed == impl_.get())) impl_->wake();
+}
+
+void AsioLoop::dispatch(wal::Task task) {
+  if (impl_->inbox.push(std::move(task), true)) impl_->borrow_turn();
+}
+
+bool AsioLoop::is_busy() const {
+  return impl_->inbox.is_busy();
+}
+
+std::shared_ptr<void> AsioLoop::forbid_borrowing() {
+  return impl_->no_borrowing;
+}
+
+bool AsioLoop::in_borrowed_turn() {
+  return Impl::borrowed != nullptr;
+}
+
+void AsioLoop::defer(wal::Task task) {
+  Impl& m = *Impl::borrowed;
+  // The empty task ends the borrowing and has the loop woken. The borrower has the duty already.
+  if (m.deferred.empty()) (void)m.inbox.push([] {}, false);
+  m.deferred.push_back(std::move(task));
+}
+
+bool AsioLoop::has_deferred() {
+  return Impl::borrowed != nullptr && !Impl::borrowed->deferred.empty();
 }
 
 microseconds AsioLoop::monotonic() const {

@@ -1,5 +1,10 @@
 // The real executor and clock: one thread that runs tasks, timers and sockets. Inside it is an Asio
 // io_context, on which an embedding program may run handlers too; this header needs none of Asio's.
+//
+// What belongs to the loop is used by one thread at a time: the one that has the turn. That is the
+// loop's own thread, unless dispatch() has borrowed the turn of an idle loop. A borrowed turn runs
+// only dispatched tasks and what those post. It fires no timer, reads no socket and writes only to
+// peers. It ends as soon as the loop's own thread has work, and leaves the rest to it, in order.
 #pragma once
 
 #include <exception>
@@ -23,7 +28,7 @@ struct LookupResult;
 
 class AsioLoop final : public wal::Executor, public Clock {
  public:
-  /// `name` (at most 15 bytes) is the thread's. `on_broken` is told, on the loop's thread, what a
+  /// `name` (at most 15 bytes) is the thread's. `on_broken` is told, within the turn, what a
   /// task or handler threw: a broken invariant. The loop runs on, so that its owner can stop.
   AsioLoop(std::string name, std::function<void(std::exception_ptr)> on_broken);
   /// Stops first.
@@ -40,10 +45,25 @@ class AsioLoop final : public wal::Executor, public Clock {
   void run_leftovers();
   /// The poller and the context outlive the thread. What uses them must go before the loop does.
   [[nodiscard]] Poller& poller();
+  /// Handlers on the context cannot wait for the turn, so from this call on it is never borrowed.
   [[nodiscard]] boost::asio::io_context& context();
+  /// Says whether this is the loop's own thread, or one that has borrowed its turn.
   [[nodiscard]] bool on_loop_thread() const;
 
   void post(wal::Task task) override;
+  void dispatch(wal::Task task) override;
+  /// Says whether the loop has work just now. It is only a hint.
+  [[nodiscard]] bool is_busy() const;
+  /// While the result lives, no turn is borrowed for what is posted after this call.
+  [[nodiscard]] std::shared_ptr<void> forbid_borrowing();
+
+  /// Says whether the calling thread has borrowed a loop's turn.
+  [[nodiscard]] static bool in_borrowed_turn();
+  /// Has the loop's own thread run `task` before anything else, even if the loop stops meanwhile.
+  /// Only in a borrowed turn.
+  static void defer(wal::Task task);
+  /// Says whether the calling thread is in a borrowed turn, and has deferred a task in it.
+  [[nodiscard]] static bool has_deferred();
 
   [[nodiscard]] std::chrono::microseconds monotonic() const override;
   [[nodiscard]] std::uint64_t wall_ms() const override;

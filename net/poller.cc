@@ -108,6 +108,18 @@ bool Poller::has_work() const {
 
 void Poller::end_turn() {
   if (has_work()) do_work();
+  finish_turn();
+}
+
+void Poller::end_borrowed_turn() {
+  const auto is_peers = [this](int socket) { return is_prioritised(socket); };
+  if (has_work() && receives_.calls.empty() && std::ranges::all_of(to_notify_, is_peers) &&
+      std::ranges::all_of(sends_.calls, is_peers, &SocketCall::socket))
+    do_work();
+  finish_turn();
+}
+
+void Poller::finish_turn() {
   while (!removed_.empty()) {
     const auto last = std::move(removed_.back());  // Its destructor may remove another.
     removed_.pop_back();

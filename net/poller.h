@@ -1,6 +1,6 @@
 // All sockets of one loop: the system says which have become ready, and their reads and
 // writes are made in batches (net/socket_calls.h), because system calls are most of what a request
-// costs. Stream and Listener are its users. It belongs to the loop's thread.
+// costs. Stream and Listener are its users. It belongs to the loop's turn.
 //
 // A turn is one piece of the loop's work: a batch of tasks, of timers or of socket events. The
 // reads and writes that a turn asks for are made at its end. Peers' come first, and clients' reads
@@ -72,6 +72,8 @@ class Poller {
   void begin_turn() { in_turn_ = true; }
   void dispatch_events();
   void end_turn();
+  /// Makes the turn's calls only if all are writes to peers. Otherwise it asks for another turn.
+  void end_borrowed_turn();
 
  private:
   /// Calls in the order of their submission: the first `made` have a result, and the first
@@ -85,6 +87,7 @@ class Poller {
   [[nodiscard]] bool has_work() const;
   [[nodiscard]] bool is_prioritised(int socket) const;
   void do_work();
+  void finish_turn();
   void send_to_peers();
   void receive();
   void make_calls(Queue& queue, std::size_t end);

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <functional>
+#include <utility>
 
 namespace cairn::wal {
 
@@ -15,6 +16,9 @@ class Executor {
  public:
   virtual ~Executor() = default;
   virtual void post(Task task) = 0;
+  /// Is post(), but an idle executor may have the calling thread run the task, and what follows
+  /// from it, inside this call. That saves a wake-up. The caller must hold no lock that tasks take.
+  virtual void dispatch(Task task) { post(std::move(task)); }
   /// For a task that works for long: the executor does nothing for about `share` times as long as
   /// the task has worked since it last asked. Virtual time needs no rests.
   virtual void rest(double share) { (void)share; }

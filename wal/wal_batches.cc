@@ -7,6 +7,8 @@ namespace cairn::wal {
 namespace {
 
 constexpr std::size_t kKeptBufferBytesMax = 8u << 20;
+/// A write or two, each with its group's commit index.
+constexpr std::size_t kLoneBatchRecordsMax = 4;
 
 }  // namespace
 
@@ -59,7 +61,9 @@ void WalImpl::kick() {
   const bool syncs =
       options_.deferred_syncs == nullptr || batch.write->birth || batch.write->mark.empty();
   Executor& writer = syncs ? disk_ : home_;
-  writer.post([store = store_, write = batch.write, home = &home_, alive = Weak(alive_)] {
+  // Under load a wake-up is shared by many, and the writer must be free for the next batch.
+  const bool is_lone = batch.records <= kLoneBatchRecordsMax;
+  writer.post([store = store_, write = batch.write, home = &home_, alive = Weak(alive_), is_lone] {
     if (store->abandoned()) return;
     WriteOutcome outcome;
     if (write->birth) outcome = store->bear(*write->birth, write->birth_bytes);
@@ -70,9 +74,10 @@ void WalImpl::kick() {
       outcome.born = std::move(born);
     }
     write->segment.reset();
-    home->post([alive, outcome = std::move(outcome)] {
+    Task written = [alive, outcome = std::move(outcome)] {
       if (WalImpl* self = living(alive)) self->on_written(outcome);
-    });
+    };
+    is_lone ? home->dispatch(std::move(written)) : home->post(std::move(written));
   });
 }
 

@@ -107,8 +107,8 @@ Host::Host(Options options, std::shared_ptr<wal::FileSystem> files)
       read_(make_worker("read", Priority::kNormal, false)),
       scrub_(make_worker("scrub", Priority::kBackground, false)),
       compact_(make_worker("compact", Priority::kBackground, false)) {
-  options_.log = from_level(harmless(std::move(options_.log)), log_level_);
-  options_.on_failure = once(std::move(options_.on_failure));
+  options_.log = from_level(deferred_if_borrowed(harmless(std::move(options_.log))), log_level_);
+  options_.on_failure = deferred_if_borrowed(once(std::move(options_.on_failure)));
   if (options_.callback_executor) executor_ = std::make_shared<CallbackExecutor>(options_);
 }
 
@@ -286,6 +286,7 @@ NodeSeams Host::seams() {
   seams.keeps_last_policy = true;
   seams.direct_reads = &direct_reads_;
   seams.may_compress = true;
+  seams.member_applies_on_loop = true;
   seams.table_descriptors = table_descriptors_of(files_left());
   seams.log_level = log_level_;
   seams.add_warnings = [this](std::vector<NodeWarning>& out) {
@@ -407,6 +408,7 @@ void Host::reopen() {
       compact_.post([this] {
         read_.post([this] {
           direct_reads_.drain();
+          revoke_views(false);  // those that direct reads have taken meanwhile
           apply_.post([this] {
             log_.post([this] { scrub_.post([this] { loop_.post([this] { open_anew(); }); }); });
           });

@@ -17,6 +17,7 @@
 #include "cairn/kv/options.h"
 #include "kv/door/door_server.h"
 #include "kv/host/audit_writer.h"
+#include "kv/host/borrowed_turns.h"
 #include "kv/host/callback_executor.h"
 #include "kv/host/certificates.h"
 #include "kv/host/change_notifier.h"
@@ -81,6 +82,8 @@ class Host : public std::enable_shared_from_this<Host> {
       broken(std::current_exception());
     }
   }
+  /// Runs a plain write's task. In a store without sockets the caller may borrow the loop's turn.
+  void run_plain_write(wal::Task task);
   /// Does what run() does, but a keep-alive of another thread may wait while the node gathers them.
   void run_keep_alive(wal::Task task) {
     loop_.on_loop_thread() ? run(std::move(task)) : keep_alives_.post(std::move(task));
@@ -181,6 +184,10 @@ class Host : public std::enable_shared_from_this<Host> {
   const std::shared_ptr<wal::FileSystem> files_;
   Certificates certificates_;
   net::AsioLoop loop_;
+  /// TracingOptions::on_spans is called from inside the node, and must run on the loop's thread.
+  const std::shared_ptr<void> no_borrowing_ =
+      options_.tracing.on_spans ? loop_.forbid_borrowing() : nullptr;
+  const bool callers_borrow_ = callers_may_borrow(options_);
   HeldCalls keep_alives_{loop_};
   WaitingCalls waiting_calls_{options_.memory_bytes};
   DirectReads direct_reads_;

@@ -28,8 +28,13 @@ template <class T>
 class OneAnswer {
  public:
   /// `embedder`: whose callback it is, if it is not our own (see Host::call_out).
-  OneAnswer(Callback<T> done, Committed if_dropped, Host* embedder = nullptr)
-      : done_(std::move(done)), embedder_(embedder), dropped_(if_dropped) {}
+  /// `only_wakes`: it runs none of the program's code, so a borrowed turn may call it.
+  OneAnswer(Callback<T> done, Committed if_dropped, Host* embedder = nullptr,
+            bool only_wakes = false)
+      : done_(std::move(done)),
+        embedder_(embedder),
+        dropped_(if_dropped),
+        only_wakes_(only_wakes) {}
   OneAnswer(const OneAnswer&) = delete;
   OneAnswer& operator=(const OneAnswer&) = delete;
   ~OneAnswer() {
@@ -43,8 +48,12 @@ class OneAnswer {
   void begin() { begun_ = true; }
   /// Again: nothing.
   void give(Result<T> result) {
+    if (!done_) return;
+    // No answer overtakes a callback or a log line that has been deferred.
+    if (net::AsioLoop::has_deferred() ||
+        (embedder_ != nullptr && !only_wakes_ && net::AsioLoop::in_borrowed_turn()))
+      return defer(std::move(result));
     auto done = std::exchange(done_, nullptr);
-    if (!done) return;
     if (embedder_ == nullptr) {
       done(std::move(result));
     } else {
@@ -56,9 +65,19 @@ class OneAnswer {
   }
 
  private:
+  /// The callback moves last, so that it is still here if memory runs out.
+  void defer(Result<T>&& result) {
+    const auto later = std::make_shared<OneAnswer>(nullptr, dropped_, embedder_);
+    net::AsioLoop::defer([later, kept = std::make_shared<Result<T>>(std::move(result))] {
+      later->give(std::move(*kept));
+    });
+    later->done_.swap(done_);
+  }
+
   Callback<T> done_;
   Host* const embedder_;
   Committed dropped_;
+  const bool only_wakes_;
   bool begun_ = false;
 };
 
@@ -77,7 +96,7 @@ class Latch {
   }
   /// Is for an answer that usually takes less time than falling asleep and being woken.
   [[nodiscard]] T spin_and_wait() {
-    spin_briefly_until(is_set_);
+    if (!is_set_.load(std::memory_order_relaxed)) spin_briefly_until(is_set_);
     return wait();
   }
 

@@ -68,7 +68,7 @@ std::uint64_t date_ms_of(const Store& store) {
 
 void catch_up(const Store& store, Revision written, Timeout timeout, std::function<void()> done) {
   if (!loop_runs(store)) return done();
-  StoreAccess::host(store).node().catch_up(written, timeout, std::move(done));
+  StoreAccess::host(store).node().catch_up(written, timeout, deferred_if_borrowed(std::move(done)));
 }
 
 Store on_terms(const Store& store, CallTerms terms) {

@@ -17,16 +17,25 @@ namespace cairn::kv::calls {
 
 using Micros = std::chrono::microseconds;
 
+/// The callback of a plain call. It has a name so that a driver can tell it from a program's.
+template <class T>
+struct PlainCallback {
+  // It is shared because the simulator gives up on a call that is never answered.
+  std::shared_ptr<std::optional<Result<T>>> answer;
+  Driver::Wake wake;
+
+  void operator()(Result<T> result) const {
+    answer->emplace(std::move(result));
+    wake();
+  }
+};
+
 /// Makes a plain call of an asynchronous one. `begin` is given the callback to answer by.
 template <class T, class Begin>
 [[nodiscard]] Result<T> wait_for(Driver& driver, Begin&& begin) {
-  // It is shared because the simulator gives up on a call that is never answered.
   const auto answer = std::make_shared<std::optional<Result<T>>>();
   const Result<void> waited = driver.wait([&](Driver::Wake wake) {
-    begin(Callback<T>([answer, wake = std::move(wake)](Result<T> result) {
-      answer->emplace(std::move(result));
-      wake();
-    }));
+    begin(Callback<T>(PlainCallback<T>{answer, std::move(wake)}));
   });
   if (!waited) return waited.error();
   return std::move(**answer);

@@ -2,11 +2,13 @@
 
 #include <algorithm>
 #include <string>
+#include <type_traits>
 #include <utility>
 #include <variant>
 #include <vector>
 
 #include "kv/host/store_impl.h"
+#include "kv/key_value/waiting.h"
 #include "kv/replica/errors.h"
 #include "kv/requests/traits.h"
 
@@ -170,6 +172,26 @@ std::size_t waiting_bytes(const auto& /*options*/) {
   return 0;
 }
 
+struct WakeLatch {
+  Latch<bool>* latch;
+  void operator()() const { latch->set(true); }
+};
+
+/// Says whether `done` only wakes a plain call. A driver of the program may have wrapped either.
+template <class T>
+bool only_wakes(const Callback<T>& done) {
+  const auto* const plain = done.template target<calls::PlainCallback<T>>();
+  return plain != nullptr && plain->wake.template target<WakeLatch>() != nullptr;
+}
+
+/// These are the calls that take little time and stack, so that their callers may run them.
+template <class T, class First, class... Others>
+bool is_brief_write(const First& first, const Others&... /*others*/) {
+  if constexpr (std::is_same_v<First, Request>) return std::holds_alternative<Txn>(first);
+  return std::is_same_v<T, PutResult> || std::is_same_v<T, RemoveResult> ||
+         std::is_same_v<T, BatchResult>;
+}
+
 /// Has the loop call `(node.*Method)(arguments..., done, who)`. A plain call is never refused here,
 /// since its thread waits, nor is one without a payload, such as the renewal of a lock.
 template <auto Method, class T, class... Arguments>
@@ -183,12 +205,15 @@ void call_node(const Store::Impl& store, Committed if_dropped, Callback<T>& done
       answer(overloaded("too many calls wait for the store: wait for answers before making more"));
     });
   }
-  store.async<T>(if_dropped, std::move(done),
-                 [&waiting, bytes, who = store.who, ... kept = std::move(arguments)](
-                     Node& node, Callback<T> answer) mutable {
-                   if (bytes != 0) waiting.leave(bytes);
-                   (node.*Method)(std::move(kept)..., std::move(answer), std::move(who));
-                 });
+  const bool is_plain_write = is_plain && is_brief_write<T>(arguments...) && only_wakes(done);
+  auto begin = [&waiting, bytes, who = store.who, ... kept = std::move(arguments)](
+                   Node& node, Callback<T> answer) mutable {
+    if (bytes != 0) waiting.leave(bytes);
+    (node.*Method)(std::move(kept)..., std::move(answer), std::move(who));
+  };
+  if (!is_plain_write) return store.async<T>(if_dropped, std::move(done), std::move(begin));
+  auto answer = std::make_shared<OneAnswer<T>>(std::move(done), if_dropped, store.host.get(), true);
+  store.host->run_plain_write(store.task_of(std::move(answer), std::move(begin)));
 }
 
 }  // namespace
@@ -234,7 +259,9 @@ void Store::Impl::request(Request&& request, Callback<Reply>&& done) {
   if (const auto* lease = std::get_if<LeaseRequest>(&request); lease && is_plain_keep_alive(*lease))
     return keep_alive(lease->id, std::move(done));
   if (auto* events = std::get_if<EventsRequest>(&request); events && events->take) {
-    events->take = [h = host.get(), take = std::move(events->take)](const EventBatch& batch) {
+    // The node needs the verdict at once, so it cannot be deferred to the loop's thread.
+    events->take = [h = host.get(), no_borrowing = host->loop().forbid_borrowing(),
+                    take = std::move(events->take)](const EventBatch& batch) {
       bool taken = false;
       h->call_out([&] { taken = take(batch); });
       return taken;
@@ -256,7 +283,7 @@ Result<void> Store::Impl::wait(const std::function<void(Wake)>& begin) {
   Latch<bool> latch;
   {
     const PlainCallScope plain;
-    begin([&latch] { latch.set(true); });
+    begin(WakeLatch{&latch});
   }
   (void)wait_at(latch);
   return {};

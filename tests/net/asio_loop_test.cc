@@ -124,6 +124,99 @@ TEST_F(Loop, Stop_OnItsOwnThread_IsABrokenInvariant) {
   ASSERT_TRUE(told.wait("broken: a loop can't join itself"));
 }
 
+class IdleLoop : public Loop {
+ protected:
+  IdleLoop() {
+    loop.start();
+    await_idle();
+  }
+  void await_idle() {
+    while (loop.is_busy()) std::this_thread::yield();
+  }
+  /// Returns a task that tells its name, and whether it has run in a borrowed turn.
+  wal::Task telling(const std::string& name) {
+    return [this, name] {
+      EXPECT_TRUE(loop.on_loop_thread());
+      told.add(name + (AsioLoop::in_borrowed_turn() ? " borrowed" : " own"));
+    };
+  }
+  using Lines = std::vector<std::string>;
+};
+
+TEST_F(IdleLoop, Dispatch_RunsTheTaskAndWhatItPosts_InsideTheCall) {
+  loop.dispatch([&] {
+    loop.post(telling("second"));
+    telling("first")();
+  });
+  EXPECT_EQ(told.lines(), (Lines{"first borrowed", "second borrowed"}));
+  EXPECT_FALSE(loop.on_loop_thread());
+}
+
+TEST_F(IdleLoop, Dispatch_WhileTheLoopWorks_LeavesTheTaskToIt) {
+  loop.post([&] {
+    told.add("begun");
+    EXPECT_TRUE(told.wait("dispatched"));
+  });
+  ASSERT_TRUE(told.wait("begun"));
+  loop.dispatch(telling("task"));
+  told.add("dispatched");
+  EXPECT_TRUE(told.wait("task own"));
+}
+
+TEST_F(IdleLoop, BorrowedTurn_AnotherThreadPosts_EndsAndKeepsTheOrder) {
+  loop.dispatch([&] {
+    std::thread([&] { loop.post(telling("posted")); }).join();
+    loop.post(telling("later"));
+    AsioLoop::defer(telling("deferred"));
+  });
+  ASSERT_TRUE(told.wait_for_lines(3));
+  EXPECT_EQ(told.lines(), (Lines{"deferred own", "posted own", "later own"}));
+}
+
+TEST_F(IdleLoop, BorrowedTurn_TasksPostOnAndOn_IsBounded) {
+  wal::Task again = [&] { AsioLoop::in_borrowed_turn() ? loop.post(again) : told.add("own"); };
+  loop.dispatch(again);
+  EXPECT_TRUE(told.wait("own"));
+  loop.stop();
+}
+
+TEST_F(IdleLoop, BorrowedTurn_TimersAndExceptions_AreTheLoops) {
+  loop.dispatch([&] {
+    loop.call_after(milliseconds(0), telling("timer"));
+    throw std::logic_error("task");
+  });
+  EXPECT_TRUE(told.wait("timer own"));
+  EXPECT_EQ(told.count("broken: task"), 1u);
+}
+
+TEST_F(IdleLoop, Stop_DuringABorrowedTurn_WaitsForItAndRunsWhatItDefers) {
+  std::thread stopper;
+  loop.dispatch([&] {
+    stopper = std::thread([&] {
+      loop.stop();
+      told.add("stopped");
+    });
+    AsioLoop::defer(telling("deferred"));
+  });
+  stopper.join();
+  EXPECT_EQ(told.lines(), (Lines{"deferred own", "stopped"}));
+}
+
+TEST_F(IdleLoop, Borrowing_EndsWhileForbidden_AndOnceTheContextIsHandedOut) {
+  std::shared_ptr<void> forbidden = loop.forbid_borrowing();
+  loop.dispatch(telling("forbidden"));
+  ASSERT_TRUE(told.wait("forbidden own"));
+  forbidden.reset();
+  await_idle();
+  loop.dispatch(telling("allowed"));
+  EXPECT_EQ(told.count("allowed borrowed"), 1u);
+  boost::asio::post(loop.context(), telling("handler"));
+  ASSERT_TRUE(told.wait("handler own"));
+  await_idle();
+  loop.dispatch(telling("after"));
+  EXPECT_TRUE(told.wait("after own"));
+}
+
 TEST_F(Loop, Clock_ShowsTheTimeOfDay) {
   EXPECT_GT(loop.wall_ms(), 1'700'000'000'000u);
   const auto before = loop.monotonic();

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <atomic>
+#include <cerrno>
 #include <memory>
 #include <string>
 #include <utility>
@@ -17,12 +18,15 @@ class HangingDisk final : public wal::FileSystem {
     hangs_ = hangs;
     hangs_.notify_all();
   }
+  void fail_writes() { fails_writes_ = true; }
+  /// Counts what the calling thread has written to any such disk.
+  static inline thread_local int writes_of_this_thread = 0;
 
   wal::Result<std::unique_ptr<wal::File>> open(const std::string& path,
                                                wal::OpenMode mode) noexcept override {
     auto file = disk_.open(path, mode);
     if (!file) return file;
-    return std::unique_ptr<wal::File>(std::make_unique<HangingFile>(std::move(*file), hangs_));
+    return std::unique_ptr<wal::File>(std::make_unique<HangingFile>(std::move(*file), *this));
   }
   wal::Result<void> sync_directory(const std::string& path) noexcept override {
     hangs_.wait(true);
@@ -52,11 +56,11 @@ class HangingDisk final : public wal::FileSystem {
  private:
   class HangingFile final : public wal::File {
    public:
-    HangingFile(std::unique_ptr<wal::File> file, const std::atomic<bool>& hangs)
-        : file_(std::move(file)), hangs_(hangs) {}
+    HangingFile(std::unique_ptr<wal::File> file, const HangingDisk& owner)
+        : file_(std::move(file)), owner_(owner) {}
 
     wal::Result<void> sync() noexcept override {
-      hangs_.wait(true);
+      owner_.hangs_.wait(true);
       return file_->sync();
     }
     wal::Result<std::size_t> read_at(std::uint64_t offset,
@@ -65,6 +69,8 @@ class HangingDisk final : public wal::FileSystem {
     }
     wal::Result<void> write_at(std::uint64_t offset,
                                std::span<const char> bytes) noexcept override {
+      ++writes_of_this_thread;
+      if (owner_.fails_writes_) return wal::system_error(EIO);
       return file_->write_at(offset, bytes);
     }
     wal::Result<std::uint64_t> size() const noexcept override { return file_->size(); }
@@ -74,11 +80,11 @@ class HangingDisk final : public wal::FileSystem {
 
    private:
     std::unique_ptr<wal::File> file_;
-    const std::atomic<bool>& hangs_;
+    const HangingDisk& owner_;
   };
 
   wal::MemoryFileSystem disk_;
-  std::atomic<bool> hangs_ = false;
+  std::atomic<bool> hangs_ = false, fails_writes_ = false;
 };
 
 }  // namespace cairn::kv

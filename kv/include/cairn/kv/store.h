@@ -13,7 +13,7 @@
 // that is made there, or after stop()): it must not block, and a plain call made there fails with
 // kBadRequest. With Options::callback_executor they run there instead, and may do both.
 // <cairn/kv/async.h> has them with Asio completion tokens. A plain read that needs no peer runs on
-// the caller's thread.
+// the caller's thread, and so may a plain write to a store without peers. 64 KiB of stack suffice.
 //
 // Signals: the store's threads block them, so they reach the program's own threads, by handler,
 // sigwait() or signalfd().
