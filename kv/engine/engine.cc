@@ -25,6 +25,7 @@
 #include "kv/engine/usage/usage_view.h"
 #include "kv/engine/view.h"
 #include "kv/storage/database.h"
+#include "wal/deferred_syncs.h"
 
 namespace cairn::kv {
 namespace {
@@ -127,7 +128,18 @@ class EngineImpl final : public Engine {
     }
   }
 
+  bool applies_from_memory(raft::GroupId group, const Command& command) override {
+    return !applier_broken_ && applier_.applies_from_memory(group, command);
+  }
+
   void report_changes(bool on) override { applier_.report_changes(on); }
+
+  bool takes_plain_batches(raft::GroupId group) const override {
+    const Group* const known = groups_.find(group);
+    // Reads wait for such batches, so apply must not be about to wait for a flush.
+    return known != nullptr && known->published.takes_plain_batches &&
+           buffered_bytes() < 2 * options_.write_buffer_bytes;
+  }
 
   FeatureLevel level(raft::GroupId group) const override {
     const Group* const known = groups_.find(group);
@@ -163,7 +175,7 @@ class EngineImpl final : public Engine {
   }
 
   std::unique_ptr<EngineView> view(EngineView::Life life) const override {
-    return std::make_unique<SnapshotView>(*database_, gaps_, life);
+    return std::make_unique<SnapshotView>(*database_, gaps_, heads_, life);
   }
 
   LeaseReader leases() const override { return {*database_, groups_}; }
@@ -340,8 +352,7 @@ class EngineImpl final : public Engine {
     if (!add_records(items, known->current_prefix, batch)) return EngineError::kBadChunk;
     for (const ItemRecord& item : items)
       table_.forget(table_.name_of(group, known->record.generation, item.key));
-    known->greatest_key.reset();
-    known->began_empty = false;
+    known->forget_which_keys_exist();
     priors_.interrupt();
     return database_->write(batch, {});
   }
@@ -384,6 +395,7 @@ class EngineImpl final : public Engine {
     out.disk_full = database_->starved();
     return out;
   }
+  std::uint64_t buffered_bytes() const override { return database_->flusher().buffered_bytes(); }
 
  private:
   void drop_priors() {
@@ -437,6 +449,7 @@ class EngineImpl final : public Engine {
   const UndecidedTxns none_undecided_{};
   PriorLog priors_;
   LocalGaps gaps_;
+  mutable SnapshotView::NewestHeads heads_;
   ApplyCounters counters_;
   Applier applier_;
   Installs installs_;
@@ -470,9 +483,11 @@ boost::system::result<std::unique_ptr<Engine>> open_engine(
   EngineIdentity identity;
   identity.cluster = cluster_id;
   identity.node = node_id;
+  // With deferred syncs each block of notes would first wait for a sync of the log.
+  const bool notes_priors = dynamic_cast<wal::DeferredSyncs*>(&files) == nullptr;
   auto engine = std::make_unique<EngineImpl>(
       std::move(*database), options, secret, identity,
-      PriorLog(files, directory, cluster_id, options.write_buffer_bytes),
+      PriorLog(files, directory, cluster_id, notes_priors ? options.write_buffer_bytes : 0),
       schema != nullptr ? *schema : Schema::standard());
   if (sink != nullptr) engine->set_sink(std::move(sink));
   if (auto done = engine->load(detail); !done) {

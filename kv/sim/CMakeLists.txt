@@ -42,6 +42,7 @@ cairn_library(sim
   oracles/value_files_check.cc
   report/text_trace.cc
   workloads/access.cc
+  workloads/bulk.cc
   workloads/clients.cc
   workloads/clocks.cc
   workloads/cluster_model.cc

@@ -102,6 +102,8 @@ class Cursor {
   bool pick_nearest(Way way);
   void pass_deleted(Way way);
   void read_placed_value();
+  /// Takes the tables' key if that comes before `buffered_`, which spares the merge.
+  bool goes_on_in_tables();
 
   const Database& database_;
   const std::string prefix_;
@@ -117,6 +119,9 @@ class Cursor {
   bool loads_values_ = true;
   std::string loaded_;
   leveldb::Status load_failure_;
+  /// It is set while a walk upwards is at a key of the tables alone: the write buffer's next key,
+  /// or empty if that has none.
+  std::optional<std::string_view> buffered_;
 };
 
 class Database {

@@ -138,6 +138,7 @@ std::uint64_t Database::stored_bytes() const {
 /// Value files go first, because their collection leaves old places in the tables.
 EngineResult<CompactionStep> Database::compact(const std::string& from, std::uint64_t bytes) {
   if (failed() || !env_->has_executor()) return EngineError::kFailed;
+  lasting_.drop_parked();
   CompactionStep step;
   step.bytes_before = stored_bytes();
   const std::string below_all_keys(1, '\0');

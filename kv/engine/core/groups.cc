@@ -40,8 +40,7 @@ EngineResult<void> Group::adopt(const GroupRecord& head, const StateHash& state,
   marks.reset();
   noted_upto = head.last_revision;
   current_prefix = prefix(Space::kCurrent);
-  greatest_key.reset();
-  began_empty = false;
+  forget_which_keys_exist();
   observers.clear();
   needs_replaced = false;
   history_window_ms = 0;
@@ -55,6 +54,12 @@ EngineResult<void> Group::adopt(const GroupRecord& head, const StateHash& state,
   undecided.reached(record.last_revision);
   publish();
   return {};
+}
+
+void Group::forget_which_keys_exist() {
+  greatest_key.reset();
+  began_empty = false;
+  fill = {};
 }
 
 void Group::find_greatest_key(const Database& database) {
@@ -132,6 +137,10 @@ void Group::publish() {
   // Whoever sees the revision at which keys came must read the generation that has them.
   published.generation.store(record.generation, std::memory_order_release);
   late_in_batch.clear();
+  // Below that level a command is refused for the epoch of its map.
+  published.takes_plain_batches.store(record.level >= kReshardingLevel && quota_check == nullptr &&
+                                          !ownership && undecided.prepared().empty(),
+                                      std::memory_order_release);
   published.last_change.store(record.change_bound(), std::memory_order_release);
   published.last_removal.store(removal_bound(), std::memory_order_release);
   published.revision.store(record.last_revision, std::memory_order_release);
