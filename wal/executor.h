@@ -2,6 +2,7 @@
 // simulator it is an event at a later virtual time.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 
 namespace cairn::wal {
@@ -13,11 +14,19 @@ using Task = std::function<void()>;
 /// reported to the node's owner as a broken invariant.
 class Executor {
  public:
+  struct Activity {
+    bool has_work = false;    // A task runs or waits.
+    std::uint64_t steps = 0;  // It rises with each task that ends, and with each call of rest().
+    friend bool operator==(const Activity&, const Activity&) = default;
+  };
+
   virtual ~Executor() = default;
   virtual void post(Task task) = 0;
   /// For a task that works for long: the executor does nothing for about `share` times as long as
   /// the task has worked since it last asked. Virtual time needs no rests.
   virtual void rest(double share) { (void)share; }
+  /// Tells an executor that hangs from one that is busy. Any thread may ask.
+  [[nodiscard]] virtual Activity activity() const { return {}; }
 };
 
 }  // namespace cairn::wal

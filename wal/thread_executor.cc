@@ -34,6 +34,7 @@ struct ThreadExecutor::State {
   std::mutex mutex;  // guards the fields up to `former_cpu`
   std::condition_variable wake;
   std::deque<Task> queue;
+  std::uint64_t posted = 0;
   bool stopping = false;
   bool dropping = false;
   bool running = false;  // The thread or the standby will look at the queue again.
@@ -43,6 +44,7 @@ struct ThreadExecutor::State {
 
   std::atomic<std::thread::id> id{};
   std::atomic<std::int64_t> busy{0};  // nanoseconds
+  std::atomic<std::uint64_t> ended{0}, rests{0};
   // Used in tasks only: the processor time at the last rest, and how long they have rested.
   std::chrono::nanoseconds rested_at{0}, rested{0};
 };
@@ -85,10 +87,17 @@ ThreadExecutor::Usage ThreadExecutor::usage() const noexcept {
   return usage;
 }
 
+Executor::Activity ThreadExecutor::activity() const {
+  const std::lock_guard lock(state_->mutex);
+  const std::uint64_t ended = state_->ended;
+  return {state_->posted != ended, ended + state_->rests};
+}
+
 void ThreadExecutor::rest(double share) {
   constexpr std::chrono::nanoseconds kWorkMax = std::chrono::milliseconds{50};
   State& state = *state_;
   if (!on_this_thread()) return;  // A standby has work of its own.
+  ++state.rests;
   const std::chrono::nanoseconds cpu = usage().cpu;
   const auto worked = std::min(cpu - std::exchange(state.rested_at, cpu), kWorkMax);
   if (share <= 0 || worked.count() <= 0) return;
@@ -110,6 +119,7 @@ void ThreadExecutor::post(Task task) {
     const std::lock_guard lock(state->mutex);
     if (state->stopping) return;
     state->queue.push_back(std::move(task));
+    ++state->posted;
     if (!state->running) {
       try {
         start(state);
@@ -167,6 +177,7 @@ void ThreadExecutor::run(State& state, bool on_own_thread) {
       } catch (...) {
         if (state.on_broken) state.on_broken(std::current_exception());
       }
+      ++state.ended;
     }
     const std::chrono::nanoseconds all = std::chrono::steady_clock::now() - begin;
     state.busy += (all - std::exchange(state.rested, {})).count();

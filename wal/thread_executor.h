@@ -42,6 +42,7 @@ class ThreadExecutor final : public Executor {
   /// On this thread. Of its processor time since the last call no more than 50 ms count; stop()
   /// ends the rest.
   void rest(double share) override;
+  [[nodiscard]] Activity activity() const override;
 
   /// Ends the thread and waits for it; the task that runs is always finished. kFinish runs first
   /// what was queued before this call, kDrop destroys it on the executor's thread. Again: no

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "kv/storage/manifest.h"
+#include "kv/storage/resting_table.h"
 #include "wal/shortage.h"
 
 namespace cairn::kv {
@@ -290,7 +291,9 @@ leveldb::Status LevelDbEnv::NewRandomAccessFile(const std::string& path,
       const leveldb::Status status = not_opened(path, opened.error());
       return status.IsNotFound() ? leveldb::Status::Corruption(path, "missing table") : status;
     }
-    *result = make_random_access_file(path, std::move(*opened), health_);
+    std::unique_ptr<leveldb::RandomAccessFile> table(
+        make_random_access_file(path, std::move(*opened), health_));
+    *result = new RestingTable(std::move(table), *this);
     return leveldb::Status::OK();
   });
 }

@@ -30,6 +30,26 @@ TEST(ManualExecutor, Tasks_RunInOrder_NeverInsidePost) {
   EXPECT_FALSE(executor.run_one());
 }
 
+TEST(ThreadExecutor, Activity_StandsStillInATaskThatHangs_AndMovesWithEachRest) {
+  ThreadExecutor executor("cairn-test");
+  EXPECT_EQ(executor.activity(), (Executor::Activity{false, 0}));
+  std::promise<void> answered, rested, finished;
+  const std::future<void> has_rested = rested.get_future();
+  executor.post([&, answer = answered.get_future().share(), end = finished.get_future().share()] {
+    answer.wait();
+    executor.rest(0);
+    rested.set_value();
+    end.wait();
+  });
+  EXPECT_EQ(executor.activity(), (Executor::Activity{true, 0}));
+  answered.set_value();
+  has_rested.wait();
+  EXPECT_EQ(executor.activity(), (Executor::Activity{true, 1}));
+  finished.set_value();
+  executor.stop();
+  EXPECT_EQ(executor.activity(), (Executor::Activity{false, 2}));
+}
+
 TEST(ThreadExecutor, Tasks_RunInOrder_OnItsThread) {
   std::vector<int> order;
   bool on_thread = true;
