@@ -44,7 +44,8 @@ cairn_library(kv_command
   ../requests/range_requests.cc
   ../requests/requests.cc
   ../requests/codec.cc
-  ../requests/health.cc)
+  ../requests/health.cc
+  ../requests/health_text.cc)
 set_source_files_properties(${command_schema_sources} PROPERTIES COMPILE_OPTIONS -w)
 target_include_directories(cairn_kv_command PUBLIC
   $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/kv/include>)

@@ -84,6 +84,7 @@ cairn_library(kv_node
   disk/merge_pace.cc
   disk/node_directory.cc
   disk/recovery.cc
+  disk/stall_monitor.cc
   members/admin_calls.cc
   members/admin_service.cc
   members/healer.cc
@@ -96,6 +97,8 @@ cairn_library(kv_node
   members/replica_manager.cc
   members/suspension.cc
   peers/leader_gossip.cc
+  peers/link_graph.cc
+  peers/link_monitor.cc
   peers/refusals.cc
   peers/round_trips.cc
   replication/backup_cuts.cc

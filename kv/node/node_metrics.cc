@@ -163,6 +163,9 @@ void add_peer_metrics(const NodeParts& parts, Samples& out) {
     if (peer.round_trip.count() != 0)
       out.gauge("cairn_peer_round_trip_seconds", "the shortest round trip of the last half minute",
                 std::chrono::duration<double>(peer.round_trip).count(), label("peer", peer.node));
+  out.gauge("cairn_broken_links",
+            "running peers whose link with this node is silent, thin or loses large packets",
+            static_cast<double>(parts.link_monitor.graph().broken_links(parts.runtime.self())));
   const net::PeerMetrics peers = parts.links.metrics();
   out.counter("cairn_peer_frames_sent_total", "frames sent to peers", peers.frames_sent);
   out.counter("cairn_peer_frames_received_total", "frames received from peers",
@@ -211,6 +214,7 @@ void add_replication_metrics(const NodeParts& parts, Samples& out) {
 void add_node_metrics(const NodeParts& parts, Samples& out) {
   add_runtime_metrics(parts, out);
   add_disk_metrics(parts, out);
+  parts.stalls.add_metrics(out);
   add_replica_metrics(parts, out);
   add_read_budget_metrics(parts, out);
   add_peer_metrics(parts, out);

@@ -12,9 +12,11 @@ NodeParts::NodeParts(const NodeSeams& seams, Options options)
     : runtime(seams, std::move(options), life) {}
 
 void NodeParts::adjust_date() {
-  const auto has_joined = [](const ClusterNode& node) { return node.incarnation != 0; };
+  const auto has_clock = [this](const ClusterNode& node) {
+    return node.incarnation != 0 && (!node.vacated || links.answers(node.id));
+  };
   runtime.cluster_clock().adjust(
-      static_cast<std::size_t>(std::ranges::count_if(membership.record().nodes, has_joined)));
+      static_cast<std::size_t>(std::ranges::count_if(membership.record().nodes, has_clock)));
 }
 
 DiskLoad NodeParts::disk_load(NodeNumber node) const {

@@ -10,6 +10,7 @@
 #include "kv/node/disk/disk_monitor.h"
 #include "kv/node/disk/node_directory.h"
 #include "kv/node/disk/node_storage.h"
+#include "kv/node/disk/stall_monitor.h"
 #include "kv/node/members/admin_calls.h"
 #include "kv/node/members/admin_service.h"
 #include "kv/node/members/healer.h"
@@ -24,6 +25,7 @@
 #include "kv/node/peers/beats.h"
 #include "kv/node/peers/feature_levels.h"
 #include "kv/node/peers/leader_gossip.h"
+#include "kv/node/peers/link_monitor.h"
 #include "kv/node/peers/peer_links.h"
 #include "kv/node/peers/peer_requests.h"
 #include "kv/node/peers/refusals.h"
@@ -56,7 +58,8 @@ namespace cairn::kv {
 struct NodeParts {
   NodeParts(const NodeSeams& seams, Options options);
 
-  /// Sets the date by the clocks of the members. One that has not joined yet has no clock.
+  /// Sets the date by the clocks of the members. One that has not joined yet has no clock, and
+  /// neither has one that was vacated and is still down.
   void adjust_date();
   /// Returns how much more a node's disk can take. Of this node it is measured now.
   [[nodiscard]] DiskLoad disk_load(NodeNumber node) const;
@@ -75,6 +78,7 @@ struct NodeParts {
   NodeDirectory directory{life, runtime};
   NodeStorage storage{life, runtime, routes.map(), disk};
   DiskMonitor disk_monitor{life, runtime, disk, storage};
+  StallMonitor stalls{runtime, storage};
 
   // The ways to a replica, on this node or on a peer.
   ReplicaSet replicas;
@@ -83,6 +87,7 @@ struct NodeParts {
   PeerLinks links{runtime, membership};
   PeerRequests requests{runtime, ticker, links, beats};
   RoundTrips round_trips{runtime, membership, links, requests};
+  LinkMonitor link_monitor{runtime, membership, links, requests};
   FeatureLevels levels = FeatureLevels(
       runtime.self(), runtime.options().feature_level, membership.record(),
       std::bind_front(&PeerLinks::is_connected, &links), *runtime.seams().clock, runtime.lines());
@@ -119,10 +124,10 @@ struct NodeParts {
                              gossip, replica_manager, records, transfers};
   AdminCalls admin{runtime,  life,   membership, routes.map(), replicas,
                    requests, router, levels,     admin_service};
-  LeaderBalance balance{runtime, ticker,   membership, routes.map(), replicas,
-                        links,   requests, gossip,     driver,       admin};
-  Reconciler reconciler{membership, gossip, replica_manager, records, balance};
-  Healer healer{runtime, membership, links, gossip, levels, records, balance};
+  LeaderBalance balance{runtime,      ticker,   membership, routes.map(), replicas, links,
+                        link_monitor, requests, gossip,     driver,       admin};
+  Reconciler reconciler{runtime, membership, gossip, outbox, replica_manager, records, balance};
+  Healer healer{runtime, membership, stalls, links, gossip, levels, records, balance};
   Joining joining{life, runtime, membership, refusals, directory, links};
   Suspension suspension{life, runtime, refusals, directory, links};
   PeerAdmission admission{life,    runtime,  membership, refusals, directory,

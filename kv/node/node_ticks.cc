@@ -46,9 +46,19 @@ void redirect_reads_left_behind(const NodeParts& parts) {
 
 Fitness::Handicap handicap_of(const NodeParts& parts) {
   using enum Fitness::Handicap;
+  if (parts.stalls.stalled()) return kStalled;
   if (parts.life.withdrawn() || parts.life.lacks_room()) return kCannotWrite;
   if (parts.balance.draining()) return kDraining;
   return parts.disk.low() ? kDiskNearlyFull : kNone;
+}
+
+/// After a stall the node is ready again only once it has worked its backlog off.
+void watch_for_stalls(NodeParts& parts) {
+  const bool was_stalled = parts.stalls.stalled();
+  parts.stalls.look();
+  parts.router.set_stalled(parts.stalls.stalled());
+  if (was_stalled && !parts.stalls.stalled())
+    for (const auto& [group, replica] : parts.replicas) replica->catch_up_again();
 }
 
 /// A leader without room refuses writes, so none would stall and make it step down.
@@ -146,7 +156,11 @@ void maintain_replicas(NodeParts& parts) {
 }
 
 void maintain_placement(NodeParts& parts) {
+  watch_for_stalls(parts);
+  parts.link_monitor.tick();
+  parts.gossip.announce(parts.link_monitor.report());
   compare_fitness(parts);
+  parts.balance.abandon_cut_off_leaders();
   announce_sizes(parts);
   parts.healer.watch();
 }

@@ -303,6 +303,7 @@ struct FieldList<NodeView> : FieldListOf<NodeView> {
     f(8, "etcd", x.etcd, style::kIfSet);
     f(9, "zone", x.zone, style::kIfSet);
     f(10, "vacated", x.vacated, style::kIfSet);
+    f(11, "stalled", x.stalled, style::kIfSet);
   }
 };
 

@@ -1,13 +1,10 @@
 #include "kv/requests/health.h"
 
 #include <algorithm>
-#include <cctype>
 #include <chrono>
-#include <cstdlib>
 #include <set>
+#include <tuple>
 #include <utility>
-
-#include "kv/command/plain_text.h"
 
 namespace cairn::kv::health {
 namespace {
@@ -22,8 +19,6 @@ constexpr std::chrono::seconds kClockOffsetMax{1};
 constexpr double kDiskShareMin = 0.1;
 constexpr std::uint64_t kDiskRoomMin = 4ull << 30;
 constexpr std::size_t kPartitionsNamed = 8;
-/// Beyond this, the groups' own upkeep and their small batches cost a node more than its requests.
-constexpr std::size_t kReplicasPerNodeMax = 256;
 
 std::string node_name(std::uint64_t id) {
   return "node " + std::to_string(id);
@@ -52,13 +47,38 @@ Ids voters_of(const PartitionView& partition) {
   return voters;
 }
 
+/// Reasons about a group begin with its name. Those that differ only in the name become one.
+std::vector<std::string> folded_reasons(const std::vector<std::string>& reasons) {
+  std::vector<std::string> lines;
+  std::map<std::string, std::pair<std::size_t, std::size_t>> alike;  // its line, and how many
+  for (const std::string& reason : reasons) {
+    const std::size_t at = reason.find(" has ");
+    const bool of_group = at != std::string::npos && (reason.starts_with("partition ") ||
+                                                      reason.starts_with("the metadata group"));
+    const std::string rest = of_group ? reason.substr(at + 4) : reason;
+    auto& [line, count] = alike.try_emplace(rest, lines.size(), 0).first->second;
+    if (++count == 1)
+      lines.push_back(reason);
+    else if (of_group)
+      lines[line] = std::to_string(count) + " of its groups have" + rest;
+  }
+  return lines;
+}
+
+/// What is wrong with a node explains most other findings, and so do disks and the warnings.
+std::tuple<bool, bool, bool, int> place_of_finding(const Finding& finding) {
+  const bool is_cause = finding.topic == Topic::kDisk || finding.topic == Topic::kWarning;
+  return {finding.severity == Severity::kNotice, finding.topic != Topic::kNode, !is_cause,
+          -static_cast<int>(finding.severity)};
+}
+
 class Assessment {
  public:
   Assessment(const ClusterView& cluster, std::span<const NodeStatus> statuses,
              const std::map<std::uint64_t, std::string>& errors)
       : cluster_(cluster), statuses_(statuses), errors_(errors) {
     for (const NodeView& node : cluster.nodes)
-      if (node.state == "up" || node.state == "self")
+      if ((node.state == "up" || node.state == "self") && !node.stalled)
         up_[node.id] = node.zone.empty() ? node_name(node.id) : node.zone;
     for (const auto* list : {&cluster.partitions, &cluster.emptied})
       for (const PartitionView& partition : *list) partitions_.push_back(&partition);
@@ -66,7 +86,7 @@ class Assessment {
 
   Report all() && {
     for (const NodeView& node : cluster_.nodes)
-      if (node.membership != "removed" && !has_answered(node.id)) judge_absent(node);
+      if (node.membership != "removed") judge_member(node);
     for (const NodeStatus& status : statuses_) judge_node(status);
     judge_partitions();
     name_troubled_partitions();
@@ -81,7 +101,7 @@ class Assessment {
     compare_feature_levels();
     if (std::ranges::any_of(statuses_, &NodeStatus::serves_etcd))
       note("the cluster serves etcd clients, so history stays on: kvctl etcd");
-    std::ranges::stable_sort(report_.findings, std::greater(), &Finding::severity);
+    std::ranges::stable_sort(report_.findings, {}, place_of_finding);
     return std::move(report_);
   }
 
@@ -95,6 +115,30 @@ class Assessment {
   }
 
   // --- nodes
+
+  /// Says whether other members have taken all its replicas, so that nothing depends on it.
+  [[nodiscard]] bool is_replaced(std::uint64_t id) const {
+    const auto node = std::ranges::find(cluster_.nodes, id, &NodeView::id);
+    const auto has_it = [id](const PartitionView* partition) {
+      return std::ranges::count(voters_of(*partition), id) != 0;
+    };
+    return node != cluster_.nodes.end() && node->vacated && !up_.contains(id) &&
+           std::ranges::count(cluster_.metadata_nodes, id) == 0 &&
+           std::ranges::none_of(partitions_, has_it);
+  }
+
+  void judge_member(const NodeView& node) {
+    const std::string who = node_name(node.id);
+    if (is_replaced(node.id))
+      add({kNotice, Topic::kNode, who + " is " + (node.stalled ? "stalled" : node.state),
+           "Repair it. If it is lost for good, run",
+           "kvctl member remove " + std::to_string(node.id)});
+    else if (node.stalled)
+      add({kProblem, Topic::kNode, who + " is stalled: it has work and does not advance",
+           "Check its disk. Its log says what hangs."});
+    else if (!has_answered(node.id))
+      judge_absent(node);
+  }
 
   void judge_absent(const NodeView& node) {
     const std::string who = node_name(node.id);
@@ -117,10 +161,11 @@ class Assessment {
   }
 
   void judge_node(const NodeStatus& status) {
+    if (is_replaced(status.node)) return;
     const std::string who = node_name(status.node);
     if (status.draining)
       note(who + " is drained; kvctl drain " + std::to_string(status.node) + " --undo ends that");
-    for (const std::string& reason : status.not_ready)
+    for (const std::string& reason : folded_reasons(status.not_ready))
       if (!status.draining || !reason.starts_with("draining"))
         add({kFailure, Topic::kReadiness, who + " is not ready: " + reason});
     judge_disk(who, status.disk);
@@ -161,7 +206,8 @@ class Assessment {
     std::map<std::pair<bool, std::string>, std::string> nodes;
     for (const NodeStatus& status : statuses_)
       for (const NodeWarning& warning : status.warnings)
-        append_listed(nodes[{warning.urgent, warning.text}], node_name(status.node));
+        append_listed(nodes[{warning.urgent && !is_replaced(status.node), warning.text}],
+                      node_name(status.node));
     for (const auto& [warning, list] : nodes) {
       const auto& [urgent, text] = warning;
       add({urgent ? kFailure : kNotice, Topic::kWarning,
@@ -368,7 +414,13 @@ class Assessment {
       reached = std::max(reached, status.feature_level);
       offered = std::max(offered, status.feature_level_offered);
     }
-    if (reached < offered)
+    // A new cluster begins at the first level, and rises by itself once all members have met.
+    const bool is_new =
+        cluster_.epoch == 0 ||
+        (reached <= 1 &&
+         std::ssize(cluster_.nodes) ==
+             std::ranges::count(statuses_, offered, &NodeStatus::feature_level_offered));
+    if (reached < offered && !is_new)
       note("an upgrade is not finished: the cluster works at feature level " +
            std::to_string(reached));
     for (const NodeStatus& status : statuses_)
@@ -409,67 +461,6 @@ std::uint64_t spare_zones(std::span<const std::uint64_t> voters,
   for (std::size_t left = 0; needed < sizes.size() && 2 * left <= voters.size(); ++needed)
     left += sizes[needed];
   return sizes.size() - needed;
-}
-
-std::optional<std::string> zones_warning(const std::vector<std::string>& zones) {
-  std::map<std::string, const std::string*> by_lower_case;
-  for (const std::string& zone : zones) {
-    std::string lower = zone;
-    for (char& c : lower) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-    const std::string& first = *by_lower_case.emplace(lower, &zone).first->second;
-    if (first != zone)
-      return "the zones " + first + " and " + zone +
-             " differ only in case, and count as two: if they are one, kvctl member zone "
-             "renames them";
-  }
-  return std::nullopt;
-}
-
-std::optional<std::string> partitions_warning(std::size_t partitions, std::size_t replicas,
-                                              std::size_t nodes) {
-  const std::size_t each = nodes == 0 ? 0 : partitions * std::min(replicas, nodes) / nodes;
-  if (each <= kReplicasPerNodeMax) return std::nullopt;
-  return std::to_string(partitions) + " partitions give each node " + std::to_string(each) +
-         " replicas, which costs memory and processor time and gains nothing: " +
-         std::to_string(2 * nodes) + " partitions use all nodes";
-}
-
-std::string room_warning(const DiskPlan& disk) {
-  return node_name(disk.node) + " needs up to " + size_text(disk.needed_bytes) +
-         " of its disk, and can spare " + size_text(disk.room_bytes.value_or(0)) +
-         ": free some space there, or the change may wait for it";
-}
-
-std::string size_text(std::uint64_t bytes) {
-  const char* const units[] = {"B", "KiB", "MiB", "GiB", "TiB"};
-  double size = static_cast<double>(bytes);
-  std::size_t unit = 0;
-  for (; size >= 1024 && unit + 1 < std::size(units); ++unit) size /= 1024;
-  return fixed_text(size, unit == 0 || size >= 100 ? 0 : 1) + " " + units[unit];
-}
-
-std::string age_text(std::int64_t ms) {
-  const std::int64_t seconds = ms / 1000;
-  if (seconds < 120) return std::to_string(seconds) + " s";
-  if (seconds < 7'200) return std::to_string(seconds / 60) + " min";
-  if (seconds < 172'800) return std::to_string(seconds / 3'600) + " h";
-  return std::to_string(seconds / 86'400) + " d";
-}
-
-std::string clock_text(std::int64_t ms) {
-  if (std::abs(ms) < 50) return "0 s";
-  return (ms > 0 ? "+" : "") + fixed_text(static_cast<double>(ms) / 1000, 1) + " s";
-}
-
-std::string resharding_text(const ReshardingView& change) {
-  std::string text = "the number of partitions changes to " + std::to_string(change.to) + ": " +
-                     std::to_string(change.percent) + " % done";
-  if (const std::optional<KeyMove>& move = change.move) {
-    text += "; keys move from partition " + std::to_string(move->from) + " to " +
-            std::to_string(move->to);
-    if (move->bytes != 0) text += ", " + size_text(move->bytes) + " so far";
-  }
-  return change.obstacle.empty() ? text : text + "; it waits: " + change.obstacle;
 }
 
 }  // namespace cairn::kv::health

@@ -62,7 +62,8 @@ struct Partition {
 };
 
 struct Report {
-  std::vector<Finding> findings{};      // the most severe first
+  /// Causes come before their effects, then the most severe first, and the notices last.
+  std::vector<Finding> findings{};
   std::vector<Partition> partitions{};  // also the emptied ones
   std::int64_t failures_tolerated = 0;  // the least of all groups; -1: one takes no writes now
   std::optional<std::uint64_t> zone_failures_tolerated{};  // if there are zones

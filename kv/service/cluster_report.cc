@@ -117,6 +117,7 @@ NodeView node_view(const Services& parts, NodeNumber id) {
     view.etcd = options.etcd;
     view.peer = options.peer;
     view.state = "self";
+    view.stalled = parts.stalls.stalled();
     return view;
   }
   const auto facts = parts.links.all().find(id);
@@ -126,6 +127,7 @@ NodeView node_view(const Services& parts, NodeNumber id) {
     view.etcd = facts->second.etcd;
     view.peer = facts->second.address;
   }
+  view.stalled = parts.links.is_stalled(id);
   const bool up = parts.links.answers(id);
   view.state = facts != parts.links.all().end() && facts->second.refused ? "refused"
                : up                                                      ? "up"

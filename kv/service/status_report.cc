@@ -113,6 +113,34 @@ bool awaits_zones(const Services& parts) {
                            : record.epoch == 2 && record.has_zones() && !record.settled();
 }
 
+/// A node cannot serve a group whose leader it does not reach. Without a replica it may not know
+/// that leader, and then goes by its links to the group's voters.
+void add_unreachable_leaders(const Services& parts, std::vector<std::string>& reasons) {
+  if (!parts.life.works() || !parts.links.networked()) return;
+  const LinkGraph& graph = parts.link_monitor.graph();
+  const auto is_cut_off = [&](NodeNumber node) {
+    return graph.is_broken(parts.runtime.self(), node);
+  };
+  std::vector<raft::NodeId> nodes;
+  for (const ClusterNode& node : parts.membership.record().nodes)
+    if (!node.vacated && node.incarnation != 0) nodes.push_back(node.id);
+  const bool is_in_minority =
+      !graph.reaches_majority(parts.runtime.self(), nodes, LinkGraph::Certainty::kConfirmed);
+  if (!is_in_minority && graph.broken_links(parts.runtime.self()) == 0) return;
+  for (raft::GroupId group = 0; !is_spare(parts, group); ++group) {
+    const Replica* const here = parts.replicas.find(group);
+    const NodeNumber leader =
+        here != nullptr ? known_leader(parts.router, *here) : parts.routes.leader(group);
+    const std::string name = parts.routes.map().group_name(group);
+    if (is_cut_off(leader))
+      reasons.push_back("its link to node " + std::to_string(leader) + ", which leads " + name +
+                        ", is broken");
+    else if (here == nullptr && !parts.gossip.is_led(group) &&
+             (is_in_minority || std::ranges::any_of(parts.routes.members(group), is_cut_off)))
+      reasons.push_back("it hears no leader of " + name);
+  }
+}
+
 std::vector<std::string> work_under_way(const Services& parts) {
   std::vector<std::string> all;
   if (parts.balance.draining()) all.emplace_back("drains");
@@ -134,6 +162,7 @@ std::vector<std::string> report_not_ready(const Services& parts) {
   std::vector<std::string> reasons;
   if (parts.life.failed()) reasons.push_back("this node has stopped serving");
   if (!parts.life.fault_reason().empty()) reasons.push_back("fenced: " + parts.life.fault_reason());
+  if (parts.stalls.stalled()) reasons.push_back(parts.stalls.reason());
   if (parts.damage.has_no_database()) reasons.push_back("its database is damaged");
   if (parts.disk.low())
     reasons.push_back("the disk is full");
@@ -167,6 +196,7 @@ std::vector<std::string> report_not_ready(const Services& parts) {
     else if (!r->caught_up() && !parts.router.left_behind(group))
       reasons.push_back(name + " has not caught up");
   }
+  add_unreachable_leaders(parts, reasons);
   return reasons;
 }
 
@@ -183,7 +213,7 @@ bool takes_requests(const Services& parts) {
   const auto is_better_off = [&](const ClusterNode& node) {
     const Fitness::Handicap handicap = parts.links.fitness(node.id).handicap;
     return node.id != parts.runtime.self() && !node.learner && !node.vacated &&
-           parts.links.answers(node.id) &&
+           parts.links.answers(node.id) && !parts.links.all().at(node.id).unready &&
            (handicap == Fitness::Handicap::kNone ||
             (cannot_write && handicap == Fitness::Handicap::kDiskNearlyFull));
   };
@@ -238,7 +268,7 @@ std::vector<raft::NodeId> unable_members(const Services& parts, const Replica& r
   const raft::Status status = replica.core().status();
   std::vector<raft::NodeId> unable;
   // A leader commits without its own disk, but then needs one follower more.
-  if (replica.behind_since(status.durable) > kBehindMax)
+  if (replica.behind_since(status.durable) > kBehindMax || parts.stalls.stalled())
     unable.push_back(parts.membership.member());
   for (const raft::PeerStatus& peer : status.peers) {
     if (peer.id == parts.membership.member()) continue;
@@ -248,10 +278,16 @@ std::vector<raft::NodeId> unable_members(const Services& parts, const Replica& r
         parts.storage.wal().term_at(replica.group(), peer.match) == status.term;
     if (!has_followed || !parts.links.answers(node) ||
         peer.state == raft::PeerStatus::State::kSnapshot ||
-        parts.links.fitness(node).handicap == Fitness::Handicap::kCannotWrite ||
+        parts.links.fitness(node).handicap >= Fitness::Handicap::kCannotWrite ||
         replica.behind_since(peer.match) > kBehindMax)
       unable.push_back(peer.id);
   }
+  // After the leader's failure, voters that do not reach each other could elect no other.
+  std::vector<raft::NodeId> able = status.config.voters;
+  std::erase_if(able, [&unable](raft::NodeId voter) { return has_member(unable, voter); });
+  for (const raft::NodeId voter : parts.link_monitor.graph().partly_linked(
+           able, parts.membership.member(), status.config.voters.size() / 2 + 1))
+    unable.push_back(voter);
   return unable;
 }
 

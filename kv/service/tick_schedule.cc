@@ -7,6 +7,7 @@
 #include "kv/node/node_ticks.h"
 #include "kv/node/runtime/ticks.h"
 #include "kv/replica/replica.h"
+#include "kv/service/status_report.h"
 
 namespace cairn::kv {
 namespace {
@@ -118,7 +119,10 @@ void TickSchedule::tick() {
     if (parts_.upkeep.storage_is_sound()) maintain_with_disk(parts_);
     parts_.access.tick();
   }
-  if (life.running() && (parts_.gossip.due() || comes(kTicksPerGossip))) parts_.gossip.send();
+  if (life.running() && (parts_.gossip.due() || comes(kTicksPerGossip))) {
+    if (parts_.links.networked()) parts_.gossip.announce_ready(takes_requests(parts_));
+    parts_.gossip.send();
+  }
   if (comes(kTicksPerGossip)) parts_.joining.announce();
   if (parts_.life.stopping()) shutdown_.advance();
   parts_.direct_reads.refresh();

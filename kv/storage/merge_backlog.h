@@ -9,6 +9,8 @@
 #include <cstdint>
 #include <string>
 
+#include "wal/executor.h"
+
 namespace cairn::kv {
 
 /// LevelDB makes whoever rotates its memtable wait when level 0 has this many tables.
@@ -44,6 +46,7 @@ class MergeTimer {
   /// Is told MergeBacklog::written_bytes after each piece of work.
   virtual void count(std::uint64_t written_bytes) = 0;
   [[nodiscard]] virtual bool is_busy() const = 0;
+  [[nodiscard]] virtual wal::Executor::Activity activity() const = 0;
   /// The apply thread has to wait for all work so far.
   virtual void block_writer() = 0;
 };

@@ -81,6 +81,22 @@ class StatusTest(DoorTest):
         page = self.problem(f"node 3 is down: http://{dead}: ")
         self.assertIsNone(page["nodes"][2]["status"])
 
+    def test_wait_does_not_wait_for_a_node_whose_replicas_others_have_taken(self):
+        self.cluster["nodes"].append({"id": 4, "state": "down", "membership": "active",
+                                      "vacated": True})
+        code, out = self.status("--wait")
+        self.assertEqual(code, 0, out)
+        self.assertIn("  - node 4 is down\n", out)
+        self.cluster["partitions"][0]["replicas"][2]["node"] = 4
+        self.problem("node 4 is down")
+
+    def test_stalled_node_comes_before_what_follows_from_it(self):
+        self.cluster["nodes"][2]["stalled"] = True
+        self.say(3, ready=False, reasons=[f"partition {p} has not caught up" for p in (0, 1)])
+        self.assertEqual(self.problem("node 3 is stalled")["problems"][:2],
+                         ["node 3 is stalled: it has work and does not advance",
+                          "node 3 is not ready: 2 of its groups have not caught up"])
+
     def test_partition_without_a_leader(self):
         self.say(2)
         self.cluster["partitions"][1]["leader"] = None

@@ -78,6 +78,10 @@ bool BackupSchedule::is_own_turn(const kv::BackupStatus& status, const BackupPla
   };
   if (now < rests_until_ || (is_other(status.writer) && now < seen_since_ + kClaimLife))
     return false;
+  // A member that has died in its turn may do so each time, so the others go first.
+  if (status.writer == store_.node_id() && !store_.options().peer.empty() &&
+      now < seen_since_ + kClaimLife + kWriterHeadStart)
+    return false;
   return kv::last_backup_is_older(
       store_, plan.every + (is_other(status.node) ? kWriterHeadStart : milliseconds{0}));
 }

@@ -209,6 +209,7 @@ export class ClusterView {
       h("span.tools", {}, node.learner && badge("info", "learner"),
         node.membership !== "active" && badge("info", node.membership),
         node.state === "self" && badge("plain", "this node"),
+        node.stalled && badge("bad", "stalled"),
         !isUp(node) && badge("bad", node.state)),
       h("span.load", {}, meter(leads / cluster.partitions.length),
         `leads ${number(leads)} of ${number(holds)}`)));
@@ -228,7 +229,7 @@ export class ClusterView {
       findings.length > FINDINGS_MAX &&
         h("p.muted", {}, "There is more. Run ", h("code", {}, "kvctl status"), "."),
       findings.every(({ tone }) => tone === "info") && notice("good", h("strong", {}, "Nothing"),
-        h("p", {}, "All nodes are up, and every partition has a leader."))));
+        h("p", {}, "All replicas are up, and every partition has a leader."))));
   }
 
   #activityCard() {

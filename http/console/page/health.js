@@ -42,7 +42,7 @@ export function statesOf(health) {
 /** @param {Tone} tone */
 export const urgency = tone => ["good", "info", "warn", "bad"].indexOf(tone);
 
-/** Returns the most urgent first. @param {Health} health @returns {Finding[]} */
+/** Returns the causes first. @param {Health} health @returns {Finding[]} */
 export const findingsOf = health => health.findings.map(({ severity, text, advice, command }) =>
   ({ tone: TONES[severity] ?? "warn", title: text.replace(/^./, c => c.toUpperCase()), advice,
     command }));

@@ -66,9 +66,10 @@ export class Monitor extends EventTarget {
   verdict() {
     if (this.error) return { tone: "bad", word: "No answer" };
     if (!this.latest) return { tone: "info", word: "Connecting" };
-    const tone = this.findings[0]?.tone;
-    if (tone === "bad") return { tone, word: "Needs help" };
-    return tone === "warn" ? { tone, word: "Needs attention" } : { tone: "good", word: "Healthy" };
+    const tones = this.findings.map(({ tone }) => tone);
+    if (tones.includes("bad")) return { tone: "bad", word: "Needs help" };
+    if (tones.includes("warn")) return { tone: "warn", word: "Needs attention" };
+    return { tone: "good", word: "Healthy" };
   }
 
   /** @param {AbortSignal} signal */

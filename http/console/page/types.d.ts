@@ -18,6 +18,7 @@ export interface Member {
   membership: string;
   learner: boolean;
   zone?: string | null;
+  stalled?: boolean;
 }
 
 export interface Replica {

@@ -1,6 +1,7 @@
 #include "kv/cluster/placement/healing.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "kv/cluster/placement/disk_needs.h"
@@ -14,6 +15,8 @@ using Voters = std::vector<raft::NodeId>;
 
 /// With replacement off, a node that was vacated earlier must be up for so long.
 constexpr milliseconds kSteadyWhileOff = std::chrono::seconds{10};
+/// After so many times `replace_after`, a step no longer waits for nodes that flap or never came.
+constexpr int kPutOffFactorMax = 2;
 /// A cluster with more data was upgraded or restored, and nobody expects its replicas to move.
 constexpr std::uint64_t kNewClusterBytesMax = 64ull << 20;
 
@@ -51,9 +54,16 @@ class Outlook {
     const auto up = std::ranges::count_if(voters, [this](auto m) { return health(m).up; });
     return up - (std::ssize(voters) / 2 + 1);
   }
+  /// A blocked group has a leader, and other voters than those that are wanted.
   [[nodiscard]] bool has_majority(std::size_t group) const {
-    return facts.groups[group].state != GroupHealth::State::kLeaderless &&
-           spare(now.groups[group].voters) >= 0;
+    const GroupHealth::State state = facts.groups[group].state;
+    return state == GroupHealth::State::kBlocked ||
+           (state != GroupHealth::State::kLeaderless && spare(now.groups[group].voters) >= 0);
+  }
+  /// Returns how much longer other nodes may put off the step that concerns this one.
+  [[nodiscard]] milliseconds may_wait(NodeNumber node) const {
+    return std::max(kPutOffFactorMax * facts.replace_after - health(node).for_time,
+                    milliseconds{0});
   }
   [[nodiscard]] bool has_room(NodeNumber node, std::uint64_t bytes) const {
     return disk_needed(bytes) < health(node).room.value_or(UINT64_MAX);
@@ -69,10 +79,12 @@ class Outlook {
   const HealingFacts& facts;
 };
 
-/// Gives each replica of one node to the least loaded member that may take it, and moves no other.
+/// Gives replicas of one node to the least loaded members that may take them, and moves no other.
 class Replacement {
  public:
-  Replacement(const Outlook& outlook, const ClusterNode& down)
+  enum class Scope { kAllReplicas, kStuckReplicas };
+
+  Replacement(const Outlook& outlook, const ClusterNode& down, Scope scope)
       : outlook_(outlook), down_(down), next_(successor_of(outlook.now)) {
     for (const ClusterNode& node : next_.nodes)
       if (!node.learner && node.state != ClusterNode::State::kLeaving)
@@ -81,8 +93,11 @@ class Replacement {
       for (const raft::NodeId voter : next_.groups[group].voters) ++held_[node_of(voter)];
       ++led_[node_of(next_.groups[group].voters.front())];
     }
-    for (std::size_t group = 0; group < next_.groups.size(); ++group)
+    for (std::size_t group = 0; group < next_.groups.size(); ++group) {
+      if (scope == Scope::kStuckReplicas && outlook.facts.groups[group].stuck != down.id) continue;
       if (has(next_.groups[group].voters, down.member())) replace_in(group);
+    }
+    if (scope == Scope::kStuckReplicas) return;
     set_vacated(next_, down.id, true);
     drop_dead_learners();
   }
@@ -140,11 +155,19 @@ class Replacement {
       return false;
     }
     const ClusterNode& taker =
-        **std::ranges::min_element(takers, {}, [this](auto* node) { return held_[node->id]; });
+        **std::ranges::min_element(takers, {}, [this](auto* node) { return rank_of(node->id); });
     if (group != kMetadataGroup) ++held_[taker.id];
     taken_[taker.id] += bytes;
     voters.push_back(taker.member());
     return true;
+  }
+
+  /// The lowest goes first. Nodes at which moves were stuck come last and take turns, and before
+  /// them come those that have failed lately.
+  [[nodiscard]] std::tuple<milliseconds, bool, std::size_t> rank_of(NodeNumber node) {
+    const NodeHealth& health = outlook_.health(node);
+    return {-health.stuck_ago.value_or(milliseconds::max()),
+            health.failed_ago && *health.failed_ago < outlook_.facts.replace_after, held_[node]};
   }
 
   [[nodiscard]] bool is_spare(const ClusterNode& node) const {
@@ -213,6 +236,8 @@ class Planner {
       if (!outlook_.health(node.id).up && node.state != ClusterNode::State::kLeaving)
         consider_down(node);
     for (const ClusterNode& node : now_.nodes)
+      if (!plan_.next && node.state == ClusterNode::State::kActive) consider_stuck(node);
+    for (const ClusterNode& node : now_.nodes)
       if (outlook_.health(node.id).up && node.vacated && node.state != ClusterNode::State::kLeaving)
         plan_.prospects.push_back(consider_returned(node));
     return std::move(plan_);
@@ -228,11 +253,22 @@ class Planner {
       plan_.prospects.push_back(consider_replacing(node));
   }
 
+  /// The move has had its time already, and nothing is lost by giving it up.
+  void consider_stuck(const ClusterNode& node) {
+    if (facts_.replace_after.count() == 0 || !facts_.level_reached ||
+        std::ranges::count(facts_.groups, node.id, &GroupHealth::stuck) == 0)
+      return;
+    ClusterRecord next = Replacement(outlook_, node, Replacement::Scope::kStuckReplicas).record();
+    if (next.groups == now_.groups) return;
+    plan_.next = std::move(next);
+    plan_.passed_over = node.id;
+  }
+
   Prospect consider_replacing(const ClusterNode& node) {
     if (facts_.replace_after.count() == 0) return {node.id, kOff, "replace_after is off"};
     if (!outlook_.has_majority(kMetadataGroup))
       return {node.id, kBlocked, "the metadata group has no majority"};
-    Replacement replacement(outlook_, node);
+    Replacement replacement(outlook_, node, Replacement::Scope::kAllReplicas);
     if (!replacement.moves_any()) return {node.id, kBlocked, replacement.obstacle()};
     if (!facts_.level_reached)
       return {node.id, kBlocked, "the cluster has not reached feature level 6"};
@@ -255,10 +291,11 @@ class Planner {
   bool may_begin(Prospect& prospect) const {
     for (const ClusterNode& other : now_.nodes) {
       const std::optional<milliseconds> ago = outlook_.health(other.id).failed_ago;
-      if (other.id == prospect.node || !ago || facts_.replace_after - *ago <= prospect.due_in ||
-          (other.vacated && !votes(other)))
-        continue;
-      prospect.due_in = facts_.replace_after - *ago;
+      if (other.id == prospect.node || !ago || (other.vacated && !votes(other))) continue;
+      const milliseconds wait =
+          std::min(facts_.replace_after - *ago, outlook_.may_wait(prospect.node));
+      if (wait <= prospect.due_in) continue;
+      prospect.due_in = wait;
       prospect.reason = "node " + std::to_string(other.id) + " has failed too recently";
     }
     if (members_change())
@@ -275,7 +312,8 @@ class Planner {
       const bool changes =
           node.state == ClusterNode::State::kLeaving ||
           (node.state == ClusterNode::State::kJoining && outlook_.health(node.id).up);
-      return node.incarnation == 0 || (changes && !is_stuck);
+      const bool is_expected = node.incarnation == 0 && outlook_.may_wait(node.id).count() != 0;
+      return is_expected || (changes && !is_stuck);
     });
   }
 

@@ -19,17 +19,19 @@ struct NodeHealth {
   std::chrono::milliseconds for_time{0};  // It has been up, or down, without a break for so long.
   std::optional<std::chrono::milliseconds> failed_ago{};  // when it last went down
   std::optional<std::uint64_t> room{};                    // on its disk, for copies
+  std::optional<std::chrono::milliseconds> stuck_ago{};   // when a move to it last did not advance
 };
 
 struct GroupHealth {
   enum class State : std::uint8_t {
     kLeaderless,
     kMoving,   // on its way to the members that the record wants
-    kBlocked,  // likewise, but one of those who are to join it is down
+    kBlocked,  // likewise, but one of those who are to join it is down or stuck
     kAtRest,
   };
   State state = State::kAtRest;
   std::uint64_t bytes = 0;
+  NodeNumber stuck = 0;  // It is to join the group, and has long not advanced.
 };
 
 /// What one node sees. It has an entry for each node and each group of the record.
@@ -59,6 +61,7 @@ struct Prospect {
 struct HealingPlan {
   std::vector<Prospect> prospects{};
   std::optional<ClusterRecord> next{};  // It concerns one node.
+  NodeNumber passed_over = 0;           // the stuck node whose moves `next` plans again, or 0
 };
 [[nodiscard]] HealingPlan plan_healing(const ClusterRecord& now, const HealingFacts& facts);
 

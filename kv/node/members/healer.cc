@@ -47,8 +47,13 @@ std::string prospect_text(const Prospect& prospect) {
 
 }  // namespace
 
-bool Healer::is_up(const ClusterNode& node) const {
+bool Healer::is_heard(const ClusterNode& node) const {
   return node.id == runtime_.self() || (links_.is_connected(node) && links_.answers(node.id));
+}
+
+bool Healer::is_up(const ClusterNode& node) const {
+  return is_heard(node) &&
+         !(node.id == runtime_.self() ? stalls_.stalled() : links_.is_stalled(node.id));
 }
 
 bool Healer::all_are_up() const {
@@ -62,26 +67,39 @@ void Healer::watch() {
   level_seen_ = level_seen_ || levels_.agreed() >= kHealingLevel;
   std::erase_if(seen_, [&](const auto& seen) { return record.node(seen.first) == nullptr; });
   // A node that was cut off or paused must not take its own absence for that of the others.
+  // Its timers pause meanwhile. If they began again, a flapping node could hold them back for ever.
   const std::vector<raft::NodeId>& voters = record.groups[kMetadataGroup].voters;
   const auto heard = std::ranges::count_if(
-      voters, [&](raft::NodeId voter) { return is_up(*record.node(node_of(voter))); });
-  const bool was_away =
-      2 * heard <= std::ssize(voters) || now - watched_at_.value_or(now) > kUnwatchedMax;
+      voters, [&](raft::NodeId voter) { return is_heard(*record.node(node_of(voter))); });
+  const Micros unwatched = now - watched_at_.value_or(now);
+  const bool was_away = 2 * heard <= std::ssize(voters) || unwatched > kUnwatchedMax;
   watched_at_ = now;
   for (const ClusterNode& node : record.nodes) {
     Seen& seen = seen_.try_emplace(node.id, Seen{.since = now}).first->second;
     const bool up = is_up(node);
-    if (up == seen.up && !was_away) continue;
-    seen.up = up;
+    if (was_away) seen.since = std::min(seen.since + unwatched, now);
+    if (!up && (seen.up || was_away)) seen.failed_at = now;
+    if (std::exchange(seen.up, up) == up) continue;
     seen.since = now;
-    if (!up) seen.failed_at = now;
   }
+  watch_moves();
   if (runtime_.running_for() > kFoundingMax) is_founding_ = false;
   if (!is_founding_ || !gossip_.reached_everywhere(record.epoch)) return;
   if (record.epoch != 1)
     is_founding_ = !balance_.has_asked_for_all();
   else if (founded_uneven_.value_or(false))
     founded_uneven_.reset();  // The leaders have told by now whether a restore has brought data.
+}
+
+void Healer::watch_moves() {
+  const ClusterRecord& record = membership_.record();
+  if (gossip_.reached_everywhere(record.epoch)) {
+    for (auto& [node, seen] : seen_) seen.stuck_at.reset();
+    return;
+  }
+  for (raft::GroupId group = 0; group < record.groups.size(); ++group)
+    if (const auto seen = seen_.find(gossip_.stuck(group)); seen != seen_.end())
+      seen->second.stuck_at = runtime_.now();
 }
 
 HealingFacts Healer::facts() const {
@@ -98,15 +116,17 @@ HealingFacts Healer::facts() const {
     health.up = seen->second.up;
     health.for_time = ago(seen->second.since);
     if (seen->second.failed_at) health.failed_ago = ago(*seen->second.failed_at);
+    if (seen->second.stuck_at) health.stuck_ago = ago(*seen->second.stuck_at);
   }
   for (raft::GroupId group = 0; group < record.groups.size(); ++group) {
     using enum GroupHealth::State;
     const LeaderGossip::Reached& reached = gossip_.reached(group);
-    const GroupHealth::State state = !gossip_.is_led(group)          ? kLeaderless
-                                     : reached.epoch == record.epoch ? kAtRest
-                                     : gossip_.is_blocked(group)     ? kBlocked
-                                                                     : kMoving;
-    facts.groups.push_back({state, reached.bytes});
+    const NodeNumber stuck = gossip_.stuck(group);
+    const GroupHealth::State state = !gossip_.is_led(group)                    ? kLeaderless
+                                     : reached.epoch == record.epoch           ? kAtRest
+                                     : gossip_.is_blocked(group) || stuck != 0 ? kBlocked
+                                                                               : kMoving;
+    facts.groups.push_back({state, reached.bytes, state == kBlocked ? stuck : 0});
   }
   return facts;
 }
@@ -114,7 +134,8 @@ HealingFacts Healer::facts() const {
 HealingPlan Healer::plan() const {
   const ClusterRecord& record = membership_.record();
   const bool all_is_well =
-      std::ranges::all_of(seen_, [](const auto& seen) { return seen.second.up; }) &&
+      std::ranges::all_of(
+          seen_, [](const auto& seen) { return seen.second.up && !seen.second.stuck_at; }) &&
       std::ranges::none_of(record.nodes, &ClusterNode::vacated);
   return all_is_well || membership_.removed() ? HealingPlan() : plan_healing(record, facts());
 }
@@ -127,6 +148,11 @@ void Healer::reconcile() {
   const HealingPlan made = plan();
   log_changes(made.prospects);
   if (!made.next) return;
+  if (made.passed_over != 0)
+    runtime_.write({LogLine::Level::kWarning,
+                    "the replicas that move to node " + std::to_string(made.passed_over) +
+                        " do not advance, so other members take them",
+                    "healing"});
   records_.propose(*made.next,
                    [this](const Result<std::uint64_t>& epoch) { changes_ += epoch ? 1 : 0; });
 }

@@ -11,6 +11,7 @@
 #include "cairn/kv/status.h"
 #include "kv/cluster/membership.h"
 #include "kv/cluster/placement/healing.h"
+#include "kv/node/disk/stall_monitor.h"
 #include "kv/node/members/leader_balance.h"
 #include "kv/node/members/record_manager.h"
 #include "kv/node/peers/feature_levels.h"
@@ -23,11 +24,12 @@ namespace cairn::kv {
 
 class Healer {
  public:
-  Healer(NodeRuntime& runtime, const Membership& membership, const PeerLinks& links,
-         const LeaderGossip& gossip, const FeatureLevels& levels, RecordManager& records,
-         const LeaderBalance& balance)
+  Healer(NodeRuntime& runtime, const Membership& membership, const StallMonitor& stalls,
+         const PeerLinks& links, const LeaderGossip& gossip, const FeatureLevels& levels,
+         RecordManager& records, const LeaderBalance& balance)
       : runtime_(runtime),
         membership_(membership),
+        stalls_(stalls),
         links_(links),
         gossip_(gossip),
         levels_(levels),
@@ -48,8 +50,12 @@ class Healer {
     bool up = true;
     Micros since{0};
     std::optional<Micros> failed_at{};
+    std::optional<Micros> stuck_at{};  // It is forgotten once no group moves.
   };
 
+  void watch_moves();
+  [[nodiscard]] bool is_heard(const ClusterNode& node) const;
+  /// A node that is heard but stalled counts as down.
   [[nodiscard]] bool is_up(const ClusterNode& node) const;
   [[nodiscard]] bool all_are_up() const;
   [[nodiscard]] HealingFacts facts() const;
@@ -60,6 +66,7 @@ class Healer {
 
   NodeRuntime& runtime_;
   const Membership& membership_;
+  const StallMonitor& stalls_;
   const PeerLinks& links_;
   const LeaderGossip& gossip_;
   const FeatureLevels& levels_;

@@ -1,6 +1,8 @@
 #include "kv/node/members/reconciler.h"
 
 #include <algorithm>
+#include <chrono>
+#include <utility>
 #include <vector>
 
 namespace cairn::kv {
@@ -10,6 +12,8 @@ namespace {
 constexpr int kRoundsCaughtUp = 3;
 /// So many entries on their way count as held. Raft itself asks for all of them.
 constexpr raft::Index kLagMax = 64;
+/// A move is stuck after `replace_after` without progress, but never sooner than this.
+constexpr Micros kMoveStuckAfterMin = std::chrono::seconds{15};
 
 std::vector<raft::NodeId> sorted(std::vector<raft::NodeId> members) {
   std::sort(members.begin(), members.end());
@@ -39,6 +43,7 @@ void Reconciler::step(Replica& replica) {
   const LeaderGossip::Reached& reached = gossip_.reached(group);
   if (reached.epoch == record.epoch && reached.term == replica.core().term()) return;
   const raft::Status status = replica.core().status();
+  gossip_.announce_stuck(group, find_stuck(group, status));
   const raft::Configuration& config = status.config;
   if (!status.own_term_committed || status.config_index != status.committed_config_index ||
       !config.voters_outgoing.empty() || status.transferee != raft::kNobody)
@@ -49,6 +54,8 @@ void Reconciler::step(Replica& replica) {
   if (config == goal) {
     if (!whole) return;
     gossip_.announce(group, {record.epoch, status.term, manager_.bytes_of(group)});
+    gossip_.announce_stuck(group, 0);
+    joiners_.erase(group);
     catching_.erase(group);
     stalled_.erase(group);
     return;
@@ -65,6 +72,33 @@ void Reconciler::step(Replica& replica) {
     change_group(replica, wider);
   else if (goal.voters == config.voters || whole)
     change_group(replica, goal);
+}
+
+NodeNumber Reconciler::find_stuck(raft::GroupId group, const raft::Status& status) {
+  const Micros now = runtime_.now();
+  const Micros limit = std::max<Micros>(runtime_.options().replace_after, kMoveStuckAfterMin);
+  const auto before = std::exchange(joiners_[group], {});
+  NodeNumber stuck = 0;
+  for (const raft::PeerStatus& peer : status.peers) {
+    const bool waits_for_others =
+        peer.match == status.last && (peer.recently_active || status.quiet);
+    if (has_member(status.config.voters, peer.id) || waits_for_others ||
+        !has_member(membership_.record().groups[group].voters, peer.id))
+      continue;
+    const auto known = before.find(peer.id);
+    const bool is_known = known != before.end() && known->second.term == status.term;
+    Joiner& joiner = joiners_[group][peer.id] = is_known ? known->second : Joiner{status.term, now};
+    const std::uint64_t sent = outbox_.bytes_sent(group, peer.id);
+    if (peer.match > joiner.match || sent > joiner.snapshot_bytes)
+      joiner = {status.term, now, peer.match, std::max(sent, joiner.snapshot_bytes)};
+    // A leader sends only a few snapshots at a time, so one that waits advances with those.
+    if (sent == 0)
+      for (const auto& [other, to] : outbox_.under_way())
+        if (const auto ahead = joiners_[other].find(to); ahead != joiners_[other].end())
+          joiner.advanced_at = std::max(joiner.advanced_at, ahead->second.advanced_at);
+    if (now - joiner.advanced_at >= limit) stuck = node_of(peer.id);
+  }
+  return stuck;
 }
 
 bool Reconciler::caught_up(raft::GroupId group, const raft::Status& status,

@@ -24,7 +24,9 @@ NodeNumber Router::any_member(raft::GroupId group, unsigned attempt) const {
   if (up.empty() || attempt >= 2 * up.size())
     for (const auto& [peer, facts] : links_.all())
       if (links_.up(peer)) up.push_back(peer);
-  const auto is_silent = [this](NodeNumber peer) { return requests_.is_silent(peer); };
+  const auto is_silent = [this](NodeNumber peer) {
+    return requests_.is_silent(peer) || links_.all().at(peer).link_broken;
+  };
   if (!std::ranges::all_of(up, is_silent)) std::erase_if(up, is_silent);
   return up.empty() ? raft::kNobody : up[attempt % up.size()];
 }
@@ -39,7 +41,7 @@ bool Router::left_behind(raft::GroupId group) const {
   const Replica* here = replicas_.find(group);
   if (here == nullptr || here->leads()) return false;
   const raft::NodeId leader = here->core().leader();
-  if (outrun_ && here->caught_up() && leader != raft::kNobody) return true;
+  if ((outrun_ || stalled_) && here->caught_up() && leader != raft::kNobody) return true;
   if (membership_.wants(group)) return false;
   return leader == raft::kNobody || membership_.record().wants(group, leader);
 }

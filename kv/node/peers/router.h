@@ -32,8 +32,9 @@ class Router final : public Leaders {
   [[nodiscard]] bool take_wide_sessions() const override;
   bool send_write(NodeNumber to, raft::GroupId group, const std::string& command, Micros deadline,
                   Written done) override;
-  /// While this is set, the followers here count as left behind, so their leaders get their reads.
+  /// While either is set, the followers here count as left behind, and leaders get their reads.
   void set_outrun(bool outrun) { outrun_ = outrun; }
+  void set_stalled(bool stalled) { stalled_ = stalled; }
 
  private:
   bool propose_here(raft::GroupId group, const std::string& command, Micros deadline, Written done);
@@ -44,7 +45,7 @@ class Router final : public Leaders {
   const PeerLinks& links_;
   PeerRequests& requests_;
   FeatureLevels& levels_;
-  bool outrun_ = false;
+  bool outrun_ = false, stalled_ = false;
 };
 
 }  // namespace cairn::kv

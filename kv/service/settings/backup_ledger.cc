@@ -27,7 +27,8 @@ BackupStatus BackupLedger::status() const {
 }
 
 void BackupLedger::replace(const BackupStatus& next, Callback<void> done) {
-  if (!life_.works()) return done(Error(Errc::kNoLeader, "this node does not serve"));
+  if (!life_.works() || stalls_.stalled())
+    return done(Error(Errc::kNoLeader, "this node does not serve"));
   BackupStatus successor = next;
   ++successor.version;
   successor.first_due_ms = first_due_ms();
@@ -69,8 +70,11 @@ std::chrono::milliseconds BackupLedger::age() const {
 }
 
 bool BackupLedger::is_older_than(std::chrono::milliseconds time) const {
-  if (!runtime_.cluster_clock().is_settled()) return false;
   const std::uint64_t taken_ms = status().taken_ms;
+  if (!known_ || known_->first != taken_ms) known_ = {taken_ms, runtime_.now()};
+  const bool is_dated = taken_ms != 0 && dated_ && dated_->first == taken_ms;
+  if (!runtime_.cluster_clock().is_settled())
+    return runtime_.now() - known_->second >= time || (is_dated && time_since(taken_ms) >= time);
   if (taken_ms == 0) return true;
   const std::chrono::milliseconds since = time_since(taken_ms);
   return since >= time || since < -kBackupDateSlack;

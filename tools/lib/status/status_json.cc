@@ -75,13 +75,16 @@ kv::LedPartition led_in(const JsonObject& one) {
 }  // namespace
 
 kv::ClusterView cluster_in(const JsonObject& answer) {
-  kv::ClusterView view{.change_under_way = flag_member(answer, "change_under_way")};
+  kv::ClusterView view{.epoch = json_number(answer, "epoch"),
+                       .change_under_way = flag_member(answer, "change_under_way")};
   for (const JsonObject& node : json_objects(answer, "nodes"))
     view.nodes.push_back({.id = json_number(node, "id"),
                           .http = json_text(node, "http"),
                           .state = json_text(node, "state"),
                           .membership = json_text(node, "membership"),
-                          .zone = json_text(node, "zone")});
+                          .zone = json_text(node, "zone"),
+                          .vacated = flag_member(node, "vacated"),
+                          .stalled = flag_member(node, "stalled")});
   for (const JsonObject& one : json_objects(answer, "partitions"))
     view.partitions.push_back(partition_in(one));
   for (const JsonObject& one : json_objects(answer, "emptied"))

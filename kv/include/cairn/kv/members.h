@@ -49,6 +49,7 @@ struct NodeView {
   std::string etcd{};        // etcd's API; likewise
   std::string zone{};        // the one that placement goes by; empty: none
   bool vacated = false;      // It stayed down, and other members have taken its replicas.
+  bool stalled = false;      // It is up, but has work and does not advance, as on a hung disk.
 };
 
 /// One partition hands these keys over to another.

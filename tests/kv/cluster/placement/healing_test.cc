@@ -125,7 +125,7 @@ TEST(Healing, WhenOffOrBelowItsLevel_ItSaysSo) {
 
 TEST(Healing, AnotherFailure_PutsItOff_AndThenOneGoesAfterTheOther) {
   Watched cluster(9, 18);
-  cluster.down(8, 1h);
+  cluster.down(8, 12min);
   cluster.down(9, 4min);
   EXPECT_FALSE(cluster.step());
   EXPECT_EQ(cluster.of(8).due_in, 6min);
@@ -144,6 +144,49 @@ TEST(Healing, AnotherFailure_PutsItOff_AndThenOneGoesAfterTheOther) {
     const bool lost_both = before.wants(group, 8) && before.wants(group, 9);
     EXPECT_EQ(cluster.record.wants(group, 8), lost_both);
     EXPECT_EQ(cluster.record.wants(group, 9), lost_both);
+  }
+}
+
+TEST(Healing, AFlappingNode_PutsItOffOnlyUntilTwiceTheTime_AndGetsNothing) {
+  Watched cluster(6, 6);
+  cluster.facts.nodes[5] = {true, 1min, 2min};
+  cluster.down(6, 19min);
+  EXPECT_FALSE(cluster.step());
+  EXPECT_EQ(cluster.of(6).due_in, 1min);
+  const int on_flapping = cluster.held_by(5);
+  cluster.down(6, 20min);
+  ASSERT_TRUE(cluster.step());
+  EXPECT_EQ(cluster.held_by(6), 0);
+  EXPECT_EQ(cluster.held_by(5), on_flapping);
+}
+
+TEST(Healing, ANewMemberThatNeverComes_PutsItOffOnlyUntilTwiceTheTime) {
+  Watched cluster(5, 10);
+  cluster.record = with_change(cluster.record, {.add = {{6, "db:6"}}}).value();
+  for (raft::GroupId group = 0; group <= 10; ++group)
+    if (cluster.record.wants(group, 6))
+      cluster.facts.groups[group].state = GroupHealth::State::kBlocked;
+  cluster.down(5, 1h);
+  cluster.down(6, 19min);
+  EXPECT_FALSE(cluster.step());
+  cluster.down(6, 20min);
+  while (cluster.step()) continue;
+  EXPECT_EQ(cluster.held_by(5), 0);
+}
+
+TEST(Healing, AStuckMove_TriesEachSpareInTurn_AndVacatesNobody) {
+  Watched cluster(6, 1);
+  std::set<NodeNumber> tried;
+  for (int attempt = 0; attempt < 4; ++attempt) {
+    const NodeNumber taker = cluster.record.groups[1].voters.back();
+    EXPECT_TRUE(tried.insert(taker).second);
+    for (auto& [node, health] : cluster.facts.nodes)
+      if (health.stuck_ago) *health.stuck_ago += 10min;
+    cluster.facts.nodes[taker].stuck_ago = 0s;
+    cluster.facts.groups[1] = {GroupHealth::State::kBlocked, 0, taker};
+    ASSERT_TRUE(cluster.step());
+    EXPECT_FALSE(cluster.record.node(taker)->vacated);
+    EXPECT_FALSE(cluster.step()) << "the leader's report is of the old plan";
   }
 }
 

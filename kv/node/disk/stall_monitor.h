@@ -1,0 +1,54 @@
+// Notices that this node has work and does not advance: its log, its tables, its apply thread or
+// its reads hang. Fitness, readiness, status and healing all go by that.
+//
+// A worker that takes steps is not stalled, however long its backlog is. The monitor posts nothing,
+// so it wakes no idle thread.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "kv/node/disk/node_storage.h"
+#include "kv/node/runtime/node_runtime.h"
+#include "kv/node/runtime/samples.h"
+
+namespace cairn::kv {
+
+class StallMonitor {
+ public:
+  StallMonitor(NodeRuntime& runtime, const NodeStorage& storage)
+      : runtime_(runtime), storage_(storage) {}
+
+  /// Call it a few times a second.
+  void look();
+  [[nodiscard]] bool stalled() const { return stalled_ != nullptr; }
+  /// Says what hangs, as a reason not to be ready. The node must be stalled.
+  [[nodiscard]] std::string reason() const;
+  void add_metrics(Samples& out) const;
+
+ private:
+  struct Part {
+    const char* label;
+    const char* subject;
+    wal::Executor::Activity seen{};
+    Micros waited{0};  // with work, since its last step
+  };
+
+  [[nodiscard]] Micros span() const;
+  [[nodiscard]] std::array<wal::Executor::Activity, 4> activities() const;
+
+  NodeRuntime& runtime_;
+  const NodeStorage& storage_;
+
+  /// A part may wait for one before it, so the first that is stalled is the cause.
+  std::array<Part, 4> parts_{{{"log", "the writes to its log"},
+                              {"tables", "the flushes and merges of its tables"},
+                              {"apply", "the writes to its database"},
+                              {"reads", "the reads of its database"}}};
+  const Part* stalled_ = nullptr;
+  std::optional<Micros> looked_at_;
+};
+
+}  // namespace cairn::kv
