@@ -70,6 +70,7 @@ ks::Plan plan_of(std::uint64_t seed, const Cluster::Settings& settings) {
     return ks::damages(fault.first) || ks::is_operators(fault.first) ||
            fault.first == ks::Fault::kClockEdge;  // strikes only before the first start
   });
+  plan.long_hangs = false;
   // A program that asks for trouble gets some, whatever the seed has drawn.
   if (plan.faults.empty()) plan.faults[ks::Fault::kKill] = std::chrono::seconds{1};
   return plan;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <iterator>
 #include <map>
 #include <set>
 #include <string>
@@ -17,8 +18,9 @@ namespace {
 
 using std::chrono::seconds;
 
-/// It includes the five seconds after which a silent node counts as down.
-constexpr Time kHealsWithin = seconds{30};
+/// It includes the ten seconds after which a node is stalled, and the fifteen of a stuck move.
+constexpr Time kHealsWithin = seconds{45};
+constexpr Time kRestartTakes{300'000};
 constexpr Time kCallsFor = seconds{2};
 /// With less, a node that flaps may not be connected again in time.
 constexpr Time kFlapsFrom = seconds{3};
@@ -39,13 +41,17 @@ class Losses {
     // The end of an earlier fault of the links would bring a lost node back.
     world_.run_for(seconds{3});
     const Roster roster = newest_roster(world_);
-    if (availability_.serving() != roster.nodes || !roster.settled ||
-        !placement_rests(world_, ledger_) ||
-        world_.node(*roster.nodes.begin()).status().feature_level < kHealingLevel)
+    const std::set<NodeId> sound = availability_.serving();
+    // An operator's change goes first, and without majorities nothing can move.
+    if (sound.empty() || !roster.settled ||
+        world_.node(*sound.begin()).status().feature_level < kHealingLevel)
       return 0;
-    left_.assign(roster.voters.begin(), roster.voters.end());
+    std::ranges::set_intersection(roster.voters, sound, std::back_inserter(left_));
     const std::size_t replicas = newest_record(world_).replicas;
-    if (replicas < 3 || left_.size() <= replicas) return 0;
+    if (replicas < 3 || left_.size() < replicas) return 0;
+    if (sound != roster.nodes || !placement_rests(world_, ledger_))
+      return give_up_unsound(roster, sound);
+    if (left_.size() == replicas) return 0;
     if (replace_after_ >= kFlapsFrom && chance(random_, 500)) flap(any_left());
     while (go_on() && left_.size() > replicas && lost_.size() < kLossesMax) lose(any_left());
     if (go_on()) bring_back();
@@ -68,28 +74,74 @@ class Losses {
     }
   }
 
+  /// The run's faults have left nodes broken, or replicas on their way.
+  std::size_t give_up_unsound(const Roster& roster, const std::set<NodeId>& sound) {
+    for (const NodeId node : roster.nodes) {
+      if (sound.contains(node) || node > world_.nodes()) continue;
+      world_.isolate(node);
+      lost_.push_back(node);
+    }
+    await_replacement();
+    return lost_.size();
+  }
+
+  /// Meanwhile another node may restart again and again, or hang while it is to take replicas.
   void lose(NodeId node) {
-    std::erase(left_, node);
-    lost_.push_back(node);
-    const std::uint64_t way = random_.between(1, 3);
-    if (way == 3)
+    const std::uint64_t way = random_.between(1, 4);
+    if (way == 4)
+      hang(node);
+    else if (way == 3)
       world_.isolate(node);
     else
       world_.crash(node, way == 1 ? CrashKind::kProcess : CrashKind::kPower);
-    const auto names_it = [node](const auto& group) {
-      const auto is_it = [node](raft::NodeId voter) { return node_of(voter) == node; };
-      return std::ranges::any_of(group.second.voters, is_it) ||
-             std::ranges::any_of(group.second.voters_outgoing, is_it);
-    };
-    if (!call_until([&] { return std::ranges::none_of(ledger_.configurations(), names_it); }))
-      world_.fail("HEALING: " + of_node(node) + " is lost and still votes:" + prospects());
-    else if (newest_record(world_).node(node) == nullptr)
-      world_.fail("HEALING: " + of_node(node) + " is no member any more");
+    std::erase(left_, node);
+    lost_.push_back(node);
+    const NodeId other = any_left();
+    std::set<NodeId> rest(left_.begin(), left_.end());
+    rest.erase(other);
+    if (rest.size() >= newest_record(world_).replicas && chance(random_, 600)) {
+      if (availability_.are_majority(rest) && chance(random_, 600)) {
+        hang(other);
+        std::erase(left_, other);
+        lost_.push_back(other);
+      } else if (replace_after_ >= kFlapsFrom) {
+        restarting_ = other;
+      }
+    }
+    await_replacement();
+    restarting_ = 0;
+  }
+
+  /// Every node has writes for its log, but an idle one may have nothing to read or to apply.
+  void hang(NodeId node) {
+    world_.hang_disk(node, std::chrono::hours{24},
+                     chance(random_, 500) ? World::Io::kLog : World::Io::kAll);
+  }
+
+  void await_replacement() {
+    for (const NodeId node : lost_) {
+      const auto names_it = [node](const auto& group) {
+        const auto is_it = [node](raft::NodeId voter) { return node_of(voter) == node; };
+        return std::ranges::any_of(group.second.voters, is_it) ||
+               std::ranges::any_of(group.second.voters_outgoing, is_it);
+      };
+      if (!call_until([&] { return std::ranges::none_of(ledger_.configurations(), names_it); }))
+        world_.fail("HEALING: " + of_node(node) + " is lost and still votes:" + prospects());
+      else if (newest_record(world_).node(node) == nullptr)
+        world_.fail("HEALING: " + of_node(node) + " is no member any more");
+    }
+  }
+
+  void restart(NodeId node) {
+    world_.crash(node, CrashKind::kProcess);
+    world_.run_for(kRestartTakes);
+    if (!world_.start(node)) world_.fail("HEALING: " + of_node(node) + " does not start");
   }
 
   void bring_back() {
     for (const NodeId node : lost_) {
       world_.rejoin(node);
+      if (world_.hangs(node)) world_.crash(node, CrashKind::kPower);
       if (!world_.running(node) && !world_.start(node))
         return world_.fail("HEALING: " + of_node(node) + " does not start");
     }
@@ -114,9 +166,11 @@ class Losses {
   }
 
   bool call_until(const auto& holds) {
-    const Time deadline = world_.now() + replace_after_ + kHealsWithin;
-    while (!holds() && world_.now() < deadline && go_on())
+    const Time deadline = world_.now() + 2 * replace_after_ + kHealsWithin;
+    while (!holds() && world_.now() < deadline && go_on()) {
+      if (restarting_ != 0) restart(restarting_);
       play_calls(world_, plan_, availability_, kCallsFor);
+    }
     return holds();
   }
 
@@ -134,6 +188,7 @@ class Losses {
   raft::Random random_;
   const Time replace_after_;
   std::vector<NodeId> left_, lost_;
+  NodeId restarting_ = 0;
 };
 
 }  // namespace

@@ -13,7 +13,7 @@ namespace cairn::kv::sim {
 
 namespace {
 
-constexpr int kHealthIsTrueAfterSeconds = 10;
+constexpr int kHealthIsTrueAfterSeconds = 13;  // A node is stalled after ten.
 constexpr Time kSurvivorsServeWithin = std::chrono::seconds{20};
 
 class Spares {
@@ -65,18 +65,26 @@ class Spares {
   }
 
   void impair_one() {
-    const std::uint64_t way = random_.between(0, 5);
+    const std::uint64_t way = random_.between(0, 7);
     if (way == 0 || sound_.size() < 2) return;
     const NodeId node = take_one();
+    if (way >= 6) return break_link(node, /*both_ways=*/way == 7);
     static constexpr const char* kWords[] = {"",     "frozen", "without a disk",
                                              "deaf", "mute",   "cut off"};
     impairment_ = "while " + of_node(node) + " was " + kWords[way];
     if (way == 1) world_.pause(node, std::chrono::hours{1});
-    if (way == 2) world_.hang_disk(node, std::chrono::hours{1});
+    if (way == 2) world_.hang_disk(node, std::chrono::hours{1}, World::any_io(random_));
     for (NodeId other = 1; other <= world_.nodes(); ++other) {
       if (other != node && (way == 3 || way == 5)) world_.network().cut(other, node);
       if (other != node && (way == 4 || way == 5)) world_.network().cut(node, other);
     }
+  }
+
+  void break_link(NodeId node, bool both_ways) {
+    const NodeId other = sound_[random_.next() % sound_.size()];
+    impairment_ = "while the link from " + of_node(node) + " to " + of_node(other) + " was broken";
+    world_.network().cut(node, other);
+    if (both_ways) world_.network().cut(other, node);
   }
 
   /// The console knows the status of one node, and kvctl that of all that answer.
@@ -105,8 +113,8 @@ class Spares {
 
   bool writes(const std::string& key) {
     const Time deadline = world_.now() + kSurvivorsServeWithin;
-    while (!sound_.empty() && world_.now() < deadline) {
-      const auto put = world_.put(sound_[random_.next() % sound_.size()], key, "after");
+    for (std::size_t at = random_.next() % 64; !sound_.empty() && world_.now() < deadline; ++at) {
+      const auto put = world_.put(sound_[at % sound_.size()], key, "after");
       world_.run_until([&] { return put->done(); }, kSurvivorsServeWithin);
       if (put->ok()) return true;
       world_.run_for(std::chrono::milliseconds{100});

@@ -172,6 +172,7 @@ bool Nemesis::break_for_good(const std::set<NodeId>& core) {
       if (!uniform && chance(random, 300)) world_.network().cut(other, id);
     }
     if (world_.running(id) && chance(random, 250)) world_.crash(id, CrashKind::kPower);
+    if (chance(random, 250)) world_.hang_disk(id, std::chrono::hours{24}, World::any_io(random));
   }
   return uniform;
 }

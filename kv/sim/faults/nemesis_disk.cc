@@ -73,10 +73,15 @@ bool Nemesis::strike_disk(Fault fault, raft::Random& random) {
                  [this, node] { world_.slow_down(node, World::Part::kLog, 1); });
       return true;
     }
-    case Fault::kDiskHang:
-      told(fault, node, "its log's disk answers nothing for a while");
-      world_.hang_disk(node, span(random, Time(200'000), Time(4'000'000)));
+    case Fault::kDiskHang: {
+      static constexpr const char* kWhat[] = {"its log", "its tables", "its apply thread",
+                                              "its reads", "its whole disk"};
+      const World::Io io = chance(random, 400) ? World::Io::kLog : World::any_io(random);
+      const Time longest = Time(plan_.long_hangs && chance(random, 100) ? 16'000'000 : 4'000'000);
+      told(fault, node, kWhat[static_cast<std::size_t>(io)]);
+      world_.hang_disk(node, span(random, longest / 20, longest), io);
       return true;
+    }
     case Fault::kDiskFull: {
       ++disk_troubles_[node];
       world_.allow_failure(node);

@@ -229,7 +229,8 @@ class SpanningWatchWorkload final : public SpanningWorkload {
   /// Watchers share a search among the peers, so a call's length does not show whom it reached.
   void compacted(const Watcher& watcher, const Span& span) {
     reached("spanning-watch-compacted");
-    if (!events_may_be_gone()) fail(span, "is told that events are gone which every replica keeps");
+    if (!events_may_be_gone(std::nullopt, watcher.position.value_or(0)))
+      fail(span, "is told that events are gone which every replica keeps");
     if (plan().reshards() || watcher.options.previous || watcher.initial || !watcher.position)
       return;
     for (raft::GroupId group = 1; group <= plan().partitions; ++group)

@@ -199,8 +199,9 @@ void Workload::close(Actor& actor, Span& span, const std::optional<Error>& error
 
 void Workload::tell(const Span& span, ClientEvent::Kind kind, const Error* error) {
   const std::string detail = error != nullptr ? error->message() : "";
-  const ClientEvent event{kind, world().now(), span.call, span.node,     span.what,
-                          {},   detail,        error,     plan().timeout};
+  ClientEvent event{kind, world().now(), span.call, span.node,     span.what,
+                    {},   detail,        error,     plan().timeout};
+  event.under_quota = event.what.ends_with("quota");
   for (Observer* observer : world().observers()) observer->on_client(event);
 }
 
@@ -266,11 +267,15 @@ Time Workload::delay_by_leaders(raft::GroupId group, Time from, Time until) cons
   return delay;
 }
 
-bool Workload::events_may_be_gone() const {
+bool Workload::events_may_be_gone(std::optional<raft::GroupId> group, Revision position) const {
+  // Where keys move, their events may lie in any group.
+  const auto covers_it = [&](const auto& snapshot) {
+    return (!group || plan().reshards() || snapshot.first == *group) && position <= snapshot.second;
+  };
   const Options ample;
   return plan().options.watch_bytes_max != ample.watch_bytes_max ||
          plan().options.watch_window != ample.watch_window || !scene_.struck_disks.empty() ||
-         scene_.ledger.counts().snapshots != 0;
+         std::ranges::any_of(scene_.snapshots_upto, covers_it);
 }
 
 /// A log that has met a failing disk may learn only from a read that it has a gap.

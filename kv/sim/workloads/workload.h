@@ -31,6 +31,8 @@ struct Scene {
   std::optional<Time> healed_at{};  // when the faults ended
   bool has_spanning_level = false;  // All groups have been seen with it.
   std::set<NodeId> struck_disks{};  // the nodes whose disk has had a fault
+  /// By group, the revision up to which some replica has got a snapshot instead of the events.
+  std::map<raft::GroupId, Revision> snapshots_upto{};
   std::uint64_t values = 0, calls = 0;
   std::map<std::string, std::uint64_t> probes{};
 };
@@ -147,9 +149,10 @@ class Workload {
   /// given the leaders that the group had until `until`.
   [[nodiscard]] Time latest_end(raft::GroupId group, Time from, Time ttl, Time until) const;
 
-  /// Events may be gone only if the nodes keep few of them, if a snapshot has replaced a log, or
-  /// after trouble with a disk.
-  [[nodiscard]] bool events_may_be_gone() const;
+  /// Events may be gone only if the nodes keep few of them, if a snapshot of the group, or of any
+  /// without one, reaches beyond the watcher's position, or after trouble with a disk.
+  [[nodiscard]] bool events_may_be_gone(std::optional<raft::GroupId> group,
+                                        Revision position) const;
   /// Says whether the node is a replica that holds all of the group's events behind `position`.
   [[nodiscard]] bool holds_events(NodeId node, raft::GroupId group, Revision position);
 

@@ -58,6 +58,11 @@ void Workloads::on_fault(const FaultEvent& event) {
   if (fault >= Fault::kDiskFull && fault <= Fault::kWiped) scene_.struck_disks.insert(event.node);
 }
 
+void Workloads::on_installed(const SnapshotInstalled& event) {
+  Revision& upto = scene_.snapshots_upto[event.group];
+  upto = std::max(upto, scene_.world.node(event.node).engine()->revision(event.group));
+}
+
 void Workloads::begin() {
   for (const auto& workload : workloads_) workload->begin();
 }

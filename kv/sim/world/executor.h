@@ -61,7 +61,16 @@ class SimExecutor final : public wal::Executor {
     const Time cost = std::max(Time(1), cost_.draw(random_)) * slowness_;
     busy_until_ = std::max(busy_until_, queue_.now()) + cost;
     queue_.at(busy_until_, life_, kind_, std::move(task));
+    if (posted_++ == taken_) moved_at_ = queue_.now();
   }
+  [[nodiscard]] Activity activity() const override { return {posted_ != taken_, taken_}; }
+  /// The world says so whenever it runs one of the tasks.
+  void count_task() {
+    ++taken_;
+    moved_at_ = queue_.now();
+  }
+  /// Returns since when it has had tasks and has run none, or the present.
+  [[nodiscard]] Time stuck_since() const { return posted_ == taken_ ? queue_.now() : moved_at_; }
 
   /// What is posted from now on waits until then.
   void stall_until(Time when) { busy_until_ = std::max(busy_until_, when); }
@@ -88,7 +97,8 @@ class SimExecutor final : public wal::Executor {
   Cost cost_;
   raft::Random random_;
   Memory* memory_;
-  Time busy_until_{0}, blocked_until_{0};
+  Time busy_until_{0}, blocked_until_{0}, moved_at_{0};
+  std::uint64_t posted_ = 0, taken_ = 0;
   std::int64_t slowness_ = 1;
   bool ended_ = false;
 };

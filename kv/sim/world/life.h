@@ -52,12 +52,18 @@ struct World::Life {
            event.kind == read.kind();
   }
 
+  void count_task(const Event& event) {
+    for (SimExecutor* e : {&home, &log, &apply, &read})
+      if (event.kind == e->kind()) e->count_task();
+  }
+
   LifeId id;
   Memory memory;
   SimExecutor home, log, apply, read;
   SimClock clock;
   raft::Random chance;
   Witness witness;
+  Time hung_until{0};
   Time paused_until{0};
   Time paused_slot{0};                 // where the next event goes that the pause holds up
   std::optional<Time> outrun_until{};  // when its apply thread last ended a wait as a follower

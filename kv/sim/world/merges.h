@@ -22,6 +22,16 @@ class SimMerges final : public MergeTimer {
   void set_rate(std::uint64_t bytes_per_second) {
     bytes_per_second_ = bytes_per_second;
     busy_until_ = std::min(busy_until_, queue_.now());
+    hung_until_ = {};
+  }
+  /// A merge begins now, and writes nothing until then.
+  void hang(Time until) {
+    hung_since_ = stuck_since();
+    hung_until_ = std::max(hung_until_, until);
+    busy_until_ = std::max(busy_until_, until);
+  }
+  [[nodiscard]] Time stuck_since() const {
+    return queue_.now() < hung_until_ ? hung_since_ : queue_.now();
   }
   void begin_life() {
     set_rate(bytes_per_second_);
@@ -38,6 +48,10 @@ class SimMerges final : public MergeTimer {
     busy_until_ = std::max(busy_until_, queue_.now()) + Time(static_cast<std::int64_t>(takes));
   }
   bool is_busy() const override { return queue_.now() < busy_until_; }
+  wal::Executor::Activity activity() const override {
+    const Time moved_at = std::max(queue_.now(), hung_until_);  // It stands still during a hang.
+    return {is_busy(), static_cast<std::uint64_t>(moved_at.count())};
+  }
   void block_writer() override {
     ++blocks_;
     block_(busy_until_);
@@ -48,7 +62,7 @@ class SimMerges final : public MergeTimer {
   std::uint64_t bytes_per_second_;
   const std::function<void(Time)> block_;
   std::uint64_t written_bytes_ = 0, blocks_ = 0;
-  Time busy_until_{0};
+  Time busy_until_{0}, hung_since_{0}, hung_until_{0};
 };
 
 }  // namespace cairn::kv::sim

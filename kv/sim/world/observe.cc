@@ -1,4 +1,4 @@
-// What a world's oracles and tests see of the nodes.
+// What a world's oracles and tests see of the nodes, and how their I/O hangs.
 
 #include <algorithm>
 
@@ -26,6 +26,34 @@ void World::block_apply(NodeId id, Time until) {
     return life.apply.block_until(until);
   life.outrun_until = until;
   life.apply.stall_until(until);
+}
+
+void World::hang_disk(NodeId id, Time span, Io io) {
+  Member& member = members_.at(id);
+  if (!member.life) return;
+  Life& life = *member.life;
+  const Time until = now() + span;
+  life.hung_until = std::max(life.hung_until, until);
+  const auto hits = [io](Io kind) { return io == kind || io == Io::kAll; };
+  if (hits(Io::kLog)) life.log.stall_until(until);
+  if (hits(Io::kReads)) life.read.stall_until(until);
+  if (hits(Io::kTables) && member.merges) member.merges->hang(until);
+  if (hits(Io::kApply) || (hits(Io::kTables) && !member.merges)) life.apply.stall_until(until);
+}
+
+bool World::hangs(NodeId id) const {
+  const Life* const life = members_.at(id).life.get();
+  return life != nullptr && now() < life->hung_until;
+}
+
+Time World::stuck_for(NodeId id) const {
+  if (!hangs(id)) return Time(0);
+  const Member& member = members_.at(id);
+  const Life& life = *member.life;
+  const Time since =
+      std::min({life.log.stuck_since(), life.apply.stuck_since(), life.read.stuck_since(),
+                member.merges ? member.merges->stuck_since() : now()});
+  return now() - std::clamp(life.paused_until, since, now());
 }
 
 void World::watch_leaders() {

@@ -377,10 +377,6 @@ void World::run_task(Event& event, Life* life) {
   });
 }
 
-void World::hang_disk(NodeId id, Time span) {
-  if (Life* life = members_.at(id).life.get()) life->log.stall_until(now() + span);
-}
-
 void World::slow_down(NodeId id, Part part, std::int64_t factor) {
   Life* life = members_.at(id).life.get();
   if (!life) return;
@@ -396,7 +392,7 @@ bool World::is_paused(NodeId id) const {
 
 bool World::is_slowed(NodeId id) const {
   const Life* life = members_.at(id).life.get();
-  return life != nullptr && (life->home.is_slowed() || life->log.is_slowed() ||
+  return life != nullptr && (hangs(id) || life->home.is_slowed() || life->log.is_slowed() ||
                              life->apply.is_slowed() || life->read.is_slowed());
 }
 
@@ -426,6 +422,7 @@ void World::step() {
   Life* const life = id == 0 ? nullptr : members_.at(id).life.get();
   if (put_off(event, life)) return;
   ++events_;
+  if (life) life->count_task(event);
   trace_.add(event.at, id, event.kind);
   const bool at_home = life && event.kind == life->home.kind();
   try {

@@ -139,8 +139,16 @@ class World {
   /// Its tasks cost so many times as much, until its life ends or it is told otherwise.
   enum class Part { kAll, kLog };
   void slow_down(NodeId id, Part part, std::int64_t factor);
-  /// The executor of its log stands still for so long.
-  void hang_disk(NodeId id, Time span);
+  /// That kind of its I/O stands still for so long, or until its life ends. Without
+  /// WorldOptions::merge_bytes_per_second, the apply thread writes the tables and hangs with them.
+  enum class Io { kLog, kTables, kApply, kReads, kAll };
+  void hang_disk(NodeId id, Time span, Io io = Io::kLog);
+  [[nodiscard]] static Io any_io(raft::Random& random) {
+    return static_cast<Io>(random.between(0, static_cast<std::uint64_t>(Io::kAll)));
+  }
+  [[nodiscard]] bool hangs(NodeId id) const;
+  /// Returns for how long work has waited for I/O that hangs, since the node was last paused.
+  [[nodiscard]] Time stuck_for(NodeId id) const;
   /// Needs WorldOptions::merge_bytes_per_second.
   [[nodiscard]] SimMerges& merges(NodeId id) { return *members_.at(id).merges; }
   [[nodiscard]] bool is_paused(NodeId id) const;
