@@ -121,6 +121,18 @@ tests:
           - exp_labels: {severity: ticket, job: cairn, instance: n1}
             exp_annotations: {summary: "n1 is still drained: kvctl drain ID --undo"}
 
+  - name: a disk hangs
+    interval: 30s
+    input_series:
+      - {series: 'cairn_stalled{job="cairn",instance="n1",part="tables"}', values: '0x4 1x10'}
+    alert_rule_test:
+      - {alertname: CairnStalled, eval_time: 3m}
+      - alertname: CairnStalled
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: cairn, instance: n1, part: tables}
+            exp_annotations: {summary: "n1 has work and does not advance (tables): check its disk"}
+
   - name: the rest
     interval: 30s
     input_series:

@@ -87,6 +87,12 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} is not ready; /readyz says why"
+      - alert: CairnStalled
+        expr: cairn_stalled == 1
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} has work and does not advance ({{ $labels.part }}): check its disk"
       # Problems of the other topics have alerts of their own.
       - alert: CairnNeedsAttention
         expr: max by (job, topic) (cairn_problems{topic=~"node|warning|placement"}) > 0
