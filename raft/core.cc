@@ -212,6 +212,9 @@ void Core::unreachable(NodeId peer) {
 void Core::bytes_arriving(NodeId peer) {
   impl_->bytes_arriving(peer);
 }
+void Core::abandon_leader() {
+  impl_->abandon_leader();
+}
 void Core::announce_commit(NodeId peer) {
   impl_->announce_commit(peer, impl_->commit_);
 }

@@ -224,6 +224,11 @@ class Core {
   /// time this puts an election off, on both sides. It confirms no read and renews no lease.
   void bytes_arriving(NodeId peer);
 
+  /// Follower: ignores its leader, whose links are too poor, so that the others can elect another.
+  /// It renews no promise for that leader's lease, and waits the last one out. If nobody is elected
+  /// in five maximum election timeouts, it follows again, and for as long ignores this call.
+  void abandon_leader();
+
   /// Has a leader tell `peer` the present commit index without waiting for a heartbeat.
   void announce_commit(NodeId peer);
 

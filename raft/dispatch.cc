@@ -31,6 +31,7 @@ void Core::Impl::step(Message message) {
     return;
   }
   if (!of_a_member(message)) return;
+  if (ignores(message)) return;
   if (wakes(message)) {
     wake();
     // Whoever woke this one may not reach the leader, which would sleep on and be missed here too.

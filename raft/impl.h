@@ -93,6 +93,9 @@ struct Core::Impl {
   void bytes_arriving(NodeId id);
   void excuse_leader();
   bool ask_about_pipeline(Progress& peer);
+  std::uint64_t abandon_ticks() const;
+  void abandon_leader();
+  bool ignores(const Message& message) const;
 
   // --- membership.cc
   Changed change_membership(Configuration wanted);
@@ -259,6 +262,10 @@ struct Core::Impl {
   std::uint64_t excused_ = 0;     // ticks of the leader's silence that bulk data has excused
   std::uint64_t phase_ = 0;       // as now_, but never stops: heartbeats of all groups in step
   std::uint64_t disk_since_ = 0;  // when the disk last got on, while something is being written
+
+  // The leader that was abandoned, until another is known.
+  NodeId abandoned_ = kNobody;
+  std::uint64_t abandoned_at_ = 0;
 
   // Candidates.
   std::map<NodeId, bool> votes_;

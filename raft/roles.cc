@@ -36,6 +36,7 @@ void Core::Impl::set_leader(NodeId leader) {
   if (leader_ == leader) return;
   leader_ = leader;
   if (leader != kNobody) hurried_ = 0;
+  if (leader != kNobody && leader != abandoned_) abandoned_ = kNobody;
   event(Event::Kind::kLeaderChanged, leader);
 }
 

@@ -45,4 +45,23 @@ bool Core::Impl::ask_about_pipeline(Progress& peer) {
   return true;
 }
 
+std::uint64_t Core::Impl::abandon_ticks() const {
+  return 5 * static_cast<std::uint64_t>(options_.election_ticks_max);
+}
+
+/// To Raft this is a lost connection, so the promise that was given last still holds.
+void Core::Impl::abandon_leader() {
+  if (stopped_ || role_ == Role::kLeader || leader_ == kNobody) return;
+  if (abandoned_ == leader_ && now_ - abandoned_at_ < 2 * abandon_ticks()) return;
+  abandoned_ = leader_;
+  abandoned_at_ = now_;
+  unreachable(leader_);
+}
+
+/// A leader that hands over has given its lease up, and is still obeyed.
+bool Core::Impl::ignores(const Message& message) const {
+  return message.from == abandoned_ && now_ - abandoned_at_ < abandon_ticks() &&
+         !std::holds_alternative<TimeoutNow>(message.body);
+}
+
 }  // namespace cairn::raft

@@ -119,6 +119,34 @@ TEST_F(RaftLease, AVoterThatLostItsConnection_KeepsItsPromise) {
   EXPECT_NE(world.leader(), 1u);  // but soon after
 }
 
+TEST_F(RaftLease, VotersThatAbandonTheirLeader_RenewNothing_AndWaitTheirPromiseOut) {
+  lead();
+  for (NodeId id : {2u, 3u}) world.core(id).abandon_leader();
+  for (int tick = 0; tick < 5; ++tick) {
+    run(1);
+    ASSERT_EQ(world.leader(), 1u);
+  }
+  EXPECT_FALSE(holds());
+  run(10);
+  EXPECT_GT(world.leader(), 1u);
+  EXPECT_EQ(world.core(1).leader(), world.leader()) << "they hear it again, as a follower";
+}
+
+TEST_F(RaftLease, AVoterThatAbandonsItsLeaderAlone_UnseatsNobody_AndFollowsAgain) {
+  lead();
+  const Term term = world.core(1).term();
+  for (int tick = 0; tick < 70; ++tick) {
+    world.core(2).abandon_leader();
+    run(1);
+    ASSERT_TRUE(holds());
+    if (tick == 30) {
+      EXPECT_EQ(world.core(2).leader(), kNobody);
+    }
+  }
+  EXPECT_EQ(world.core(2).leader(), 1u);
+  EXPECT_EQ(world.core(1).term(), term);
+}
+
 TEST_F(RaftLease, CampaignWithinThePromise_IsDropped) {
   lead();
   world.isolate(1);
@@ -276,7 +304,7 @@ class LeaseWorld {
     cluster_.heal();
     cluster_.isolate(leader);
     cluster_.network.clear();
-    const std::uint64_t means = random_.between(0, 2);
+    const std::uint64_t means = random_.between(0, 3);
     for (NodeId id : cluster_.ids()) {
       clocks_[id].paused = false;
       if (id == leader) continue;
@@ -286,6 +314,9 @@ class LeaseWorld {
         clocks_[id].next = local(id) + kTickUs;
       } else if (means == 1) {
         cluster_.core(id).unreachable(leader);
+        cluster_.drain(id);
+      } else if (means == 2) {
+        cluster_.core(id).abandon_leader();
         cluster_.drain(id);
       }
     }
