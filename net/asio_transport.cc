@@ -110,9 +110,13 @@ class AsioTransport::Impl : public std::enable_shared_from_this<Impl> {
       transport.callbacks_.on_frame(id, frame.bytes);
     }
     void on_read_end() override {
-      if (stream->bytes_read() < progress_told + kProgressBytes) return;
-      progress_told = stream->bytes_read();
-      if (transport.callbacks_.on_progress) transport.callbacks_.on_progress(id);
+      std::uint64_t steps = (stream->bytes_read() - progress_told) / kProgressBytes;
+      if (steps == 0 || !transport.callbacks_.on_progress) return;
+      progress_told += steps * kProgressBytes;
+      // A callback may destroy this connection.
+      const auto owner = transport.shared_from_this();
+      for (const ConnectionId own = id; steps > 0 && owner->find(own) != nullptr; --steps)
+        owner->callbacks_.on_progress(own);
     }
     void on_bad_frame(const char* reason) override { transport.fail(id, reason); }
     void on_closed(const char* reason) override { transport.fail(id, reason); }

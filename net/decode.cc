@@ -133,23 +133,34 @@ bool decode_word(schema::Gossip::Reader from, FoundingWord& to) {
   return true;
 }
 
+bool decode_links(schema::Gossip::Reader from, Gossip& to) {
+  if (!from.getReportsLinks()) return true;
+  const auto links = from.getBrokenLinks();
+  if (links.size() > kBrokenLinksMax) return false;
+  auto& decoded = to.broken_links.emplace();
+  for (const schema::BrokenLink::Reader link : links)
+    decoded.push_back({link.getSender(), link.getReceiver(), link.getFault()});
+  return true;
+}
+
 bool decode(schema::Gossip::Reader from, const FrameHeader&, Gossip& to) {
   const auto leads = from.getLeads();
   if (leads.size() > kLeadsMax) return false;
   to.leads.reserve(leads.size());
   for (const schema::Lead::Reader reader : leads) {
     to.leads.push_back({reader.getGroup(), reader.getTerm(), reader.getReached(), reader.getBytes(),
-                        reader.getMoved()});
+                        reader.getMoved(), reader.getStuck()});
     if (to.leads.back().term >= kOrdinalMax) return false;
   }
   to.record_epoch = from.getRecordEpoch();
   to.handicap = from.getHandicap();
   to.fastest_sync_us = from.getFastestSyncUs();
   to.preference = from.getPreference();
+  to.unready = from.getUnready();
   to.time = {from.getWallMs(), from.getAgreedMs(), from.getNewestRevision()};
   return decode_word(from, to.founding) && decode_address(from.getHttp(), to.http) &&
          decode_address(from.getClient(), to.client) && decode_address(from.getEtcd(), to.etcd) &&
-         decode_address(from.getZone(), to.zone);
+         decode_address(from.getZone(), to.zone) && decode_links(from, to);
 }
 
 bool decode_members(capnp::List<std::uint64_t>::Reader from, std::vector<raft::NodeId>& to) {

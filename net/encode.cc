@@ -40,7 +40,8 @@ std::size_t words(const Reply& m) {
 std::size_t words(const Gossip& m) {
   return root_words<schema::Gossip>() + list_words<schema::Lead>(m.leads.size()) +
          list_words<schema::FounderSeen>(m.founding.seen.size()) + words_of(m.http.size()) +
-         words_of(m.client.size()) + words_of(m.etcd.size()) + words_of(m.zone.size());
+         words_of(m.client.size()) + words_of(m.etcd.size()) + words_of(m.zone.size()) +
+         list_words<schema::BrokenLink>(m.broken_links ? m.broken_links->size() : 0);
 }
 
 std::size_t words(const SnapshotChunk& m) {
@@ -168,6 +169,17 @@ void fill(const FoundingWord& from, schema::Gossip::Builder to) {
   }
 }
 
+void fill(const std::vector<Gossip::BrokenLink>& from, schema::Gossip::Builder to) {
+  to.setReportsLinks(true);
+  if (from.empty()) return;
+  auto links = to.initBrokenLinks(count(from.size(), kBrokenLinksMax));
+  for (capnp::uint i = 0; i < links.size(); ++i) {
+    links[i].setSender(from[i].from);
+    links[i].setReceiver(from[i].to);
+    links[i].setFault(from[i].fault);
+  }
+}
+
 void encode(const Gossip& m, const Envelope& e, std::string& out) {
   append_frame<schema::Gossip>(FrameType::kGossip, e, words(m), out, [&](auto root) {
     set_bytes(m.http, [&](auto data) { root.setHttp(data); });
@@ -178,10 +190,12 @@ void encode(const Gossip& m, const Envelope& e, std::string& out) {
     root.setHandicap(m.handicap);
     root.setFastestSyncUs(m.fastest_sync_us);
     root.setPreference(m.preference);
+    root.setUnready(m.unready);
     root.setWallMs(m.time.wall_ms);
     root.setAgreedMs(m.time.agreed_ms);
     root.setNewestRevision(m.time.newest_revision);
     fill(m.founding, root);
+    if (m.broken_links) fill(*m.broken_links, root);
     if (m.leads.empty()) return;
     auto leads = root.initLeads(count(m.leads.size(), kLeadsMax));
     capnp::uint i = 0;
@@ -192,6 +206,7 @@ void encode(const Gossip& m, const Envelope& e, std::string& out) {
       builder.setReached(lead.reached);
       builder.setBytes(lead.bytes);
       builder.setMoved(lead.moved);
+      builder.setStuck(lead.stuck);
     }
   });
 }

@@ -172,6 +172,15 @@ struct Gossip {
   wallMs @12 :UInt64;
   agreedMs @13 :UInt64;
   newestRevision @14 :UInt64;
+  unready @15 :Bool;
+  reportsLinks @16 :Bool;
+  brokenLinks @17 :List(BrokenLink);
+}
+
+struct BrokenLink {
+  sender @0 :UInt64;
+  receiver @1 :UInt64;
+  fault @2 :UInt8;
 }
 
 struct FounderSeen {
@@ -185,6 +194,7 @@ struct Lead {
   reached @2 :UInt64;
   bytes @3 :UInt64;
   moved @4 :Bool;
+  stuck @5 :UInt32;  # a node's id
 }
 
 struct Configuration {

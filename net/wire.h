@@ -5,6 +5,7 @@
 
 #include <boost/system/result.hpp>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -30,6 +31,7 @@ inline constexpr std::size_t kMembersMax = 1024;           // in each list of a 
 inline constexpr std::size_t kRaftMessagesMax = 1u << 16;  // in a RaftBatch
 inline constexpr std::size_t kEntriesMax = 1u << 18;       // in an AppendRequest
 inline constexpr std::size_t kLeadsMax = 1u << 16;
+inline constexpr std::size_t kBrokenLinksMax = 1024;
 /// Terms and log indexes stay below this, so that adding one to what a peer said never wraps.
 inline constexpr std::uint64_t kOrdinalMax = std::uint64_t{1} << 62;
 
@@ -178,12 +180,20 @@ struct Gossip {
     std::uint64_t reached = 0;  // epoch of the cluster record whose wish for it is fulfilled; or 0
     std::uint64_t bytes = 0;    // about the size of its state
     bool moved = false;         // An operator has moved the leadership here.
+    std::uint32_t stuck = 0;    // a node that is to join the group and has long not advanced; or 0
   };
   /// See kv/replica/cluster_clock.h. 0 says nothing.
   struct Time {
     std::uint64_t wall_ms = 0;
     std::uint64_t agreed_ms = 0;
     std::uint64_t newest_revision = 0;
+  };
+  /// See kv/node/peers/link_graph.h.
+  struct BrokenLink {
+    std::uint64_t from = 0;
+    std::uint64_t to = 0;
+    std::uint8_t fault = 0;
+    friend bool operator==(const BrokenLink&, const BrokenLink&) = default;
   };
   std::vector<Lead> leads;
   std::string http;
@@ -197,6 +207,9 @@ struct Gossip {
   std::uint32_t fastest_sync_us = 0;
   std::uint8_t preference = 0;
   Time time{};
+  bool unready = false;  // The sender tells load balancers to send it no requests.
+  /// Those to and from the sender. An older version reports none, not even an empty list.
+  std::optional<std::vector<BrokenLink>> broken_links{};
 };
 
 /// A piece of a snapshot stream, on the bulk channel. `stream` is unique on the sender.

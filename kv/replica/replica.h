@@ -140,8 +140,12 @@ class Replica {
   /// are past what it knows by then.
   [[nodiscard]] raft::Index commit() const { return std::max(core_.commit(), applied_); }
   [[nodiscard]] raft::Index last() const { return std::max(core_.last_index(), applied_); }
-  /// A read index was reached once since this boot.
+  /// A read index was reached once since this boot, or since catch_up_again().
   [[nodiscard]] bool caught_up() const { return caught_up_; }
+  void catch_up_again() {
+    caught_up_ = false;
+    host_.mark_dirty(*this);
+  }
   /// False for one that has just begun, until its first snapshot: what is applied here is nothing.
   [[nodiscard]] bool has_state() const { return applied_ > 0 || !core_.config().voters.empty(); }
   /// Where a majority found that the state here is not what the log makes of it; 0: nowhere.
@@ -167,6 +171,10 @@ class Replica {
   void step(raft::Message message);
   void unreachable(raft::NodeId peer);
   void bytes_arriving(raft::NodeId peer);
+  void abandon_leader() {
+    awake().abandon_leader();
+    host_.mark_dirty(*this);
+  }
   /// Has a leader tell that node at once what is committed.
   void announce_commit(std::uint64_t node);
   void set_round_trip(int ticks) { core_.set_round_trip(ticks); }

@@ -44,7 +44,7 @@ enum class RequestKind : std::uint16_t {
   kLeaseDetails = 33,  // one lease in one partition: kv/service/leases/lease_branches.h
   kRoom = 34,          // RoomRequest -> nothing, or kDiskFull: kv/service/resharding/handover.h
   // An older node refuses these two, which does no harm.
-  kPing = 40,      // nothing -> nothing, at once: kv/node/peers/round_trips.h
+  kPing = 40,      // nothing or a LinkProbe -> padding, at once: kv/node/peers/link_monitor.h
   kKeepLead = 41,  // a group whose leadership an operator has moved to the receiver -> nothing
   // From feature level 6 on.
   kLoad = 47,  // LoadReport -> nothing: kv/node/peers/disk_load.h

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <string>
+#include <utility>
 
 namespace cairn::kv {
 namespace {
@@ -58,6 +59,8 @@ void warn_of_preference(const Services& parts, std::vector<NodeWarning>& warning
 }  // namespace
 
 void add_network_warnings(const Services& parts, std::vector<NodeWarning>& warnings) {
+  for (std::string& text : parts.link_monitor.graph().descriptions())
+    warnings.push_back({std::move(text), true});
   parts.round_trips.add_warnings(warnings);
   warn_of_rate("snapshot_rate", parts.runtime.options().snapshot_bytes_per_second, warnings);
   warn_of_rate("scrub_rate", parts.runtime.options().scrub_bytes_per_second, warnings);

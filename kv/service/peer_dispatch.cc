@@ -87,6 +87,7 @@ void PeerDispatch::on_message(NodeNumber from, net::Channel channel, net::PeerMe
   if (parts_.life.ended()) return;
   parts_.beats.heard(from, parts_.runtime.now());
   parts_.links.heard(from);
+  parts_.link_monitor.message_arrived(from, channel);
   if (auto* batch = std::get_if<net::RaftBatch>(&message)) {
     on_raft(from, *batch);
   } else if (auto* request = std::get_if<net::Request>(&message)) {
@@ -108,6 +109,7 @@ void PeerDispatch::on_progress(NodeNumber from, net::Channel channel) {
   const Micros now = parts_.runtime.now();
   parts_.beats.heard(from, now);
   parts_.links.heard(from);
+  parts_.link_monitor.bytes_arrived(from, channel);
   const raft::NodeId member = parts_.membership.member_of(from);
   if (channel != net::Channel::kControl || member == raft::kNobody || parts_.life.withdrawn() ||
       !parts_.beats.is_held_up(from, now, parts_.runtime.options().heartbeat))
@@ -165,6 +167,7 @@ bool PeerDispatch::shows_rollback(NodeNumber from, const Replica& replica,
 
 void PeerDispatch::on_gossip(NodeNumber from, const net::Gossip& word) {
   parts_.links.heard(from, word);
+  parts_.link_monitor.heard(from, word);
   parts_.gossip.heard(from, word);
   fetch_record(from, word.record_epoch);
   if (parts_.life.running()) {

@@ -242,6 +242,15 @@ bool serve_admin(Services& parts, const PeerRequest& asked, Intent::Kind intent)
   return parts.admin_service.serve(asked.kind, asked.body, asked.deadline, asked.reply);
 }
 
+bool serve_ping(Services& parts, const PeerRequest& asked) {
+  const auto probe = asked.body.empty() ? LinkProbe() : from_plain_form<LinkProbe>(asked.body);
+  const bool on_bulk = asked.reply.channel == net::Channel::kBulk;
+  if (!probe || probe->reply_bytes > (on_bulk ? LinkProbe::kReplyBytesMax : 0)) return false;
+  if (!probe->padding.empty()) parts.link_monitor.probe_arrived(asked.reply.peer);
+  asked.reply(AdminReply{std::string(probe->reply_bytes, 'p')});
+  return true;
+}
+
 bool serve_keep_lead(Services& parts, const PeerRequest& asked) {
   const auto group = from_plain_form<raft::GroupId>(asked.body);
   if (!group) return false;
@@ -279,8 +288,7 @@ bool serve_by_kind(Services& parts, const PeerRequest& asked) {
       serve_policy(parts, asked);
       return true;
     case RequestKind::kPing:
-      asked.reply(AdminReply{});
-      return true;
+      return serve_ping(parts, asked);
     case RequestKind::kKeepLead:
       return serve_keep_lead(parts, asked);
     case RequestKind::kLoad:

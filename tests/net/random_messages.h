@@ -170,7 +170,9 @@ inline Gossip random_gossip(Random& random) {
   for (std::size_t n = random.below(50); n > 0; --n) {
     m.leads.push_back({static_cast<raft::GroupId>(random.next()), random.ordinal()});
     m.leads.back().moved = random.flip();
+    m.leads.back().stuck = static_cast<std::uint32_t>(random.next());
   }
+  m.unready = random.flip();
   m.http = random.address();
   m.client = random.address();
   m.etcd = random.address();
@@ -179,6 +181,10 @@ inline Gossip random_gossip(Random& random) {
   m.founding.heard = random.number();
   for (std::size_t n = random.below(5), node = 0; n > 0; --n)
     m.founding.seen.push_back({node += 1 + random.below(9), random.number()});
+  if (random.flip()) m.broken_links.emplace();
+  for (std::size_t n = m.broken_links ? random.below(4) : 0; n > 0; --n)
+    m.broken_links->push_back(
+        {random.number(), random.number(), static_cast<std::uint8_t>(random.next())});
   m.handicap = static_cast<std::uint8_t>(random.next());
   m.preference = static_cast<std::uint8_t>(random.next());
   m.fastest_sync_us = static_cast<std::uint32_t>(random.next());
@@ -289,13 +295,13 @@ inline bool same(const Reply& a, const Reply& b) {
 }
 inline bool same(const Gossip& a, const Gossip& b) {
   const auto same_lead = [](const Gossip::Lead& x, const Gossip::Lead& y) {
-    return x.group == y.group && x.term == y.term && x.moved == y.moved;
+    return x.group == y.group && x.term == y.term && x.moved == y.moved && x.stuck == y.stuck;
   };
-  return a.http == b.http && a.client == b.client && a.etcd == b.etcd &&
+  return a.http == b.http && a.client == b.client && a.etcd == b.etcd && a.unready == b.unready &&
          a.record_epoch == b.record_epoch && a.founding == b.founding && a.handicap == b.handicap &&
          a.fastest_sync_us == b.fastest_sync_us && a.preference == b.preference &&
          a.time.wall_ms == b.time.wall_ms && a.time.agreed_ms == b.time.agreed_ms &&
-         a.time.newest_revision == b.time.newest_revision &&
+         a.time.newest_revision == b.time.newest_revision && a.broken_links == b.broken_links &&
          std::equal(a.leads.begin(), a.leads.end(), b.leads.begin(), b.leads.end(), same_lead);
 }
 inline bool same(const SnapshotChunk& a, const SnapshotChunk& b) {

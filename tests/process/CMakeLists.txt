@@ -85,6 +85,20 @@ if(NOT CAIRN_SANITIZE)
     ENVIRONMENT "CAIRN_BIN=$<TARGET_FILE_DIR:kvd>")
 endif()
 
+# A node is stalled only after ten seconds.
+set(stalls_test ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/stalls_test.py)
+add_test(NAME process_status_causes COMMAND ${stalls_test} Status)
+add_test(NAME process_stalls COMMAND ${stalls_test} Stalls Absences)
+set_tests_properties(process_status_causes process_stalls PROPERTIES LABELS process TIMEOUT 900
+  ENVIRONMENT "CAIRN_BIN=$<TARGET_FILE_DIR:kvd>;CAIRN_PATIENCE=4")
+set_tests_properties(process_stalls PROPERTIES LABELS full)
+
+# A link counts as broken only after several seconds.
+add_test(NAME process_broken_links
+         COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/broken_links_test.py)
+set_tests_properties(process_broken_links PROPERTIES LABELS full TIMEOUT 900
+  ENVIRONMENT "CAIRN_BIN=$<TARGET_FILE_DIR:kvd>;CAIRN_PATIENCE=4")
+
 # Slow name servers and vanished clients take their real time.
 set(names_test ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/names_test.py)
 add_test(NAME process_names COMMAND ${names_test} SlowNames Addresses)

@@ -1,6 +1,7 @@
 #include "kv/node/members/leader_balance.h"
 
 #include <chrono>
+#include <string>
 #include <utility>
 
 #include "kv/command/plain_form.h"
@@ -8,6 +9,7 @@
 namespace cairn::kv {
 namespace {
 
+using Certainty = LinkGraph::Certainty;
 using Handicap = Fitness::Handicap;
 using Preference = Fitness::Preference;
 
@@ -20,6 +22,17 @@ constexpr raft::Index kTakesOverWithin = 64;  // entries
 /// hear whether an operator has chosen it.
 constexpr Micros kPreferenceAfter = std::chrono::seconds{2};
 
+bool is_a_failure(Handicap handicap) {
+  return handicap != Handicap::kNone && handicap != Handicap::kDraining;
+}
+
+std::string reason_to_give_way(const LeaderRank& own, const LeaderRank& better) {
+  if (own.handicap == Handicap::kStalled) return "it is stalled";
+  if (own.handicap != better.handicap) return "other nodes' disks have more room";
+  return own.broken_links != better.broken_links ? "other nodes have fewer broken links"
+                                                 : "other nodes' disks sync much faster";
+}
+
 }  // namespace
 
 void LeaderBalance::ask_to_lead() {
@@ -31,14 +44,20 @@ void LeaderBalance::ask_to_lead() {
     const bool is_new = record.spreads && record.epoch == 2 && runtime_.running_for() < kSettlesIn;
     lead_after_ = runtime_.now() + (is_new ? Micros{1} : kSettlesIn);
   }
-  if (asks_to_lead_ || runtime_.now() < lead_after_) return;
+  if (asks_to_lead_ || runtime_.now() < lead_after_ ||
+      !probations_[runtime_.self()].is_over(runtime_.now()))
+    return;
   while (lead_next_ < map_.serving()) {
     const std::uint32_t partition = lead_next_++;
     const raft::GroupId group = map_.group_of_partition(partition);
     const Replica* here = replicas_.find(group);
     if (here == nullptr || here->leads() || gives_keys(group) || gossip_.was_moved(*here) ||
-        favourite(group) != membership_.member() ||
-        is_fitter(links_.fitness(node_of(here->core().leader())), own_))
+        favourite(group) != membership_.member())
+      continue;
+    // A leader hands over to a preferred node by itself, once that node's probation is over.
+    const NodeNumber leader = node_of(here->core().leader());
+    if (rank_of(leader) < rank_ ||
+        (monitor_.reports_links(leader) && links_.fitness(leader).preference < own_.preference))
       continue;
     asks_to_lead_ = true;
     return admin_.move_leader({partition, runtime_.self()}, ticker_.deadline_of({}),
@@ -65,12 +84,13 @@ bool LeaderBalance::gives_keys(raft::GroupId group) const {
 }
 
 raft::NodeId LeaderBalance::favourite(raft::GroupId group) const {
-  const auto preference_of = [this](raft::NodeId member) {
+  const auto usable_preference = [this](raft::NodeId member) {
     const Fitness fitness = member == membership_.member() ? own_ : links_.fitness(node_of(member));
     const bool could_lead = links_.answers(node_of(member)) && fitness.handicap == Handicap::kNone;
     return could_lead ? fitness.preference : Preference::kNone;
   };
-  return *std::ranges::max_element(membership_.record().groups[group].voters, {}, preference_of);
+  return *std::ranges::max_element(membership_.record().groups[group].voters, {},
+                                   usable_preference);
 }
 
 void LeaderBalance::move(const MoveLeaderRequest& request, Micros deadline,
@@ -97,7 +117,9 @@ void LeaderBalance::keep_lead(raft::GroupId group) {
 Preference LeaderBalance::preference() const {
   const Options& options = runtime_.options();
   const ClusterNode* const me = membership_.record().node(runtime_.self());
-  if (me == nullptr || !ready_since_ || runtime_.now() - *ready_since_ < kPreferenceAfter)
+  // A leader of an older version knows no links, and would hand the lead back.
+  if (me == nullptr || rank_.broken_links != 0 || !ready_since_ ||
+      runtime_.now() - *ready_since_ < kPreferenceAfter)
     return Preference::kNone;
   if (options.leader_node == me->id) return Preference::kNode;
   return !me->zone.empty() && me->zone == options.leader_zone ? Preference::kZone
@@ -148,41 +170,123 @@ void LeaderBalance::drain(bool on) {
                  "drains: others lead its partitions until kvctl drain --undo, "
                  "or until it restarts");
     handed_over_.clear();
-    own_.handicap = std::max(own_.handicap, Handicap::kDraining);
-    is_unfit_ = true;
+    rank_.handicap = own_.handicap = std::max(own_.handicap, Handicap::kDraining);
     hand_leaders_over();
   } else {
     runtime_.log(LogLine::Level::kInfo, "drains no more: it asks for its partitions soon");
-    if (own_.handicap == Handicap::kDraining) own_.handicap = Handicap::kNone;
+    if (own_.handicap == Handicap::kDraining) rank_.handicap = own_.handicap = Handicap::kNone;
     ask_anew();
   }
+}
+
+void LeaderBalance::rank_self() {
+  fastest_sync_ = own_.fastest_sync;
+  for (const auto& [peer, facts] : links_.all()) {
+    const Micros sync = facts.fitness.fastest_sync;
+    if (sync != Micros{0} && links_.answers(peer) &&
+        (fastest_sync_ == Micros{0} || sync < fastest_sync_))
+      fastest_sync_ = sync;
+  }
+  const int slowness = slowness_of(own_.fastest_sync, fastest_sync_);
+  if (slowness <= rank_.slowness) fast_enough_at_ = runtime_.now();
+  rank_ = {
+      own_.handicap, monitor_.graph().broken_links(runtime_.self()),
+      runtime_.now() - fast_enough_at_ >= kSlowFor ? slowness : std::min(slowness, rank_.slowness)};
+}
+
+LeaderRank LeaderBalance::rank_of(NodeNumber peer) const {
+  const Fitness fitness = links_.fitness(peer);
+  LeaderRank rank{fitness.handicap, rank_.broken_links, rank_.slowness};
+  if (monitor_.reports_links(peer))
+    rank.broken_links = monitor_.graph().broken_links(peer, Certainty::kSuspect);
+  if (fitness.fastest_sync != Micros{0})
+    rank.slowness = slowness_of(fitness.fastest_sync, fastest_sync_);
+  return rank;
+}
+
+Preference LeaderBalance::preference_of(NodeNumber node) const {
+  if (node == runtime_.self()) return own_.preference;
+  const auto probation = probations_.find(node);
+  const bool is_trusted =
+      probation == probations_.end() || probation->second.is_over(runtime_.now());
+  return is_trusted ? links_.fitness(node).preference : Preference::kNone;
+}
+
+void LeaderBalance::watch_preferred_leaders() {
+  for (const auto& [group, replica] : replicas_) {
+    const NodeNumber leader = node_of(replica->core().leader());
+    if (leader == raft::kNobody) continue;
+    const Preference preferred =
+        leader == runtime_.self() ? own_.preference : links_.fitness(leader).preference;
+    auto& [former, was_preferred] = leaders_[group];
+    if (former != leader && former != runtime_.self() && was_preferred > preferred &&
+        links_.fitness(former).handicap != Handicap::kDraining)
+      probations_[former].failed(runtime_.now());
+    was_preferred = former == leader ? std::max(was_preferred, preferred) : preferred;
+    former = leader;
+  }
+  for (auto& [node, probation] : probations_)
+    if (node != runtime_.self() && (!monitor_.graph().is_running(node) || rank_of(node) > rank_))
+      probation.restart(runtime_.now());
 }
 
 void LeaderBalance::give_way_to_fitter(const Fitness& own) {
-  const Handicap before = std::exchange(own_, own).handicap;
-  if (own.handicap == Handicap::kNone && before != Handicap::kNone &&
-      before != Handicap::kDraining) {
+  const LeaderRank before = rank_;
+  own_ = own;
+  rank_self();
+  const bool has_recovered = own.handicap == Handicap::kNone && is_a_failure(before.handicap);
+  if (has_recovered || rank_.broken_links < before.broken_links) {
     ask_anew();
     lead_after_ = runtime_.now() + kSettlesIn;
   }
-  const bool outdone = std::ranges::any_of(links_.all(), [this](const auto& peer) {
-    return links_.answers(peer.first) && is_fitter(peer.second.fitness, own_);
+  const bool is_unfit = std::ranges::any_of(links_.all(), [this](const auto& peer) {
+    return links_.answers(peer.first) && rank_of(peer.first) < rank_;
   });
-  if (!outdone) as_fit_as_all_at_ = runtime_.now();
-  const bool is_slow = runtime_.now() - as_fit_as_all_at_ >= kSlowFor;
-  is_unfit_ = outdone && (own.handicap != Handicap::kNone || is_slow);
+  if (is_a_failure(own.handicap) || (is_unfit && rank_.broken_links != 0))
+    probations_[runtime_.self()].failed(runtime_.now());
   follow_preference();
+  watch_preferred_leaders();
   const bool another_is_preferred = std::ranges::any_of(links_.all(), [this](const auto& peer) {
-    return peer.second.fitness.preference > own_.preference;
+    return preference_of(peer.first) > own_.preference;
   });
-  if (is_unfit_ || another_is_preferred) hand_leaders_over();
+  if (is_unfit || another_is_preferred) hand_leaders_over();
 }
 
-bool LeaderBalance::goes_before(const Fitness& other, const Replica& led) const {
-  if (is_unfit_) return is_fitter(other, own_);
-  if (is_fitter(own_, other) || gossip_.was_moved(led) || gives_keys(led.group())) return false;
+void LeaderBalance::abandon_cut_off_leaders() {
+  const LinkGraph& graph = monitor_.graph();
+  for (const auto& [group, replica] : replicas_) {
+    const NodeNumber leader = node_of(replica->core().leader());
+    if (!graph.is_broken(runtime_.self(), leader)) continue;
+    const std::vector<raft::NodeId>& voters = replica->core().config().voters;
+    const auto cannot_vote = [this](raft::NodeId voter) {
+      const Fitness fitness = voter == membership_.member() ? own_ : links_.fitness(node_of(voter));
+      return fitness.handicap >= Handicap::kCannotWrite;
+    };
+    std::vector<raft::NodeId> able = voters;
+    std::ranges::replace_if(able, cannot_vote, raft::kNobody);
+    const auto could_lead = [&](raft::NodeId voter) {
+      return graph.reaches_majority(node_of(voter), able, Certainty::kSuspect);
+    };
+    if (!graph.reaches_majority(leader, voters, Certainty::kConfirmed) &&
+        std::ranges::any_of(able, could_lead))
+      replica->abandon_leader();
+  }
+}
+
+bool LeaderBalance::goes_before(NodeNumber other, const Replica& led) const {
+  const auto reaches_majority = [&](NodeNumber node) {
+    return monitor_.graph().reaches_majority(node, led.core().config().voters, Certainty::kSuspect);
+  };
+  if (!reaches_majority(other) && reaches_majority(runtime_.self())) return false;
+  const LeaderRank rank = rank_of(other);
+  if (rank.handicap != rank_.handicap || rank.broken_links != rank_.broken_links)
+    return rank < rank_;
+  // Two disks of nearly the same speed may lie on either side of a class's limit.
+  if (rank != rank_)
+    return rank < rank_ && own_.fastest_sync >= 2 * links_.fitness(other).fastest_sync;
+  if (gossip_.was_moved(led) || gives_keys(led.group())) return false;
   const auto followed = followed_at_.find(led.group());
-  return other.preference > own_.preference &&
+  return preference_of(other) > own_.preference &&
          (followed == followed_at_.end() || runtime_.now() - followed->second >= kPreferenceAfter);
 }
 
@@ -194,14 +298,14 @@ std::vector<raft::NodeId> LeaderBalance::successors(const Replica& led,
            (peer.state == raft::PeerStatus::State::kReplicate && peer.next > status.last &&
             led.behind_since(peer.match) < runtime_.options().election_timeout);
   };
-  std::map<std::pair<Handicap, int>, std::vector<raft::NodeId>> by_rank;
+  std::map<std::pair<LeaderRank, int>, std::vector<raft::NodeId>> by_rank;
   for (const raft::PeerStatus& peer : status.peers) {
-    const Fitness fitness = links_.fitness(node_of(peer.id));
+    const NodeNumber node = node_of(peer.id);
     // A voter that is to leave the group would only hand it on.
-    const bool stays = is_unfit_ || membership_.record().wants(led.group(), peer.id);
-    if (!peer.learner && stays && links_.answers(node_of(peer.id)) && is_up_to_date(peer) &&
-        goes_before(fitness, led))
-      by_rank[{fitness.handicap, -static_cast<int>(fitness.preference)}].push_back(peer.id);
+    const bool stays = rank_of(node) < rank_ || membership_.record().wants(led.group(), peer.id);
+    if (!peer.learner && stays && links_.answers(node) && is_up_to_date(peer) &&
+        goes_before(node, led))
+      by_rank[{rank_of(node), -static_cast<int>(preference_of(node))}].push_back(peer.id);
   }
   return by_rank.empty() ? std::vector<raft::NodeId>() : by_rank.begin()->second;
 }
@@ -211,22 +315,22 @@ void LeaderBalance::hand_leaders_over() {
     if (!r->leads()) continue;
     const raft::Status status = r->core().status();
     Micros& last = handed_over_[group];
-    // An attempt that fails holds writes up, which a mere preference is seldom worth.
-    const Micros pause = is_unfit_ ? kHandOverEvery : kSettlesIn;
-    if (status.transferee != raft::kNobody || (last != Micros{0} && runtime_.now() - last < pause))
-      continue;
     const std::vector<raft::NodeId> ready = successors(*r, status);
-    if (ready.empty()) continue;
+    if (ready.empty() || status.transferee != raft::kNobody) continue;
+    const LeaderRank better = rank_of(node_of(ready.front()));
+    const bool gives_way = better < rank_;
+    // An attempt that fails holds writes up, which a mere preference is seldom worth.
+    const Micros pause = gives_way ? kHandOverEvery : kSettlesIn;
+    if (last != Micros{0} && runtime_.now() - last < pause) continue;
     // A node of an older version does not say that it drains or lacks room, and hands the group
     // back. So of an unfit node's choices only a draining one's first is spread evenly.
-    const bool spreads = !is_unfit_ || (draining_ && last == Micros{0});
+    const bool spreads = !gives_way || (draining_ && last == Micros{0});
     const std::uint64_t choice = spreads ? group : runtime_.random();
     last = runtime_.now();
-    if (is_unfit_ && !draining_)
+    if (gives_way && !draining_) {
       runtime_.log(LogLine::Level::kWarning,
-                   own_.handicap == Handicap::kNone
-                       ? "hands its partitions over, because other nodes' disks sync much faster"
-                       : "hands its partitions over, because other nodes' disks have more room");
+                   "hands its partitions over, because " + reason_to_give_way(rank_, better));
+    }
     (void)r->transfer(ready[choice % ready.size()]);
   }
   driver_.schedule_ready();

@@ -1,6 +1,7 @@
-// Decides which groups this node should lead. Draining and fitness come first: a leader gives way
-// to a fitter voter, and a node asks for no group whose leader is fitter. Among equals an
-// operator's move holds, then the preferred node or zone leads, and otherwise the ring decides.
+// Decides which groups this node should lead. LeaderRank comes first: a leader gives way to a
+// fitter voter, and a node asks for no group whose leader is fitter. Among equals an operator's
+// move holds, then the preferred node or zone leads unless it is on probation, and otherwise the
+// ring decides.
 #pragma once
 
 #include <algorithm>
@@ -16,7 +17,9 @@
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/node/members/admin_calls.h"
 #include "kv/node/peers/leader_gossip.h"
+#include "kv/node/peers/link_monitor.h"
 #include "kv/node/peers/peer_links.h"
+#include "kv/node/peers/probation.h"
 #include "kv/node/peers/replica_set.h"
 #include "kv/node/replication/raft_driver.h"
 #include "kv/node/runtime/node_runtime.h"
@@ -34,13 +37,15 @@ class LeaderBalance {
  public:
   LeaderBalance(NodeRuntime& runtime, Ticker& ticker, const Membership& membership,
                 const PartitionMap& map, const ReplicaSet& replicas, const PeerLinks& links,
-                PeerCalls& peers, LeaderGossip& gossip, RaftDriver& driver, AdminCalls& admin)
+                const LinkMonitor& monitor, PeerCalls& peers, LeaderGossip& gossip,
+                RaftDriver& driver, AdminCalls& admin)
       : runtime_(runtime),
         ticker_(ticker),
         membership_(membership),
         map_(map),
         replicas_(replicas),
         links_(links),
+        monitor_(monitor),
         peers_(peers),
         gossip_(gossip),
         driver_(driver),
@@ -71,19 +76,30 @@ class LeaderBalance {
   /// Takes this node's present fitness, and spreads the groups led here over the voters that go
   /// before it and are up to date. It runs a few times a second.
   void give_way_to_fitter(const Fitness& own);
+  /// A leader whose links are too poor for a majority cannot even hand over. Its followers then
+  /// leave it, if another voter is linked well enough.
+  void abandon_cut_off_leaders();
 
  private:
   void ask_anew();
   /// Says whether this node votes wherever the record wants it to, and has caught up there.
   [[nodiscard]] bool holds_its_share() const;
   void follow_preference();
+  void rank_self();
+  /// A peer's trouble counts at once and this node's only once it has lasted, so a passing
+  /// difference moves nothing. What a peer does not report counts as equal.
+  [[nodiscard]] LeaderRank rank_of(NodeNumber peer) const;
+  /// Returns kNone for a peer that is on probation.
+  [[nodiscard]] Fitness::Preference preference_of(NodeNumber node) const;
+  /// Puts a preferred peer on probation when it loses a leadership, whatever the cause.
+  void watch_preferred_leaders();
   void hand_leaders_over();
   /// Returns the first of the most preferred voters, in the order of the ring.
   [[nodiscard]] raft::NodeId favourite(raft::GroupId group) const;
   /// A new leader of a giver would begin its copy again.
   [[nodiscard]] bool gives_keys(raft::GroupId group) const;
   /// Says whether a voter should lead the group instead of this node.
-  [[nodiscard]] bool goes_before(const Fitness& other, const Replica& led) const;
+  [[nodiscard]] bool goes_before(NodeNumber other, const Replica& led) const;
   /// Returns the best of those voters that could take over now.
   [[nodiscard]] std::vector<raft::NodeId> successors(const Replica& led,
                                                      const raft::Status& status) const;
@@ -94,6 +110,7 @@ class LeaderBalance {
   const PartitionMap& map_;
   const ReplicaSet& replicas_;
   const PeerLinks& links_;
+  const LinkMonitor& monitor_;
   PeerCalls& peers_;
   LeaderGossip& gossip_;
   RaftDriver& driver_;
@@ -101,11 +118,15 @@ class LeaderBalance {
 
   bool draining_ = false;
   Fitness own_;
-  bool is_unfit_ = false;                            // It has to give way to fitter nodes.
+  LeaderRank rank_;
+  Micros fastest_sync_{0};                      // of all nodes that answer
+  std::map<NodeNumber, Probation> probations_;  // This node's own delays ask_to_lead().
+  /// The last known leader of each group, and how much it was preferred.
+  std::map<raft::GroupId, std::pair<NodeNumber, Fitness::Preference>> leaders_;
   std::optional<Micros> ready_since_;                // when all its replicas had first caught up
   std::pair<std::uint64_t, std::string> preferred_;  // the node and the zone, as last seen
   std::map<raft::GroupId, Micros> followed_at_;      // when this node last did not lead the group
-  Micros as_fit_as_all_at_{0};                       // when no peer was last found to be fitter
+  Micros fast_enough_at_{0};                         // when its disk was last no slower than rank_
   std::map<raft::GroupId, Micros> handed_over_;      // the time of the last attempt
   /// The attempts of hand_over_first() under the record of `leaving_epoch_`.
   std::map<raft::GroupId, unsigned> leaving_attempts_;

@@ -1,14 +1,17 @@
 // How well a node could lead. Nodes tell each other by gossip, and LeaderBalance compares them.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
+#include <compare>
+#include <cstddef>
 #include <cstdint>
 
 namespace cairn::kv {
 
 struct Fitness {
   /// From the least to the worst. Gossip carries these numbers, and an older version sends 0.
-  enum class Handicap : std::uint8_t { kNone, kDiskNearlyFull, kDraining, kCannotWrite };
+  enum class Handicap : std::uint8_t { kNone, kDiskNearlyFull, kDraining, kCannotWrite, kStalled };
   /// Whether the settings name it as the leader, by its zone or by its id. Gossip carries these
   /// too.
   enum class Preference : std::uint8_t { kNone, kZone, kNode };
@@ -16,18 +19,32 @@ struct Fitness {
   Handicap handicap = Handicap::kNone;
   /// The shortest of the log's recent syncs, which a passing stall does not raise. 0: not known.
   std::chrono::microseconds fastest_sync{0};
-  /// It counts only between nodes of which neither is fitter.
+  /// It counts only between nodes of equal LeaderRank.
   Preference preference = Preference::kNone;
 };
 
-/// Says whether `one` should lead instead of `other`. Disks of about the same speed are equal, so
-/// that leadership does not follow their noise.
-[[nodiscard]] inline bool is_fitter(const Fitness& one, const Fitness& other) {
+/// The order in which nodes should lead: the lowest rank goes first. Preferences decide only
+/// between equal ranks, so leadership cannot circle.
+struct LeaderRank {
+  Fitness::Handicap handicap = Fitness::Handicap::kNone;
+  std::size_t broken_links = 0;
+  int slowness = 0;
+
+  friend auto operator<=>(const LeaderRank&, const LeaderRank&) = default;
+};
+
+/// Sorts disks into classes, counted from the cluster's fastest. Disks of about the same speed are
+/// in one class, so that leadership does not follow their noise.
+[[nodiscard]] inline int slowness_of(std::chrono::microseconds sync,
+                                     std::chrono::microseconds fastest) {
   constexpr int kTimesSlower = 4;
   constexpr std::chrono::milliseconds kSlowerBy{3};
-  if (one.handicap != other.handicap) return one.handicap < other.handicap;
-  return one.fastest_sync.count() != 0 && other.fastest_sync >= kTimesSlower * one.fastest_sync &&
-         other.fastest_sync >= one.fastest_sync + kSlowerBy;
+  int slowness = 0;
+  for (auto limit = fastest; limit.count() != 0; ++slowness) {
+    limit = std::max(kTimesSlower * limit, limit + kSlowerBy);
+    if (sync < limit) break;
+  }
+  return slowness;
 }
 
 }  // namespace cairn::kv

@@ -30,6 +30,8 @@ void LeaderGossip::send() {
   word.etcd = runtime_.options().etcd;
   word.zone = runtime_.options().zone;
   word.record_epoch = membership_.record().epoch;
+  word.unready = unready_;
+  word.broken_links = broken_links_;
   word.handicap = static_cast<std::uint8_t>(fitness_.handicap);
   word.preference = static_cast<std::uint8_t>(fitness_.preference);
   word.fastest_sync_us =
@@ -40,8 +42,8 @@ void LeaderGossip::send() {
     if (!r->leads()) continue;
     const Reached& reached = reached_[group];
     const bool mine = reached.term == r->core().term();
-    word.leads.push_back(
-        {group, r->core().term(), mine ? reached.epoch : 0, reached.bytes, was_moved(*r)});
+    word.leads.push_back({group, r->core().term(), mine ? reached.epoch : 0, reached.bytes,
+                          was_moved(*r), static_cast<std::uint32_t>(stuck(group))});
   }
   links_.send_to_all(net::PeerMessage(std::move(word)));
 }
@@ -58,7 +60,7 @@ void LeaderGossip::heard(NodeNumber from, const net::Gossip& word) {
     Reached& reached = reached_[lead.group];
     if (lead.term >= reached.term) {
       reached = {lead.reached, lead.term, lead.bytes};
-      voices_[lead.group] = {runtime_.now(), from};
+      voices_[lead.group] = {runtime_.now(), from, lead.stuck};
       raft::Term& moved_in = moved_in_[lead.group];
       if (lead.term >= moved_in) moved_in = lead.moved ? lead.term : 0;
     }
@@ -129,7 +131,7 @@ bool LeaderGossip::is_blocked(raft::GroupId group) const {
   }
   const auto is_awaited = [&](raft::NodeId member) {
     return std::ranges::count(here->core().config().voters, member) == 0 &&
-           !links_.answers(node_of(member));
+           (!links_.answers(node_of(member)) || links_.is_stalled(node_of(member)));
   };
   const WantedGroup& wanted = membership_.record().groups[group];
   return std::ranges::any_of(wanted.voters, is_awaited) ||

@@ -6,10 +6,12 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "kv/cluster/membership.h"
 #include "kv/node/peers/disk_load.h"
+#include "kv/node/peers/link_graph.h"
 #include "kv/node/peers/peer_links.h"
 #include "kv/node/peers/replica_set.h"
 #include "kv/node/runtime/node_runtime.h"
@@ -53,6 +55,10 @@ class LeaderGossip {
         due_ || fitness.handicap != fitness_.handicap || fitness.preference != fitness_.preference;
     fitness_ = fitness;
   }
+  void announce(const LinkGraph::Report& broken_links) {
+    if (std::exchange(broken_links_, broken_links) != broken_links) due_ = true;
+  }
+  void announce_ready(bool ready) { unready_ = !ready; }
   /// Tells the peers of this node's load and of its blocked groups, if that is news to them.
   void announce(const DiskLoad& load);
   /// Returns what this node or a peer that answers has said last.
@@ -76,6 +82,9 @@ class LeaderGossip {
     due_ = true;
   }
   void announce_bytes(raft::GroupId group, std::uint64_t bytes) { reached_[group].bytes = bytes; }
+  /// Notes which node is to join a group that this node leads and does not advance, or 0.
+  void announce_stuck(raft::GroupId group, NodeNumber node) { voices_[group].stuck = node; }
+  [[nodiscard]] NodeNumber stuck(raft::GroupId group) const { return voices_[group].stuck; }
   /// Says whether this node leads the group, or another has lately said that it does.
   [[nodiscard]] bool is_led(raft::GroupId group) const;
   /// Says whether the group's leader waits for a node that is to join it and is down.
@@ -90,6 +99,7 @@ class LeaderGossip {
   struct Voice {
     std::optional<Micros> at{};
     NodeNumber of = 0;
+    NodeNumber stuck = 0;
   };
 
   NodeRuntime& runtime_;
@@ -105,6 +115,8 @@ class LeaderGossip {
   std::map<raft::GroupId, raft::Term> moved_in_;
   Fitness fitness_;
   DiskLoad disk_load_;
+  LinkGraph::Report broken_links_;
+  bool unready_ = true;
   bool due_ = false;
   std::uint64_t metadata_voice_epoch_ = 0;
   Micros metadata_voice_at_{0};

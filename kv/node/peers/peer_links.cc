@@ -114,8 +114,9 @@ void PeerLinks::heard(NodeNumber peer, const net::Gossip& word) {
   facts.zone = word.zone;
   const auto handicap = static_cast<Fitness::Handicap>(word.handicap);
   facts.fitness = {
-      std::min(handicap, Fitness::Handicap::kCannotWrite), Micros{word.fastest_sync_us},
+      std::min(handicap, Fitness::Handicap::kStalled), Micros{word.fastest_sync_us},
       std::min(static_cast<Fitness::Preference>(word.preference), Fitness::Preference::kNode)};
+  facts.unready = word.unready;
   if (word.record_epoch != 0) facts.heard_at = runtime_.now();
 }
 

@@ -27,6 +27,8 @@ struct PeerFacts {
   std::uint64_t incarnation = 0;  // of the directory that connected last
   bool founded = false;           // that directory belonged to a cluster when it said hello
   bool too_old = false;           // its last hello offered a lower feature level than is in force
+  bool unready = false;           // It tells load balancers to send it no requests.
+  bool link_broken = false;       // as LinkGraph has confirmed
   Fitness fitness{};
   /// When it last sent anything. It is empty for a node that is joining, which has nothing to say.
   std::optional<Micros> heard_at{};
@@ -78,6 +80,7 @@ class PeerLinks {
   void set_too_old(NodeNumber peer, bool too_old);
   void set_foreign_cluster(NodeNumber peer, std::uint64_t cluster_id);
   void set_round_trip(NodeNumber peer, Micros round_trip);
+  void set_link_broken(NodeNumber peer, bool broken) { facts_.at(peer).link_broken = broken; }
 
   [[nodiscard]] const std::map<NodeNumber, PeerFacts>& all() const { return facts_; }
   [[nodiscard]] bool up(NodeNumber peer) const {
@@ -88,6 +91,10 @@ class PeerLinks {
   /// Whether the node is connected and has spoken lately. A frozen process and a link that drops
   /// all packets leave their connections open.
   [[nodiscard]] bool answers(NodeNumber node) const;
+  /// Says whether a peer that answers reports work that does not advance (StallMonitor).
+  [[nodiscard]] bool is_stalled(NodeNumber peer) const {
+    return fitness(peer).handicap == Fitness::Handicap::kStalled && answers(peer);
+  }
   [[nodiscard]] bool serves_etcd(NodeNumber peer) const;
   [[nodiscard]] Fitness fitness(NodeNumber peer) const;
   [[nodiscard]] LinkFacts link_to(NodeNumber peer) const;
