@@ -3,6 +3,7 @@ cairn_library(sim
   cluster.cc
   run.cc
   availability/availability.cc
+  availability/broken_links.cc
   availability/liveness.cc
   availability/losses.cc
   availability/outage.cc

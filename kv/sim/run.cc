@@ -5,6 +5,7 @@
 #include <stdexcept>
 
 #include "kv/sim/availability/availability.h"
+#include "kv/sim/availability/broken_links.h"
 #include "kv/sim/availability/liveness.h"
 #include "kv/sim/availability/losses.h"
 #include "kv/sim/availability/outage.h"
@@ -195,6 +196,7 @@ class Run {
     world_.dismiss(&nemesis_);
     outage_played_ = plan_.outage && play_outage(world_, plan_, availability_);
     if (plan_.kills_spares) spares_killed_ = kill_spares(world_, availability_);
+    links_broken_ = plan_.breaks_links && play_broken_links(world_, plan_, availability_);
     if (plan_.losses) nodes_lost_ = play_losses(world_, plan_, availability_, ledger_);
     world_.dismiss(&ledger_);
     world_.dismiss(&reshards_);
@@ -332,6 +334,8 @@ class Run {
     if (plan_.merge_bytes_per_second != 0)
       probes["writes-refused-for-merges"] = availability_.paced();
     probes["minority-failed-for-good"] = outage_played_ ? 1 : 0;
+    probes["links-broken-for-good"] = links_broken_ ? 1 : 0;
+    probes["oracle-ready-despite-links"] = availability_.judged_by_readiness();
     probes["spares-killed"] = spares_killed_;
     if (plan_.heals()) {
       probes["nodes-lost-and-replaced"] = nodes_lost_;
@@ -389,7 +393,7 @@ class Run {
   Workloads workloads_;
   Liveness liveness_;
   RollbackOutcome rollbacks_;
-  bool outage_played_ = false;
+  bool outage_played_ = false, links_broken_ = false;
   std::size_t spares_killed_ = 0, nodes_lost_ = 0;
   bool vacated_under_faults_ = false;
 };

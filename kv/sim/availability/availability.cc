@@ -16,6 +16,8 @@ constexpr Time kLookAtNodesEvery{100'000};
 constexpr Time kAnswerLostAfter{800'000};
 /// A cluster that has been steady for kAvailableWithin must also answer calls that wait so briefly.
 constexpr Time kSteadyAnswersWithin = std::chrono::seconds{1};
+/// Within this time of work that hangs, a node is not ready and has handed its partitions over.
+constexpr Time kStallShowsWithin = std::chrono::seconds{13};
 
 }  // namespace
 
@@ -26,17 +28,29 @@ bool Availability::is_sound(NodeId node) const {
          nemesis_.is_sound(node) && !nemesis_.disk_troubled(node);
 }
 
+bool Availability::is_broken(NodeId a, NodeId b) const {
+  return broken_.contains({a, b}) || broken_.contains({b, a});
+}
+
 bool Availability::reach_each_other(NodeId a, NodeId b) const {
-  return !world_.network().is_blocked(a, b) && !world_.network().is_blocked(b, a);
+  return !is_broken(a, b) && !held_up_.contains({a, b}) && !held_up_.contains({b, a});
 }
 
 /// Leaves out the node with the most broken links, until none of them is left.
 std::set<NodeId> Availability::sound_and_connected() {
   for (NodeId node = 1; node <= world_.nodes(); ++node) {
-    if (!is_sound(node) || newest_record(world_).node(node) == nullptr)
+    if (world_.failures().empty() && world_.stuck_for(node) > kStallShowsWithin &&
+        world_.node(node).not_ready_reasons().empty())
+      world_.fail("STALL: " + of_node(node) +
+                  " says that it is ready, though its work has hung for " +
+                  in_ms(world_.stuck_for(node)));
+    if (!is_sound(node) || newest_record(world_).node(node) == nullptr) {
       caught_up_.erase(node);
-    else if (!caught_up_.contains(node) && world_.node(node).not_ready_reasons().empty())
+      were_ready_.erase(node);
+    } else if (!caught_up_.contains(node) && world_.node(node).not_ready_reasons().empty()) {
       caught_up_.insert(node);
+      were_ready_.insert(node);
+    }
   }
   std::set<NodeId> nodes = caught_up_;
   const auto broken_links = [&](NodeId a) {
@@ -72,30 +86,129 @@ bool Availability::are_majority(const std::set<NodeId>& nodes) const {
          std::ranges::all_of(groups, as_it_will_be);
 }
 
-/// A leader that is slow or lacks some links stays, as long as some of these nodes may follow it.
-bool Availability::has_half_broken_leader(const std::set<NodeId>& sound) {
-  for (const NodeId node : world_.running()) {
-    const auto follows_it = [&](NodeId other) {
-      return !world_.network().is_cut(node, other) && !world_.network().is_cut(other, node);
-    };
-    if (sound.contains(node) || world_.is_paused(node) || std::ranges::none_of(sound, follows_it))
-      continue;
-    world_.node(node).glance(groups_);
-    if (std::ranges::count(groups_, raft::Role::kLeader, &Node::GroupGlance::role) != 0)
-      return true;
+void Availability::look_at_links() {
+  std::set<std::pair<NodeId, NodeId>> broken, held_up;
+  for (NodeId from = 1; from <= world_.nodes(); ++from) {
+    for (NodeId to = 1; to <= world_.nodes(); ++to) {
+      if (from != to && world_.network().is_broken(from, to)) broken.emplace(from, to);
+      if (from != to && world_.network().is_held_up(from, to)) held_up.emplace(from, to);
+    }
   }
-  return false;
+  if (broken != broken_ || held_up != held_up_) changed_at_ = world_.now();
+  broken_ = std::move(broken);
+  held_up_ = std::move(held_up);
+}
+
+Time Availability::settled_at() const {
+  const bool loses_packets = std::ranges::any_of(broken_, [this](const auto& link) {
+    return world_.network().limits_packets(link.first, link.second);
+  });
+  return changed_at_ + (loses_packets ? kPoorLinkShowsWithin : kSilentLinkShowsWithin);
+}
+
+std::map<NodeId, std::vector<raft::GroupId>> Availability::leaders() {
+  std::map<NodeId, std::vector<raft::GroupId>> led;
+  for (const NodeId node : world_.running()) {
+    if (world_.is_paused(node)) continue;
+    world_.node(node).glance(groups_);
+    for (const Node::GroupGlance& group : groups_)
+      if (group.role == raft::Role::kLeader) led[node].push_back(group.group);
+  }
+  return led;
+}
+
+bool Availability::reaches_majority(NodeId node, raft::GroupId group) const {
+  const auto is_reached = [&](raft::NodeId voter) {
+    return were_ready_.contains(node_of(voter)) && reach_each_other(node, node_of(voter));
+  };
+  const auto suffice = [&](const std::vector<raft::NodeId>& voters) {
+    return voters.empty() || 2 * std::ranges::count_if(voters, is_reached) > std::ssize(voters);
+  };
+  const raft::Configuration* const config = ledger_.configuration(group);
+  return config != nullptr && suffice(config->voters) && suffice(config->voters_outgoing);
+}
+
+/// Takes out the nodes that do not reach a leader which others of them may follow. Returns false if
+/// any call may fail: such a leader is not sound, lacks a majority, or does not reach another one.
+bool Availability::excuse_by_leaders(std::set<NodeId>& nodes) {
+  if (nodes.size() == world_.running().size()) return true;
+  auto led = leaders();
+  std::erase_if(led, [&](const auto& leader) {
+    return std::ranges::all_of(nodes, [&, node = leader.first](NodeId other) {
+      return world_.network().is_cut(node, other) || world_.network().is_cut(other, node);
+    });
+  });
+  for (const auto& [leader, groups] : led) {
+    const auto reaches_it = [&, at = leader](NodeId node) { return reach_each_other(at, node); };
+    const bool must_have_given_way =
+        world_.stuck_for(leader) > kStallShowsWithin && std::ranges::all_of(nodes, reaches_it);
+    if (caught_up_.contains(leader) || must_have_given_way) continue;
+    if (!were_ready_.contains(leader)) return false;
+    for (const raft::GroupId group : groups)
+      if (!reaches_majority(leader, group)) return false;
+    for (const auto& other : led)
+      if (!reach_each_other(leader, other.first)) return false;
+    std::erase_if(nodes, [&, at = leader](NodeId node) { return !reach_each_other(at, node); });
+  }
+  return true;
+}
+
+/// So a leader with broken links excuses calls for long only if no voter is linked better.
+void Availability::judge_leaders() {
+  if (broken_.empty() || !held_up_.empty() || record_changes_ || !links_have_settled()) return;
+  std::vector<NodeId> nodes = world_.running();
+  std::erase_if(nodes, [this](NodeId node) { return world_.is_paused(node); });
+  if (!std::ranges::all_of(nodes, [this](NodeId node) { return is_sound(node); })) return;
+  std::erase_if(nodes, [this](NodeId node) { return newest_record(world_).node(node) == nullptr; });
+  const auto broken_links = [&](NodeId a) {
+    return std::ranges::count_if(nodes, [&](NodeId b) { return is_broken(a, b); });
+  };
+  for (const auto& [leader, groups] : leaders()) {
+    for (const raft::GroupId group : groups) {
+      if (!were_ready_.contains(leader) || ledger_.configuration(group) == nullptr) continue;
+      for (const raft::NodeId voter : ledger_.configuration(group)->voters) {
+        const NodeId other = node_of(voter);
+        if (!were_ready_.contains(other) || !reaches_majority(other, group)) continue;
+        if (!reaches_majority(leader, group) ||
+            (!is_broken(leader, other) && broken_links(other) < broken_links(leader) &&
+             world_.node(other).not_ready_reasons().empty()))
+          return world_.fail("LEADERS: " + of_node(leader) + " still leads group " +
+                             std::to_string(group) + ", though " + of_node(other) +
+                             " has been linked better since " + in_ms(changed_at_));
+      }
+    }
+  }
+}
+
+void Availability::note_ready(const std::set<NodeId>& serving, bool cluster_serves) {
+  for (NodeId node = 1; node <= world_.nodes(); ++node) {
+    if (cluster_serves && held_up_.empty() && !serving.contains(node) &&
+        were_ready_.contains(node) && world_.node(node).not_ready_reasons().empty())
+      ready_since_.try_emplace(node, world_.now());
+    else
+      ready_since_.erase(node);
+  }
+}
+
+std::set<NodeId> Availability::serving_or_ready() {
+  std::set<NodeId> nodes = serving();
+  for (const auto& [node, since] : ready_since_) nodes.insert(node);
+  return nodes;
 }
 
 const std::set<NodeId>& Availability::serving() {
   looked_at_ = world_.now();
+  look_at_links();
   std::set<NodeId> nodes = sound_and_connected();
   const ClusterRecord& record = newest_record(world_);
   record_changes_ = record.resharding.wanted != 0 || !record.settled();
-  if (!are_majority(nodes) || has_half_broken_leader(nodes)) nodes.clear();
+  const bool cluster_serves = are_majority(nodes) && excuse_by_leaders(nodes);
+  if (!cluster_serves) nodes.clear();
+  note_ready(nodes, cluster_serves);
   if (std::exchange(record_epoch_, record.epoch) != record.epoch || nodes != serving_)
     changed_at_ = world_.now();
   if (!std::ranges::includes(serving_, nodes)) serving_since_ = world_.now();
+  if (world_.failures().empty()) judge_leaders();
   return serving_ = std::move(nodes);
 }
 
@@ -103,6 +216,8 @@ void Availability::on_node(const NodeEvent& event) {
   using enum NodeEvent::Kind;
   changed_at_ = event.at;
   caught_up_.erase(event.node);
+  were_ready_.erase(event.node);
+  ready_since_.erase(event.node);
   serving_.erase(event.node);
   if (event.kind == kFailed || event.kind == kDistrusts) disk_or_memory_failed_ = true;
 }
@@ -124,7 +239,8 @@ void Availability::on_applied(const EntriesApplied& event) {
   for (const ApplyResult& result : event.results) {
     if (result.answer && result.answer->session_unknown) session_missed_at_ = event.at;
     const std::optional<Errc> refusal = result.answer ? result.answer->error : std::nullopt;
-    if (refusal == Errc::kOverloaded || refusal == Errc::kQuotaExceeded) table_full_at_ = event.at;
+    if (refusal == Errc::kOverloaded) table_full_at_ = event.at;
+    if (refusal == Errc::kQuotaExceeded) quota_full_at_ = event.at;
   }
 }
 
@@ -147,28 +263,39 @@ void Availability::on_client(const ClientEvent& event) {
   if (call.empty()) return;
   call.mapped().what = event.what;
   call.mapped().repeatable = event.repeatable;
+  call.mapped().under_quota = event.under_quota;
   if (event.error != nullptr || event.at >= looked_at_ + kLookAtNodesEvery) (void)serving();
   const bool owed = is_owed(call.mapped(), event.timeout);
   judged_ += owed ? 1 : 0;
+  judged_by_readiness_ += owed && !serving_.contains(event.node) ? 1 : 0;
   if (event.error != nullptr) judge(call.mapped(), *event.error, owed);
 }
 
 /// A call that gives up early cannot know that the nodes would not have stayed sound.
 bool Availability::is_owed(const ClientEvent& begin, Time timeout) const {
-  if (!serving_.contains(begin.node)) return false;
-  if (timeout >= kAvailableWithin)
+  if (!serving_.contains(begin.node)) {
+    const auto ready = ready_since_.find(begin.node);
+    if (ready == ready_since_.end() || std::max(ready->second, settled_at()) > begin.at)
+      return false;
+    if (timeout >= kAvailableWithin) return true;
+  } else if (timeout >= kAvailableWithin) {
     return serving_since_ <= std::max(begin.at, world_.now() - kAvailableWithin);
+  }
   // Transactions across partitions wait for each other, and calls for keys or replicas that move,
   // which may take longer than that.
   return timeout >= kSteadyAnswersWithin && !plan_.spans_partitions() && !record_changes_ &&
          changed_at_ + kAvailableWithin <= begin.at;
 }
 
+bool Availability::met_limit(const ClientEvent& begin) const {
+  return table_full_at_ >= begin.at || (begin.under_quota && quota_full_at_ >= begin.at);
+}
+
 /// Without an idempotency key, only a session makes it safe to repeat a write whose answer is lost.
 /// A leader's own proposals have none, and a jump of the clocks may end one at any time.
 bool Availability::may_have_lost_write(const ClientEvent& begin) const {
   // A repeat that meets a limit does not show what became of the first attempt.
-  if (table_full_at_ >= begin.at) return true;
+  if (met_limit(begin)) return true;
   if (changed_at_ >= begin.at && merges_were_busy(begin)) return true;
   if (begin.repeatable) return false;
   const auto deposed = deposed_at_.find(begin.node);
@@ -180,7 +307,7 @@ bool Availability::may_have_lost_write(const ClientEvent& begin) const {
 
 /// No run asks more than its nodes can do, but those that have just returned have work left over.
 bool Availability::may_be_overloaded(const ClientEvent& begin) const {
-  return table_full_at_ >= begin.at || world_.now() < serving_since_ + kAvailableWithin;
+  return met_limit(begin) || world_.now() < serving_since_ + kAvailableWithin;
 }
 
 /// A leader goes by what a follower has said up to a second ago.
@@ -207,7 +334,10 @@ void Availability::judge(const ClientEvent& begin, const Error& error, bool owed
   if (!owed || code < Errc::kOverloaded || code > Errc::kOutcomeUnknown) return;
   if (code == Errc::kOverloaded && may_be_overloaded(begin)) return;
   if (error.committed != Committed::kNo && may_have_lost_write(begin)) return;
-  fail("its node and a majority were sound and connected since " + in_ms(serving_since_));
+  fail(serving_.contains(begin.node)
+           ? "its node and a majority were sound and connected since " + in_ms(serving_since_)
+           : "its node said that it was ready, and nothing had changed since " +
+                 in_ms(changed_at_));
 }
 
 }  // namespace cairn::kv::sim

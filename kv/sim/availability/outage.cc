@@ -60,7 +60,7 @@ class Outage {
     random_ = stream(plan_.request.seed, "calls", now);
     last_call_ += now;
     all_features_ = has_all_features();
-    for (const NodeId node : availability_.serving())
+    for (const NodeId node : availability_.serving_or_ready())
       for (int i = 0; i < kOutageCallsPerNode / 2; ++i)
         world_.at(world_.now() + between(random_, Time(0), span - Time(1)),
                   [this, node] { call_anything(node); });
@@ -115,6 +115,7 @@ class Outage {
 
   /// The partitions then have to agree on their shares of it while keys are written.
   void set_quota(NodeId at) {
+    has_quota_ = true;
     await("quota", world_.request(at, QuotaRequest{.action = QuotaRequest::Action::kSet,
                                                    .prefix = kOutagePrefix,
                                                    .keys_max = 10'000}));
@@ -180,7 +181,8 @@ class Outage {
                             .call = ++last_call_,
                             .node = call->at,
                             .what = what,
-                            .repeatable = repeatable};
+                            .repeatable = repeatable,
+                            .under_quota = has_quota_};
     tell(begin);
     waiting_at_.insert(call->at);
     call->then = [this, over = over_, begin](const Call<T>& done) {
@@ -211,7 +213,7 @@ class Outage {
   const Plan& plan_;
   Availability& availability_;
   raft::Random random_;
-  bool all_features_ = false;
+  bool all_features_ = false, has_quota_ = false;
   std::uint64_t last_call_ = kFirstOutageCall;
   std::multiset<NodeId> waiting_at_;
   const std::shared_ptr<bool> over_ = std::make_shared<bool>();  // Calls at victims outlive it.

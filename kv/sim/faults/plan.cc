@@ -291,6 +291,7 @@ class Draw {
                               !plan_.copies;
     plan_.outage = chance(r, 500) && has_last_act;
     plan_.kills_spares = chance(r, 400) && has_last_act && !plan_.outage;
+    plan_.breaks_links = chance(r, 700) && has_last_act && !plan_.outage && !plan_.kills_spares;
   }
 
   /// The operator of the members makes one change at a time, so these runs have none.
@@ -315,7 +316,7 @@ class Draw {
     plan_.options.idempotency_window = std::chrono::milliseconds{r.between(2'000, 8'000)};
     plan_.options.history = plan_.options.idempotency_window;
     if (chance(r, 500)) plan_.options.history = std::chrono::minutes{10};
-    plan_.heal_core_only = plan_.outage = false;
+    plan_.heal_core_only = plan_.outage = plan_.breaks_links = false;
     if (plan_.calm) return;
     const std::uint64_t which = r.between(1, 6);
     if (which <= 2 && plan_.nodes >= 3) plan_.wrong_clocks = WrongClocks::kMinority;
@@ -335,7 +336,7 @@ class Draw {
     // It may move replicas to nodes that are to stay half broken.
     plan_.heal_core_only = false;
     plan_.losses = plan_.zones == 0 && (profile_.heals || chance(r, 500));
-    if (plan_.losses) plan_.outage = plan_.kills_spares = false;
+    if (plan_.losses) plan_.outage = plan_.kills_spares = plan_.breaks_links = false;
   }
 
   /// A write buffer takes 64 KiB, and its flush takes seconds.
@@ -397,6 +398,7 @@ std::string Plan::describe() const {
   text += heal_core_only ? "; at the end a majority is healed" : "; at the end all is healed";
   if (outage) text += ", and then a minority fails";
   if (kills_spares) text += ", and then the spares are killed";
+  if (breaks_links) text += ", and then links break for good";
   if (losses) text += ", and then nodes are lost and return";
   return text;
 }

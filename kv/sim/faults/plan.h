@@ -87,8 +87,12 @@ struct Plan {
   bool copies = false;
   /// Once all is judged, a minority fails for good (outage.h).
   bool outage = false;
+  /// Some hangs of a disk outlast the time after which its node says that it is stalled.
+  bool long_hangs = true;
   /// Once all is judged, as many nodes die as the cluster says that it can spare (spares.h).
   bool kills_spares = false;
+  /// Once all is judged, single links break for good (broken_links.h).
+  bool breaks_links = false;
   /// Once all is judged, nodes are lost one after the other, and return (losses.h).
   bool losses = false;
   /// An operator puts the nodes into so many zones while the faults strike; 0: nobody does.

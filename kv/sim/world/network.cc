@@ -220,7 +220,7 @@ void Network::arrive(Number number, std::size_t to_side) {
   if (!to || to->coming.empty()) return;
   const NodeId from = connections_.at(number).sides[1 - to_side].node;
   if (is_held(*to, from)) {
-    ++to->stalled;
+    if (to->stalled++ == 0 && is_too_large(*to, from)) break_at(number, queue_.now() + 4 * stall());
     return;
   }
   Item item = std::move(to->coming.front());
@@ -233,7 +233,13 @@ void Network::arrive(Number number, std::size_t to_side) {
 
 bool Network::is_held(const Side& to, NodeId from) const {
   return queue_.now() < to.held_until || is_cut(from, to.node) ||
-         clogged_.contains({from, to.node});
+         clogged_.contains({from, to.node}) || is_too_large(to, from);
+}
+
+bool Network::is_too_large(const Side& to, NodeId from) const {
+  const auto limit = packet_bytes_max_.find({from, to.node});
+  return limit != packet_bytes_max_.end() && !to.coming.empty() &&
+         to.coming.front().bytes.size() > limit->second;
 }
 
 void Network::deliver(Number number, std::size_t to_side, std::string bytes) {

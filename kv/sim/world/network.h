@@ -71,11 +71,17 @@ class Network {
   void heal(NodeId from, NodeId to);
   void heal_all();
   [[nodiscard]] bool is_cut(NodeId from, NodeId to) const { return cut_.contains({from, to}); }
-  /// Says whether the directed link is cut, clogged or overloaded, or leads to a node that takes no
-  /// connection.
-  [[nodiscard]] bool is_blocked(NodeId from, NodeId to) const {
-    return is_cut(from, to) || clogged_.contains({from, to}) || refusing_.contains(to) ||
-           is_overloaded(from, to);
+  [[nodiscard]] bool limits_packets(NodeId from, NodeId to) const {
+    return packet_bytes_max_.contains({from, to});
+  }
+  /// Says whether the directed link is cut or clogged, or loses large packets.
+  [[nodiscard]] bool is_broken(NodeId from, NodeId to) const {
+    return is_cut(from, to) || clogged_.contains({from, to}) || limits_packets(from, to);
+  }
+  /// Says whether it may hold messages up although it is not broken: it is overloaded, or leads to
+  /// a node that takes no new connection.
+  [[nodiscard]] bool is_held_up(NodeId from, NodeId to) const {
+    return refusing_.contains(to) || is_overloaded(from, to);
   }
   void set_corruption(std::uint64_t per_million) { law_.corrupt_per_million = per_million; }
   /// Adds a fixed delay to everything on the directed link, on top of what the law draws.
@@ -97,6 +103,9 @@ class Network {
   void clog(NodeId from, NodeId to) { clogged_.insert({from, to}); }
   void unclog(NodeId from, NodeId to);
   void unclog_all();
+  /// A larger message does not pass the directed link, and holds its connection up until that dies.
+  /// 0 lifts the limit.
+  void limit_packets(NodeId from, NodeId to, std::size_t bytes_max);
   /// A node's listener takes no connection.
   void refuse(NodeId node, bool refuses);
   // Each hits one connection that is open, drawn with `random`; false: there is none.
@@ -172,6 +181,7 @@ class Network {
   void deliver(Number number, std::size_t to_side, std::string bytes);
   void release(Number number, std::size_t side);
   [[nodiscard]] bool is_held(const Side& to, NodeId from) const;
+  [[nodiscard]] bool is_too_large(const Side& to, NodeId from) const;
 
   // --- network_rates.cc
   [[nodiscard]] Link& link(NodeId from, NodeId to);
@@ -205,6 +215,7 @@ class Network {
   std::map<std::string, SimTransport*> listeners_;
   std::map<std::pair<NodeId, NodeId>, std::uint64_t> cut_;  // -> which cut it was
   std::set<std::pair<NodeId, NodeId>> clogged_;
+  std::map<std::pair<NodeId, NodeId>, std::size_t> packet_bytes_max_;
   LinkShape usual_link_;
   std::map<std::pair<NodeId, NodeId>, Link> links_;
   std::set<NodeId> refusing_;

@@ -42,6 +42,13 @@ void Network::unclog_all() {
   for (const auto& [from, to] : links) unclog(from, to);
 }
 
+void Network::limit_packets(NodeId from, NodeId to, std::size_t bytes_max) {
+  if (bytes_max == 0)
+    packet_bytes_max_.erase({from, to});
+  else if (from != to)
+    packet_bytes_max_[{from, to}] = bytes_max;
+}
+
 void Network::refuse(NodeId node, bool refuses) {
   if (refuses) {
     refusing_.insert(node);

@@ -115,7 +115,8 @@ struct ClientEvent {
   // At its end:
   const Error* error = nullptr;
   Time timeout{0};
-  bool repeatable = false;  // a write with an idempotency key
+  bool repeatable = false;   // a write with an idempotency key
+  bool under_quota = false;  // A quota may refuse it.
 };
 
 /// A fault, at its begin and at its end. What ends at once (a crash, a flipped bit) has a begin

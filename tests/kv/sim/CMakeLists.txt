@@ -13,10 +13,14 @@ cairn_test(kv_sim_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated
     snapshot_test.cc states_test.cc)
 cairn_test(kv_sim_half_broken_test LIBS cairn::sim LABELS unit simulated
   SOURCES half_broken_test.cc health_test.cc)
+cairn_test(kv_sim_broken_links_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated
+  SOURCES broken_links_test.cc)
 cairn_test(kv_sim_wide_area_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated
   SOURCES wide_area_test.cc preferred_leader_test.cc)
 cairn_test(kv_sim_healing_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated
   SOURCES healing_test.cc)
+cairn_test(kv_sim_stall_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated
+  SOURCES stall_test.cc)
 cairn_test(kv_sim_slow_merges_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated
   SOURCES slow_merges_test.cc)
 cairn_test(kv_sim_copies_test LIBS cairn::sim LABELS unit simulated SOURCES copies_test.cc)
