@@ -38,6 +38,7 @@ cairn_library(kv_node
   ../replica/remote_reads.cc
   ../replica/replica.cc
   ../replica/replica_proposals.cc
+  ../replica/replica_reads.cc
   ../replica/revision_clock.cc
   ../replica/routes.cc
   ../replica/rpc.cc

@@ -28,7 +28,7 @@ bool is_a_failure(Handicap handicap) {
 
 std::string reason_to_give_way(const LeaderRank& own, const LeaderRank& better) {
   if (own.handicap == Handicap::kStalled) return "it is stalled";
-  if (own.handicap != better.handicap) return "other nodes' disks have more room";
+  if (own.handicap != better.handicap) return "other nodes' disks have more free space";
   return own.broken_links != better.broken_links ? "other nodes have fewer broken links"
                                                  : "other nodes' disks sync much faster";
 }
