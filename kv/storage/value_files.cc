@@ -167,6 +167,7 @@ void ValueFiles::remove_dropped(std::uint64_t flushes) {
   }
   for (const std::uint64_t number : removable) {
     const leveldb::Status status = env_.RemoveFile(reader_.path_of(number));
+    env_.rest();  // It also shows that the background advances.
     if (!status.ok() && !status.IsNotFound()) continue;
     reader_.forget(number);
     const std::lock_guard lock(mutex_);

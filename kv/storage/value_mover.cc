@@ -127,8 +127,14 @@ leveldb::Status ValueMover::collect(std::uint64_t number, std::uint64_t bytes) {
   std::unique_ptr<wal::File> file;
   leveldb::Status status = files_.reader().open(number, &file);
   if (!status.ok()) return status;
+  constexpr std::uint64_t kCollectedBytesPerRest = 1u << 20;
+  std::uint64_t rested_at = 0;
   std::optional<ValuePlace> place;
   const auto fault = check_value_file(*file, number, bytes, [&](const FiledValue& value) {
+    if (value.place.offset - rested_at >= kCollectedBytesPerRest) {
+      rested_at = value.place.offset;
+      env_.rest();
+    }
     status = look_up_place(*db_, nullptr, value.key, &record_, &place);
     if (place != value.place) return status.ok();
     files_.count_dead(value.key, value.place);
@@ -138,7 +144,6 @@ leveldb::Status ValueMover::collect(std::uint64_t number, std::uint64_t bytes) {
   if (!status.ok()) return status;
   if (fault) return fault_status(files_.reader().path_of(number), *fault);
   files_.drop(number);
-  env_.rest();
   return commit();
 }
 
