@@ -1,6 +1,7 @@
 // Clients that load large batches of puts, which a node alone answers before it has applied them.
 // An answered batch must be in the log with its revision and all its keys, and a read that begins
 // after the answer must see it. Meanwhile a quota comes and goes, under which batches are refused.
+#include <cstddef>
 #include <string>
 
 #include "kv/sim/workloads/workload.h"
@@ -18,6 +19,7 @@ class BulkWorkload final : public Workload {
 
  private:
   static constexpr int kKeysOfBatch = 64;
+  static constexpr std::size_t kLargeBytes = 16u << 10;
 
   void act(Actor& actor) override {
     if (actor.number != 0) return load(actor, pick_area(actor));
@@ -32,13 +34,14 @@ class BulkWorkload final : public Workload {
           [this, &actor](const Span&, const Result<Quotas>&) { rest(actor); });
   }
 
-  /// Each batch has one new key, so that a quota refuses it.
+  /// Each batch has one new key, so that a quota refuses it. Some are too large to be applied on
+  /// the loop, so that reads can come before their apply.
   void load(Actor& actor, KeyArea& area) {
     const std::string value = new_value();
     WriteBatch batch;
     for (int i = 0; i < kKeysOfBatch; ++i) batch.put(area.prefix + std::to_string(i), value);
     const std::string key = area.prefix + value;
-    batch.put(key, value);
+    batch.put(key, value + std::string(chance(actor.random, 300) ? kLargeBytes : 0, '.'));
     const auto then = [=, this, &actor, &area](const Span& span, const Result<BatchResult>& done) {
       if (refused_with(done, Errc::kQuotaExceeded)) reached("bulk-refused-by-quota");
       if (!done) return rest(actor);
