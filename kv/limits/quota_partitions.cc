@@ -123,10 +123,16 @@ void QuotaPartitions::read_here(const QuotaAsk& ask, Micros deadline,
 
 void QuotaPartitions::read_applied(const QuotaAsk& ask, Callback<QuotaRecords> done) const {
   const auto found = std::make_shared<Result<QuotaRecords>>();
-  needs_.runtime.run(
-      Worker::kRead,
-      [engine = needs_.data.shared_engine(), ask, found] { *found = stored_quotas(*engine, ask); },
-      [found, done = std::move(done)] { done(std::move(*found)); });
+  constexpr Micros kQuotasReadWithin = std::chrono::seconds{5};
+  needs_.reads.run_aside(
+      ask.group, needs_.runtime.now() + kQuotasReadWithin,
+      [engine = needs_.data.shared_engine(), ask, found] {
+        *found = stored_quotas(*engine, ask);
+        return Result<void>();
+      },
+      [found, done = std::move(done)](const Result<void>& read) {
+        read ? done(std::move(*found)) : done(read.error());
+      });
 }
 
 void QuotaPartitions::ask_peer(raft::GroupId group, const QuotaAsk& ask, Micros deadline,

@@ -74,7 +74,9 @@ void LeaseCalls::read_lease(raft::GroupId group, LeaseId id, Micros deadline, Do
 void LeaseCalls::read_keys(raft::GroupId group, LeaseId id, Revision begun, Micros deadline,
                            const Done& done) {
   const auto report = std::make_shared<Result<LeaseReport>>();
-  auto was_read = [=, this, prepared = storage_.engine().undecided(group).copy_prepared()] {
+  auto was_read = [=, this, prepared = storage_.engine().undecided(group).copy_prepared()](
+                      const Result<void>& read) {
+    if (!read) return done(read.error());
     for (const auto& [revision, txn] : prepared) {
       if (!*report || revision > begun || !may_change_keys(*txn, id, (*report)->keys)) continue;
       return reads_.writers().await(group, txn->locks.written.ranges().front(), revision, deadline,
@@ -85,10 +87,11 @@ void LeaseCalls::read_keys(raft::GroupId group, LeaseId id, Revision begun, Micr
     }
     done(std::move(*report));
   };
-  runtime_.run(
-      Worker::kRead,
+  reads_.run_aside(
+      group, deadline,
       [report, group, id, engine = storage_.shared_engine()] {
         *report = as_result(engine->leases().lease(group, id, kLeaseKeysShown));
+        return Result<void>();
       },
       std::move(was_read));
 }
