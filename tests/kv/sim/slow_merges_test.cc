@@ -72,6 +72,7 @@ class SlowMerges : public Story {
       o.memory_bytes = memory;
       o.partitions = partitions;
       o.log_bytes_kept = 1u << 20;
+      if (nodes == 1) o.value_file_threshold = 0;  // Only then do these values fill the tables.
     });
     options.unchecked_options = true;
     options.merge_bytes_per_second = kFastMerges;

@@ -64,7 +64,7 @@ Outcome SweepStory::run() {
 }
 
 /// Four lives: a founding, two starts after an orderly stop, a start after a kill. The first stop
-/// writes a value file, and the second one collects it.
+/// writes a value file, which the second life leaves mostly dead and the third one collects.
 void SweepStory::live() {
   begin_life();
   writes(0, 50);
@@ -79,11 +79,9 @@ void SweepStory::live() {
   step();
   if (!world_.stop(1)) broke("the node did not stop in time");
   begin_life();
-  if (!faulty_) {
-    const ValueFileMetrics values = world_.node(1).engine()->metrics().value_files;
-    if (values.files == 0 || values.live_bytes != values.bytes) broke("no file was collected");
-  }
   writes(65, 80);
+  if (!faulty_ && world_.node(1).engine()->metrics().value_files.relocated_bytes == 0)
+    broke("no value file was collected");
   step();
   remove_prefix(1, "k1");
   remove(1, "k5");
