@@ -72,9 +72,9 @@ void SweepStory::live() {
   step();
   if (!world_.stop(1)) broke("the node did not stop in time");
   begin_life();
-  writes(50, 65);
   step();
   for (const char* prefix : {"k2", "k3", "k4"}) remove_prefix(1, prefix);
+  writes(50, 65);
   look_at_fence();
   step();
   if (!world_.stop(1)) broke("the node did not stop in time");
