@@ -44,7 +44,7 @@ class Relay:
 
     async def carry(self, reader, writer):
         try:
-            while data := await reader.read(8192):
+            while not writer.is_closing() and (data := await reader.read(8192)):
                 while self.loses(data):  # TCP repeats it, and everything else waits behind it.
                     await asyncio.sleep(0.05)  # between two looks
                 if self.bytes_per_second:
@@ -90,7 +90,7 @@ class RelayedCluster(Cluster):
 
 
 def stores(node, key, value=b"v"):
-    answer = node.put(key, value)
+    answer = node.put(key, value, Connection="close")  # A thread of a burst ends soon.
     assert answer.status == 200 or answer.is_transient(), answer.body
     return answer.status == 200
 
