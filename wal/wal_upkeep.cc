@@ -191,7 +191,11 @@ void WalImpl::shrink() {
   if (preparing_spare_ || fenced_ || closed_ || !queue_.empty() || groups_.empty()) return;
   const std::uint64_t live = all_live_bytes();
   const std::uint64_t bytes = store_->segment_bytes_for(live);
-  if (bytes > tail_.file_bytes / kShrinkFactorMin) {
+  // An entry that fits no segment gets a larger one, and so would its copy.
+  const auto tail = segments_.find(tail_.segment);
+  const bool is_tail_needed =
+      tail != segments_.end() && tail->second.live_bytes > tail_.file_bytes / 2;
+  if (is_tail_needed || bytes > tail_.file_bytes / kShrinkFactorMin) {
     // A few entries of an idle group in the oldest segment keep all later ones, however dead.
     std::uint64_t older_bytes = 0;
     for (const auto& [sequence, info] : segments_)

@@ -182,6 +182,22 @@ TEST_F(LogThatGrows, Shrink_OfALogThatHoldsLittle_GivesItsRoomBackAndKeepsItsEnt
   EXPECT_EQ(newest_bytes(), kLargest) << "it grows again";
 }
 
+TEST_F(LogThatGrows, Shrink_WithOneEntryLargerThanItsSegments_ComesToAnEnd) {
+  add(100);
+  options.segments_to_double = 8;
+  survive_power_cut();
+  add(5 * kFirst);
+  const auto shrink_some_times = [this] {
+    for (int i = 0; i < 3; ++i) {
+      wal->shrink();
+      run();
+    }
+    return files.changes();
+  };
+  const std::uint64_t changes = shrink_some_times();
+  EXPECT_EQ(shrink_some_times(), changes);
+}
+
 TEST_F(LogThatGrows, Shrink_PowerCutAtEachOfItsSteps_LosesNothing) {
   for (std::uint64_t steps = 1; steps < 30; ++steps) {
     while (newest_bytes() < 4 * kFirst) add(30'000);
