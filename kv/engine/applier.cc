@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "kv/cluster/placement/partition_map.h"
 #include "kv/command/lease_command.h"
 #include "kv/command/limits.h"
 #include "kv/command/txn_codec.h"
@@ -27,8 +28,10 @@ constexpr std::size_t kDecodedAtOnce = 16;
 /// however much has gathered.
 constexpr std::size_t kBatchBytesMax = 8u << 20;
 
-/// The filling of the metadata table begins after 64 misses, and takes a step after every 2.
-constexpr std::size_t kFirstFillCreditBytes = 4u << 20, kFillCreditBytes = 128u << 10;
+/// A store that is seldom written does not load its metadata.
+constexpr std::size_t kMissesBeforeLoad = 64;
+/// Adding so many loaded items takes about as long as one miss.
+constexpr std::size_t kLoadedPerCall = 64;
 
 void fetch_bytes(std::span<const ApplyItem> items) {
   for (const ApplyItem& item : items)
@@ -55,9 +58,8 @@ EngineResult<std::vector<ApplyResult>> Applier::apply(std::span<const ApplyItem>
     if (auto done = apply_decoded(some, first_few(rest), results); !done) return done.error();
   }
   if (auto done = write_out(); !done) return done.error();
-  // Only a call that has read the disk anyway reads more of it.
-  if (counters_.table_misses != misses_before)
-    groups_.for_each([this](Group& group) { fill_table(group); });
+  if (Group* const group = items.empty() ? nullptr : groups_.find(items.back().group))
+    load_metadata(*group, counters_.table_misses - misses_before);
   counters_.entries += items.size();
   release_large(items.size());
   return results;
@@ -278,17 +280,26 @@ EngineResult<Answer> Applier::raise_level(Group& group, FeatureLevel level) {
 }
 
 /// It pays only if all keys fit, and if history does not read each replaced record anyway.
-void Applier::fill_table(Group& group) {
-  MetadataFill& fill = group.fill;
-  const bool begins = fill.next_key.empty();
-  if (fill.has_ended || group.needs_replaced ||
-      fill.credit_bytes < (begins ? kFirstFillCreditBytes : kFillCreditBytes))
-    return;
-  if (begins) {
+void Applier::load_metadata(Group& group, std::size_t misses) {
+  // Only a call that has read the disk anyway reads the number of keys.
+  if (misses != 0 && group.table_misses >= kMissesBeforeLoad && !group.needs_replaced &&
+      !std::exchange(group.tried_load, true)) {
     const auto keys = counted_keys(database_, database_.moment(), group.id, group.record, {});
-    fill.has_ended = !keys || keys->value_or(UINT64_MAX) > table_.free_entries();
+    std::size_t others = 0;  // Partitions have about as many keys each.
+    groups_.for_each([&](const Group& one) {
+      others += one.id != group.id && one.id != kMetadataGroup ? 1 : 0;
+    });
+    if (keys && keys->value_or(UINT64_MAX) <= table_.free_entries() / (others + 1))
+      group.load = std::make_unique<MetadataLoad>(database_, table_, group.id,
+                                                  group.record.generation, reader_);
   }
-  if (!fill.has_ended) items_.fill_table(group);
+  if (!group.load) return;
+  const MetadataLoad::State state =
+      group.load->advance(kLoadedPerCall * std::max<std::size_t>(misses, 1));
+  // One that was given up stays, because its end could wait for the disk.
+  if (state != MetadataLoad::State::kComplete) return;
+  group.began_empty = true;
+  group.load.reset();
 }
 
 void Applier::touch(Group& group) {

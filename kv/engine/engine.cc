@@ -45,6 +45,7 @@ class EngineImpl final : public Engine {
         installs_(*database_, label_, groups_, priors_, schema_, options_) {}
   ~EngineImpl() override { drop_priors(); }
 
+  void set_reader(wal::Executor* reader) { applier_.set_reader(reader); }
   /// The flusher keeps the sink alive.
   void set_sink(std::shared_ptr<ChangeSink> sink) {
     applier_.set_sink(sink.get());
@@ -480,15 +481,14 @@ boost::system::result<std::unique_ptr<Engine>> open_engine(
       Database::open(files, directory, opening, background, detail);
   if (!database) return database.error();
   if (reader != nullptr) (*database)->garbage().runs().run_on(*reader);
-  EngineIdentity identity;
-  identity.cluster = cluster_id;
-  identity.node = node_id;
+  const EngineIdentity identity{.cluster = cluster_id, .node = node_id};
   // With deferred syncs each block of notes would first wait for a sync of the log.
   const bool notes_priors = dynamic_cast<wal::DeferredSyncs*>(&files) == nullptr;
   auto engine = std::make_unique<EngineImpl>(
       std::move(*database), options, secret, identity,
       PriorLog(files, directory, cluster_id, notes_priors ? options.write_buffer_bytes : 0),
       schema != nullptr ? *schema : Schema::standard());
+  engine->set_reader(reader);
   if (sink != nullptr) engine->set_sink(std::move(sink));
   if (auto done = engine->load(detail); !done) {
     if (detail->empty()) *detail = directory + ": " + done.error().message();

@@ -59,7 +59,9 @@ EngineResult<void> Group::adopt(const GroupRecord& head, const StateHash& state,
 void Group::forget_which_keys_exist() {
   greatest_key.reset();
   began_empty = false;
-  fill = {};
+  table_misses = 0;
+  tried_load = false;
+  load.reset();
 }
 
 void Group::find_greatest_key(const Database& database) {

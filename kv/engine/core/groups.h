@@ -16,6 +16,7 @@
 #include "kv/engine/core/holding_ledger.h"
 #include "kv/engine/core/item_observer.h"
 #include "kv/engine/core/keyspace.h"
+#include "kv/engine/core/metadata_load.h"
 #include "kv/engine/core/ownership.h"
 #include "kv/engine/core/schema.h"
 #include "kv/engine/core/state_hash.h"
@@ -33,13 +34,6 @@ class BrokenInvariant : public std::logic_error {
 class CutPoint;
 class HandoverSource;
 class QuotaCheck;
-
-/// How far the metadata table has been filled with a group's items (ItemStore::fill_table()).
-struct MetadataFill {
-  std::size_t credit_bytes = 0;  // of records that may be read, earned by misses
-  std::string next_key;          // empty before the first step
-  bool has_ended = false;
-};
 
 struct Group {
   Group(raft::GroupId id_, const Schema& schema_, const EngineOptions& options_)
@@ -78,7 +72,10 @@ struct Group {
   /// whoever adds items without the ItemStore must reset them.
   std::optional<std::string> greatest_key;  // no item has a greater key; none if that is unknown
   bool began_empty = false;                 // every item has passed through the metadata table
-  MetadataFill fill;
+  /// Misses of the metadata table start one load, which sets `began_empty` when it is complete.
+  std::size_t table_misses = 0;
+  bool tried_load = false;
+  std::unique_ptr<MetadataLoad> load;
   /// No item was removed after `last_removal`. That is known only while the record's last change
   /// is `last_noted_change`: a start, a snapshot or a handover may have removed any.
   Revision last_removal = 0, last_noted_change = 0;

@@ -10,11 +10,6 @@ namespace {
 
 /// A record that was read for its metadata is kept for history up to this size.
 constexpr std::size_t kReadRecordKeptMax = 4096;
-/// Reading so many bytes of records in order takes about as long as a sync. So filling the table
-/// slows no write by much more than that, and a store that is seldom written reads little.
-constexpr std::size_t kFillBytesPerMiss = 64u << 10;
-constexpr std::size_t kFilledAtOnce = 32;
-constexpr std::size_t kFillStepBytesMax = 1u << 20;
 
 /// Says whether the replaced item came by a handover. This group's events then lack its put, and
 /// its watchers may not have asked here for replaced items yet.
@@ -104,7 +99,7 @@ bool ItemStore::changes_from_memory(const Group& group, std::string_view key) {
 EngineResult<MetadataTable::Entry> ItemStore::read_metadata(Group& group, std::string_view key) {
   if (is_surely_absent(group, key)) return MetadataTable::Entry();
   ++counters_.table_misses;
-  group.fill.credit_bytes += kFillBytesPerMiss;
+  ++group.table_misses;
   const EngineResult<bool> there = database_.get_stored(
       item_key(group, key), &value_, nullptr, group.needs_replaced ? kReadRecordKeptMax : 0);
   if (!there) return there.error();
@@ -112,38 +107,15 @@ EngineResult<MetadataTable::Entry> ItemStore::read_metadata(Group& group, std::s
   return metadata_of(key, value_);
 }
 
-void ItemStore::fill_table(Group& group) {
-  MetadataFill& fill = group.fill;
-  std::size_t bytes_left = std::min(std::exchange(fill.credit_bytes, 0), kFillStepBytesMax);
-  Cursor cursor(database_, group.current_prefix, nullptr, false, Cursor::Begin::kNowhere);
-  cursor.leave_values_in_files();
-  std::vector<MetadataTable::Name> names;
-  std::vector<MetadataTable::Entry> entries;
-  for (cursor.seek(fill.next_key); cursor.valid() && bytes_left > 0;
-       names.clear(), entries.clear()) {
-    // The look-ups of some keys wait for memory side by side.
-    for (; cursor.valid() && bytes_left > 0 && names.size() < kFilledAtOnce; cursor.next()) {
-      const EngineResult<MetadataTable::Entry> read = metadata_of(cursor.key(), cursor.value());
-      fill.has_ended = !read || table_.free_entries() <= names.size();
-      if (fill.has_ended) return;
-      entries.push_back(*read);
-      names.push_back(table_.name_of(group.id, group.record.generation, cursor.key()));
-      table_.fetch_bucket(names.back());
-      bytes_left -= std::min(bytes_left, cursor.key().size() + cursor.value().size());
-    }
-    table_.fetch_entries(names);
-    for (std::size_t i = 0; i < names.size(); ++i)
-      if (table_.find(names[i]) == nullptr) table_.add(names[i]) = entries[i];
-  }
-  fill.has_ended = !cursor.valid();
-  if (cursor.valid()) fill.next_key = cursor.key();
-  if (fill.has_ended && cursor.passed()) group.began_empty = true;
-}
-
 EngineResult<MetadataTable::Entry> ItemStore::metadata_of(std::string_view key,
                                                           std::string_view record) const {
+  if (const auto entry = stored_metadata(key, record)) return *entry;
+  return database_.corrupt();
+}
+
+std::optional<MetadataTable::Entry> stored_metadata(std::string_view key, std::string_view record) {
   const std::optional<ItemMeta> meta = parse_stored_item(record);
-  if (!meta) return database_.corrupt();
+  if (!meta) return std::nullopt;
   MetadataTable::Entry entry;
   entry.create_revision = meta->create_revision;
   entry.mod_revision = meta->mod_revision;

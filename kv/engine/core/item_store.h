@@ -6,6 +6,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -25,6 +26,10 @@ namespace cairn::kv {
 struct ApplyCounters {
   std::atomic<std::uint64_t> entries{0}, batches{0}, table_misses{0}, deletes{0};
 };
+
+/// Returns what the metadata table keeps of a stored record, or nothing if that is damaged.
+[[nodiscard]] std::optional<MetadataTable::Entry> stored_metadata(std::string_view key,
+                                                                  std::string_view record);
 
 class ItemStore {
  public:
@@ -84,9 +89,6 @@ class ItemStore {
   [[nodiscard]] Vacated& vacated() { return vacated_; }
   /// Returns the error of a put() or remove() that could not read what it replaced.
   [[nodiscard]] const boost::system::error_code& failure() const { return failure_; }
-  /// Loads the metadata of the group's next items, as many as its misses have paid for. Only
-  /// between two batches. A read that fails ends the filling; a damaged record fails the database.
-  void fill_table(Group& group);
   /// Runs when a batch has been written.
   void trim() { recent_.trim(); }
   [[nodiscard]] const RecentRecords& recent_records() const { return recent_; }
