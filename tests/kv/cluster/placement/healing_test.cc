@@ -164,7 +164,7 @@ TEST(Healing, ANewMemberThatNeverComes_PutsItOffOnlyUntilTwiceTheTime) {
   Watched cluster(5, 10);
   cluster.record = with_change(cluster.record, {.add = {{6, "db:6"}}}).value();
   for (raft::GroupId group = 0; group <= 10; ++group)
-    if (cluster.record.wants(group, 6))
+    if (cluster.record.wants(group, cluster.record.node(6)->member()))
       cluster.facts.groups[group].state = GroupHealth::State::kBlocked;
   cluster.down(5, 1h);
   cluster.down(6, 19min);
