@@ -280,7 +280,8 @@ void Scrubber::end_costly_count() {
   const std::uint64_t kept_max =
       growth * std::max(counting_->table_bytes / kKeptGarbageShare, kKeptGarbageBytesMin);
   if (metrics.applied_entries <= counting_->applied_before + patience_ &&
-      metrics.garbage.deleted_bytes <= counting_->deleted_before + kept_max)
+      metrics.garbage.deleted_bytes <= counting_->deleted_before + kept_max &&
+      metrics.value_files.retired_bytes <= kept_max)
     return;
   counting_.reset();
   gave_up_ = true;
