@@ -142,7 +142,7 @@ EngineResult<std::string_view> OldItems::record_at(std::string_view key, const L
     append_block_key(first_block, link.replaced, 0);
     items_.seek(first_block);
   }
-  for (; items_.valid(); items_.next()) {
+  for (; items_.valid() && items_.passed(); items_.next()) {
     OldItemReader reader(items_.key(), items_.value());
     while (reader.next()) {
       const OldItem& item = reader.item();
@@ -201,7 +201,8 @@ EngineResult<void> PastCursor::leave_key() {
 EngineResult<void> PastCursor::seek_index(std::string_view bound) {
   range_.reverse ? index_.seek_below(bound) : index_.seek(bound);
   indexed_.reset();
-  if (!index_.valid()) return index_.status();
+  // After a failed read the cursor may be valid, at a later key.
+  if (auto done = index_.status(); !done || !index_.valid()) return done;
   std::optional<OldItemPlace> place = decode_index_key(index_.key());
   if (!place) return database_.corrupt();
   indexed_ = std::move(place->key);

@@ -41,6 +41,37 @@ TEST_F(HistoryTest, KeyFromBeforeHistory_KeepsItsOldValue) {
   EXPECT_EQ(value_at("k", gone), "<none>");
 }
 
+TEST_F(HistoryTest, ATableCannotBeRead_AListOfThePastFails_AndOmitsNoDeletedKey) {
+  constexpr std::size_t kDeleted = 100;
+  const auto key = [](std::size_t i) { return std::to_string(i) + std::string(200, 'k'); };
+  run(keep_history(1h));
+  for (std::size_t i = 0; i < kDeleted; ++i) run(put(key(i), "v"));
+  const Revision then = run(put("last", "v")).revision;
+  for (std::size_t i = 0; i < kDeleted; ++i) run(remove(key(i)));
+  ASSERT_TRUE(flush());
+  close();
+  const auto image = disk_.image();
+  const std::size_t entries = log_.size();
+  int failed = 0;
+  for (std::uint64_t failing_read = 1; failing_read <= 30; ++failing_read) {
+    disk_.load(image);
+    log_.resize(entries);
+    open();
+    run(remove("last"));  // A walk that skips the tables still finds this in the write buffer.
+    disk_.fail(wal::MemoryFileSystem::Call::kRead, failing_read, EIO);
+    const auto page = engine_->view()->scan(kGroup, {.revision = then});
+    if (page) {
+      EXPECT_EQ(page->count, kDeleted + 1) << "read " << failing_read;
+    } else {
+      EXPECT_EQ(page.error(), EngineError::kFailed) << "read " << failing_read;
+      ++failed;
+    }
+    disk_.clear_faults();
+    close();
+  }
+  EXPECT_GT(failed, 0);
+}
+
 TEST_F(HistoryTest, EntryThatReplacesTooMuch_BeginsHistoryAnew) {
   close();
   log_.clear();
