@@ -25,8 +25,8 @@ constexpr std::string_view kFolder = "quarantine";
 constexpr std::string_view kNote = "note";
 constexpr std::string_view kDoubt = "engine/doubted";  // goes where the database goes
 // The identity last: without it, nothing of the rest is taken for this node's.
-constexpr const char* kContent[] = {"cluster", "peers",       "wal",     "engine",
-                                    "events",  "rolled-back", "identity"};
+constexpr const char* kContent[] = {
+    "cluster", "peers", "wal", "engine", "events", "rolled-back", "recovered-batches", "identity"};
 
 std::string folder_of(const std::string& dir, std::uint64_t number) {
   return dir + "/" + std::string(kFolder) + "/" + std::to_string(number);

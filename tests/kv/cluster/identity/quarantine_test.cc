@@ -24,6 +24,7 @@ TEST_F(Quarantine_Directory, SetAside_MovesAllOfIt_AndANewLifeRemembersItsCluste
   Identity me = started();
   ASSERT_TRUE(me.record_founding(record_with(me.incarnation())));
   ASSERT_TRUE(disk_.create_directories(kDir + "/wal"));
+  ASSERT_TRUE(disk_.open(kDir + "/recovered-batches", wal::OpenMode::kCreate));
   EXPECT_EQ(set_aside_if_marked(disk_, kDir).value(), "") << "nobody asked for it";
   EXPECT_FALSE(read_former_life(disk_, kDir)->has_value());
   ASSERT_TRUE(mark_for_setting_aside(disk_, kDir, life_of(me)));
@@ -31,6 +32,7 @@ TEST_F(Quarantine_Directory, SetAside_MovesAllOfIt_AndANewLifeRemembersItsCluste
   EXPECT_EQ(set_aside_if_marked(disk_, kDir).value(), kDir + "/quarantine/1");
   EXPECT_FALSE(is_marked_for_setting_aside(disk_, kDir).value());
   EXPECT_TRUE(disk_.exists(kDir + "/quarantine/1/wal").value());
+  EXPECT_FALSE(disk_.exists(kDir + "/recovered-batches").value()) << "it counts the old log";
   const auto note = disk_.image().files.at(kDir + "/quarantine/1/note");
   EXPECT_NE(note.find("wal/wal-1 at 4096: bad record"), std::string::npos) << note;
   EXPECT_NE(note.find("2023-11-14T22:13:20Z"), std::string::npos) << note;
