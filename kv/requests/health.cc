@@ -219,7 +219,8 @@ class Assessment {
 
   /// The states are those that the partition's leader has given its replicas.
   [[nodiscard]] bool takes_writes(const ReplicaView& replica) const {
-    return up_.contains(replica.node) && replica.state != "snapshot" && replica.state != "stalled";
+    return up_.contains(replica.node) && replica.state != "snapshot" &&
+           replica.state != "stalled" && replica.state != "partly_linked";
   }
 
   /// Leaders speak for their partitions. Of one whose leader gave no status, the view counts.
@@ -228,10 +229,14 @@ class Assessment {
       return replica.role != "learner" && takes_writes(replica);
     };
     const auto led = led_.find(view.id);
-    const std::int64_t spare =
+    std::int64_t spare =
         led != led_.end()
             ? led->second->failures_tolerated
             : spare_voters(std::ranges::count_if(view.replicas, is_able), voters_of(view).size());
+    // A leader calls a replica partly linked only if it has a majority without it.
+    if (led == led_.end() &&
+        std::ranges::count(view.replicas, "partly_linked", &ReplicaView::state) != 0)
+      spare = std::max<std::int64_t>(spare, 0);
     if (spare < 0) return {view.id, State::kNoMajority, -1};
     if (led == led_.end() && (!up_.contains(view.leader) || has_answered(view.leader)))
       return {view.id, State::kNoLeader, -1};

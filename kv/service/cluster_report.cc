@@ -135,6 +135,14 @@ NodeView node_view(const Services& parts, NodeNumber id) {
   return view;
 }
 
+/// Says whether a follower that can write reaches this node, but not all others.
+bool is_partly_linked_follower(const Services& parts, NodeNumber node) {
+  const LinkGraph& graph = parts.link_monitor.graph();
+  return node != parts.runtime.self() && graph.broken_links(node) != 0 &&
+         parts.links.answers(node) && !graph.is_broken(parts.runtime.self(), node) &&
+         parts.links.fitness(node).handicap < Fitness::Handicap::kCannotWrite;
+}
+
 /// Marks the replicas that could not help to commit, unless their own state already says why. The
 /// node that shows them may reach one that its leader does not.
 void mark_stalled(const Services& parts, const Replica& leader, PartitionView& view) {
@@ -142,7 +150,8 @@ void mark_stalled(const Services& parts, const Replica& leader, PartitionView& v
     for (ReplicaView& replica : view.replicas)
       if (replica.node == node_of(member) &&
           replica.state != state_name(raft::PeerStatus::State::kSnapshot))
-        replica.state = "stalled";
+        replica.state =
+            is_partly_linked_follower(parts, replica.node) ? "partly_linked" : "stalled";
 }
 
 PartitionView partition_view(const Services& parts, std::uint32_t partition) {
