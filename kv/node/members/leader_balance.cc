@@ -26,6 +26,13 @@ bool is_a_failure(Handicap handicap) {
   return handicap != Handicap::kNone && handicap != Handicap::kDraining;
 }
 
+Preference preference_in_settings(const Options& options, const ClusterNode* node) {
+  if (node == nullptr) return Preference::kNone;
+  if (options.leader_node == node->id) return Preference::kNode;
+  return !node->zone.empty() && node->zone == options.leader_zone ? Preference::kZone
+                                                                  : Preference::kNone;
+}
+
 std::string reason_to_give_way(const LeaderRank& own, const LeaderRank& better) {
   if (own.handicap == Handicap::kStalled) return "it is stalled";
   if (own.handicap != better.handicap) return "other nodes' disks have more free space";
@@ -46,6 +53,10 @@ void LeaderBalance::ask_to_lead() {
   }
   if (asks_to_lead_ || runtime_.now() < lead_after_ ||
       !probations_[runtime_.self()].is_over(runtime_.now()))
+    return;
+  // A preferred node that has just restarted would escape its probation by asking as any other.
+  if (rank_.broken_links == 0 &&
+      own_.preference != preference_in_settings(runtime_.options(), record.node(runtime_.self())))
     return;
   while (lead_next_ < map_.serving()) {
     const std::uint32_t partition = lead_next_++;
@@ -115,15 +126,10 @@ void LeaderBalance::keep_lead(raft::GroupId group) {
 }
 
 Preference LeaderBalance::preference() const {
-  const Options& options = runtime_.options();
-  const ClusterNode* const me = membership_.record().node(runtime_.self());
   // A leader of an older version knows no links, and would hand the lead back.
-  if (me == nullptr || rank_.broken_links != 0 || !ready_since_ ||
-      runtime_.now() - *ready_since_ < kPreferenceAfter)
+  if (rank_.broken_links != 0 || !ready_since_ || runtime_.now() - *ready_since_ < kPreferenceAfter)
     return Preference::kNone;
-  if (options.leader_node == me->id) return Preference::kNode;
-  return !me->zone.empty() && me->zone == options.leader_zone ? Preference::kZone
-                                                              : Preference::kNone;
+  return preference_in_settings(runtime_.options(), membership_.record().node(runtime_.self()));
 }
 
 void LeaderBalance::follow_preference() {
@@ -256,7 +262,9 @@ void LeaderBalance::abandon_cut_off_leaders() {
   const LinkGraph& graph = monitor_.graph();
   for (const auto& [group, replica] : replicas_) {
     const NodeNumber leader = node_of(replica->core().leader());
-    if (!graph.is_broken(runtime_.self(), leader)) continue;
+    // A leader whose reads hang cannot bring a successor up to date, so it cannot hand over either.
+    const bool is_stalled = links_.is_stalled(leader);
+    if (!is_stalled && !graph.is_broken(runtime_.self(), leader)) continue;
     const std::vector<raft::NodeId>& voters = replica->core().config().voters;
     const auto cannot_vote = [this](raft::NodeId voter) {
       const Fitness fitness = voter == membership_.member() ? own_ : links_.fitness(node_of(voter));
@@ -267,7 +275,7 @@ void LeaderBalance::abandon_cut_off_leaders() {
     const auto could_lead = [&](raft::NodeId voter) {
       return graph.reaches_majority(node_of(voter), able, Certainty::kSuspect);
     };
-    if (!graph.reaches_majority(leader, voters, Certainty::kConfirmed) &&
+    if ((is_stalled || !graph.reaches_majority(leader, voters, Certainty::kConfirmed)) &&
         std::ranges::any_of(able, could_lead))
       replica->abandon_leader();
   }
