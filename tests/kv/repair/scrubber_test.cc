@@ -93,7 +93,7 @@ class ScrubberTest : public ::testing::Test, private test::FakeRoles {
     work();
     done();
   }
-  std::shared_ptr<Engine> shared_engine() const override { return small->engine; }
+  std::shared_ptr<Engine> shared_engine() const override { return small ? small->engine : nullptr; }
 
  protected:
   void begin_again() {
