@@ -242,7 +242,9 @@ TEST(HalfBrokenTest, NodeThawsTooLateToAskItsPeers_ItsWatcherIsNotToldThatEvents
   world.rejoin(frozen);  // It gets a snapshot, and so none of the events.
   const auto late = story.finish(poll);
   ASSERT_FALSE(late);
-  EXPECT_EQ(late.error().code, Errc::kTimeout) << late.error().message();
+  // The snapshot ends its wait, unless its deadline has done so first.
+  EXPECT_TRUE(late.error().code == Errc::kNoLeader || late.error().code == Errc::kTimeout)
+      << late.error().message();
 
   const auto again = story.finish(world.request(frozen, request));
   ASSERT_TRUE(again) << again.error().message();
