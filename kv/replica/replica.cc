@@ -255,6 +255,8 @@ void Replica::snapshot_installed(raft::NodeId from, const raft::SnapshotMeta& me
   for (Pending& p : covered)
     p.done({ProposeResult::Kind::kUnknown, {}, core_.leader(), p.payload->substr(kEntryHeadBytes)});
   finish_reads();
+  // The answers that came while it was frozen are lost, and it must not wait for them to be ready.
+  if (far_behind_) redirect_reads(Micros{0});
   host_.mark_dirty(*this);
 }
 
