@@ -15,7 +15,7 @@ def hang(node, part):
 
 
 def stores(node, key, value=b"v"):
-    return node.ask("PUT", f"/v1/kv/{key}?timeout=1s", value).status == 200
+    return node.put(key, value).status == 200
 
 
 def let_run(node, seconds):

@@ -29,7 +29,8 @@ std::array<wal::Executor::Activity, 4> StallMonitor::activities() const {
   if (seams.merge_timer != nullptr) tables = seams.merge_timer->activity();
   // One task of the apply thread may write many batches, or wait for merges that advance.
   wal::Executor::Activity apply = seams.apply->activity();
-  if (apply.has_work) apply.steps += tables.steps + storage_.engine().metrics().written_bytes;
+  if (apply.has_work)
+    apply.steps += (tables.has_work ? tables.steps : 0) + storage_.engine().metrics().written_bytes;
   return {seams.log->activity(), tables, apply, seams.read->activity()};
 }
 
