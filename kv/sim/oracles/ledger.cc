@@ -94,7 +94,12 @@ void Ledger::still_a_voter(const GroupEvent& event) {
 void Ledger::leader(const GroupEvent& event) {
   ++counts_.leaders;
   const raft::Term term = event.now.term;
-  if (handed_.contains({event.group, term, event.node}))
+  // A leader cannot know in time that its successor's disk has just begun to hang.
+  const auto hangs_as_successor = [&](NodeId node) {
+    return world_.hangs(node) && handed_.contains({event.group, term - 1, node});
+  };
+  if (handed_.contains({event.group, term, event.node}) ||
+      std::ranges::any_of(world_.running(), hangs_as_successor))
     ++counts_.handed_over;
   else if (leaders_.lower_bound({event.group, 0}) != leaders_.lower_bound({event.group + 1, 0}))
     ++counts_.unseated;
