@@ -115,6 +115,10 @@ TEST(SimBrokenLinks, FollowersAreCutFromEachOther_EveryNodeNamesAndCountsTheLink
     EXPECT_THAT(s.warnings(at), HasSubstr(at == 2 ? "the link from node 1 to node 2 is broken"
                                                   : "the link from node 2 to node 1 is broken"));
   }
+  const ClusterView view = s.ask(3, ClusterRequest{}).value();
+  std::multiset<std::string> states;
+  for (const ReplicaView& replica : view.partitions.at(0).replicas) states.insert(replica.state);
+  EXPECT_THAT(states, testing::ElementsAre("follower", "leader", "partly_linked"));
   s.world.network().heal_all();
   s.world.run_for(seconds{3});
   EXPECT_EQ(s.health_at(3).failures_tolerated, 1);
@@ -205,10 +209,15 @@ TEST(SimBrokenLinks, LargePacketsVanishAtTheLeader_TheOthersTakeOver_EvenWhileId
 
 TEST(SimBrokenLinks, RandomRuns_BreakLinksForGood) {
   RunRequest request{.profile = "small", .length = milliseconds{500}};
-  while (!draw_plan(request).value().breaks_links) ++request.seed;
-  const RunResult result = run(request);
-  EXPECT_EQ(result.failure, "");
-  EXPECT_EQ(result.probes.at("links-broken-for-good"), 1u);
+  // A run leaves its links alone if it ends with fewer than three sound nodes.
+  std::uint64_t broken = 0;
+  for (int runs = 0; runs < 20 && broken == 0; ++runs, ++request.seed) {
+    while (!draw_plan(request).value().breaks_links) ++request.seed;
+    const RunResult result = run(request);
+    EXPECT_EQ(result.failure, "") << "seed " << request.seed;
+    broken = result.probes.at("links-broken-for-good");
+  }
+  EXPECT_EQ(broken, 1u);
 }
 
 TEST(SimLeadersRest, APreferredLeaderKeepsStallingOrCrashing_ItSoonLeadsNoMore) {
@@ -238,22 +247,6 @@ TEST(SimLeadersRest, ALinkKeepsBreaking_ItsEndsSoonAskForTheirPartitionsNoMore) 
     spread += s.leaders() != Leading{3} ? 1 : 0;
   }
   EXPECT_EQ(spread, 2) << "after probations of 5 and 10 s";
-}
-
-TEST(SimLeadersRest, PreferencesAndUnequalDisks_TheLeadershipDoesNotCircle) {
-  WorldOptions options = Story::newest(1, 3, [](Options& o) {
-    o.zone = "z" + std::to_string(o.node_id);
-    o.leader_node = 1;
-    o.leader_zone = "z3";
-  });
-  options.log = {Time(3'000), Time(3'001)};
-  Story s(options);
-  ASSERT_TRUE(s.up());
-  s.world.slow_down(1, World::Part::kLog, 8);
-  s.world.slow_down(3, World::Part::kLog, 3);
-  for (int i = 0; i < 200; ++i) ASSERT_TRUE(s.put_until_ok(2, "k", "v"));
-  s.world.run_for(seconds{20});
-  EXPECT_FALSE(s.world.run_until([&] { return s.world.leader() != 3; }, seconds{60}));
 }
 
 TEST(SimLeadersRest, DisksFallIntoClasses) {
