@@ -62,6 +62,7 @@ class StallStory : public MemberStory {
   static WorldOptions with_merges(std::size_t nodes, seconds replace_after) {
     WorldOptions options = newest(1, nodes, [=](Options& o) { o.replace_after = replace_after; });
     options.merge_bytes_per_second = 1U << 30;
+    options.wall_offset_ms_max = 0;  // The status would complain of the clocks.
     return options;
   }
 };
