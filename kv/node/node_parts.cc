@@ -22,6 +22,7 @@ void NodeParts::adjust_date() {
 DiskLoad NodeParts::disk_load(NodeNumber node) const {
   if (node != runtime.self()) return gossip.disk_load(node);
   if (!storage.has_engine()) return {};
+  if (merges.is_outrun()) return {disk.room_for_copies(), DiskLoad::Backlog::kFlushing};
   const EngineMetrics engine = storage.engine().metrics();
   return {disk.room_for_copies(),
           backlog_of(engine.buffered_bytes, write_buffer_bytes(runtime.options()),

@@ -26,6 +26,11 @@ bool is_a_failure(Handicap handicap) {
   return handicap != Handicap::kNone && handicap != Handicap::kDraining;
 }
 
+/// Such a node's log may be up to date while its apply thread waits, and it would serve nothing.
+bool is_behind_with_tables(const LeaderGossip& gossip, NodeNumber node) {
+  return gossip.disk_load(node).backlog == DiskLoad::Backlog::kFlushing;
+}
+
 Preference preference_in_settings(const Options& options, const ClusterNode* node) {
   if (node == nullptr) return Preference::kNone;
   if (options.leader_node == node->id) return Preference::kNode;
@@ -52,6 +57,7 @@ void LeaderBalance::ask_to_lead() {
     lead_after_ = runtime_.now() + (is_new ? Micros{1} : kSettlesIn);
   }
   if (asks_to_lead_ || runtime_.now() < lead_after_ ||
+      is_behind_with_tables(gossip_, runtime_.self()) ||
       !probations_[runtime_.self()].is_over(runtime_.now()))
     return;
   // A preferred node that has just restarted would escape its probation by asking as any other.
@@ -292,7 +298,8 @@ bool LeaderBalance::goes_before(NodeNumber other, const Replica& led) const {
   // Two disks of nearly the same speed may lie on either side of a class's limit.
   if (rank != rank_)
     return rank < rank_ && own_.fastest_sync >= 2 * links_.fitness(other).fastest_sync;
-  if (gossip_.was_moved(led) || gives_keys(led.group())) return false;
+  if (gossip_.was_moved(led) || gives_keys(led.group()) || is_behind_with_tables(gossip_, other))
+    return false;
   const auto followed = followed_at_.find(led.group());
   return preference_of(other) > own_.preference &&
          (followed == followed_at_.end() || runtime_.now() - followed->second >= kPreferenceAfter);
