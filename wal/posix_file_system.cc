@@ -212,6 +212,12 @@ class PosixLock final : public FileLock {
  public:
   PosixLock(Descriptor fd, std::string path) noexcept
       : fd_(std::move(fd)), path_(std::move(path)) {}
+  /// Closing is not enough, because a child that was just forked may still have the descriptor.
+  ~PosixLock() override {
+    if (::getpid() == owner_) ::flock(fd_.get(), LOCK_UN);
+  }
+  PosixLock(const PosixLock&) = delete;
+  PosixLock& operator=(const PosixLock&) = delete;
 
   bool in_place() const noexcept override {
     struct stat held {
@@ -223,8 +229,9 @@ class PosixLock final : public FileLock {
   }
 
  private:
-  Descriptor fd_;  // closing it lets go of the lock
+  Descriptor fd_;
   const std::string path_;
+  const pid_t owner_ = ::getpid();
 };
 
 int open_flags(OpenMode mode) noexcept {

@@ -209,13 +209,22 @@ TEST_F(StoreProcessTest, ForkedChild_IsRefusedAtOnce_EndsAndHarmsNobody) {
 /// A child that lives until the parent lets it go.
 class LivingChild {
  public:
-  explicit LivingChild(const std::function<void(int until_closed)>& work) {
+  /// It returns once the child runs, and so has passed the handlers of `fork`.
+  explicit LivingChild(const std::function<void(int until_closed)>& work,
+                       pid_t (*fork)() = ::fork) {
+    int runs[2];
     EXPECT_EQ(::pipe2(pipe_, O_CLOEXEC), 0);
-    child_ = ::fork();
-    if (child_ != 0) return;
-    ::close(pipe_[1]);
-    work(pipe_[0]);
-    ::_exit(127);
+    EXPECT_EQ(::pipe2(runs, O_CLOEXEC), 0);
+    child_ = fork();
+    ::close(runs[1]);
+    if (child_ == 0) {
+      ::close(pipe_[1]);
+      work(pipe_[0]);
+      ::_exit(127);
+    }
+    char nothing = 0;
+    EXPECT_EQ(::read(runs[0], &nothing, 1), 0);
+    ::close(runs[0]);
   }
   ~LivingChild() {
     ::close(pipe_[1]);
@@ -230,12 +239,24 @@ class LivingChild {
   pid_t child_ = -1;
 };
 
+void only_wait(int until_closed) {
+  char end = 0;
+  ::_exit(::read(until_closed, &end, 1) == 0 ? 0 : 1);
+}
+
+TEST_F(StoreProcessTest, Store_IsOpenedAgain_BeforeAChildHasClosedItsDescriptors) {
+  static_store.emplace(Store::open(options()).value());
+  // The bare system call runs no handlers, so this is like a child that has not had the CPU yet.
+  const LivingChild forked(
+      only_wait, [] { return static_cast<pid_t>(::syscall(SYS_clone, SIGCHLD, 0, 0, 0, 0)); });
+  static_store.reset();
+  const auto again = Store::open(options());
+  EXPECT_TRUE(again) << again.error().message();
+}
+
 TEST_F(StoreProcessTest, Store_IsOpenedAgain_WhileChildrenLive) {
   static_cluster.emplace(TestCluster::start(1).value());
-  const LivingChild forked([](int until_closed) {
-    char end = 0;
-    ::_exit(::read(until_closed, &end, 1) == 0 ? 0 : 1);
-  });
+  const LivingChild forked(only_wait);
   const LivingChild started([](int until_closed) {
     ::dup2(until_closed, 0);
     ::execlp("cat", "cat", nullptr);
