@@ -24,8 +24,7 @@ namespace cairn::embedded {
 namespace {
 
 using Clock = std::chrono::steady_clock;
-using std::chrono_literals::operator""ms;
-using std::chrono_literals::operator""s;
+using namespace std::chrono_literals;
 
 constexpr const char* kUsage = R"(usage: sustained_bench STORE MEGABYTES VALUE_BYTES [PHASE]...
 Loads STORE below TMPDIR, and then runs the phases.
