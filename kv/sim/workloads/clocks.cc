@@ -54,7 +54,12 @@ class ClockWorkload final : public Workload {
     const auto term = [&](raft::Index index) {
       return scene().ledger.entry(first.group, index).entry.term;
     };
-    return first.commit_at_begin != 0 && term(first.commit_at_begin) == term(last.commit_at_end);
+    // The ledger learns of a commit just before it gets the entries.
+    raft::Index end = last.commit_at_end;
+    const auto& logs = scene().ledger.committed();
+    if (const auto log = logs.find(first.group); log != logs.end())
+      end = std::min<raft::Index>(end, log->second.size());
+    return first.commit_at_begin != 0 && term(first.commit_at_begin) == term(end);
   }
   CallPtr<PutResult> send(const Actor& actor, const Keyed& write) {
     return world().put(actor.at, write.key, write.value,
