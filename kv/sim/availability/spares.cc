@@ -49,11 +49,14 @@ class Spares {
       for (auto left = report.failures_tolerated; left > 0 && !sound_.empty(); --left)
         world_.crash(take_one(), CrashKind::kPower);
     }
+    const std::size_t killed = before - sound_.size();
+    // A part that hangs while it has no work harms nobody, so its node may be all that is left.
+    if (sound_.empty() && hung_ != 0) sound_.push_back(hung_);
     for (const std::string& key : keys_)
       if (!writes(key))
         world_.fail("TOLERANCE: the health said that " + claim + " may fail, " + impairment_ +
                     "; after that " + key + " cannot be written");
-    return before - sound_.size();
+    return killed;
   }
 
  private:
@@ -73,6 +76,7 @@ class Spares {
                                              "deaf", "mute",   "cut off"};
     impairment_ = "while " + of_node(node) + " was " + kWords[way];
     if (way == 1) world_.pause(node, std::chrono::hours{1});
+    if (way == 2) hung_ = node;
     if (way == 2) world_.hang_disk(node, std::chrono::hours{1}, World::any_io(random_));
     for (NodeId other = 1; other <= world_.nodes(); ++other) {
       if (other != node && (way == 3 || way == 5)) world_.network().cut(other, node);
@@ -124,6 +128,7 @@ class Spares {
 
   World& world_;
   std::vector<NodeId> sound_;
+  NodeId hung_ = 0;
   raft::Random random_;
   std::vector<std::string> keys_;  // one of each partition
   std::string impairment_ = "while no node was impaired";

@@ -200,7 +200,10 @@ Result<void> World::open_node(Member& member, const Options& options) {
     if (!opened && opened.error().code == Errc::kCorrupt) {
       const auto marked = is_marked_for_setting_aside(member.disk, options.data_dir);
       if (marked && *marked) {  // the host's manners: what was posted is over, then again
-        queue_.drop(member.life->id);
+        Life& life = *member.life;
+        queue_.drop(life.id);
+        for (SimExecutor* e : {&life.home, &life.log, &life.apply, &life.read})
+          while (e->activity().has_work) e->count_task();
         member.disk.kill_process();
         opened = Node::open(seams, options);
       }
