@@ -94,9 +94,14 @@ void Ledger::still_a_voter(const GroupEvent& event) {
 void Ledger::leader(const GroupEvent& event) {
   ++counts_.leaders;
   const raft::Term term = event.now.term;
-  // A leader cannot know in time that its successor's disk has just begun to hang.
+  // A leader cannot know in time that its successor's disk has just begun to hang. That successor
+  // may use up several terms, in which nobody leads.
   const auto hangs_as_successor = [&](NodeId node) {
-    return world_.hangs(node) && handed_.contains({event.group, term - 1, node});
+    for (raft::Term lost = term - 1; lost > 0 && world_.hangs(node); --lost) {
+      if (handed_.contains({event.group, lost, node})) return true;
+      if (leaders_.contains({event.group, lost})) break;
+    }
+    return false;
   };
   if (handed_.contains({event.group, term, event.node}) ||
       std::ranges::any_of(world_.running(), hangs_as_successor))
