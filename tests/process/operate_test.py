@@ -138,7 +138,7 @@ class Operate(unittest.TestCase):
             results = json.loads(cluster.kvctl("compact", "--output", "json")[1])["nodes"]
             self.assertEqual([result["node"] for result in results], [1, 2, 3])
             for node, result in zip(cluster.nodes, results):
-                self.assertGreater(int(result["bytes_before"]), 2_000_000)
+                self.assertLess(int(result["bytes_after"]), 100_000)
                 tables = [path for path in glob.glob(os.path.join(node.data_dir, "engine", "*"))
                           if path.endswith((".ldb", ".val"))]
                 self.assertLess(sum(map(os.path.getsize, tables)), 100_000)

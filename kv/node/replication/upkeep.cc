@@ -43,6 +43,12 @@ std::optional<raft::Index> served_from(const raft::PeerStatus& peer, raft::Index
   return std::nullopt;
 }
 
+/// Grows by the bytes that the collection of value files frees. Only differences have a meaning.
+std::uint64_t collected_value_bytes(const Engine& engine) {
+  const ValueFileMetrics values = engine.metrics().value_files;
+  return values.written_bytes - values.relocated_bytes - values.bytes - values.retired_bytes;
+}
+
 }  // namespace
 
 Upkeep::Upkeep(const Lifecycle& life, NodeRuntime& runtime, const Membership& membership,
@@ -106,17 +112,22 @@ Compaction::Needs Upkeep::compaction_needs() {
     if (!disk_.low() || disk_.lets_merge()) return std::nullopt;
     return Error(Errc::kDiskFull, "the disk is too full to merge tables: free some space first");
   };
-  needs.flush = [this](std::function<void(bool)> done) {
+  // The flush already removes dead value files, and those belong to the size before the pass.
+  const auto collected_before = std::make_shared<std::uint64_t>();
+  needs.flush = [this, collected_before](std::function<void(bool)> done) {
+    *collected_before = collected_value_bytes(storage_.engine());
     // Batches that were answered may still be on their way to the engine.
     storage_.on_engine([](Engine&) {},
                        [this, done = std::move(done)] { storage_.flush_engine(done); });
   };
-  needs.step = [this](const std::string& from, Callback<CompactionStep> done) {
+  needs.step = [this, collected_before](const std::string& from, Callback<CompactionStep> done) {
     auto step = std::make_shared<boost::system::result<CompactionStep>>();
     runtime_.run(
         Worker::kManualCompaction,
-        [engine = storage_.shared_engine(), from, step] {
+        [engine = storage_.shared_engine(), from, step, before = *collected_before] {
+          const std::uint64_t freed = collected_value_bytes(*engine) - before;
           *step = engine->compact(from, kCompactionStepBytes);
+          if (*step) (*step)->bytes_before += freed;
         },
         [this, step, done = std::move(done)] {
           disk_monitor_.forget_size();

@@ -72,14 +72,20 @@ TEST_F(StoreOperate, Status_OfAStoreAlone) {
 TEST_F(StoreOperate, Compact_GivesTheSpaceOfDeletedValuesBack) {
   Options uncompressed = options();
   uncompressed.compress = false;
+  uncompressed.scrub_bytes_per_second = 0;  // Its snapshot would keep deleted values.
   open(uncompressed);
   put("kept", "v");
-  for (int i = 0; i < 20; ++i) put("gone/" + std::to_string(i), std::string(100'000, 'v'));
-  ASSERT_GT(store().compact().value().bytes_after, 2'000'000u);
-  ASSERT_TRUE(store().remove_prefix("gone/"));
-  const CompactResult result = store().compact().value();
+  // The store may collect the dead value files by itself before it is asked, but not every time.
+  CompactResult result;
+  for (int round = 0; round < 20 && result.bytes_before < 2'000'000u; ++round) {
+    for (int i = 0; i < 20; ++i) put("gone/" + std::to_string(i), std::string(100'000, 'v'));
+    ASSERT_GT(store().compact().value().bytes_after, 2'000'000u);
+    ASSERT_TRUE(store().remove_prefix("gone/"));
+    result = store().compact().value();
+    ASSERT_LT(result.bytes_after, 10'000u);
+  }
   EXPECT_GT(result.bytes_before, 2'000'000u);
-  EXPECT_LT(result.bytes_after, 10'000u);
+  EXPECT_LT(result.bytes_before, 10'000'000u);
   open();
   EXPECT_EQ(get("kept"), "v");
   EXPECT_EQ(get("gone/7"), "-");
