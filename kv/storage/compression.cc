@@ -44,8 +44,11 @@ std::optional<std::string> compress_block(std::string_view bytes) {
 }
 
 std::optional<std::string> uncompress_block(std::string_view bytes, std::size_t size_max) {
+  // Three bytes of Snappy stand for at most 64, so a larger claim must not be allocated.
+  constexpr std::size_t kExpansionMax = 22;
   std::size_t size = 0;
-  if (snappy_uncompressed_length(bytes.data(), bytes.size(), &size) != SNAPPY_OK || size > size_max)
+  if (snappy_uncompressed_length(bytes.data(), bytes.size(), &size) != SNAPPY_OK ||
+      size > size_max || size / kExpansionMax > bytes.size())
     return std::nullopt;
   std::string out(size, '\0');
   if (snappy_uncompress(bytes.data(), bytes.size(), out.data(), &size) != SNAPPY_OK)
