@@ -151,9 +151,8 @@ def verify(node):
     return whole, ran.stderr.strip()
 
 
-def refusal(node):
+def refusal(node, status):
     """Its last words."""
-    status, node.process = node.process.wait(), None
     lines = [line for line in node.log_tail().splitlines() if line.startswith("error:")]
     if status != 1 or not lines:
         raise Fault(f"it ends with {status}: {node.log_tail()}")
@@ -196,7 +195,8 @@ class Alone:
     @staticmethod
     def serves(node, original):
         """None, and it has ended in order; or the words in which it refuses. It may come upon the
-        harm when it is read, and open itself anew."""
+        harm when it is read, and open itself anew. Harm that no read meets, as in a dead value, may
+        still be found by the scrub or a collection before the stop."""
         node.start()
         found = []
 
@@ -208,10 +208,11 @@ class Alone:
             return True
         wait_until(answers, 20, f"it serves or refuses: {node.reasons()}\n{node.log_tail()}")
         if not found:
-            return refusal(node)
+            status, node.process = node.process.wait(), None
+            return refusal(node, status)
         original.check(found[0], "after the start")
-        stop(node)
-        return None
+        status = node.stop(10)
+        return None if status == 0 else refusal(node, status)
 
 
 class OfThree:
