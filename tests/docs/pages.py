@@ -75,9 +75,11 @@ def scripts_of(page: str, mark: str, root: pathlib.Path = ROOT) -> list[Block]:
 
 def missing_line(shown: str, printed: str) -> str | None:
     """Returns the first line of `shown` that is not printed after the lines before it. Numbers and
-    ids stand for any others, spaces for any number of them, and … for anything."""
+    ids stand for any others, spaces for any number of them, and … for anything. Since a number may
+    differ, so may the plural of what it counts."""
     def plain(line: str) -> str:
-        return re.sub(r"\b(?:[0-9a-f]{16}|\d+)\b", "0", " ".join(line.split()))
+        line = re.sub(r"\b(?:[0-9a-f]{16}|\d+)\b", "0", " ".join(line.split()))
+        return re.sub(r"\b(0 (?:more )?[a-z]{2,})s\b", r"\1", line)
 
     rest = (plain(line) for line in printed.splitlines())
     for line in filter(str.strip, shown.splitlines()):

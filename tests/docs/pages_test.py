@@ -59,6 +59,8 @@ class Pages(unittest.TestCase):
             pages.missing_line("cluster 9e4d610c76e440b6: healthy\n\n1 ready …", printed))
         self.assertEqual(pages.missing_line("1 down …", printed), "1 down …")
         self.assertEqual(pages.missing_line("noise\ncluster …", printed), "cluster …")
+        self.assertIsNone(pages.missing_line("1 key, 1 more node", "2 keys, 0 more nodes"))
+        self.assertEqual(pages.missing_line("1 s", "1 ms"), "1 s")
 
     def test_AContinuedBlock_JoinsTheScriptBeforeIt(self) -> None:
         blocks = (("run: cluster", "a"), ("not run: it needs Docker", "b"),
