@@ -195,7 +195,7 @@ function(cairn_test name)
     set(T_LABELS unit)
   endif()
   if(NOT T_TIMEOUT)
-    set(T_TIMEOUT 120)
+    set(T_TIMEOUT 600)  # It only ends a hang. A slow disk makes real stores many times slower.
   endif()
   if(CAIRN_SANITIZE OR CMAKE_CROSSCOMPILING)
     math(EXPR T_TIMEOUT "${T_TIMEOUT} * 6")

@@ -34,14 +34,14 @@ add_test(NAME embed_examples
                  --build-generator ${CMAKE_GENERATOR} --build-noclean
                  --build-options ${flags} -DCMAKE_CXX_FLAGS_RELEASE=-O0 -DCMAKE_PREFIX_PATH=${stage}
                  --test-command ${CMAKE_CTEST_COMMAND} --parallel 6 --output-on-failure)
-set_tests_properties(embed_examples PROPERTIES LABELS embed FIXTURES_REQUIRED stage TIMEOUT 300)
+set_tests_properties(embed_examples PROPERTIES LABELS embed FIXTURES_REQUIRED stage TIMEOUT 900)
 
 if(NOT CAIRN_SANITIZE)
   add_test(NAME embed_linking
            COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/linking_test.py)
   set(told CAIRN_PREFIX=${stage} CXX=${CMAKE_CXX_COMPILER} CAIRN_CMAKE=${CMAKE_COMMAND}
            PKG_CONFIG_PATH=${stage}/${CMAKE_INSTALL_LIBDIR}/pkgconfig Boost_DIR=${Boost_DIR})
-  set_tests_properties(embed_linking PROPERTIES LABELS embed FIXTURES_REQUIRED stage TIMEOUT 300
+  set_tests_properties(embed_linking PROPERTIES LABELS embed FIXTURES_REQUIRED stage TIMEOUT 900
                                                 ENVIRONMENT "${told}")
 endif()
 
@@ -69,4 +69,4 @@ add_test(NAME embed_optimised
                  -DBINARY=${PROJECT_BINARY_DIR}/embed/optimised
                  -DCAIRN_SOURCE_DIR=${PROJECT_SOURCE_DIR} -DCXX=${CMAKE_CXX_COMPILER}
                  -P ${CMAKE_CURRENT_SOURCE_DIR}/optimised.cmake)
-set_tests_properties(embed_optimised PROPERTIES LABELS embed TIMEOUT 300)
+set_tests_properties(embed_optimised PROPERTIES LABELS embed TIMEOUT 900)

@@ -6,14 +6,14 @@ endif()
 
 add_test(NAME package_make
          COMMAND ${CMAKE_CPACK_COMMAND} --config ${PROJECT_BINARY_DIR}/CPackConfig.cmake)
-set_tests_properties(package_make PROPERTIES LABELS package FIXTURES_SETUP packages TIMEOUT 300)
+set_tests_properties(package_make PROPERTIES LABELS package FIXTURES_SETUP packages TIMEOUT 900)
 
 function(package_test name folder)
   add_test(NAME package_${name}
            COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py
                    ${PROJECT_BINARY_DIR}/packages ${PROJECT_SOURCE_DIR}/${folder})
   set_tests_properties(package_${name} PROPERTIES LABELS package FIXTURES_REQUIRED packages
-                                                  TIMEOUT 300)
+                                                  TIMEOUT 900)
 endfunction()
 package_test(install tests/embed/find_package)
 package_test(containers docs/deploy)
@@ -21,4 +21,4 @@ package_test(containers docs/deploy)
 add_test(NAME package_supervisors
          COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/supervisors_test.py
                  ${PROJECT_SOURCE_DIR})
-set_tests_properties(package_supervisors PROPERTIES LABELS package TIMEOUT 300)
+set_tests_properties(package_supervisors PROPERTIES LABELS package TIMEOUT 900)

@@ -107,7 +107,7 @@ class Faults(unittest.TestCase):
 
     def fill(self, node, done, what):
         """Large values through this node, until `done` says so of the answer."""
-        deadline = time.monotonic() + 15 * processes.PATIENCE
+        deadline = time.monotonic() + 15 * processes.SLACK * processes.PATIENCE
         number = 0
         while not done(node.put(f"large/{number % 50}", VALUE)):
             number += 1

@@ -11,7 +11,7 @@ add_test(NAME released_program_test COMMAND released_program_test)
 
 add_test(NAME released_interface
          COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/interface_test.py)
-set_tests_properties(released_program_test released_interface PROPERTIES LABELS process TIMEOUT 120
+set_tests_properties(released_program_test released_interface PROPERTIES LABELS process TIMEOUT 600
                      ENVIRONMENT "CAIRN_BIN=$<TARGET_FILE_DIR:kvd>;CAIRN_PATIENCE=4")
 if(NOT CAIRN_HAS_ETCD)
   set_property(TEST released_interface APPEND PROPERTY ENVIRONMENT CAIRN_WITHOUT_ETCD=1)

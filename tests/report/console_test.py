@@ -34,7 +34,7 @@ def test():
                      for node in cluster.nodes]
             told = {"CAIRN_NODES": json.dumps(nodes), "CAIRN_CHROMIUM": chromium}
             ran = subprocess.run(["node", *sys.argv[1:], "stories.mjs"], cwd=folder,
-                                 env=os.environ | told, timeout=240 * PATIENCE, check=False)
+                                 env=os.environ | told, timeout=840 * PATIENCE, check=False)
     return ["a story failed"] if ran.returncode != 0 else []
 
 

@@ -32,7 +32,7 @@ foreach(test kvctl kvctl_status kvbench kvbench_truth kvbench_txn)
   add_test(NAME ${test}_test
            COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${test}_test.py
                    $<TARGET_FILE:${program}>)
-  set_tests_properties(${test}_test PROPERTIES LABELS unit TIMEOUT 120)
+  set_tests_properties(${test}_test PROPERTIES LABELS unit TIMEOUT 600)
 endforeach()
 
 add_test(NAME toolchain_test

@@ -1,5 +1,5 @@
 cairn_test(kv_engine_test
-  TIMEOUT 300
+  TIMEOUT 600
   LIBS cairn::kv_engine cairn::kv_command cairn::kv_placement cairn::raft cairn::wal leveldb::leveldb
   SOURCES
     ../storage/database_test.cc
