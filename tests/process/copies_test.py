@@ -192,16 +192,20 @@ class Copies(unittest.TestCase):
             one.stop()
             one.members = "1={},2=127.0.0.1:{},3=127.0.0.1:{}".format(one.peer, *free_ports(2))
             cluster.start()
-            self.assertIn("--cluster is not in effect", one.log_text())
+            wait_until(lambda: "--cluster is not in effect" in one.log_text(), 5, "the log warns")
             self.assertIn("kvctl member add 2=", cluster.kvctl("status")[1])
 
     def test_AddedNodeWasStartedWithoutAList_MemberAddNamesThat_AndTheMemberStaysReady(self):
         with Unlisted(size=1) as cluster:
             one, two = cluster.nodes[0], cluster.add_node()
             cluster.wait_ready()
-            said = cluster.kvctl("member", "add", f"2={two.peer}", "--wait", "--wait-timeout",
-                                 f"{int(2 * processes.PATIENCE)}s")[2]
-            self.assertIn("first started without --cluster", said)
+            adding = self.enterContext(subprocess.Popen(
+                [os.path.join(processes.BIN, "kvctl"), "--endpoints", f"{one.host}:{one.http_port}",
+                 "member", "add", f"2={two.peer}", "--wait", "--wait-timeout", "1m"],
+                stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True))
+            self.addCleanup(adding.kill)
+            cause = "first started without --cluster"
+            self.assertTrue(any(cause in line for line in adding.stderr))
             self.assertTrue(one.ready(), one.reasons())
 
     @unittest.skipIf(os.environ.get("CAIRN_SANITIZE"), "a sanitizer has its own clock_gettime")
@@ -213,6 +217,7 @@ class Copies(unittest.TestCase):
             def status(token):
                 return node.put("k", b"v", Authorization="Bearer " + token).status
             wait_until(lambda: status(brief) == 401, 5, "the token expires")
+            wait_until(pathlib.Path(node.data_dir, "token-date").exists, 5, "the date is stored")
 
             def restart_in_1970():
                 node.kill()

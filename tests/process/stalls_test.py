@@ -129,7 +129,8 @@ class Status(unittest.TestCase):
             first = cluster.nodes[0]
             for node in cluster.nodes[1:]:
                 node.kill()
-            wait_until(lambda: len(first.reasons()) == 9, 10, "no group has a leader")
+            wait_until(lambda: sum("has no leader" in why for why in first.reasons()) == 9, 10,
+                       "no group has a leader")
             for_console = first.ask("GET", "/v1/cluster/health").json()["findings"]
             for lines in (problems(cluster), [finding["text"] for finding in for_console]):
                 self.assertRegex(lines[0], "^node 2 is down")

@@ -70,7 +70,8 @@ TEST_F(HeldLeaseTest, ThatAnotherRevokes_IsLostAtTheNextRenewal) {
 }
 
 TEST(HeldLeaseOfAMember, ThatStops_IsRevoked) {
-  auto cluster = TestCluster::start(3).value();
+  // A stop waits only briefly for the revocation, so no sync may take long.
+  auto cluster = TestCluster::start(3, [](Options& o) { o.storage = Storage::kMemory; }).value();
   std::optional<Errc> lost;
   const auto note = [&lost](const Error& why) { lost = why.code; };
   const HeldLease lease = cluster.node(1).hold_lease({.ttl = 1h, .on_lost = note}).value();

@@ -105,6 +105,8 @@ TEST_F(CostTest, StoreThatIsWrittenAfterAStart_LoadsItsMetadata_AndKeepsAllVersi
     for (int i = first; i < first + 1000; ++i) batch.put(std::to_string(i), std::string(200, 'v'));
     ASSERT_TRUE(store().write(batch));
   }
+  // A stop gives up its flush on a slow disk, and replaying the whole log would load every key.
+  ASSERT_TRUE(store().compact());
   int added = 0;
   // Adds keys below the greatest one, and says whether they needed no look-up on the disk.
   const auto adds_without_a_miss = [&] {

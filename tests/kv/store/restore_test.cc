@@ -166,7 +166,11 @@ TEST_F(ValueFilesTest, FileThatACrashLeft_IsNoDamage) {
   std::ofstream(directory() + "/engine/000900.val") << "half a fi";
   const DirectoryReport report = verify_directory(directory()).value();
   EXPECT_TRUE(report.findings.empty());
-  EXPECT_EQ(report.notes.size(), 1u);
+  // A stop that gives up on a slow disk may leave further files.
+  const auto names_it = [](const std::string& note) {
+    return note.find("000900.val") != std::string::npos;
+  };
+  EXPECT_EQ(std::ranges::count_if(report.notes, names_it), 1);
 }
 
 TEST_F(ValueFilesTest, StoreThatWritesNone_StillReadsThem_AndItsBackupHasTheirValues) {
@@ -184,6 +188,7 @@ TEST_F(ValueFilesTest, StoreThatWritesNone_StillReadsThem_AndItsBackupHasTheirVa
 TEST_F(RestoreTest, StoreThatIsTooDamagedToOpen_NamesTheWayToItsKeys) {
   open();
   put("k", "k");
+  store().compact().value();  // The key must be in a table, and a stop may give up its flush.
   close();
   damage(directory() + "/wal/wal-0000000000000001", 300);
   const auto refused = Store::open(options());

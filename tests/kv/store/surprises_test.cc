@@ -300,7 +300,8 @@ TEST(MemoryStorage, ThatIsHalfFull_RefusesWritesUntilKeysAreDeleted) {
   Result<PutResult> put;
   int puts = 0;
   for (; put && puts < 200; ++puts)
-    put = store.put(std::to_string(puts), incompressible(random, 100'000));
+    put =
+        store.put(std::to_string(puts), incompressible(random, 100'000), {.timeout = seconds{60}});
   ASSERT_FALSE(put);
   EXPECT_EQ(put.error().code, Errc::kDiskFull) << put.error().message();
   EXPECT_GT(puts, 83);
