@@ -62,7 +62,9 @@ class Operate(unittest.TestCase):
         with Cluster(flags=["--partitions", "2"]) as cluster:
             status, out, err = cluster.kvctl("status", "--wait", "--wait-timeout", "20s")
             self.assertEqual((status, "healthy" in out), (0, True), out + err)
-            self.assertIn("2 partitions, 1 more node may fail", out)
+            # A follower counts once it has acknowledged an entry of the new leader.
+            spare = "2 partitions, 1 more node may fail"
+            wait_until(lambda: spare in cluster.kvctl("status")[1], 10, spare)
             dead = cluster.nodes[2]
             dead.kill()
             status, out, _ = cluster.kvctl("status")
