@@ -279,17 +279,18 @@ EngineResult<Answer> Applier::raise_level(Group& group, FeatureLevel level) {
   return Answer();
 }
 
-/// It pays only if all keys fit, and if history does not read each replaced record anyway.
+/// It pays only if all keys fit into the table and its filter, and if history does not read each
+/// replaced record anyway.
 void Applier::load_metadata(Group& group, std::size_t misses) {
   // Only a call that has read the disk anyway reads the number of keys.
   if (misses != 0 && group.table_misses >= kMissesBeforeLoad && !group.needs_replaced &&
-      !std::exchange(group.tried_load, true)) {
+      !group.began_empty && !std::exchange(group.tried_load, true)) {
     const auto keys = counted_keys(database_, database_.moment(), group.id, group.record, {});
     std::size_t others = 0;  // Partitions have about as many keys each.
     groups_.for_each([&](const Group& one) {
       others += one.id != group.id && one.id != kMetadataGroup ? 1 : 0;
     });
-    if (keys && keys->value_or(UINT64_MAX) <= table_.free_entries() / (others + 1))
+    if (keys && keys->value_or(UINT64_MAX) <= table_.capacity() / (others + 1))
       group.load = std::make_unique<MetadataLoad>(database_, table_, group.id,
                                                   group.record.generation, reader_);
   }

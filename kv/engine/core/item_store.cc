@@ -82,9 +82,9 @@ bool ItemStore::maybe_unwritten(const Group& group, std::string_view key) {
   return entry != nullptr && table_.maybe_unwritten(*entry);
 }
 
-bool ItemStore::is_surely_absent(const Group& group, std::string_view key) const {
-  return (group.began_empty && table_.has_all()) ||
-         (group.greatest_key && key > *group.greatest_key);
+bool ItemStore::is_surely_absent(const Group& group, std::string_view key) {
+  return (group.greatest_key && key > *group.greatest_key) ||
+         (group.began_empty && !table_.may_have_evicted(name_of(group, key)));
 }
 
 bool ItemStore::changes_from_memory(const Group& group, std::string_view key) {

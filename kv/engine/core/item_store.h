@@ -102,7 +102,7 @@ class ItemStore {
   /// Completes the change from the key's metadata before it, and tells the sink.
   void tell_sink(Group& group, ChangeView change, const MetadataTable::Entry& before);
   /// Is for a key that the metadata table lacks.
-  [[nodiscard]] bool is_surely_absent(const Group& group, std::string_view key) const;
+  [[nodiscard]] bool is_surely_absent(const Group& group, std::string_view key);
   EngineResult<MetadataTable::Entry> read_metadata(Group& group, std::string_view key);
   EngineResult<MetadataTable::Entry> metadata_of(std::string_view key,
                                                  std::string_view record) const;

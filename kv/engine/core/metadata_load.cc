@@ -108,7 +108,6 @@ MetadataLoad::State MetadataLoad::advance(std::size_t items_max) {
   const std::lock_guard lock(reading_->mutex);
   std::deque<LoadedItem>& loaded = reading_->loaded;
   const std::size_t count = std::min(loaded.size(), items_max);
-  if (!table_.has_all() || count > table_.free_entries()) reading_->state = State::kGivenUp;
   if (reading_->state == State::kGivenUp) {
     loaded.clear();
     return State::kGivenUp;
@@ -119,7 +118,7 @@ MetadataLoad::State MetadataLoad::advance(std::size_t items_max) {
   for (std::size_t i = 0; i < count; ++i) table_.fetch_bucket(names.emplace_back(loaded[i].name));
   table_.fetch_entries(names);
   for (const MetadataTable::Name& name : names) {
-    if (table_.find(name) == nullptr) table_.add(name) = loaded.front().entry;
+    table_.add_loaded(name, loaded.front().entry);
     loaded.pop_front();
   }
   return loaded.empty() ? reading_->state : State::kLoading;

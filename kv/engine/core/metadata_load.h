@@ -1,7 +1,7 @@
 // Loads the metadata of a group's items into the table, so that writes after a start soon stop
 // reading it key by key. Another thread reads the records, and the apply thread adds the keys that
 // the table lacks. That is sound while the table has evicted nothing, because then it has every key
-// that was changed after its record was read.
+// that was changed after its record was read. All further keys go to its filter of evicted names.
 #pragma once
 
 #include <cstddef>

@@ -18,7 +18,9 @@ constexpr std::uint8_t kBatches = 32;
 }  // namespace
 
 MetadataTable::MetadataTable(std::size_t bytes_max, const HashKey& secret)
-    : secret_(secret), size_max_(std::min<std::size_t>(bytes_max / sizeof(Place), kNone / 2)) {
+    : secret_(secret),
+      size_max_(std::min<std::size_t>(bytes_max / sizeof(Place), kNone / 2)),
+      evicted_(bytes_max / 2) {
   free_ = add_place();
 }
 
@@ -81,6 +83,14 @@ MetadataTable::Entry& MetadataTable::add(const Name& name) {
   return added;
 }
 
+void MetadataTable::add_loaded(const Name& name, const Entry& entry) {
+  if (find(name) != nullptr) return;
+  if (has_all_ && size_ < size_max_)
+    add(name) = entry;
+  else
+    note_evicted(name);
+}
+
 void MetadataTable::forget(const Name& name) {
   if (const Index place = find_place(name); place != kNone) evict(place);
 }
@@ -106,7 +116,7 @@ MetadataTable::Index MetadataTable::add_place() {
   if (segments_[segment] == nullptr) make_segment(segment, std::max(kFirstSegment, added));
   Place& origin = at(added - std::bit_floor(added));
   new (&at(added)) Place;
-  bytes_ = places_ * sizeof(Place);
+  count_bytes();
   fetch_next_origins(added);
   Index moved = origin.first;
   origin.first = kNone;
@@ -158,11 +168,18 @@ void MetadataTable::evict(Index place) {
     while (before->next != place) before = &at(before->next);
     before->next = gone.next;
   }
+  if (gone.present()) note_evicted(gone.name);
   gone.name = Name();
   gone.next = free_;
   free_ = place;
   --size_;
   has_all_ = false;
+}
+
+void MetadataTable::note_evicted(const Name& name) {
+  const std::size_t bytes_before = evicted_.bytes();
+  evicted_.add(name);
+  if (evicted_.bytes() != bytes_before) count_bytes();
 }
 
 }  // namespace cairn::kv

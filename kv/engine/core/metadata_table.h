@@ -21,6 +21,7 @@
 #include <string_view>
 
 #include "cairn/kv/item.h"
+#include "kv/engine/core/evicted_names.h"
 #include "kv/engine/core/keyed_hash.h"
 #include "raft/types.h"
 
@@ -41,7 +42,8 @@ class MetadataTable {
     bool present() const { return word != 0; }
   };
 
-  /// `secret`: of this process alone, never the same again.
+  /// `secret`: of this process alone, never the same again. Once the entries have filled
+  /// `bytes_max`, the filter of evicted names takes half as much again.
   MetadataTable(std::size_t bytes_max, const HashKey& secret);
   MetadataTable(const MetadataTable&) = delete;
   MetadataTable& operator=(const MetadataTable&) = delete;
@@ -69,10 +71,13 @@ class MetadataTable {
   }
   /// All is written. Evicts down to the bound; entries given out before are gone.
   void trim();
-  /// Says whether it still has every entry that was ever added.
-  bool has_all() const { return has_all_; }
-  /// Returns how many entries can be added without an eviction.
-  std::size_t free_entries() const { return size_ < size_max_ ? size_max_ - size_ : 0; }
+  /// Says whether a key that find() does not know may have been evicted while it existed.
+  bool may_have_evicted(const Name& name) const { return evicted_.may_contain(name); }
+  /// Takes note of a key whose record was read some batches ago. After an eviction that record may
+  /// be outdated, so the key then only counts as evicted.
+  void add_loaded(const Name& name, const Entry& entry);
+  /// Returns about how many keys it can tell from absent ones.
+  std::size_t capacity() const { return size_max_ + evicted_.capacity(); }
 
   std::size_t bytes() const noexcept { return bytes_; }  // any thread
 
@@ -107,6 +112,8 @@ class MetadataTable {
   void make_segment(std::size_t number, std::size_t places);
   void enter_bucket(Index place);
   void evict(Index place);
+  void note_evicted(const Name& name);
+  void count_bytes() { bytes_ = places_ * sizeof(Place) + evicted_.bytes(); }
 
   const HashKey secret_;
   const std::size_t size_max_;
@@ -122,7 +129,8 @@ class MetadataTable {
   Index hand_ = 0;      // the clock's: what it comes to goes, unless it was used
   std::size_t size_ = 0;
   std::uint8_t batch_ = 1;
-  bool has_all_ = true;
+  bool has_all_ = true;  // It still has every entry that was ever added.
+  EvictedNames evicted_;
   std::atomic<std::size_t> bytes_{0};
 };
 

@@ -245,12 +245,26 @@ TEST_F(RecallTest, MissesAfterAStart_FillTheTable_IfAllKeysFit) {
   EXPECT_EQ(put_all(300, ""), 299 * 2 + 1U);
   EXPECT_EQ(put_all(300, "-new"), 300U);
   EXPECT_LT(misses(), 70U);
+}
 
-  put_all(2000, "");  // The table holds 1,024.
+TEST_F(RecallTest, MoreKeysThanTheTableHolds_NewOnesNeedNoRead_AndOldOnesKeepTheirVersions) {
+  constexpr unsigned kKeys = 3000;  // The table holds 1,024.
+  const auto put_all = [this](const std::string& suffix, std::uint64_t version) {
+    for (unsigned i = 0; i < kKeys; ++i)
+      ASSERT_EQ(run(put(std::to_string(i) + suffix, "v")).version, version) << i << suffix;
+  };
+  run(raise_level());
+  put_all("", 1);
+  put_all("-second", 1);
+  EXPECT_LT(misses(), kKeys / 100);
+  put_all("", 2);
+
   ASSERT_TRUE(flush());
   reopen();
-  put_all(300, "-new");
-  EXPECT_EQ(misses(), 300U);
+  put_all("-after-a-start", 1);
+  EXPECT_LT(misses(), kKeys / 10);
+  put_all("", 3);
+  put_all("-second", 2);
 }
 
 }  // namespace
