@@ -202,38 +202,39 @@ boost::system::result<EngineView::Page> scan_fully(const EngineView& view, raft:
   }
 }
 
-ScanResult merge_pages(const ScanOptions& options, const std::vector<PageReply>& pages) {
+/// It is flattened because the calls that make an item's strings cost more than their copying.
+[[gnu::flatten]] ScanResult merge_pages(const ScanOptions& options,
+                                        const std::vector<PageReply>& pages) {
   ScanResult result{.served = weakest_of(pages)};
   const auto before = [&](std::string_view a, std::string_view b) {
     return options.reverse ? b < a : a < b;
   };
   // A page that was cut short says nothing about keys beyond its last one.
   std::optional<std::string> horizon;
+  // A single page is in order already, so its items are read in place.
+  const PackedItems* const only = pages.size() == 1 ? &pages.front().page.items : nullptr;
   std::vector<PackedItems::View> all;
   for (const PageReply& reply : pages) {
     result.revision = std::max(result.revision, reply.revision);
     result.count += reply.page.count;
     if (reply.page.more && (!horizon || before(reply.page.last_key, *horizon)))
       horizon = reply.page.last_key;
+    if (only != nullptr) continue;
     for (std::size_t i = 0; i < reply.page.items.size(); ++i) all.push_back(reply.page.items[i]);
   }
   if (options.count_only) return result;
-  if (pages.size() > 1) {  // each is in order
-    std::sort(all.begin(), all.end(),
-              [&](const auto& a, const auto& b) { return before(a.key, b.key); });
-  }
-  result.items.reserve(std::min<std::size_t>(all.size(), options.limit));
-  bool more = horizon.has_value();
-  std::size_t bytes = 0;
-  for (const PackedItems::View& item : all) {
-    if (result.items.size() >= options.limit || bytes > kResultBytesMax ||
-        (horizon && before(*horizon, item.key))) {
-      more = true;
-      break;
-    }
+  std::ranges::sort(all, before, &PackedItems::View::key);
+  const auto item_at = [&](std::size_t i) { return only != nullptr ? (*only)[i] : all[i]; };
+  const std::size_t found = only != nullptr ? only->size() : all.size();
+  std::size_t count = std::min<std::size_t>(found, options.limit);
+  while (horizon && count > 0 && before(*horizon, item_at(count - 1).key)) --count;
+  result.items.reserve(count);
+  for (std::size_t i = 0, bytes = 0; i < count && bytes <= kResultBytesMax; ++i) {
+    const PackedItems::View item = item_at(i);
     bytes += item.key.size() + item.value.size();
     result.items.push_back(item.item());
   }
+  const bool more = horizon || result.items.size() < found;
   // (A page that is cut short has an item; if a peer's has none, its last key still goes on.)
   if (more && !result.items.empty())
     result.next = encode_cursor({0, result.items.back().key});
