@@ -84,4 +84,9 @@ ContenderPtr open_cairn_without_value_files(const std::string& directory, Sync s
       kv::Options{.data_dir = directory, .storage = storage_of(sync), .value_file_threshold = 0});
 }
 
+ContenderPtr open_cairn_with_small_values_in_files(const std::string& directory, Sync sync) {
+  return std::make_unique<CairnContender>(
+      kv::Options{.data_dir = directory, .storage = storage_of(sync), .value_file_threshold = 256});
+}
+
 }  // namespace cairn::embedded

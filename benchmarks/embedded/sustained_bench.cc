@@ -28,7 +28,8 @@ using namespace std::chrono_literals;
 
 constexpr const char* kUsage = R"(usage: sustained_bench STORE MEGABYTES VALUE_BYTES [PHASE]...
 Loads STORE below TMPDIR, and then runs the phases.
-  STORE  cairn, cairn-inline (without value files), leveldb or rocksdb
+  STORE  cairn, cairn-inline (without value files), cairn-files (value files from 256 bytes on),
+         leveldb or rocksdb
   PHASE  gets, scan or overwrite (each key once, in another order)
 )";
 
@@ -219,6 +220,7 @@ void run(const std::vector<std::string>& arguments) {
   const std::map<std::string, ContenderPtr (*)(const std::string&, Sync)> stores{
       {"cairn", open_cairn},
       {"cairn-inline", open_cairn_without_value_files},
+      {"cairn-files", open_cairn_with_small_values_in_files},
       {"leveldb", open_leveldb},
 #ifdef CAIRN_WITH_ROCKSDB
       {"rocksdb", open_rocksdb},
