@@ -19,6 +19,16 @@ constexpr Micros kRoundsApart = std::chrono::milliseconds{150};
 /// and one more for each such time by which expiry has fallen behind.
 constexpr std::uint64_t kLagPerTickMs = 200;
 constexpr std::uint64_t kTicksAtOnceMax = 4;
+constexpr Micros kTickUnappliedFor = std::chrono::milliseconds{kCheckpointMs};
+
+/// While the leader's apply thread hangs or lags, its timers and the answers to its ticks say
+/// nothing. The other replicas go on applying, and need ticks to end their leases in time.
+bool lags_with_applying(const Replica& leader, const Engine& engine) {
+  return leader.applied() < leader.commit() && leader.group() != kMetadataGroup &&
+         leader.behind_since(leader.applied()) >= kTickUnappliedFor &&
+         leader.core().config().voters.size() > 1 &&
+         engine.level(leader.group()) >= kCoordinationLevel;
+}
 
 }  // namespace
 
@@ -32,18 +42,21 @@ void LeaseExpiry::look_at(Replica& leader) {
   if (!life_.works() || life_.lacks_room() || !leader.serves()) return;
   const raft::GroupId group = leader.group();
   const Timers::Shown timers = storage_.engine().leases().timers(group);
-  if (timers.count == 0) return;
+  const bool lags = lags_with_applying(leader, storage_.engine());
+  if (timers.count == 0 && !lags) return;
   busy_ = true;
   const std::uint64_t now_ms = driver_.lease_time_ms(leader);
-  const bool due = timers.earliest_ms <= now_ms;
+  const bool due = timers.count != 0 && timers.earliest_ms <= now_ms;
   const std::uint64_t lag_ms = due && timers.earliest_ms != 0 ? now_ms - timers.earliest_ms : 0;
   lag_ms_ = std::max(lag_ms_, lag_ms);
-  if (!due && now_ms < timers.now_ms + kCheckpointMs) return;
+  if (!due && !lags && now_ms < timers.now_ms + kCheckpointMs) return;
   Round& round = rounds_[group];
-  const bool backlog = timers.earliest_ms <= timers.now_ms;
-  if (round.under_way > 0 || (!backlog && runtime_.now() < round.next_at)) return;
+  const bool backlog = due && timers.earliest_ms <= timers.now_ms;
+  const bool is_overdue =
+      lags && runtime_.now() >= round.next_at + kTickUnappliedFor - kRoundsApart;
+  if ((round.under_way > 0 && !is_overdue) || (!backlog && runtime_.now() < round.next_at)) return;
   const std::uint64_t ticks = backlog ? std::min(1 + lag_ms / kLagPerTickMs, kTicksAtOnceMax) : 1;
-  round = {ticks, runtime_.now() + kRoundsApart};
+  round = {round.under_way + ticks, runtime_.now() + kRoundsApart};
   ticks_ += ticks;
   for (std::uint64_t i = 0; i < ticks; ++i) {
     leader.propose(encode_command(lease_table_command({})), runtime_.now() + kTickTimeout,

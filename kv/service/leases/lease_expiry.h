@@ -1,5 +1,5 @@
 // Proposes the ticks that end leases, locks and keys with a ttl, in the groups that this node
-// leads. A group without any of those gets no tick and stays quiet.
+// leads. A group without any of those gets no tick, unless its leader lags with applying.
 #pragma once
 
 #include <cstdint>
