@@ -41,6 +41,20 @@ void ask_for_commit(const Watches::Needs& needs, raft::GroupId group, raft::Inde
   });
 }
 
+/// Returns the polls whose time is long over. They wait for the apply thread or for the read
+/// executor, which may hang, whereas every other wait has a deadline of its own.
+std::vector<PollPtr> overdue_polls(const std::map<std::uint64_t, PollPtr>& polls,
+                                   std::size_t parked, const Watches::Needs& needs) {
+  std::vector<PollPtr> overdue;
+  if (polls.size() == parked) return overdue;
+  const Micros now = needs.runtime.now();
+  for (const auto& [id, poll] : polls)
+    if (!poll->parking && poll->filter.group != kAllPartitions &&
+        now > poll->wait_until + 2 * std::max<Micros>(poll->timeout, needs.options.timeout))
+      overdue.push_back(poll);
+  return overdue;
+}
+
 }  // namespace
 
 void Watches::park(const PollPtr& poll) {
@@ -279,6 +293,8 @@ void Watches::alarm_rang() {
 void Watches::tick() {
   if (needs_.log == nullptr) return;
   merged_.tick();
+  for (const PollPtr& poll : overdue_polls(polls_, wake_times_.size(), needs_))
+    end(poll, Error(Errc::kTimeout, "this node's disk did not answer in time: watch at another"));
   for (const auto& [group, replica] : needs_.replicas.all())
     if (replica->diverged()) needs_.log->distrust(group);
   const Micros kept = std::max<Micros>(needs_.options.watch_window, 3 * kRenewPreviousEvery);

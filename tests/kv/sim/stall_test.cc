@@ -91,6 +91,34 @@ TEST(SimStall, ALeaderOfWhichAnythingHangs_GivesWay_AndIsReadyAgainAfterwards) {
   }
 }
 
+TEST(SimStall, ALeaderWhoseApplyThreadHangs_StillEndsKeysInTime) {
+  for (const bool knows_the_key : {true, false}) {
+    StallStory story;
+    const NodeId other = story.other_than(story.leader);
+    const auto is_there = [&] {
+      return story.get(other, "brief", {.consistency = Consistency::kEventual}) == "v";
+    };
+    if (!knows_the_key) story.world.hang_disk(story.leader, kForGood, Io::kApply);
+    (void)story.world.put(story.leader, "brief", "v", {.ttl = seconds{2}});
+    story.world.run_for(milliseconds{500});
+    story.world.hang_disk(story.leader, kForGood, Io::kApply);
+    story.world.run_for(milliseconds{1'400});
+    EXPECT_TRUE(is_there());
+    story.world.run_for(seconds{2});
+    EXPECT_FALSE(is_there()) << knows_the_key;
+    EXPECT_EQ(story.world.leader(), story.leader) << "it has not noticed its stall yet";
+  }
+}
+
+TEST(SimStall, AWatchThatWaitsForAHungApplyThread_TimesOut) {
+  StallStory story;
+  story.world.hang_disk(1, kForGood, Io::kApply);
+  const EventsRequest request{.watch = {.key = "k", .previous = true}, .wait = seconds{1}};
+  const auto batch = story.finish(story.world.request(1, request));
+  ASSERT_FALSE(batch);
+  EXPECT_EQ(batch.error().code, Errc::kTimeout);
+}
+
 TEST(SimStall, ANodeThatIsSlowOrPaused_IsNotStalled) {
   StallStory story;
   const NodeId slow = story.other_than(story.leader);
