@@ -66,7 +66,7 @@ void watch_for_stalls(NodeParts& parts) {
 void compare_fitness(NodeParts& parts) {
   const Fitness own{handicap_of(parts), parts.storage.fastest_sync(), parts.balance.preference()};
   parts.gossip.announce(own);
-  if (parts.life.works()) parts.balance.give_way_to_fitter(own);
+  if (parts.life.works()) parts.balance.give_way_to_fitter(own, parts.merges.holds_others_up());
 }
 
 /// Plans need the size of each group, and the room on each disk.

@@ -39,6 +39,7 @@ Preference preference_in_settings(const Options& options, const ClusterNode* nod
 }
 
 std::string reason_to_give_way(const LeaderRank& own, const LeaderRank& better) {
+  if (own == better) return "it cannot merge its tables as fast as they are written";
   if (own.handicap == Handicap::kStalled) return "it is stalled";
   if (own.handicap != better.handicap) return "other nodes' disks have more free space";
   return own.broken_links != better.broken_links ? "other nodes have fewer broken links"
@@ -242,9 +243,10 @@ void LeaderBalance::watch_preferred_leaders() {
       probation.restart(runtime_.now());
 }
 
-void LeaderBalance::give_way_to_fitter(const Fitness& own) {
+void LeaderBalance::give_way_to_fitter(const Fitness& own, bool holds_others_up) {
   const LeaderRank before = rank_;
   own_ = own;
+  holds_others_up_ = holds_others_up;
   rank_self();
   const bool has_recovered = own.handicap == Handicap::kNone && is_a_failure(before.handicap);
   if (has_recovered || rank_.broken_links < before.broken_links) {
@@ -254,14 +256,14 @@ void LeaderBalance::give_way_to_fitter(const Fitness& own) {
   const bool is_unfit = std::ranges::any_of(links_.all(), [this](const auto& peer) {
     return links_.answers(peer.first) && rank_of(peer.first) < rank_;
   });
-  if (is_a_failure(own.handicap) || (is_unfit && rank_.broken_links != 0))
+  if (is_a_failure(own.handicap) || holds_others_up || (is_unfit && rank_.broken_links != 0))
     probations_[runtime_.self()].failed(runtime_.now());
   follow_preference();
   watch_preferred_leaders();
   const bool another_is_preferred = std::ranges::any_of(links_.all(), [this](const auto& peer) {
     return preference_of(peer.first) > own_.preference;
   });
-  if (is_unfit || another_is_preferred) hand_leaders_over();
+  if (is_unfit || holds_others_up || another_is_preferred) hand_leaders_over();
 }
 
 void LeaderBalance::abandon_cut_off_leaders() {
@@ -298,8 +300,9 @@ bool LeaderBalance::goes_before(NodeNumber other, const Replica& led) const {
   // Two disks of nearly the same speed may lie on either side of a class's limit.
   if (rank != rank_)
     return rank < rank_ && own_.fastest_sync >= 2 * links_.fitness(other).fastest_sync;
-  if (gossip_.was_moved(led) || gives_keys(led.group()) || is_behind_with_tables(gossip_, other))
-    return false;
+  if (is_behind_with_tables(gossip_, other)) return false;
+  if (holds_others_up_) return true;
+  if (gossip_.was_moved(led) || gives_keys(led.group())) return false;
   const auto followed = followed_at_.find(led.group());
   return preference_of(other) > own_.preference &&
          (followed == followed_at_.end() || runtime_.now() - followed->second >= kPreferenceAfter);
@@ -333,7 +336,7 @@ void LeaderBalance::hand_leaders_over() {
     const std::vector<raft::NodeId> ready = successors(*r, status);
     if (ready.empty() || status.transferee != raft::kNobody) continue;
     const LeaderRank better = rank_of(node_of(ready.front()));
-    const bool gives_way = better < rank_;
+    const bool gives_way = better < rank_ || holds_others_up_;
     // An attempt that fails holds writes up, which a mere preference is seldom worth.
     const Micros pause = gives_way ? kHandOverEvery : kSettlesIn;
     if (last != Micros{0} && runtime_.now() - last < pause) continue;

@@ -74,8 +74,9 @@ class LeaderBalance {
   /// Returns what the settings say of this node, once it has been ready for a moment.
   [[nodiscard]] Fitness::Preference preference() const;
   /// Takes this node's present fitness, and spreads the groups led here over the voters that go
-  /// before it and are up to date. It runs a few times a second.
-  void give_way_to_fitter(const Fitness& own);
+  /// before it and are up to date. It runs a few times a second. If this node's merges hold other
+  /// leaders up, any voter of its rank that is not behind with its tables goes before it.
+  void give_way_to_fitter(const Fitness& own, bool holds_others_up);
   /// A leader whose links are too poor for a majority cannot even hand over. Its followers then
   /// leave it, if another voter is linked well enough.
   void abandon_cut_off_leaders();
@@ -116,7 +117,7 @@ class LeaderBalance {
   RaftDriver& driver_;
   AdminCalls& admin_;
 
-  bool draining_ = false;
+  bool draining_ = false, holds_others_up_ = false;
   Fitness own_;
   LeaderRank rank_;
   Micros fastest_sync_{0};                      // of all nodes that answer

@@ -13,9 +13,12 @@ namespace {
 constexpr Micros kRateToldEvery = std::chrono::milliseconds{50};
 /// A peer that freezes or is cut off must not hold the writers back for longer.
 constexpr Micros kRateHoldsFor = std::chrono::seconds{1};
-/// A node that would need so long for one write buffer no longer asks to be waited for as a leader,
-/// or a hung disk would stop all partitions. It gets there after ten seconds or more.
+/// A node is stuck while it would need so long for one write buffer. A single burst can cause that,
+/// so only its duration tells of a disk that crawls.
 constexpr std::uint64_t kStuckBufferSeconds = 200;
+constexpr Micros kStuckLeaderGivesWayAfter = std::chrono::seconds{10};
+/// A leader that is still stuck then is no longer waited for, or it would stop all partitions.
+constexpr Micros kStuckLeaderAwaitedFor = std::chrono::seconds{20};
 /// A node that was outrun reads for itself again once it has had no limit for so long.
 constexpr Micros kRecoveredAfter = std::chrono::milliseconds{500};
 constexpr double kWritesAveragedOverSeconds = 0.2;
@@ -37,6 +40,10 @@ void MergeMonitor::tick() {
   const MergeBacklog backlog = storage_.engine().backlog();
   backlog_bytes_ = backlog.pending_bytes;
   own_rate_ = pace_.update(backlog, now);
+  if (own_rate_ && *own_rate_ < write_buffer_bytes(runtime_.options()) / kStuckBufferSeconds)
+    stuck_since_ = stuck_since_.value_or(now);
+  else
+    stuck_since_.reset();
   if (own_rate_ || told_limit_) {
     const std::set<NodeNumber> leaders = leaders_of_partitions();
     if (own_rate_) *own_rate_ /= std::max<std::size_t>(leaders.size(), 1);
@@ -49,6 +56,16 @@ void MergeMonitor::tick() {
   const bool has_recovered = now - told_at_ > kRecoveredAfter && storage_.apply().idle();
   outrun_ = own_rate_ == std::uint64_t{0} || (outrun_ && !has_recovered);
   router_.set_outrun(outrun_);
+}
+
+bool MergeMonitor::has_been_stuck_for(Micros span) const {
+  return stuck_since_ && runtime_.now() - *stuck_since_ >= span;
+}
+
+bool MergeMonitor::holds_others_up() const {
+  if (!has_been_stuck_for(kStuckLeaderGivesWayAfter)) return false;
+  const std::set<NodeNumber> leaders = leaders_of_partitions();
+  return leaders.size() > 1 && leaders.contains(runtime_.self());
 }
 
 std::set<NodeNumber> MergeMonitor::leaders_of_partitions() const {
@@ -73,10 +90,8 @@ void MergeMonitor::tell(const std::set<NodeNumber>& leaders, Micros now) {
   if (own_rate_ && told_limit_ && now - told_at_ < kRateToldEvery) return;
   told_at_ = now;
   told_limit_ = own_rate_.has_value();
-  const bool is_stuck =
-      own_rate_ &&
-      *own_rate_ * leaders.size() < write_buffer_bytes(runtime_.options()) / kStuckBufferSeconds;
-  const WriteRateReport report{own_rate_, leaders.contains(runtime_.self()) && !is_stuck};
+  const WriteRateReport report{
+      own_rate_, leaders.contains(runtime_.self()) && !has_been_stuck_for(kStuckLeaderAwaitedFor)};
   for (const NodeNumber leader : leaders)
     if (leader != runtime_.self())
       (void)calls_.try_request(leader, net::Channel::kControl, RequestKind::kWriteRate,

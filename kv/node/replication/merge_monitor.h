@@ -62,6 +62,9 @@ class MergeMonitor {
   [[nodiscard]] std::uint64_t backlog_bytes() const { return backlog_bytes_; }
   /// Says whether other nodes write faster than the replicas here can apply.
   [[nodiscard]] bool is_outrun() const { return outrun_; }
+  /// Says whether this node has long stopped the writes of partitions that others lead. They wait
+  /// for it only because it leads too, so it should give its own up.
+  [[nodiscard]] bool holds_others_up() const;
 
  private:
   struct PeerRate {
@@ -71,6 +74,7 @@ class MergeMonitor {
   };
 
   [[nodiscard]] std::set<NodeNumber> leaders_of_partitions() const;
+  [[nodiscard]] bool has_been_stuck_for(Micros span) const;
   void measure_writes(Micros now);
   void tell(const std::set<NodeNumber>& leaders, Micros now);
 
@@ -88,6 +92,7 @@ class MergeMonitor {
   std::uint64_t backlog_bytes_ = 0, written_bytes_ = 0, counted_since_tick_ = 0;
   double written_per_second_ = 0;
   Micros measured_at_{0}, told_at_{0};
+  std::optional<Micros> stuck_since_;  // It has taken next to no writes since.
   bool told_limit_ = false, outrun_ = false;
 };
 

@@ -188,6 +188,29 @@ TEST(SlowMergesTest, LeaderOfAnotherPartition_IsWaitedFor_ButNotWithAHungDisk) {
   EXPECT_TRUE(story.world.run_until([&] { return story.written > 500; }, seconds{40}));
 }
 
+TEST(SlowMergesTest, BurstStopsTheLeaderOfAnotherPartition_ItIsStillWaitedFor_AndThenGivesWay) {
+  SlowMerges story(1, 3, 2u << 20, 2);
+  const NodeId slow = story.follower(1);
+  ASSERT_TRUE(story.ask(story.leader, MoveLeaderRequest{1, slow}) || story.world.leader(2) == slow);
+  for (story.prefix = "{a}"; story.world.node(1).ring(story.prefix).partition != 0;)
+    ++story.prefix[1];
+  story.world.merges(slow).set_rate(kStuckMerges);
+  raft::Random random = story.world.random("values");
+  for (const std::size_t bytes : {300'000, 480'000}) {  // The second waits for the first's flush.
+    std::string value(bytes, 0);
+    for (char& c : value) c = static_cast<char>(random.next());
+    ASSERT_TRUE(story.put(story.leader, story.prefix + std::to_string(bytes), value));
+    story.world.run_for(milliseconds{200});
+  }
+  story.start_writers(story.leader);
+  story.world.run_for(seconds{8});
+  EXPECT_EQ(story.world.merges(slow).blocks(), 0u);
+  EXPECT_EQ(story.world.leader(2), slow);
+  story.world.run_for(seconds{6});
+  EXPECT_NE(story.world.leader(2), slow);
+  EXPECT_GT(story.written, 100u);
+}
+
 TEST(SlowMergesTest, FollowerThatGetsASnapshot_PassesItsReadsOn_AndNeverBlocks) {
   for (const std::uint64_t seed : seeds(2)) {
     SlowMerges story(seed, 3, 8u << 20);
