@@ -7,7 +7,9 @@
 //     HelloReply -------------------->     up: both accepted
 //   up: both accepted
 //
-// A refusal is said in the reply; whoever reads it closes.
+// A refusal is said in the reply; whoever reads it closes. A side that has refused heeds no
+// verdict, so a peer that is suspended as rolled back gets no reply: it may know the same of this
+// node.
 #include <utility>
 
 #include "net/peer_set_impl.h"
@@ -113,6 +115,13 @@ void PeerSet::Impl::on_verdict(ConnectionId id, Verdict verdict) {
   if (!link->dialled && !send_on(*link, events.make_hello(link->peer, link->channel))) {
     return drop(id);
   }
+  // The word of a copy does not count while another process is connected under its id.
+  const auto peer = peers.find(link->peer);
+  const bool awaits_verdict =
+      link->hello.suspended == Hello::Suspended::kRolledBack && peer != peers.end() &&
+      peer->second.lines[slot(Channel::kControl)].up == 0 &&
+      events.make_hello(link->peer, link->channel).suspended == Hello::Suspended::kNone;
+  if (awaits_verdict) return;
   if (verdict != Verdict::kAccepted) return refuse(*link, {verdict});
   link->accepted = true;
   if (!send_on(*link, HelloReply{Verdict::kAccepted})) return drop(id);

@@ -38,6 +38,23 @@ bool has_corrected_addresses(const ClusterRecord& record, const Identity& identi
   });
 }
 
+/// Returns the verdict of a node that admits nobody. It still tells a sender that was rolled back,
+/// but only on proof, because it records no further boots.
+PeerAdmission::Verdict verdict_of_absent_node(const net::Hello& hello, const Identity& me,
+                                              const PeerLinks& links) {
+  using enum net::HelloReply::Verdict;
+  const auto met = me.peers().find(hello.node);
+  if (!me.founded() || hello.founding != me.founding() || hello.rejoin || met == me.peers().end() ||
+      met->second.incarnation != hello.incarnation || hello.boots.empty() ||
+      met->second.boot < hello.boots.front().boot)
+    return kBusy;
+  const auto known = links.all().find(hello.node);
+  const bool is_rolled_back =
+      judge(hello, me, {{hello.node, hello.incarnation}}, hello.record_epoch).verdict == kWiped ||
+      (known != links.all().end() && has_lost_log(hello, known->second.durable));
+  return is_rolled_back ? kWiped : kBusy;
+}
+
 }  // namespace
 
 net::Hello PeerAdmission::make_hello(NodeNumber to, net::Channel channel) const {
@@ -104,14 +121,13 @@ Judgement PeerAdmission::judge_hello(const net::Hello& hello) const {
 }
 
 void PeerAdmission::on_hello(const net::Hello& hello, const std::function<void(Verdict)>& verdict) {
-  if (life_.stop_requested() || life_.withdrawn()) {
-    verdict(Verdict::kBusy);
-    return;
-  }
+  if (life_.stop_requested() || life_.withdrawn())
+    return verdict(verdict_of_absent_node(hello, directory_.identity(), links_));
   if (suspension_.active()) suspension_.heard(hello);
   if (hello.suspended == net::Hello::Suspended::kRolledBack) links_.set_refused(hello.node, true);
-  if (suspension_.active() || hello.suspended != net::Hello::Suspended::kNone)
-    return verdict(Verdict::kBusy);
+  if (hello.suspended != net::Hello::Suspended::kNone) return verdict(Verdict::kBusy);
+  if (suspension_.active())
+    return verdict(verdict_of_absent_node(hello, directory_.identity(), links_));
   if (hello.receiver == net::Hello::Receiver::kConnected && !links_.up(hello.node))
     taken_at_.insert(hello.node);
   else

@@ -113,6 +113,38 @@ TEST(SimCopies, RolledBackAndRestartedOften_LearnsItFromAFollower) {
   }
 }
 
+TEST(SimCopies, OnlyASuspendedPeerKnowsOfARollback_ItTellsTheNode_WhoeverDials) {
+  for (const NodeId knower : {1u, 2u}) {
+    CopyStory story(16);
+    World& world = story.world;
+    const NodeId back = story.other_than(knower), third = 3;
+    const auto meet_anew = [&](NodeId id) {
+      world.crash(id, CrashKind::kProcess);
+      ASSERT_TRUE(world.start(id) && story.ready());
+      story.put_many(id, 0, 3);
+    };
+    ASSERT_TRUE(story.up());
+    const auto of_back = world.disk(back).image();
+    world.crash(third, CrashKind::kProcess);
+    meet_anew(back);
+    const auto of_knower = world.disk(knower).image();
+    world.crash(back, CrashKind::kProcess);
+    ASSERT_TRUE(world.start(third));
+    meet_anew(knower);
+    story.go_back(knower, of_knower);
+    ASSERT_TRUE(story.says(knower, "neither votes nor serves")) << story.reasons();
+
+    world.crash(third, CrashKind::kProcess);
+    story.go_back(back, of_back);
+    EXPECT_TRUE(story.says(back, "node " + std::to_string(knower) + " knows a newer state"))
+        << story.reasons();
+    ASSERT_TRUE(world.start(third));
+    world.run_for(seconds{10});
+    EXPECT_EQ(world.leader(), 0u);
+    EXPECT_FALSE(story.set_aside(knower) || story.set_aside(back));
+  }
+}
+
 TEST(SimCopies, StartsFailMoreOftenThanPeersLookBack_TheMemberComesBackAsItWas) {
   bool is_mistaken = false;
   CopyStory story(15, 2, [&is_mistaken](Options& options) {
