@@ -388,4 +388,18 @@ Result<void> repair_partitions(const std::vector<std::unique_ptr<Survivor>>& sur
   return PartitionRepair(survivors, std::move(homes), backup, term, record).run();
 }
 
+Error refusal_of_loss(const RecoveryLosses& losses) {
+  std::vector<std::uint32_t> lost;
+  for (const RecoveryLosses::Partition& partition : losses.partitions)
+    if (partition.lost_share > 0) lost.push_back(partition.number);
+  std::string names = lost.size() == 1 ? "partition" : "partitions";
+  for (const std::uint32_t number : lost)
+    names += (number == lost.front() ? " " : ", ") + std::to_string(number);
+  return {
+      Errc::kConfiguration,
+      "these directories lack keys of " + names +
+          ": name another survivor too, take them from a backup with --fill-from FILE, or go on "
+          "without them with --give-up"};
+}
+
 }  // namespace cairn::kv

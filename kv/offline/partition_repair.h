@@ -41,4 +41,7 @@ struct FillingBackup {
     const std::vector<std::unique_ptr<Survivor>>& survivors, GroupHomes homes,
     const FillingBackup* backup, raft::Term term, ClusterRecord& record);
 
+/// Names the partitions that lack keys, and the ways to go on.
+[[nodiscard]] Error refusal_of_loss(const RecoveryLosses& losses);
+
 }  // namespace cairn::kv

@@ -33,21 +33,8 @@ struct RepairPlan {
   RecoveryLosses losses;
   std::optional<FillingBackup> backup;
   std::set<raft::GroupId> outdated;  // The backup has a newer state of these than any survivor.
+  RefusedDirectory refused;
 };
-
-Error refusal_of_loss(const RecoveryLosses& losses) {
-  std::vector<std::uint32_t> lost;
-  for (const RecoveryLosses::Partition& partition : losses.partitions)
-    if (partition.lost_share > 0) lost.push_back(partition.number);
-  std::string names = lost.size() == 1 ? "partition" : "partitions";
-  for (const std::uint32_t number : lost)
-    names += (number == lost.front() ? " " : ", ") + std::to_string(number);
-  return {
-      Errc::kConfiguration,
-      "these directories lack keys of " + names +
-          ": name another survivor too, take them from a backup with --fill-from FILE, or go on "
-          "without them with --give-up"};
-}
 
 class Recoverer {
  public:
@@ -58,8 +45,8 @@ class Recoverer {
   Result<Recovery> run(const std::vector<std::string>& dirs) {
     if (dirs.empty()) return Error(Errc::kConfiguration, "name a surviving directory");
     for (const std::string& dir : dirs)
-      if (auto opened = open(dir); !opened) return opened.error();
-    auto found = find_surviving_logs(survivors_);
+      if (auto opened = open(dir); !opened) return refuse(dir, opened.error());
+    auto found = find_surviving_logs(survivors_, repair_.refused);
     if (!found) return found.error();
     parts_ = std::move(*found);
     if (auto named = name_the_lost(); !named) return named.error();
@@ -75,6 +62,11 @@ class Recoverer {
   }
 
  private:
+  Error refuse(const std::string& dir, Error error) {
+    repair_.refused.dir = dir;
+    return error;
+  }
+
   /// The identities first: cut off at any later moment, no survivor starts before this is done once
   /// more. Never could one lead by its new log under the old cluster's id, beside those given up.
   /// The metadata group comes last, so a repeat sees there that the repair may be unfinished.
@@ -189,9 +181,9 @@ class Recoverer {
     for (const auto& s : survivors_) {
       const ClusterNode* known = next_.node(s->identity->node());
       if (known == nullptr || known->incarnation != s->identity->incarnation())
-        return Error(Errc::kForeign, s->dir +
-                                         " is no member's any more: the node was removed, or "
-                                         "came back with another directory");
+        return refuse(
+            s->dir, {Errc::kForeign, s->dir + " is no member's any more: the node was removed, or "
+                                              "came back with another directory"});
       alive.insert(known->id);
     }
     for (const ClusterNode& node : next_.nodes)
@@ -490,9 +482,11 @@ class Recoverer {
 }  // namespace
 
 Result<Recovery> recover(wal::FileSystem& files, const std::vector<std::string>& dirs,
-                         bool carry_out, const RecoveryOptions& options) {
+                         bool carry_out, const RecoveryOptions& options,
+                         RefusedDirectory* refused) {
   RepairPlan repair;
   Result<Recovery> looked = Recoverer(files, options, repair, false).run(dirs);
+  if (refused != nullptr) *refused = repair.refused;
   if (!looked || !carry_out) return looked;
   return Recoverer(files, options, repair, true).run(dirs);
 }

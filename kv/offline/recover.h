@@ -9,6 +9,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -69,10 +70,18 @@ struct Recovery {
   std::uint64_t backup_ms = 0;  // when the backup was taken, if one is needed
 };
 
+/// The directory that recover() has refused, if the fault lies with one.
+struct RefusedDirectory {
+  std::string dir;
+  /// In this group another survivor has replaced its committed writes after a rollback.
+  std::optional<raft::GroupId> contradicted_in{};
+};
+
 /// `carry_out` false: nothing is changed. The directories are those of stopped nodes; all their
 /// locks are held meanwhile. kForeign (of several clusters, or no member's), kConfiguration (some
 /// keys are in none of them), kLocked, kCorrupt, kIo. May be repeated after a crash.
 [[nodiscard]] Result<Recovery> recover(wal::FileSystem& files, const std::vector<std::string>& dirs,
-                                       bool carry_out, const RecoveryOptions& options = {});
+                                       bool carry_out, const RecoveryOptions& options = {},
+                                       RefusedDirectory* refused = nullptr);
 
 }  // namespace cairn::kv

@@ -66,7 +66,8 @@ bool is_contradicted(const SurvivingLog& best, const SurvivingLog& other) {
 
 }  // namespace
 
-Result<SurvivingLogs> find_surviving_logs(const std::vector<std::unique_ptr<Survivor>>& survivors) {
+Result<SurvivingLogs> find_surviving_logs(const std::vector<std::unique_ptr<Survivor>>& survivors,
+                                          RefusedDirectory& refused) {
   SurvivingLogs found;
   for (const auto& s : survivors) {
     std::map<raft::GroupId, wal::RecoveredGroup> logs;
@@ -103,12 +104,14 @@ Result<SurvivingLogs> find_surviving_logs(const std::vector<std::unique_ptr<Surv
     });
   for (const auto& [group, parts] : found)
     for (const SurvivingLog& other : parts)
-      if (is_contradicted(parts.front(), other))
+      if (is_contradicted(parts.front(), other)) {
+        refused = {other.survivor->dir, group};
         return Error(Errc::kForeign,
                      other.survivor->dir + " has committed writes of group " +
                          std::to_string(group) + " that " + parts.front().survivor->dir +
                          " has replaced after a rollback: leave out the directory whose writes "
                          "are to be given up, and add its node afterwards");
+      }
   return found;
 }
 

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "kv/offline/recover.h"
 #include "kv/offline/survivor.h"
 
 namespace cairn::kv {
@@ -34,7 +35,7 @@ using SurvivingLogs = std::map<raft::GroupId, std::vector<SurvivingLog>>;
 
 /// Of each group, all that survivors have; the best log first, a sound state before an odd one.
 [[nodiscard]] Result<SurvivingLogs> find_surviving_logs(
-    const std::vector<std::unique_ptr<Survivor>>& survivors);
+    const std::vector<std::unique_ptr<Survivor>>& survivors, RefusedDirectory& refused);
 /// The entries that the state lacks, and, for people, what they wrote.
 [[nodiscard]] Result<LogTail> read_tail(const SurvivingLog& part);
 

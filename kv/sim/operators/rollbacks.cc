@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "kv/offline/recover.h"
+#include "kv/sim/operators/log_conflicts.h"
 #include "kv/sim/world/random.h"
 #include "kv/sim/world/roster.h"
 
@@ -23,8 +24,10 @@ class Rollbacks final : public Observer {
   Rollbacks(World& world, NodeId members) : world_(world), members_(members) {
     for (NodeId id = 1; id <= members_; ++id) {
       former_[id] = member_of(id);
-      for (const Node::GroupStatus& replica : world_.node(id).groups())
+      for (const Node::GroupStatus& replica : world_.node(id).groups()) {
         reached_[{id, replica.group}] = {replica.term, replica.last};
+        conflicts_.note_committed(id, replica.group, replica.commit, replica.term);
+      }
     }
     world_.observe(this);
   }
@@ -64,12 +67,18 @@ class Rollbacks final : public Observer {
   void on_node(const NodeEvent& event) override {
     if (event.kind != NodeEvent::Kind::kDistrusts) return;
     told_.insert(event.node);
-    const auto is_named = [&](const auto& misled) {
-      const std::string leads = "leads " + map_.group_name(misled.first) + " without";
-      return event.detail.find(leads) != std::string::npos;
+    if (restored_.contains(event.node)) return;
+    const auto is_torn = [&](const Node::GroupStatus& replica) {
+      return misled_.contains(replica.group) && conflicts_.has_conflict(event.node, replica);
     };
-    if (!restored_.contains(event.node) && std::ranges::none_of(misled_, is_named))
+    if (event.distrust != Distrust::kDisowned ||
+        std::ranges::none_of(world_.node(event.node).groups(), is_torn))
       fail(event.node, "distrusts a directory that is sound: " + std::string(event.detail));
+  }
+
+  void on_committed(const EntriesCommitted& event) override {
+    for (const raft::Entry& entry : event.entries)
+      conflicts_.note_committed(event.node, event.group, entry.index, entry.term);
   }
 
   void on_group(const GroupEvent& event) override {
@@ -85,6 +94,7 @@ class Rollbacks final : public Observer {
       fail(event.from, "speaks to node " + std::to_string(event.to) + ", which knows better");
     if (restored_.empty()) in_flight_[event.frame].life = event.life;
     for (const net::GroupMessage& sent : event.messages) {
+      conflicts_.note_sent(event.to, sent);
       if (!restored_.empty()) note_election(event, sent, is_restored);
       const auto* ask = std::get_if<raft::VoteRequest>(&sent.message.body);
       const auto* vote = std::get_if<raft::VoteReply>(&sent.message.body);
@@ -222,7 +232,8 @@ class Rollbacks final : public Observer {
   }
 
   bool knows_better(NodeId peer, NodeId node) {
-    if (!world_.running(peer) || told_.contains(peer)) return false;
+    if (!world_.running(peer) || emptied_.contains(peer)) return false;
+    if (told_.contains(peer) && has_set_aside(peer)) return false;
     if (has_met_later_start(peer, node)) return true;
     const auto known = promised_.find({world_.life_of(peer), node});
     if (known == promised_.end()) return false;
@@ -280,23 +291,23 @@ class Rollbacks final : public Observer {
   }
 
   /// A forgotten vote can give a term two leaders, and only the hashes tell their entries apart.
-  bool is_of_diverged_replica(const std::string& reason) {
-    return std::ranges::any_of(misled_, [&](const auto& misled) {
-      return reason.starts_with(map_.group_name(misled.first) + " is quarantined");
-    });
+  /// Each such replica is one reason for its node not to be ready.
+  bool serves(NodeId id) {
+    const auto has_diverged = [this](const Node::GroupStatus& replica) {
+      return replica.diverged && misled_.contains(replica.group);
+    };
+    return std::ssize(world_.node(id).not_ready_reasons()) ==
+           std::ranges::count_if(world_.node(id).groups(), has_diverged);
   }
 
   bool heals() {
-    const auto serves = [this](NodeId id) {
-      return std::ranges::all_of(world_.node(id).not_ready_reasons(),
-                                 std::bind_front(&Rollbacks::is_of_diverged_replica, this));
-    };
     for (int second = 0; second < 30; ++second) {
       for (NodeId id = 1; id <= members_; ++id)
         if (!left_out_.contains(id)) start(id);
       pass(std::chrono::seconds{1});
       const std::vector<NodeId> running = world_.running();
-      if (running.size() + left_out_.size() == members_ && std::ranges::all_of(running, serves))
+      if (running.size() + left_out_.size() == members_ &&
+          std::ranges::all_of(running, std::bind_front(&Rollbacks::serves, this)))
         return true;
     }
     return false;
@@ -319,27 +330,24 @@ class Rollbacks final : public Observer {
     if (reasons.find("kvctl recover") == std::string::npos)
       return fail(0, "the cluster does not heal, and names no remedy:" + reasons);
     outcome_.recovered = true;
-    for (Result<void> done = recover_all(); !done; done = recover_all())
-      if (!leaves_out(done.error())) return fail(0, done.error().message());
+    RefusedDirectory refused;
+    for (Result<void> done = recover_all(refused); !done; done = recover_all(refused))
+      if (done.error().code != Errc::kForeign || !leaves_out(refused))
+        return fail(0, done.error().message());
     former_.clear();
     return heals() || fail(0, "the recovered cluster does not serve:" + all_reasons());
   }
 
   /// Leaves out the directory that a refusal names, if it is empty or holds one of two histories.
-  bool leaves_out(const Error& refusal) {
-    for (NodeId id = 1; id <= members_; ++id) {
-      if (refusal.code != Errc::kForeign || !refusal.detail.starts_with(prefix(id))) continue;
-      const auto is_named = [&](const auto& misled) {
-        return refusal.detail.find("of group " + std::to_string(misled.first) + " ") !=
-               std::string::npos;
-      };
-      return (emptied_.contains(id) || std::ranges::any_of(misled_, is_named)) &&
-             left_out_.insert(id).second;
-    }
+  bool leaves_out(const RefusedDirectory& refused) {
+    const bool is_misled = refused.contradicted_in && misled_.contains(*refused.contradicted_in);
+    for (NodeId id = 1; id <= members_; ++id)
+      if (refused.dir == prefix(id) + world_.options_of(id).data_dir)
+        return (emptied_.contains(id) || is_misled) && left_out_.insert(id).second;
     return false;
   }
 
-  Result<void> recover_all() {
+  Result<void> recover_all(RefusedDirectory& refused) {
     Image all;
     std::vector<std::string> dirs;
     for (NodeId id = 1; id <= members_; ++id) {
@@ -351,7 +359,7 @@ class Rollbacks final : public Observer {
     }
     wal::MemoryFileSystem bench;
     bench.load(all);
-    if (const auto done = recover(bench, dirs, true); !done) return done.error();
+    if (const auto done = recover(bench, dirs, true, {}, &refused); !done) return done.error();
     all = bench.image();
     for (NodeId id = 1; id <= members_; ++id) {
       const std::string own = prefix(id);
@@ -446,6 +454,7 @@ class Rollbacks final : public Observer {
   std::map<std::pair<NodeId, raft::GroupId>, Position> reached_;  // before the rollback
   std::map<std::tuple<raft::GroupId, raft::Term, NodeId>, Candidacy> candidacies_;
   std::map<raft::GroupId, std::set<NodeId>> misled_;  // the forgetful voters of its leaders
+  LogConflicts conflicts_;
   NodeId cut_off_ = 0;
   std::set<NodeId> told_, emptied_, left_out_;
   std::map<std::pair<LifeId, LifeId>, Time> beside_since_;

@@ -1,13 +1,14 @@
 // Any set of disks goes back, each to a snapshot of its own, in the cluster that a run has left
 // behind. Nodes fail between the snapshots, and fail or are cut off after the rollback.
 //
-// A peer *knows better* than a rolled-back node if it is not suspended, and has met a later start
-// of that node or has run ever since it got a vote or an acknowledgement that the snapshot lacks.
-// A group is *misled* if it gets a leader by a vote that the voter would have refused without its
+// A peer *knows better* than a rolled-back node if its directory has met a later start of that
+// node, or if it has run ever since it got a vote or an acknowledgement that the snapshot lacks. A
+// group is *misled* if it gets a leader by a vote that the voter would have refused without its
 // rollback. The world fails with "ROLLBACK" if
 // - such a node sends that peer a Raft message, or runs beside it without learning of its loss;
 // - it votes or serves as its former member after it has learned of it, also after a restart;
-// - a sound node is suspended, or a replica diverges, unless that is in a misled group;
+// - a sound node is suspended without having met another history of a misled group, or a replica
+//   diverges outside such a group;
 // - a node sets its data aside while one of its groups has no majority without it, or keeps them
 //   although all have one;
 // - the cluster neither heals nor names the operator's step, or that step does not help. `recover`
