@@ -342,6 +342,7 @@ class Run {
       probes["writes-refused-for-merges"] = availability_.paced();
     probes["minority-failed-for-good"] = outage_played_ ? 1 : 0;
     probes["links-broken-for-good"] = links_broken_ ? 1 : 0;
+    probes["oracle-despite-other-groups"] = availability_.judged_by_partition();
     probes["oracle-ready-despite-links"] = availability_.judged_by_readiness();
     probes["spares-killed"] = spares_killed_;
     if (plan_.heals()) {

@@ -66,7 +66,7 @@ std::set<NodeId> Availability::sound_and_connected() {
   return nodes;
 }
 
-bool Availability::are_majority(const std::set<NodeId>& nodes) const {
+bool Availability::are_majority(const std::set<NodeId>& nodes, Scope scope) const {
   const ClusterRecord& record = newest_record(world_);
   // A node that has come back with an empty directory is another member.
   const auto is_there = [&](raft::NodeId voter) {
@@ -79,11 +79,12 @@ bool Availability::are_majority(const std::set<NodeId>& nodes) const {
   const auto& groups = record.groups;
   const auto as_it_is = [&](const auto& group) {
     const auto& [number, config] = group;
-    return number >= groups.size() || (suffice(config.voters) && suffice(config.voters_outgoing));
+    return number >= groups.size() || number != scope.value_or(number) ||
+           (suffice(config.voters) && suffice(config.voters_outgoing));
   };
   const auto as_it_will_be = [&](const auto& wanted) { return suffice(wanted.voters); };
   return std::ranges::all_of(ledger_.configurations(), as_it_is) &&
-         std::ranges::all_of(groups, as_it_will_be);
+         (scope ? as_it_will_be(groups.at(*scope)) : std::ranges::all_of(groups, as_it_will_be));
 }
 
 void Availability::look_at_links() {
@@ -99,20 +100,22 @@ void Availability::look_at_links() {
   held_up_ = std::move(held_up);
 }
 
-Time Availability::settled_at() const {
+Time Availability::settled_at(const Servers& servers) const {
   const bool loses_packets = std::ranges::any_of(broken_, [this](const auto& link) {
     return world_.network().limits_packets(link.first, link.second);
   });
-  return changed_at_ + (loses_packets ? kPoorLinkShowsWithin : kSilentLinkShowsWithin);
+  return std::max(changed_at_, servers.changed_at) +
+         (loses_packets ? kPoorLinkShowsWithin : kSilentLinkShowsWithin);
 }
 
-std::map<NodeId, std::vector<raft::GroupId>> Availability::leaders() {
+std::map<NodeId, std::vector<raft::GroupId>> Availability::leaders(Scope scope) {
   std::map<NodeId, std::vector<raft::GroupId>> led;
   for (const NodeId node : world_.running()) {
     if (world_.is_paused(node)) continue;
     world_.node(node).glance(groups_);
     for (const Node::GroupGlance& group : groups_)
-      if (group.role == raft::Role::kLeader) led[node].push_back(group.group);
+      if (group.role == raft::Role::kLeader && group.group == scope.value_or(group.group))
+        led[node].push_back(group.group);
   }
   return led;
 }
@@ -128,11 +131,11 @@ bool Availability::reaches_majority(NodeId node, raft::GroupId group) const {
   return config != nullptr && suffice(config->voters) && suffice(config->voters_outgoing);
 }
 
-/// Takes out the nodes that do not reach a leader which others of them may follow. Returns false if
-/// any call may fail: such a leader is not sound, lacks a majority, or does not reach another one.
-bool Availability::excuse_by_leaders(std::set<NodeId>& nodes) {
+/// Takes out the nodes that do not reach a leader of the scope which others of them may follow.
+/// Returns false if such a leader is not sound, lacks a majority, or does not reach another one.
+bool Availability::excuse_by_leaders(std::set<NodeId>& nodes, Scope scope) {
   if (nodes.size() == world_.running().size()) return true;
-  auto led = leaders();
+  auto led = leaders(scope);
   std::erase_if(led, [&](const auto& leader) {
     return std::ranges::all_of(nodes, [&, node = leader.first](NodeId other) {
       return world_.network().is_cut(node, other) || world_.network().is_cut(other, node);
@@ -180,36 +183,47 @@ void Availability::judge_leaders() {
   }
 }
 
-void Availability::note_ready(const std::set<NodeId>& serving, bool cluster_serves) {
+void Availability::find_servers(Servers& servers, std::set<NodeId> nodes, Scope scope) {
+  const bool is_served = are_majority(nodes, scope) && excuse_by_leaders(nodes, scope);
+  if (!is_served) nodes.clear();
   for (NodeId node = 1; node <= world_.nodes(); ++node) {
-    if (cluster_serves && held_up_.empty() && !serving.contains(node) &&
-        were_ready_.contains(node) && world_.node(node).not_ready_reasons().empty())
-      ready_since_.try_emplace(node, world_.now());
+    if (is_served && held_up_.empty() && !nodes.contains(node) && were_ready_.contains(node) &&
+        world_.node(node).not_ready_reasons().empty())
+      servers.ready_since.try_emplace(node, world_.now());
     else
-      ready_since_.erase(node);
+      servers.ready_since.erase(node);
   }
+  if (nodes != servers.nodes) servers.changed_at = world_.now();
+  if (!std::ranges::includes(servers.nodes, nodes)) servers.since = world_.now();
+  servers.nodes = std::move(nodes);
 }
 
 std::set<NodeId> Availability::serving_or_ready() {
   std::set<NodeId> nodes = serving();
-  for (const auto& [node, since] : ready_since_) nodes.insert(node);
+  for (const auto& [node, since] : all_.ready_since) nodes.insert(node);
   return nodes;
 }
 
 const std::set<NodeId>& Availability::serving() {
   looked_at_ = world_.now();
   look_at_links();
-  std::set<NodeId> nodes = sound_and_connected();
+  const std::set<NodeId> nodes = sound_and_connected();
   const ClusterRecord& record = newest_record(world_);
   record_changes_ = record.resharding.wanted != 0 || !record.settled();
-  const bool cluster_serves = are_majority(nodes) && excuse_by_leaders(nodes);
-  if (!cluster_serves) nodes.clear();
-  note_ready(nodes, cluster_serves);
-  if (std::exchange(record_epoch_, record.epoch) != record.epoch || nodes != serving_)
+  if (record.resharding.wanted != 0) keys_moved_at_ = world_.now();
+  if (std::exchange(record_epoch_, record.epoch) != record.epoch) {
     changed_at_ = world_.now();
-  if (!std::ranges::includes(serving_, nodes)) serving_since_ = world_.now();
+    if (plan_.reshards()) keys_moved_at_ = world_.now();  // It may have passed between two looks.
+    map_ = record.epoch != 0 ? std::optional(record.partition_map()) : std::nullopt;
+    by_partition_.erase(by_partition_.lower_bound(static_cast<raft::GroupId>(record.groups.size())),
+                        by_partition_.end());
+  }
+  find_servers(all_, nodes, std::nullopt);
+  for (raft::GroupId group = kMetadataGroup + 1; group < record.groups.size(); ++group)
+    find_servers(by_partition_[group], nodes, group);
+  changed_at_ = std::max(changed_at_, all_.changed_at);
   if (world_.failures().empty()) judge_leaders();
-  return serving_ = std::move(nodes);
+  return all_.nodes;
 }
 
 void Availability::on_node(const NodeEvent& event) {
@@ -217,8 +231,12 @@ void Availability::on_node(const NodeEvent& event) {
   changed_at_ = event.at;
   caught_up_.erase(event.node);
   were_ready_.erase(event.node);
-  ready_since_.erase(event.node);
-  serving_.erase(event.node);
+  const auto leave = [&event](Servers& servers) {
+    servers.ready_since.erase(event.node);
+    servers.nodes.erase(event.node);
+  };
+  leave(all_);
+  for (auto& [group, servers] : by_partition_) leave(servers);
   if (event.kind == kFailed || event.kind == kDistrusts) disk_or_memory_failed_ = true;
 }
 
@@ -226,7 +244,7 @@ void Availability::on_group(const GroupEvent& event) {
   const GroupEvent::State &before = event.before, &now = event.now;
   if (before.term != now.term || before.config != now.config) changed_at_ = event.at;
   if (before.role == raft::Role::kLeader && now.role != before.role)
-    deposed_at_[event.node] = event.at;
+    deposed_at_[event.node][event.group] = event.at;
 }
 
 /// Heartbeats never cease, so it needs no timer, which would change the run. A frame is delivered
@@ -237,9 +255,10 @@ void Availability::on_ended(const FrameEnded& event) {
 
 void Availability::on_applied(const EntriesApplied& event) {
   for (const ApplyResult& result : event.results) {
-    if (result.answer && result.answer->session_unknown) session_missed_at_ = event.at;
+    if (result.answer && result.answer->session_unknown)
+      session_missed_at_[result.group] = event.at;
     const std::optional<Errc> refusal = result.answer ? result.answer->error : std::nullopt;
-    if (refusal == Errc::kOverloaded) table_full_at_ = event.at;
+    if (refusal == Errc::kOverloaded) table_full_at_[result.group] = event.at;
     if (refusal == Errc::kQuotaExceeded) quota_full_at_ = event.at;
   }
 }
@@ -256,71 +275,89 @@ void Availability::on_fault(const FaultEvent& event) {
 
 void Availability::on_client(const ClientEvent& event) {
   if (event.kind == ClientEvent::Kind::kBegin) {
-    begun_[event.call] = {.at = event.at, .call = event.call, .node = event.node};
+    begun_[event.call] = {event.at, event.node, std::string(event.key)};
     return;
   }
-  auto call = begun_.extract(event.call);
-  if (call.empty()) return;
-  call.mapped().what = event.what;
-  call.mapped().repeatable = event.repeatable;
-  call.mapped().under_quota = event.under_quota;
+  auto begun = begun_.extract(event.call);
+  if (begun.empty()) return;
   if (event.error != nullptr || event.at >= looked_at_ + kLookAtNodesEvery) (void)serving();
-  const bool owed = is_owed(call.mapped(), event.timeout);
-  judged_ += owed ? 1 : 0;
-  judged_by_readiness_ += owed && !serving_.contains(event.node) ? 1 : 0;
-  if (event.error != nullptr) judge(call.mapped(), *event.error, owed);
+  JudgedCall& call = begun.mapped();
+  call.repeatable = event.repeatable;
+  call.under_quota = event.under_quota;
+  call.scope = scope_of(call);
+  const Servers* owing = is_owed(call, event.timeout, all_) ? &all_ : nullptr;
+  if (const auto own = call.scope ? by_partition_.find(*call.scope) : by_partition_.end();
+      owing == nullptr && own != by_partition_.end() && is_owed(call, event.timeout, own->second)) {
+    owing = &own->second;
+    ++judged_by_partition_;
+  }
+  judged_ += owing != nullptr ? 1 : 0;
+  judged_by_readiness_ += owing != nullptr && !owing->nodes.contains(call.node) ? 1 : 0;
+  if (event.error != nullptr) judge(call, event, owing);
+}
+
+/// While keys move, a call may need their giver, their taker and the metadata group.
+Availability::Scope Availability::scope_of(const JudgedCall& call) const {
+  const std::string folder = call.key.substr(0, call.key.find('/') + 1);
+  if (call.key.empty() || call.under_quota || shared_keys_.contains(call.key) ||
+      shared_keys_.contains(folder) || !map_ || keys_moved_at_ >= call.at)
+    return std::nullopt;
+  return map_->group_of(call.key);
 }
 
 /// A call that gives up early cannot know that the nodes would not have stayed sound.
-bool Availability::is_owed(const ClientEvent& begin, Time timeout) const {
-  if (!serving_.contains(begin.node)) {
-    const auto ready = ready_since_.find(begin.node);
-    if (ready == ready_since_.end() || std::max(ready->second, settled_at()) > begin.at)
+bool Availability::is_owed(const JudgedCall& call, Time timeout, const Servers& servers) const {
+  if (!servers.nodes.contains(call.node)) {
+    const auto ready = servers.ready_since.find(call.node);
+    if (ready == servers.ready_since.end() ||
+        std::max(ready->second, settled_at(servers)) > call.at)
       return false;
     if (timeout >= kAvailableWithin) return true;
   } else if (timeout >= kAvailableWithin) {
-    return serving_since_ <= std::max(begin.at, world_.now() - kAvailableWithin);
+    return servers.since <= std::max(call.at, world_.now() - kAvailableWithin);
   }
   // Transactions across partitions wait for each other, and calls for keys or replicas that move,
   // which may take longer than that.
   return timeout >= kSteadyAnswersWithin && !plan_.spans_partitions() && !record_changes_ &&
-         changed_at_ + kAvailableWithin <= begin.at;
+         std::max(changed_at_, servers.changed_at) + kAvailableWithin <= call.at;
 }
 
-bool Availability::met_limit(const ClientEvent& begin) const {
-  return table_full_at_ >= begin.at || (begin.under_quota && quota_full_at_ >= begin.at);
+/// Only the groups that the call needs count.
+bool Availability::happened_during(const JudgedCall& call, const TimeByGroup& times) {
+  return std::ranges::any_of(times, [&call](const auto& last) {
+    return last.first == call.scope.value_or(last.first) && last.second >= call.at;
+  });
+}
+
+bool Availability::met_limit(const JudgedCall& call) const {
+  return happened_during(call, table_full_at_) || (call.under_quota && quota_full_at_ >= call.at);
 }
 
 /// Without an idempotency key, only a session makes it safe to repeat a write whose answer is lost.
 /// A leader's own proposals have none, and a jump of the clocks may end one at any time.
-bool Availability::may_have_lost_write(const ClientEvent& begin) const {
+bool Availability::may_have_lost_write(const JudgedCall& call) const {
   // A repeat that meets a limit does not show what became of the first attempt.
-  if (met_limit(begin)) return true;
-  if (changed_at_ >= begin.at && merges_were_busy(begin)) return true;
-  if (begin.repeatable) return false;
-  const auto deposed = deposed_at_.find(begin.node);
-  if (deposed != deposed_at_.end() && deposed->second >= begin.at) return true;
-  const bool answer_is_lost =
-      changed_at_ >= begin.at || world_.now() >= begin.at + kAnswerLostAfter;
-  return answer_is_lost && session_missed_at_ >= begin.at;
-}
-
-/// No run asks more than its nodes can do, but those that have just returned have work left over.
-bool Availability::may_be_overloaded(const ClientEvent& begin) const {
-  return met_limit(begin) || world_.now() < serving_since_ + kAvailableWithin;
+  if (met_limit(call)) return true;
+  if (changed_at_ >= call.at && merges_were_busy(call)) return true;
+  if (call.repeatable) return false;
+  const auto deposed = deposed_at_.find(call.node);
+  if (deposed != deposed_at_.end() && happened_during(call, deposed->second)) return true;
+  const bool answer_is_lost = changed_at_ >= call.at || world_.now() >= call.at + kAnswerLostAfter;
+  return answer_is_lost && happened_during(call, session_missed_at_);
 }
 
 /// A leader goes by what a follower has said up to a second ago.
-bool Availability::merges_were_busy(const ClientEvent& begin) const {
+bool Availability::merges_were_busy(const JudgedCall& call) const {
   for (NodeId node = 1; plan_.merge_bytes_per_second != 0 && node <= world_.nodes(); ++node)
-    if (world_.merges(node).busy_until() + std::chrono::seconds{1} >= begin.at) return true;
+    if (world_.merges(node).busy_until() + std::chrono::seconds{1} >= call.at) return true;
   return false;
 }
 
-void Availability::judge(const ClientEvent& begin, const Error& error, bool owed) {
+void Availability::judge(const JudgedCall& call, const ClientEvent& end, const Servers* owing) {
+  const Error& error = *end.error;
   const auto fail = [&](const std::string& though) {
-    const Span span{.call = begin.call, .node = begin.node, .begin = begin.at, .end = world_.now()};
-    world_.fail("AVAILABILITY: " + std::string(begin.what) + span.text() + " ended in \"" +
+    const Span span{.call = end.call, .node = call.node, .begin = call.at, .end = world_.now()};
+    world_.fail("AVAILABILITY: " + std::string(end.what) + span.text() + " ended in \"" +
                 error.message() + "\", though " + though);
   };
   const Errc code = error.code;
@@ -329,13 +366,18 @@ void Availability::judge(const ClientEvent& begin, const Error& error, bool owed
     return fail("no disk has failed and no node has run out of memory");
   if (error.reason == ErrorReason::kMergeBacklog) {
     ++paced_;
-    if (error.committed == Committed::kNo && merges_were_busy(begin)) return;
+    if (error.committed == Committed::kNo && merges_were_busy(call)) return;
   }
-  if (!owed || code < Errc::kOverloaded || code > Errc::kOutcomeUnknown) return;
-  if (code == Errc::kOverloaded && may_be_overloaded(begin)) return;
-  if (error.committed != Committed::kNo && may_have_lost_write(begin)) return;
-  fail(serving_.contains(begin.node)
-           ? "its node and a majority were sound and connected since " + in_ms(serving_since_)
+  if (owing == nullptr || code < Errc::kOverloaded || code > Errc::kOutcomeUnknown) return;
+  // No run asks more than its nodes can do, but those that have just returned have work left over.
+  if (code == Errc::kOverloaded &&
+      (met_limit(call) || world_.now() < owing->since + kAvailableWithin))
+    return;
+  if (error.committed != Committed::kNo && may_have_lost_write(call)) return;
+  const std::string groups = call.scope ? "group " + std::to_string(*call.scope) : "every group";
+  fail(owing->nodes.contains(call.node)
+           ? "its node and a majority of " + groups + " were sound and connected since " +
+                 in_ms(owing->since)
            : "its node said that it was ready, and nothing had changed since " +
                  in_ms(changed_at_));
 }

@@ -1,13 +1,19 @@
 // The oracle of refusals. It follows which nodes could serve, by the state of machines, disks and
 // links, and fails a call that such a node has refused for want of a leader, of time or of a disk.
+//
+// A call that names a key at its begin needs only that key's partition, so no trouble of another
+// group excuses it. Any other call may need every group.
 #pragma once
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
+#include <string>
 #include <utility>
 #include <vector>
 
+#include "kv/cluster/placement/partition_map.h"
 #include "kv/sim/faults/nemesis.h"
 #include "kv/sim/faults/plan.h"
 #include "kv/sim/oracles/ledger.h"
@@ -25,22 +31,30 @@ inline constexpr Time kPoorLinkShowsWithin = std::chrono::seconds{10};  // thin,
 
 class Availability final : public Observer {
  public:
+  using Scope = std::optional<raft::GroupId>;  // the one group that a call needs; empty: all
+
   Availability(World& world, const Plan& plan, const Ledger& ledger, const Nemesis& nemesis)
       : world_(world), plan_(plan), ledger_(ledger), nemesis_(nemesis) {}
 
-  /// Returns the nodes that must serve now: they are sound, reach each other, and are a majority of
-  /// every group. It is empty if there are no such nodes, or if their failures would be excused.
+  /// Returns the nodes that must serve any call: they are sound, reach each other, and are a
+  /// majority of every group. It is empty if there are no such nodes, or if their failures would be
+  /// excused.
   [[nodiscard]] const std::set<NodeId>& serving();
   /// Adds the nodes that have broken links and still say that they are ready.
   [[nodiscard]] std::set<NodeId> serving_or_ready();
   /// Says whether nothing has changed for as long as the nodes may take to act on broken links.
   [[nodiscard]] bool links_have_settled() const { return settled_at() <= world_.now(); }
-  /// Says whether these nodes have a majority of every group's voters.
-  [[nodiscard]] bool are_majority(const std::set<NodeId>& nodes) const;
+  /// Says whether these nodes have a majority of the voters of that group, or of every group.
+  [[nodiscard]] bool are_majority(const std::set<NodeId>& nodes, Scope scope = {}) const;
+  /// Notes that calls for this key, or below this prefix with a final slash, may need other groups
+  /// from now on: a transaction across partitions may lock it, or they share a quota over it.
+  void note_shared(std::string key) { shared_keys_.insert(std::move(key)); }
   /// Counts the calls that were owed an answer, whether they got it or not.
   [[nodiscard]] std::uint64_t judged() const { return judged_; }
   /// Counts those of them that were owed it only because their node said that it was ready.
   [[nodiscard]] std::uint64_t judged_by_readiness() const { return judged_by_readiness_; }
+  /// Counts those that were owed it although another group than theirs might have failed them.
+  [[nodiscard]] std::uint64_t judged_by_partition() const { return judged_by_partition_; }
   /// Counts the writes that were refused because merges were behind.
   [[nodiscard]] std::uint64_t paced() const { return paced_; }
 
@@ -52,23 +66,42 @@ class Availability final : public Observer {
   void on_fault(const FaultEvent& event) override;
 
  private:
+  /// Who must serve the calls of one scope.
+  struct Servers {
+    std::set<NodeId> nodes;
+    std::map<NodeId, Time> ready_since;  // of other sound nodes, while the scope is served
+    Time since{0};                       // No node has joined `nodes` since.
+    Time changed_at{0};                  // of `nodes`
+  };
+  struct JudgedCall {
+    Time at{0};
+    NodeId node = 0;
+    std::string key{};
+    Scope scope{};
+    bool repeatable = false, under_quota = false;
+  };
+  using TimeByGroup = std::map<raft::GroupId, Time>;
+
   [[nodiscard]] bool is_sound(NodeId node) const;
   [[nodiscard]] bool reach_each_other(NodeId a, NodeId b) const;
   [[nodiscard]] std::set<NodeId> sound_and_connected();
   [[nodiscard]] bool is_broken(NodeId a, NodeId b) const;
   void look_at_links();
-  [[nodiscard]] Time settled_at() const;
-  [[nodiscard]] std::map<NodeId, std::vector<raft::GroupId>> leaders();
+  [[nodiscard]] Time settled_at() const { return settled_at(all_); }
+  [[nodiscard]] Time settled_at(const Servers& servers) const;
+  [[nodiscard]] std::map<NodeId, std::vector<raft::GroupId>> leaders(Scope scope = {});
   [[nodiscard]] bool reaches_majority(NodeId node, raft::GroupId group) const;
-  [[nodiscard]] bool excuse_by_leaders(std::set<NodeId>& nodes);
+  [[nodiscard]] bool excuse_by_leaders(std::set<NodeId>& nodes, Scope scope);
   void judge_leaders();
-  void note_ready(const std::set<NodeId>& serving, bool cluster_serves);
-  [[nodiscard]] bool is_owed(const ClientEvent& begin, Time timeout) const;
-  [[nodiscard]] bool met_limit(const ClientEvent& begin) const;
-  [[nodiscard]] bool may_have_lost_write(const ClientEvent& begin) const;
-  [[nodiscard]] bool may_be_overloaded(const ClientEvent& begin) const;
-  [[nodiscard]] bool merges_were_busy(const ClientEvent& begin) const;
-  void judge(const ClientEvent& begin, const Error& error, bool owed);
+  void find_servers(Servers& servers, std::set<NodeId> nodes, Scope scope);
+  [[nodiscard]] Scope scope_of(const JudgedCall& call) const;
+  [[nodiscard]] bool is_owed(const JudgedCall& call, Time timeout, const Servers& servers) const;
+  [[nodiscard]] static bool happened_during(const JudgedCall& call, const TimeByGroup& times);
+  [[nodiscard]] bool met_limit(const JudgedCall& call) const;
+  [[nodiscard]] bool may_have_lost_write(const JudgedCall& call) const;
+  [[nodiscard]] bool merges_were_busy(const JudgedCall& call) const;
+  /// `owing` is null if the call was owed no answer.
+  void judge(const JudgedCall& call, const ClientEvent& end, const Servers* owing);
 
   World& world_;
   const Plan& plan_;
@@ -76,23 +109,24 @@ class Availability final : public Observer {
   const Nemesis& nemesis_;
   std::set<NodeId> caught_up_;   // were ready, and have been sound ever since
   std::set<NodeId> were_ready_;  // likewise, whatever has happened to their links
-  std::map<NodeId, Time>
-      ready_since_;  // of sound nodes outside `serving_`, while the cluster serves
   std::set<std::pair<NodeId, NodeId>> broken_, held_up_;  // directed links
-  std::set<NodeId> serving_;
-  Time serving_since_{0};  // No node has joined `serving_` since.
-  Time changed_at_{0};     // of the last fault, election or change of any of these
+  Servers all_;
+  std::map<raft::GroupId, Servers> by_partition_;
+  std::optional<PartitionMap> map_;
+  std::set<std::string> shared_keys_;
+  Time changed_at_{0};  // of the last fault, election or change of the links or of `all_`
+  Time keys_moved_at_{0};
   Time looked_at_{0};
   std::uint64_t record_epoch_ = 0;
   bool record_changes_ = false;
   bool disk_or_memory_failed_ = false;
-  std::map<NodeId, Time> deposed_at_;
-  Time table_full_at_{0};  // when an entry was last refused for want of room in a table
+  std::map<NodeId, TimeByGroup> deposed_at_;
+  TimeByGroup table_full_at_;  // when an entry was last refused for want of room in a table
   Time quota_full_at_{0};
-  Time session_missed_at_{0};                   // when a write last found its session expired
-  std::map<std::uint64_t, ClientEvent> begun_;  // by call, without their texts
-  std::vector<Node::GroupGlance> groups_;       // reused
-  std::uint64_t judged_ = 0, judged_by_readiness_ = 0, paced_ = 0;
+  TimeByGroup session_missed_at_;              // when a write last found its session expired
+  std::map<std::uint64_t, JudgedCall> begun_;  // by call
+  std::vector<Node::GroupGlance> groups_;      // reused
+  std::uint64_t judged_ = 0, judged_by_readiness_ = 0, judged_by_partition_ = 0, paced_ = 0;
 };
 
 }  // namespace cairn::kv::sim

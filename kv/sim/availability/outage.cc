@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "kv/sim/workloads/workload.h"
@@ -116,6 +117,7 @@ class Outage {
   /// The partitions then have to agree on their shares of it while keys are written.
   void set_quota(NodeId at) {
     has_quota_ = true;
+    availability_.note_shared(kOutagePrefix);
     await("quota", world_.request(at, QuotaRequest{.action = QuotaRequest::Action::kSet,
                                                    .prefix = kOutagePrefix,
                                                    .keys_max = 10'000}));
@@ -131,26 +133,28 @@ class Outage {
         return await(
             "keyed put",
             world_.put(at, key, "v", {.idempotency_key = "outage-" + std::to_string(last_call_)}),
-            /*repeatable=*/true);
+            key, /*repeatable=*/true);
       case 1:
-        return await("get", world_.get(at, key));
+        return await("get", world_.get(at, key), key);
       case 2:
-        return await("put", world_.put(at, key, "v"));
+        return await("put", world_.put(at, key, "v"), key);
       case 3:
-        return await("remove", world_.remove(at, key));
+        return await("remove", world_.remove(at, key), key);
       case 4:
         return await("list", world_.scan(at, {.prefix = kOutagePrefix}));
       case 5:
         return await("eventual list", world_.scan(at, {.prefix = kOutagePrefix, .read = eventual}));
       case 6:
-        return await("eventual get", world_.get(at, key, eventual));
+        return await("eventual get", world_.get(at, key, eventual), key);
       case 7:
+        availability_.note_shared(key);
         return await("reading txn",
                      world_.request(at, Txn{.then = {TxnOp::get(key), TxnOp::get(other)}}));
       case 8:
       case 9:
         // A transaction that is fetched in pages may hold its keys for longer than a call waits.
         if (plan_.commit_page_bytes != 0) return;
+        availability_.note_shared(key);
         return await(
             "txn", world_.request(at, Txn{.then = {TxnOp::put(key, "v"), TxnOp::put(other, "v")}}));
       case 10:
@@ -167,23 +171,28 @@ class Outage {
       case 14:
         return await(
             "acquire",
-            world_.request(at, LockRequest{.action = LockRequest::Action::kAcquire, .name = key}));
+            world_.request(at, LockRequest{.action = LockRequest::Action::kAcquire, .name = key}),
+            key);
       case 15:
-        return await("inspect", world_.request(at, LockRequest{.name = key}));
+        return await("inspect", world_.request(at, LockRequest{.name = key}), key);
       default:
         return await("list of leases", world_.request(at, LeaseListRequest{}));
     }
   }
 
+  /// Without a key, the call may need every group.
   template <class T>
-  void await(const char* what, const CallPtr<T>& call, bool repeatable = false) {
+  void await(const char* what, const CallPtr<T>& call, std::string_view key = {},
+             bool repeatable = false) {
     const ClientEvent begin{.at = world_.now(),
                             .call = ++last_call_,
                             .node = call->at,
                             .what = what,
                             .repeatable = repeatable,
                             .under_quota = has_quota_};
-    tell(begin);
+    ClientEvent keyed = begin;  // The key does not outlive this function.
+    keyed.key = key;
+    tell(keyed);
     waiting_at_.insert(call->at);
     call->then = [this, over = over_, begin](const Call<T>& done) {
       if (*over) return;

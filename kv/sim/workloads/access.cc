@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "kv/sim/workloads/call_scope.h"
 #include "kv/sim/workloads/workload.h"
 
 namespace cairn::kv::sim {
@@ -112,7 +113,8 @@ class AccessWorkload final : public Workload {
 
   void change(Actor& actor, AuthRequest asked, std::function<void(const AuthState&)> then) {
     asked.timeout = plan().timeout;
-    await(actor, "change of rights", areas().front(), world().request(actor.at, std::move(asked)),
+    await(actor, "change of rights", and_other_groups(areas().front()),
+          world().request(actor.at, std::move(asked)),
           [this, &actor, then = std::move(then)](const Span&, const Result<AuthState>& state) {
             state ? then(*state) : rest(actor);
           });
@@ -152,7 +154,7 @@ class AccessWorkload final : public Workload {
         return check_before_end(badge, span.group, entries.front(), "took effect");
       });
     };
-    await(actor, "put with a token", area,
+    await(actor, "put with a token", and_other_groups(area),
           world().put(actor.at, key, value, {.timeout = plan().timeout}, badge.who), then,
           {Errc::kUnauthenticated, Errc::kForbidden});
   }
@@ -178,7 +180,7 @@ class AccessWorkload final : public Workload {
         return check_before_end(badge, span.group, model.index_of(newest), "saw an entry");
       });
     };
-    await(actor, "list with a token", area,
+    await(actor, "list with a token", and_other_groups(area),
           world().scan(actor.at, {.prefix = area.prefix, .read = options}, badge.who), then,
           {Errc::kUnauthenticated, Errc::kForbidden});
   }

@@ -266,7 +266,8 @@ void Clients::tell(const Seen& seen, std::uint64_t call, NodeId at, bool begin,
                          : seen.outcome == Outcome::kUnknown ? EventKind::kUnknown
                          : seen.outcome == Outcome::kOk      ? EventKind::kOk
                                                              : EventKind::kRefused;
-  ClientEvent event{kind, world_.now(), call, at, word(seen.kind), seen.key};
+  ClientEvent event{kind, world_.now(), call, at, word(seen.kind)};
+  if (seen.kind != Kind::kScan && seen.kind != Kind::kRemovePrefix) event.key = seen.key;
   if (error) event.detail = name(error->code);
   event.error = error ? &*error : nullptr;
   event.timeout = plan_.timeout;

@@ -2,6 +2,7 @@
 // as long as they should by true time. A read by time is right or refused. A minority of clocks, or
 // a brief step, changes neither revisions nor the schedule of backups.
 #include "kv/service/settings/backup_ledger.h"
+#include "kv/sim/workloads/call_scope.h"
 #include "kv/sim/workloads/workload.h"
 
 namespace cairn::kv::sim {
@@ -119,7 +120,7 @@ class ClockWorkload final : public Workload {
       reached("clock-past-expired");
       if (result->oldest < write.revision) fail(span, "keeps a past that is beyond its window");
     };
-    await(actor, "history", *write.area,
+    await(actor, "history", and_other_groups(*write.area),
           world().request(actor.at, HistoryRequest{.timeout = plan().timeout}), then);
   }
 
@@ -158,7 +159,7 @@ class ClockWorkload final : public Workload {
       next.taken_ms = node.date_ms();
       ledger.replace(next, [done](const Result<void>& stored) { done(stored.has_value()); });
     };
-    await(actor, "backup turn", area, world().call<bool>(actor.at, turn),
+    await(actor, "backup turn", and_other_groups(area), world().call<bool>(actor.at, turn),
           [this, &actor](const Span& span, const Result<bool>& taken) {
             pick_node(actor);
             rest(actor);

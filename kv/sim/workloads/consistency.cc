@@ -1,5 +1,6 @@
 // Clients that read at every level of consistency. Each answer is a state that the log had, it is
 // as fresh as its level promises, and it is as fresh as it says of itself.
+#include "kv/sim/workloads/call_scope.h"
 #include "kv/sim/workloads/workload.h"
 
 namespace cairn::kv::sim {
@@ -28,7 +29,8 @@ class ConsistencyWorkload final : public Workload {
         return check_item(seen.item, model.at(key, model.index_at(seen.revision)));
       });
     };
-    await(actor, "get", area, world().get(actor.at, key, options), then);
+    await(actor, "get", and_other_groups(area, options.min_revision != 0),
+          world().get(actor.at, key, options), then);
   }
 
   void list(Actor& actor, KeyArea& area, const ReadOptions& options) {
@@ -40,8 +42,8 @@ class ConsistencyWorkload final : public Workload {
         return check_items(seen.items, model.at_prefix(area.prefix, model.index_at(seen.revision)));
       });
     };
-    await(actor, "list", area, world().scan(actor.at, {.prefix = area.prefix, .read = options}),
-          then);
+    await(actor, "list", and_other_groups(area, options.min_revision != 0),
+          world().scan(actor.at, {.prefix = area.prefix, .read = options}), then);
   }
 
   [[nodiscard]] ReadOptions any_level(Actor& actor, const KeyArea& area) const {

@@ -2,6 +2,7 @@
 // the same state, and a list keeps its first moment for as long as nothing happens to its node.
 #include <algorithm>
 
+#include "kv/sim/workloads/call_scope.h"
 #include "kv/sim/workloads/workload.h"
 
 namespace cairn::kv::sim {
@@ -66,7 +67,8 @@ class ListWorkload final : public Workload {
       after(between(actor.random, Time(10), 2 * plan().think),
             [this, &actor, &area, listing] { page(actor, area, listing); });
     };
-    await(actor, "page", area, world().scan(actor.at, listing->options), then);
+    await(actor, "page", and_other_groups(area, listing->options.prefix != area.prefix),
+          world().scan(actor.at, listing->options), then);
   }
 
   void judge_moment(const Listing& listing, const Span& span, const ScanResult& seen, LifeId life) {

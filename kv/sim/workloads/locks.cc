@@ -4,6 +4,7 @@
 // older holder gets past a fence (K1).
 #include <algorithm>
 
+#include "kv/sim/workloads/call_scope.h"
 #include "kv/sim/workloads/workload.h"
 
 namespace cairn::kv::sim {
@@ -170,6 +171,9 @@ class LockWorkload final : public Workload {
   }
 
   static Fence fence_of(const Claim& claim) { return {name_in(claim.area), claim.token}; }
+  static KeyArea fenced_area(const Claim& claim) {
+    return and_other_groups(claim.guarded, &claim.guarded != &claim.area);
+  }
   static std::string key_of(const Claim& claim) { return claim.guarded.prefix + "guarded"; }
 
   void read_guarded(Actor& actor, Claim& claim, int steps) {
@@ -186,8 +190,8 @@ class LockWorkload final : public Workload {
       }
       work(actor, claim, steps);
     };
-    await(actor, "fenced get", claim.guarded, world().get(actor.at, key_of(claim), options), then,
-          {Errc::kStaleToken});
+    await(actor, "fenced get", fenced_area(claim), world().get(actor.at, key_of(claim), options),
+          then, {Errc::kStaleToken});
   }
 
   void write_guarded(Actor& actor, Claim& claim, int steps) {
@@ -206,12 +210,12 @@ class LockWorkload final : public Workload {
       const Txn txn{.then = {TxnOp::put(key_of(claim), value)},
                     .timeout = plan().timeout,
                     .fence = fence_of(claim)};
-      return await(actor, "fenced txn", claim.guarded, world().request(actor.at, txn), then,
+      return await(actor, "fenced txn", fenced_area(claim), world().request(actor.at, txn), then,
                    {Errc::kStaleToken});
     }
     const WriteOptions options{.timeout = plan().timeout, .fence = fence_of(claim)};
-    await(actor, "fenced put", claim.guarded, world().put(actor.at, key_of(claim), value, options),
-          then, {Errc::kStaleToken});
+    await(actor, "fenced put", fenced_area(claim),
+          world().put(actor.at, key_of(claim), value, options), then, {Errc::kStaleToken});
   }
 
   template <class T>

@@ -1,6 +1,7 @@
 // Clients whose writes follow from what they have seen in another partition. The later write has
 // the higher revision if both pass one node, if it names the earlier revision, or if they share a
 // tag. Causal lists of a tag show nothing above their revision, and never go back.
+#include "kv/sim/workloads/call_scope.h"
 #include "kv/sim/workloads/workload.h"
 
 namespace cairn::kv::sim {
@@ -45,7 +46,7 @@ class OrderWorkload final : public Workload {
   template <class T>
   void cause(Actor& actor, KeyArea& first, const CallPtr<T>& call, KeyArea& second, Link link) {
     const LifeId life = world().running(actor.at) ? world().life_of(actor.at) : 0;
-    await(actor, "cause", first, call,
+    await(actor, "cause", and_other_groups(first, link == Link::kTag), call,
           [=, this, &actor, &second](const Span& /*span*/, const Result<T>& result) {
             result ? effect(actor, second, link, result->revision, life) : rest(actor);
           });
@@ -68,8 +69,8 @@ class OrderWorkload final : public Workload {
         fail(span, "has the revision " + std::to_string(result->revision) + ", and its cause " +
                        std::to_string(cause) + " (" + probe + ")");
     };
-    await(actor, "effect", area, world().put(actor.at, pick_key(actor, area), new_value(), options),
-          then);
+    await(actor, "effect", and_other_groups(area, link == Link::kName),
+          world().put(actor.at, pick_key(actor, area), new_value(), options), then);
   }
 
   void list(Actor& actor, KeyArea& area, int more) {
@@ -82,7 +83,7 @@ class OrderWorkload final : public Workload {
       pick_node(actor);
       result&& more > 0 ? list(actor, area, more - 1) : rest(actor);
     };
-    await(actor, "causal list", area, world().scan(actor.at, scan), then);
+    await(actor, "causal list", and_other_groups(area), world().scan(actor.at, scan), then);
   }
 
   void judge_list(const Span& span, const ScanResult& seen, Listed& last) {

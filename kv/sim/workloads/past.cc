@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <array>
 
+#include "kv/sim/workloads/call_scope.h"
 #include "kv/sim/workloads/workload.h"
 
 namespace cairn::kv::sim {
@@ -106,7 +107,7 @@ class PastWorkload final : public Workload {
         });
       }
     };
-    await(actor, "list by the clock", area, world().scan(actor.at, scan), then,
+    await(actor, "list by the clock", and_other_groups(area), world().scan(actor.at, scan), then,
           {Errc::kCompacted, Errc::kBadRequest});
   }
 
@@ -147,7 +148,7 @@ class PastWorkload final : public Workload {
       if (result) heard(request, span, *result);
       rest(actor);
     };
-    await(actor, "history", area, world().request(actor.at, request), then);
+    await(actor, "history", and_other_groups(area), world().request(actor.at, request), then);
   }
 
   void heard(const HistoryRequest& request, const Span& span, const HistoryState& state) {

@@ -5,6 +5,7 @@
 
 #include "kv/requests/range_rules.h"
 #include "kv/sim/oracles/range_model.h"
+#include "kv/sim/workloads/call_scope.h"
 #include "kv/sim/workloads/workload.h"
 
 namespace cairn::kv::sim {
@@ -211,7 +212,8 @@ class RangeWorkload final : public Workload {
       floor_ = std::max(floor_, revision);
     };
     const HistoryRequest asked{.timeout = plan().timeout, .compact = revision};
-    await(actor, "compact", area(), world().request(actor.at, asked), then, {Errc::kCompacted});
+    await(actor, "compact", and_other_groups(area()), world().request(actor.at, asked), then,
+          {Errc::kCompacted});
   }
 
   void mark_or_end_history(Actor& actor) {
@@ -228,7 +230,8 @@ class RangeWorkload final : public Workload {
       if (!state->serves_etcd || state->settings.window != kEtcdHistoryWindow)
         fail(span, "leaves etcd's clients without history");
     };
-    await(actor, "history", area(), world().request(actor.at, asked), then, {Errc::kBadRequest});
+    await(actor, "history", and_other_groups(area()), world().request(actor.at, asked), then,
+          {Errc::kBadRequest});
   }
 
   void grant(Actor& actor) {

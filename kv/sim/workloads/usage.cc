@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "kv/sim/workloads/call_scope.h"
 #include "kv/sim/workloads/workload.h"
 
 namespace cairn::kv::sim {
@@ -61,7 +62,7 @@ class UsageWorkload final : public Workload {
         });
       });
     };
-    await(actor, "usage", area, world().request(actor.at, request), then);
+    await(actor, "usage", and_other_groups(area), world().request(actor.at, request), then);
   }
 };
 

@@ -176,7 +176,11 @@ Span Workload::open(const Actor& actor, const char* what, const KeyArea& area) {
   Span span{kFirstWorkloadCall + ++scene_.calls, what, actor.at, area.group, world().now()};
   span.commit_at_begin = scene_.ledger.owed(area.group);
   span.may_span = plan().spans_partitions() && may_span_at(actor.at);
-  tell(span, ClientEvent::Kind::kBegin);
+  ClientEvent begin{ClientEvent::Kind::kBegin, span.begin, span.call, span.node, what};
+  // Keys that have moved leave their past, their events and their leases with former owners.
+  if (area.prefix.find('{') != std::string::npos && !newest_record(world()).resharding.map)
+    begin.key = area.prefix;
+  for (Observer* observer : world().observers()) observer->on_client(begin);
   return span;
 }
 

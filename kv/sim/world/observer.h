@@ -107,10 +107,10 @@ struct ClientEvent {
   enum class Kind { kBegin, kOk, kRefused, kUnknown };
   Kind kind = Kind::kBegin;
   Time at{0};
-  std::uint64_t call = 0;   // unique in a run
-  NodeId node = 0;          // that it was made at
-  std::string_view what{};  // "put", "get", ...
-  std::string_view key{};
+  std::uint64_t call = 0;     // unique in a run
+  NodeId node = 0;            // that it was made at
+  std::string_view what{};    // "put", "get", ...
+  std::string_view key{};     // at its begin: the call needs only this key's partition
   std::string_view detail{};  // of a refusal
   // At its end:
   const Error* error = nullptr;

@@ -222,6 +222,17 @@ TEST(HalfBrokenTest, RandomRuns_LoseAMinorityForGood_AndTheirCallsAreJudged) {
   EXPECT_GE(result.probes.at("oracle-availability"), 20u);
 }
 
+TEST(HalfBrokenTest, RandomRuns_JudgeTheCallsOfAPartition_WhileAnotherGroupCannotServe) {
+  RunRequest request{.profile = "links", .nodes = 5};
+  std::uint64_t judged = 0;
+  for (int runs = 0; runs < 40 && judged == 0; ++runs, ++request.seed) {
+    const RunResult result = run(request);
+    EXPECT_EQ(result.failure, "") << "seed " << request.seed;
+    judged = result.probes.at("oracle-despite-other-groups");
+  }
+  EXPECT_GT(judged, 0u);
+}
+
 TEST(HalfBrokenTest, NodeThawsTooLateToAskItsPeers_ItsWatcherIsNotToldThatEventsAreGone) {
   Story story(Story::newest(1, 3, [](Options& o) { o.log_entries_kept = 100; }));
   World& world = story.world;
