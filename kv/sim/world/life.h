@@ -26,6 +26,21 @@ class World::Witness final : public NodeWitness {
   LifeId life_;
 };
 
+/// Virtual time stands still within a task, so a node would measure no time for a sync. Where its
+/// log's tasks have a fixed cost, this clock shows that between two readings in one such task.
+struct SyncTimingClock final : net::Clock {
+  explicit SyncTimingClock(SimClock& machine) : below(machine) {}
+  Time monotonic() const override {
+    return below.monotonic() + (readings ? sync_takes * (*readings)++ : Time(0));
+  }
+  std::uint64_t wall_ms() const override { return below.wall_ms(); }
+  void call_after(Time delay, wal::Task task) override { below.call_after(delay, std::move(task)); }
+
+  SimClock& below;
+  Time sync_takes{0};
+  mutable std::optional<std::int64_t> readings;  // in the task of the log that runs
+};
+
 struct World::Life {
   Life(World& world, LifeId life, NodeId node_id, const MachineClocks& machine)
       : id(life),
@@ -61,6 +76,7 @@ struct World::Life {
   Memory memory;
   SimExecutor home, log, apply, read;
   SimClock clock;
+  SyncTimingClock shown_clock{clock};
   raft::Random chance;
   Witness witness;
   Time hung_until{0};

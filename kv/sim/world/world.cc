@@ -149,7 +149,7 @@ NodeSeams World::seams_of(Member& member) {
   Life& life = *member.life;
   NodeSeams seams;
   seams.files = &member.disk;
-  seams.clock = &life.clock;
+  seams.clock = &life.shown_clock;
   seams.transport = life.transport.get();
   seams.loop = &life.home;
   seams.log = &life.log;
@@ -363,6 +363,7 @@ void World::run_task(Event& event, Life* life) {
   if (!gone) {
     const Acting acting(acting_, node_of(event.life));
     life->memory.in_task = true;
+    if (event.kind == life->log.kind()) life->shown_clock.readings = 0;
     try {
       event.run();
     } catch (const std::bad_alloc&) {
@@ -370,6 +371,7 @@ void World::run_task(Event& event, Life* life) {
       gone = true;
     }
     life->memory.in_task = false;
+    life->shown_clock.readings.reset();
   }
   if (!gone) return;
   event.run = nullptr;
@@ -385,6 +387,8 @@ void World::slow_down(NodeId id, Part part, std::int64_t factor) {
   Life* life = members_.at(id).life.get();
   if (!life) return;
   life->log.slow_down(factor);
+  if (options_.log.min == options_.log.max)
+    life->shown_clock.sync_takes = options_.log.min * factor;
   if (part == Part::kLog) return;
   for (SimExecutor* e : {&life->home, &life->apply, &life->read}) e->slow_down(factor);
 }

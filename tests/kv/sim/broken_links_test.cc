@@ -2,6 +2,7 @@
 #include <gmock/gmock.h>
 
 #include <algorithm>
+#include <array>
 #include <set>
 #include <string>
 #include <vector>
@@ -247,6 +248,37 @@ TEST(SimLeadersRest, ALinkKeepsBreaking_ItsEndsSoonAskForTheirPartitionsNoMore) 
     spread += s.leaders() != Leading{3} ? 1 : 0;
   }
   EXPECT_EQ(spread, 2) << "after probations of 5 and 10 s";
+}
+
+/// The medium disk is about as good as either of the others, but the slow one is worse than the
+/// fast one. Node 3 is preferred, and then the zone of node 2.
+TEST(SimLeadersRest, ANodeAndAZoneArePreferred_AndTheDisksAreUnequal_TheLeadStays) {
+  constexpr std::int64_t kFast = 1, kMedium = 35, kSlow = 100;
+  WorldOptions options = Story::newest(1, 3, [](Options& o) {
+    o.partitions = 3;
+    o.zone = "zone-" + std::to_string(o.node_id);
+    o.leader_node = 3;
+    o.leader_zone = "zone-2";
+  });
+  options.log = {Time(50), Time(50)};  // The nodes can measure only a fixed cost.
+  std::array disks{kFast, kMedium, kSlow};
+  do {
+    SCOPED_TRACE(testing::PrintToString(disks));
+    Story s(options);
+    ASSERT_TRUE(s.up());
+    for (NodeId id = 1; id <= 3; ++id) s.world.slow_down(id, World::Part::kLog, disks[id - 1]);
+    const auto terms_after = [&s](seconds span) {
+      for (int i = 0; i < span / milliseconds{50}; ++i, s.world.run_for(milliseconds{50}))
+        (void)s.world.put(1, "k" + std::to_string(i % 20), "v");
+      std::vector<raft::Term> terms;
+      for (const auto& group : s.world.node(1).groups()) terms.push_back(group.term);
+      return terms;
+    };
+    const auto settled = terms_after(seconds{30});
+    EXPECT_EQ(terms_after(seconds{40}), settled);
+    for (raft::GroupId group = 1; group <= 3; ++group)
+      EXPECT_EQ(s.world.leader(group), disks[2] == kSlow ? 2u : 3u);
+  } while (std::ranges::next_permutation(disks).found);
 }
 
 TEST(SimLeadersRest, DisksFallIntoClasses) {
