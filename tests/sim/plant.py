@@ -244,7 +244,8 @@ def build(jobs, tests):
         subprocess.run(command, cwd=TREE, env=env, check=True)
 
     targets = ["kvsim", "raft_test", "raft_random_test", "kv_engine_test", "kv_sim_test",
-               "kv_limits_test", "kv_sim_half_broken_test", "kv_sim_broken_links_test"]
+               "kv_limits_test", "kv_sim_half_broken_test", "kv_sim_broken_links_test",
+               "kv_sim_copies_test"]
     if tests:
         targets += ["kv_node_test", "kv_linearizability_test", "errno_sweep"]
     run("cmake", "--preset", "release", "-DCAIRN_TESTS=ON")
