@@ -15,7 +15,7 @@ namespace cairn::kv {
 struct ReplicaView {
   std::uint64_t node = 0;
   std::uint64_t match = 0;  // known to the leader; 0 where this node is not the leader
-  std::string state{};      // "leader" "follower" "probe" "snapshot" "stalled" "unknown"
+  std::string state{};      // leader, follower, probe, snapshot, stalled, partly_linked or unknown
   std::string role{};       // "voter" "learner" "leaving" (votes until the joint state is left);
                             // "wanted": to be there; whether it is, nobody who knows has said
   bool diverged = false;    // its state is not the leader's, or was found odd by a majority
