@@ -43,7 +43,8 @@ std::optional<Error> refuse_changes(const Lifecycle& life, const Membership& mem
   if (life.lacks_room())
     return no_disk_space(std::string(kShortage) + "; writes are taken again when that is over");
   if (!life.suspension().empty()) return no_leader("this node is suspended: " + life.suspension());
-  if (life.joining()) return no_leader("this node belongs to no cluster yet");
+  if (life.joining())
+    return no_leader("this node is joining or rejoining its cluster: see /readyz");
   if (membership.removed()) return no_leader("this node was removed from the cluster: ask another");
   return std::nullopt;
 }

@@ -85,8 +85,11 @@ class Assessment {
   }
 
   Report all() && {
-    for (const NodeView& node : cluster_.nodes)
-      if (node.membership != "removed") judge_member(node);
+    if (is_view_from_outside())
+      note("this node is not in contact with the others: ask another node about the cluster");
+    else
+      for (const NodeView& node : cluster_.nodes)
+        if (node.membership != "removed") judge_member(node);
     for (const NodeStatus& status : statuses_) judge_node(status);
     judge_partitions();
     name_troubled_partitions();
@@ -115,6 +118,13 @@ class Assessment {
   }
 
   // --- nodes
+
+  /// A suspended member knows no partitions and accepts no peer, so all others seem down to it.
+  [[nodiscard]] bool is_view_from_outside() const {
+    return cluster_.partitions.empty() &&
+           cluster_.cluster_id.find_first_not_of('0') != std::string::npos &&
+           std::ranges::any_of(statuses_, [](const auto& one) { return !one.not_ready.empty(); });
+  }
 
   /// Says whether other members have taken all its replicas, so that nothing depends on it.
   [[nodiscard]] bool is_replaced(std::uint64_t id) const {
@@ -145,7 +155,7 @@ class Assessment {
     const auto error = errors_.find(node.id);
     std::string why;
     if (error != errors_.end())
-      why = ": " + (node.http.empty() ? "it has no HTTP address" : error->second);
+      why = ": " + (node.http.empty() ? "its HTTP address is not known" : error->second);
     if (up_.contains(node.id)) {
       if (!why.empty())
         add({kProblem, Topic::kNode, who + " is up, but gives no status here" + why});

@@ -91,6 +91,14 @@ class Copies(unittest.TestCase):
             leader.write("paid", b"yes")
             roll_back(back, copy)
             says(back, "kvctl recover")
+            alone = cluster.kvctl("status", node=back)[1]
+            self.assertRegex(alone, f"its state is not known here\n  ! node {back.id} is not ready")
+            self.assertNotIn("is down", alone)
+            both = ",".join(f"{node.host}:{node.http_port}" for node in (back, leader))
+            said = subprocess.run([os.path.join(processes.BIN, "kvctl"), "--endpoints", both,
+                                   "status"], capture_output=True, text=True).stdout
+            self.assertIn("1 partition", said)
+            self.assertNotIn(f"node {leader.id} is down", said)
             leader.kill()
             back.kill()
             back.start()

@@ -175,9 +175,11 @@ int look_at_cluster(const Context& context, Answer answer, ClusterPage& page) {
   if (int status = accept_answer(std::move(answer), response)) return status;
   const milliseconds timeout = std::min(kStatusTimeout, context.settings.duration("timeout"));
   const auto views = views_of_endpoints(context, json_object(response.body), timeout);
-  const auto member =
-      std::ranges::find_if(views, [](const auto& view) { return !view.cluster_id().empty(); });
-  const boost::json::object& cluster = (member == views.end() ? views[0] : *member).cluster;
+  // A suspended member names its cluster, but knows neither its partitions nor who is up.
+  const auto knowledge = [](const EndpointView& view) {
+    return view.cluster_id().empty() ? 0 : json_array(view.cluster, "partitions").empty() ? 1 : 2;
+  };
+  const boost::json::object& cluster = std::ranges::max_element(views, {}, knowledge)->cluster;
   std::vector<AskedNode> nodes = members_of(context, cluster);
   std::vector<std::thread> threads;
   threads.reserve(nodes.size());

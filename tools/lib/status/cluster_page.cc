@@ -80,6 +80,15 @@ std::string round_trips_text(const std::vector<kv::NodeStatus>& statuses) {
   return text.empty() ? text : text + "\n";
 }
 
+bool has_cluster(const ClusterPage& page) {
+  return page.cluster_id.find_first_not_of('0') != std::string::npos;
+}
+
+/// Says whether the page is that of a member that takes no part in its cluster at present.
+bool is_from_outside(const ClusterPage& page) {
+  return has_cluster(page) && page.partitions == 0;
+}
+
 }  // namespace
 
 ClusterPage make_cluster_page(const json::object& cluster, std::vector<AskedNode> nodes) {
@@ -89,9 +98,12 @@ ClusterPage make_cluster_page(const json::object& cluster, std::vector<AskedNode
   const kv::ClusterView view = cluster_in(cluster);
   kv::health::Report report = kv::health::assess(view, statuses_of(nodes), errors);
   ClusterPage page;
-  page.cluster_id = json_text(cluster, "cluster_id");
+  page.cluster_id = view.cluster_id;
   page.partitions = view.partitions.size();
   page.nodes = std::move(nodes);
+  if (is_from_outside(page))
+    for (AskedNode& node : page.nodes)
+      if (node.link == "down") node.link = "unknown";
   page.failures_tolerated = report.failures_tolerated;
   page.zone_failures_tolerated = report.zone_failures_tolerated;
   page.undecided = report.undecided;
@@ -107,14 +119,16 @@ ClusterPage make_cluster_page(const json::object& cluster, std::vector<AskedNode
 }
 
 std::string page_text(const ClusterPage& page) {
-  const bool founded = page.cluster_id.find_first_not_of('0') != std::string::npos;
-  std::string out = founded ? "cluster " + printable(page.cluster_id) + ": " : "no cluster: ";
+  std::string out =
+      has_cluster(page) ? "cluster " + printable(page.cluster_id) + ": " : "no cluster: ";
   out += page.healthy() ? "healthy" : kv::count_text(page.problems.size(), "problem");
-  out += "; " + kv::count_text(page.partitions, "partition") + ", ";
-  if (page.failures_tolerated < 0)
-    out += "not all of them have a majority";
+  const std::string partitions = "; " + kv::count_text(page.partitions, "partition") + ", ";
+  if (is_from_outside(page))
+    out += "; its state is not known here";
+  else if (page.failures_tolerated < 0)
+    out += partitions + "not all of them have a majority";
   else
-    out += std::to_string(page.failures_tolerated) + " more " +
+    out += partitions + std::to_string(page.failures_tolerated) + " more " +
            (page.failures_tolerated == 1 ? "node" : "nodes") + " may fail";
   if (const auto zones = page.zone_failures_tolerated)
     out += "; " + kv::count_text(*zones, "zone") + " may fail";

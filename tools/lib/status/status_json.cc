@@ -77,6 +77,7 @@ kv::LedPartition led_in(const JsonObject& one) {
 kv::ClusterView cluster_in(const JsonObject& answer) {
   kv::ClusterView view{.epoch = json_number(answer, "epoch"),
                        .change_under_way = flag_member(answer, "change_under_way")};
+  view.cluster_id = json_text(answer, "cluster_id");
   for (const JsonObject& node : json_objects(answer, "nodes"))
     view.nodes.push_back({.id = json_number(node, "id"),
                           .http = json_text(node, "http"),
