@@ -124,7 +124,7 @@ def picture(title: str, runs: dict[str, Run]) -> str:
         return (last["bytes"] - first["bytes"]) / (last["seconds"] - first["seconds"]) / 1e6
 
     def longest(name: str) -> Callable[[list[Line]], float]:
-        return lambda window: max(0.1, *(line[name] * 1e3 for line in window[1:]))
+        return lambda window: max(line[name] * 1e3 for line in window[1:])
 
     def written(window: list[Line]) -> float:
         return window[-1]["written"] / max(window[-1]["bytes"], 1)
@@ -142,6 +142,8 @@ def picture(title: str, runs: dict[str, Run]) -> str:
     for number, (name, value, logarithmic) in enumerate(charts):
         curves = [[(window[-1]["seconds"], value(window)) for window in run.windows(seconds)]
                   for run in runs.values()]
+        if logarithmic:  # In a window in which no call has ended, none is the longest.
+            curves = [[point for point in curve if point[1] > 0] for curve in curves]
         out += chart(name, 105 + 220 * number, curves, logarithmic)
     return "\n".join([*out, "</svg>\n"])
 
