@@ -230,6 +230,8 @@ class Draw {
     plan_.value_bytes = log_uniform(r, profile_.value_min, profile_.value_max);
     plan_.visitors = profile_.visitors;
     plan_.timeout = std::chrono::milliseconds{static_cast<std::int64_t>(r.between(300, 2'000))};
+    // A call waits while its keys or its node's replica move, and a calm run lets none time out.
+    if (plan_.calm && plan_.reshards()) plan_.timeout = std::chrono::seconds{5};
   }
 
   void workloads() {

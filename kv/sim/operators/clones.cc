@@ -33,6 +33,8 @@ class Clones final : public Observer {
            "the cluster has stopped serving");
     if (moved_ && clones_.size() == originals_) separate();
     for (const auto& [original, clone] : clones_) world_.crash(clone, CrashKind::kProcess);
+    // A member may still hold a clone's hello, and would admit it if the original ended now.
+    world_.run_for(std::chrono::seconds{2});
     world_.allow_rival_leaders(false);
   }
 
