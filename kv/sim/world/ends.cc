@@ -45,12 +45,14 @@ void World::stop_later(NodeId id, Time limit, std::function<void(bool)> then) {
     if (lives) stopped(id, in_time);
     tell_it(lives && in_time);
   };
-  life->home.post([this, node = life->node.get(), end] {
+  // It is made outside the node's task, whose allocations may be refused.
+  std::function<void()> on_stop = [this, end] {
+    acting_ = 0;
     // An event of its own: the node is not on the stack when it dies.
-    node->stop([this, end] {
-      acting_ = 0;
-      queue_.at(now(), 0, "stopped", [end] { end(true); });
-    });
+    queue_.at(now(), 0, "stopped", [end] { end(true); });
+  };
+  life->home.post([node = life->node.get(), on_stop = std::move(on_stop)]() mutable {
+    node->stop(std::move(on_stop));
   });
   queue_.at(now() + limit, 0, "stop-limit", [end] { end(false); });
 }
