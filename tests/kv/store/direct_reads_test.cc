@@ -451,8 +451,13 @@ TEST(DirectReadsInCluster, NodeThatInstallsASnapshot_NeverShowsAPartOfAState) {
     Store& behind = cluster.node(3);
     read_until(behind, static_cast<char>(letter - 1), letter);
     ASSERT_TRUE(behind.get("100"));
-    if (metric_of(behind, "cairn_snapshots_installed_total") > 0 && direct_reads(behind) > 0)
-      return;
+    // Readers see the new state before it is durable, and only then is the snapshot counted.
+    const auto is_counted = [&] {
+      return metric_of(behind, "cairn_snapshots_installed_total") > 0;
+    };
+    const auto given_up_at = behind.now() + seconds{letter - 'a'};
+    EXPECT_TRUE(eventually(behind, [&] { return is_counted() || behind.now() > given_up_at; }));
+    if (is_counted() && direct_reads(behind) > 0) return;
   }
   ADD_FAILURE() << "no snapshot was installed beside direct reads";
 }
