@@ -71,11 +71,12 @@ void Shutdown::stop(std::function<void()> done) {
   }
   const bool founded = parts_.life.running();
   parts_.life.begin_stopping();
-  parts_.direct_reads.refresh();
-  parts_.ticker.wake_after(0);
+  // What follows these three lines may find no memory, and the node's failure then ends the stop.
   stopped_ = std::move(done);
   step_ = Step::kDraining;
   deadline_ = parts_.runtime.now() + kDrainMax;
+  parts_.direct_reads.refresh();
+  parts_.ticker.wake_after(0);
   parts_.states.end_comparison(Error(Errc::kShuttingDown, "this node is stopping"));
   if (!founded || parts_.life.failed()) {
     finish();

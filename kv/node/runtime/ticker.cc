@@ -4,11 +4,13 @@ namespace cairn::kv {
 
 void Ticker::wake_after(std::uint64_t idle) {
   if (ticks_.awake()) return;
-  const auto delay = ticks_.plan(idle, runtime_.now());
-  if (!delay) return;
-  runtime_.set_timer(*delay, [this, timer = ticks_.timer()] {
-    if (ticks_.rang(timer, runtime_.now()) && sleeper_ != nullptr) sleeper_->tick();
-  });
+  // The plan counts only once its timer is set, which may find no memory.
+  auto planned = ticks_;
+  if (const auto delay = planned.plan(idle, runtime_.now()))
+    runtime_.set_timer(*delay, [this, timer = planned.timer()] {
+      if (ticks_.rang(timer, runtime_.now()) && sleeper_ != nullptr) sleeper_->tick();
+    });
+  ticks_ = planned;
 }
 
 Micros Ticker::deadline_of(const Timeout& timeout) {
