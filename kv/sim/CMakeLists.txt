@@ -6,6 +6,7 @@ cairn_library(sim
   availability/broken_links.cc
   availability/liveness.cc
   availability/losses.cc
+  availability/needed_groups.cc
   availability/outage.cc
   availability/spares.cc
   faults/fault_kinds.cc

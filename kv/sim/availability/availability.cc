@@ -4,6 +4,7 @@
 #include <string>
 
 #include "kv/cluster/placement/member.h"
+#include "kv/command/quota_command.h"
 #include "kv/sim/workloads/workload.h"
 #include "kv/sim/world/roster.h"
 
@@ -18,6 +19,8 @@ constexpr Time kAnswerLostAfter{800'000};
 constexpr Time kSteadyAnswersWithin = std::chrono::seconds{1};
 /// Within this time of work that hangs, a node is not ready and has handed its partitions over.
 constexpr Time kStallShowsWithin = std::chrono::seconds{13};
+/// A leader goes by what a follower has said of its merges up to so long ago.
+constexpr Time kMergeReportHoldsFor = std::chrono::seconds{1};
 
 }  // namespace
 
@@ -32,8 +35,12 @@ bool Availability::is_broken(NodeId a, NodeId b) const {
   return broken_.contains({a, b}) || broken_.contains({b, a});
 }
 
+bool Availability::is_held_up(NodeId a, NodeId b) const {
+  return held_up_.contains({a, b}) || held_up_.contains({b, a});
+}
+
 bool Availability::reach_each_other(NodeId a, NodeId b) const {
-  return !is_broken(a, b) && !held_up_.contains({a, b}) && !held_up_.contains({b, a});
+  return !is_broken(a, b) && !is_held_up(a, b);
 }
 
 /// Leaves out the node with the most broken links, until none of them is left.
@@ -66,7 +73,7 @@ std::set<NodeId> Availability::sound_and_connected() {
   return nodes;
 }
 
-bool Availability::are_majority(const std::set<NodeId>& nodes, Scope scope) const {
+bool Availability::are_majority(const std::set<NodeId>& nodes, const Scope& scope) const {
   const ClusterRecord& record = newest_record(world_);
   // A node that has come back with an empty directory is another member.
   const auto is_there = [&](raft::NodeId voter) {
@@ -79,12 +86,13 @@ bool Availability::are_majority(const std::set<NodeId>& nodes, Scope scope) cons
   const auto& groups = record.groups;
   const auto as_it_is = [&](const auto& group) {
     const auto& [number, config] = group;
-    return number >= groups.size() || number != scope.value_or(number) ||
+    return number >= groups.size() || !needs(scope, number) ||
            (suffice(config.voters) && suffice(config.voters_outgoing));
   };
-  const auto as_it_will_be = [&](const auto& wanted) { return suffice(wanted.voters); };
-  return std::ranges::all_of(ledger_.configurations(), as_it_is) &&
-         (scope ? as_it_will_be(groups.at(*scope)) : std::ranges::all_of(groups, as_it_will_be));
+  for (raft::GroupId group = 0; group < groups.size(); ++group)
+    if (needs(scope, group) && !suffice(groups[group].voters)) return false;
+  return (scope.empty() || *scope.rbegin() < groups.size()) &&
+         std::ranges::all_of(ledger_.configurations(), as_it_is);
 }
 
 void Availability::look_at_links() {
@@ -108,21 +116,23 @@ Time Availability::settled_at(const Servers& servers) const {
          (loses_packets ? kPoorLinkShowsWithin : kSilentLinkShowsWithin);
 }
 
-std::map<NodeId, std::vector<raft::GroupId>> Availability::leaders(Scope scope) {
+std::map<NodeId, std::vector<raft::GroupId>> Availability::leaders(const Scope& scope) {
   std::map<NodeId, std::vector<raft::GroupId>> led;
   for (const NodeId node : world_.running()) {
     if (world_.is_paused(node)) continue;
     world_.node(node).glance(groups_);
     for (const Node::GroupGlance& group : groups_)
-      if (group.role == raft::Role::kLeader && group.group == scope.value_or(group.group))
+      if (group.role == raft::Role::kLeader && needs(scope, group.group))
         led[node].push_back(group.group);
   }
   return led;
 }
 
-bool Availability::reaches_majority(NodeId node, raft::GroupId group) const {
+bool Availability::reaches_majority(NodeId node, raft::GroupId group, HeldUp held_up) const {
   const auto is_reached = [&](raft::NodeId voter) {
-    return were_ready_.contains(node_of(voter)) && reach_each_other(node, node_of(voter));
+    const NodeId other = node_of(voter);
+    return were_ready_.contains(other) && !is_broken(node, other) &&
+           (held_up == HeldUp::kCountsAsSound || !is_held_up(node, other));
   };
   const auto suffice = [&](const std::vector<raft::NodeId>& voters) {
     return voters.empty() || 2 * std::ranges::count_if(voters, is_reached) > std::ssize(voters);
@@ -133,7 +143,7 @@ bool Availability::reaches_majority(NodeId node, raft::GroupId group) const {
 
 /// Takes out the nodes that do not reach a leader of the scope which others of them may follow.
 /// Returns false if such a leader is not sound, lacks a majority, or does not reach another one.
-bool Availability::excuse_by_leaders(std::set<NodeId>& nodes, Scope scope) {
+bool Availability::excuse_by_leaders(std::set<NodeId>& nodes, const Scope& scope) {
   if (nodes.size() == world_.running().size()) return true;
   auto led = leaders(scope);
   std::erase_if(led, [&](const auto& leader) {
@@ -156,9 +166,10 @@ bool Availability::excuse_by_leaders(std::set<NodeId>& nodes, Scope scope) {
   return true;
 }
 
-/// So a leader with broken links excuses calls for long only if no voter is linked better.
+/// So a leader with broken links excuses calls for long only if no voter is linked better. A link
+/// that is held up may or may not work, so it counts for the leader and against the other voter.
 void Availability::judge_leaders() {
-  if (broken_.empty() || !held_up_.empty() || record_changes_ || !links_have_settled()) return;
+  if (broken_.empty() || record_changes_ || !links_have_settled()) return;
   std::vector<NodeId> nodes = world_.running();
   std::erase_if(nodes, [this](NodeId node) { return world_.is_paused(node); });
   if (!std::ranges::all_of(nodes, [this](NodeId node) { return is_sound(node); })) return;
@@ -166,14 +177,17 @@ void Availability::judge_leaders() {
   const auto broken_links = [&](NodeId a) {
     return std::ranges::count_if(nodes, [&](NodeId b) { return is_broken(a, b); });
   };
+  const auto doubtful_links = [&](NodeId a) {
+    return std::ranges::count_if(nodes, [&](NodeId b) { return !reach_each_other(a, b); });
+  };
   for (const auto& [leader, groups] : leaders()) {
     for (const raft::GroupId group : groups) {
       if (!were_ready_.contains(leader) || ledger_.configuration(group) == nullptr) continue;
       for (const raft::NodeId voter : ledger_.configuration(group)->voters) {
         const NodeId other = node_of(voter);
         if (!were_ready_.contains(other) || !reaches_majority(other, group)) continue;
-        if (!reaches_majority(leader, group) ||
-            (!is_broken(leader, other) && broken_links(other) < broken_links(leader) &&
+        if (!reaches_majority(leader, group, HeldUp::kCountsAsSound) ||
+            (reach_each_other(leader, other) && doubtful_links(other) < broken_links(leader) &&
              world_.node(other).not_ready_reasons().empty()))
           return world_.fail("LEADERS: " + of_node(leader) + " still leads group " +
                              std::to_string(group) + ", though " + of_node(other) +
@@ -183,11 +197,17 @@ void Availability::judge_leaders() {
   }
 }
 
-void Availability::find_servers(Servers& servers, std::set<NodeId> nodes, Scope scope) {
+void Availability::find_servers(Servers& servers, std::set<NodeId> nodes, const Scope& scope) {
   const bool is_served = are_majority(nodes, scope) && excuse_by_leaders(nodes, scope);
   if (!is_served) nodes.clear();
+  // A node cannot tell that its link to a leader is held up, for as long as something arrives.
+  const auto awaits_leader = [&](NodeId node) {
+    return !held_up_.empty() && std::ranges::any_of(leaders(scope), [&](const auto& leader) {
+      return is_held_up(node, leader.first);
+    });
+  };
   for (NodeId node = 1; node <= world_.nodes(); ++node) {
-    if (is_served && held_up_.empty() && !nodes.contains(node) && were_ready_.contains(node) &&
+    if (is_served && !nodes.contains(node) && were_ready_.contains(node) && !awaits_leader(node) &&
         world_.node(node).not_ready_reasons().empty())
       servers.ready_since.try_emplace(node, world_.now());
     else
@@ -196,6 +216,10 @@ void Availability::find_servers(Servers& servers, std::set<NodeId> nodes, Scope 
   if (nodes != servers.nodes) servers.changed_at = world_.now();
   if (!std::ranges::includes(servers.nodes, nodes)) servers.since = world_.now();
   servers.nodes = std::move(nodes);
+}
+
+const Availability::Servers& Availability::servers_of(const Scope& scope) {
+  return scope.empty() ? all_ : by_scope_.try_emplace(scope, all_).first->second;
 }
 
 std::set<NodeId> Availability::serving_or_ready() {
@@ -210,17 +234,19 @@ const std::set<NodeId>& Availability::serving() {
   const std::set<NodeId> nodes = sound_and_connected();
   const ClusterRecord& record = newest_record(world_);
   record_changes_ = record.resharding.wanted != 0 || !record.settled();
-  if (record.resharding.wanted != 0) keys_moved_at_ = world_.now();
-  if (std::exchange(record_epoch_, record.epoch) != record.epoch) {
-    changed_at_ = world_.now();
-    if (plan_.reshards()) keys_moved_at_ = world_.now();  // It may have passed between two looks.
-    map_ = record.epoch != 0 ? std::optional(record.partition_map()) : std::nullopt;
-    by_partition_.erase(by_partition_.lower_bound(static_cast<raft::GroupId>(record.groups.size())),
-                        by_partition_.end());
-  }
-  find_servers(all_, nodes, std::nullopt);
+  if (std::exchange(record_epoch_, record.epoch) != record.epoch) changed_at_ = world_.now();
+  needed_.note_map(record);
   for (raft::GroupId group = kMetadataGroup + 1; group < record.groups.size(); ++group)
-    find_servers(by_partition_[group], nodes, group);
+    servers_of({group});
+  for (auto& [number, call] : begun_) {
+    needed_.widen(call);
+    servers_of(call.scope);
+  }
+  find_servers(all_, nodes, {});
+  for (auto& [scope, servers] : by_scope_) find_servers(servers, nodes, scope);
+  if (plan_.merge_bytes_per_second != 0)
+    for (const auto& [leader, groups] : leaders())
+      if (groups != std::vector{kMetadataGroup}) led_partition_at_[leader] = world_.now();
   changed_at_ = std::max(changed_at_, all_.changed_at);
   if (world_.failures().empty()) judge_leaders();
   return all_.nodes;
@@ -236,13 +262,16 @@ void Availability::on_node(const NodeEvent& event) {
     servers.nodes.erase(event.node);
   };
   leave(all_);
-  for (auto& [group, servers] : by_partition_) leave(servers);
+  for (auto& [scope, servers] : by_scope_) leave(servers);
   if (event.kind == kFailed || event.kind == kDistrusts) disk_or_memory_failed_ = true;
 }
 
 void Availability::on_group(const GroupEvent& event) {
   const GroupEvent::State &before = event.before, &now = event.now;
   if (before.term != now.term || before.config != now.config) changed_at_ = event.at;
+  if (before.config != now.config) reconfigured_at_[event.group] = event.at;
+  if (before.role == raft::Role::kLeader && event.group != kMetadataGroup)
+    led_partition_at_[event.node] = event.at;
   if (before.role == raft::Role::kLeader && now.role != before.role)
     deposed_at_[event.node][event.group] = event.at;
 }
@@ -250,7 +279,9 @@ void Availability::on_group(const GroupEvent& event) {
 /// Heartbeats never cease, so it needs no timer, which would change the run. A frame is delivered
 /// outside of any node's call.
 void Availability::on_ended(const FrameEnded& event) {
-  if (event.delivered && event.at >= looked_at_ + kLookAtNodesEvery) (void)serving();
+  if (!event.delivered) return;
+  if (plan_.reshards()) needed_.note_map(newest_record(world_));
+  if (event.at >= looked_at_ + kLookAtNodesEvery) (void)serving();
 }
 
 void Availability::on_applied(const EntriesApplied& event) {
@@ -258,8 +289,11 @@ void Availability::on_applied(const EntriesApplied& event) {
     if (result.answer && result.answer->session_unknown)
       session_missed_at_[result.group] = event.at;
     const std::optional<Errc> refusal = result.answer ? result.answer->error : std::nullopt;
-    if (refusal == Errc::kOverloaded) table_full_at_[result.group] = event.at;
-    if (refusal == Errc::kQuotaExceeded) quota_full_at_ = event.at;
+    const auto shortfall = refusal ? shortfall_of(*result.answer) : std::nullopt;
+    if (refusal == Errc::kOverloaded && !shortfall) table_full_at_[result.group] = event.at;
+    if (refusal == Errc::kQuotaExceeded || shortfall) quota_full_at_ = event.at;
+    if (!shortfall) continue;
+    for (auto& [number, call] : begun_) note_shortfall(call, result.group, shortfall->prefix);
   }
 }
 
@@ -275,34 +309,23 @@ void Availability::on_fault(const FaultEvent& event) {
 
 void Availability::on_client(const ClientEvent& event) {
   if (event.kind == ClientEvent::Kind::kBegin) {
-    begun_[event.call] = {event.at, event.node, std::string(event.key)};
+    servers_of(begun_.insert_or_assign(event.call, needed_.begin(event)).first->second.scope);
     return;
   }
-  auto begun = begun_.extract(event.call);
-  if (begun.empty()) return;
+  if (!begun_.contains(event.call)) return;
   if (event.error != nullptr || event.at >= looked_at_ + kLookAtNodesEvery) (void)serving();
-  JudgedCall& call = begun.mapped();
+  JudgedCall call = std::move(begun_.extract(event.call).mapped());
   call.repeatable = event.repeatable;
-  call.under_quota = event.under_quota;
-  call.scope = scope_of(call);
+  call.under_quota |= event.under_quota;
   const Servers* owing = is_owed(call, event.timeout, all_) ? &all_ : nullptr;
-  if (const auto own = call.scope ? by_partition_.find(*call.scope) : by_partition_.end();
-      owing == nullptr && own != by_partition_.end() && is_owed(call, event.timeout, own->second)) {
-    owing = &own->second;
+  if (const Servers& own = servers_of(call.scope);
+      owing == nullptr && is_owed(call, event.timeout, own)) {
+    owing = &own;
     ++judged_by_partition_;
   }
   judged_ += owing != nullptr ? 1 : 0;
   judged_by_readiness_ += owing != nullptr && !owing->nodes.contains(call.node) ? 1 : 0;
   if (event.error != nullptr) judge(call, event, owing);
-}
-
-/// While keys move, a call may need their giver, their taker and the metadata group.
-Availability::Scope Availability::scope_of(const JudgedCall& call) const {
-  const std::string folder = call.key.substr(0, call.key.find('/') + 1);
-  if (call.key.empty() || call.under_quota || shared_keys_.contains(call.key) ||
-      shared_keys_.contains(folder) || !map_ || keys_moved_at_ >= call.at)
-    return std::nullopt;
-  return map_->group_of(call.key);
 }
 
 /// A call that gives up early cannot know that the nodes would not have stayed sound.
@@ -325,7 +348,7 @@ bool Availability::is_owed(const JudgedCall& call, Time timeout, const Servers& 
 /// Only the groups that the call needs count.
 bool Availability::happened_during(const JudgedCall& call, const TimeByGroup& times) {
   return std::ranges::any_of(times, [&call](const auto& last) {
-    return last.first == call.scope.value_or(last.first) && last.second >= call.at;
+    return needs(call.scope, last.first) && last.second >= call.at;
   });
 }
 
@@ -338,7 +361,7 @@ bool Availability::met_limit(const JudgedCall& call) const {
 bool Availability::may_have_lost_write(const JudgedCall& call) const {
   // A repeat that meets a limit does not show what became of the first attempt.
   if (met_limit(call)) return true;
-  if (changed_at_ >= call.at && merges_were_busy(call)) return true;
+  if (changed_at_ >= call.at && may_have_waited_for_merges(call)) return true;
   if (call.repeatable) return false;
   const auto deposed = deposed_at_.find(call.node);
   if (deposed != deposed_at_.end() && happened_during(call, deposed->second)) return true;
@@ -346,11 +369,32 @@ bool Availability::may_have_lost_write(const JudgedCall& call) const {
   return answer_is_lost && happened_during(call, session_missed_at_);
 }
 
-/// A leader goes by what a follower has said up to a second ago.
-bool Availability::merges_were_busy(const JudgedCall& call) const {
-  for (NodeId node = 1; plan_.merge_bytes_per_second != 0 && node <= world_.nodes(); ++node)
-    if (world_.merges(node).busy_until() + std::chrono::seconds{1} >= call.at) return true;
-  return false;
+/// A leader paces a group's writes by its own merges, by those of each voter that leads another
+/// partition, and by those of a majority. The merges of any other node excuse nothing.
+bool Availability::may_have_waited_for_merges(const JudgedCall& call) const {
+  if (plan_.merge_bytes_per_second == 0 || call.uses.access == KeyAccess::kReads) return false;
+  const Time from = call.at - kMergeReportHoldsFor;
+  const auto votes = [&](NodeId node) {
+    return happened_during(call, reconfigured_at_) ||
+           std::ranges::any_of(ledger_.configurations(), [&](const auto& group) {
+             const auto& [number, config] = group;
+             return needs(call.scope, number) &&
+                    std::ranges::count(config.voters, node, node_of) +
+                            std::ranges::count(config.voters_outgoing, node, node_of) !=
+                        0;
+           });
+  };
+  const Servers& servers = call.scope.empty() ? all_ : by_scope_.at(call.scope);
+  std::set<NodeId> keeping_up = servers.since <= from ? servers.nodes : std::set<NodeId>{};
+  bool any_voter_was_busy = false;
+  for (NodeId node = 1; node <= world_.nodes(); ++node) {
+    if (world_.merges(node).busy_until() < from || !votes(node)) continue;
+    const auto led = led_partition_at_.find(node);
+    if (led != led_partition_at_.end() && led->second + kLookAtNodesEvery >= from) return true;
+    any_voter_was_busy = true;
+    keeping_up.erase(node);
+  }
+  return any_voter_was_busy && !are_majority(keeping_up, call.scope);
 }
 
 void Availability::judge(const JudgedCall& call, const ClientEvent& end, const Servers* owing) {
@@ -366,7 +410,7 @@ void Availability::judge(const JudgedCall& call, const ClientEvent& end, const S
     return fail("no disk has failed and no node has run out of memory");
   if (error.reason == ErrorReason::kMergeBacklog) {
     ++paced_;
-    if (error.committed == Committed::kNo && merges_were_busy(call)) return;
+    if (error.committed == Committed::kNo && may_have_waited_for_merges(call)) return;
   }
   if (owing == nullptr || code < Errc::kOverloaded || code > Errc::kOutcomeUnknown) return;
   // No run asks more than its nodes can do, but those that have just returned have work left over.
@@ -374,7 +418,10 @@ void Availability::judge(const JudgedCall& call, const ClientEvent& end, const S
       (met_limit(call) || world_.now() < owing->since + kAvailableWithin))
     return;
   if (error.committed != Committed::kNo && may_have_lost_write(call)) return;
-  const std::string groups = call.scope ? "group " + std::to_string(*call.scope) : "every group";
+  std::string groups;
+  for (const raft::GroupId group : call.scope)
+    groups += (groups.empty() ? "group " : " and of group ") + std::to_string(group);
+  if (groups.empty()) groups = "every group";
   fail(owing->nodes.contains(call.node)
            ? "its node and a majority of " + groups + " were sound and connected since " +
                  in_ms(owing->since)

@@ -1,19 +1,15 @@
 // The oracle of refusals. It follows which nodes could serve, by the state of machines, disks and
 // links, and fails a call that such a node has refused for want of a leader, of time or of a disk.
-//
-// A call that names a key at its begin needs only that key's partition, so no trouble of another
-// group excuses it. Any other call may need every group.
+// Only the groups that the call needs count (needed_groups.h).
 #pragma once
 
 #include <cstdint>
 #include <map>
-#include <optional>
 #include <set>
-#include <string>
 #include <utility>
 #include <vector>
 
-#include "kv/cluster/placement/partition_map.h"
+#include "kv/sim/availability/needed_groups.h"
 #include "kv/sim/faults/nemesis.h"
 #include "kv/sim/faults/plan.h"
 #include "kv/sim/oracles/ledger.h"
@@ -31,10 +27,8 @@ inline constexpr Time kPoorLinkShowsWithin = std::chrono::seconds{10};  // thin,
 
 class Availability final : public Observer {
  public:
-  using Scope = std::optional<raft::GroupId>;  // the one group that a call needs; empty: all
-
   Availability(World& world, const Plan& plan, const Ledger& ledger, const Nemesis& nemesis)
-      : world_(world), plan_(plan), ledger_(ledger), nemesis_(nemesis) {}
+      : world_(world), plan_(plan), ledger_(ledger), nemesis_(nemesis), needed_(world) {}
 
   /// Returns the nodes that must serve any call: they are sound, reach each other, and are a
   /// majority of every group. It is empty if there are no such nodes, or if their failures would be
@@ -44,11 +38,8 @@ class Availability final : public Observer {
   [[nodiscard]] std::set<NodeId> serving_or_ready();
   /// Says whether nothing has changed for as long as the nodes may take to act on broken links.
   [[nodiscard]] bool links_have_settled() const { return settled_at() <= world_.now(); }
-  /// Says whether these nodes have a majority of the voters of that group, or of every group.
-  [[nodiscard]] bool are_majority(const std::set<NodeId>& nodes, Scope scope = {}) const;
-  /// Notes that calls for this key, or below this prefix with a final slash, may need other groups
-  /// from now on: a transaction across partitions may lock it, or they share a quota over it.
-  void note_shared(std::string key) { shared_keys_.insert(std::move(key)); }
+  /// Says whether these nodes have a majority of the voters of each group of the scope.
+  [[nodiscard]] bool are_majority(const std::set<NodeId>& nodes, const Scope& scope = {}) const;
   /// Counts the calls that were owed an answer, whether they got it or not.
   [[nodiscard]] std::uint64_t judged() const { return judged_; }
   /// Counts those of them that were owed it only because their node said that it was ready.
@@ -73,33 +64,30 @@ class Availability final : public Observer {
     Time since{0};                       // No node has joined `nodes` since.
     Time changed_at{0};                  // of `nodes`
   };
-  struct JudgedCall {
-    Time at{0};
-    NodeId node = 0;
-    std::string key{};
-    Scope scope{};
-    bool repeatable = false, under_quota = false;
-  };
+  enum class HeldUp { kCountsAsBroken, kCountsAsSound };
   using TimeByGroup = std::map<raft::GroupId, Time>;
 
   [[nodiscard]] bool is_sound(NodeId node) const;
   [[nodiscard]] bool reach_each_other(NodeId a, NodeId b) const;
   [[nodiscard]] std::set<NodeId> sound_and_connected();
   [[nodiscard]] bool is_broken(NodeId a, NodeId b) const;
+  [[nodiscard]] bool is_held_up(NodeId a, NodeId b) const;
   void look_at_links();
   [[nodiscard]] Time settled_at() const { return settled_at(all_); }
   [[nodiscard]] Time settled_at(const Servers& servers) const;
-  [[nodiscard]] std::map<NodeId, std::vector<raft::GroupId>> leaders(Scope scope = {});
-  [[nodiscard]] bool reaches_majority(NodeId node, raft::GroupId group) const;
-  [[nodiscard]] bool excuse_by_leaders(std::set<NodeId>& nodes, Scope scope);
+  [[nodiscard]] std::map<NodeId, std::vector<raft::GroupId>> leaders(const Scope& scope = {});
+  [[nodiscard]] bool reaches_majority(NodeId node, raft::GroupId group,
+                                      HeldUp held_up = HeldUp::kCountsAsBroken) const;
+  [[nodiscard]] bool excuse_by_leaders(std::set<NodeId>& nodes, const Scope& scope);
   void judge_leaders();
-  void find_servers(Servers& servers, std::set<NodeId> nodes, Scope scope);
-  [[nodiscard]] Scope scope_of(const JudgedCall& call) const;
+  void find_servers(Servers& servers, std::set<NodeId> nodes, const Scope& scope);
+  /// A scope that is new starts with the history of all groups, which holds for any of them.
+  const Servers& servers_of(const Scope& scope);
   [[nodiscard]] bool is_owed(const JudgedCall& call, Time timeout, const Servers& servers) const;
   [[nodiscard]] static bool happened_during(const JudgedCall& call, const TimeByGroup& times);
   [[nodiscard]] bool met_limit(const JudgedCall& call) const;
   [[nodiscard]] bool may_have_lost_write(const JudgedCall& call) const;
-  [[nodiscard]] bool merges_were_busy(const JudgedCall& call) const;
+  [[nodiscard]] bool may_have_waited_for_merges(const JudgedCall& call) const;
   /// `owing` is null if the call was owed no answer.
   void judge(const JudgedCall& call, const ClientEvent& end, const Servers* owing);
 
@@ -111,16 +99,16 @@ class Availability final : public Observer {
   std::set<NodeId> were_ready_;  // likewise, whatever has happened to their links
   std::set<std::pair<NodeId, NodeId>> broken_, held_up_;  // directed links
   Servers all_;
-  std::map<raft::GroupId, Servers> by_partition_;
-  std::optional<PartitionMap> map_;
-  std::set<std::string> shared_keys_;
+  std::map<Scope, Servers> by_scope_;
+  NeededGroups needed_;
   Time changed_at_{0};  // of the last fault, election or change of the links or of `all_`
-  Time keys_moved_at_{0};
   Time looked_at_{0};
   std::uint64_t record_epoch_ = 0;
   bool record_changes_ = false;
   bool disk_or_memory_failed_ = false;
   std::map<NodeId, TimeByGroup> deposed_at_;
+  std::map<NodeId, Time> led_partition_at_;  // when a node was last seen to lead one
+  TimeByGroup reconfigured_at_;
   TimeByGroup table_full_at_;  // when an entry was last refused for want of room in a table
   Time quota_full_at_{0};
   TimeByGroup session_missed_at_;              // when a write last found its session expired

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <set>
 #include <string>
-#include <string_view>
+#include <utility>
 #include <vector>
 
 #include "kv/sim/workloads/workload.h"
@@ -117,7 +117,6 @@ class Outage {
   /// The partitions then have to agree on their shares of it while keys are written.
   void set_quota(NodeId at) {
     has_quota_ = true;
-    availability_.note_shared(kOutagePrefix);
     await("quota", world_.request(at, QuotaRequest{.action = QuotaRequest::Action::kSet,
                                                    .prefix = kOutagePrefix,
                                                    .keys_max = 10'000}));
@@ -133,30 +132,30 @@ class Outage {
         return await(
             "keyed put",
             world_.put(at, key, "v", {.idempotency_key = "outage-" + std::to_string(last_call_)}),
-            key, /*repeatable=*/true);
+            {key}, /*repeatable=*/true);
       case 1:
-        return await("get", world_.get(at, key), key);
+        return await("get", world_.get(at, key), {key});
       case 2:
-        return await("put", world_.put(at, key, "v"), key);
+        return await("put", world_.put(at, key, "v"), {key});
       case 3:
-        return await("remove", world_.remove(at, key), key);
+        return await("remove", world_.remove(at, key), {key});
       case 4:
         return await("list", world_.scan(at, {.prefix = kOutagePrefix}));
       case 5:
         return await("eventual list", world_.scan(at, {.prefix = kOutagePrefix, .read = eventual}));
       case 6:
-        return await("eventual get", world_.get(at, key, eventual), key);
+        return await("eventual get", world_.get(at, key, eventual), {key});
       case 7:
-        availability_.note_shared(key);
         return await("reading txn",
-                     world_.request(at, Txn{.then = {TxnOp::get(key), TxnOp::get(other)}}));
+                     world_.request(at, Txn{.then = {TxnOp::get(key), TxnOp::get(other)}}),
+                     {key, other});
       case 8:
       case 9:
         // A transaction that is fetched in pages may hold its keys for longer than a call waits.
         if (plan_.commit_page_bytes != 0) return;
-        availability_.note_shared(key);
         return await(
-            "txn", world_.request(at, Txn{.then = {TxnOp::put(key, "v"), TxnOp::put(other, "v")}}));
+            "txn", world_.request(at, Txn{.then = {TxnOp::put(key, "v"), TxnOp::put(other, "v")}}),
+            {key, other});
       case 10:
         return await("usage", world_.request(at, UsageRequest{.prefix = kOutagePrefix}));
       case 11:
@@ -172,26 +171,27 @@ class Outage {
         return await(
             "acquire",
             world_.request(at, LockRequest{.action = LockRequest::Action::kAcquire, .name = key}),
-            key);
+            {key});
       case 15:
-        return await("inspect", world_.request(at, LockRequest{.name = key}), key);
+        return await("inspect", world_.request(at, LockRequest{.name = key}), {key});
       default:
         return await("list of leases", world_.request(at, LeaseListRequest{}));
     }
   }
 
-  /// Without a key, the call may need every group.
+  /// Without keys, the call may need every group.
   template <class T>
-  void await(const char* what, const CallPtr<T>& call, std::string_view key = {},
+  void await(const char* what, const CallPtr<T>& call, std::vector<std::string> keys = {},
              bool repeatable = false) {
     const ClientEvent begin{.at = world_.now(),
                             .call = ++last_call_,
                             .node = call->at,
                             .what = what,
                             .repeatable = repeatable,
-                            .under_quota = has_quota_};
-    ClientEvent keyed = begin;  // The key does not outlive this function.
-    keyed.key = key;
+                            .under_quota = has_quota_,
+                            .uses = {std::move(keys), kAccessOf<T>}};
+    ClientEvent keyed = begin;  // Its key is a view, which a copy of it must not keep.
+    if (begin.uses.keys.size() == 1) keyed.key = begin.uses.keys.front();
     tell(keyed);
     waiting_at_.insert(call->at);
     call->then = [this, over = over_, begin](const Call<T>& done) {

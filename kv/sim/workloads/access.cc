@@ -154,7 +154,7 @@ class AccessWorkload final : public Workload {
         return check_before_end(badge, span.group, entries.front(), "took effect");
       });
     };
-    await(actor, "put with a token", and_other_groups(area),
+    await(actor, "put with a token", and_metadata_group(area),
           world().put(actor.at, key, value, {.timeout = plan().timeout}, badge.who), then,
           {Errc::kUnauthenticated, Errc::kForbidden});
   }
@@ -180,7 +180,7 @@ class AccessWorkload final : public Workload {
         return check_before_end(badge, span.group, model.index_of(newest), "saw an entry");
       });
     };
-    await(actor, "list with a token", and_other_groups(area),
+    await(actor, "list with a token", and_metadata_group(area),
           world().scan(actor.at, {.prefix = area.prefix, .read = options}, badge.who), then,
           {Errc::kUnauthenticated, Errc::kForbidden});
   }

@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <string>
 
+#include "kv/sim/workloads/call_scope.h"
 #include "kv/sim/workloads/workload.h"
 
 namespace cairn::kv::sim {
@@ -21,6 +22,8 @@ class BulkWorkload final : public Workload {
   static constexpr int kKeysOfBatch = 64;
   static constexpr std::size_t kLargeBytes = 16u << 10;
 
+  [[nodiscard]] bool needs_former_owners() const override { return false; }
+
   void act(Actor& actor) override {
     if (actor.number != 0) return load(actor, pick_area(actor));
     KeyArea& area = areas().front();
@@ -30,7 +33,7 @@ class BulkWorkload final : public Workload {
       quota.action = QuotaRequest::Action::kSet;
       quota.keys_max = 1;
     }
-    await(actor, "quota", area, world().request(actor.at, quota),
+    await(actor, "quota", and_other_groups(area), world().request(actor.at, quota),
           [this, &actor](const Span&, const Result<Quotas>&) { rest(actor); });
   }
 

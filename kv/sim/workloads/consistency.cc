@@ -15,6 +15,8 @@ class ConsistencyWorkload final : public Workload {
                   "level-stale-answers"}) {}
 
  private:
+  [[nodiscard]] bool needs_former_owners() const override { return false; }
+
   void act(Actor& actor) override {
     KeyArea& area = pick_area(actor);
     if (actor.number == 0 || chance(actor.random, 100)) return scribble(actor, area);

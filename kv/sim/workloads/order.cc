@@ -23,6 +23,8 @@ class OrderWorkload final : public Workload {
     std::map<std::string, Revision> keys;  // Nobody deletes one.
   };
 
+  [[nodiscard]] bool needs_former_owners() const override { return false; }
+
   void act(Actor& actor) override {
     KeyArea& first = pick_area(actor);
     KeyArea& second = &first == &areas().front() ? areas().back() : areas().front();

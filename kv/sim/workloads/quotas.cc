@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "kv/sim/workloads/call_scope.h"
 #include "kv/sim/workloads/workload.h"
 
 namespace cairn::kv::sim {
@@ -39,8 +40,8 @@ class QuotaWorkload final : public Workload {
       reached("quota-refusals");
       if (!puts) fail(span, "a delete is refused");
     };
-    await(actor, "write under a quota", area, world().request(actor.at, txn), then,
-          {Errc::kQuotaExceeded});
+    await(actor, "write under a quota", only_keys(area, {key}), world().request(actor.at, txn),
+          then, {Errc::kQuotaExceeded});
   }
 
   void set_quota(Actor& actor, KeyArea& area) {

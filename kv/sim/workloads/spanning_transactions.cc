@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <limits>
 
+#include "kv/sim/workloads/call_scope.h"
 #include "kv/sim/workloads/precedence.h"
 #include "kv/sim/workloads/spanning.h"
 
@@ -197,7 +198,9 @@ class SpanningTransactionWorkload final : public SpanningWorkload {
       });
     };
     const bool weak = options.consistency != Consistency::kLinearizable;
-    await(actor, weak ? "weak get" : "get", area(), world().get(actor.at, key, options), then);
+    await(actor, weak ? "weak get" : "get",
+          options.min_revision != 0 ? area() : only_keys(area(), {key}),
+          world().get(actor.at, key, options), then);
   }
 
   /// Reads a key at once and mostly elsewhere, while its partition may not have finished the write.
@@ -219,7 +222,7 @@ class SpanningTransactionWorkload final : public SpanningWorkload {
                       {true, result->revision, {{op.kind, result->version, result->created}}});
       rest(actor);
     };
-    await(actor, "put", area(),
+    await(actor, "put", only_keys(area(), {op.key}),
           world().put(actor.at, op.key, op.value, {.timeout = plan().timeout}), then);
   }
 
@@ -232,8 +235,8 @@ class SpanningTransactionWorkload final : public SpanningWorkload {
       expect_answer(task->txn, span, {true, result->revision, {removal}});
     };
     const std::string& key = task->txn.then.front().key;
-    await(actor, "remove", area(), world().remove(actor.at, key, {.timeout = plan().timeout}),
-          then);
+    await(actor, "remove", only_keys(area(), {key}),
+          world().remove(actor.at, key, {.timeout = plan().timeout}), then);
   }
 
   void batch(Actor& actor, const PendingTaskPtr& task) {
@@ -260,7 +263,8 @@ class SpanningTransactionWorkload final : public SpanningWorkload {
       expect_answer(task->txn, span, {true, result->revision});
       read_behind(actor, task->txn.then.back().key, result->revision);
     };
-    await(actor, "batch", area(), world().write(actor.at, batch, {.timeout = plan().timeout}), then,
+    await(actor, "batch", keys_of(area(), txn),
+          world().write(actor.at, batch, {.timeout = plan().timeout}), then,
           {Errc::kRevisionMismatch});
   }
 
@@ -349,7 +353,7 @@ class SpanningTransactionWorkload final : public SpanningWorkload {
       pick_node(actor);
       after(Time(30'000), [this, &actor, task] { send(actor, task); });
     };
-    await(actor, "txn", area(), world().request(actor.at, task->txn), then,
+    await(actor, "txn", keys_of(area(), task->txn), world().request(actor.at, task->txn), then,
           {Errc::kNotANumber, Errc::kOutOfRange});
   }
 
@@ -390,7 +394,7 @@ class SpanningTransactionWorkload final : public SpanningWorkload {
       task->txn.then.push_back(new_receipt(actor, *task));
       attempt(actor, task);
     };
-    await(actor, "txn that reads", area(), world().request(actor.at, look), then);
+    await(actor, "txn that reads", keys_of(area(), look), world().request(actor.at, look), then);
   }
 
   static void book(Txn& txn, Items& accounts, const std::string& key, std::int64_t amount) {
@@ -418,7 +422,8 @@ class SpanningTransactionWorkload final : public SpanningWorkload {
       expect_at_most_once(task, whole);
       rest(actor);
     };
-    await(actor, "transfer", area(), world().request(actor.at, task->txn), then);
+    await(actor, "transfer", keys_of(area(), task->txn), world().request(actor.at, task->txn),
+          then);
   }
 
   Items last_seen_;

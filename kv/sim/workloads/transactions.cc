@@ -88,6 +88,8 @@ class TransactionWorkload final : public Workload {
   };
   using PendingTaskPtr = std::shared_ptr<PendingTask>;
 
+  [[nodiscard]] bool needs_former_owners() const override { return false; }
+
   void act(Actor& actor) override {
     const std::uint64_t what = actor.random.between(1, 10);
     const auto task = std::make_shared<PendingTask>(PendingTask{pick_area(actor)});

@@ -4,6 +4,7 @@
 #include <array>
 
 #include "kv/cluster/placement/cluster_record.h"
+#include "kv/sim/workloads/call_scope.h"
 #include "kv/sim/workloads/witness.h"
 #include "kv/sim/world/roster.h"
 #include "kv/watch/event_log.h"
@@ -109,11 +110,12 @@ void Workload::after(Time pause, std::function<void()> then) {
 
 template <class T>
 void Workload::await_write(Actor& actor, const char* what, KeyArea& area, const CallPtr<T>& call) {
-  await(actor, what, area, call, [this, &actor, &area](const Span& span, const Result<T>& result) {
-    if (result) area.answered.emplace_back(span.end, result->revision);
-    if (result) area.begun.emplace(result->revision, span.begin);
-    rest(actor);
-  });
+  await(actor, what, only_keys(area, {area.prefix}), call,
+        [this, &actor, &area](const Span& span, const Result<T>& result) {
+          if (result) area.answered.emplace_back(span.end, result->revision);
+          if (result) area.begun.emplace(result->revision, span.begin);
+          rest(actor);
+        });
 }
 
 void Workload::scribble(Actor& actor, KeyArea& area) {
@@ -172,14 +174,17 @@ bool Workload::may_span_at(NodeId node) {
   return scene_.has_spanning_level && is_upgraded(node);
 }
 
-Span Workload::open(const Actor& actor, const char* what, const KeyArea& area) {
+Span Workload::open(const Actor& actor, const char* what, const KeyArea& area, KeyAccess access) {
   Span span{kFirstWorkloadCall + ++scene_.calls, what, actor.at, area.group, world().now()};
   span.commit_at_begin = scene_.ledger.owed(area.group);
   span.may_span = plan().spans_partitions() && may_span_at(actor.at);
   ClientEvent begin{ClientEvent::Kind::kBegin, span.begin, span.call, span.node, what};
-  // Keys that have moved leave their past, their events and their leases with former owners.
-  if (area.prefix.find('{') != std::string::npos && !newest_record(world()).resharding.map)
+  if (area.prefix.find('{') != std::string::npos) {
     begin.key = area.prefix;
+    begin.uses = {.keys = {area.prefix}, .former_owners = needs_former_owners()};
+  }
+  if (area.uses) begin.uses = *area.uses;
+  begin.uses.access = access;
   for (Observer* observer : world().observers()) observer->on_client(begin);
   return span;
 }

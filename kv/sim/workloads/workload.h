@@ -45,6 +45,7 @@ struct KeyArea {
   /// The revision of each write that was answered, with the time of the answer.
   std::vector<std::pair<Time, Revision>> answered{};
   std::map<Revision, Time> begun{};  // when those of scribble() were asked for
+  std::optional<CallUses> uses{};    // by one call, in place of the whole area (call_scope.h)
 
   /// Returns the newest revision of the writes that were answered before `time`.
   [[nodiscard]] Revision newest_before(Time time) const;
@@ -107,6 +108,9 @@ class Workload {
   virtual void act(Actor& actor) = 0;
   /// Says whether the actor must go on although the workload was stopped.
   [[nodiscard]] virtual bool owes(const Actor&) const { return false; }
+  /// Says whether its calls use the past, the events or the leases of their keys. Keys that have
+  /// moved leave those with their former owners.
+  [[nodiscard]] virtual bool needs_former_owners() const { return true; }
   /// Judges what no single answer shows.
   virtual void judge_together(const Models&) {}
   /// Says whether any call of this workload may fail in this way, beyond what is_trouble() allows.
@@ -120,7 +124,8 @@ class Workload {
   template <class T, class Then>
   void await(Actor& actor, const char* what, const KeyArea& area, const CallPtr<T>& call, Then then,
              std::vector<Errc> refusals = {}) {
-    call->then = [this, &actor, span = open(actor, what, area), then = std::move(then),
+    call->then = [this, &actor, span = open(actor, what, area, kAccessOf<T>),
+                  then = std::move(then),
                   refusals = std::move(refusals)](const Call<T>& done) mutable {
       close(actor, span, done.ok() ? std::nullopt : std::optional(done.answer->error()), refusals);
       then(std::as_const(span), *done.answer);
@@ -166,7 +171,7 @@ class Workload {
   [[nodiscard]] bool may_span_at(NodeId node);
   void follow_areas();
   void place_areas();
-  Span open(const Actor& actor, const char* what, const KeyArea& area);
+  Span open(const Actor& actor, const char* what, const KeyArea& area, KeyAccess access);
   void close(Actor& actor, Span& span, const std::optional<Error>& error,
              const std::vector<Errc>& refusals);
   [[nodiscard]] Time delay_by_leaders(raft::GroupId group, Time from, Time until) const;

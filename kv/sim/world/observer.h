@@ -8,6 +8,8 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <type_traits>
+#include <vector>
 
 #include "kv/engine/engine.h"
 #include "kv/service/node.h"
@@ -102,6 +104,22 @@ struct SnapshotInstalled {
   raft::Term term = 0;
 };
 
+enum class KeyAccess { kReads, kWrites };  // A call that may write counts as writing.
+
+template <class Reply>
+inline constexpr KeyAccess kAccessOf =
+    std::is_same_v<Reply, ReadResult> || std::is_same_v<Reply, ScanResult> ? KeyAccess::kReads
+                                                                           : KeyAccess::kWrites;
+
+/// What a call uses. That decides whose trouble may excuse its failure.
+struct CallUses {
+  /// A final slash stands for all keys below a {tag}. Without keys, the call may use any partition.
+  std::vector<std::string> keys{};
+  KeyAccess access = KeyAccess::kWrites;
+  bool former_owners = false;  // of its keys; they keep the past, the events and the leases
+  bool metadata = false;       // The metadata group has the tokens and the rights.
+};
+
 /// One call of a client, at its begin and at its end.
 struct ClientEvent {
   enum class Kind { kBegin, kOk, kRefused, kUnknown };
@@ -110,13 +128,14 @@ struct ClientEvent {
   std::uint64_t call = 0;     // unique in a run
   NodeId node = 0;            // that it was made at
   std::string_view what{};    // "put", "get", ...
-  std::string_view key{};     // at its begin: the call needs only this key's partition
+  std::string_view key{};     // at its begin, if it has just one
   std::string_view detail{};  // of a refusal
   // At its end:
   const Error* error = nullptr;
   Time timeout{0};
   bool repeatable = false;   // a write with an idempotency key
   bool under_quota = false;  // A quota may refuse it.
+  CallUses uses{};           // at its begin
 };
 
 /// A fault, at its begin and at its end. What ends at once (a crash, a flipped bit) has a begin

@@ -23,6 +23,8 @@ cairn_test(kv_sim_stall_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated
   SOURCES stall_test.cc)
 cairn_test(kv_sim_slow_merges_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated
   SOURCES slow_merges_test.cc)
+cairn_test(kv_sim_availability_test LIBS cairn::sim LABELS unit simulated
+  SOURCES availability_test.cc)
 cairn_test(kv_sim_copies_test LIBS cairn::sim LABELS unit simulated SOURCES copies_test.cc)
 cairn_test(kv_sim_upgrade_test LIBS cairn::sim LABELS unit simulated SOURCES upgrade_test.cc)
 cairn_test(kv_sim_workloads_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated

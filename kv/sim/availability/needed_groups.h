@@ -1,0 +1,58 @@
+// Finds the groups that a call needs, so that the trouble of any other group excuses nothing.
+//
+// A call needs the partitions of the keys that it names. It needs further groups only for a cause
+// that the cluster's state has shown during the call: a lock on one of those keys, a move of it, or
+// a share of a quota that was too small.
+#pragma once
+
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "kv/cluster/placement/cluster_record.h"
+#include "kv/cluster/placement/partition_map.h"
+#include "kv/sim/world/observer.h"
+#include "kv/sim/world/world.h"
+
+namespace cairn::kv::sim {
+
+/// The groups that a call needs. It is empty if the call may need any group.
+using Scope = std::set<raft::GroupId>;
+
+[[nodiscard]] inline bool needs(const Scope& scope, raft::GroupId group) {
+  return scope.empty() || scope.contains(group);
+}
+
+/// A call that has begun. Its scope only grows.
+struct JudgedCall {
+  Time at{0};
+  NodeId node = 0;
+  CallUses uses{};
+  Scope scope{};
+  bool repeatable = false, under_quota = false;
+};
+
+/// A write that does not fit its partition's share of a quota waits for all partitions that may
+/// have keys below the prefix.
+void note_shortfall(JudgedCall& call, raft::GroupId group, std::string_view prefix);
+
+class NeededGroups {
+ public:
+  explicit NeededGroups(World& world) : world_(world) {}
+
+  /// It has to see every partition map, in order to know the former owners of a key.
+  void note_map(const ClusterRecord& record);
+  [[nodiscard]] JudgedCall begin(const ClientEvent& event);
+  /// Adds the groups that the call may be waiting for now.
+  void widen(JudgedCall& call) const;
+
+ private:
+  void add_owners(JudgedCall& call, const std::string& key) const;
+  void add_deciders(JudgedCall& call, const std::string& key) const;
+
+  World& world_;
+  std::vector<PartitionMap> maps_;  // oldest first
+};
+
+}  // namespace cairn::kv::sim
