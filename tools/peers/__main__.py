@@ -55,7 +55,7 @@ def options():
     size.add_argument("--full", action="store_true", help="all rows, more than an hour")
     size.add_argument("--only", metavar="NAMES", help="these sections alone, comma-separated")
     parser.add_argument("--rounds", type=int, default=5,
-                        help="rounds of each row (default 5; half as many beside ourselves)")
+                        help="rounds of each row (default 5; 3 for the slowest rows)")
     parser.add_argument("--seconds", type=int, help="length of a run (default 3; --full 2)")
     parser.add_argument("--patience", type=float, metavar="SECONDS",
                         help="longest wait for a quiet machine before a run (default 30)")

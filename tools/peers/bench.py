@@ -25,8 +25,8 @@ class Bench:
 
     @property
     def few(self):
-        """Rounds of what takes long, and is compared with ourselves."""
-        return (self.rounds + 1) // 2
+        """Rounds of what takes long: half as many, but three if the others have that many."""
+        return max((self.rounds + 1) // 2, min(self.rounds, 3))
 
     def keys(self, count):
         return max(1000, int(count * self.scale))
@@ -101,11 +101,11 @@ class Bench:
                              "--duration", f"{seconds or self.seconds}s", *arguments)
 
     def load(self, cluster, keys, *arguments):
-        """Puts every key once: to etcd by HTTP, to Cairn over the native door, which is faster."""
+        """Puts every key once: to etcd by gRPC, and to Cairn by its native protocol."""
         self.say(f"{cluster.name}: loading {keys:,} keys")
         if isinstance(cluster, Etcd):
             door = f"http://127.0.0.1:{cluster.http[cluster.leader()]}"
-            how = ("--target", "etcd", "--clients", 256)
+            how = ("--target", "grpc", "--clients", 64, "--pipeline", 8)
         else:
             door, how = cluster.native_endpoints(), ("--clients", 64, "--pipeline", 8)
         loads.kvbench(door, *how, "--keys", keys, "--warmup", "0s", "--ops", 1, *arguments)

@@ -178,7 +178,7 @@ def measure_handshakes(bench: Bench, group: str, target: float | None) -> None:
         core = min(os.sched_getaffinity(0))
         for thread in os.listdir(f"/proc/{node.pids()[0]}/task"):
             os.sched_setaffinity(int(thread), {core})
-        bench.each_round(seen.work, once, None if target else 1)
+        bench.each_round(seen.work, once, None if target else bench.few)
 
 
 def stalls(bench: Bench) -> None:

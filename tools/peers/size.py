@@ -8,42 +8,58 @@ LOG_BYTES_A_SECOND = 100e6
 
 
 def size_and_start(bench):
-    keys = bench.keys(1_000_000)
-    with bench.pair(nodes=1, keys=keys) as (cairn, etcd):
-        memory(bench, cairn, etcd, f"after {keys:,} puts")
-        for cluster in (cairn, etcd):
-            bench.kvbench(f"http://127.0.0.1:{cluster.http[1]}", "--target", cluster.name,
-                          "--workload", "get", "--keys", keys)
-        memory(bench, cairn, etcd, "and then gets")
-        starts(bench, (cairn, etcd), keys, "etcd")
+    beside_etcd(bench, bench.keys(1_000_000))
     keys, few = bench.keys(10_000_000), bench.keys(100_000)
+    starts = start_rows(bench, keys, f"{few:,} keys")
     with bench.running(Cairn(bench.base, 1, name="cairn-many"), Cairn(bench.base, 1)) as clusters:
         for cluster, count in zip(clusters, (keys, few)):
             bench.load(cluster, count)
-        starts(bench, clusters, keys, f"{few:,} keys")
+        bench.each_round("starts", lambda: add_starts(bench, starts, clusters, keys))
 
 
-def memory(bench, cairn, etcd, when):
-    row = bench.row(f"anonymous memory, one node, {when}", "MiB", "etcd's resident memory", 0.25,
-                    lower=True)
+def beside_etcd(bench, keys):
+    """Each round loads new servers, because a process keeps memory that it once needed."""
+    after_puts, after_gets = (
+        bench.row(f"anonymous memory, one node, {when}", "MiB", "etcd's resident memory", 0.25,
+                  lower=True) for when in (f"after {keys:,} puts", "and then gets"))
+    starts = start_rows(bench, keys, "etcd")
+
+    def once():
+        with bench.pair(nodes=1, keys=keys) as clusters:
+            add_memory(after_puts, *clusters)
+            for cluster in clusters:
+                bench.kvbench(f"http://127.0.0.1:{cluster.http[1]}", "--target", cluster.name,
+                              "--workload", "get", "--keys", keys)
+            add_memory(after_gets, *clusters)
+            add_starts(bench, starts, clusters, keys)
+    bench.each_round("memory and starts", once, bench.few)
+
+
+def add_memory(row, cairn, etcd):
     time.sleep(3)  # what is under way ends
     row.add(memory_mib(cairn.pids()[0])["RssAnon"], memory_mib(etcd.pids()[0])["VmRSS"])
     parts = {labels.split('"')[1].replace("_", " "): value / 2**20
              for labels, value in cairn.metric(1, "cairn_memory_bytes").items()}
     row.note = "including " + ", ".join(f"{part} {mib:.0f} MiB"
                                         for part, mib in sorted(parts.items()) if mib >= 1)
-    bench.keep()
 
 
 def kill(cluster):
     cluster.kill(1)
 
 
-def starts(bench, clusters, keys, peer):
-    for what, end, busy in (("a clean stop", Cairn.stop, False), ("kill -9", kill, False),
-                            ("kill -9 amid puts", kill, True)):
-        row = bench.row(f"start after {what}, {keys:,} keys", "s", peer, lower=True)
+# How a server ends, and whether it gets puts until then.
+ENDINGS = (("a clean stop", Cairn.stop, False), ("kill -9", kill, False),
+           ("kill -9 amid puts", kill, True))
 
+
+def start_rows(bench, keys, peer):
+    return [bench.row(f"start after {what}, {keys:,} keys", "s", peer, lower=True)
+            for what, _, _ in ENDINGS]
+
+
+def add_starts(bench, rows, clusters, keys):
+    for row, (_, end, busy) in zip(rows, ENDINGS):
         def start(cluster):
             """How long it takes, and may take."""
             if busy:
@@ -51,11 +67,9 @@ def starts(bench, clusters, keys, peer):
             log = unflushed(cluster) if isinstance(cluster, Cairn) and end is kill else 0
             return start_after(end, cluster), 0.2 + log / LOG_BYTES_A_SECOND
 
-        def once():
-            bench.wait_quiet()
-            (ours, bound), (theirs, _) = map(start, clusters)
-            row.add(ours, theirs, bound)
-        bench.each_round(row.work, once)
+        bench.wait_quiet()
+        (ours, bound), (theirs, _) = map(start, clusters)
+        row.add(ours, theirs, bound)
 
 
 def put(bench, cluster, keys):
