@@ -164,7 +164,7 @@ std::optional<DiskSpace> Host::space() const {
   if (options_.storage != Storage::kMemory) return disk_space(options_.data_dir);
   const std::uint64_t total = options_.storage_bytes_max;
   const std::uint64_t used = static_cast<const wal::MemoryFileSystem&>(*files_).used_bytes();
-  return DiskSpace{total - std::min(used, total), total};
+  return DiskSpace{total - std::min(used, total), std::max(used, total)};
 }
 
 Result<void> Host::start() {

@@ -25,7 +25,7 @@ void MemoryBudget::look() {
   logged_at_look_ = storage_.wal().metrics().bytes;
   upkeep_.trim_logs();
   const std::uint64_t size = runtime_.options().storage_bytes_max, files = file_bytes();
-  is_overfull_ = is_overfull_ && files >= size;
+  is_overfull_ = is_overfull_ && exceeds_size();
   // Values that compress well take less than their own size.
   const bool may_be_full = files + storage_.engine().metrics().unflushed_bytes >= size / 2;
   disk_.set_full(is_overfull_ || (may_be_full && live_bytes() >= size / 2));
@@ -34,10 +34,16 @@ void MemoryBudget::look() {
   if (has_grown || (is_overfull_ && runtime_.now() >= next_attempt_)) compact();
 }
 
-/// It is at most the size.
 std::uint64_t MemoryBudget::file_bytes() const {
   const DiskSpace space = runtime_.seams().disk_space().value_or(DiskSpace());
   return space.total - space.free;
+}
+
+/// Writers leave dead values behind while a compaction runs. The next one frees them, and they are
+/// hardly more than the live ones, so they are no reason to refuse a write.
+bool MemoryBudget::exceeds_size() const {
+  const ValueFileMetrics values = storage_.engine().metrics().value_files;
+  return file_bytes() >= runtime_.options().storage_bytes_max + (values.bytes - values.live_bytes);
 }
 
 std::uint64_t MemoryBudget::live_bytes() const {
@@ -57,7 +63,7 @@ void MemoryBudget::compact() {
   logged_at_compaction_ = logged_at_look_;
   compaction_.request([this, begun = runtime_.now()](const Result<CompactResult>& compacted) {
     if (!compacted) return;
-    is_overfull_ = file_bytes() >= runtime_.options().storage_bytes_max;
+    is_overfull_ = exceeds_size();
     const Micros now = runtime_.now();
     next_attempt_ = now + kOverfullRestMin + (now - begun) * kOverfullRestFactor;
   });

@@ -34,6 +34,7 @@ class MemoryBudget {
 
  private:
   [[nodiscard]] std::uint64_t file_bytes() const;
+  [[nodiscard]] bool exceeds_size() const;
   [[nodiscard]] std::uint64_t live_bytes() const;
   void compact();
 

@@ -315,13 +315,26 @@ TEST(MemoryStorage, ThatIsOverwrittenManyTimes_NeverFillsUp) {
   auto store = Store::open({.storage_bytes_max = 16u << 20, .storage = Storage::kMemory}).value();
   std::mt19937_64 random(1);
   const std::string bytes = incompressible(random, 1u << 20);
-  // The live data are 6 MB, and four times the store's size is written.
+  // The live data are just below half of the size, and the dead ones in value files may be as many.
   for (int i = 0; i < 3200; ++i) {
     const auto put =
-        store.put(std::to_string(random() % 300), bytes.substr(random() % 1'000'000, 20'000),
+        store.put(std::to_string(random() % 400), bytes.substr(random() % 1'000'000, 20'000),
                   {.timeout = seconds{60}});
     ASSERT_TRUE(put) << i << ": " << put.error().message();
   }
+}
+
+TEST(MemoryStorage, WhoseHistoryFillsIt_RefusesWrites_HoweverManyValuesAreDead) {
+  Options options{.storage_bytes_max = 16u << 20, .storage = Storage::kMemory};
+  options.history = std::chrono::hours{1};
+  auto store = Store::open(options).value();
+  std::mt19937_64 random(1);
+  Result<PutResult> put;
+  for (int i = 0; put && i < 20'000; ++i)
+    put = store.put(std::to_string(i % 100), incompressible(random, 20'000),
+                    {.timeout = seconds{60}});
+  ASSERT_FALSE(put);
+  EXPECT_EQ(put.error().code, Errc::kDiskFull) << put.error().message();
 }
 
 TEST(MemoryStorage, WithADirectoryOrPeers_IsRefused) {
