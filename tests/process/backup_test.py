@@ -130,6 +130,8 @@ class Backup(unittest.TestCase):
         status, out, err = kvctl("verify", node.data_dir)
         self.assertEqual(status, 0, err)
         self.assertEqual(len(json.loads(out)["groups"]), 5)
+        table = subprocess.check_output([KVCTL, "--output", "table", "verify", node.data_dir])
+        self.assertRegex(table, rb"(?m)^ *1 .* partition 0$")
         self.assertEqual(kvctl("wal", "dump", node.data_dir)[0], 0)
         # Rot in a table: file and offset are named, the node is not told that all is well.
         engine = os.path.join(node.data_dir, "engine")

@@ -47,10 +47,11 @@ int verify_directory(const Context& context, const std::string& dir) {
   if (context.output != Output::kTable) {
     if (!print(boost::json::serialize(report_json(dir, *report)) + "\n")) return kRefused;
   } else {
-    TextTable groups({"GROUP", "APPLIED", "ENTRIES", "DIGEST"});
+    TextTable groups({"GROUP", "APPLIED", "ENTRIES", "DIGEST", "HOLDS"});
     for (const auto& g : report->groups) {
-      groups.add({std::to_string(g.group), std::to_string(g.applied), std::to_string(g.entries),
-                  g.digest});
+      groups.add(
+          {std::to_string(g.group), std::to_string(g.applied), std::to_string(g.entries), g.digest,
+           g.group == 0 ? "the cluster's metadata" : "partition " + std::to_string(g.group - 1)});
     }
     std::string text = dir + ": node " + std::to_string(report->node) + " of cluster " +
                        format_id(report->cluster) + ", " + std::to_string(report->tables) +
