@@ -62,9 +62,19 @@ void watch_for_stalls(NodeParts& parts) {
     for (const auto& [group, replica] : parts.replicas) replica->catch_up_again();
 }
 
+/// A follower whose work hangs attracts no leadership. A leader keeps its preference until it is
+/// stalled, so that a busy machine moves nothing.
+Fitness::Preference preference_to_announce(const NodeParts& parts) {
+  const auto leads = [](const auto& replica) { return replica.second->leads(); };
+  if (parts.stalls.is_suspect() && std::ranges::none_of(parts.replicas, leads))
+    return Fitness::Preference::kNone;
+  return parts.balance.preference();
+}
+
 /// A leader without room refuses writes, so none would stall and make it step down.
 void compare_fitness(NodeParts& parts) {
-  const Fitness own{handicap_of(parts), parts.storage.fastest_sync(), parts.balance.preference()};
+  const Fitness own{handicap_of(parts), parts.storage.fastest_sync(),
+                    preference_to_announce(parts)};
   parts.gossip.announce(own);
   if (parts.life.works()) parts.balance.give_way_to_fitter(own, parts.merges.holds_others_up());
 }
@@ -84,7 +94,7 @@ void reconcile_groups(NodeParts& parts) {
   parts.records.reconcile();
   for (const auto& [group, replica] : parts.replicas)
     if (replica->serves()) parts.reconciler.step(*replica);
-  parts.balance.ask_to_lead();
+  if (!parts.stalls.is_suspect()) parts.balance.ask_to_lead();
   parts.healer.reconcile();
 }
 

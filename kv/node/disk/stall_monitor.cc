@@ -11,6 +11,7 @@ namespace cairn::kv {
 namespace {
 
 constexpr Micros kStallSpanMin = std::chrono::seconds{10};
+constexpr Micros kStallSuspectedAfter = std::chrono::seconds{1};
 constexpr int kStallSpanInElectionTimeouts = 5;
 /// While the event loop itself does not run, the whole process may be paused or starved.
 constexpr Micros kStallCountedPerLook = std::chrono::milliseconds{500};
@@ -53,6 +54,10 @@ void StallMonitor::look() {
     runtime_.write({LogLine::Level::kError, reason() + "; check its disk", "stalled"});
   else
     runtime_.write({LogLine::Level::kInfo, "this node advances again", "stall_ended"});
+}
+
+bool StallMonitor::is_suspect() const {
+  return std::ranges::max(parts_, {}, &Part::waited).waited >= kStallSuspectedAfter;
 }
 
 std::string StallMonitor::reason() const {

@@ -24,6 +24,9 @@ class StallMonitor {
   /// Call it a few times a second.
   void look();
   [[nodiscard]] bool stalled() const { return stalled_ != nullptr; }
+  /// Says whether work has hung for a second. That is too short to give anything up, but such a
+  /// node should take on nothing new.
+  [[nodiscard]] bool is_suspect() const;
   /// Says what hangs, as a reason not to be ready. The node must be stalled.
   [[nodiscard]] std::string reason() const;
   void add_metrics(Samples& out) const;

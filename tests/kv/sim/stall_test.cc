@@ -23,8 +23,8 @@ constexpr Time kForGood = std::chrono::hours{24};
 
 class StallStory : public MemberStory {
  public:
-  explicit StallStory(std::size_t nodes = 3, seconds replace_after = {})
-      : MemberStory(with_merges(nodes, replace_after)) {
+  explicit StallStory(std::size_t nodes = 3, seconds replace_after = {}, NodeId preferred = 0)
+      : MemberStory(with_merges(nodes, replace_after, preferred)) {
     EXPECT_TRUE(up() && at_level() && put(1, "k", "old"));
     world.run_for(seconds{12});
     leader = leader_up();
@@ -59,8 +59,11 @@ class StallStory : public MemberStory {
   NodeId leader = 0;
 
  private:
-  static WorldOptions with_merges(std::size_t nodes, seconds replace_after) {
-    WorldOptions options = newest(1, nodes, [=](Options& o) { o.replace_after = replace_after; });
+  static WorldOptions with_merges(std::size_t nodes, seconds replace_after, NodeId preferred) {
+    WorldOptions options = newest(1, nodes, [=](Options& o) {
+      o.replace_after = replace_after;
+      o.leader_node = preferred;
+    });
     options.merge_bytes_per_second = 1U << 30;
     options.wall_offset_ms_max = 0;  // The status would complain of the clocks.
     return options;
@@ -88,6 +91,21 @@ TEST(SimStall, ALeaderOfWhichAnythingHangs_GivesWay_AndIsReadyAgainAfterwards) {
     ASSERT_TRUE(story.ready(seconds{25}));
     EXPECT_EQ(story.get(hung, "k", {.consistency = Consistency::kEventual}), "new")
         << "it is ready only once it has caught up";
+  }
+}
+
+TEST(SimStall, ANodeThatHangsButIsNotStalledYet_TakesItsLeadBackOnlyAfterwards) {
+  for (const NodeId preferred : {0, 2}) {
+    SCOPED_TRACE(preferred);
+    StallStory story(3, {}, preferred);
+    const NodeId hung = story.leader, other = story.other_than(hung);
+    ASSERT_TRUE(story.ask(hung, DrainRequest{}));
+    story.world.hang_disk(hung, seconds{9}, Io::kApply);
+    story.keep_busy(other, seconds{2});
+    ASSERT_TRUE(story.ask(hung, DrainRequest{.on = false}));
+    story.keep_busy(other, seconds{6});
+    EXPECT_NE(story.leader_up(), hung);
+    EXPECT_TRUE(story.world.run_until([&] { return story.world.leader() == hung; }, seconds{60}));
   }
 }
 
