@@ -134,6 +134,7 @@ void Nemesis::heal(const std::set<NodeId>& core, bool all_links) {
   world_.network().law() = plan_.network;
   for (NodeId a = 1; a <= world_.nodes(); ++a) {
     if (!all_links && !core.contains(a)) continue;
+    world_.disarm(a);  // A damaged node may be repaired, and must then serve too.
     world_.network().refuse(a, false);
     for (NodeId b = 1; b <= world_.nodes(); ++b) {
       if (!all_links && !core.contains(b)) continue;
@@ -143,7 +144,6 @@ void Nemesis::heal(const std::set<NodeId>& core, bool all_links) {
   }
   if (plan_.workloads.contains(WorkloadKind::kClocks) && !plan_.calm) set_wall_clocks(0);
   for (const NodeId id : core) {
-    world_.disarm(id);
     if (drained_.contains(id)) drain(id, false);
     world_.disk(id).clear_faults();
     world_.disk(id).set_capacity(0);
