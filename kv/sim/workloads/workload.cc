@@ -250,7 +250,8 @@ Time Workload::committed_at(raft::GroupId group, raft::Index index) const {
 }
 
 /// The promise is 2 s and 0.1 % of the ttl, plus the time without a leader and 1 s for each change
-/// of leader. While faults strike, a long silence of the log counts as time without a leader.
+/// of leader. A new leader counts only once it has applied its log, since nobody can renew a lease
+/// before. While faults strike, a long silence of the log counts as time without a leader.
 Time Workload::latest_end(raft::GroupId group, Time from, Time ttl, Time until) const {
   Time latest = from + ttl + ttl / 1000 + std::chrono::seconds{2};
   // A key that moves may depend on the leaders of any group, one after the other.
@@ -271,6 +272,10 @@ Time Workload::delay_by_leaders(raft::GroupId group, Time from, Time until) cons
       delay += silence + std::chrono::seconds{1};
     } else if (troubled && silence > kSilence) {
       delay += silence;
+    } else if (const auto takeover = scene_.takeovers.find({group, log[i].entry.term});
+               takeover != scene_.takeovers.end()) {
+      const Time applied_at = takeover->second.applied_at.value_or(Time::max());
+      delay += std::max(std::min(applied_at, log[i].at) - log[i - 1].at, Time(0));
     }
   }
   return delay;

@@ -35,6 +35,12 @@ struct Scene {
   std::map<raft::GroupId, Revision> snapshots_upto{};
   std::uint64_t values = 0, calls = 0;
   std::map<std::string, std::uint64_t> probes{};
+  /// By group and term, the log that the leader was elected with, and when it had applied that.
+  struct Takeover {
+    raft::Index last = 0;
+    std::optional<Time> applied_at{};
+  };
+  std::map<std::pair<raft::GroupId, raft::Term>, Takeover> takeovers{};
 };
 
 /// A prefix with a {tag}, so that all keys below it are in one partition. Only the area of a

@@ -59,6 +59,15 @@ void Workloads::on_fault(const FaultEvent& event) {
   if (fault >= Fault::kDiskFull && fault <= Fault::kWiped) scene_.struck_disks.insert(event.node);
 }
 
+void Workloads::on_group(const GroupEvent& event) {
+  const GroupEvent::State& now = event.now;
+  if (now.role != raft::Role::kLeader) return;
+  Scene::Takeover& takeover =
+      scene_.takeovers.try_emplace({event.group, now.term}, Scene::Takeover{now.last})
+          .first->second;
+  if (!takeover.applied_at && now.applied >= takeover.last) takeover.applied_at = event.at;
+}
+
 void Workloads::on_installed(const SnapshotInstalled& event) {
   Revision& upto = scene_.snapshots_upto[event.group];
   upto = std::max(upto, scene_.world.node(event.node).engine()->revision(event.group));

@@ -28,6 +28,7 @@ class Workloads final : public Observer {
   void await_transactions();
   void judge(const Models& models);
   void on_fault(const FaultEvent& event) override;
+  void on_group(const GroupEvent& event) override;
   void on_installed(const SnapshotInstalled& event) override;
 
   [[nodiscard]] const std::map<std::string, std::uint64_t>& probes() const { return scene_.probes; }
