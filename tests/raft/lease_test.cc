@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <cstdlib>
+#include <utility>
 
 #include "raft/random.h"
 #include "tests/raft/cluster.h"
@@ -325,9 +326,22 @@ class LeaseWorld {
     }
   }
 
+  // The leader is cut off right after its TimeoutNow, so it does not learn of the new term.
+  void hand_over_and_vanish(NodeId leader, NodeId to) {
+    cluster_.heal();
+    cluster_.network.clear();
+    for (auto& [member, clock] : clocks_) clock.paused = false;
+    cluster_.transfer(leader, to);
+    for (const Packet& packet : std::exchange(cluster_.network, {})) cluster_.deliver(packet);
+    cluster_.isolate(leader);
+  }
+
   void trouble(NodeId id) {
     const NodeId leader = cluster_.leader();
-    switch (random_.between(0, 10)) {
+    switch (random_.between(0, 11)) {
+      case 11:
+        if (leader != kNobody) hand_over_and_vanish(leader, id);
+        break;
       case 10:
         if (leader != kNobody) coup(leader);
         break;

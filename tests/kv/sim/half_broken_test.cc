@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "kv/engine/core/timeline.h"
 #include "kv/sim/run.h"
 #include "tests/kv/sim/story.h"
 
@@ -23,8 +24,8 @@ class HalfBrokenStory : public Story {
     return key;
   }
 
-  bool prepare() {
-    if (!up() || !at_level() || !put(1, "k1", "v") || !put(1, "k2", "v")) return false;
+  bool prepare(FeatureLevel level = kNewestLevel) {
+    if (!up() || !at_level(level) || !put(1, "k1", "v") || !put(1, "k2", "v")) return false;
     world.run_for(seconds{2});
     const std::vector<NodeId> wanted = world.node(1).cluster().partitions.at(0).wanted;
     while (std::ranges::count(wanted, outsider) != 0) ++outsider;
@@ -127,14 +128,35 @@ TEST(HalfBrokenTest, LeaderIsDeposedWithWritesInItsLog_TheyGoToTheNextOne) {
   EXPECT_TRUE(s.all_answered());
 }
 
+/// Counts the entries that a replica refused because their session had expired.
+class ExpiredSessions final : private Observer {
+ public:
+  explicit ExpiredSessions(World& world) : world_(world) { world_.observe(this); }
+  ~ExpiredSessions() override { world_.dismiss(this); }
+
+  int refusals = 0;
+
+ private:
+  void on_applied(const EntriesApplied& event) override {
+    for (const ApplyResult& result : event.results)
+      if (result.answer && result.answer->session_unknown) ++refusals;
+  }
+
+  World& world_;
+};
+
 TEST(HalfBrokenTest, SessionHasExpired_AllWritesUnderWayAreDoneInANewOne) {
+  constexpr FeatureLevel kWallClocksEndSessions = kTimelineLevel - 1;
   HalfBrokenStory s(1);
-  ASSERT_TRUE(s.prepare());
+  for (NodeId node = 1; node <= 4; ++node) s.world.offer_level(node, kWallClocksEndSessions);
+  ExpiredSessions expired(s.world);
+  ASSERT_TRUE(s.prepare(kWallClocksEndSessions));
   ASSERT_TRUE(s.put(s.outsider, "k", "opens a session"));
   for (const NodeId node : s.world.running()) s.world.set_wall_offset(node, 3'600'000);
-  s.world.run_for(seconds{3});
+  s.world.run_for(seconds{15});  // The cluster's date follows a jump that has lasted ten seconds.
   for (int i = 0; i < 5; ++i) s.expect_soon("put", s.world.put(s.outsider, "k", "v"));
   EXPECT_TRUE(s.all_answered());
+  EXPECT_GT(expired.refusals, 0);
 }
 
 TEST(HalfBrokenTest, StuckListsHoldTheMemory_LargeOnesWaitOrAreRefused_SmallOnesPass) {

@@ -114,6 +114,8 @@ class InstallSweep : public PowerSweep, private Observer {
     EXPECT_TRUE(put_until_ok(follower, "more", "v"));
     converge();
     ledger_.compare_digests();
+    EXPECT_FALSE(world.disk(follower).exists("node/quarantine/1/note").value())
+        << "taken for damage";
   }
 
   std::set<NodeId> installed_;
@@ -136,9 +138,15 @@ TEST(SimInstall, PowerCutAtEachChangeOfTheDisk_OfAFormerLeaderWithALongerLog_IsH
   ASSERT_TRUE(story.up());
   const NodeId old = story.leader_up();
   story.world.isolate(old);
-  for (int i = 0; i < 1'500; ++i) (void)story.world.put(old, "lost" + std::to_string(i), "v");
+  // A leader holds back fewer bytes than these, even while its earlier writes get no answer.
+  const std::string value(200, 'v');
+  for (int i = 0; i < 2'000; ++i) (void)story.world.put(old, "lost" + std::to_string(i), value);
   story.world.run_for(seconds{2});
   story.write_much(story.other_than(old));
+  const auto last_index_at = [&](NodeId node) {
+    return read_durable_log(story.world, node).groups.at(1).last_index;
+  };
+  ASSERT_GT(last_index_at(old), last_index_at(story.other_than(old)));
   story.begins = [&] { story.world.rejoin(old); };
   story.sweep(old);
 }
