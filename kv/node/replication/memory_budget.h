@@ -1,6 +1,6 @@
-// Keeps a lone store in memory within Options::storage_bytes_max. Unlike a disk, its files have no
-// hard end, so nothing is kept free. The store is full when its keys and values take half of the
-// size, or when its files exceed the size although its tables have just been compacted.
+// Keeps a lone store in memory within Options::storage_bytes_max. Its files have no hard end, so
+// nothing is kept free. The store is full when its keys and values take half of the size, or when
+// its files, not counting dead values, exceed the size just after a compaction.
 #pragma once
 
 #include <cstdint>
