@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs sustained_bench for each store in turn, prints the results as Markdown and draws the load.
+"""Runs sustained_bench for each store in turn, prints the medians as Markdown and draws the load.
 
     benchmarks/sustained.py build/release/bin/sustained_bench RESULTS_DIR --picture FILE.svg
 
@@ -9,10 +9,12 @@ a time, and need up to three times --megabytes.
 import argparse
 import json
 import math
+import statistics
 import subprocess
 import sys
 from collections.abc import Callable
 from pathlib import Path
+from typing import NamedTuple
 
 Line = dict[str, float]
 Point = tuple[float, float]
@@ -21,10 +23,19 @@ STORES = {"cairn": "Cairn", "cairn-inline": "Cairn without value files", "leveld
           "rocksdb": "RocksDB"}
 COLOURS = ("#2f9e6e", "#5b8def", "#d9822b", "#b05bd6")
 # The sizes of values, and the share of --megabytes that is loaded with each.
-SHARES = {1024: 1.0, 256 << 10: 0.4, 256: 0.1}
+SHARES = {1024: 1.0, 256 << 10: 0.4, 256: 0.1, 512: 0.2}
+# Smaller values stay in the tables by default. They are loaded with value files and without.
+THRESHOLD_BYTES = 1024
+THRESHOLD_STORES = ["cairn-files", "cairn-inline"]
+LOAD, GETS, SCAN = "load, MB/s", "random gets a second", "scan, MB/s"
 STYLE = """text { font: 13px system-ui, sans-serif; fill: #1f2933 } .paper { fill: #ffffff }
 .grid { stroke: #7b8794; stroke-opacity: .3 } polyline { fill: none; stroke-width: 1.8 }
 @media (prefers-color-scheme: dark) { text { fill: #e4e7eb } .paper { fill: #16191d } }"""
+
+
+class Figure(NamedTuple):
+    value: float
+    decimals: int
 
 
 class Run:
@@ -35,20 +46,20 @@ class Run:
         self.seconds: list[Line] = [line for line in lines if line.get("during") == "load"]
         self.phases: dict[str, Line] = {line["phase"]: line for line in lines if "phase" in line}
 
-    def figures(self) -> dict[str, str]:
+    def figures(self) -> dict[str, Figure]:
         load, gets, scan = (self.phases[name] for name in ("load", "gets", "scan"))
         figures = {
-            "load, MB/s": f"{load['bytes'] / load['seconds'] / 1e6:.1f}",
-            "CPU seconds for each GB": f"{load['cpu_seconds'] / load['bytes'] * 1e9:.1f}",
-            "bytes written for each user byte": f"{load['written'] / load['bytes']:.1f}",
-            "the longest batch, s": f"{max(s['longest_write'] for s in self.seconds):.2f}",
-            "the longest get beside it, s": f"{max(s['longest_get'] for s in self.seconds):.2f}",
-            "random gets a second": f"{gets['items'] / gets['seconds']:,.0f}",
-            "scan, MB/s": f"{scan['bytes'] / scan['seconds'] / 1e6:.0f}",
+            LOAD: Figure(load["bytes"] / load["seconds"] / 1e6, 1),
+            "CPU seconds for each GB": Figure(load["cpu_seconds"] / load["bytes"] * 1e9, 1),
+            "bytes written for each user byte": Figure(load["written"] / load["bytes"], 1),
+            "the longest batch, s": Figure(max(s["longest_write"] for s in self.seconds), 2),
+            "the longest get beside it, s": Figure(max(s["longest_get"] for s in self.seconds), 2),
+            GETS: Figure(gets["items"] / gets["seconds"], 0),
+            SCAN: Figure(scan["bytes"] / scan["seconds"] / 1e6, 0),
         }
         if last := self.phases.get("overwrite"):
-            figures["second overwrite, MB/s"] = f"{last['bytes'] / last['seconds'] / 1e6:.1f}"
-            figures["then disk for each live byte"] = f"{last['disk'] / last['bytes']:.2f}"
+            figures["second overwrite, MB/s"] = Figure(last["bytes"] / last["seconds"] / 1e6, 1)
+            figures["then disk for each live byte"] = Figure(last["disk"] / last["bytes"], 2)
         return figures
 
     def windows(self, seconds: int) -> list[list[Line]]:
@@ -57,8 +68,10 @@ class Run:
         return [lines[at:at + seconds + 1] for at in range(0, len(lines) - 1, seconds)]
 
 
-def measure(program: str, folder: Path, store: str, megabytes: int, value_bytes: int) -> Run:
-    path = folder / f"{store}-{megabytes}-{value_bytes}.jsonl"
+Rounds = dict[str, list[Run]]  # by store
+
+
+def measure(program: str, path: Path, store: str, megabytes: int, value_bytes: int) -> Run:
     if not path.exists():
         phases = ["gets", "scan"]
         if (store, value_bytes) == ("cairn", 1024):
@@ -72,12 +85,46 @@ def measure(program: str, folder: Path, store: str, megabytes: int, value_bytes:
     return Run(path)
 
 
-def table(title: str, runs: dict[str, Run]) -> str:
-    columns = [run.figures() for run in runs.values()]
-    rows = [[title, *(STORES[store] for store in runs)], ["---", *("--:" for _ in runs)]]
-    for name in max(columns, key=len):
-        rows.append([name, *(column.get(name, "") for column in columns)])
-    return "".join(f"| {' | '.join(row)} |\n" for row in rows)
+def measure_in_turn(arguments: argparse.Namespace, stores: list[str], megabytes: int,
+                    value_bytes: int) -> Rounds:
+    rounds: Rounds = {store: [] for store in stores}
+    for number in range(1, arguments.rounds + 1):
+        print(f"round {number} of {arguments.rounds}", file=sys.stderr)
+        for store in stores:
+            path = arguments.results / f"{store}-{megabytes}-{value_bytes}-{number}.jsonl"
+            rounds[store].append(measure(arguments.program, path, store, megabytes, value_bytes))
+    return rounds
+
+
+def cell(figures: list[Figure], unit: str = "") -> str:
+    """Returns the median, with the least and the most behind it."""
+    values = [figure.value for figure in figures]
+    median, least, most = (f"{pick(values):,.{figures[0].decimals}f}"
+                           for pick in (statistics.median, min, max))
+    return f"{median}{unit} ({least}–{most})"
+
+
+def markdown(head: list[str], rows: list[list[str]]) -> str:
+    rule = ["---", *("--:" for _ in head[1:])]
+    return "".join(f"| {' | '.join(row)} |\n" for row in [head, rule, *rows])
+
+
+def table(title: str, rounds: Rounds) -> str:
+    columns = [{name: cell([run.figures()[name] for run in runs]) for name in runs[0].figures()}
+               for runs in rounds.values()]
+    rows = [[name, *(column.get(name, "") for column in columns)] for name in max(columns, key=len)]
+    return markdown([title, *(STORES[store] for store in rounds)], rows)
+
+
+def ratios_to_inline(rounds: Rounds) -> list[str]:
+    pairs = [(files.figures(), inline.figures()) for files, inline in zip(*rounds.values())]
+    ratios = ([Figure(files[name].value / inline[name].value, 2) for files, inline in pairs]
+              for name in (LOAD, GETS, SCAN))
+    return [cell(figures, "×") for figures in ratios]
+
+
+def median_load(runs: list[Run]) -> Run:
+    return sorted(runs, key=lambda run: run.figures()[LOAD])[len(runs) // 2]
 
 
 def chart(title: str, top: int, curves: list[list[Point]], logarithmic: bool) -> list[str]:
@@ -154,22 +201,34 @@ def main() -> None:
     parser.add_argument("program", help="sustained_bench")
     parser.add_argument("results", type=Path, help="a folder for the results of the runs")
     parser.add_argument("--megabytes", type=int, default=5000, help="of 1 KiB values (5000)")
-    parser.add_argument("--stores", nargs="+", choices=STORES, default=list(STORES))
+    parser.add_argument("--rounds", type=int, default=3, help="runs of each store (3)")
+    parser.add_argument("--stores", nargs="+", choices=STORES, default=list(STORES),
+                        help="for values of 1 KiB or more (all)")
     parser.add_argument("--values", nargs="+", type=int, choices=SHARES, default=list(SHARES),
-                        help="the sizes of values; less is loaded of the other two (all)")
+                        help="the sizes of values; less is loaded of all but 1024 (all)")
     parser.add_argument("--picture", type=Path, help="where to draw the load of 1 KiB values")
     arguments = parser.parse_args()
     if arguments.picture and 1024 not in arguments.values:
         parser.error("--picture needs 1024 among --values")
+    if arguments.rounds < 1:
+        parser.error("--rounds must be at least 1")
     arguments.results.mkdir(parents=True, exist_ok=True)
+    small_values = []
     for value_bytes in arguments.values:
         megabytes = math.ceil(arguments.megabytes * SHARES[value_bytes])
-        runs = {store: measure(arguments.program, arguments.results, store, megabytes, value_bytes)
-                for store in arguments.stores}
         title = f"{megabytes / 1000:g} GB in values of {value_bytes:,} bytes"
-        print(table(title, runs), flush=True)
+        if value_bytes < THRESHOLD_BYTES:
+            rounds = measure_in_turn(arguments, THRESHOLD_STORES, megabytes, value_bytes)
+            small_values.append([title, *ratios_to_inline(rounds)])
+            continue
+        rounds = measure_in_turn(arguments, arguments.stores, megabytes, value_bytes)
+        print(table(title, rounds), flush=True)
         if arguments.picture and value_bytes == 1024:
-            arguments.picture.write_text(picture(title, runs))
+            medians = {store: median_load(runs) for store, runs in rounds.items()}
+            arguments.picture.write_text(picture(title, medians))
+    if small_values:
+        print(markdown(["with value files, beside without", "load", "random gets", "scan"],
+                       small_values))
 
 
 if __name__ == "__main__":
