@@ -52,8 +52,8 @@ class Run:
             LOAD: Figure(load["bytes"] / load["seconds"] / 1e6, 1),
             "CPU seconds for each GB": Figure(load["cpu_seconds"] / load["bytes"] * 1e9, 1),
             "bytes written for each user byte": Figure(load["written"] / load["bytes"], 1),
-            "the longest batch, s": Figure(max(s["longest_write"] for s in self.seconds), 2),
-            "the longest get beside it, s": Figure(max(s["longest_get"] for s in self.seconds), 2),
+            "the longest batch, ms": self.longest_ms("longest_write"),
+            "the longest get beside it, ms": self.longest_ms("longest_get"),
             GETS: Figure(gets["items"] / gets["seconds"], 0),
             SCAN: Figure(scan["bytes"] / scan["seconds"] / 1e6, 0),
         }
@@ -61,6 +61,9 @@ class Run:
             figures["second overwrite, MB/s"] = Figure(last["bytes"] / last["seconds"] / 1e6, 1)
             figures["then disk for each live byte"] = Figure(last["disk"] / last["bytes"], 2)
         return figures
+
+    def longest_ms(self, name: str) -> Figure:
+        return Figure(max(line[name] for line in self.seconds) * 1e3, 0)
 
     def windows(self, seconds: int) -> list[list[Line]]:
         """Each window begins with the last line of the one before."""
