@@ -66,7 +66,7 @@ def main() -> None:
                  ",".join(f"{node.host}:{node.http_port}" for node in cluster.nodes)]
         print(f"{keys} keys with values of {options.value_bytes} bytes; nodes: {options.nodes}, "
               f"partitions: {options.partitions}\n"
-              "| step | time | processor time of kvctl | its peak memory | 20 s a million |\n"
+              "| step | time | CPU time of kvctl | its peak memory | 20 s a million |\n"
               "| --- | --: | --: | --: | --- |", flush=True)
         bounded = [measure(what, kvctl + words, output, keys) for what, words, output in (
             ("import, unsorted", ["import", str(shuffled)], folder / "result"),
