@@ -21,6 +21,7 @@ inline constexpr FeatureLevel kAccessLevel = 4;
 inline constexpr FeatureLevel kFifthLevel = 5;
 inline constexpr FeatureLevel kSixthLevel = 6;
 inline constexpr FeatureLevel kSeventhLevel = 7;
+inline constexpr FeatureLevel kEighthLevel = 8;
 
 /// A node may compress its tables and its event log.
 inline constexpr FeatureLevel kCompressionLevel = kFifthLevel;
@@ -68,8 +69,12 @@ inline constexpr FeatureLevel kPrefixBoundsLevel = kSeventhLevel;
 inline constexpr FeatureLevel kTxnResultLevel = kSeventhLevel;
 /// A database may keep large values in files beside its tables.
 inline constexpr FeatureLevel kValueFilesLevel = kSeventhLevel;
+/// An `add` may keep the expiry of its key.
+inline constexpr FeatureLevel kKeepTtlLevel = kEighthLevel;
+/// A lease may last longer than 30 days.
+inline constexpr FeatureLevel kLongLeasesLevel = kEighthLevel;
 
 /// The highest level that this build can apply.
-inline constexpr FeatureLevel kNewestLevel = kSeventhLevel;
+inline constexpr FeatureLevel kNewestLevel = kEighthLevel;
 
 }  // namespace cairn::kv

@@ -12,7 +12,7 @@ from events import Watch
 from old_release import FIRST, FOURTH, SECOND, THIRD, MixedCluster, fill_tables, old_kvd
 
 HOLD = ("--feature-level", "1")
-NEWEST = 7
+NEWEST = 8
 
 
 def newer_write(node, key="present", tags="*", name="first"):
