@@ -147,6 +147,15 @@ FOURTH_REQUESTS = (
     ("POST /v1/cluster/partitions?explain", '{"count":4096,"dry_run":true}'),
     ("GET /leaderz", None),
 )
+# From 4f4d1fe0 on.
+FIFTH_REQUESTS = (
+    *((f"PUT /v1/kv/log/{number}", "1") for number in (1, 2, 3)),
+    ("POST /v1/txn Idempotency-Key:bounds", json.dumps({"then": [
+        {"list": "log/", "start": "log/2", "end": "log/3"},
+        {"list": "log/", "start_base64": "bG9nLzI=", "end_base64": "bG9nLzM="}]})),
+    ("DELETE /v1/kv?prefix=log/&start=log/2&end=log/3", None),
+    ("DELETE /v1/kv?prefix=log/&end=outside", None),
+)
 
 
 def help_of(command: str) -> str:
@@ -189,7 +198,8 @@ def remember(members: dict[str, object], answer: dict) -> None:
 
 def routes(node: Node) -> Topics:
     members: dict[str, object] = {}
-    for request, body in REQUESTS + LATER_REQUESTS + THIRD_REQUESTS + FOURTH_REQUESTS:
+    for request, body in (*REQUESTS, *LATER_REQUESTS, *THIRD_REQUESTS, *FOURTH_REQUESTS,
+                          *FIFTH_REQUESTS):
         method, target, *fields = (re.sub(r"\$(\w+)", lambda name: str(members[name[1]]), word)
                                    for word in request.split())
         answer = node.ask(method, target, body, dict(field.split(":") for field in fields))
@@ -250,6 +260,8 @@ def parameters(node: Node) -> Topics:
             names = (one.get("name") or one["$ref"].rpartition("/")[2]
                      for one in operation.get("parameters", []))
             yield f"openapi {method} {path}", {"exists", *names}
+    # Some fields appear only during a fault, such as `stalled`.
+    yield "openapi NodeView", set(document["components"]["schemas"]["NodeView"]["properties"])
 
 
 def arguments_of(function: object) -> Iterator[str]:
@@ -348,7 +360,7 @@ def observe() -> dict[str, set[str]]:
         assert three.nodes[0].put("key", b"value").status == 200
         wait_until(lambda: "cairn_disk_free_bytes" in dict(metrics(node)), 10,
                    "the node has looked at its disk, and shows cairn_disk_free_bytes")
-        wait_until(lambda: all(each.metric("cairn_feature_level") >= 6
+        wait_until(lambda: all(each.metric("cairn_feature_level") >= 7
                                for each in (node, *three.nodes)), 10, "the last release's level")
         return dict([*flags(), *routes(node), *parameters(node), *events(node), *python_client(),
                      *follower_answers(three), *replaced_node(), *guarded_metrics(),

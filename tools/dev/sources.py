@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 # Files that it had are not linted.
 FIRST_RELEASE = "6c6af68"
-NEWEST_RELEASE = "63f4cf4a"
+NEWEST_RELEASE = "4f4d1fe0"
 
 _PRECOMPILED = re.compile(r"-include (\S+/cmake_pch\.hxx) ")
 _BATCHED = re.compile(r'^#include "(/.+)"$', re.M)
