@@ -7,10 +7,12 @@ foreach(program bounds_client client_writer steady_client)
   target_link_libraries(${program} PRIVATE cairn::client)
 endforeach()
 
-# Only old_release.py runs this program, linked with a release. Here it is kept compiling.
-add_library(killed_store OBJECT killed_store.cc)
-cairn_compile_settings(killed_store)
-target_link_libraries(killed_store PRIVATE cairn::kv)
+# Only old_release.py runs these programs, linked with a release. Here they are kept compiling.
+foreach(program kept_result killed_store)
+  add_library(${program} OBJECT ${program}.cc)
+  cairn_compile_settings(${program})
+  target_link_libraries(${program} PRIVATE cairn::kv)
+endforeach()
 
 add_executable(alter_state alter_state.cc)
 cairn_compile_settings(alter_state)
@@ -127,10 +129,12 @@ if(NOT CAIRN_SANITIZE)
   add_test(NAME upgrade_from_3cf798d COMMAND ${upgrade_test} FromSecondRelease)
   add_test(NAME upgrade_from_7eaad2bf COMMAND ${upgrade_test} FromThirdRelease StartedByMistake)
   add_test(NAME upgrade_from_63f4cf4a COMMAND ${upgrade_test} FromFourthRelease)
+  add_test(NAME upgrade_from_4f4d1fe0 COMMAND ${upgrade_test} FromFifthRelease)
   add_test(NAME resharded_clients_of_3cf798d COMMAND ${clients_test} OfSecondRelease)
   add_test(NAME bounds_beside_63f4cf4a COMMAND ${bounds_test} BesideFourthRelease)
   set_tests_properties(upgrade_from_6c6af68 upgrade_from_3cf798d upgrade_from_7eaad2bf
-                       upgrade_from_63f4cf4a resharded_clients_of_3cf798d bounds_beside_63f4cf4a
+                       upgrade_from_63f4cf4a upgrade_from_4f4d1fe0 resharded_clients_of_3cf798d
+                       bounds_beside_63f4cf4a
     PROPERTIES LABELS upgrade TIMEOUT 3600 RUN_SERIAL ON
     ENVIRONMENT "CAIRN_BIN=$<TARGET_FILE_DIR:kvd>;CAIRN_PATIENCE=4")
 endif()

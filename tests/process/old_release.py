@@ -21,9 +21,9 @@ import subprocess
 import sys
 import tempfile
 
-from cluster import HERE, Cluster, Node, wait_until
+from cluster import HERE, Cluster, Node, free_ports, wait_until
 
-FIRST, SECOND, THIRD, FOURTH = "6c6af68", "3cf798d", "7eaad2bf", "63f4cf4a"
+FIRST, SECOND, THIRD, FOURTH, FIFTH = "6c6af68", "3cf798d", "7eaad2bf", "63f4cf4a", "4f4d1fe0"
 ROOT = os.path.normpath(os.path.join(HERE, "..", ".."))
 
 
@@ -143,11 +143,49 @@ def replace_last_node(cluster, headers):
                30, f"other members hold the replicas of node {lost.id}")
 
 
-def write_killed_store(release, directory):
+def run_linked(release, name, argument):
+    """Links a program of this folder with the release, runs it, and returns its exit status."""
     with tempfile.TemporaryDirectory() as scratch:
-        program = os.path.join(scratch, "killed_store")
-        link_with_client(release, os.path.join(HERE, "killed_store.cc"), program)
-        assert subprocess.run([program, directory]).returncode == -signal.SIGKILL
+        program = os.path.join(scratch, name)
+        link_with_client(release, os.path.join(HERE, name + ".cc"), program)
+        return subprocess.run([program, argument]).returncode
+
+
+def write_killed_store(release, directory):
+    assert run_linked(release, "killed_store", directory) == -signal.SIGKILL
+
+
+def restart(cluster):
+    """A stop flushes what was written to the tables and value files."""
+    for node in cluster.nodes:
+        assert node.stop() == 0
+    cluster.start()
+
+
+def put_large(node, letter, version, headers):
+    value = f"{letter} {version}".ljust(1100, letter)
+    assert node.put(f"large/{letter}", value, **headers).status == 200
+
+
+def delete_large(node, start, end, headers):
+    query = f"prefix=large/&start=large/{start}&end=large/{end}"
+    assert node.ask("DELETE", "/v1/kv?" + query, None, headers).json()["deleted"] == 1
+
+
+def fill_value_files(cluster):
+    """Leaves a value file with too few dead values to be collected, and a kept result."""
+    node = cluster.nodes[0]
+    wait_until(lambda: all(each.metric("cairn_feature_level") >= 7 for each in cluster.nodes), 10,
+               "feature level 7")
+    for letter in "abcdefghijklmnop":
+        put_large(node, letter, 1, {})
+    endpoints = [f"127.0.0.1:{port}" for port in free_ports(len(cluster.nodes))]
+    for each, endpoint in zip(cluster.nodes, endpoints):
+        each.own_flags = ("--client", endpoint)
+    restart(cluster)
+    assert run_linked(cluster.release, "kept_result", endpoints[0]) == 0
+    put_large(node, "a", 2, {})
+    delete_large(node, "b", "c", {})
 
 
 def write_golden(release, directory, when=None):
@@ -163,6 +201,9 @@ def write_golden(release, directory, when=None):
         for i in range(4):
             assert cluster.nodes[i % 3].put(f"key{i}", f"value {i}").status == 200
         assert cluster.nodes[0].put("once", "1", **{"Idempotency-Key": "first"}).status == 200
+        has_value_files = release not in (FIRST, SECOND, THIRD, FOURTH)
+        if has_value_files:
+            fill_value_files(cluster)
         admin = {}
         if release != FIRST:
             admin["Authorization"] = "Bearer " + fill_tables(cluster.nodes[0])[0]
@@ -171,12 +212,13 @@ def write_golden(release, directory, when=None):
         if when == "merged":
             reshard(cluster.nodes[0], 4, admin)
             reshard(cluster.nodes[0], 3, admin)
-        for node in cluster.nodes:
-            assert node.stop() == 0
-        cluster.start()
-        # These two are in the logs only.
+        restart(cluster)
+        # These are in the logs only.
         assert cluster.nodes[1].put("key4", "value 4", **admin).status == 200
         assert cluster.nodes[2].ask("DELETE", "/v1/kv/key3", None, admin).status == 200
+        if has_value_files:
+            put_large(cluster.nodes[1], "c", 2, admin)
+            delete_large(cluster.nodes[2], "d", "e", admin)
         if when == "handover":
             reshard(cluster.nodes[0], 4, admin, wait=False)
             wait_until(lambda: is_amid_handover(cluster.nodes[0], admin), 30, "a second handover")

@@ -9,7 +9,7 @@ import unittest
 
 from cluster import BIN, PATIENCE, Cluster, Writer, check_history, wait_until
 from events import Watch
-from old_release import FIRST, FOURTH, SECOND, THIRD, MixedCluster, fill_tables, old_kvd
+from old_release import FIFTH, FIRST, FOURTH, SECOND, THIRD, MixedCluster, fill_tables, old_kvd
 
 HOLD = ("--feature-level", "1")
 NEWEST = 8
@@ -373,6 +373,34 @@ class FromFourthRelease(Upgrade, unittest.TestCase):
         return node.ask("DELETE", "/v1/kv?prefix=&end=a")
 
 
+class FromFifthRelease(Upgrade, unittest.TestCase):
+    release, level, refusal = FIFTH, 7, "feature level"
+    newer_write = None
+
+    def test_value_files_pass_between_the_releases_while_level_7_is_held(self):
+        for writer in self.writers:
+            writer.stop()
+        wait_until(lambda: levels(self.cluster) == {self.level}, 30, "the release's level")
+        expected = {}
+        # Each build overwrites a part of what the other wrote, and collects the dead values.
+        for step, old in ((1, False), (2, True), (3, False)):
+            for number in range(0, 24, step):
+                key, value = f"large/{number}", f"{number} of {step}".ljust(2000, ".")
+                self.cluster.nodes[0].write(key, value.encode())
+                expected[key] = value
+            for node in self.cluster.nodes:
+                self.assertEqual(node.stop(), 0)
+                node.old, node.own_flags = old, ("--feature-level", str(self.level))
+                self.cluster.start()
+            for node in self.cluster.nodes:
+                self.assertEqual(node.ask("POST", "/v1/node/compact").status, 200)
+                self.assertGreater(node.metric("cairn_value_file_bytes"), 0)
+                self.assertEqual(node.metric("cairn_value_file_bytes"),
+                                 node.metric("cairn_value_file_live_bytes"))
+                items = node.ask("GET", "/v1/kv?prefix=large/").json()["items"]
+                self.assertEqual({item["key"]: item["value"] for item in items}, expected)
+
+
 class StartedByMistake(unittest.TestCase):
     """A release is started on a cluster of this build that has been split and given zones."""
 
@@ -411,7 +439,8 @@ class StartedByMistake(unittest.TestCase):
             return {path: path.is_file() and path.read_bytes() for path in found}
         before = files()
         node.old = True
-        stories = (FromFirstRelease, FromSecondRelease, FromThirdRelease, FromFourthRelease)
+        stories = (FromFirstRelease, FromSecondRelease, FromThirdRelease, FromFourthRelease,
+                   FromFifthRelease)
         for cluster.release in (story.release for story in stories if story.level < NEWEST):
             self.assertIn("newer_format", refused_start(node))
             self.assertEqual(files(), before)
@@ -422,6 +451,9 @@ class StartedByMistake(unittest.TestCase):
 
     def test_held_at_level_6_the_fourth_release_serves(self):
         self.expect_to_serve(self.split_cluster("--feature-level", "6"), FOURTH)
+
+    def test_held_at_level_7_the_fifth_release_serves(self):
+        self.expect_to_serve(self.split_cluster("--feature-level", "7"), FIFTH)
 
     def test_what_the_second_release_has_quarantined_comes_back_as_the_status_says(self):
         cluster = self.split_cluster("--feature-level", "5")

@@ -9,6 +9,7 @@
 #include "kv/offline/restore.h"
 #include "kv/offline/verify.h"
 #include "kv/offline/wal_dump.h"
+#include "kv/sim/oracles/value_files_check.h"
 #include "kv/storage/hash.h"
 #include "tests/kv/offline/disk_tools.h"
 #include "tests/kv/store/support.h"
@@ -124,7 +125,8 @@ void expect_history_and_policy_of_second_release(Story& story) {
 }
 
 void expect_every_table(Story& story) {
-  const auto items = all_items(story, 1);
+  auto items = all_items(story, 1);
+  std::erase_if(items, [](const auto& item) { return item.first.starts_with("large/"); });
   for (const auto& [key, value] : kGoldenItems) EXPECT_EQ(items.at(key).value, value);
   EXPECT_EQ(items.size(), kGoldenItems.size() + 7);
   expect_coordination_of_second_release(story);
@@ -237,6 +239,71 @@ TEST(Golden, ClusterThatHasReplacedANode_ServesWithoutIt_AndTakesItBack) {
   }
 }
 
+/// Reads the values from each node's own replicas. The release has overwritten two of them.
+void expect_large_values(Story& story, std::string_view deleted = "bd") {
+  story.converge();
+  const ReadOptions local{.consistency = Consistency::kEventual};
+  for (char letter = 'a'; letter <= 'p'; ++letter) {
+    std::string value{letter, ' ', letter == 'a' || letter == 'c' ? '2' : '1'};
+    value.resize(1100, letter);
+    if (deleted.find(letter) != std::string_view::npos) value = "-";
+    for (NodeId id = 1; id <= 3; ++id)
+      EXPECT_EQ(story.get(id, std::string("large/") + letter, local), value);
+  }
+}
+
+/// The kept answer still lists large/b, which was deleted afterwards.
+void expect_kept_result(Story& story) {
+  const Txn listing{.then = {TxnOp::list("large/", 10, {"large/b", "large/d"})},
+                    .idempotency_key = "listing",
+                    .result = "its result"};
+  const TxnResult kept = story.ask(2, listing).value();
+  EXPECT_TRUE(kept.replayed);
+  EXPECT_EQ(kept.result, "its result");
+  EXPECT_EQ(kept.results.at(0).items.at(0).key, "large/b");
+}
+
+ValueFileMetrics value_files_of(Story& story, NodeId id) {
+  return story.world.node(id).engine()->metrics().value_files;
+}
+
+/// A file is collected once a third of it is dead. The values that died under the release must
+/// count toward that, since the three that are deleted here are less than a third.
+void expect_dead_values_to_be_collected(Story& story) {
+  for (const char* key : {"large/e", "large/f", "large/g"})
+    ASSERT_TRUE(story.finish(story.world.remove(1, key)));
+  story.converge();
+  for (NodeId id = 1; id <= 3; ++id) ASSERT_TRUE(story.world.stop(id));  // A stop flushes.
+  ASSERT_TRUE(story.up());
+  for (NodeId id = 1; id <= 3; ++id) {
+    const auto is_collected = [&] {
+      const ValueFileMetrics files = value_files_of(story, id);
+      return files.live_bytes == files.bytes && files.retired_bytes == 0;
+    };
+    EXPECT_TRUE(story.world.run_until(is_collected, seconds{10}));
+    EXPECT_FALSE(story.world.disk(id).image().files.contains("node/engine/000001.val"));
+  }
+  expect_large_values(story, "bdefg");
+}
+
+TEST(Golden, ClusterOfTheFifthRelease_KeepsItsLargeValues_AndCollectsTheDeadOnes) {
+  for (const FeatureLevel level : {kSeventhLevel, kNewestLevel}) {
+    Story story(level, 3);
+    load_whole_cluster(story, "cluster-4f4d1fe0", level);
+    ASSERT_TRUE(story.up() && story.at_level(level));
+    expect_tables_of_fourth_release(story, "1h");
+    expect_kept_result(story);
+    expect_large_values(story);
+    for (NodeId id = 1; id <= 3; ++id)
+      EXPECT_LT(value_files_of(story, id).live_bytes, value_files_of(story, id).bytes);
+    EXPECT_GT(check_value_files(story.world), 0u);
+
+    expect_dead_values_to_be_collected(story);
+    EXPECT_GT(check_value_files(story.world), 0u);
+    for (NodeId id = 1; id <= 3; ++id) expect_sound_groups(story.world.node(id), level);
+  }
+}
+
 using GoldenStore = StoreFixture;
 
 // tests/process/killed_store.cc wrote 30 steps, and flushed after 20. A kill loses none of them.
@@ -291,6 +358,18 @@ TEST(Golden, CompressedBackupOfTheFourthRelease_IsRestoredWithEveryTable) {
   restore_golden(story, "backup-63f4cf4a");
   ASSERT_TRUE(story.up() && story.at_level());
   expect_tables_of_fourth_release(story, "1h");
+}
+
+TEST(Golden, BackupOfTheFifthRelease_IsRestoredWithItsLargeValues_AtItsLevelOrTheNewest) {
+  for (const FeatureLevel level : {kSeventhLevel, kNewestLevel}) {
+    Story story(level, 3);
+    for (NodeId id = 1; id <= 3; ++id) story.world.offer_level(id, level);
+    restore_golden(story, "backup-4f4d1fe0");
+    ASSERT_TRUE(story.up() && story.at_level(level));
+    expect_tables_of_fourth_release(story, "1h");
+    expect_kept_result(story);
+    expect_large_values(story);
+  }
 }
 
 TEST(Golden, LogOfVersion1_IsDumped) {
