@@ -1,5 +1,5 @@
 # What every target of the project shares: options, language level, warnings, and the functions that
-# make a library of a folder and a test of a file.
+# make a library or a program.
 
 include(GNUInstallDirs)
 include(${CMAKE_CURRENT_LIST_DIR}/CairnBuildTime.cmake)
@@ -181,26 +181,4 @@ function(cairn_program name)
     set_target_properties(${name} PROPERTIES INSTALL_RPATH_USE_LINK_PATH ON)
     install(TARGETS ${name} RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT programs)
   endif()
-endfunction()
-
-# cairn_test(name LIBS libraries... SOURCES sources...): a GoogleTest program whose tests CTest lists.
-function(cairn_test name)
-  cmake_parse_arguments(T "" "TIMEOUT" "LIBS;SOURCES;LABELS" ${ARGN})
-  add_executable(${name} ${T_SOURCES})
-  cairn_compile_settings(${name})
-  target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR})
-  target_include_directories(${name} SYSTEM PRIVATE ${CAIRN_XXHASH_INCLUDE_DIR})
-  target_link_libraries(${name} PRIVATE ${T_LIBS} removed_files GTest::gtest_main GTest::gmock)
-  if(NOT T_LABELS)
-    set(T_LABELS unit)
-  endif()
-  if(NOT T_TIMEOUT)
-    set(T_TIMEOUT 600)  # It only ends a hang. A slow disk makes real stores many times slower.
-  endif()
-  if(CAIRN_SANITIZE OR CMAKE_CROSSCOMPILING)
-    math(EXPR T_TIMEOUT "${T_TIMEOUT} * 6")
-  endif()
-  # One process a test program: starting hundreds of processes costs more than the tests.
-  add_test(NAME ${name} COMMAND ${name})
-  set_tests_properties(${name} PROPERTIES LABELS "${T_LABELS}" TIMEOUT ${T_TIMEOUT})
 endfunction()

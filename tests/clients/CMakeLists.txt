@@ -1,16 +1,6 @@
 # The clients of tools/clients against real nodes. README.md says what each test needs.
-foreach(name python typescript packages)
-  set(label foreign)
-  if(name STREQUAL python)
-    set(label process)
-  elseif(CAIRN_SANITIZE)
-    continue()
-  endif()
-  add_test(NAME clients_${name}
-           COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py)
-  set_tests_properties(clients_${name} PROPERTIES LABELS ${label} TIMEOUT 900
-                       ENVIRONMENT "CAIRN_BIN=$<TARGET_FILE_DIR:kvd>")
-  if(CAIRN_SANITIZE)
-    set_property(TEST clients_${name} APPEND PROPERTY ENVIRONMENT "CAIRN_PATIENCE=4")
-  endif()
-endforeach()
+cairn_python_test(clients_python python_test.py LABELS process TIMEOUT 900)
+if(NOT CAIRN_SANITIZE)
+  cairn_python_test(clients_typescript typescript_test.py LABELS foreign TIMEOUT 900)
+  cairn_python_test(clients_packages packages_test.py LABELS foreign TIMEOUT 900)
+endif()

@@ -7,16 +7,8 @@ cairn_test(etcd_wire_test LIBS cairn::etcd_wire SOURCES wire_test.cc)
 # Real clients. tests/etcd/install brings them, and their modules are those of Debian's Python.
 # A third argument is the label of the same test with I/O threads.
 function(cairn_etcd_client_test name label)
-  set(command /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py)
-  add_test(NAME etcd_${name} COMMAND ${command})
-  set_tests_properties(etcd_${name} PROPERTIES LABELS ${label} TIMEOUT 900
-                       ENVIRONMENT "CAIRN_BIN=$<TARGET_FILE_DIR:kvd>")
-  if(CAIRN_SANITIZE)
-    set_property(TEST etcd_${name} APPEND PROPERTY ENVIRONMENT CAIRN_PATIENCE=4)
-  endif()
-  if(ARGN)
-    cairn_test_with_threads(etcd_${name} ${ARGN} ${command})
-  endif()
+  cairn_python_test(etcd_${name} ${name}_test.py PYTHON /usr/bin/python3 LABELS ${label} TIMEOUT 900
+                    THREADS ${ARGN})
 endfunction()
 
 if(NOT CAIRN_SANITIZE OR CAIRN_SANITIZE STREQUAL thread)

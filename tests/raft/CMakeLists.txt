@@ -27,10 +27,9 @@ cairn_test(raft_scenario_test
   LIBS cairn::raft
   SOURCES cluster.cc conformance_test.cc scenario.cc scenario_test.cc
   LABELS scenario
+  OPTIONS -DCAIRN_SCENARIO_DIR="${CMAKE_CURRENT_SOURCE_DIR}/scenarios"
+          -DCAIRN_CONFORMANCE="${PROJECT_SOURCE_DIR}/docs/internals/raft-conformance.md"
 )
-target_compile_definitions(raft_scenario_test
-  PRIVATE CAIRN_SCENARIO_DIR="${CMAKE_CURRENT_SOURCE_DIR}/scenarios"
-          CAIRN_CONFORMANCE="${PROJECT_SOURCE_DIR}/docs/internals/raft-conformance.md")
 
 # CAIRN_SEED=n runs that seed alone, CAIRN_SEEDS=n as many.
 cairn_test(raft_random_test

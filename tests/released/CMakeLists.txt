@@ -8,12 +8,11 @@ cairn_compile_settings(released_program_test)
 set_target_properties(released_program_test PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
 target_include_directories(released_program_test PRIVATE ${PROJECT_SOURCE_DIR})
 target_link_libraries(released_program_test PRIVATE cairn::kv cairn::http cairn::sim)
-add_test(NAME released_program_test COMMAND released_program_test)
+add_dependencies(first_tier released_program_test)
 
-add_test(NAME released_interface
-         COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/interface_test.py)
-set_tests_properties(released_program_test released_interface PROPERTIES LABELS process TIMEOUT 600
-                     ENVIRONMENT "CAIRN_BIN=$<TARGET_FILE_DIR:kvd>;CAIRN_PATIENCE=4")
+set(options LABELS process interfaces ENVIRONMENT CAIRN_PATIENCE=4)
+cairn_add_test(released_program_test released_program_test ${options} CAIRN_BIN=$<TARGET_FILE_DIR:kvd>)
+cairn_python_test(released_interface interface_test.py ${options})
 if(NOT CAIRN_HAS_ETCD)
   set_property(TEST released_interface APPEND PROPERTY ENVIRONMENT CAIRN_WITHOUT_ETCD=1)
 endif()

@@ -1,20 +1,13 @@
 # The simulator as its users run it.
-add_test(NAME kvsim_seeds COMMAND kvsim --seeds 1..30 --jobs 2 --profile small)
-add_test(NAME kvsim_membership COMMAND kvsim --seeds 1..10 --jobs 2 --profile membership)
-add_test(NAME kvsim_resharding COMMAND kvsim --seeds 1..10 --jobs 2 --profile resharding)
-add_test(NAME kvsim_healing COMMAND kvsim --seeds 1..10 --jobs 2 --profile healing)
-add_test(NAME kvsim_regressions
-         COMMAND kvsim --replay ${CMAKE_CURRENT_SOURCE_DIR}/regressions.txt --jobs 2)
-add_test(NAME kvsim_same_hash
-         COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/same_hash.py
-                 $<TARGET_FILE:kvsim>)
-set_tests_properties(kvsim_seeds kvsim_membership kvsim_resharding kvsim_healing
-                     kvsim_regressions kvsim_same_hash
-                     PROPERTIES LABELS "unit;simulated" TIMEOUT 300)
-add_test(NAME kvsim_links
-         COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/links_test.py
-                 $<TARGET_FILE:kvsim>)
-set_tests_properties(kvsim_links PROPERTIES LABELS "unit;simulated" TIMEOUT 300)
+set(options LABELS unit simulated)
+cairn_add_test(kvsim_seeds kvsim --seeds 1..30 --jobs 2 --profile small ${options})
+foreach(profile membership resharding healing)
+  cairn_add_test(kvsim_${profile} kvsim --seeds 1..10 --jobs 2 --profile ${profile} ${options})
+endforeach()
+cairn_add_test(kvsim_regressions kvsim --replay ${CMAKE_CURRENT_SOURCE_DIR}/regressions.txt --jobs 2
+               ${options})
+cairn_python_test(kvsim_same_hash same_hash.py $<TARGET_FILE:kvsim> ${options})
+cairn_python_test(kvsim_links links_test.py $<TARGET_FILE:kvsim> ${options})
 
 cairn_test(sim_shrink_test LIBS cairn_sim_tool SOURCES shrink_test.cc)
 if(NOT CAIRN_SANITIZE)
@@ -23,12 +16,6 @@ if(NOT CAIRN_SANITIZE)
 endif()
 
 # What tests the simulator itself: can its checks fail.
-add_test(NAME sim_registry_test
-         COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/registry_test.py)
-add_test(NAME sim_unplanted_test
-         COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/unplanted_test.py
-                 ${PROJECT_BINARY_DIR})
-add_test(NAME sim_forbidden_calls
-         COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/forbidden_calls.py
-                 ${PROJECT_BINARY_DIR})
-set_tests_properties(sim_registry_test sim_unplanted_test sim_forbidden_calls PROPERTIES LABELS unit TIMEOUT 300)
+cairn_python_test(sim_registry_test registry_test.py)
+cairn_python_test(sim_unplanted_test unplanted_test.py ${PROJECT_BINARY_DIR})
+cairn_python_test(sim_forbidden_calls forbidden_calls.py ${PROJECT_BINARY_DIR})

@@ -248,7 +248,7 @@ def build(jobs, tests):
                "kv_sim_copies_test"]
     if tests:
         targets += ["kv_node_test", "kv_linearizability_test", "errno_sweep"]
-    run("cmake", "--preset", "release", "-DCAIRN_TESTS=ON")
+    run("cmake", "--preset", "release", "-DCAIRN_TESTS=ON", "-DCAIRN_SEPARATE_TESTS=ON")
     run("cmake", "--build", "build/release", f"-j{jobs}", "--", *targets)
     (MUTANTS / "bin").mkdir(exist_ok=True)
     link = MUTANTS / "bin/kvsim"

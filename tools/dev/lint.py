@@ -21,6 +21,7 @@ import sys
 import tempfile
 from collections.abc import Callable, Iterable
 
+from join_tests import isolated_text
 from sources import Source, changed_files, new_files, shared_flags, sources_of
 
 # The compiler finds reserved names for free, where clang-tidy's check takes a fifth of its time.
@@ -80,8 +81,8 @@ def tidy_together(sources: list[Source], headers: str, shortcuts: Shortcuts) -> 
 
     The sources are joined rather than included, because some checks see the main file alone.
     """
-    lines = [(f"{source.path}:{number}", line) for source in sources
-             for number, line in enumerate(source.path.read_text().split("\n"), 1)]
+    lines = [(f"{source.path}:{number}", line) for index, source in enumerate(sources)
+             for number, line in enumerate(isolated_text(source.path, index).split("\n"), 1)]
     with tempfile.NamedTemporaryFile("w", suffix=".cc") as joined:
         joined.write("\n".join(line for _, line in lines))
         joined.flush()

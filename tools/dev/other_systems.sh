@@ -33,7 +33,7 @@ newest_gcc() {
   tools/quickstart --exit || return
   grep -E 'CXX compiler identification|Found OpenSSL' build/configure.log
   build/conda/bin/cmake --version
-  readelf -d build/release/bin/kvd | grep 'libssl\.so\.[4-9]' && tools/test --stage unit
+  readelf -d build/release/bin/kvd | grep 'libssl\.so\.[4-9]' && tools/test --stage unit --stage more-unit
 }
 
 # The programs with the newest clang, unoptimised, and enough tests to show that they run.

@@ -12,6 +12,8 @@ import subprocess
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from join_tests import listed_sources
+
 # Files that it had are not linted.
 FIRST_RELEASE = "6c6af68"
 NEWEST_RELEASE = "4f4d1fe0"
@@ -54,15 +56,19 @@ def sources_of(root: pathlib.Path, build: pathlib.Path) -> Iterator[Source]:
     seen: set[pathlib.Path] = set()
     for entry in json.loads((build / "compile_commands.json").read_text()):
         path = pathlib.Path(entry["file"])
-        batch = build in path.parents and path.name.startswith("unity_")
-        members = map(pathlib.Path, _BATCHED.findall(path.read_text())) if batch else [path]
+        group, members = path, [path]
+        if build in path.parents and path.name.startswith("unity_"):
+            group = path.parent
+            members = [pathlib.Path(name) for name in _BATCHED.findall(path.read_text())]
+        elif path.name.endswith(".joined.cc"):
+            members = [source for _, source in listed_sources(path)]
         ahead = _PRECOMPILED.search(entry["command"])
         for member in members:
             if member in seen or root not in member.parents or build in member.parents:
                 continue
             seen.add(member)
-            yield Source(member.relative_to(root), kept_flags(entry["command"]),
-                         path.parent if batch else path, pathlib.Path(ahead[1]) if ahead else None)
+            yield Source(member.relative_to(root), kept_flags(entry["command"]), group,
+                         pathlib.Path(ahead[1]) if ahead else None)
 
 
 def _git(*arguments: str) -> list[str]:

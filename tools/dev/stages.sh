@@ -8,7 +8,7 @@ stages_began=$SECONDS
 declare -A stages_not_passed
 stages_seconds=()  # "SECONDS PROCESSOR-SECONDS NAME" of each stage that ran
 stages_failures=$root/build/logs/failed-tests.log  # repeated at the end, where a reader looks first
-rm -f "$stages_failures"
+rm -f "$stages_failures" "$root/build/logs/head-start.log"
 stages_head_start=''  # the process of head_start
 
 # The processor time of this script's children that have ended, in seconds.
@@ -17,23 +17,38 @@ processor_seconds() {
 }
 
 # head_start COMMAND...: gives a later stage's build the processor time that the stages before it
-# leave unused. Its result does not count: that stage runs the build again, and does what is left.
+# leave unused. Its result does not count: that stage calls await_head_start, and builds what is left.
 head_start() {
   local idle=(chrt --idle 0)
   "${idle[@]}" true 2>/dev/null || idle=(nice -n 19)
-  "${idle[@]}" "$@" >"$root/build/logs/head-start.log" 2>&1 </dev/null &
+  end_head_start
+  "${idle[@]}" "$@" >>"$root/build/logs/head-start.log" 2>&1 </dev/null &
   stages_head_start=$!
   trap end_head_start EXIT
 }
 
+# The number of a process that has ended may be given to another one.
+forget_ended_head_start() { if [ -z "$(jobs -rp)" ]; then stages_head_start=''; fi; }
+
 end_head_start() {
-  local before
-  before=$(processor_seconds)
-  if [ -n "$stages_head_start" ] && kill "$stages_head_start" 2>/dev/null; then
-    wait "$stages_head_start"
-    stages_seconds+=("0 $(($(processor_seconds) - before)) building ahead, beside other stages")
-  fi
+  forget_ended_head_start
+  if [ -n "$stages_head_start" ] && kill "$stages_head_start"; then wait "$stages_head_start"; fi
   stages_head_start=''
+}
+
+# Ending that build would throw away minutes of work on its largest batches, so it may finish.
+await_head_start() {
+  if [ -z "$stages_head_start" ]; then return; fi
+  restore_priority "$stages_head_start" 2>/dev/null
+  tail --pid="$stages_head_start" -s 0.1 -f /dev/null
+}
+
+# restore_priority PROCESS: and that of its descendants, if the system lets this user do so.
+restore_priority() {
+  local children=() child
+  chrt --other --pid 0 "$1" || return 0
+  read -r -a children <"/proc/$1/task/$1/children"
+  for child in "${children[@]}"; do restore_priority "$child"; done
 }
 
 # skip WHY: called by a stage that cannot run here.
@@ -74,6 +89,7 @@ stage() {
     stages_skipped=$((stages_skipped + 1))
     return
   done
+  forget_ended_head_start
   used=$(processor_seconds)
   began=$(date +%s.%N)
   ("$@") >"$log" 2>&1 </dev/null

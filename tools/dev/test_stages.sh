@@ -49,6 +49,10 @@ provide_etcd_libraries() {
 provide_packages() {
   local name more
   provide_toolchain ON && provide_etcd_libraries || return
+  # The build tree remembers these options, so a later run without --quick compiles nothing again.
+  if ${quick:?}; then
+    configure_release -DCAIRN_FOLDER_BATCHES=ON -DCAIRN_SEPARATE_TESTS=ON || return
+  fi
   read -r -a more <<<"$(for name in "$@"; do packages_of "$name"; done | tr ' ' '\n' | sort -u | tr '\n' ' ')"
   if [ "${#more[@]}" -eq 0 ]; then return; fi
   install_packages "${more[@]}" || return
@@ -104,25 +108,45 @@ with_huge_pages() { GLIBC_TUNABLES=glibc.malloc.hugetlb=1 "$@"; }
 
 # --- The tier "default" ---
 
-build() { compile release all; }
-unit() { run_tests release -LE "$other_labels"; }
-process() { run_tests release -L process; }
-embed() { run_tests release -L embed; }
-# A fixed set: what fails here fails on every machine.
-seeds() {
-  local kvsim=build/release/bin/kvsim profile
-  "$kvsim" --seeds 1..400 --jobs "$jobs" --profile small &&
-    "$kvsim" --seeds 1..200 --jobs "$jobs" || return 1
-  for profile in $("$kvsim" --list-profiles); do
+# The label "checks" marks the tests of the second tier (tests/tiers.cmake), and "interfaces" those
+# of real processes that need more than the target "servers".
+servers() { compile release servers; }
+process() { run_tests release -L process -LE 'checks|interfaces'; }
+build() { await_head_start && compile release first_tier; }
+unit() { run_tests release -LE "$other_labels|checks"; }
+seeds() { seeds_of_each_profile 1..3; }
+interfaces() { run_tests release -L interfaces -LE checks; }
+embed() { run_tests release -L embed -LE checks; }
+
+# The seeds are fixed, so what fails here fails on every machine. One seed of the profile "hours"
+# may take as long as all others.
+seeds_of_each_profile() {
+  local kvsim=build/release/bin/kvsim profiles profile
+  profiles=$("$kvsim" --list-profiles | grep -vx hours) || return
+  for profile in $profiles; do
     echo "profile $profile"
-    local seeds=1..20
-    if [ "$profile" = hours ]; then seeds=1..4; fi  # one of these may take as long as all others
-    "$kvsim" --seeds "$seeds" --jobs "$jobs" --profile "$profile" || return 1
+    "$kvsim" --seeds "$1" --jobs "$jobs" --profile "$profile" || return
   done
+}
+
+# build_ahead PRESET TARGETS...: tests of real processes mostly wait, and this build uses that time.
+build_ahead() {
+  local tree=build/$1
+  shift
+  if [ -e "$tree/build.ninja" ]; then head_start ninja -C "$tree" -j "$jobs" "$@"; fi
 }
 
 # --- The tier "checks" ---
 
+more_process() { run_tests release -L process -L checks -LE interfaces; }
+build_all() { await_head_start && compile release all; }
+more_unit() { run_tests release -L checks -LE "$other_labels"; }
+more_seeds() {
+  local kvsim=(build/release/bin/kvsim --jobs "$jobs")
+  "${kvsim[@]}" --seeds 21..400 --profile small && "${kvsim[@]}" --seeds 21..200 &&
+    "${kvsim[@]}" --seeds 1..4 --profile hours && seeds_of_each_profile 4..20
+}
+more_embed() { run_tests release -L 'embed|interfaces' -L checks; }
 style() {
   find kv raft wal net http tests benchmarks tools \( -name '*.h' -o -name '*.cc' \) -print0 |
     xargs -0 clang-format --dry-run -Werror && run_tests release -L style
@@ -167,14 +191,12 @@ configure_asan_quick() {
   lacks_etcd_libraries || quickly_sanitized+=(fuzz_etcd_{connection,wire}_replay)
   cmake --preset asan-quick -DCAIRN_TESTS=ON
 }
-# Tests of real processes mostly wait; the sanitizers' build uses that time.
 start_asan_quick() {
-  if configure_asan_quick >/dev/null 2>&1; then
-    head_start ninja -C build/asan-quick -j "$jobs" kvsim "${quickly_sanitized[@]}"
-  fi
+  configure_asan_quick >/dev/null 2>&1 && build_ahead asan-quick kvsim "${quickly_sanitized[@]}"
 }
 asan_quick() {
-  configure_asan_quick && compile asan-quick kvsim "${quickly_sanitized[@]}" || return
+  await_head_start && configure_asan_quick || return
+  compile asan-quick kvsim "${quickly_sanitized[@]}" || return
   CAIRN_SEEDS_PERCENT=20 run_tests asan-quick -R "^($(IFS='|' && echo "${quickly_sanitized[*]}"))\$"
 }
 same_hash() { python3 -B tests/sim/same_hash.py build/{release,asan-quick}/bin/kvsim; }

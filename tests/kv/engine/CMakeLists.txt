@@ -32,4 +32,3 @@ cairn_test(kv_engine_test
     threads_test.cc
     view_test.cc
 )
-cairn_compile_alone(determinism_test.cc ../storage/read_ahead_test.cc stream.cc)

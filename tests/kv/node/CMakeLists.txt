@@ -33,4 +33,3 @@ cairn_test(kv_node_test
     storage_test.cc
     ticks_test.cc
 )
-cairn_compile_alone(../replica/forwarder_test.cc ../repair/state_watch_test.cc)

@@ -36,31 +36,21 @@ cairn_test(kv_sim_run_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated
 
 # The errno sweep is a program of its own: its last line is its result. Short here, whole in
 # tools/test --full.
-add_executable(errno_sweep errno_sweep.cc branches.cc sweep_story.cc)
-cairn_compile_settings(errno_sweep)
-target_include_directories(errno_sweep PRIVATE ${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR})
-target_link_libraries(errno_sweep PRIVATE cairn::sim)
+cairn_test_program(errno_sweep LIBS cairn::sim SOURCES errno_sweep.cc branches.cc sweep_story.cc)
 set(strides 9 11)
 if(CAIRN_SANITIZE)
   set(strides 97 151)  # a story takes ten times as long
 endif()
 list(GET strides 0 alone)
 list(GET strides 1 cluster)
-add_test(NAME errno_sweep COMMAND errno_sweep --stride ${alone})
-add_test(NAME errno_sweep_cluster COMMAND errno_sweep --nodes 3 --stride ${cluster})
-set_tests_properties(errno_sweep PROPERTIES LABELS "unit;simulated" TIMEOUT 900)
-set_tests_properties(errno_sweep_cluster PROPERTIES LABELS "full;simulated" TIMEOUT 900)
+cairn_add_test(errno_sweep errno_sweep --stride ${alone} LABELS unit simulated TIMEOUT 900)
+cairn_add_test(errno_sweep_cluster errno_sweep --nodes 3 --stride ${cluster}
+               LABELS full simulated TIMEOUT 900)
 
 # Likewise for memory. Whose an allocation is, the program finds in its own symbols.
 if(NOT CAIRN_SANITIZE)
-  add_executable(alloc_sweep alloc_sweep.cc sweep_story.cc)
-  cairn_compile_settings(alloc_sweep)
+  cairn_test_program(alloc_sweep LIBS cairn::sim SOURCES alloc_sweep.cc sweep_story.cc)
   set_target_properties(alloc_sweep PROPERTIES ENABLE_EXPORTS ON)
-  target_include_directories(alloc_sweep PRIVATE ${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR})
-  target_link_libraries(alloc_sweep PRIVATE cairn::sim)
-  add_test(NAME alloc_sweep COMMAND alloc_sweep --stride 97)
-  add_test(NAME alloc_sweep_cluster COMMAND alloc_sweep --nodes 3 --stride 499)
-  set_tests_properties(alloc_sweep alloc_sweep_cluster PROPERTIES
-                       LABELS "unit;simulated" TIMEOUT 300)
+  cairn_add_test(alloc_sweep alloc_sweep --stride 97 LABELS unit simulated)
+  cairn_add_test(alloc_sweep_cluster alloc_sweep --nodes 3 --stride 499 LABELS unit simulated)
 endif()
-cairn_compile_alone(network_test.cc snapshot_test.cc)

@@ -25,7 +25,7 @@ std::string frame(std::uint64_t id, std::size_t body = 16) {
 /// A forwarded write under number `id` of a session.
 std::string write_frame(std::uint64_t id) {
   Command command;
-  command.operations.push_back({Operation::Kind::kPut, "k", "v"});
+  command.operations.push_back({kv::Operation::Kind::kPut, "k", "v"});
   command.session = {7, id, 0};
   net::Request request;
   request.id = id;

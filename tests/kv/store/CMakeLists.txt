@@ -1,4 +1,5 @@
-cairn_test(kv_store_test LIBS cairn::kv
+# gcc 12 sees Asio's own new and delete of a coroutine's frame as strangers.
+cairn_test(kv_store_test LIBS cairn::kv OPTIONS $<$<CXX_COMPILER_ID:GNU>:-Wno-mismatched-new-delete>
   SOURCES async_test.cc batch_test.cc open_test.cc operate_test.cc scan_test.cc
     store_test.cc)
 cairn_test(kv_store_threads_test LIBS cairn::kv cairn::kv_backup cairn::wal
@@ -10,7 +11,5 @@ cairn_test(kv_store_embedding_test LIBS cairn::kv cairn::kv_node cairn::wal
     cost_test.cc restore_test.cc)
 cairn_test(kv_held_calls_test LIBS cairn::kv cairn::net SOURCES held_calls_test.cc)
 cairn_test(kv_test_cluster_test LIBS cairn::kv SOURCES test_cluster_test.cc tracing_test.cc)
-cairn_test(kv_store_process_test LABELS process LIBS cairn::kv cairn::http SOURCES process_test.cc)
-# gcc 12 sees Asio's own new and delete of a coroutine's frame as strangers.
-target_compile_options(kv_store_test PRIVATE
-  $<$<CXX_COMPILER_ID:GNU>:-Wno-mismatched-new-delete>)
+cairn_test(kv_store_process_test LABELS process interfaces LIBS cairn::kv cairn::http
+  SOURCES process_test.cc)
