@@ -10,7 +10,7 @@ from contextlib import suppress
 from unittest import mock
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "..", "tools", "peers"))
+sys.path.insert(0, os.path.join(HERE, "..", "..", "benchmarks", "peers"))
 
 import page  # noqa: E402
 import servers  # noqa: E402

@@ -5,7 +5,7 @@ usage: lint.py BUILD_DIR JOBS [--all]
        lint.py --changed
 
 BUILD_DIR is a configured tree with the tests; its flags and targets are used. With --all clang-tidy
-reads the older sources as well, but no older tests. mypy looks at Python under tools/, which is
+reads the older sources as well, but no older tests. mypy looks at the folders whose Python is
 annotated. The compiler's own warnings are left to clang_syntax.py.
 
 With --changed only the changed scripts are read, by those of the three quick tools that are there.
@@ -27,6 +27,7 @@ from sources import Source, changed_files, new_files, shared_flags, sources_of
 # The compiler finds reserved names for free, where clang-tidy's check takes a fifth of its time.
 # Templates that nobody instantiates, nearly all of them foreign, need not be parsed.
 TIDY_FLAGS = ["-Wreserved-identifier", "-fdelayed-template-parsing"]
+ANNOTATED = ("tools/", "benchmarks/peers/")
 
 
 def is_shell(name: str) -> bool:
@@ -123,7 +124,7 @@ def script_checks(files: list[str]) -> dict[str, Callable[[], tuple[int, int]]]:
     python = [name for name in files if is_python(name)]
     return {
         "flake8": lambda: check("flake8", python, "--max-line-length=100"),
-        "mypy": lambda: check("mypy", (name for name in python if name.startswith("tools/")),
+        "mypy": lambda: check("mypy", (name for name in python if name.startswith(ANNOTATED)),
                               "--disallow-untyped-defs", "--ignore-missing-imports",
                               "--follow-imports=silent",  # a new file may import old ones
                               "--no-error-summary", "--cache-dir=build/mypy",

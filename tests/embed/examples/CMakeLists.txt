@@ -3,10 +3,11 @@ project(examples LANGUAGES CXX)
 
 find_package(cairn 0.1 CONFIG REQUIRED)
 enable_testing()
+set(examples ${PROJECT_SOURCE_DIR}/../../../tools/examples)
 
 # The examples read the same headers, so they are compiled once for all.
 foreach(example cache configuration election fencing job_queue transfer)
-  add_executable(${example} ${example}.cc)
+  add_executable(${example} ${examples}/${example}.cc)
   target_link_libraries(${example} PRIVATE cairn::kv)
   if(example STREQUAL cache)
     target_precompile_headers(cache PRIVATE <cairn/kv/test_cluster.h> <iostream>)
@@ -16,7 +17,7 @@ foreach(example cache configuration election fencing job_queue transfer)
   add_test(NAME ${example} COMMAND ${example})
 
   # The same program must work on eight partitions.
-  file(READ ${example}.cc source)
+  file(READ ${examples}/${example}.cc source)
   string(REPLACE "start(1)" "start(1, [](Options& o) { o.partitions = 8; })" changed "${source}")
   if(changed STREQUAL source)
     message(FATAL_ERROR "${example}.cc does not call TestCluster::start(1)")

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Prints a table of benchmarks/README.md: a request's CPU time on each node's threads.
 
-usage: tools/peers/thread_costs.py    (in the repository's root, after the release build)
+usage: benchmarks/peers/thread_costs.py    (in the repository's root, after the release build)
 """
 import pathlib
 import statistics
