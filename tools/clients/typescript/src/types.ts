@@ -1,9 +1,8 @@
 // The options that calls take, and their results. As in the HTTP API, `ttl`, `wait` and `maxAge`
 // are in seconds.
-import type { Item } from "./wire.js";
+import type { Data, Item } from "./wire.js";
 
-/** A key or a value. Text is stored as UTF-8. */
-export type Data = string | Uint8Array;
+export type { Data };
 
 /** The part of `fetch` that the client uses. */
 export type Fetch = (url: string, init: FetchOptions) => Promise<Response>;

@@ -1,6 +1,10 @@
 // Converts between JavaScript's values and the URLs and JSON of the HTTP API.
 import { checkValue, warn } from "./options.js";
-import type { Data, Lifetime } from "./types.js";
+
+/** A key or a value. Text is stored as UTF-8. */
+export type Data = string | Uint8Array;
+
+export type LeaseOrId = string | { readonly id: string };
 
 export interface WireItem {
   key?: string;
@@ -94,7 +98,7 @@ export function pathOf(route: "kv" | "locks", name: Data): string {
   return `/v1/${route}/${segment}`;
 }
 
-export function leaseId(lease: Lifetime["lease"] | null): string | undefined {
+export function leaseId(lease: LeaseOrId | null | undefined): string | undefined {
   if (typeof lease !== "object" || lease === null) return lease ?? undefined;
   if (!("id" in lease) || !lease.id) throw new TypeError("lease must be a lease or its id");
   return lease.id;
@@ -107,7 +111,7 @@ function isNumber(value: unknown): value is number | bigint {
 function encodeMember(name: string, value: unknown): [string, unknown] {
   const encoded = (data: unknown) => btoa(toBinary(data as Data));
   checkValue(name, value);
-  if (name === "lease") return [name, leaseId(value as Lifetime["lease"])];
+  if (name === "lease") return [name, leaseId(value as LeaseOrId | undefined)];
   if (name === "by" && typeof value === "number" && !Number.isSafeInteger(value)) {
     throw new RangeError("add takes an integer, and beyond 2 ** 53 a bigint");
   }
