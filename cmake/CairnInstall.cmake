@@ -52,6 +52,7 @@ function(cairn_closure out target)
   set(${out} ${target} ${${out}} PARENT_SCOPE)
 endfunction()
 
+cairn_closure(cairn_kv_archives cairn_kv)
 set(cairn_installed "")
 foreach(name kv http sim)
   if(TARGET cairn_${name})

@@ -1,27 +1,24 @@
-# cairn.pc, for programs that are built without CMake. It names every installed library, since a
-# linker takes from a static one only what the program uses.
+# cairn.pc and cairn-kv.pc, for programs that are built without CMake.
 
-set(cairn_pc_libraries ${cairn_installed})
-list(TRANSFORM cairn_pc_libraries PREPEND -l)
-if(NOT APPLE)
-  # Each archive gets a flag of its own, because mold 1.10 never finishes reading a list of them.
-  list(TRANSFORM cairn_installed REPLACE ".+" "-Wl,--exclude-libs=lib\\0.a"
-       OUTPUT_VARIABLE cairn_pc_exclusions)
-  list(PREPEND cairn_pc_libraries ${cairn_pc_exclusions})
-endif()
-
+set(cairn_pc_dependencies "")
 foreach(target leveldb::leveldb CairnSnappy::snappy CapnProto::capnp CapnProto::kj OpenSSL::SSL
                OpenSSL::Crypto)
   get_target_property(file ${target} LOCATION)
   cmake_path(GET file PARENT_PATH folder)
   file(REAL_PATH ${folder} folder)
   if(NOT folder MATCHES "^(/usr)?/lib(64|/${CMAKE_LIBRARY_ARCHITECTURE})?$")
-    list(APPEND cairn_pc_libraries -L${folder} -Wl,-rpath,${folder})
+    list(APPEND cairn_pc_dependencies -L${folder} -Wl,-rpath,${folder})
   endif()
 endforeach()
-list(APPEND cairn_pc_libraries -lleveldb -lsnappy -lcapnp -lkj -lssl -lcrypto -pthread)
-list(REMOVE_DUPLICATES cairn_pc_libraries)
-list(JOIN cairn_pc_libraries " " cairn_pc_libraries)
+list(APPEND cairn_pc_dependencies -lleveldb -lsnappy -lcapnp -lkj -lssl -lcrypto -pthread)
+list(REMOVE_DUPLICATES cairn_pc_dependencies)
+
+# A shared LevelDB needs members of std::string, of which our archives have copies. mold takes each
+# from the first library that has it, with all else in that object file, such as the simulator.
+get_target_property(cairn_leveldb_file leveldb::leveldb LOCATION)
+if(cairn_leveldb_file MATCHES "\\.so" AND "stdc++" IN_LIST CMAKE_CXX_IMPLICIT_LINK_LIBRARIES)
+  set(cairn_pc_standard_library -lstdc++)
+endif()
 
 set(cairn_pc_flags -D${cairn_boost_definition})
 if(CAIRN_PORTABLE)
@@ -37,5 +34,23 @@ endforeach()
 # The paths are relative to the file, so `cmake --install --prefix` and a moved tree work.
 cmake_path(RELATIVE_PATH CMAKE_INSTALL_FULL_INCLUDEDIR BASE_DIRECTORY ${CMAKE_INSTALL_FULL_LIBDIR}
            OUTPUT_VARIABLE cairn_pc_includes)
-configure_file(${CMAKE_CURRENT_LIST_DIR}/cairn.pc.in ${PROJECT_BINARY_DIR}/cairn.pc @ONLY)
-install(FILES ${PROJECT_BINARY_DIR}/cairn.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig)
+
+# cairn_pc_file(name archives linker-flags...)
+function(cairn_pc_file name archives)
+  list(TRANSFORM archives PREPEND -l OUTPUT_VARIABLE libraries)
+  if(NOT APPLE)
+    # Each archive gets a flag of its own, because mold 1.10 never finishes reading a list of them.
+    list(TRANSFORM archives REPLACE ".+" "-Wl,--exclude-libs=lib\\0.a" OUTPUT_VARIABLE exclusions)
+  endif()
+  string(JOIN " " libraries ${ARGN} ${exclusions} ${cairn_pc_standard_library} ${libraries}
+                            ${cairn_pc_dependencies})
+  configure_file(${CMAKE_CURRENT_FUNCTION_LIST_DIR}/cairn.pc.in ${PROJECT_BINARY_DIR}/${name}.pc @ONLY)
+  install(FILES ${PROJECT_BINARY_DIR}/${name}.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig)
+endfunction()
+
+set(cairn_drop_unused -Wl,--gc-sections)
+if(APPLE)
+  set(cairn_drop_unused -Wl,-dead_strip)
+endif()
+cairn_pc_file(cairn "${cairn_installed}")
+cairn_pc_file(cairn-kv "${cairn_kv_archives}" ${cairn_drop_unused})

@@ -28,13 +28,17 @@ if(PROJECT_IS_TOP_LEVEL)
   if(NOT CMAKE_BUILD_TYPE)
     set(CMAKE_BUILD_TYPE Release CACHE STRING "" FORCE)
   endif()
-  # Checks of our own do not depend on NDEBUG. -O3 costs build time and has shown no gain.
-  string(REPLACE "-O3" "-O2" CMAKE_CXX_FLAGS_RELEASE "${CMAKE_CXX_FLAGS_RELEASE}")
   # Debug information names no clone, so ccache gives one clone's objects to another.
   add_compile_options($<$<CONFIG:Debug>:-ffile-prefix-map=${PROJECT_SOURCE_DIR}=.>)
   set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
   set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
 endif()
+if(PROJECT_IS_TOP_LEVEL OR cairn_chooses_optimisation)
+  # Checks of our own do not depend on NDEBUG. -O3 costs build time and has shown no gain.
+  string(REPLACE "-O3" "-O2" CMAKE_CXX_FLAGS_RELEASE "${CMAKE_CXX_FLAGS_RELEASE}")
+endif()
+# A batch would be one section, from which a linker's --gc-sections could drop nothing.
+add_compile_options("$<$<NOT:$<CONFIG:Debug>>:-ffunction-sections;-fdata-sections>")
 
 # Optimisation across files, and by a profile (gcc): tools/pgo makes the profile and then uses it.
 option(CAIRN_LTO "Optimise across files when linking" OFF)
@@ -107,6 +111,10 @@ function(cairn_compile_settings target)
   if(CAIRN_WERROR)
     target_compile_options(${target} PRIVATE -Werror)
   endif()
+  # A project that has us in its tree builds only the libraries that it links.
+  if(NOT PROJECT_IS_TOP_LEVEL AND NOT CAIRN_INSTALL AND target MATCHES "^cairn_")
+    set_target_properties(${target} PROPERTIES EXCLUDE_FROM_ALL ON)
+  endif()
   # A program that has us in its tree and chose no build type would get a store several times slower.
   if(NOT CMAKE_BUILD_TYPE AND cairn_chooses_optimisation)
     target_compile_options(${target} PRIVATE -O2)
@@ -122,17 +130,18 @@ function(cairn_includes_xxhash)
   endif()
 endfunction()
 
-# Adds optimised sources to a library of the kind "cold", through a target that gets the library's
-# include paths, macros and dependencies. CMake puts such objects first in the archive, so a linker
-# that keeps the first copy of an inline function keeps theirs.
-function(cairn_add_hot_sources library)
-  set(hot ${library}_hot)
-  add_library(${hot} OBJECT ${ARGN})
-  cairn_compile_settings(${hot})
-  target_include_directories(${hot} PRIVATE $<TARGET_PROPERTY:${library},INCLUDE_DIRECTORIES>)
-  target_compile_definitions(${hot} PRIVATE $<TARGET_PROPERTY:${library},COMPILE_DEFINITIONS>)
-  target_link_libraries(${hot} PRIVATE $<TARGET_PROPERTY:${library},LINK_LIBRARIES>)
-  target_sources(${library} PRIVATE $<TARGET_OBJECTS:${hot}>)
+# cairn_add_part(library part sources...): adds optimised sources to a library in batches of their
+# own, through a target that gets the library's include paths, macros and dependencies. CMake puts
+# such objects first in the archive, so a linker that keeps the first copy of an inline function
+# keeps theirs.
+function(cairn_add_part library part)
+  set(part ${library}_${part})
+  add_library(${part} OBJECT ${ARGN})
+  cairn_compile_settings(${part})
+  target_include_directories(${part} PRIVATE $<TARGET_PROPERTY:${library},INCLUDE_DIRECTORIES>)
+  target_compile_definitions(${part} PRIVATE $<TARGET_PROPERTY:${library},COMPILE_DEFINITIONS>)
+  target_link_libraries(${part} PRIVATE $<TARGET_PROPERTY:${library},LINK_LIBRARIES>)
+  target_sources(${library} PRIVATE $<TARGET_OBJECTS:${part}>)
 endfunction()
 
 # cairn_library(name sources... [COLD sources...]): the static library cairn_<name>, known as
@@ -144,7 +153,7 @@ function(cairn_library name)
     add_library(cairn_${name} STATIC ${L_COLD})
     set_target_properties(cairn_${name} PROPERTIES CAIRN_COLD ON)
     if(L_UNPARSED_ARGUMENTS)
-      cairn_add_hot_sources(cairn_${name} ${L_UNPARSED_ARGUMENTS})
+      cairn_add_part(cairn_${name} hot ${L_UNPARSED_ARGUMENTS})
     endif()
   else()
     add_library(cairn_${name} STATIC ${L_UNPARSED_ARGUMENTS} ${L_COLD})

@@ -1,6 +1,7 @@
 # The store: from pure values (command, placement, identity) over the engine to the node, its host
 # and the public API. Consumers link cairn::kv, or cairn::client if they hold no data.
 add_subdirectory(command)
+add_subdirectory(key_value)
 add_subdirectory(cluster/placement)
 add_subdirectory(cluster/identity)
 add_subdirectory(engine)
@@ -47,7 +48,9 @@ cairn_compile_alone(store/restore.cc)
 target_include_directories(cairn_kv PUBLIC
   $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>
   $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
+# Nothing here calls cairn::client, but a program that links only cairn::kv may use Client.
 target_link_libraries(cairn_kv PUBLIC Boost::headers Threads::Threads
-  PRIVATE cairn::client cairn::kv_door cairn::kv_node cairn::kv_offline cairn::net cairn::wal)
+  PRIVATE cairn::kv_key_value cairn::kv_door cairn::kv_node cairn::kv_offline cairn::net cairn::wal
+          cairn::client)
 
 add_subdirectory(sim)

@@ -133,17 +133,19 @@ cairn_library(transfer
   transfer/shell_words.cc)
 target_link_libraries(cairn_transfer PUBLIC cairn::tools PRIVATE cairn::kv_placement)
 
+# These sources have batches of their own. tools/test may install the libraries of the etcd API after
+# the quickstart, and then compiles no others again.
 if(CAIRN_HAS_ETCD)
   cairn_library(grpc grpc/connection.cc)
   target_link_libraries(cairn_grpc PUBLIC cairn::tools cairn::etcd_wire PRIVATE CairnNghttp2::nghttp2)
-  target_sources(cairn_transfer PRIVATE transfer/etcd_changes.cc transfer/etcd_client.cc
-                                        transfer/etcd_import.cc transfer/etcd_leases.cc)
-  target_sources(cairn_bench_load PRIVATE bench/drivers/grpc_loop.cc bench/drivers/grpc_requests.cc)
+  cairn_add_part(cairn_transfer etcd transfer/etcd_changes.cc transfer/etcd_client.cc
+                                     transfer/etcd_import.cc transfer/etcd_leases.cc)
+  cairn_add_part(cairn_bench_load etcd bench/drivers/grpc_loop.cc bench/drivers/grpc_requests.cc)
   target_link_libraries(cairn_transfer PRIVATE cairn::grpc)
   target_link_libraries(cairn_bench_load PRIVATE cairn::grpc)
 else()
-  target_sources(cairn_transfer PRIVATE transfer/etcd_missing.cc)
-  target_sources(cairn_bench_load PRIVATE bench/drivers/grpc_missing.cc)
+  cairn_add_part(cairn_transfer etcd transfer/etcd_missing.cc)
+  cairn_add_part(cairn_bench_load etcd bench/drivers/grpc_missing.cc)
 endif()
 
 cairn_program(kvctl

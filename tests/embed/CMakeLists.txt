@@ -35,7 +35,8 @@ cairn_add_test(embed_examples ${CMAKE_CTEST_COMMAND}
 if(NOT CAIRN_SANITIZE)
   cairn_python_test(embed_linking linking_test.py ${installed}
     ENVIRONMENT CAIRN_PREFIX=${stage} CXX=${CMAKE_CXX_COMPILER} CAIRN_CMAKE=${CMAKE_COMMAND}
-                PKG_CONFIG_PATH=${stage}/${CMAKE_INSTALL_LIBDIR}/pkgconfig Boost_DIR=${Boost_DIR})
+                PKG_CONFIG_PATH=${stage}/${CMAKE_INSTALL_LIBDIR}/pkgconfig Boost_DIR=${Boost_DIR}
+                CAIRN_BUILD_TYPE=$<CONFIG>)
 endif()
 
 embed_project(add_subdirectory -DCAIRN_SOURCE_DIR=${PROJECT_SOURCE_DIR} LABELS full TIMEOUT 900)

@@ -27,6 +27,12 @@ int main() {
   return !store || !store->txn({.then = {cairn::kv::TxnOp::add("n", 1)}});
 }
 """
+CONNECTS = """
+#include <cairn/kv/client.h>
+int main() { return !cairn::kv::Client::connect({}); }
+"""
+STORE, CLIENT = "cairn::kv::Store::open", "cairn::kv::client::Core::"
+PARTS = (STORE, CLIENT, "cairn::kv::sim::", "cairn::http::")
 TRANSACTS = """
 #include <cairn/kv/key_value.h>
 bool run(cairn::kv::KeyValue& kv) { return kv.transact([](auto&) {}).has_value(); }
@@ -47,8 +53,8 @@ class Linking(unittest.TestCase):
         self.assertEqual(status, 0, output)
         return output
 
-    def pkg_config(self, option):
-        return shlex.split(self.succeed("pkg-config", option, "cairn"))
+    def pkg_config(self, option, package="cairn"):
+        return shlex.split(self.succeed("pkg-config", option, package))
 
     def build(self, source, *options):
         (self.dir / "program.cc").write_text(source)
@@ -133,6 +139,28 @@ class Linking(unittest.TestCase):
         # With a list of archives in one flag, mold 1.10 would take all memory.
         self.assertNotRegex(" ".join(self.pkg_config("--libs")), r"--exclude-libs=\S*[:,]")
         self.expect_to_run(OPENS_A_STORE, "-fuse-ld=mold")
+
+    def linked_parts(self, program, package, linker):
+        self.succeed(CXX, program, f"-fuse-ld={linker}", *self.pkg_config("--libs", package),
+                     "-o", "program")
+        symbols = self.succeed("nm", "--demangle", "--defined-only", "program")
+        return [part for part in PARTS if part in symbols]
+
+    def test_a_program_carries_only_the_parts_that_it_uses(self):
+        for name, source in {"store": OPENS_A_STORE, "client": CONNECTS}.items():
+            (self.dir / f"{name}.cc").write_text(source)
+            self.succeed(CXX, "-std=c++20", "-c", f"{name}.cc",
+                         *self.pkg_config("--cflags", "cairn-kv"))
+        for linker in ["bfd", *(["mold"] if shutil.which("mold") else [])]:
+            with self.subTest(linker):
+                self.assertEqual(self.linked_parts("client.o", "cairn-kv", linker), [CLIENT])
+                self.assertEqual(self.linked_parts("store.o", "cairn", linker), [STORE])
+                self.assertEqual(self.linked_parts("store.o", "cairn-kv", linker), [STORE])
+                self.succeed("./program")
+                if os.environ["CAIRN_BUILD_TYPE"] != "Debug":
+                    # Nothing calls this function, although its batch is linked.
+                    symbols = self.succeed("nm", "--demangle", "program")
+                    self.assertFalse("cairn::kv::TestCluster::start" in symbols)
 
     def test_the_options_and_the_global_state_of_a_program_change_nothing(self):
         options = ["-ffast-math", "-UNDEBUG", "-D_GLIBCXX_ASSERTIONS", "-funsigned-char"]

@@ -1,6 +1,6 @@
 # cmake -DSOURCE=… -DBINARY=… -DCAIRN_SOURCE_DIR=… -DCXX=… -P optimised.cmake: a program that has
 # Cairn in its source tree and chose no flags gets an optimised library. Flags of its own hold, and
-# its own files stay as they are.
+# its own files stay as they are. It builds only the libraries that it links.
 
 # Configures with these arguments. The levels of optimisation that the library is compiled with must
 # be `of_library`, and that of the program `of_program`.
@@ -30,9 +30,22 @@ function(expect_levels of_library of_program)
   endif()
 endfunction()
 
+# A plain build of the project must compile the libraries that it links, and no others.
+function(expect_only_linked_libraries)
+  execute_process(COMMAND ninja -C ${BINARY} -t commands all OUTPUT_VARIABLE commands
+                  COMMAND_ERROR_IS_FATAL ANY)
+  if(NOT commands MATCHES "-ffunction-sections [^\n]*CMakeFiles/cairn_kv_node\\.dir")
+    message(FATAL_ERROR "cairn_kv_node is not compiled, or not with a section for each function")
+  endif()
+  if(commands MATCHES "CMakeFiles/(cairn_(sim|http|etcd)[a-z_]*)\\.dir")
+    message(FATAL_ERROR "a program that links only cairn::kv compiles ${CMAKE_MATCH_1}")
+  endif()
+endfunction()
+
 expect_levels("-O2;-Og" none)
-expect_levels("-O3;-Og" -O3 -DCMAKE_BUILD_TYPE=Release)
-expect_levels(-O3 -O3 -DCMAKE_BUILD_TYPE=Release -DCAIRN_LIGHT_COLD_CODE=OFF)
+expect_only_linked_libraries()
+expect_levels("-O2;-Og" -O3 -DCMAKE_BUILD_TYPE=Release)
+expect_levels(-O2 -O3 -DCMAKE_BUILD_TYPE=Release -DCAIRN_LIGHT_COLD_CODE=OFF)
 expect_levels(-O1 -O1 -DCMAKE_CXX_FLAGS=-O1)
 expect_levels(-O2 -O2 -DCMAKE_BUILD_TYPE=Release -DCMAKE_CXX_FLAGS_RELEASE=-O2)
 expect_levels(-Os -Os -DCMAKE_BUILD_TYPE=MinSizeRel)

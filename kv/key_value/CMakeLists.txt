@@ -1,0 +1,13 @@
+# The calls of KeyValue, which Store, Client and the simulator share.
+cairn_library(kv_key_value
+  attempt.cc
+  backup.cc
+  follower.cc
+  held_lease.cc
+  key_value.cc
+  lock.cc
+  pinned_reads.cc
+  renewer.cc
+  transact.cc
+  watch.cc)
+target_link_libraries(cairn_kv_key_value PUBLIC cairn::kv_command Threads::Threads)
