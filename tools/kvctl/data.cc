@@ -306,12 +306,7 @@ int scan(const Context& context) {
 }
 
 Setting if_revision() {
-  return {.name = "if-revision",
-          .kind = Kind::kNumber,
-          .argument = "REV",
-          .help = "only if the key's revision is this one",
-          .min = 1,
-          .flag_only = true};
+  return number_flag("if-revision", "REV", "", "only if the key's revision is this one", 1);
 }
 
 }  // namespace
@@ -323,17 +318,11 @@ Verb put_verb() {
           "kvctl put greeting hello\n  kvctl put --if-absent config - < config.json",
           1,
           2,
-          {{.name = "file",
-            .kind = Kind::kPath,
-            .argument = "FILE",
-            .help = "the value is this file's content",
-            .flag_only = true},
-           switch_flag("if-absent", "only if the key does not exist"),
-           if_revision(),
+          {path_flag("file", "FILE", "the value is this file's content"),
+           switch_flag("if-absent", "only if the key does not exist"), if_revision(),
            switch_flag("prev", "show the item as it was before"),
            text_flag("lease", "ID", "the key expires with this lease"),
-           time_flag("ttl", "", "the key expires after this time"),
-           fence_flag()},
+           time_flag("ttl", "", "the key expires after this time"), fence_flag()},
           put,
           true};
 }

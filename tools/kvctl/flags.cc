@@ -13,23 +13,6 @@
 
 namespace cairn::tools::ctl {
 
-Setting switch_flag(const char* name, const char* help) {
-  return {.name = name, .kind = Setting::Kind::kSwitch, .help = help, .flag_only = true};
-}
-
-Setting text_flag(const char* name, const char* argument, const char* help) {
-  return {.name = name, .argument = argument, .help = help, .flag_only = true};
-}
-
-Setting time_flag(const char* name, const char* fallback, const char* help) {
-  return {.name = name,
-          .kind = Setting::Kind::kDuration,
-          .argument = "TIME",
-          .fallback = fallback,
-          .help = help,
-          .flag_only = true};
-}
-
 Setting fence_flag() {
   return text_flag("fence", "NAME=TOKEN", "refuse if that lock has had a newer holder");
 }

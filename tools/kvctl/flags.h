@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "tools/kvctl/kvctl.h"
+#include "tools/lib/settings/flag_makers.h"
 #include "tools/lib/text/text_table.h"
 
 namespace cairn::tools::ctl {
@@ -18,9 +19,6 @@ inline constexpr const char* kAdviceOnLostPartitions =
     "what "
     "they have, and kvctl export --data-dir DIR reads one of them";
 
-[[nodiscard]] Setting switch_flag(const char* name, const char* help);
-[[nodiscard]] Setting text_flag(const char* name, const char* argument, const char* help);
-[[nodiscard]] Setting time_flag(const char* name, const char* fallback, const char* help);
 [[nodiscard]] Setting fence_flag();
 
 /// Returns `own` followed by the flags that say how fresh a read is, or of which past.

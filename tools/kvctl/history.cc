@@ -81,11 +81,7 @@ Verb history_verb() {
           "kvctl history 10m\n  kvctl get greeting --at -5m",
           0,
           1,
-          {{.name = "bytes-max",
-            .kind = Setting::Kind::kBytes,
-            .argument = "SIZE",
-            .help = "old items kept in a partition",
-            .flag_only = true}},
+          {text_flag("bytes-max", "SIZE", "old items kept in a partition", Setting::Kind::kBytes)},
           show_or_change_history};
 }
 

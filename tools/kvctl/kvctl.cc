@@ -261,16 +261,9 @@ std::vector<Setting> common_settings() {
        .fallback = "table",
        .help = "table, json or raw",
        .flag_only = true},
-      {.name = "timeout",
-       .kind = Kind::kDuration,
-       .argument = "TIME",
-       .fallback = "10s",
-       .help = "the time limit, including retries",
-       .min = 1,
-       .max = 3'600'000,
-       .flag_only = true},
+      time_flag("timeout", "10s", "the time limit, including retries", 1, kFlagHourMs),
       switch_flag("explain", "print the timing of each request to stderr"),
-      {.name = "help", .kind = Kind::kSwitch, .help = "show this", .flag_only = true},
+      switch_flag("help", "show this"),
   };
   const std::vector<Setting> tls = tls_flags();
   common.insert(common.begin() + 1, tls.begin(), tls.end());

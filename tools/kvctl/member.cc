@@ -6,6 +6,7 @@
 #include "kv/command/count_text.h"
 #include "kv/offline/addresses.h"
 #include "tools/kvctl/kvctl.h"
+#include "tools/lib/settings/flag_makers.h"
 #include "tools/lib/status/cluster_page.h"
 #include "tools/lib/status/placement_notes.h"
 #include "tools/lib/text/json_view.h"
@@ -391,31 +392,12 @@ Verb member_verb() {
       "3=127.0.0.1:9103",
       1,
       64,
-      {{.name = "dry-run",
-        .kind = Kind::kSwitch,
-        .help = "only show what would happen",
-        .flag_only = true},
-       {.name = "wait",
-        .kind = Kind::kSwitch,
-        .help = "until the change is done; progress on stderr",
-        .flag_only = true},
-       {.name = "wait-timeout",
-        .kind = Kind::kDuration,
-        .argument = "TIME",
-        .fallback = "600s",
-        .help = "how long --wait waits",
-        .min = 1,
-        .max = 86'400'000,
-        .flag_only = true},
-       {.name = "learner",
-        .kind = Kind::kSwitch,
-        .help = "add without votes, until member promote",
-        .flag_only = true},
-       {.name = "data-dir",
-        .kind = Kind::kList,
-        .argument = "DIR,...",
-        .help = "update: change the addresses in these stopped nodes' directories",
-        .flag_only = true}},
+      {switch_flag("dry-run", "only show what would happen"),
+       switch_flag("wait", "until the change is done; progress on stderr"),
+       time_flag("wait-timeout", "600s", "how long --wait waits", 1, kFlagDayMs),
+       switch_flag("learner", "add without votes, until member promote"),
+       text_flag("data-dir", "DIR,...",
+                 "update: change the addresses in these stopped nodes' directories", Kind::kList)},
       member};
 }
 

@@ -3,13 +3,13 @@
 #include <thread>
 
 #include "tools/kvctl/nodes.h"
+#include "tools/lib/settings/flag_makers.h"
 #include "tools/lib/text/json_view.h"
 #include "tools/lib/text/text_table.h"
 
 namespace cairn::tools::ctl {
 namespace {
 
-using Kind = Setting::Kind;
 using std::chrono::steady_clock;
 
 constexpr std::chrono::milliseconds kLookAgain{100};
@@ -127,17 +127,10 @@ Verb drain_verb() {
           "  kvctl drain 2 --undo",
           1,
           1,
-          {{.name = "time",
-            .kind = Kind::kDuration,
-            .argument = "TIME",
-            .fallback = "0s",
-            .help = "how long /readyz says so before the node closes its HTTP connections",
-            .max = 86'400'000,
-            .flag_only = true},
-           {.name = "undo",
-            .kind = Kind::kSwitch,
-            .help = "the node takes part again",
-            .flag_only = true}},
+          {time_flag("time", "0s",
+                     "how long /readyz says so before the node closes its HTTP connections", 0,
+                     kFlagDayMs),
+           switch_flag("undo", "the node takes part again")},
           drain};
 }
 
@@ -149,15 +142,10 @@ Verb compact_verb() {
           "  kvctl compact --node 2",
           0,
           0,
-          {{.name = "node", .argument = "ID,...", .help = "only these nodes", .flag_only = true},
-           {.name = "wait-timeout",
-            .kind = Kind::kDuration,
-            .argument = "TIME",
-            .fallback = "1h",
-            .help = "how long to wait for each node; its compaction goes on afterwards",
-            .min = 1,
-            .max = 86'400'000,
-            .flag_only = true}},
+          {text_flag("node", "ID,...", "only these nodes"),
+           time_flag("wait-timeout", "1h",
+                     "how long to wait for each node; its compaction goes on afterwards", 1,
+                     kFlagDayMs)},
           compact};
 }
 
@@ -169,7 +157,7 @@ Verb log_level_verb() {
           "  kvctl log-level debug --node 2",
           0,
           1,
-          {{.name = "node", .argument = "ID,...", .help = "only these nodes", .flag_only = true}},
+          {text_flag("node", "ID,...", "only these nodes")},
           log_level};
 }
 

@@ -7,6 +7,7 @@
 #include "kv/cluster/placement/hash.h"
 #include "kv/command/count_text.h"
 #include "tools/kvctl/kvctl.h"
+#include "tools/lib/settings/flag_makers.h"
 #include "tools/lib/status/cluster_page.h"
 #include "tools/lib/status/placement_notes.h"
 #include "tools/lib/status/status_json.h"
@@ -188,9 +189,6 @@ int change_partitions(const Context& context) {
 }  // namespace
 
 Verb partitions_verb() {
-  const auto flag = [](const char* name, const char* help) {
-    return Setting{.name = name, .kind = Setting::Kind::kSwitch, .help = help, .flag_only = true};
-  };
   return {"partitions",
           "N",
           "split or merge partitions while the cluster serves",
@@ -198,10 +196,10 @@ Verb partitions_verb() {
           "  kvctl partitions 6             # waits; the change goes on without kvctl too",
           1,
           1,
-          {flag("dry-run", "only show what would happen"),
-           flag("detach", "return once the cluster has recorded the number"),
-           flag("wait", "return once the change is done, as without this flag"),
-           flag("json", "the same as --output json")},
+          {switch_flag("dry-run", "only show what would happen"),
+           switch_flag("detach", "return once the cluster has recorded the number"),
+           switch_flag("wait", "return once the change is done, as without this flag"),
+           switch_flag("json", "the same as --output json")},
           change_partitions};
 }
 

@@ -84,24 +84,17 @@ int act_on_quota(const Context& context) {
 }  // namespace
 
 Verb quota_verb() {
-  return {"quota",
-          "[list|set|remove] [PREFIX]",
-          "limit the keys and bytes below a prefix",
-          "kvctl quota set shop/ --keys 10000 --bytes 64MiB\n  kvctl quota list\n"
-          "  kvctl quota remove shop/",
-          0,
-          2,
-          {{.name = "keys",
-            .kind = Setting::Kind::kNumber,
-            .argument = "N",
-            .help = "set: the most keys; without it there is no such limit",
-            .flag_only = true},
-           {.name = "bytes",
-            .kind = Setting::Kind::kBytes,
-            .argument = "SIZE",
-            .help = "set: the most bytes of keys and values",
-            .flag_only = true}},
-          act_on_quota};
+  return {
+      "quota",
+      "[list|set|remove] [PREFIX]",
+      "limit the keys and bytes below a prefix",
+      "kvctl quota set shop/ --keys 10000 --bytes 64MiB\n  kvctl quota list\n"
+      "  kvctl quota remove shop/",
+      0,
+      2,
+      {number_flag("keys", "N", "", "set: the most keys; without it there is no such limit"),
+       text_flag("bytes", "SIZE", "set: the most bytes of keys and values", Setting::Kind::kBytes)},
+      act_on_quota};
 }
 
 }  // namespace cairn::tools::ctl

@@ -3,13 +3,13 @@
 
 #include "kv/command/count_text.h"
 #include "tools/kvctl/kvctl.h"
+#include "tools/lib/settings/flag_makers.h"
 #include "tools/lib/text/json_view.h"
 #include "tools/lib/text/text_table.h"
 
 namespace cairn::tools::ctl {
 namespace {
 
-using Kind = Setting::Kind;
 namespace json = boost::json;
 
 /// A replica to be compared with its leader's.
@@ -189,7 +189,7 @@ int heal(const Context& context) {
 }
 
 Setting node_setting() {
-  return {.name = "node", .argument = "ID", .help = "only this node's replicas", .flag_only = true};
+  return text_flag("node", "ID", "only this node's replicas");
 }
 
 }  // namespace
@@ -203,11 +203,7 @@ Verb diff_verb() {
           "  kvctl diff --deep       # every key, not only where the hashes differ",
           0,
           1,
-          {node_setting(),
-           {.name = "deep",
-            .kind = Kind::kSwitch,
-            .help = "read all keys, even if the hashes agree",
-            .flag_only = true}},
+          {node_setting(), switch_flag("deep", "read all keys, even if the hashes agree")},
           diff};
 }
 

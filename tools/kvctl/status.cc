@@ -5,11 +5,11 @@
 #include <thread>
 
 #include "tools/kvctl/nodes.h"
+#include "tools/lib/settings/flag_makers.h"
 
 namespace cairn::tools::ctl {
 namespace {
 
-using Kind = Setting::Kind;
 using std::chrono::steady_clock;
 
 constexpr std::chrono::milliseconds kWaitPoll{200};
@@ -71,44 +71,22 @@ int status(const Context& context) {
 }  // namespace
 
 Verb status_verb() {
-  return {"status",
-          "",
-          "show the cluster's health; exit status 1 if it has a problem",
-          "kvctl status\n"
-          "  kvctl status --watch\n"
-          "  kvctl status --wait             # until it is healthy\n"
-          "  kvctl status --output json | jq .problems",
-          0,
-          0,
-          {{.name = "watch",
-            .kind = Kind::kSwitch,
-            .help = "refresh it until Ctrl-C",
-            .flag_only = true},
-           {.name = "interval",
-            .kind = Kind::kDuration,
-            .argument = "TIME",
-            .fallback = "2s",
-            .help = "the time between refreshes of --watch",
-            .min = 100,
-            .max = 3'600'000,
-            .flag_only = true},
-           {.name = "users",
-            .kind = Kind::kSwitch,
-            .help = "also show each user's idempotency keys, sessions, leases and locks",
-            .flag_only = true},
-           {.name = "wait",
-            .kind = Kind::kSwitch,
-            .help = "until the cluster is healthy; what it waits for on stderr",
-            .flag_only = true},
-           {.name = "wait-timeout",
-            .kind = Kind::kDuration,
-            .argument = "TIME",
-            .fallback = "600s",
-            .help = "how long --wait waits",
-            .min = 1,
-            .max = 86'400'000,
-            .flag_only = true}},
-          status};
+  return {
+      "status",
+      "",
+      "show the cluster's health; exit status 1 if it has a problem",
+      "kvctl status\n"
+      "  kvctl status --watch\n"
+      "  kvctl status --wait             # until it is healthy\n"
+      "  kvctl status --output json | jq .problems",
+      0,
+      0,
+      {switch_flag("watch", "refresh it until Ctrl-C"),
+       time_flag("interval", "2s", "the time between refreshes of --watch", 100, kFlagHourMs),
+       switch_flag("users", "also show each user's idempotency keys, sessions, leases and locks"),
+       switch_flag("wait", "until the cluster is healthy; what it waits for on stderr"),
+       time_flag("wait-timeout", "600s", "how long --wait waits", 1, kFlagDayMs)},
+      status};
 }
 
 }  // namespace cairn::tools::ctl

@@ -403,11 +403,8 @@ Verb export_verb() {
       1,
       {text_flag("revision", "REV", "export the past at this revision"),
        text_flag("at", "TIME", "export the past at 2026-12-20T10:00:00Z, 10m ago, or a revision"),
-       {.name = "data-dir",
-        .kind = Setting::Kind::kPath,
-        .argument = "DIR",
-        .help = "read a stopped node's directory, or a folder of its quarantine",
-        .flag_only = true},
+       path_flag("data-dir", "DIR",
+                 "read a stopped node's directory, or a folder of its quarantine"),
        switch_flag("allow-partial", "leave out keys that you may not read, in place of failing")},
       export_prefix};
 }

@@ -114,14 +114,9 @@ Verb txn_verb() {
           "  kvctl txn < transaction.json",
           0,
           SIZE_MAX,
-          {{.name = "file",
-            .kind = Setting::Kind::kPath,
-            .argument = "FILE",
-            .help = "JSON or lines; without it and without arguments, stdin",
-            .flag_only = true},
+          {path_flag("file", "FILE", "JSON or lines; without it and without arguments, stdin"),
            text_flag("idempotency-key", "KEY", "a repeat with this key gets the first answer"),
-           switch_flag("dry-run", "print the JSON and send nothing"),
-           fence_flag()},
+           switch_flag("dry-run", "print the JSON and send nothing"), fence_flag()},
           run_txn};
 }
 

@@ -297,20 +297,12 @@ Verb watch_verb() {
            text_flag("exec", "COMMAND",
                      "run it for each event, with CAIRN_EVENT, CAIRN_KEY, CAIRN_VALUE and "
                      "CAIRN_REVISION set and the value on stdin"),
-           {.name = "to-dir",
-            .kind = Setting::Kind::kPath,
-            .argument = "DIR",
-            .help = "keep a file for each key in this folder, and replace each atomically",
-            .flag_only = true},
+           path_flag("to-dir", "DIR",
+                     "keep a file for each key in this folder, and replace each atomically"),
            switch_flag("once", "with --to-dir: end as soon as the folder is in step"),
            switch_flag("new-source",
                        "with --to-dir: follow another prefix or cluster even if most files go"),
-           {.name = "count",
-            .kind = Setting::Kind::kNumber,
-            .argument = "N",
-            .help = "end after so many events",
-            .min = 1,
-            .flag_only = true}},
+           number_flag("count", "N", "", "end after so many events", 1)},
           follow_watch};
 }
 
