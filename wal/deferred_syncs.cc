@@ -71,9 +71,10 @@ Result<std::unique_ptr<File>> DeferredSyncs::open(const std::string& path, OpenM
   return behind;
 }
 
-Result<void> DeferredSyncs::rename(const std::string& from, const std::string& to) noexcept {
+Result<void> DeferredSyncs::rename(const std::string& from, const std::string& to,
+                                   RenameMode mode) noexcept {
   const Result<void> synced = sync();
-  return synced ? below_->rename(from, to) : synced;
+  return synced ? below_->rename(from, to, mode) : synced;
 }
 
 Result<void> DeferredSyncs::remove(const std::string& path) noexcept {

@@ -28,7 +28,8 @@ class DeferredSyncs final : public FileSystem {
   void forget_failure() noexcept;
 
   Result<std::unique_ptr<File>> open(const std::string& path, OpenMode mode) noexcept override;
-  Result<void> rename(const std::string& from, const std::string& to) noexcept override;
+  Result<void> rename(const std::string& from, const std::string& to,
+                      RenameMode mode) noexcept override;
   Result<void> remove(const std::string& path) noexcept override;
   Result<void> create_directories(const std::string& path) noexcept override {
     return below_->create_directories(path);

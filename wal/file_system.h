@@ -81,6 +81,11 @@ enum class OpenMode {
   kCreateInPlace,   // likewise; what is written over later stays where it is: it needs no more room
 };
 
+enum class RenameMode {
+  kNoReplace,  // fails with errc::file_exists if the target is there
+  kReplace,    // the target's old content must be of no use to anybody
+};
+
 /// Paths are UTF-8 strings with '/'; relative ones belong to the process's directory (POSIX) or to
 /// the root (memory). Creates files 0600 and directories 0700.
 class FileSystem {
@@ -88,8 +93,8 @@ class FileSystem {
   virtual ~FileSystem() = default;
   [[nodiscard]] virtual Result<std::unique_ptr<File>> open(const std::string& path,
                                                            OpenMode mode) noexcept = 0;
-  [[nodiscard]] virtual Result<void> rename(const std::string& from,
-                                            const std::string& to) noexcept = 0;
+  [[nodiscard]] virtual Result<void> rename(const std::string& from, const std::string& to,
+                                            RenameMode mode) noexcept = 0;
   [[nodiscard]] virtual Result<void> remove(const std::string& path) noexcept = 0;
   [[nodiscard]] virtual Result<void> create_directories(const std::string& path) noexcept = 0;
   /// Empty directories only.

@@ -176,13 +176,14 @@ Result<std::unique_ptr<File>> MemoryFileSystem::open(const std::string& path,
       std::make_unique<MemoryFile>(*this, std::move(node), mode != OpenMode::kRead));
 }
 
-int MemoryFileSystem::rename_node(const std::string& from, const std::string& to) {
+int MemoryFileSystem::rename_node(const std::string& from, const std::string& to, RenameMode mode) {
   Place source;
   Place target;
   if (const int e = locate(from, &source)) return e;
   if (const int e = locate(to, &target)) return e;
   if (!source.node) return ENOENT;
   if (!source.directory || !target.directory) return EBUSY;  // the root
+  if (target.node && mode == RenameMode::kNoReplace) return EEXIST;
   if (source.node == target.node) return 0;
   if (target.node) {
     if (target.node->is_directory && !source.node->is_directory) return EISDIR;
@@ -198,10 +199,11 @@ int MemoryFileSystem::rename_node(const std::string& from, const std::string& to
   return 0;
 }
 
-Result<void> MemoryFileSystem::rename(const std::string& from, const std::string& to) noexcept {
+Result<void> MemoryFileSystem::rename(const std::string& from, const std::string& to,
+                                      RenameMode mode) noexcept {
   const std::lock_guard lock(mutex_);
   if (const int e = fault(Call::kRename, true)) return system_error(e);
-  return outcome(rename_node(from, to));
+  return outcome(rename_node(from, to, mode));
 }
 
 Result<void> MemoryFileSystem::remove(const std::string& path) noexcept {

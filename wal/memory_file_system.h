@@ -38,7 +38,8 @@ class MemoryFileSystem final : public FileSystem {
   ~MemoryFileSystem() override;
 
   Result<std::unique_ptr<File>> open(const std::string& path, OpenMode mode) noexcept override;
-  Result<void> rename(const std::string& from, const std::string& to) noexcept override;
+  Result<void> rename(const std::string& from, const std::string& to,
+                      RenameMode mode) noexcept override;
   Result<void> remove(const std::string& path) noexcept override;
   Result<void> create_directories(const std::string& path) noexcept override;
   Result<void> remove_directory(const std::string& path) noexcept override;
@@ -152,7 +153,7 @@ class MemoryFileSystem final : public FileSystem {
   NodePtr file_or_throw(const std::string& path) const;
   const Node* find_durable(const std::string& path) const;  // null: there is nothing
   int open_node(const std::string& path, OpenMode mode, NodePtr* node);
-  int rename_node(const std::string& from, const std::string& to);
+  int rename_node(const std::string& from, const std::string& to, RenameMode mode);
   int write_node(Node& node, std::uint64_t offset, std::span<const char> bytes);
   void end_epoch();
 

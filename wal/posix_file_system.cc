@@ -300,7 +300,16 @@ Result<std::unique_ptr<File>> PosixFileSystem::open(const std::string& path,
   return std::unique_ptr<File>(file);
 }
 
-Result<void> PosixFileSystem::rename(const std::string& from, const std::string& to) noexcept {
+Result<void> PosixFileSystem::rename(const std::string& from, const std::string& to,
+                                     RenameMode mode) noexcept {
+  if (mode == RenameMode::kNoReplace) {
+    if (port::rename_without_replacing(from.c_str(), to.c_str()) == 0) return {};
+    if (errno != ENOTSUP) return last_error();
+    // Looking first leaves a gap, but the directory's lock keeps other processes out of it.
+    struct stat st {};
+    if (::lstat(to.c_str(), &st) == 0) return system_error(EEXIST);
+    if (errno != ENOENT) return last_error();
+  }
   if (std::rename(from.c_str(), to.c_str()) != 0) return last_error();
   return {};
 }

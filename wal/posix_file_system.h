@@ -14,7 +14,8 @@ namespace cairn::wal {
 class PosixFileSystem final : public FileSystem {
  public:
   Result<std::unique_ptr<File>> open(const std::string& path, OpenMode mode) noexcept override;
-  Result<void> rename(const std::string& from, const std::string& to) noexcept override;
+  Result<void> rename(const std::string& from, const std::string& to,
+                      RenameMode mode) noexcept override;
   Result<void> remove(const std::string& path) noexcept override;
   /// Directories that were there before keep their owner, mode and group.
   Result<void> create_directories(const std::string& path) noexcept override;

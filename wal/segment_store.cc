@@ -1,6 +1,7 @@
 #include "wal/segment_store.h"
 
 #include <algorithm>
+#include <charconv>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -170,6 +171,9 @@ Result<void> SegmentStore::tidy() {
         auto file = files_.open(path, OpenMode::kReadWrite);
         if (!file) return file.error();
         spares_.push_back(Spare{path, std::move(*file), *size, *size, true});
+        std::uint64_t number = 0;
+        std::from_chars(name.data() + kSparePrefix.size(), name.data() + name.size(), number);
+        next_spare_ = std::max(next_spare_, number + 1);
         continue;
       }
     }
@@ -182,13 +186,7 @@ Result<void> SegmentStore::tidy() {
 }
 
 std::string SegmentStore::next_name(const char* prefix) {
-  // Names of kept spares are skipped; there are few.
-  for (;;) {
-    std::string path = path_of(prefix + std::to_string(next_spare_++));
-    const bool taken =
-        std::any_of(spares_.begin(), spares_.end(), [&](const Spare& s) { return s.path == path; });
-    if (!taken) return path;
-  }
+  return path_of(prefix + std::to_string(next_spare_++));
 }
 
 Result<SegmentStore::Spare> SegmentStore::start_spare(std::uint64_t bytes) {
@@ -225,7 +223,7 @@ Result<void> SegmentStore::finish_spare(Spare* spare) {
     if (auto step = fill_step(spare); !step) return step;
   }
   std::string path = next_name(kSparePrefix.data());
-  if (auto named = files_.rename(spare->path, path); !named) return named;
+  if (auto named = files_.rename(spare->path, path, RenameMode::kNoReplace); !named) return named;
   spare->path = std::move(path);
   return {};
 }
@@ -276,12 +274,13 @@ WriteOutcome SegmentStore::bear(const SegmentHeader& header, const Fill& fill) {
     return before_birth(filled.error());
   }
   const std::string path = path_of(segment_name(header.sequence));
-  if (auto named = files_.rename(spare.path, path); !named) {
+  if (auto named = files_.rename(spare.path, path, RenameMode::kNoReplace); !named) {
     return WriteOutcome::broken(named.error());
   }
   if (auto synced = files_.sync_directory(directory_); !synced) {
     // The directory was not even opened: the name is taken back, and given again later.
-    if (!is_out_of_files(synced.error()) || !files_.rename(path, spare.path))
+    if (!is_out_of_files(synced.error()) ||
+        !files_.rename(path, spare.path, RenameMode::kNoReplace))
       return WriteOutcome::broken(synced.error());
     const std::lock_guard lock(spares_mutex_);
     spares_.push_back(std::move(spare));
@@ -371,7 +370,7 @@ void SegmentStore::retire(SegmentFilePtr segment) {
     return;
   }
   std::string path = next_name(kSparePrefix.data());
-  if (!files_.rename(segment->path, path)) return;
+  if (!files_.rename(segment->path, path, RenameMode::kNoReplace)) return;
   Spare spare{std::move(path), std::move(segment->file), segment->file_bytes, segment->file_bytes};
   // Before it is written under its new name, the old name must be gone for good: else a power cut
   // could bring that back with another segment's bytes.

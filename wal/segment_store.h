@@ -148,6 +148,7 @@ class SegmentStore : public std::enable_shared_from_this<SegmentStore> {
   std::mutex spares_mutex_;
   std::deque<Spare> spares_;
   std::unique_ptr<Spare> filling_;
+  // It is above the number of every spare, also of one that bear() has taken and not yet renamed.
   std::uint64_t next_spare_ = 1;
   std::atomic<bool> abandoned_{false};
 };

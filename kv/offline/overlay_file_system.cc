@@ -121,11 +121,12 @@ wal::Result<std::unique_ptr<wal::File>> OverlayFileSystem::open(const std::strin
   return file(std::move(fresh));
 }
 
-wal::Result<void> OverlayFileSystem::rename(const std::string& from,
-                                            const std::string& to) noexcept {
+wal::Result<void> OverlayFileSystem::rename(const std::string& from, const std::string& to,
+                                            wal::RenameMode mode) noexcept {
   const std::lock_guard lock(mutex_);
   auto node = find(from);
   if (!node) return node.error();
+  if (mode == wal::RenameMode::kNoReplace && find(to)) return wal::system_error(EEXIST);
   upper_.erase(from);
   hidden_.insert(from);
   upper_[to] = std::move(*node);

@@ -440,7 +440,7 @@ leveldb::Status LevelDbEnv::RenameFile(const std::string& from, const std::strin
   return guarded([&] {
     if (only_looks_) return leveldb::Status::OK();
     if (health_.broken()) return broken_status(from);
-    if (const auto done = files_.rename(from, to); !done) {
+    if (const auto done = files_.rename(from, to, wal::RenameMode::kReplace); !done) {
       return fail("rename", from, done.error());
     }
     // CURRENT: LevelDB now removes the manifest that the old one named (hazard L3).

@@ -181,7 +181,7 @@ wal::Result<void> EventFiles::save_whole(const char* name, std::string_view byte
   append_le(whole, hash64(bytes, cluster_id_));
   wal::Result<void> done = (*file)->write_at(0, whole.append(bytes));
   if (done) done = (*file)->sync();
-  if (done) done = files_.rename(path + ".new", path);
+  if (done) done = files_.rename(path + ".new", path, wal::RenameMode::kReplace);
   return done ? files_.sync_directory(directory_) : done;
 }
 

@@ -70,10 +70,10 @@ wal::Result<std::unique_ptr<wal::File>> FaultyFileSystem::open(const std::string
   return std::unique_ptr<wal::File>(std::make_unique<FaultyFile>(*this, path, std::move(*file)));
 }
 
-wal::Result<void> FaultyFileSystem::rename(const std::string& from,
-                                           const std::string& to) noexcept {
+wal::Result<void> FaultyFileSystem::rename(const std::string& from, const std::string& to,
+                                           wal::RenameMode mode) noexcept {
   if (const int error = plan_.meet("rename", from)) return code(error);
-  if (auto done = disk_.rename(from, to); !done) return done;
+  if (auto done = disk_.rename(from, to, mode); !done) return done;
   const std::lock_guard lock(mutex_);
   for (FaultyFile* file : open_) file->renamed(from, to);
   return {};

@@ -22,7 +22,8 @@ class FaultyFileSystem final : public wal::FileSystem {
 
   wal::Result<std::unique_ptr<wal::File>> open(const std::string& path,
                                                wal::OpenMode mode) noexcept override;
-  wal::Result<void> rename(const std::string& from, const std::string& to) noexcept override;
+  wal::Result<void> rename(const std::string& from, const std::string& to,
+                           wal::RenameMode mode) noexcept override;
   wal::Result<void> remove(const std::string& path) noexcept override;
   wal::Result<void> create_directories(const std::string& path) noexcept override;
   wal::Result<void> remove_directory(const std::string& path) noexcept override;

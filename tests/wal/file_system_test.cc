@@ -110,15 +110,29 @@ TEST_P(FileSystemTest, Open_Modes_CreateKeepOrEmpty) {
   EXPECT_FALSE(files_->open(path("no/f"), OpenMode::kCreate));
 }
 
+TEST_P(FileSystemTest, Rename_ThatMustNotReplace_FailsOverAFile_AndKeepsBoth) {
+  write("old", "old bytes");
+  write("new", "new bytes");
+  const auto rename = [this](const char* from, const char* to) {
+    return files_->rename(path(from), path(to), RenameMode::kNoReplace);
+  };
+  EXPECT_EQ(rename("new", "old").error(), errc::file_exists);
+  EXPECT_EQ(read(*open("old", OpenMode::kRead)), "old bytes");
+  EXPECT_TRUE(rename("new", "free"));
+  EXPECT_EQ(read(*open("free", OpenMode::kRead)), "new bytes");
+  EXPECT_EQ(rename("new", "other").error(), errc::no_such_file_or_directory);
+}
+
 TEST_P(FileSystemTest, Rename_OverAFile_ReplacesIt_OpenHandlesKeepTheirs) {
   write("old", "old bytes");
   write("new", "new bytes");
   const auto handle = open("old", OpenMode::kRead);
-  EXPECT_TRUE(files_->rename(path("new"), path("old")));
+  EXPECT_TRUE(files_->rename(path("new"), path("old"), RenameMode::kReplace));
   EXPECT_EQ(read(*handle), "old bytes");
   EXPECT_EQ(read(*open("old", OpenMode::kRead)), "new bytes");
   EXPECT_FALSE(files_->exists(path("new")).value());
-  EXPECT_EQ(files_->rename(path("new"), path("x")).error(), errc::no_such_file_or_directory);
+  EXPECT_EQ(files_->rename(path("new"), path("x"), RenameMode::kReplace).error(),
+            errc::no_such_file_or_directory);
 }
 
 TEST_P(FileSystemTest, Remove_OpenFile_StaysReadable) {
@@ -299,7 +313,7 @@ TEST(MemoryFileSystem, Crash_Rename_IsOldOrNewNeverNeither) {
     EXPECT_TRUE(create(files, "CURRENT")->write_at(0, std::string_view("1")));
     EXPECT_TRUE(create(files, "tmp")->write_at(0, std::string_view("2")));
     files.load(files.image());  // all durable
-    EXPECT_TRUE(files.rename("tmp", "CURRENT"));
+    EXPECT_TRUE(files.rename("tmp", "CURRENT", RenameMode::kReplace));
     files.crash(Crash::kRandom, seed);
     const std::string left = files.read_file("CURRENT");
     EXPECT_EQ(files.exists("tmp").value(), left == "1");

@@ -350,12 +350,11 @@ TEST_F(LogCorruption, Segment_MissingOrMisplaced_IsRefused) {
   EXPECT_EQ(damage([&] { files.overwrite(newest_, 0, older_bytes); }), Outcome::kRefused);
   EXPECT_EQ(damage([&] { files.overwrite(older_, 0, image_.files.at(newest_)); }),
             Outcome::kRefused);
-  EXPECT_EQ(damage([&] {
-              EXPECT_TRUE(files.rename(newest_,
-                                       "log/"
-                                       "wal-00000000000000ff"));
-            }),
-            Outcome::kRefused);
+  EXPECT_EQ(
+      damage([&] {
+        EXPECT_TRUE(files.rename(newest_, "log/wal-00000000000000ff", RenameMode::kNoReplace));
+      }),
+      Outcome::kRefused);
 }
 
 /// Sets the format version, with a check that holds.

@@ -176,7 +176,7 @@ int backup_to_file(const Context& context, const std::string& path) {
   }
   const auto slash = path.rfind('/');
   const std::string dir = slash == std::string::npos ? "." : path.substr(0, slash + 1);
-  if (!files.rename(part, path) || !files.sync_directory(dir))
+  if (!files.rename(part, path, wal::RenameMode::kReplace) || !files.sync_directory(dir))
     return fail(kRefused, "cannot give " + part + " the name " + path);
   return print_summary(context, path, *summary);
 }

@@ -213,7 +213,7 @@ kv::Result<kv::BackupStatus> write_backup(kv::Store& store, const BackupPlan& pl
   }
   const kv::BackupHeader& header = summary->header;
   const std::string path = dir / backup_name(format_id(header.cluster), header.wall_ms);
-  wal::Result<void> named = files.rename(part, path);
+  wal::Result<void> named = files.rename(part, path, wal::RenameMode::kReplace);
   if (named) named = files.sync_directory(dir);
   if (!named) return backup_io_error("create " + path, named.error());
   return kv::BackupStatus{header.wall_ms, store.node_id(), path, summary->bytes};

@@ -32,7 +32,7 @@ wal::Result<void> write_settings_copy(const std::string& path,
   if (!file) return file.error();
   wal::Result<void> done = (*file)->write_at(0, text);
   if (done) done = (*file)->sync();
-  if (done) done = files.rename(path + ".new", path);
+  if (done) done = files.rename(path + ".new", path, wal::RenameMode::kReplace);
   return done ? files.sync_directory(std::filesystem::path(path).parent_path()) : done;
 }
 

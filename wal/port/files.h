@@ -1,4 +1,4 @@
-// Calls on open files that differ between systems. Those that return an int return 0, or -1 with
+// Calls on files that differ between systems. Those that return an int return 0, or -1 with
 // errno set.
 #pragma once
 
@@ -23,6 +23,10 @@ namespace cairn::port {
 void write_in_place(int file) noexcept;
 /// Returns true only if it is certain that nobody else has the file open.
 [[nodiscard]] bool is_open_only_here(int file) noexcept;
+
+/// Renames a file, or fails with EEXIST if the target is there. It fails with ENOTSUP where the
+/// system or the file system cannot check that in the same step.
+[[nodiscard]] int rename_without_replacing(const char* from, const char* to) noexcept;
 
 /// Opens a blocking pipe that started programs do not inherit.
 [[nodiscard]] int open_pipe(std::array<int, 2>& ends) noexcept;

@@ -37,7 +37,7 @@ Result<void> write_marker(wal::FileSystem& files, const std::string& dir, Marker
 }
 
 Result<void> rename_marker(wal::FileSystem& files, const std::string& dir, Marker from, Marker to) {
-  auto done = files.rename(path_of(dir, from), path_of(dir, to));
+  auto done = files.rename(path_of(dir, from), path_of(dir, to), wal::RenameMode::kReplace);
   if (done) done = files.sync_directory(dir);
   if (!done) return Error(Errc::kIo, path_of(dir, to) + ": " + done.error().message());
   return {};

@@ -161,7 +161,8 @@ Result<void> move_into(wal::FileSystem& files, const std::string& dir, const std
     if (!*there) continue;
     const auto to = free_name(files, folder + "/" + name);
     if (!to) return to.error();
-    if (const auto moved = files.rename(from, *to); !moved) return failed(from, moved.error());
+    if (const auto moved = files.rename(from, *to, wal::RenameMode::kNoReplace); !moved)
+      return failed(from, moved.error());
   }
   for (const std::string& path : {folder, dir})
     if (const auto synced = files.sync_directory(path); !synced)

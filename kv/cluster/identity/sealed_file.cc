@@ -112,7 +112,7 @@ Result<void> write_sealed(wal::FileSystem& files, const std::string& dir,
     }
     if (const auto done = (*file)->sync(); !done) return failed(kind.name, "sync", done.error());
   }
-  if (const auto done = files.rename(fresh, path); !done) {
+  if (const auto done = files.rename(fresh, path, wal::RenameMode::kReplace); !done) {
     return failed(kind.name, "rename", done.error());
   }
   if (const auto done = files.sync_directory(dir); !done) {

@@ -69,7 +69,8 @@ class DurableDirectory final : public wal::FileSystem {
     if (at == files_.end()) return no<std::uint64_t>(ENOENT);
     return std::uint64_t{at->second.size()};
   }
-  wal::Result<void> rename(const std::string&, const std::string&) noexcept override {
+  wal::Result<void> rename(const std::string&, const std::string&,
+                           wal::RenameMode) noexcept override {
     return no<void>(EROFS);
   }
   wal::Result<void> remove(const std::string&) noexcept override { return no<void>(EROFS); }

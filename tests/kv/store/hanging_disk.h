@@ -32,8 +32,9 @@ class HangingDisk final : public wal::FileSystem {
     hangs_.wait(true);
     return disk_.sync_directory(path);
   }
-  wal::Result<void> rename(const std::string& from, const std::string& to) noexcept override {
-    return disk_.rename(from, to);
+  wal::Result<void> rename(const std::string& from, const std::string& to,
+                           wal::RenameMode mode) noexcept override {
+    return disk_.rename(from, to, mode);
   }
   wal::Result<void> remove(const std::string& path) noexcept override { return disk_.remove(path); }
   wal::Result<void> create_directories(const std::string& path) noexcept override {

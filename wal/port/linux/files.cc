@@ -4,8 +4,11 @@
 #include <linux/fs.h>
 #include <linux/magic.h>
 #include <sys/ioctl.h>
+#include <sys/syscall.h>
 #include <sys/vfs.h>
 #include <unistd.h>
+
+#include <cerrno>
 
 namespace cairn::port {
 
@@ -44,6 +47,13 @@ bool is_open_only_here(int file) noexcept {
   if (::fcntl(file, F_SETLEASE, F_WRLCK) != 0) return false;
   (void)::fcntl(file, F_SETLEASE, F_UNLCK);
   return true;
+}
+
+/// A filter of system calls may answer EPERM to a call that it does not know.
+int rename_without_replacing(const char* from, const char* to) noexcept {
+  if (::syscall(SYS_renameat2, AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE) == 0) return 0;
+  if (errno == EINVAL || errno == ENOSYS || errno == EPERM) errno = ENOTSUP;
+  return -1;
 }
 
 int open_pipe(std::array<int, 2>& ends) noexcept {

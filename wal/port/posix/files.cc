@@ -42,6 +42,11 @@ bool is_open_only_here(int /*file*/) noexcept {
   return false;
 }
 
+int rename_without_replacing(const char* /*from*/, const char* /*to*/) noexcept {
+  errno = ENOTSUP;
+  return -1;
+}
+
 int open_pipe(std::array<int, 2>& ends) noexcept {
   if (::pipe(ends.data()) != 0) return -1;
   for (const int end : ends) (void)::fcntl(end, F_SETFD, FD_CLOEXEC);
