@@ -7,6 +7,7 @@ cairn_library(kv_engine
   ../storage/database_compaction.cc
   ../storage/database_values.cc
   ../storage/dead_ranges.cc
+  ../storage/deletion_guard.cc
   ../storage/flusher.cc
   ../storage/gap_hints.cc
   ../storage/garbage_collector.cc
@@ -23,6 +24,7 @@ cairn_library(kv_engine
   ../storage/record_cache.cc
   ../storage/reopenable_db.cc
   ../storage/run_finder.cc
+  ../storage/split_keys.cc
   ../storage/table_check.cc
   ../storage/table_cursor.cc
   ../storage/types.cc

@@ -8,6 +8,7 @@
 #include "kv/storage/leveldb_slice.h"
 #include "kv/storage/manifest.h"
 #include "kv/storage/reopenable_db.h"
+#include "kv/storage/split_keys.h"
 
 namespace cairn::kv {
 namespace {
@@ -59,12 +60,9 @@ Database::Database(wal::FileSystem& files, const std::string& directory,
       records_(options.record_cache_bytes),
       garbage_(*this, GapHints(files, directory)),
       values_(files, directory, *env_, options),
-      value_mover_(values_, *env_, options,
-                   [this](const leveldb::Status& status) {
-                     (void)failure(status);
-                     failed_.store(true, std::memory_order_relaxed);
-                   }),
-      flusher_(*env_, buffer_, value_mover_, options.write_buffer_bytes),
+      value_mover_(values_, *env_, options, std::bind_front(&Database::fail_flush, this)),
+      flusher_(*env_, buffer_, value_mover_, deletions_, options.write_buffer_bytes,
+               std::bind_front(&Database::fail_flush, this)),
       cache_(counting_blocks(
           std::unique_ptr<leveldb::Cache>(leveldb::NewLRUCache(options.block_cache_bytes)))),
       filter_(leveldb::NewBloomFilterPolicy(kBloomBitsPerKey)),
@@ -72,6 +70,8 @@ Database::Database(wal::FileSystem& files, const std::string& directory,
   leveldb::Logger* silence = nullptr;
   (void)env_->NewLogger({}, &silence);
   silence_.reset(silence);
+  env_->watch_merges([this] { deletions_.before_work(); },
+                     std::bind_front(&DeletionGuard::note_split, &deletions_));
   flusher_.around_move({std::bind_front(&GarbageCollector::before_move, &garbage_),
                         std::bind_front(&GarbageCollector::after_move, &garbage_),
                         [this] { return lasting_.move_ahead(buffer_, *db_, value_mover_); }});
@@ -108,10 +108,9 @@ EngineResult<std::unique_ptr<Database>> Database::open(wal::FileSystem& files,
   leveldb_options.compression = options.compression == TableCompression::kOn
                                     ? leveldb::kSnappyCompression
                                     : leveldb::kNoCompression;
-  leveldb::DB* db = nullptr;
-  leveldb::Status status = leveldb::DB::Open(leveldb_options, directory, &db);
-  out->db_.reset(db);
-  if (status.ok()) status = out->values_.open(*db);
+  leveldb::Status status = repair_split_keys(files, directory, *out->env_);
+  if (status.ok()) status = out->open_leveldb(leveldb_options, directory, &out->db_);
+  if (status.ok()) status = out->values_.open(*out->db_);
   if (!status.ok()) {
     *detail = out->env_->health().broken() ? out->env_->health().failure() : status.ToString();
     if (out->starved()) return make_error_code(boost::system::errc::no_space_on_device);
@@ -125,18 +124,30 @@ EngineResult<std::unique_ptr<Database>> Database::open(wal::FileSystem& files,
   return out;
 }
 
+leveldb::Status Database::open_leveldb(const leveldb::Options& options,
+                                       const std::string& directory,
+                                       std::unique_ptr<leveldb::DB>* db) {
+  leveldb::DB* opened = nullptr;
+  leveldb::Status status = leveldb::DB::Open(options, directory, &opened);
+  if (status.ok()) *db = deletions_.protect(std::unique_ptr<leveldb::DB>(opened));
+  return status;
+}
+
+/// The snapshots of the first instance do not hold back the second, so no key may be split then.
 void Database::reopen_once_compression_is_allowed(leveldb::Options options,
                                                   const std::string& directory) {
   options.compression = leveldb::kSnappyCompression;
   options.create_if_missing = false;
-  auto reopenable =
-      std::make_unique<ReopenableDb>(*env_, std::move(db_), [options, directory](leveldb::DB** db) {
-        leveldb::Status status = leveldb::DB::Open(options, directory, db);
+  auto reopenable = std::make_unique<ReopenableDb>(
+      *env_, std::move(db_), [this, options, directory](leveldb::DB** db) {
+        std::unique_ptr<leveldb::DB> opened;
+        leveldb::Status status = open_leveldb(options, directory, &opened);
+        *db = opened.release();
         if (status.ok()) options.block_cache->Prune();  // The tables have other names there now.
         return status;
       });
   flusher_.before_move([this, db = reopenable.get()] {
-    if (compression_allowed_) db->try_reopen();
+    if (compression_allowed_ && !deletions_.needs_repair()) db->try_reopen();
   });
   db_ = std::move(reopenable);
 }
@@ -154,6 +165,11 @@ Database::~Database() {
 EngineError Database::failure(const leveldb::Status& status) const noexcept {
   const bool damaged = status.IsCorruption() || status.IsInvalidArgument();
   return damaged && !env_->health().broken() ? corrupt() : EngineError::kFailed;
+}
+
+void Database::fail_flush(const leveldb::Status& status) noexcept {
+  (void)failure(status);
+  failed_.store(true, std::memory_order_relaxed);
 }
 
 EngineError Database::corrupt() const noexcept {

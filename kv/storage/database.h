@@ -15,11 +15,13 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
 
 #include "kv/storage/compaction_step.h"
+#include "kv/storage/deletion_guard.h"
 #include "kv/storage/flusher.h"
 #include "kv/storage/garbage_collector.h"
 #include "kv/storage/lasting_moments.h"
@@ -214,6 +216,12 @@ class Database {
   Database(wal::FileSystem& files, const std::string& directory, const EngineOptions& options,
            wal::Executor* background);
   EngineError failure(const leveldb::Status& status) const noexcept;
+  /// A flush has failed, so the database fails too.
+  void fail_flush(const leveldb::Status& status) noexcept;
+  leveldb::Status open_leveldb(const leveldb::Options& options, const std::string& directory,
+                               std::unique_ptr<leveldb::DB>* db);
+  leveldb::Status compact_tables(leveldb::Slice begin, leveldb::Slice end,
+                                 const std::set<std::string>& touched_keys);
   EngineResult<bool> get_from_tables(std::string_view key, std::string* value, const Moment& moment,
                                      std::size_t loaded_bytes_max) const;
   EngineResult<bool> load_value(std::string_view key, std::string* record,
@@ -237,6 +245,7 @@ class Database {
   mutable LastingMoments lasting_;
   mutable ValueFiles values_;
   ValueMover value_mover_;
+  DeletionGuard deletions_;
   Flusher flusher_;
   std::unique_ptr<leveldb::Cache> cache_;
   std::unique_ptr<const leveldb::FilterPolicy> filter_;

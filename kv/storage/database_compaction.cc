@@ -121,11 +121,21 @@ bool Database::between_flushes(const std::function<void()>& work) {
   return (env_->has_executor() ? flusher_.between_rounds(run) : run()).ok();
 }
 
+/// A snapshot that the DeletionGuard held for split keys has kept garbage. A flush ends it.
+leveldb::Status Database::compact_tables(leveldb::Slice begin, leveldb::Slice end,
+                                         const std::set<std::string>& touched_keys) {
+  const auto compact_once = [&] { return compact_range(*db_, begin, end, touched_keys); };
+  const std::uint64_t hindered = deletions_.hindered_merges();
+  leveldb::Status status = flusher_.between_rounds(compact_once);
+  if (!status.ok() || deletions_.hindered_merges() == hindered) return status;
+  flusher_.run_round();
+  return flusher_.between_rounds(compact_once);
+}
+
 /// The range may begin within a table of the bottom level, so its first key is touched as well.
 EngineResult<void> Database::compact(const KeyRange& keys) {
   if (failed() || !env_->has_executor()) return EngineError::kFailed;
-  const leveldb::Status status = flusher_.between_rounds(
-      [&] { return compact_range(*db_, keys.start, keys.end, {keys.start}); });
+  const leveldb::Status status = compact_tables(keys.start, keys.end, {keys.start});
   if (!status.ok()) return failure(status);
   return {};
 }
@@ -153,8 +163,7 @@ EngineResult<CompactionStep> Database::compact(const std::string& from, std::uin
   step.next = end_of_range(*db_, from, bytes);
   const leveldb::Slice begin(from);
   const leveldb::Slice end = step.next ? leveldb::Slice(*step.next) : slice(kPastAllKeys);
-  const leveldb::Status status =
-      flusher_.between_rounds([&] { return compact_range(*db_, begin, end, {}); });
+  const leveldb::Status status = compact_tables(begin, end, {});
   if (!status.ok()) return failure(status);
   step.bytes_after = stored_bytes();
   return step;

@@ -199,11 +199,20 @@ void Flusher::fail(const leveldb::Status& why, Calls& calls) {
 // --- where LevelDB's work runs
 // --------------------------------------------------------------------
 
+/// Split keys wait for the next flush while LevelDB is busy. Once it is idle they get a flush of
+/// their own, because garbage is kept until then.
 void Flusher::item_ended() {
+  deletions_.after_work();
+  Calls calls;
   {
     const std::lock_guard lock(mutex_);
     measure_levels();
+    if (!running_ && deletions_.needs_repair() && env_.idle()) {
+      round_forced_ = true;
+      if (!writing_) begin_round(calls);
+    }
   }
+  for (auto& call : calls) env_.post(std::move(call));
   turn();
 }
 
@@ -233,50 +242,63 @@ void Flusher::advance(Lock& lock, Calls& calls) {
     return fail(status, calls);
   }
   if (running_ && running_->step == Round::Step::kMove) move(lock, calls);
-  if (running_ && running_->step == Round::Step::kRotate) rotate(calls);
+  if (running_ && running_->step == Round::Step::kRotate) rotate(lock, calls);
   if (running_ && running_->step == Round::Step::kTable) look_for_table(calls);
 }
 
-void Flusher::move(Lock& lock, Calls& calls) {
+bool Flusher::use_database(Lock& lock, Calls& calls, const std::function<leveldb::Status()>& work) {
   moving_ = true;
-  const std::uint64_t batches = running_->changes;
   lock.unlock();
-  const leveldb::Status status = move_records(batches);
+  leveldb::Status status;
+  try {
+    status = work();
+  } catch (...) {
+    status = leveldb::Status::IOError("out of memory");
+  }
   lock.lock();
   moving_ = false;
-  if (!status.ok()) return fail(status, calls);
-  if (!failure_.ok()) return round_ended_.notify_all();  // closed meanwhile
+  if (!status.ok()) fail(status, calls);
+  if (!failure_.ok()) round_ended_.notify_all();  // It may have been closed meanwhile.
+  return failure_.ok();
+}
+
+void Flusher::move(Lock& lock, Calls& calls) {
+  const std::uint64_t batches = running_->changes;
+  if (!use_database(lock, calls, [this, batches] { return move_records(batches); })) return;
   buffer_.moved();
   running_->step = Round::Step::kRotate;
 }
 
-leveldb::Status Flusher::move_records(std::uint64_t batches) noexcept {
-  try {
-    if (before_round_) before_round_();
-    if (before_move_) before_move_();
-    values_.begin(*db_, batches);
-    if (move_hooks_.before) move_hooks_.before(batches);
-    if (move_hooks_.move_ahead)
-      if (auto status = move_hooks_.move_ahead(); !status.ok()) return status;
-    leveldb::WriteBatch batch;
-    while (!closing_ && buffer_.next(kMovedAtOnce, batch, values_)) {
-      const leveldb::Status status = db_->Write(leveldb::WriteOptions(), &batch);
-      if (!status.ok()) return status;
-      batch.Clear();
-      env_.rest();
-    }
-    if (closing_) return leveldb::Status::IOError("the database is closed");
-    const bool is_awaited = flushed_bytes_ < awaited_bytes_;
-    if (auto status = values_.finish(is_awaited ? 0 : buffer_.moving().bytes()); !status.ok())
-      return status;
-    if (move_hooks_.after) move_hooks_.after(batches);
-    return leveldb::Status::OK();
-  } catch (...) {
-    return leveldb::Status::IOError("out of memory");
+leveldb::Status Flusher::move_records(std::uint64_t batches) {
+  if (before_round_) before_round_();
+  if (before_move_) before_move_();
+  values_.begin(*db_, batches);
+  if (move_hooks_.before) move_hooks_.before(batches);
+  if (move_hooks_.move_ahead)
+    if (auto status = move_hooks_.move_ahead(); !status.ok()) return status;
+  leveldb::WriteBatch batch;
+  while (!closing_ && buffer_.next(kMovedAtOnce, batch, values_)) {
+    const leveldb::Status status = db_->Write(leveldb::WriteOptions(), &batch);
+    if (!status.ok()) return status;
+    batch.Clear();
+    env_.rest();
   }
+  if (closing_) return leveldb::Status::IOError("the database is closed");
+  const bool is_awaited = flushed_bytes_ < awaited_bytes_;
+  if (auto status = values_.finish(is_awaited ? 0 : buffer_.moving().bytes()); !status.ok())
+    return status;
+  if (move_hooks_.after) move_hooks_.after(batches);
+  return leveldb::Status::OK();
 }
 
-void Flusher::rotate(Calls& calls) {
+leveldb::Status Flusher::repair_deletions() {
+  leveldb::Status status = deletions_.repair();
+  if (!status.ok()) failed_(status);
+  return status;
+}
+
+/// LevelDB writes the rotated memtable before it merges again, so the repairs cover every split.
+void Flusher::rotate(Lock& lock, Calls& calls) {
   const bool idle = env_.idle();
   std::string files;
   int level0 = 0;
@@ -289,6 +311,9 @@ void Flusher::rotate(Calls& calls) {
     if (idle) fail(leveldb::Status::IOError("level 0 is full and nothing is compacted"), calls);
     return;
   }
+  if (deletions_.needs_repair() &&
+      !use_database(lock, calls, [this] { return repair_deletions(); }))
+    return;
   running_->log = env_.newest_log();
   running_->step = Round::Step::kTable;
   const leveldb::Status status = db_->Write(leveldb::WriteOptions(), nullptr);
@@ -302,6 +327,7 @@ void Flusher::look_for_table(Calls& calls) {
     if (idle) fail(leveldb::Status::IOError("a table could not be written"), calls);
     return;
   }
+  deletions_.flushed();
   flushed_ = running_->point;
   flushed_changes_ = running_->changes;
   flushed_bytes_ = running_->bytes;

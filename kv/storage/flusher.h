@@ -24,6 +24,7 @@
 #include <utility>
 #include <vector>
 
+#include "kv/storage/deletion_guard.h"
 #include "kv/storage/leveldb_env.h"
 #include "kv/storage/merge_backlog.h"
 #include "kv/storage/types.h"
@@ -37,9 +38,16 @@ class Flusher {
  public:
   using Done = std::function<void(boost::system::result<FlushPoint>)>;
 
-  /// A round begins by itself when `buffer` has taken about so many bytes.
-  Flusher(LevelDbEnv& env, WriteBuffer& buffer, ValueMover& values, std::size_t buffer_bytes)
-      : env_(env), buffer_(buffer), values_(values), buffer_bytes_(buffer_bytes) {}
+  /// A round begins by itself when `buffer` has taken about so many bytes. `failed` is told if a
+  /// repair of `deletions` fails.
+  Flusher(LevelDbEnv& env, WriteBuffer& buffer, ValueMover& values, DeletionGuard& deletions,
+          std::size_t buffer_bytes, std::function<void(const leveldb::Status&)> failed)
+      : env_(env),
+        buffer_(buffer),
+        values_(values),
+        deletions_(deletions),
+        buffer_bytes_(buffer_bytes),
+        failed_(std::move(failed)) {}
 
   /// Before it nothing is flushed. Not while a write() is under way.
   void attach(leveldb::DB* db);
@@ -122,15 +130,21 @@ class Flusher {
   // Background, likewise.
   void turn();
   void advance(Lock& lock, Calls& calls);
+  /// Runs `work` without the lock, and returns false if the round cannot go on.
+  [[nodiscard]] bool use_database(Lock& lock, Calls& calls,
+                                  const std::function<leveldb::Status()>& work);
   void move(Lock& lock, Calls& calls);
-  [[nodiscard]] leveldb::Status move_records(std::uint64_t batches) noexcept;  // without the lock
-  void rotate(Calls& calls);
+  [[nodiscard]] leveldb::Status move_records(std::uint64_t batches);  // without the lock
+  [[nodiscard]] leveldb::Status repair_deletions();                   // without the lock
+  void rotate(Lock& lock, Calls& calls);
   void look_for_table(Calls& calls);
 
   LevelDbEnv& env_;
   WriteBuffer& buffer_;
   ValueMover& values_;
+  DeletionGuard& deletions_;
   const std::size_t buffer_bytes_;
+  const std::function<void(const leveldb::Status&)> failed_;
   std::function<void()> before_round_, before_move_, after_round_;
   MoveHooks move_hooks_;
   std::atomic<std::uint64_t> written_bytes_{0}, flushed_bytes_{0}, flushes_{0}, begun_{0};

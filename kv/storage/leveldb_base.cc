@@ -15,6 +15,7 @@ template class LevelDbBase<leveldb::Cache>;
 template class LevelDbBase<leveldb::DB>;
 template class LevelDbBase<leveldb::Env>;
 template class LevelDbBase<leveldb::FileLock>;
+template class LevelDbBase<leveldb::Iterator>;
 template class LevelDbBase<leveldb::Logger>;
 template class LevelDbBase<leveldb::RandomAccessFile>;
 template class LevelDbBase<leveldb::SequentialFile>;

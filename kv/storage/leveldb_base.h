@@ -9,6 +9,7 @@
 #include <leveldb/cache.h>
 #include <leveldb/db.h>
 #include <leveldb/env.h>
+#include <leveldb/iterator.h>
 #include <leveldb/write_batch.h>
 
 namespace cairn::kv {
@@ -27,6 +28,7 @@ extern template class LevelDbBase<leveldb::Cache>;
 extern template class LevelDbBase<leveldb::DB>;
 extern template class LevelDbBase<leveldb::Env>;
 extern template class LevelDbBase<leveldb::FileLock>;
+extern template class LevelDbBase<leveldb::Iterator>;
 extern template class LevelDbBase<leveldb::Logger>;
 extern template class LevelDbBase<leveldb::RandomAccessFile>;
 extern template class LevelDbBase<leveldb::SequentialFile>;

@@ -1,9 +1,10 @@
-// LevelDB's own byte forms, as far as they are read without it.
+// LevelDB's own byte forms, as far as they are read or written without it.
 #pragma once
 
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <string>
 #include <string_view>
 
 namespace cairn::kv {
@@ -39,6 +40,11 @@ inline std::uint32_t crc32c(std::string_view bytes) {
 inline std::uint32_t masked_crc(std::string_view bytes) {
   const std::uint32_t value = crc32c(bytes);
   return ((value >> 15) | (value << 17)) + 0xa282ead8u;
+}
+
+inline void append_varint(std::string& bytes, std::uint64_t value) {
+  for (; value >= 0x80; value >>= 7) bytes += static_cast<char>(value | 0x80);
+  bytes += static_cast<char>(value);
 }
 
 inline bool take_varint(std::string_view& bytes, std::uint64_t* value) {

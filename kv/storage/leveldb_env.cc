@@ -107,6 +107,7 @@ void LevelDbEnv::Schedule(void (*function)(void*), void* argument) noexcept {
 }
 
 void LevelDbEnv::run_item(void (*function)(void*), void* argument) {
+  if (item_begins_) item_begins_();
   function(argument);
   {
     const std::lock_guard lock(mutex_);
@@ -225,6 +226,12 @@ std::uint64_t LevelDbEnv::NowMicros() noexcept {
 // --- logs that are not there
 // ----------------------------------------------------------------------
 
+void LevelDbEnv::replay_log(std::uint64_t number, std::string bytes) {
+  replayed_log_ = std::move(bytes);
+  const std::lock_guard lock(mutex_);
+  logs_.insert(number);
+}
+
 std::uint64_t LevelDbEnv::newest_log() const noexcept {
   const std::lock_guard lock(mutex_);
   return logs_.empty() ? 0 : *logs_.rbegin();
@@ -260,7 +267,7 @@ leveldb::Status LevelDbEnv::NewSequentialFile(const std::string& path,
   *result = nullptr;
   return guarded([&] {
     if (log_number(path)) {
-      *result = make_sequential_file(path, nullptr, 0, health_);
+      *result = make_sequential_file(std::exchange(replayed_log_, {}), health_);
       return leveldb::Status::OK();
     }
     wal::Result<std::unique_ptr<wal::File>> opened = files_.open(path, wal::OpenMode::kRead);
@@ -318,10 +325,13 @@ leveldb::Status LevelDbEnv::NewWritableFile(const std::string& path,
     }
     // Manifests and what becomes CURRENT name other files: those names must be durable first.
     const bool has_data = is_table(path) || value_file_number(path);
-    *result = has_data ? make_table_file(path, std::move(*opened), health_, table_bytes_written_,
-                                         [this] { rest(); })
-              : is_manifest(path) ? make_manifest_file(path, std::move(*opened), health_, *this)
-                                  : make_writable_file(path, std::move(*opened), health_, this);
+    if (has_data)
+      *result = make_table_file(path, std::move(*opened), health_, table_bytes_written_,
+                                [this] { rest(); });
+    else if (is_manifest(path))
+      *result = make_manifest_file(path, std::move(*opened), health_, *this, keys_split_);
+    else
+      *result = make_writable_file(path, std::move(*opened), health_, this);
     return leveldb::Status::OK();
   });
 }

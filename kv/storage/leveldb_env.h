@@ -43,6 +43,14 @@ class LevelDbEnv final : public LevelDbBase<leveldb::Env>, private NameSync {
 
   /// Before LevelDB is opened: whatever it changes is dropped, and it makes no tables (look.h).
   void only_look() { only_looks_ = true; }
+  /// Before LevelDB is opened: it finds a log with these bytes.
+  void replay_log(std::uint64_t number, std::string bytes);
+  /// Before LevelDB is opened: `item_begins` is called before each piece of its background work,
+  /// and `keys_split` before a merge records tables that share a key.
+  void watch_merges(std::function<void()> item_begins, KeysSplit keys_split) {
+    item_begins_ = std::move(item_begins);
+    keys_split_ = std::move(keys_split);
+  }
   /// Without an executor: runs what is queued, and what that queues. With one: only what it had no
   /// memory to take. Never call it from within LevelDB. Called from within itself it does nothing.
   /// It asks `stops` before each task and after the last one.
@@ -125,6 +133,9 @@ class LevelDbEnv final : public LevelDbBase<leveldb::Env>, private NameSync {
   wal::Executor* const background_;
   const std::function<void()> item_ended_;
   const std::function<double()> ease_;
+  std::function<void()> item_begins_;
+  KeysSplit keys_split_;
+  std::string replayed_log_;  // until LevelDB has opened it
   bool only_looks_ = false;
   DiskHealth health_;
   std::atomic<std::uint64_t> table_bytes_written_{0};

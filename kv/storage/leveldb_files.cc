@@ -23,6 +23,8 @@ class SequentialReader final : public LevelDbBase<leveldb::SequentialFile> {
   SequentialReader(std::string path, std::unique_ptr<wal::File> file, std::uint64_t end,
                    DiskHealth& health)
       : path_(std::move(path)), file_(std::move(file)), file_end_(end), health_(health) {}
+  SequentialReader(std::string bytes, DiskHealth& health)
+      : file_end_(0), health_(health), buffer_(std::move(bytes)), end_(buffer_.size()) {}
 
   leveldb::Status Read(std::size_t n, leveldb::Slice* result, char* scratch) noexcept override {
     std::size_t done = 0;
@@ -201,8 +203,12 @@ class BufferedWriter final : public LevelDbBase<leveldb::WritableFile> {
 class ManifestWriter final : public LevelDbBase<leveldb::WritableFile> {
  public:
   ManifestWriter(std::string path, std::unique_ptr<wal::File> file, DiskHealth& health,
-                 NameSync& names)
-      : path_(std::move(path)), file_(std::move(file)), health_(health), names_(names) {}
+                 NameSync& names, KeysSplit keys_split)
+      : path_(std::move(path)),
+        file_(std::move(file)),
+        health_(health),
+        names_(names),
+        keys_split_(std::move(keys_split)) {}
 
   leveldb::Status Append(const leveldb::Slice& data) noexcept override {
     try {
@@ -216,6 +222,7 @@ class ManifestWriter final : public LevelDbBase<leveldb::WritableFile> {
 
   leveldb::Status Sync() noexcept override {
     if (edit_.empty()) return leveldb::Status::OK();
+    if (leveldb::Status s = report_split_keys(); !s.ok()) return s;
     if (leveldb::Status s = names_.sync_names(); !s.ok()) return s;
     // The first edit needs no care: CURRENT does not name the file before that is durable.
     const std::size_t place = offset_ == 0 ? edit_.size() : place_of_type(offset_);
@@ -235,6 +242,18 @@ class ManifestWriter final : public LevelDbBase<leveldb::WritableFile> {
   }
 
  private:
+  /// The first edit lists the tables that were there already.
+  leveldb::Status report_split_keys() noexcept {
+    if (offset_ == 0 || !keys_split_) return leveldb::Status::OK();
+    try {
+      if (auto keys = keys_split_by_edit(edit_, offset_); !keys.empty())
+        keys_split_(std::move(keys));
+    } catch (...) {
+      return leveldb::Status::IOError(path_, "out of memory");
+    }
+    return leveldb::Status::OK();
+  }
+
   leveldb::Status put(std::uint64_t offset, std::string_view bytes) noexcept {
     if (health_.broken()) return broken_status(path_);
     const char* call = "write";
@@ -252,6 +271,7 @@ class ManifestWriter final : public LevelDbBase<leveldb::WritableFile> {
   std::unique_ptr<wal::File> file_;
   DiskHealth& health_;
   NameSync& names_;
+  const KeysSplit keys_split_;
   std::string edit_;  // not yet on disk
   std::uint64_t offset_ = 0;
 };
@@ -324,6 +344,10 @@ leveldb::SequentialFile* make_sequential_file(std::string path, std::unique_ptr<
   return new SequentialReader(std::move(path), std::move(file), end, health);
 }
 
+leveldb::SequentialFile* make_sequential_file(std::string bytes, DiskHealth& health) {
+  return new SequentialReader(std::move(bytes), health);
+}
+
 leveldb::RandomAccessFile* make_random_access_file(std::string path,
                                                    std::unique_ptr<wal::File> file,
                                                    DiskHealth& health) {
@@ -343,8 +367,9 @@ leveldb::WritableFile* make_table_file(std::string path, std::unique_ptr<wal::Fi
 }
 
 leveldb::WritableFile* make_manifest_file(std::string path, std::unique_ptr<wal::File> file,
-                                          DiskHealth& health, NameSync& names) {
-  return new ManifestWriter(std::move(path), std::move(file), health, names);
+                                          DiskHealth& health, NameSync& names,
+                                          KeysSplit keys_split) {
+  return new ManifestWriter(std::move(path), std::move(file), health, names, std::move(keys_split));
 }
 
 }  // namespace cairn::kv

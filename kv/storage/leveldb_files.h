@@ -6,8 +6,10 @@
 #include <atomic>
 #include <boost/system/error_code.hpp>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <mutex>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -47,9 +49,10 @@ leveldb::Status fault_status(const std::string& path, const FileFault& fault);
 std::string numbered_name(std::uint64_t number, std::string_view suffix);
 
 inline constexpr std::uint64_t kWholeFile = ~std::uint64_t{0};
-/// `file` null: reads as empty (a discarded log). It is read up to `end`.
+/// The file is read up to `end`.
 leveldb::SequentialFile* make_sequential_file(std::string path, std::unique_ptr<wal::File> file,
                                               std::uint64_t end, DiskHealth& health);
+leveldb::SequentialFile* make_sequential_file(std::string bytes, DiskHealth& health);
 leveldb::RandomAccessFile* make_random_access_file(std::string path,
                                                    std::unique_ptr<wal::File> file,
                                                    DiskHealth& health);
@@ -69,9 +72,11 @@ leveldb::WritableFile* make_writable_file(std::string path, std::unique_ptr<wal:
 leveldb::WritableFile* make_table_file(std::string path, std::unique_ptr<wal::File> file,
                                        DiskHealth& health, std::atomic<std::uint64_t>& written,
                                        std::function<void()> rest);
+using KeysSplit = std::function<void(std::set<std::string>)>;
 /// What a sync makes durable is one edit, and there as a whole or not at all
-/// (kv/storage/manifest.h).
+/// (kv/storage/manifest.h). `keys_split` may be null; it hears of an edit before that is written.
 leveldb::WritableFile* make_manifest_file(std::string path, std::unique_ptr<wal::File> file,
-                                          DiskHealth& health, NameSync& names);
+                                          DiskHealth& health, NameSync& names,
+                                          KeysSplit keys_split);
 
 }  // namespace cairn::kv

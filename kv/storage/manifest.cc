@@ -1,6 +1,7 @@
 #include "kv/storage/manifest.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "kv/command/bytes.h"
@@ -50,47 +51,98 @@ bool begins_edit(std::string_view rest) {
          holds_record(rest, type);
 }
 
-bool skip_sized(std::string_view& edit) {
+struct TableKeys {
+  std::uint64_t level = 0;
+  std::string first, last;
+};
+
+/// What the edits that were read add up to.
+struct EditedState {
+  std::map<std::uint64_t, TableKeys> tables;
+  std::uint64_t log_number = 0, last_sequence = 0;
+};
+
+bool take_sized(std::string_view& edit, std::string_view* bytes) {
   std::uint64_t size = 0;
   if (!take_varint(edit, &size) || size > edit.size()) return false;
+  *bytes = edit.substr(0, size);
   edit.remove_prefix(size);
   return true;
 }
 
-bool take_edit(std::string_view edit, std::set<std::uint64_t>* tables) {
+/// LevelDB appends a sequence number and a type to each key.
+std::string user_key(std::string_view key) {
+  return std::string(key.substr(0, key.size() - std::min(key.size(), sizeof(std::uint64_t))));
+}
+
+bool take_edit(std::string_view edit, EditedState* state) {
   while (!edit.empty()) {
-    std::uint64_t tag = 0, number = 0, level = 0;
+    std::uint64_t tag = 0, number = 0, level = 0, size = 0;
+    std::string_view first, last;
     if (!take_varint(edit, &tag)) return false;
     switch (tag) {
       case kComparator:
-        if (!skip_sized(edit)) return false;
+        if (!take_sized(edit, &first)) return false;
         break;
       case kLogNumber:
       case kNextFile:
       case kLastSequence:
       case kPreviousLog:
         if (!take_varint(edit, &number)) return false;
+        if (tag == kLogNumber) state->log_number = number;
+        if (tag == kLastSequence) state->last_sequence = number;
         break;
       case kCompactPointer:
-        if (!take_varint(edit, &level) || !skip_sized(edit)) return false;
+        if (!take_varint(edit, &level) || !take_sized(edit, &first)) return false;
         break;
       case kDeletedFile:
         if (!take_varint(edit, &level) || !take_varint(edit, &number)) return false;
-        tables->erase(number);
+        state->tables.erase(number);
         break;
-      case kNewFile: {
-        std::uint64_t size = 0;
+      case kNewFile:
         if (!take_varint(edit, &level) || !take_varint(edit, &number) ||
-            !take_varint(edit, &size) || !skip_sized(edit) || !skip_sized(edit))
+            !take_varint(edit, &size) || !take_sized(edit, &first) || !take_sized(edit, &last))
           return false;
-        tables->insert(number);
+        state->tables[number] = {level, user_key(first), user_key(last)};
         break;
-      }
       default:
         return false;
     }
   }
   return true;
+}
+
+/// The tables of level 0 overlap anyway, and LevelDB merges those together.
+std::set<std::string> split_keys_in(const EditedState& state) {
+  std::multiset<std::pair<std::uint64_t, std::string_view>> firsts;
+  for (const auto& [number, table] : state.tables) firsts.emplace(table.level, table.first);
+  std::set<std::string> split;
+  for (const auto& [number, table] : state.tables) {
+    const std::size_t itself = table.first == table.last ? 1 : 0;
+    if (table.level > 0 && firsts.count({table.level, table.last}) > itself)
+      split.insert(table.last);
+  }
+  return split;
+}
+
+/// Returns how many bytes at `offset` stay unused, because the block has no room for a record.
+std::size_t padding_at(std::uint64_t offset) {
+  const std::size_t left = kBlockBytes - offset % kBlockBytes;
+  return left < kHeaderBytes ? left : 0;
+}
+
+void append_records(std::string& file, std::string_view content) {
+  for (bool begins = true; begins || !content.empty(); begins = false) {
+    file.append(padding_at(file.size()), '\0');
+    const std::string_view part =
+        content.substr(0, kBlockBytes - file.size() % kBlockBytes - kHeaderBytes);
+    content.remove_prefix(part.size());
+    const Type ending = begins ? kFull : kLast, going_on = begins ? kFirst : kMiddle;
+    std::string checked(1, content.empty() ? ending : going_on);
+    checked += part;
+    append_le(file, masked_crc(checked), static_cast<std::uint16_t>(part.size()));
+    file += checked;
+  }
 }
 
 class ManifestReader {
@@ -108,6 +160,10 @@ class ManifestReader {
     for (std::uint64_t at = 0; more && at < size_; at += kBlockBytes) more = read_block(at);
     if (more && in_edit_) wrong(size_, "an edit lacks its end");
     if (out_.end == 0 && !out_.fault) wrong(0, "no edit is there");
+    for (const auto& [number, table] : state_.tables) out_.tables.insert(number);
+    out_.split_keys = split_keys_in(state_);
+    out_.log_number = state_.log_number;
+    out_.last_sequence = state_.last_sequence;
     return std::move(out_);
   }
 
@@ -154,7 +210,7 @@ class ManifestReader {
     if (begins) edit_.clear();
     edit_ += content;
     in_edit_ = type == kFirst || type == kMiddle;
-    return in_edit_ || take_edit(edit_, &out_.tables);
+    return in_edit_ || take_edit(edit_, &state_);
   }
 
   /// An edit that never became whole: the last one, and nobody relies on it. Or a lost sector, if
@@ -183,6 +239,7 @@ class ManifestReader {
   std::string block_;
   std::string edit_;
   bool in_edit_ = false;  // its last record is still to come
+  EditedState state_;
   Manifest out_;
 };
 
@@ -202,8 +259,33 @@ bool is_manifest(std::string_view path) {
 }
 
 std::size_t place_of_type(std::uint64_t offset) {
-  const std::size_t left = kBlockBytes - offset % kBlockBytes;
-  return (left < kHeaderBytes ? left : 0) + kTypeAt;
+  return padding_at(offset) + kTypeAt;
+}
+
+std::set<std::string> keys_split_by_edit(std::string_view records, std::uint64_t offset) {
+  std::string edit;
+  for (ByteReader in(records); !in.rest().empty();) {
+    in.take(padding_at(offset + records.size() - in.rest().size()) + sizeof(std::uint32_t));
+    const auto length = in.le<std::uint16_t>();
+    in.take(sizeof(Type));
+    edit += in.take(length);
+  }
+  EditedState state;
+  (void)take_edit(edit, &state);
+  return split_keys_in(state);
+}
+
+std::string log_of_deletions(std::span<const std::string> keys, std::uint64_t sequence) {
+  constexpr char kDeletion = 0;
+  std::string batch, log;
+  append_le(batch, sequence, static_cast<std::uint32_t>(keys.size()));
+  for (const std::string& key : keys) {
+    batch += kDeletion;
+    append_varint(batch, key.size());
+    batch += key;
+  }
+  append_records(log, batch);
+  return log;
 }
 
 Current read_current(const wal::File& file) {

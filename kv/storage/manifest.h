@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -35,8 +36,18 @@ struct Manifest {
   std::uint64_t end = 0;           // of the finished edits
   bool torn = false;               // behind them lies one that a crash cut off
   std::optional<FileFault> fault;
+  std::set<std::string> split_keys;  // each ends one table and begins the next of its level
+  std::uint64_t log_number = 0, last_sequence = 0;
 };
 [[nodiscard]] Manifest read_manifest(const wal::File& file);
+
+/// Returns the split keys among the new tables of one edit, whose records begin at `offset`.
+[[nodiscard]] std::set<std::string> keys_split_by_edit(std::string_view records,
+                                                       std::uint64_t offset);
+/// Returns the bytes of a log of LevelDB, whose records are like those of a manifest. It deletes
+/// the keys, with sequence numbers from `sequence` on.
+[[nodiscard]] std::string log_of_deletions(std::span<const std::string> keys,
+                                           std::uint64_t sequence);
 
 /// The path of the manifest that CURRENT names; of CURRENT itself if it names none.
 [[nodiscard]] std::string manifest_in_use(wal::FileSystem& files, const std::string& directory);

@@ -1,25 +1,14 @@
 #include "kv/storage/reopenable_db.h"
 
 #include <leveldb/iterator.h>
-#include <leveldb/write_batch.h>
 
 #include <limits>
 #include <new>
 #include <utility>
 
+#include "kv/storage/read_only_db.h"
+
 namespace cairn::kv {
-namespace {
-
-/// Our Env refuses to sync a log. After that error LevelDB refuses writes and neither compacts nor
-/// removes files, not even if reads ask for a compaction.
-void make_read_only(leveldb::DB& db) {
-  leveldb::WriteOptions synced;
-  synced.sync = true;
-  leveldb::WriteBatch nothing;
-  (void)db.Write(synced, &nothing);
-}
-
-}  // namespace
 
 struct ReopenableDb::InstanceSnapshot final : LevelDbBase<leveldb::Snapshot> {
   explicit InstanceSnapshot(Instance of) : db(std::move(of)), snapshot(db->GetSnapshot()) {}

@@ -3,6 +3,7 @@ cairn_test(kv_engine_test
   LIBS cairn::kv_engine cairn::kv_command cairn::kv_placement cairn::raft cairn::wal leveldb::leveldb
   SOURCES
     ../storage/database_test.cc
+    ../storage/deletion_guard_test.cc
     ../storage/env_test.cc
     ../storage/garbage_test.cc
     ../storage/manifest_test.cc
