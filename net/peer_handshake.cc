@@ -28,6 +28,14 @@ bool PeerSet::Impl::send_on(Link& link, const PeerMessage& message) {
   return transmit(link.id, std::move(frame));
 }
 
+void PeerSet::Impl::once_hello_is_allowed(std::function<void(PeerEvents&)> event) {
+  emit([weak = weak_from_this(), event = std::move(event)](PeerEvents& e) {
+    e.before_hello([weak, event] {
+      if (const auto self = weak.lock(); self && !self->stopped) self->emit(event);
+    });
+  });
+}
+
 void PeerSet::Impl::on_handshake_frame(Link& link, DecodedFrame frame) {
   // A dialled link knows whom it called; an accepted one learns it from the hello. A hello meant
   // for another node comes of a wrong address, and is no business of ours.
@@ -83,7 +91,7 @@ void PeerSet::Impl::on_hello(Link& link, DecodedFrame frame) {
     // Acted on as an event of its own: the answer asks the node for its hello.
     self->emit([raw = self.get(), id, said](PeerEvents&) { raw->on_verdict(id, said); });
   };
-  emit([theirs = std::move(hello), verdict = std::move(verdict)](PeerEvents& e) {
+  once_hello_is_allowed([theirs = std::move(hello), verdict = std::move(verdict)](PeerEvents& e) {
     e.on_hello(theirs, verdict);
   });
 }

@@ -30,6 +30,9 @@ struct PeerRefusal {
 class PeerEvents {
  public:
   virtual ~PeerEvents() = default;
+  /// A connection is open, and this node is about to send or answer a hello on it. The handshake
+  /// waits for `go_on` (at once or later, home executor), and times out without it.
+  virtual void before_hello(const std::function<void()>& go_on) { go_on(); }
   /// This node's own words, fresh for each connection.
   virtual Hello make_hello(raft::NodeId to, Channel channel) = 0;
   /// A peer said hello. Nothing else of it is delivered before `verdict` is called (once, at once

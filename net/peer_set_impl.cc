@@ -148,7 +148,10 @@ void PeerSet::Impl::on_open(ConnectionId id, bool dialled) {
     close_if_slow(id);
   } else if (Link* const link = find(id); link != nullptr) {  // else dropped on its way
     link->state = Link::State::kHello;
-    if (!send_on(*link, events.make_hello(link->peer, link->channel))) drop(id);
+    once_hello_is_allowed([this, id](PeerEvents& e) {
+      Link* const open = find(id);
+      if (open != nullptr && !send_on(*open, e.make_hello(open->peer, open->channel))) drop(id);
+    });
   }
   drain();
 }

@@ -93,6 +93,7 @@ struct PeerSet::Impl : std::enable_shared_from_this<PeerSet::Impl> {
 
   // peer_handshake.cc: two hellos, two verdicts
   bool send_on(Link& link, const PeerMessage& message);
+  void once_hello_is_allowed(std::function<void(PeerEvents&)> event);
   void on_handshake_frame(Link& link, DecodedFrame frame);
   void on_hello(Link& link, DecodedFrame frame);
   void on_question(Link& link, const DecodedFrame& frame);

@@ -29,6 +29,11 @@ bool outruns_leader(const Replica& replica, const raft::Message& message) {
 
 }  // namespace
 
+/// No peer stores the boot of a suspended node, so its starts need not count.
+void PeerDispatch::before_hello(const std::function<void()>& go_on) {
+  parts_.suspension.active() ? go_on() : parts_.directory.announce_boot(go_on);
+}
+
 net::Hello PeerDispatch::make_hello(NodeNumber to, net::Channel channel) {
   net::Hello hello = parts_.admission.make_hello(to, channel);
   hello.access_control = parts_.access.copy.policy().enabled;

@@ -20,6 +20,7 @@ class PeerDispatch final : public net::PeerEvents {
 
   explicit PeerDispatch(Services& parts) : parts_(parts) {}
 
+  void before_hello(const std::function<void()>& go_on) override;
   net::Hello make_hello(NodeNumber to, net::Channel channel) override;
   void on_hello(const net::Hello& hello, std::function<void(Verdict)> verdict) override;
   net::HelloReply reply_to_refused(const net::Hello& hello, Verdict verdict) override;

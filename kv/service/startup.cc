@@ -6,7 +6,6 @@
 
 #include "cairn/kv/options.h"
 #include "kv/cluster/identity/identity.h"
-#include "kv/cluster/identity/markers.h"
 #include "kv/cluster/identity/quarantine.h"
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/command/count_text.h"
@@ -63,16 +62,6 @@ Result<void> open_founded(Services& parts) {
   return opened;
 }
 
-/// Lets the next start take this boot's place if the process ends before it contacts peers. If the
-/// mark cannot be written, the boot just counts.
-void mark_boot_unannounced(Services& parts) {
-  const Options& options = parts.runtime.options();
-  if (parts.runtime.seams().transport == nullptr || options.peer.empty()) return;
-  const Identity& identity = parts.directory.identity();
-  (void)write_marker(*parts.runtime.seams().files, options.data_dir, Marker::kUnannouncedBoot,
-                     std::to_string(identity.nonce()));
-}
-
 void say_started(Services& parts) {
   const Options& options = parts.runtime.options();
   std::string text =
@@ -109,10 +98,7 @@ Result<void> open_directory(Services& parts) {
   if (!identified) return identified;
   parts.requests.begin_boot(parts.directory.identity().nonce());
   if (auto decided = parts.suspension.open(); !decided || parts.suspension.active()) return decided;
-  if (parts.directory.identity().founded()) {
-    mark_boot_unannounced(parts);
-    return open_founded(parts);
-  }
+  if (parts.directory.identity().founded()) return open_founded(parts);
   if (auto recalled = parts.joining.recall_former_life(); !recalled) return recalled;
   if (!parts.runtime.options().cluster.empty() || parts.joining.returns()) return {};
   if (auto founded = parts.directory.found_alone(); !founded) return founded;
@@ -146,10 +132,6 @@ Result<void> open_data(Services& parts) {
 
 Result<void> start_parts(Services& parts, net::PeerEvents& events) {
   if (parts.runtime.seams().transport != nullptr && !parts.runtime.options().peer.empty()) {
-    if (auto announced = remove_marker(*parts.runtime.seams().files,
-                                       parts.runtime.options().data_dir, Marker::kUnannouncedBoot);
-        !announced)
-      return announced;
     parts.links.open(events, [&parts] {
       const Identity& identity = parts.directory.identity();
       return net::LogPosition{identity.nonce(),

@@ -229,18 +229,28 @@ class Addresses(Case):
             return ("slow_request", "7s") in [(row["name"], row["value"]) for row in rows]
         wait_until(in_force, 5, "the new value is in force")
 
-    def test_a_member_that_cannot_open_keeps_systemd_from_using_up_its_starts(self):
+    def test_a_member_that_cannot_open_ends_at_once_under_systemd(self):
         cluster = self.cluster(1)
         node, = cluster.nodes
         pathlib.Path(node.data_dir).write_text("no directory")
         systemd = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
         systemd.bind(os.path.join(cluster.dir, "notify"))
-        systemd.settimeout(20 * PATIENCE)
         with mock.patch.dict(os.environ, NOTIFY_SOCKET=systemd.getsockname()):
             node.start()
-        self.assertIn(b"STATUS=cannot start, and ends in two minutes: io: ", systemd.recv(4096))
-        self.assertRaises(subprocess.TimeoutExpired, node.process.wait, 1)
-        self.assertEqual(node.stop(), 1)
+        self.assertEqual(node.process.wait(20 * PATIENCE), 1)
+
+    def test_a_port_that_may_not_be_bound_ends_with_2_before_the_directory_is_opened(self):
+        first_open_port = pathlib.Path("/proc/sys/net/ipv4/ip_unprivileged_port_start")
+        if not first_open_port.exists() or int(first_open_port.read_text()) <= 443:
+            self.skipTest("everybody may bind port 443 here")
+        node, = self.cluster(1).nodes
+        node.http_port = 443
+        unprivileged = ["setpriv", "--bounding-set=-net_bind_service"] if os.geteuid() == 0 else []
+        ended = subprocess.run([*unprivileged, *node.command()], capture_output=True, text=True,
+                               timeout=20 * PATIENCE)
+        self.assertEqual(ended.returncode, 2, ended.stderr)
+        self.assertIn(f"--http {node.host}:443 cannot be bound", ended.stderr)
+        self.assertFalse(os.path.exists(os.path.join(node.data_dir, "identity")))
 
     def test_a_member_whose_port_is_taken_does_not_open_its_directory(self):
         node, = self.cluster(1).nodes

@@ -11,7 +11,6 @@
 #include <cstdint>
 #include <cstdio>
 #include <filesystem>
-#include <thread>
 #include <utility>
 
 #include "cairn/kv/store.h"
@@ -127,7 +126,9 @@ std::optional<int> await_machine(Events& events, const kv::Options& options, con
   std::string told;
   std::chrono::steady_clock::time_point remind_at;
   while (const auto obstacle = find_start_obstacle(options)) {
-    if (!obstacle->may_pass) return fail(kCannotGoOn, obstacle->text);
+    if (obstacle->kind == StartObstacle::Kind::kInUse) return fail(kCannotGoOn, obstacle->text);
+    if (obstacle->kind == StartObstacle::Kind::kForbidden)
+      return fail(kBadConfiguration, obstacle->text);
     const auto now = std::chrono::steady_clock::now();
     if (std::exchange(told, obstacle->text) != obstacle->text || now >= remind_at) {
       remind_at = now + kObstacleReminder;
@@ -152,22 +153,8 @@ int fail_to_start(const kv::Error& error, const kv::Options& options) {
                                  "with --http, --peer, --client or --etcd");
   if (error.code != kv::Errc::kConfiguration) return fail(kCannotGoOn, error.message());
   const auto obstacle = find_start_obstacle(options);
-  return fail(obstacle && obstacle->may_pass ? kCannotGoOn : kBadConfiguration, error.message());
-}
-
-/// Peers refuse a member that has opened its data 1,000 times without meeting them. A service
-/// manager that never gives up must need more than a day for that, and not an hour.
-int fail_to_open(Events& events, const kv::Error& error, const kv::Options& options) {
-  const int status = fail_to_start(error, options);
-  if (status != kCannotGoOn || options.peer.empty() || error.code == kv::Errc::kLocked)
-    return status;
-  if (events.wait(0) == Events::Kind::kSignal) return status;
-  events.next_signal_ends_at_once(status);
-  if (tell_service_manager(
-          "EXTEND_TIMEOUT_USEC=180000000\nSTATUS=cannot start, and ends in two minutes: " +
-          without_secrets(error.message())))
-    std::this_thread::sleep_for(std::chrono::minutes{2});
-  return status;
+  const bool may_pass = obstacle && obstacle->kind == StartObstacle::Kind::kMayPass;
+  return fail(may_pass ? kCannotGoOn : kBadConfiguration, error.message());
 }
 
 /// The status has this warning only while access control is off.
@@ -258,8 +245,7 @@ int run(KvdOptions options, const OpenStore& open, Log& log, LiveSettings& live)
 
   const bool member = !options.store.peer.empty();
   auto store = open(std::move(options.store));
-  if (store.has_error())
-    return fail_to_open(events, with_flag_names(store.error()), live.options().store);
+  if (store.has_error()) return fail_to_start(with_flag_names(store.error()), live.options().store);
   log.hand_over_level(*store);
   auto etcd = start_etcd(*store, options.http);
   auto server = etcd ? http::Server::start(*store, std::move(options.http)) : etcd.error();

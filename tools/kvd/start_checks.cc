@@ -23,12 +23,16 @@ std::optional<StartObstacle> obstacle_at_port(const std::string& flag, const std
   if (error == boost::system::errc::address_not_available)
     return StartObstacle{port + " needs the address " + address.host() +
                          ", which this machine does not have"};
+  if (error == boost::system::errc::permission_denied)
+    return StartObstacle{port + " cannot be bound: " + error.message() +
+                             "; choose a port above 1023, or give kvd CAP_NET_BIND_SERVICE",
+                         StartObstacle::Kind::kForbidden};
   if (error != boost::system::errc::address_in_use || options.peer.empty()) return std::nullopt;
   const kv::Error in_use(kv::Errc::kAddressInUse,
                          port +
                              " is in use: stop the process that listens there, perhaps a kvd on " +
                              options.data_dir + ", or choose another port");
-  return StartObstacle{in_use.message(), false};
+  return StartObstacle{in_use.message(), StartObstacle::Kind::kInUse};
 }
 
 }  // namespace

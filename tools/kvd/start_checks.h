@@ -1,5 +1,5 @@
-// What kvd checks before it opens the store. Each opening uses up one of the starts that a member
-// may make without meeting its peers, so one that is bound to fail is not tried.
+// What kvd checks before it opens the store. A member that joins its peers and then fails to bind a
+// port would disturb them at each restart, so a start that is bound to fail is not tried.
 #pragma once
 
 #include <optional>
@@ -11,8 +11,12 @@ namespace cairn::tools {
 
 struct StartObstacle {
   std::string text;
-  /// A machine that boots gets its addresses, its name servers and syslog in any order.
-  bool may_pass = true;
+  enum class Kind {
+    kMayPass,    // A machine that boots gets its addresses, name servers and syslog in any order.
+    kInUse,      // A later start may succeed.
+    kForbidden,  // The settings or the process's rights must change.
+  };
+  Kind kind = Kind::kMayPass;
 };
 
 /// Returns the first obstacle. It blocks for a second at most for each host name.

@@ -40,11 +40,6 @@ bool boots_fit(const std::vector<net::BootNonce>& boots) {
   return true;
 }
 
-bool is_unannounced(wal::FileSystem& files, const std::string& dir, const net::BootNonce& boot) {
-  const auto marked = read_marker(files, dir, Marker::kUnannouncedBoot);
-  return marked && *marked == std::to_string(boot.nonce);
-}
-
 /// Makes the directory and the names of it and its parents durable: else a power cut could take the
 /// whole directory away, and with it the memory of having voted.
 Result<void> make_directory(wal::FileSystem& files, const std::string& dir) {
@@ -84,7 +79,7 @@ Result<Identity> Identity::open(wal::FileSystem& files, const std::string& dir, 
   std::vector<net::BootNonce> boots = identity.boots_;
   // No peer knows an unannounced boot, so its number is free. Its nonce is not: a copy of the
   // directory may have gone on with it.
-  if (!fresh && is_unannounced(files, dir, boots.back()))
+  if (!fresh && identity.is_unannounced())
     boots.back().nonce = drawn(random);
   else
     boots.push_back({.boot = fresh ? 1 : boots.back().boot + 1, .nonce = drawn(random)});
@@ -92,6 +87,22 @@ Result<Identity> Identity::open(wal::FileSystem& files, const std::string& dir, 
   if (auto done = identity.write_identity(identity.founding_, boots, identity.has_log_); !done)
     return done.error();
   return identity;
+}
+
+std::string Identity::boot_name() const {
+  return std::to_string(incarnation_) + " " + std::to_string(boot());
+}
+
+/// Version 0.5.0 names the boot by its nonce.
+bool Identity::is_unannounced() const {
+  const auto marked = read_marker(*files_, dir_, Marker::kUnannouncedBoot);
+  return marked && (*marked == boot_name() || *marked == std::to_string(nonce()));
+}
+
+void Identity::mark_unannounced() const {
+  const auto marked = read_marker(*files_, dir_, Marker::kUnannouncedBoot);
+  if (marked && *marked == boot_name()) return;
+  (void)write_marker(*files_, dir_, Marker::kUnannouncedBoot, boot_name());
 }
 
 Result<Identity> Identity::look(wal::FileSystem& files, const std::string& dir) {

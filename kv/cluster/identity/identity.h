@@ -81,6 +81,9 @@ class Identity {
   [[nodiscard]] std::uint64_t nonce() const { return boots_.back().nonce; }
   /// The last kBootsKept boots, this one included, oldest first.
   [[nodiscard]] const std::vector<net::BootNonce>& boots() const { return boots_; }
+  /// Lets later starts take this boot's place, until Marker::kUnannouncedBoot is removed. If the
+  /// marker cannot be written, the boot counts.
+  void mark_unannounced() const;
 
   [[nodiscard]] bool founded() const { return founding_.cluster_id != 0; }
   /// cluster_id 0: unfounded.
@@ -139,6 +142,9 @@ class Identity {
   [[nodiscard]] bool read_peers(std::string_view payload);
   [[nodiscard]] bool read_cluster(std::string_view payload);
   [[nodiscard]] Result<void> write_cluster(const ClusterRecord& record, std::uint32_t generation);
+  /// Returns the incarnation and the boot's number, which stay when a start takes the boot's place.
+  [[nodiscard]] std::string boot_name() const;
+  [[nodiscard]] bool is_unannounced() const;
   [[nodiscard]] Result<void> write_identity(const net::FoundingRecord& founding,
                                             const std::vector<net::BootNonce>& boots, bool has_log);
   [[nodiscard]] Result<void> write_peers(const std::map<std::uint64_t, PeerTriple>& peers);

@@ -45,10 +45,10 @@ Result<void> rename_marker(wal::FileSystem& files, const std::string& dir, Marke
 
 Result<void> remove_marker(wal::FileSystem& files, const std::string& dir, Marker marker) {
   const std::string path = path_of(dir, marker);
-  const auto there = files.exists(path);
-  if (there && !*there) return {};
   auto done = files.remove(path);
-  if (done) done = files.sync_directory(dir);
+  // An earlier attempt may have removed the file and then failed to sync.
+  if (done || done.error() == boost::system::errc::no_such_file_or_directory)
+    done = files.sync_directory(dir);
   if (!done) return Error(Errc::kIo, path + ": " + done.error().message());
   return {};
 }

@@ -16,7 +16,7 @@ enum class Marker {
   kAddress,           // the peer address at which this directory last took part
   kTokenDate,         // a date by which tokens have expired, in decimal milliseconds since 1970
   kRecoveredBatches,  // how much of the log each boot has found
-  kUnannouncedBoot,   // the nonce, in decimal, of a boot that has not begun to contact peers
+  kUnannouncedBoot,   // Identity::boot_name() of a boot that has sent no hello
 };
 
 /// Returns nullopt if there is none. Errors: kCorrupt, kNewerFormat and kIo.

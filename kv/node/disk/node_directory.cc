@@ -7,6 +7,7 @@
 
 #include "cairn/kv/options.h"
 #include "kv/cluster/identity/founding_record.h"
+#include "kv/cluster/identity/markers.h"
 #include "kv/cluster/identity/quarantine.h"
 #include "kv/cluster/placement/hash.h"
 #include "kv/replica/roles.h"
@@ -53,7 +54,33 @@ Result<void> NodeDirectory::open_identity() {
       Identity::open(*seams.files, runtime_.options().data_dir, runtime_.self(), seams.random);
   if (!opened) return opened.error();
   identity_ = std::make_shared<Identity>(std::move(*opened));
+  // The first boot always counts, so that the node can tell it from the later ones.
+  const bool has_peers = !runtime_.options().peer.empty() || !identity_->peers().empty();
+  is_boot_announced_ = !has_peers || identity_->boot() == 1;
+  if (!is_boot_announced_) identity_->mark_unannounced();
   return {};
+}
+
+void NodeDirectory::announce_boot(std::function<void()> then) {
+  constexpr std::size_t kWaitingHellosMax = 1024;
+  if (is_boot_announced_) return then();
+  if (awaiting_announcement_.size() == kWaitingHellosMax) return;
+  awaiting_announcement_.push_back(std::move(then));
+  if (awaiting_announcement_.size() > 1) return;
+  const auto removed = std::make_shared<Result<void>>();
+  runtime_.run(
+      Worker::kLog,
+      [removed, files = runtime_.seams().files, dir = runtime_.options().data_dir] {
+        *removed = remove_marker(*files, dir, Marker::kUnannouncedBoot);
+      },
+      [this, removed] {
+        const auto waiting = std::exchange(awaiting_announcement_, {});
+        if (!*removed)
+          return runtime_.log(LogLine::Level::kError,
+                              "it cannot contact its peers: " + removed->error().detail);
+        is_boot_announced_ = true;
+        for (const auto& go_on : waiting) go_on();
+      });
 }
 
 Result<void> NodeDirectory::found_alone() {

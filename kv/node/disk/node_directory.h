@@ -5,6 +5,7 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <vector>
 
 #include "kv/cluster/identity/identity.h"
 #include "kv/node/runtime/node_runtime.h"
@@ -28,6 +29,9 @@ class NodeDirectory {
   /// Reads the identity and makes this boot durable in it.
   [[nodiscard]] Result<void> open_identity();
   [[nodiscard]] const Identity& identity() const { return *identity_; }
+  /// Calls `then` once a hello may name this boot: when no later start can take its place any more.
+  /// If the disk fails or hangs, `then` may be dropped, and the peers' next connection tries again.
+  void announce_boot(std::function<void()> then);
   /// Founds a cluster of this node alone. It blocks, so it is called before the node runs.
   [[nodiscard]] Result<void> found_alone();
   /// Changes run one at a time, on the log executor and on a copy, which then replaces the
@@ -58,6 +62,8 @@ class NodeDirectory {
   std::deque<QueuedChange> changes_;  // the first one is under way
   std::size_t quarantined_ = 0;
   bool noting_level_ = false;
+  bool is_boot_announced_ = true;
+  std::vector<std::function<void()>> awaiting_announcement_;
 };
 
 }  // namespace cairn::kv

@@ -1,5 +1,6 @@
 // Disks that go back to a snapshot, addresses that change, and options and clocks that mislead.
 #include <algorithm>
+#include <array>
 #include <cerrno>
 
 #include "kv/cluster/identity/identity.h"
@@ -159,6 +160,46 @@ TEST(SimCopies, StartsFailMoreOftenThanPeersLookBack_TheMemberComesBackAsItWas) 
   ASSERT_TRUE(story.up()) << story.reasons();
   EXPECT_EQ(story.member(2), 2u);
   story.expect_all(2, 3);
+}
+
+TEST(SimCopies, StartsThatMeetNoPeer_NeverCount_WhateverEndsThem) {
+  bool has_other_address = false;
+  CopyStory story(17, 2, [&has_other_address](Options& options) {
+    if (has_other_address) options.peer = "127.0.0.1:9999";  // The node suspends itself there.
+  });
+  ASSERT_TRUE(story.up());
+  story.put_many(1, 0, 3);
+  story.world.crash(2, CrashKind::kProcess);
+  ASSERT_TRUE(story.world.stop(1));
+  const std::uint64_t met = Identity::look(story.world.disk(2), "node").value().boot();
+  const std::array ends{CrashKind::kProcess, CrashKind::kPower, CrashKind::kLoseUnsynced};
+  for (std::size_t start = 0; start <= kBootsKept; ++start) {
+    has_other_address = start % 7 == 0;
+    ASSERT_TRUE(story.world.start(2));
+    if (start % 50 == 1) story.world.run_for(seconds{1});
+    if (start % 4 == 3)
+      ASSERT_TRUE(story.world.stop(2));
+    else
+      story.world.crash(2, ends.at(start % 4));
+    ASSERT_EQ(Identity::look(story.world.disk(2), "node").value().boot(), met + 1) << start;
+  }
+  has_other_address = false;
+  ASSERT_TRUE(story.up()) << story.reasons();
+  EXPECT_EQ(story.member(2), 2u);
+  story.expect_all(2, 3);
+}
+
+TEST(SimCopies, RolledBackToBeforeItsFirstHello_IsFoundOut) {
+  CopyStory story(18, 2);
+  ASSERT_TRUE(story.up());
+  ASSERT_TRUE(story.world.stop(1) && story.world.stop(2) && story.world.start(2));
+  const auto snapshot = story.world.disk(2).image();
+  ASSERT_TRUE(story.world.start(1) && story.ready());
+  story.put_many(1, 0, 3);
+  ASSERT_TRUE(story.world.stop(1));  // It forgets what node 2 has acknowledged.
+  story.go_back(2, snapshot);
+  ASSERT_TRUE(story.world.start(1));
+  EXPECT_TRUE(story.says(2, "knows a newer state")) << story.reasons();
 }
 
 TEST(SimCopies, VerdictOnAFullDisk_HoldsAtTheNextStart) {
