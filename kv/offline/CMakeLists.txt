@@ -17,6 +17,7 @@ cairn_library(kv_offline COLD
   key_owners.cc
   partition_repair.cc
   salvage.cc
+  state_check.cc
   surviving_logs.cc)
 target_link_libraries(cairn_kv_offline
   PUBLIC cairn::kv_backup cairn::kv_identity cairn::kv_node cairn::wal Boost::headers)

@@ -1,13 +1,17 @@
 #include "kv/offline/verify.h"
 
 #include <memory>
+#include <optional>
+#include <set>
 #include <utility>
 
 #include "kv/cluster/identity/identity.h"
+#include "kv/command/hex.h"
 #include "kv/engine/core/look.h"
 #include "kv/engine/snapshot/snapshot_chunk.h"
 #include "kv/offline/lost_identity.h"
 #include "kv/offline/overlay_file_system.h"
+#include "kv/offline/state_check.h"
 #include "kv/service/node.h"
 #include "kv/storage/manifest.h"
 #include "kv/storage/table_check.h"
@@ -26,6 +30,21 @@ constexpr const char* kNewIdentity =
     "in a larger cluster: start the node, and it comes back from its peers; alone: kvctl recover "
     "--survivor DIR rebuilds it";
 constexpr const char* kUpgrade = "start it with the version that wrote it, or a later one";
+
+constexpr const char* kDropReturnedKeys =
+    "in a cluster: set this directory aside and let the node come back as a new one; alone: save "
+    "the keys with kvctl export '' --data-dir DIR or read_directory(), import them into a new "
+    "store, and delete there those that have come back";
+
+/// Returns the key in quotes, with the bytes that are not plain ASCII encoded as in a URL.
+std::string quoted_as_in_url(std::string_view key) {
+  std::string text = "\"";
+  for (const char c : key) {
+    const bool is_plain = c >= ' ' && c <= '~' && c != '%' && c != '"';
+    text += is_plain ? std::string(1, c) : '%' + encode_hex({&c, 1});
+  }
+  return text + '"';
+}
 
 /// A node that is opened and never started asks no clock for anything that matters.
 class StillClock final : public net::Clock {
@@ -60,7 +79,7 @@ class DirectoryCheck {
     }
     check_engine_files();
     check_value_files();
-    check_state();
+    check_groups();
     return std::move(report_);
   }
 
@@ -143,7 +162,9 @@ class DirectoryCheck {
   }
 
   /// The very code that a start runs, over a copy that lives in memory.
-  void check_state() {
+  void check_groups() {
+    are_files_sound_ = report_.findings.empty();
+    hashed_groups_ = look_at_hashed_groups(files_, dir_ + "/engine");
     OverlayFileSystem overlay(files_);
     StillClock clock;
     wal::ManualExecutor home, log, apply, read;
@@ -175,34 +196,64 @@ class DirectoryCheck {
     for (wal::ManualExecutor* e : {&home, &log, &apply, &read}) e->drop_all();
   }
 
+  void group_finding(const VerifiedGroup& group, const std::string& what, const char* advice) {
+    report_.findings.push_back({dir_ + "/engine", std::nullopt,
+                                "group " + std::to_string(group.group) + ": " + what, advice});
+  }
+
   void check_group(Engine& engine, const EngineGroup& group) {
     VerifiedGroup& out = report_.groups.emplace_back();
     out.group = group.group;
     out.applied = group.applied;
-    const auto wrong = [&](const std::string& what) {
-      report_.findings.push_back({dir_ + "/engine", std::nullopt,
-                                  "group " + std::to_string(group.group) + ": " + what, kReseed});
-    };
-    auto source = engine.snapshot(group.group);
-    if (!source) return wrong("its state cannot be read: " + source.error().message());
+    const std::optional<std::string> fault = read_records(engine, out);
+    const bool has_hash = hashed_groups_ && hashed_groups_->contains(group.group);
+    const auto state = engine.state_view(group.group);
+    const auto check =
+        state ? check_state(**state, {has_hash, fault && are_files_sound_}) : state.error();
+    if (fault && (!check || check->returned_count == 0)) group_finding(out, *fault, kReseed);
+    if (check && hashed_groups_) return report_state(out, has_hash, *check);
+    out.state_hash = VerifiedGroup::Hash::kUnreadable;
+    if (report_.findings.empty()) group_finding(out, "its state hash cannot be read", kReseed);
+  }
+
+  void report_state(VerifiedGroup& out, bool has_hash, const StateCheck& check) {
+    using enum VerifiedGroup::Hash;
+    out.state_hash = !has_hash ? kNotRecorded : check.hash_differs ? kDiffers : kMatches;
+    for (const std::string& key : check.returned_keys)
+      group_finding(out, "the deleted key " + quoted_as_in_url(key) + " has come back",
+                    kDropReturnedKeys);
+    if (const std::uint64_t more = check.returned_count - check.returned_keys.size(); more > 0)
+      group_finding(out, std::to_string(more) + " more deleted keys have come back",
+                    kDropReturnedKeys);
+    if (!check.is_explained)
+      group_finding(out, "its records do not add up to the recorded state hash", kReseed);
+  }
+
+  /// Returns what is wrong with the records, if anything is.
+  static std::optional<std::string> read_records(Engine& engine, VerifiedGroup& out) {
+    auto source = engine.snapshot(out.group);
+    if (!source) return "its state cannot be read: " + source.error().message();
     ChunkReader reader;
     for (;;) {
       const auto chunk = (*source)->next(kVerifiedBytes);
-      if (!chunk) return wrong("its state cannot be read: " + chunk.error().message());
+      if (!chunk) return "its state cannot be read: " + chunk.error().message();
       if (!chunk->has_value()) break;
-      if (!reader.read(**chunk)) return wrong("its state cannot be read as a stream");
+      if (!reader.read(**chunk)) return "its state cannot be read as a stream";
       while (*reader.next()) {
         ++out.entries;
         if (!acceptable_record(reader.head()->level, reader.key(), reader.value()))
-          return wrong("a record is not what its space allows, or its hash does not hold");
+          return "a record is not what its space allows, or its hash does not hold";
       }
     }
     if (reader.tail()) out.digest = to_hex(reader.tail()->digest);
+    return std::nullopt;
   }
 
   wal::FileSystem& files_;
   const std::string dir_;
   DirectoryReport report_;
+  bool are_files_sound_ = false;
+  std::optional<std::set<raft::GroupId>> hashed_groups_;  // none: the tables cannot be read
 };
 
 }  // namespace

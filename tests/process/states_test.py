@@ -28,6 +28,8 @@ class States(unittest.TestCase):
             status, said, text = self.kvctl(cluster, "diff")
             self.assertEqual(status, 0, text)
             self.assertTrue(said["replicas"])
+            self.assertRegex(cluster.kvctl("diff")[1], r"compared \d+ replicas .* hashes.* --deep")
+            self.assertRegex(cluster.kvctl("diff", "--deep")[1], r"compared \d+ .* key by key\n")
             view = one.ask("GET", "/v1/cluster").json()
             leader = view["partitions"][0]["leader"]
             wrong = next(n for n in cluster.nodes if n.id != leader)

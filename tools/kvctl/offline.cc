@@ -1,4 +1,5 @@
 // The verbs that look into a stopped node's directory: verify, wal dump.
+#include <array>
 #include <boost/json.hpp>
 #include <cinttypes>
 #include <cstdio>
@@ -14,6 +15,11 @@
 namespace cairn::tools::ctl {
 namespace {
 
+const char* name_of(kv::VerifiedGroup::Hash outcome) {
+  constexpr std::array kNames{"not_recorded", "matches", "differs", "unreadable"};
+  return kNames.at(static_cast<std::size_t>(outcome));
+}
+
 boost::json::object report_json(const std::string& dir, const kv::DirectoryReport& report) {
   boost::json::object out;
   out["directory"] = dir;
@@ -25,7 +31,8 @@ boost::json::object report_json(const std::string& dir, const kv::DirectoryRepor
     groups.push_back(boost::json::object{{"group", g.group},
                                          {"applied", std::to_string(g.applied)},
                                          {"entries", std::to_string(g.entries)},
-                                         {"digest", g.digest}});
+                                         {"digest", g.digest},
+                                         {"state_hash", name_of(g.state_hash)}});
   }
   for (const auto& f : report.findings) {
     findings.push_back(boost::json::object{{"file", f.file},
@@ -38,6 +45,25 @@ boost::json::object report_json(const std::string& dir, const kv::DirectoryRepor
   out["findings"] = std::move(findings);
   out["notes"] = std::move(notes);
   return out;
+}
+
+/// Returns a line for each outcome that the groups' state hashes have.
+std::string state_hash_lines(const kv::DirectoryReport& report) {
+  using enum kv::VerifiedGroup::Hash;
+  std::string text;
+  for (const auto& [outcome, words] :
+       {std::pair{kMatches, "the recomputed state hash matches the recorded one in group"},
+        {kDiffers, "the recomputed state hash differs from the recorded one in group"},
+        {kNotRecorded, "no state hash is recorded, so none was compared, in group"},
+        {kUnreadable, "the state hash could not be recomputed in group"}}) {
+    std::string groups;
+    for (const kv::VerifiedGroup& group : report.groups)
+      if (group.state_hash == outcome)
+        groups += (groups.empty() ? " " : ", ") + std::to_string(group.group);
+    if (groups.empty()) continue;
+    text += words + std::string(groups.find(',') == std::string::npos ? "" : "s") + groups + "\n";
+  }
+  return text;
 }
 
 int verify_directory(const Context& context, const std::string& dir) {
@@ -57,7 +83,7 @@ int verify_directory(const Context& context, const std::string& dir) {
                        format_id(report->cluster) + ", " + std::to_string(report->tables) +
                        " tables, " + std::to_string(report->value_files) + " value files, " +
                        mebibytes(report->bytes) + "\n" +
-                       (report->groups.empty() ? "" : groups.text());
+                       (report->groups.empty() ? "" : groups.text() + state_hash_lines(*report));
     for (const auto& note : report->notes) text += "note: " + note + "\n";
     if (report->findings.empty()) text += "nothing is wrong\n";
     if (!print(text)) return kRefused;

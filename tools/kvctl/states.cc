@@ -116,6 +116,16 @@ void add_rows(const json::object& report, TextTable& table) {
   }
 }
 
+std::string what_was_compared(std::size_t replicas, bool is_deep) {
+  if (replicas == 0)
+    return "no replica was compared with a leader; kvctl verify checks a stopped node by itself\n";
+  const std::string compared =
+      "compared " + kv::count_text(replicas, "replica") + " with the leaders";
+  if (is_deep) return compared + ", key by key\n";
+  return compared + " by their recorded state hashes, and key by key where those differ; " +
+         "--deep reads every key, and also finds what the hashes miss\n";
+}
+
 int diff(const Context& context) {
   std::vector<Candidate> targets;
   if (int status = chosen(context, targets)) return status;
@@ -149,8 +159,11 @@ int diff(const Context& context) {
     reports.push_back(one.report);
   }
   if (worst == kDone && text.empty() && !any) text = "no replica differs\n";
+  const bool is_deep = context.settings.on("deep");
+  text += what_was_compared(reports.size(), is_deep);
   if (differing > 0) text += "\n" + table.text();
-  const std::string machine = json::serialize(json::object{{"replicas", reports}}) + "\n";
+  const std::string machine =
+      json::serialize(json::object{{"replicas", reports}, {"deep", is_deep}}) + "\n";
   if (!print(context.output == Output::kTable ? text : machine)) return kRefused;
   return worst != kDone ? worst : any ? kRefused : kDone;
 }

@@ -6,55 +6,65 @@
 #include <memory>
 
 #include "kv/engine/core/keyspace.h"
-#include "kv/storage/leveldb_env.h"
+#include "kv/engine/core/state_hash.h"
 #include "kv/storage/manifest.h"
+#include "kv/storage/read_only_db.h"
 #include "kv/storage/value_files.h"
 
 namespace cairn::kv {
 namespace {
 
-std::optional<std::map<raft::GroupId, raft::Index>> applied_indexes(leveldb::DB& database) {
-  std::map<raft::GroupId, raft::Index> applied;
+leveldb::ReadOptions with_checksums() {
   leveldb::ReadOptions options;
   options.verify_checksums = true;
-  const std::unique_ptr<leveldb::Iterator> at(database.NewIterator(options));
+  return options;
+}
+
+std::optional<std::map<raft::GroupId, GroupRecord>> group_records(leveldb::DB& database) {
+  std::map<raft::GroupId, GroupRecord> records;
+  const std::unique_ptr<leveldb::Iterator> at(database.NewIterator(with_checksums()));
   const std::string prefix = groups_prefix();
   for (at->Seek(prefix); at->Valid() && at->key().starts_with(prefix); at->Next()) {
     const auto group = parse_group_key({at->key().data(), at->key().size()});
     const auto record = decode_group({at->value().data(), at->value().size()});
     if (!group || !record) return std::nullopt;
-    applied[*group] = record->applied;
+    records[*group] = *record;
   }
   if (!at->status().ok()) return std::nullopt;
+  return records;
+}
+
+std::optional<std::map<raft::GroupId, raft::Index>> applied_indexes(leveldb::DB& database) {
+  const auto records = group_records(database);
+  if (!records) return std::nullopt;
+  std::map<raft::GroupId, raft::Index> applied;
+  for (const auto& [group, record] : *records) applied[group] = record.applied;
   return applied;
+}
+
+std::optional<std::set<raft::GroupId>> hashed_groups(leveldb::DB& database) {
+  const auto records = group_records(database);
+  if (!records) return std::nullopt;
+  std::set<raft::GroupId> hashed;
+  for (const auto& [group, record] : *records) {
+    std::string bytes;
+    const leveldb::Status status = database.Get(with_checksums(), state_hash_key(group), &bytes);
+    if (!status.ok() && !status.IsNotFound()) return std::nullopt;
+    if (status.ok() && StateHash::decode(bytes, record)) hashed.insert(group);
+  }
+  return hashed;
 }
 
 /// Opens LevelDB so that it changes nothing, and returns what `look` finds there.
 template <class Look>
 auto look_into(wal::FileSystem& files, const std::string& directory, Look look) {
-  LevelDbEnv env(
-      files, directory, nullptr, [] {}, [] { return 0.0; });
-  env.only_look();
-  leveldb::Logger* silence = nullptr;
-  (void)env.NewLogger({}, &silence);
-  const std::unique_ptr<leveldb::Logger> logger(silence);
-  leveldb::Options options;
-  options.paranoid_checks = true;
-  options.env = &env;
-  options.info_log = silence;
-  leveldb::DB* opened = nullptr;
-  const leveldb::Status status = leveldb::DB::Open(options, directory, &opened);
-  const std::unique_ptr<leveldb::DB> database(opened);
-  auto found = status.ok() ? look(*database) : std::nullopt;
-  env.drain();  // a compaction that it would begin fails at once, but it waits for that
-  return found;
+  const ReadOnlyDb database(files, directory);
+  return database.status().ok() ? look(*database) : std::nullopt;
 }
 
 std::optional<FeatureLevel> labelled_level(leveldb::DB& database) {
-  leveldb::ReadOptions options;
-  options.verify_checksums = true;
   std::string bytes;
-  if (!database.Get(options, identity_key(), &bytes).ok()) return std::nullopt;
+  if (!database.Get(with_checksums(), identity_key(), &bytes).ok()) return std::nullopt;
   const std::optional<EngineIdentity> identity = decode_identity(bytes);
   return identity ? std::optional(identity->format) : std::nullopt;
 }
@@ -80,6 +90,12 @@ bool has_unnamed_tables(wal::FileSystem& files, const std::string& directory) {
 std::optional<std::map<raft::GroupId, raft::Index>> look_at_groups(wal::FileSystem& files,
                                                                    const std::string& directory) {
   return look_into(files, directory, applied_indexes);
+}
+
+std::optional<std::set<raft::GroupId>> look_at_hashed_groups(wal::FileSystem& files,
+                                                             const std::string& directory) {
+  if (!files_in_use(files, directory)) return std::nullopt;
+  return look_into(files, directory, hashed_groups);
 }
 
 std::optional<FeatureLevel> look_at_level(wal::FileSystem& files, const std::string& directory) {

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "kv/command/feature_level.h"
@@ -21,6 +22,10 @@ namespace cairn::kv {
 /// Each group's applied index, as the tables say that the manifest names. Changes nothing in the
 /// directory. nullopt: they cannot be read.
 [[nodiscard]] std::optional<std::map<raft::GroupId, raft::Index>> look_at_groups(
+    wal::FileSystem& files, const std::string& directory);
+/// Returns the groups that have a recorded state hash. Opening the database gives one to the
+/// others.
+[[nodiscard]] std::optional<std::set<raft::GroupId>> look_at_hashed_groups(
     wal::FileSystem& files, const std::string& directory);
 /// Returns the feature level that the database is labelled with, if there is one that can be read.
 [[nodiscard]] std::optional<FeatureLevel> look_at_level(wal::FileSystem& files,

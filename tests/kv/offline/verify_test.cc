@@ -2,7 +2,12 @@
 // ever changed.
 #include "kv/offline/verify.h"
 
+#include <set>
+
+#include "kv/engine/core/keyspace.h"
+#include "kv/offline/salvage.h"
 #include "kv/offline/wal_dump.h"
+#include "kv/storage/database.h"
 #include "tests/kv/offline/disk_tools.h"
 
 namespace cairn::kv::sim {
@@ -45,6 +50,79 @@ TEST(Verify, SoundDirectory_IsFoundSoundAndLeftAsItWas) {
     before.files.erase("node/LOCK");
     EXPECT_TRUE(after == before);
   }
+}
+
+/// Changes the records of a stopped node behind its back, as a merge that loses a deletion does.
+class TamperedDirectory {
+ public:
+  TamperedDirectory() {
+    disk.load(lived_in(CrashKind::kProcess));
+    std::string detail;
+    database_ = Database::open(disk, "node/engine", {}, nullptr, &detail).value();
+    Cursor cursor(*database_, {}, nullptr, false);
+    while (!is_item_key(cursor.key()) || !cursor.value().starts_with("life")) cursor.next();
+    key = cursor.key();
+    record = cursor.value();
+    items = key.substr(0, kGenerationPrefixBytes + 1);
+  }
+  DirectoryReport verify_after_changes() {
+    EXPECT_TRUE(database_->write(changes, {}));
+    database_->flush([](const auto& point) { EXPECT_TRUE(point); });
+    database_.reset();
+    return verify_directory(disk, "node").value();
+  }
+  static std::vector<std::string> findings_of(const DirectoryReport& report) {
+    std::vector<std::string> all;
+    for (const Finding& f : report.findings) all.push_back(f.what);
+    return all;
+  }
+
+  wal::MemoryFileSystem disk;
+  std::string key, record;  // of an item of group 1
+  std::string items;        // the prefix of that group's items
+  leveldb::WriteBatch changes;
+
+ private:
+  std::unique_ptr<Database> database_;
+};
+
+TEST(Verify, DeletedKeysThatHaveComeBack_AreNamed_WithOrWithoutTheirValues) {
+  TamperedDirectory directory;
+  directory.changes.Put(directory.items + "back", directory.record);
+  const std::string in_a_collected_file = placed_record({.file = 9, .bytes = 6}, directory.record);
+  directory.changes.Put(directory.items + "large 100%\xff", in_a_collected_file);
+  directory.changes.Put(directory.items + "larger", in_a_collected_file);
+  const DirectoryReport report = directory.verify_after_changes();
+  EXPECT_EQ(TamperedDirectory::findings_of(report),
+            (std::vector<std::string>{R"(group 1: the deleted key "large 100%25%ff" has come back)",
+                                      R"(group 1: the deleted key "larger" has come back)",
+                                      R"(group 1: the deleted key "back" has come back)"}));
+  EXPECT_EQ(report.groups.at(1).state_hash, VerifiedGroup::Hash::kDiffers);
+  EXPECT_EQ(report.groups.at(2).state_hash, VerifiedGroup::Hash::kMatches);
+
+  std::set<std::string> saved;
+  ASSERT_TRUE(salvage(directory.disk, "node", "",
+                      [&](Item&& item) { return saved.insert(std::move(item.key)).second; }));
+  for (int i = 0; i < 12; ++i) EXPECT_TRUE(saved.contains("k" + std::to_string(i))) << i;
+  EXPECT_TRUE(saved.contains("last"));
+  EXPECT_FALSE(saved.contains("larger"));
+}
+
+TEST(Verify, KeyThatHasVanished_ShowsInTheStateHash) {
+  TamperedDirectory directory;
+  directory.changes.Delete(directory.key);
+  EXPECT_EQ(
+      TamperedDirectory::findings_of(directory.verify_after_changes()),
+      std::vector<std::string>{"group 1: its records do not add up to the recorded state hash"});
+}
+
+TEST(Verify, GroupWithoutARecordedHash_IsNotCalledChecked) {
+  TamperedDirectory directory;
+  directory.changes.Delete(state_hash_key(1));
+  const DirectoryReport report = directory.verify_after_changes();
+  EXPECT_TRUE(report.findings.empty());
+  EXPECT_EQ(report.groups.at(1).state_hash, VerifiedGroup::Hash::kNotRecorded);
+  EXPECT_EQ(report.groups.at(2).state_hash, VerifiedGroup::Hash::kMatches);
 }
 
 TEST(Verify, RunningNode_IsLeftAlone) {

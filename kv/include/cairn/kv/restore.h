@@ -97,6 +97,9 @@ struct VerifiedGroup {
   std::uint64_t last = 0;     // of its log
   std::uint64_t entries = 0;  // records of all spaces
   std::string digest;
+  /// How the hash of its records compares with the one that the node kept while it applied them.
+  enum class Hash { kNotRecorded, kMatches, kDiffers, kUnreadable };
+  Hash state_hash = Hash::kNotRecorded;
 };
 
 struct DirectoryReport {
