@@ -30,6 +30,7 @@ struct ThreadExecutor::State {
   OnBroken on_broken;
   Priority priority = Priority::kNormal;
   Executor* standby = nullptr;
+  Task around_tasks;
 
   std::mutex mutex;  // guards the fields up to `former_cpu`
   std::condition_variable wake;
@@ -73,6 +74,10 @@ void ThreadExecutor::start(const std::shared_ptr<State>& state) {
     run(*state, true);
   });
   state->running = true;
+}
+
+void ThreadExecutor::call_around_tasks(Task hook) {
+  state_->around_tasks = std::move(hook);
 }
 
 bool ThreadExecutor::on_this_thread() const noexcept {
@@ -173,7 +178,9 @@ void ThreadExecutor::run(State& state, bool on_own_thread) {
         if (state.dropping) continue;
       }
       try {
+        if (state.around_tasks) state.around_tasks();
         task();
+        if (state.around_tasks) state.around_tasks();
       } catch (...) {
         if (state.on_broken) state.on_broken(std::current_exception());
       }

@@ -36,6 +36,10 @@ class ThreadExecutor final : public Executor {
   /// stop(Queued::kDrop)
   ~ThreadExecutor() override;
 
+  /// Has `hook` called on the executor's thread before and after each task, so that a test can
+  /// delay it. Call it before the first post().
+  void call_around_tasks(Task hook);
+
   /// After stop() has begun the task is dropped (destroyed here, on the caller's thread).
   void post(Task task) override;
 

@@ -126,10 +126,14 @@ wal::ThreadExecutor Host::make_worker(const char* name, Priority priority, bool 
       lasts || !options_.peer.empty() ? nullptr : &log_);
 }
 
-Result<std::shared_ptr<Host>> Host::open(Options options, std::shared_ptr<wal::FileSystem> files) {
+Result<std::shared_ptr<Host>> Host::open(Options options, std::shared_ptr<wal::FileSystem> files,
+                                         const wal::Task& around_tasks) {
   std::shared_ptr<Host> host;
   try {
     host.reset(new Host(std::move(options), std::move(files)));
+    for (wal::ThreadExecutor* worker : {&host->log_, &host->background_, &host->apply_,
+                                        &host->read_, &host->scrub_, &host->compact_})
+      worker->call_around_tasks(around_tasks);
   } catch (const std::exception& thrown) {
     return lack_of_resources(thrown);
   }

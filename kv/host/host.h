@@ -41,7 +41,8 @@ class Host : public std::enable_shared_from_this<Host> {
  public:
   /// Opens and starts the node; its loop runs when this returns. `options` are valid.
   [[nodiscard]] static Result<std::shared_ptr<Host>> open(Options options,
-                                                          std::shared_ptr<wal::FileSystem> files);
+                                                          std::shared_ptr<wal::FileSystem> files,
+                                                          const wal::Task& around_tasks);
   Host(const Host&) = delete;
   Host& operator=(const Host&) = delete;
   /// After stop(), or after a failed open().

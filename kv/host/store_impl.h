@@ -158,8 +158,10 @@ struct Store::Impl final : Driver {
 /// For the doors that serve on a store's loop, and for tests that give it a disk of theirs.
 struct StoreAccess {
   /// With Storage::kMemory, `files` must come from memory_files(), and the options may have a
-  /// directory and peers.
-  [[nodiscard]] static Result<Store> open(Options options, std::shared_ptr<wal::FileSystem> files);
+  /// directory and peers. The store's worker threads call `around_tasks` before and after each
+  /// task.
+  [[nodiscard]] static Result<Store> open(Options options, std::shared_ptr<wal::FileSystem> files,
+                                          const wal::Task& around_tasks = nullptr);
   [[nodiscard]] static std::shared_ptr<wal::FileSystem> memory_files(const Options& options);
   /// Validates options as open() takes them.
   [[nodiscard]] static Result<void> validate_with_files(Options options);

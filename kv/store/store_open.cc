@@ -119,7 +119,8 @@ Result<void> StoreAccess::validate_with_files(Options options) {
   return validate(options);
 }
 
-Result<Store> StoreAccess::open(Options options, std::shared_ptr<wal::FileSystem> files) {
+Result<Store> StoreAccess::open(Options options, std::shared_ptr<wal::FileSystem> files,
+                                const wal::Task& around_tasks) {
   if (auto valid = validate_with_files(options); !valid) return valid.error();
   if (auto resolved = resolve_paths(options); !resolved) return resolved.error();
   if (auto refused = refuse_leveldb(*files, options.data_dir)) return std::move(*refused);
@@ -128,7 +129,7 @@ Result<Store> StoreAccess::open(Options options, std::shared_ptr<wal::FileSystem
   const bool alone = options.cluster.empty() && options.peer.empty();
   if (alone && options.node_id == 0) options.node_id = 1;
   if (!alone || options.storage != Storage::kMemory) await_closing(options.data_dir);
-  auto host = Host::open(std::move(options), files);
+  auto host = Host::open(std::move(options), files, around_tasks);
   if (!host) return host.error();
   Store store(std::make_shared<Store::Impl>(std::move(*host)));
   store.owned_ = store.impl_;

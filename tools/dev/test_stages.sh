@@ -24,6 +24,7 @@ packages_of() {
     asan-quick | asan-build | fuzz) echo ninja-build clang libclang-rt-14-dev ;;
     long | alone) echo git clang ;;
     upgrade | newest-*) echo git ;;
+    power-cuts) echo e2fsprogs xfsprogs btrfs-progs ;;
     debian-13) echo git debootstrap ;;
     planted-bugs | stretched-bugs | toy-request | tsan-build) echo ninja-build ;;
     aarch64) echo ninja-build g++-12-aarch64-linux-gnu qemu-user-static ;;
@@ -146,6 +147,7 @@ more_seeds() {
   "${kvsim[@]}" --seeds 21..400 --profile small && "${kvsim[@]}" --seeds 21..200 &&
     "${kvsim[@]}" --seeds 1..4 --profile hours && seeds_of_each_profile 4..20
 }
+stress_quick() { build/release/bin/kvstress --seed 1 --seconds 55 --run-seconds 8; }
 more_embed() { run_tests release -L 'embed|interfaces' -L checks; }
 style() {
   find kv raft wal net http tests benchmarks tools \( -name '*.h' -o -name '*.cc' \) -print0 |
@@ -223,6 +225,11 @@ fresh_seeds() {
   local first=$((RANDOM * 32768 + RANDOM + 1000000)) count=${CAIRN_FRESH_SEEDS:-10000}
   echo "seeds $first..$((first + count - 1))"
   build/release/bin/kvsim --seeds "$first..$((first + count - 1))" --jobs "$jobs" --profile all
+}
+stress() { build/release/bin/kvstress --seconds "${CAIRN_STRESS_SECONDS:-3600}"; }
+power_cuts() {
+  if [ ! -e /dev/loop-control ]; then skip "this system has no loop devices"; return; fi
+  as_root python3 -B tests/stress/power_cuts.py build/release/bin/kvstress
 }
 # CTest runs these with a longer stride.
 sweeps() {

@@ -1,0 +1,158 @@
+#include "tests/stress/life.h"
+
+#include <atomic>
+#include <csignal>
+#include <cstdint>
+#include <deque>
+#include <filesystem>
+#include <latch>
+#include <thread>
+#include <vector>
+
+#include "tests/stress/failure.h"
+#include "tests/stress/model.h"
+#include "tests/stress/reader.h"
+#include "tests/stress/writer.h"
+
+namespace cairn::stress {
+namespace {
+
+std::uint64_t bytes_below(const std::string& directory) {
+  namespace fs = std::filesystem;
+  std::uint64_t sum = 0;
+  std::error_code gone;  // The node removes files meanwhile.
+  for (fs::recursive_directory_iterator at(directory, gone), end; at != end; at.increment(gone))
+    if (const std::uintmax_t bytes = at->file_size(gone); !gone) sum += bytes;
+  return sum;
+}
+
+/// A model with the thread that writes and reads its keys.
+struct Worker {
+  Worker(const Site& site, const RunShape& run, const LifeShape& life, Nodes& nodes,
+         std::size_t number)
+      : model(run, number, site.home),
+        dice(life.seed + number + 1),
+        reader(site, life, nodes, model, dice) {}
+
+  Model model;
+  Dice dice;
+  Reader reader;
+  std::jthread thread;
+};
+
+class Life {
+ public:
+  Life(const Site& site, const RunShape& run, const LifeShape& life)
+      : site_(site), run_(run), life_(life), dice_(life.seed), nodes_(site, run, life) {
+    for (std::size_t number = 0; number < run.writers; ++number)
+      workers_.emplace_back(site, run, life, nodes_, number);
+  }
+
+  void work(bool follows_kill) {
+    std::latch checked(static_cast<std::ptrdiff_t>(workers_.size()) + 1);
+    for (Worker& worker : workers_)
+      worker.thread = std::jthread([&, follows_kill] {
+        const kv::Revision revision = worker.reader.recover();
+        if (follows_kill) worker.reader.check_replicas();
+        checked.arrive_and_wait();
+        write_and_read(worker, revision);
+      });
+    checked.arrive_and_wait();
+    ends_at_ms_ = now_ms() + life_.length.count();
+    const std::jthread operator_thread([this] { operate(); });
+    while (goes_on()) pause_a_loop();
+    if (life_.is_killed) (void)std::raise(SIGSTOP);
+    for (Worker& worker : workers_) worker.thread.join();
+  }
+
+  void check_and_close() {
+    nodes_.delays().stop();
+    std::uint64_t live_bytes = 0;
+    for (Worker& worker : workers_) {
+      worker.reader.check_replicas();
+      live_bytes += worker.model.live_bytes();
+    }
+    for (std::size_t node = 0; node < nodes_.size(); ++node) check_space(node, live_bytes);
+    for (std::size_t node = 0; node < nodes_.size(); ++node) nodes_.close(node);
+  }
+
+ private:
+  [[nodiscard]] bool goes_on() const {
+    return now_ms() < ends_at_ms_ && finished_ < workers_.size();
+  }
+
+  void write_and_read(Worker& worker, kv::Revision revision) {
+    Writer writer(run_, life_, nodes_, worker.model, worker.dice, revision);
+    std::uint64_t writes = 0;
+    do {
+      worker.reader.expect_events(writer.write());
+      for (std::uint64_t reads = worker.dice.below(3); reads > 0; --reads)
+        worker.reader.read(writer.revision());
+    } while (++writes < life_.writes_max && goes_on());
+    ++finished_;
+    worker.reader.finish();
+  }
+
+  /// The event loop runs callbacks between its tasks, so a callback can hold it up.
+  void pause_a_loop() {
+    nodes_.at(++loop_pauses_ % nodes_.size())->async_sleep({}, [this](const kv::Result<void>&) {
+      nodes_.delays().pause();
+    });
+    std::this_thread::sleep_for(milliseconds{5});
+  }
+
+  /// Compacts, changes the number of partitions and restarts members, each every few seconds.
+  void operate() {
+    for (;;) {
+      const auto due = now_ms() + static_cast<std::int64_t>(dice_.of_any_size(100, 10'000));
+      (void)eventually([&] { return now_ms() >= due || !goes_on(); });
+      if (!goes_on()) return;
+      const std::size_t node = dice_.below(nodes_.size());
+      if (nodes_.size() > 1 && dice_.one_in(2)) {
+        nodes_.close(node);
+        std::this_thread::sleep_for(milliseconds{dice_.of_any_size(1, 2'000)});
+        nodes_.open(node);
+      } else if (dice_.one_in(3)) {
+        const kv::ReshardRequest request{.count = dice_.among<std::uint32_t>({1, 1, 1, 2, 3, 5})};
+        must(insist([&] { return nodes_.at(node)->reshard(request); }), "a change of partitions");
+      } else {
+        must(insist([&] { return nodes_.at(node)->compact(); }), "a compaction");
+      }
+    }
+  }
+
+  /// The fixed part covers the log, the events, the history and what waits for the next flush.
+  void check_space(std::size_t node, std::uint64_t live_bytes) const {
+    const std::uint64_t bound = 4 * live_bytes + (160u << 20);
+    const std::string directory = site_.directory_of(node);
+    if (eventually([&] { return bytes_below(directory) <= bound; })) return;
+    fail(directory + " is calm, and takes " + std::to_string(bytes_below(directory)) +
+         " bytes for " + std::to_string(live_bytes) + " live ones");
+  }
+
+  const Site& site_;
+  const RunShape& run_;
+  const LifeShape& life_;
+  Dice dice_;
+  Nodes nodes_;
+  std::atomic<std::int64_t> ends_at_ms_{INT64_MAX};
+  std::atomic<std::size_t> finished_{0};
+  std::size_t loop_pauses_ = 0;
+  std::deque<Worker> workers_;
+};
+
+}  // namespace
+
+void live(const Site& site, const RunShape& run, const LifeShape& life, bool follows_kill) {
+  std::jthread kills_the_start;
+  if (Dice dice(~life.seed); life.is_killed && dice.one_in(8))
+    kills_the_start = std::jthread([delay = dice.of_any_size(100, 300'000)] {
+      std::this_thread::sleep_for(std::chrono::microseconds{delay});
+      (void)std::raise(SIGSTOP);
+    });
+  Life this_life(site, run, life);
+  this_life.work(follows_kill);
+  this_life.check_and_close();
+}
+
+}  // namespace cairn::stress

@@ -1,0 +1,216 @@
+// Runs seeded lives of a real store, each in a child process. tests/stress/README.md has the rest.
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <charconv>
+#include <csignal>
+#include <cstdlib>
+#include <filesystem>
+#include <iostream>
+#include <map>
+#include <optional>
+#include <random>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "cairn/kv/restore.h"
+#include "tests/stress/failure.h"
+#include "tests/stress/life.h"
+#include "tests/stress/model.h"
+
+namespace cairn::stress {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr const char* kUsage =
+    "usage: kvstress [--seconds N] [--seed N] [--run-seconds N] [--nodes 1|3] [--data DIR]\n"
+    "                [--power-switch PROGRAM] [--syncs on|off]\n";
+
+struct Arguments {
+  std::uint64_t seconds = 60, run_seconds = 0, nodes = 0;
+  std::uint64_t seed = std::random_device()();
+  std::string data, power_switch, syncs = "on";
+};
+
+std::optional<Arguments> parse(std::span<char*> words) {
+  Arguments out;
+  const std::map<std::string_view, std::uint64_t*> numbers{{"--seconds", &out.seconds},
+                                                           {"--run-seconds", &out.run_seconds},
+                                                           {"--nodes", &out.nodes},
+                                                           {"--seed", &out.seed}};
+  const std::map<std::string_view, std::string*> texts{
+      {"--data", &out.data}, {"--power-switch", &out.power_switch}, {"--syncs", &out.syncs}};
+  for (; words.size() >= 2; words = words.subspan(2)) {
+    const std::string_view name = words[0], value = words[1];
+    if (texts.contains(name)) {
+      *texts.at(name) = value;
+      continue;
+    }
+    if (!numbers.contains(name)) return std::nullopt;
+    const auto [end, error] = std::from_chars(value.begin(), value.end(), *numbers.at(name));
+    if (error != std::errc() || end != value.end()) return std::nullopt;
+  }
+  const bool are_nodes_valid = out.nodes <= 1 || out.nodes == 3;
+  if (!words.empty() || !are_nodes_valid || (out.syncs != "on" && out.syncs != "off"))
+    return std::nullopt;
+  return out;
+}
+
+/// All of 127.0.0.0/8 is this machine, so each process has addresses that no other test uses.
+std::vector<kv::Member> members_of(const RunShape& run) {
+  const auto process = static_cast<unsigned>(::getpid());
+  const std::string host = "127." + std::to_string(64 + (process >> 16) % 64) + '.' +
+                           std::to_string(process >> 8 & 255) + '.' + std::to_string(process & 255);
+  std::vector<kv::Member> members;
+  for (std::uint64_t id = 1; run.nodes > 1 && id <= run.nodes; ++id)
+    members.push_back({id, host + ':' + std::to_string(9900 + id)});
+  return members;
+}
+
+class Run {
+ public:
+  Run(const Arguments& arguments, const RunShape& shape) : arguments_(arguments), shape_(shape) {
+    const std::string name =
+        "kvstress-" + std::to_string(shape.seed) + '-' + std::to_string(::getpid());
+    site_.home = fs::temp_directory_path() / name;
+    site_.data = arguments.data.empty() ? site_.home : arguments.data + '/' + name;
+    site_.members = members_of(shape);
+    site_.syncs = arguments.syncs == "on";
+    fs::create_directories(site_.home);
+  }
+
+  /// Its last life is closed, so that all keys are checked after the last kill.
+  bool passes() {
+    Dice dice(~shape_.seed);
+    const std::int64_t ends_at = now_ms() + shape_.length.count();
+    for (bool follows_kill = false, is_last = false; !is_last; ++lives_) {
+      LifeShape life = draw_life(shape_, dice);
+      life.length = std::clamp(milliseconds{ends_at - now_ms()}, milliseconds{1}, life.length);
+      life.options.partitions =
+          fs::exists(site_.directory_of(0) + "/identity") ? 0 : shape_.partitions;
+      if (!arguments_.power_switch.empty()) prepare_for_a_cut(life, dice);
+      is_last = now_ms() >= ends_at;
+      life.is_killed = life.is_killed && !is_last;
+      if (!lives_and_ends(life, follows_kill) || !are_directories_sound()) {
+        std::cout << "FAILED in life " << lives_ + 1 << " (" << describe(life)
+                  << ")\nthe files are in " << site_.home << " and " << site_.data
+                  << "\nreplay: kvstress --seed " << shape_.seed << " --nodes " << shape_.nodes
+                  << " --seconds 1" << std::endl;
+        return false;
+      }
+      follows_kill = life.is_killed;
+      kills_ += life.is_killed ? 1 : 0;
+    }
+    report();
+    fs::remove_all(site_.data);
+    fs::remove_all(site_.home);
+    return true;
+  }
+
+ private:
+  /// The model takes every answer for a promise, which only durable storage gives.
+  static void prepare_for_a_cut(LifeShape& life, Dice& dice) {
+    life.options.storage = kv::Storage::kDurable;
+    life.length = std::min(life.length, milliseconds{dice.between(500, 3'000)});
+    life.is_killed = !dice.one_in(8);
+  }
+
+  bool lives_and_ends(const LifeShape& life, bool follows_kill) {
+    const pid_t child = ::fork();
+    require(child >= 0, "there is no process for a life");
+    if (child == 0) {
+      ::prctl(PR_SET_PDEATHSIG, SIGKILL);
+      ::alarm(static_cast<unsigned>((life.length + 3 * kWaitMax) / std::chrono::seconds{1}));
+      live(site_, shape_, life, follows_kill);
+      std::exit(0);  // NOLINT(concurrency-mt-unsafe): its threads have ended
+    }
+    int status = 0;
+    ::waitpid(child, &status, WUNTRACED);
+    if (WIFSTOPPED(status)) {
+      switch_power("off");
+      ::kill(child, SIGKILL);
+      ::waitpid(child, &status, 0);
+      switch_power("on");
+      return WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL;
+    }
+    if (WIFSIGNALED(status))
+      std::cout << "WRONG: the process " << (WTERMSIG(status) == SIGALRM ? "hangs" : "has crashed")
+                << '\n';
+    return status == 0;
+  }
+
+  void switch_power(const std::string& position) const {
+    if (arguments_.power_switch.empty()) return;
+    const std::string command = arguments_.power_switch + ' ' + position;
+    // NOLINTNEXTLINE(cert-env33-c,concurrency-mt-unsafe): the user has named this program
+    require(std::system(command.c_str()) == 0, command + " has failed");
+  }
+
+  /// A life that was killed during its first start may have left no identity.
+  [[nodiscard]] bool are_directories_sound() const {
+    bool are_sound = true;
+    for (std::size_t node = 0; node < shape_.nodes; ++node) {
+      const std::string directory = site_.directory_of(node);
+      if (!fs::exists(directory + "/identity")) continue;
+      const auto report = kv::verify_directory(directory);
+      if (!report) std::cout << "WRONG: " << report.error().message() << '\n';
+      for (const kv::Finding& finding : report ? report->findings : std::vector<kv::Finding>())
+        std::cout << "WRONG: " << finding.file << ": " << finding.what << '\n';
+      are_sound = are_sound && report && report->findings.empty();
+    }
+    return are_sound;
+  }
+
+  [[nodiscard]] Counts total() const {
+    Counts sum;
+    for (std::size_t writer = 0; writer < shape_.writers; ++writer) {
+      const Counts one = Model(shape_, writer, site_.home).counts();
+      for (const auto field : {&Counts::writes, &Counts::reads, &Counts::snapshots,
+                               &Counts::past_reads, &Counts::events, &Counts::restores})
+        sum.*field += one.*field;
+    }
+    return sum;
+  }
+
+  void report() const {
+    const Counts sum = total();
+    std::cout << "  ok: " << lives_ << " lives, " << kills_
+              << (arguments_.power_switch.empty() ? " kills, " : " power cuts, ") << sum.writes
+              << " keys written, " << sum.reads << " read, " << sum.snapshots << " snapshots, "
+              << sum.past_reads << " lists of the past, " << sum.events << " events, "
+              << sum.restores << " restores" << std::endl;
+  }
+
+  const Arguments& arguments_;
+  const RunShape shape_;
+  Site site_;
+  std::uint64_t lives_ = 0, kills_ = 0;
+};
+
+int run_seeds(const Arguments& arguments) {
+  const std::int64_t ends_at = now_ms() + static_cast<std::int64_t>(arguments.seconds) * 1000;
+  for (std::uint64_t seed = arguments.seed; seed == arguments.seed || now_ms() < ends_at; ++seed) {
+    RunShape shape = draw_run(seed, arguments.nodes);
+    if (arguments.run_seconds != 0) shape.length = std::chrono::seconds{arguments.run_seconds};
+    std::cout << "seed " << seed << ": " << describe(shape) << std::endl;
+    if (!Run(arguments, shape).passes()) return 1;
+  }
+  return 0;
+}
+
+}  // namespace
+}  // namespace cairn::stress
+
+int main(int argc, char** argv) try {
+  const auto arguments = cairn::stress::parse({argv + 1, argv + argc});
+  if (arguments) return cairn::stress::run_seeds(*arguments);
+  std::cerr << cairn::stress::kUsage;
+  return 2;
+} catch (const std::exception& thrown) {
+  std::cerr << "error: " << thrown.what() << '\n';
+  return 1;
+}

@@ -1,0 +1,53 @@
+// The stores of one life: a lone one, or three members in this process.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <fstream>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <vector>
+
+#include "cairn/kv/store.h"
+#include "tests/stress/checked_disk.h"
+#include "tests/stress/shape.h"
+
+namespace cairn::stress {
+
+/// Where a run keeps its files, and what its disk does.
+struct Site {
+  std::string home;                 // for the models, logs and backups
+  std::string data;                 // for the nodes' directories
+  std::vector<kv::Member> members;  // empty for a lone store
+  bool syncs = true;
+
+  [[nodiscard]] std::string directory_of(std::size_t node) const {
+    return data + "/node" + std::to_string(node + 1);
+  }
+};
+
+/// Any thread may use it. A store that it has given out may be stopped by a restart.
+class Nodes {
+ public:
+  Nodes(const Site& site, const RunShape& run, const LifeShape& life);
+
+  [[nodiscard]] std::size_t size() const { return stores_.size(); }
+  [[nodiscard]] std::shared_ptr<kv::Store> at(std::size_t node) const;
+  [[nodiscard]] std::shared_ptr<kv::Store> any(Dice& dice) const { return at(dice.below(size())); }
+  [[nodiscard]] Delays& delays() const { return *delays_; }
+  void open(std::size_t node);
+  /// Fails if the node has reported damage or a difference from its peers.
+  void close(std::size_t node);
+
+ private:
+  const Site site_;
+  kv::Options options_;
+  const std::shared_ptr<Delays> delays_;
+  const std::shared_ptr<CheckedDisk> disk_;
+  mutable std::mutex mutex_;  // guards the two below
+  std::ofstream log_;
+  std::vector<std::shared_ptr<kv::Store>> stores_;
+};
+
+}  // namespace cairn::stress

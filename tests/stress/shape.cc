@@ -1,0 +1,96 @@
+#include "tests/stress/shape.h"
+
+#include <algorithm>
+#include <cmath>
+#include <sstream>
+
+namespace cairn::stress {
+namespace {
+
+constexpr std::uint64_t kKiB = 1024, kMiB = 1024 * kKiB;
+
+kv::Options draw_options(const RunShape& run, Dice& dice) {
+  kv::Options options;
+  options.feature_level = run.feature_level;
+  options.memory_bytes = dice.among<std::uint64_t>({32, 32, 32, 64}) * kMiB;
+  options.segment_bytes = dice.among<std::uint64_t>({64, 64, 256, 1024, 4096}) * kKiB;
+  options.log_entries_kept = dice.among<std::uint64_t>({100, 10'000});
+  options.log_bytes_kept = dice.among<std::uint64_t>({1, 8}) * kMiB;
+  options.unflushed_entries_max = dice.among<std::uint64_t>({100, 2'000, 400'000});
+  options.value_file_threshold = dice.among<std::uint64_t>({0, 100, 1024, 1024, 4096});
+  options.compress = !dice.one_in(3);
+  options.scrub_bytes_per_second = dice.among<std::uint64_t>({0, 4, 32}) * kMiB;
+  options.history = dice.among<milliseconds>({milliseconds{0}, std::chrono::seconds{30}});
+  options.history_bytes_max = 2 * kMiB;
+  options.watch_bytes_max = dice.among<std::uint64_t>({0, 4, 16}) * kMiB;
+  options.idempotency_window = std::chrono::minutes{3};
+  options.timeout = std::chrono::seconds{run.nodes == 1 ? 60 : 5};
+  if (run.nodes == 1 && dice.one_in(2)) options.storage = kv::Storage::kBackgroundSync;
+  return options;
+}
+
+}  // namespace
+
+std::uint64_t Dice::of_any_size(std::uint64_t low, std::uint64_t high) {
+  const double share = static_cast<double>(below(1u << 20)) / (1u << 20);
+  const double ratio = static_cast<double>(high + 1) / static_cast<double>(low);
+  return std::min(high,
+                  static_cast<std::uint64_t>(static_cast<double>(low) * std::pow(ratio, share)));
+}
+
+/// Small data allow hundreds of lives, and large data fill several tables on three levels.
+RunShape draw_run(std::uint64_t seed, std::size_t nodes) {
+  Dice dice(seed);
+  RunShape run{.seed = seed};
+  run.nodes = dice.one_in(4) ? 3 : 1;
+  if (nodes != 0) run.nodes = nodes;
+  run.writers = dice.between(1, 4);
+  run.key_bytes_max = dice.among<std::size_t>({9, 40, 400, 2000, 4096});
+  run.value_bytes_max = dice.among<std::size_t>({16, 200, 3000, 3000, 20'000});
+  const bool is_large = !dice.one_in(3);
+  const std::uint64_t bytes = is_large ? dice.between(20, 80) * kMiB / run.nodes : 256 * kKiB;
+  const std::uint64_t item_bytes = (run.key_bytes_max + run.value_bytes_max) / 2 + 70;
+  run.keys = std::clamp<std::size_t>(bytes / item_bytes / run.writers, 64, 100'000);
+  run.partitions = dice.among<std::uint32_t>({1, 1, 2, 4});
+  run.feature_level = dice.one_in(5) ? 7 : 0;
+  run.length = std::chrono::seconds{is_large ? 90 : 30};
+  run.life_max = is_large ? milliseconds{60'000} : milliseconds{run.nodes == 1 ? 500 : 5'000};
+  return run;
+}
+
+LifeShape draw_life(const RunShape& run, Dice& dice) {
+  LifeShape life{.seed = dice.next(), .options = draw_options(run, dice)};
+  const auto longest = static_cast<std::uint64_t>(run.life_max.count());
+  life.length = milliseconds{dice.of_any_size(longest / 100, longest)};
+  life.writes_max = dice.one_in(5) ? dice.of_any_size(1, 10) : UINT64_MAX;
+  life.is_killed = dice.one_in(2);
+  life.batch_max = dice.among<std::size_t>({4, 100, 1000, 1000});
+  life.deletes_percent = dice.among<std::uint64_t>({5, 30, 50});
+  life.delay_one_in = dice.among<std::uint64_t>({0, 2, 10, 100});
+  life.delay_us_max = life.delay_one_in * dice.among<std::uint64_t>({200, 3'000}) + 1;
+  if (dice.one_in(4))
+    life.slow_thread =
+        dice.among({"-log", "-ldb", "-apply", "-read", "-scrub", "-compact", "-loop"});
+  return life;
+}
+
+std::string describe(const RunShape& run) {
+  std::ostringstream text;
+  text << "nodes " << run.nodes << ", writers " << run.writers << " with " << run.keys
+       << " keys each, keys up to " << run.key_bytes_max << " bytes, values up to "
+       << run.value_bytes_max;
+  return text.str();
+}
+
+std::string describe(const LifeShape& life) {
+  const kv::Options& options = life.options;
+  std::ostringstream text;
+  text << life.length.count() << " ms, " << (life.is_killed ? "killed" : "closed")
+       << ", segments of " << options.segment_bytes << ", threshold "
+       << options.value_file_threshold << ", history " << options.history.count()
+       << " ms, delays at 1 in " << life.delay_one_in << ", slow thread '" << life.slow_thread
+       << "'" << (options.storage == kv::Storage::kDurable ? "" : ", synced in the background");
+  return text.str();
+}
+
+}  // namespace cairn::stress
