@@ -67,6 +67,12 @@ std::chrono::milliseconds read_ttl(JsonReader& json) {
   return time;
 }
 
+std::chrono::milliseconds read_lease_ttl(JsonReader& json) {
+  const std::chrono::milliseconds time = json.duration();
+  if (time < kv::kTtlMin || time > kv::kLeaseTtlMax) json.complain("expected 1 second to 10 years");
+  return time;
+}
+
 void Params::complain(std::string text) {
   if (!complaint_) complaint_ = std::move(text);
 }

@@ -1,5 +1,6 @@
 #include "kv/command/lease_command.h"
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 
@@ -13,10 +14,10 @@ namespace {
 
 constexpr std::size_t kRenewalBytes = 8 + 8 + 4;
 constexpr std::size_t kLeaseStatusBytes = 8 + 1 + 4 + 4 + 4 + 8;
+constexpr std::uint32_t kWideTimeFollows = UINT32_MAX;
 
-bool is_ttl(std::uint32_t ms) {
-  const std::chrono::milliseconds ttl(ms);
-  return ttl >= kTtlMin && ttl <= kTtlMax;
+bool is_ttl(std::uint64_t ms, std::chrono::milliseconds most) {
+  return std::cmp_greater_equal(ms, kTtlMin.count()) && std::cmp_less_equal(ms, most.count());
 }
 
 bool within_limits(const LeaseCommand& command) {
@@ -34,11 +35,14 @@ bool within_limits(const LeaseCommand& command) {
       return true;
     case Kind::kGrant:
     case Kind::kPrepare:
-      return is_ttl(command.ttl_ms);
+      return is_ttl(command.ttl_ms, kLeaseTtlMax);
     case Kind::kKeepAlive:
-      return command.renewals.size() <= kRenewalsMax;
+      return command.renewals.size() <= kRenewalsMax &&
+             std::ranges::all_of(command.renewals, [](const Renewal& renewal) {
+               return std::cmp_less_equal(renewal.life_ms, kLeaseTtlMax.count());
+             });
     case Kind::kAcquire:
-      return named && is_ttl(command.claim.ttl_ms);
+      return named && is_ttl(command.claim.ttl_ms, kTtlMax);
     case Kind::kLeave:
     case Kind::kRenewLock:
     case Kind::kRelease:
@@ -56,8 +60,8 @@ std::optional<LeaseReport> decode_report(std::string_view bytes) {
   for (LeaseStatus& lease : report.leases) {
     lease.id = in.le<std::uint64_t>();
     lease.state = LeaseState{in.le<std::uint8_t>()};
-    lease.ttl_ms = in.le<std::uint32_t>();
-    lease.remaining_ms = in.le<std::uint32_t>();
+    lease.ttl_ms = read_lease_ttl(in);
+    lease.remaining_ms = read_lease_ttl(in);
     lease.partition = in.le<std::uint32_t>();
     lease.branch = in.le<std::uint64_t>();
     if (lease.state > LeaseState::kExpired) return std::nullopt;
@@ -72,6 +76,16 @@ std::optional<LeaseReport> decode_report(std::string_view bytes) {
 }
 
 }  // namespace
+
+void append_lease_ttl(std::string& out, std::uint64_t ms) {
+  append_le(out, static_cast<std::uint32_t>(std::min<std::uint64_t>(ms, kWideTimeFollows)));
+  if (ms >= kWideTimeFollows) append_le(out, ms);
+}
+
+std::uint64_t read_lease_ttl(ByteReader& in) {
+  const auto ms = in.le<std::uint32_t>();
+  return ms == kWideTimeFollows ? in.le<std::uint64_t>() : ms;
+}
 
 void append_claim(std::string& out, const Claim& claim) {
   append_le(out, claim.ticket);
@@ -102,6 +116,16 @@ LockState lock_state_of(std::string_view name, const LockStatus& lock) {
           .waiting = lock.waiting};
 }
 
+bool has_long_lease(const LeaseCommand& command) {
+  return is_long_lease_ttl(command.ttl_ms) ||
+         std::ranges::any_of(command.renewals, is_long_lease_ttl, &Renewal::life_ms);
+}
+
+bool reports_long_lease(const Answer& answer) {
+  const std::optional<LeaseReport> report = decode_report(answer.record);
+  return report && std::ranges::any_of(report->leases, is_long_lease_ttl, &LeaseStatus::ttl_ms);
+}
+
 Command lease_table_command(const LeaseCommand& command) {
   Command carrier;
   carrier.kind = CommandKind::kTable;
@@ -109,6 +133,7 @@ Command lease_table_command(const LeaseCommand& command) {
   const bool chosen_id = command.kind == LeaseCommand::Kind::kGrant && command.id != 0;
   carrier.level = chosen_id ? kChosenLeaseIdLevel : kCoordinationLevel;
   if (command.kind >= LeaseCommand::Kind::kAddBranch) carrier.level = kLeaseBranchesLevel;
+  if (has_long_lease(command)) carrier.level = kLongLeasesLevel;
   carrier.principal = command.auth_stamp.principal;
   carrier.auth_revision = command.auth_stamp.auth_revision;
   carrier.node_session = carrier.principal != 0;
@@ -116,7 +141,7 @@ Command lease_table_command(const LeaseCommand& command) {
   append_le(out, static_cast<std::uint8_t>(command.kind));
   append_le(out, static_cast<std::uint8_t>(command.flag));
   append_le(out, command.id);
-  append_le(out, command.ttl_ms);
+  append_lease_ttl(out, command.ttl_ms);
   append_le(out, command.partition);
   append_le(out, command.revision);
   append_le(out, command.until_ms);
@@ -126,7 +151,7 @@ Command lease_table_command(const LeaseCommand& command) {
   for (const Renewal& renewal : command.renewals) {
     append_le(out, renewal.id);
     append_le(out, renewal.branch);
-    append_le(out, renewal.life_ms);
+    append_lease_ttl(out, renewal.life_ms);
   }
   return carrier;
 }
@@ -138,7 +163,7 @@ std::optional<LeaseCommand> decode_lease_command(std::string_view bytes) {
   const auto flag = in.le<std::uint8_t>();
   command.flag = flag != 0;
   command.id = in.le<std::uint64_t>();
-  command.ttl_ms = in.le<std::uint32_t>();
+  command.ttl_ms = read_lease_ttl(in);
   command.partition = in.le<std::uint32_t>();
   command.revision = in.le<std::uint64_t>();
   command.until_ms = in.le<std::uint64_t>();
@@ -148,7 +173,7 @@ std::optional<LeaseCommand> decode_lease_command(std::string_view bytes) {
   for (Renewal& renewal : command.renewals) {
     renewal.id = in.le<std::uint64_t>();
     renewal.branch = in.le<std::uint64_t>();
-    renewal.life_ms = in.le<std::uint32_t>();
+    renewal.life_ms = read_lease_ttl(in);
   }
   if (!in.done() || !within_limits(command)) return std::nullopt;
   return command;
@@ -174,8 +199,8 @@ std::string encode_report(const LeaseReport& report) {
   for (const LeaseStatus& lease : report.leases) {
     append_le(out, lease.id);
     append_le(out, static_cast<std::uint8_t>(lease.state));
-    append_le(out, lease.ttl_ms);
-    append_le(out, lease.remaining_ms);
+    append_lease_ttl(out, lease.ttl_ms);
+    append_lease_ttl(out, lease.remaining_ms);
     append_le(out, lease.partition);
     append_le(out, lease.branch);
   }

@@ -29,6 +29,14 @@ inline constexpr std::uint32_t kPlaceLifeMs = 3000;
 /// has last seen that token.
 inline constexpr std::uint32_t kFenceMemoryMs = 120'000;
 
+/// Says whether a lease's ttl, or what is left of it, needs kLongLeasesLevel.
+[[nodiscard]] constexpr bool is_long_lease_ttl(std::uint64_t ms) {
+  return ms > static_cast<std::uint64_t>(kTtlMax.count());
+}
+/// These write and read such a time. It is a u32; if that is 2^32 - 1, the time follows as a u64.
+void append_lease_ttl(std::string& out, std::uint64_t ms);
+[[nodiscard]] std::uint64_t read_lease_ttl(ByteReader& in);
+
 /// Who holds a lock or waits for it.
 struct Claim {
   std::uint64_t ticket = 0;   // the same for all attempts at one request
@@ -44,7 +52,7 @@ void append_claim(std::string& out, const Claim& claim);
 struct Renewal {
   LeaseId id = 0;
   Revision branch = 0;
-  std::uint32_t life_ms = 0;
+  std::uint64_t life_ms = 0;
 };
 
 struct LeaseCommand {
@@ -72,7 +80,7 @@ struct LeaseCommand {
   Kind kind = Kind::kTick;
   bool flag = false;  // its meaning depends on the kind, so read it by the functions below
   LeaseId id = 0;
-  std::uint32_t ttl_ms = 0;
+  std::uint64_t ttl_ms = 0;
   std::uint32_t partition = 0;
   Revision revision = 0;
   std::uint64_t until_ms = 0;
@@ -112,8 +120,8 @@ enum class LeaseState : std::uint8_t {
 struct LeaseStatus {
   LeaseId id = 0;
   LeaseState state = LeaseState::kExpired;
-  std::uint32_t ttl_ms = 0;
-  std::uint32_t remaining_ms = 0;
+  std::uint64_t ttl_ms = 0;
+  std::uint64_t remaining_ms = 0;
   std::uint32_t partition = 0;  // kElsewhere
   Revision branch = 0;
   /// The partitions of the branches that follow this home. Only a read tells these two.
@@ -154,6 +162,11 @@ struct LeaseReport {
 /// What a read of one lease in one partition tells another node.
 [[nodiscard]] std::string encode_lease_details(const LeaseReport& report);
 [[nodiscard]] std::optional<LeaseReport> decode_lease_details(std::string_view bytes);
+
+/// Says whether the command needs kLongLeasesLevel.
+[[nodiscard]] bool has_long_lease(const LeaseCommand& command);
+/// Says whether the answer is a report that needs kLongLeasesLevel.
+[[nodiscard]] bool reports_long_lease(const Answer& answer);
 
 /// Returns the command that carries `command` through the log.
 [[nodiscard]] Command lease_table_command(const LeaseCommand& command);

@@ -263,13 +263,13 @@ class Salvager {
   /// Only its home knows that. A branch gives the whole ttl.
   std::chrono::milliseconds time_left_of(LeaseId id, raft::GroupId group) const {
     const LeaseReader leases = node_.engine->leases();
-    std::uint32_t left_ms = 0;
+    std::uint64_t left_ms = 0;
     if (const auto home = leases.lease(partition_group(home_of(id)), id, 0);
         home && !home->leases.front().ended())
       left_ms = home->leases.front().remaining_ms;
     else if (const auto branch = leases.lease(group, id, 0); branch)
       left_ms = branch->leases.front().ended() ? 0 : branch->leases.front().ttl_ms;
-    return std::chrono::milliseconds(std::max(left_ms, 1U));
+    return std::chrono::milliseconds(std::max<std::uint64_t>(left_ms, 1));
   }
 
   void note_lacking(const HashRanges& lacking, const std::string& prefix) {

@@ -83,8 +83,11 @@ class Story(unittest.TestCase):
 
         self.source.call("kv/deleterange", key=b64("empty"))
         self.assertEqual(self.imported("--prune", "--within", "")["deleted"], 1)
-        self.source.call("lease/grant", ID=9, TTL=31 * 86400)
-        self.assertIn("longer than 30 days", run_import(self.target, self.source.address).stderr)
+        self.source.call("lease/grant", ID=90, TTL=90 * 86400)
+        self.imported()
+        self.assertEqual(self.target.call("lease/timetolive", ID=90)["grantedTTL"], str(90 * 86400))
+        self.source.call("lease/grant", ID=9, TTL=3654 * 86400)
+        self.assertIn("longer than 10 years", run_import(self.target, self.source.address).stderr)
         self.assertEqual(self.imported("--leased", "permanent")["updated"], 1)
 
     def test_following_through_changes_leases_and_restarts_until_the_switch(self):

@@ -90,7 +90,7 @@ TEST_F(RequestRoutes, BadParameters_AreNamed) {
     expect_named(request("PUT", "/v1/kv/k", "", std::string("If-Fence: ") + fence + "\r\n"),
                  "If-Fence");
   expect_named(request("GET", "/v1/usage", "", "If-Fence: a=1\r\n"), "If-Fence");
-  for (const char* body : {"", "{}", R"({"ttl":0})", R"({"ttl":31536000})", R"({"ttl":-1})"})
+  for (const char* body : {"", "{}", R"({"ttl":0})", R"({"ttl":"3654d"})", R"({"ttl":-1})"})
     expect_named(request("POST", "/v1/leases", body), "ttl");
   expect_named(request("PUT", "/v1/history", "{}"), "window");
   expect_named(request("PUT", "/v1/locks/a?ttl=0"), "ttl");

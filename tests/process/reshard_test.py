@@ -93,6 +93,29 @@ class Quick(Story):
             cluster.wait_ready()
             self.assertEqual(read_all(four), items)
 
+    def test_ALongLease_KeepsItsTimeAndItsKeys_ThroughASplitAndARestore(self):
+        with Cluster(1) as cluster:
+            node, = cluster.nodes
+            lease = self.done(cluster, "lease", "grant", "3650d", "--output", "raw").strip()
+            keys = [f"key{i}" for i in range(20)]
+            for key in keys:
+                self.done(cluster, "put", key, "v", "--lease", lease)
+            self.done(cluster, "partitions", "3")
+            file = os.path.join(cluster.dir, "backup")
+            self.done(cluster, "backup", file)
+            self.assertEqual(node.stop(), 0)
+            shutil.rmtree(node.data_dir)
+            subprocess.run([os.path.join(BIN, "kvctl"), "restore", file, "--id", "1",
+                            "--data-dir", node.data_dir, "--cluster", f"1={node.peer}"],
+                           check=True, capture_output=True)
+            cluster.start()
+            found = node.ask("GET", "/v1/leases/" + lease).json()
+            self.assertCountEqual(found["keys"], keys)
+            self.assertEqual(found["ttl"], 3650 * 86400)
+            self.assertAlmostEqual(found["remaining"], found["ttl"], delta=600)
+            self.done(cluster, "lease", "revoke", lease)
+            self.assertEqual(read_all(node), {})
+
     def test_FoundedWithZones_SurvivesTheLossOfTheLargest(self):
         with ZonedCluster(4, ["--partitions", "4"]) as cluster:
             last = cluster.nodes[3]

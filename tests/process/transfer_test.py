@@ -234,6 +234,15 @@ class OnePartition(Transfer):
         self.assertEqual(self.load(export)["updated"], 1)  # Only the ttl begins anew.
         self.assertIn("lease", self.items("out/")[b"leased"])
 
+    def test_a_long_lease_does_not_become_a_shorter_ttl_unasked(self):
+        lease = self.kvctl("lease", "grant", "90d", "--output", "raw").strip()
+        self.put("long/k", b"v", f"?lease={lease}")
+        export = self.kvctl("export", "long/")
+        self.assertEqual(self.load(export)["unchanged"], 1)
+        self.refused(export, "--prefix", "copy/", saying="--leased 30d")
+        self.assertEqual(self.load(export, "--prefix", "copy/", "--leased", "30d")["created"], 1)
+        self.refused('{"key":"k","value":"v","ttl":"31d"}', "--format", "jsonl", saying="30 days")
+
     def test_the_past_can_be_exported(self):
         wait_until(lambda: self.kvctl("history", "--output", "raw") == "10m\n", 20, "history")
         then = self.load("A=old", "--prefix", "past/")["revision"]

@@ -138,6 +138,23 @@ class Held(unittest.TestCase):
         self.assertEqual(backup_level_after(txn(add="k", by=1)), 4)  # It is refused.
         self.assertEqual(backup_level_after(("PUT", "/v1/kv/k?ttl=600", b"")), 1)
 
+    def test_a_backup_needs_level_8_for_a_long_lease_or_an_answer_about_one(self):
+        with Cluster(size=1) as cluster:
+            node, file = cluster.nodes[0], os.path.join(cluster.dir, "backup")
+            wait_until(lambda: levels(cluster) == {NEWEST}, 30, "the newest level")
+
+            def level_after(method, path, body=None, **fields):
+                answer = node.ask(method, "/v1/leases" + path, body, fields)
+                self.assertEqual(answer.status, 200, answer.body)
+                pathlib.Path(file).unlink(missing_ok=True)
+                self.assertEqual(cluster.kvctl("backup", file)[0], 0)
+                with open(file, "rb") as backup:
+                    return backup.read(9)[8], "/" + answer.json()["id"]
+            self.assertEqual(level_after("POST", "", '{"ttl":"30d"}')[0], 5)
+            for fields, level in (({}, 5), ({"Idempotency-Key": "kept"}, 8)):
+                needed, lease = level_after("POST", "", '{"ttl":"90d"}', **fields)
+                self.assertEqual((needed, level_after("DELETE", lease)[0]), (8, level))
+
     def test_a_backup_of_plain_items_needs_only_level_1(self):
         restore_through_level_1(self, os.path.join(BIN, "kvctl"))
 

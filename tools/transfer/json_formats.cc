@@ -29,7 +29,10 @@ std::string base64_member(JsonInput& json, const std::string& name) {
   return std::move(*bytes);
 }
 
-/// Reads seconds, or a string such as "10m".
+constexpr const char* kTtlOfKey =
+    "\"ttl\" must be seconds above 0 and up to 30 days; a permanent key has none";
+
+/// Reads seconds, or a string such as "10m". The ttl of a leased key is what its lease had left.
 std::uint64_t ttl_member(JsonInput& json) {
   const std::string text = json.any_value();
   char* end = nullptr;
@@ -37,8 +40,8 @@ std::uint64_t ttl_member(JsonInput& json) {
   if (end != text.c_str() + text.size())
     milliseconds =
         static_cast<double>(parse_duration(text).value_or(std::chrono::seconds()).count());
-  if (!(milliseconds > 0 && milliseconds <= static_cast<double>(kTtlMillisecondsMax)))
-    json.fail("\"ttl\" must be seconds above 0 and up to 30 days; a permanent key has none");
+  if (!(milliseconds > 0 && milliseconds <= static_cast<double>(kLeaseMillisecondsMax)))
+    json.fail(kTtlOfKey);
   return static_cast<std::uint64_t>(std::max(std::llround(milliseconds), 1LL));
 }
 
@@ -75,6 +78,8 @@ class RecordMembers {
   [[nodiscard]] bool has_value() const { return has_value_; }
   void give_to(const RecordSink& sink) {
     if (!has_key_) throw BadInput(record.line, "the field \"key\" is missing");
+    if (record.lease == 0 && record.ttl_ms > kTtlMillisecondsMax)
+      throw BadInput(record.line, kTtlOfKey);
     sink(std::move(record));
   }
 

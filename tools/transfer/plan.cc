@@ -12,6 +12,7 @@
 #include "tools/lib/output/progress_line.h"
 #include "tools/lib/text/json_view.h"
 #include "tools/lib/text/units.h"
+#include "tools/transfer/failure.h"
 #include "tools/transfer/synced_folder.h"
 
 namespace cairn::tools::transfer {
@@ -190,6 +191,10 @@ class Planner {
     if (record.lease != 0 && source_.options().leased == LeasedKeys::kSkip) {
       change.action = Action::kSkip;
     } else {
+      if (!moves_leases() && record.ttl_ms > kTtlMillisecondsMax)
+        throw BadInput(place_of(record) +
+                       ": its lease had more time left than the 30 days of a key's ttl. Give "
+                       "--leased skip, --leased permanent, or a ttl as in --leased 30d");
       const std::int64_t growth = static_cast<std::int64_t>(record.bytes()) -
                                   static_cast<std::int64_t>(exists ? now->bytes() : 0);
       quotas_.add(record.key, exists ? 0 : 1, growth);

@@ -14,6 +14,7 @@ inline constexpr std::size_t kKeyBytesMax = 4096;
 inline constexpr std::size_t kValueBytesMax = 8u << 20;
 inline constexpr std::uint64_t kTtlMillisecondsMin = 1000;
 inline constexpr std::uint64_t kTtlMillisecondsMax = 30ull * 24 * 3600 * 1000;
+inline constexpr std::uint64_t kLeaseMillisecondsMax = 3653ull * 24 * 3600 * 1000;
 
 struct Record {
   std::string key;

@@ -90,18 +90,23 @@ class KeepAliveStream final : public LastingCall,
 }  // namespace
 
 void serve_grant(const CallPtr& call, wire::LeaseGrantRequest&& request) {
-  if (request.ttl > whole_seconds(kv::kTtlMax))
+  if (request.ttl > whole_seconds(kv::kLeaseTtlMax))
     return call->finish(wire::errors::kLeaseTtlTooLarge);
   const std::chrono::seconds ttl{std::max(request.ttl, kTtlSecondsMin)};
-  ask_store(
-      call,
-      kv::LeaseRequest{
-          .action = LeaseAction::kGrant, .id = static_cast<kv::LeaseId>(request.id), .ttl = ttl},
-      [](const CallPtr& asking, const kv::Lease& lease) {
-        asking->reply(wire::LeaseGrantResponse{.header = asking->header(lease.revision),
-                                               .id = as_signed(lease.id),
-                                               .ttl = whole_seconds(lease.ttl)});
-      });
+  const kv::LeaseRequest grant{.action = LeaseAction::kGrant,
+                               .id = static_cast<kv::LeaseId>(request.id),
+                               .ttl = ttl,
+                               .timeout = call->timeout()};
+  call->next_step().request(grant, [call, ttl](const kv::Result<kv::Reply>& reply) {
+    // Below feature level 8, all members give the answer of the older ones.
+    if (!reply && reply.error().code == kv::Errc::kUpgradePending && ttl > kv::kTtlMax)
+      return call->finish(wire::errors::kLeaseTtlTooLarge);
+    if (!call->check(reply)) return;
+    const auto& lease = std::get<kv::Lease>(*reply);
+    call->reply(wire::LeaseGrantResponse{.header = call->header(lease.revision),
+                                         .id = as_signed(lease.id),
+                                         .ttl = whole_seconds(lease.ttl)});
+  });
 }
 
 void serve_revoke(const CallPtr& call, wire::LeaseId&& request) {

@@ -38,13 +38,14 @@ LeaseStatus LeaseRecord::status(LeaseId id, std::uint64_t now_ms) const {
 
 LockStatus LockRecord::status(std::uint64_t now_ms) const {
   if (!holder) return {.token = token};
-  return {token, holder, remaining_ms(now_ms), static_cast<std::uint32_t>(queue.size())};
+  return {token, holder, static_cast<std::uint32_t>(remaining_ms(now_ms)),
+          static_cast<std::uint32_t>(queue.size())};
 }
 
 std::string encode_record(const LeaseRecord& record) {
   std::string out = begin_timed(record);
   append_le(out, static_cast<std::uint8_t>(record.state));
-  append_le(out, record.ttl_ms);
+  append_lease_ttl(out, record.ttl_ms);
   append_le(out, record.partition);
   append_le(out, record.branch);
   append_le(out, record.keys);
@@ -60,7 +61,7 @@ bool decode_record(std::string_view bytes, LeaseRecord& record) {
   ByteReader in(bytes);
   if (!read_timed(in, record)) return false;
   record.state = LeaseState{in.le<std::uint8_t>()};
-  record.ttl_ms = in.le<std::uint32_t>();
+  record.ttl_ms = read_lease_ttl(in);
   record.partition = in.le<std::uint32_t>();
   record.branch = in.le<std::uint64_t>();
   record.keys = in.le<std::uint64_t>();

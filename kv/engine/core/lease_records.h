@@ -30,9 +30,9 @@ struct TimedRecord {
   Holding stored_holding{};  // what they add to their user's holdings
 
   [[nodiscard]] bool stored() const { return word != 0; }
-  [[nodiscard]] std::uint32_t remaining_ms(std::uint64_t now_ms) const {
+  [[nodiscard]] std::uint64_t remaining_ms(std::uint64_t now_ms) const {
     const std::uint64_t counted = now_ms + kLifeGraceMs;
-    return static_cast<std::uint32_t>(deadline_ms > counted ? deadline_ms - counted : 0);
+    return deadline_ms > counted ? deadline_ms - counted : 0;
   }
 };
 
@@ -41,7 +41,7 @@ struct LeaseRecord : TimedRecord {
   static constexpr Space kSpace = Space::kLease;
 
   LeaseState state = LeaseState::kUnbound;
-  std::uint32_t ttl_ms = 0;
+  std::uint64_t ttl_ms = 0;
   std::uint32_t partition = 0;
   /// The revision that made the branch. One that is made again after its end has another.
   Revision branch = 0;

@@ -105,7 +105,8 @@ EngineResult<Answer> LeaseTable::apply(Applying& entry) {
   }
   if (!entry.is_for(Space::kTimer)) return entry.pass_on();
   const std::optional<LeaseCommand> command = decode_lease_command(entry.command.record);
-  if (!command) return refused_with(Errc::kBadRequest);
+  if (!command || (has_long_lease(*command) && entry.command.level < kLongLeasesLevel))
+    return refused_with(Errc::kBadRequest);
   if (entry.group.ownership && needs_newer_map(entry, *command)) return ask_for_newer_map(entry);
   return carry_out(entry, *command);
 }

@@ -14,6 +14,7 @@
 #include "kv/engine/core/cut_point.h"
 #include "kv/engine/core/digest.h"
 #include "kv/engine/core/keyspace.h"
+#include "kv/engine/core/lease_records.h"
 #include "kv/engine/core/ownership.h"
 #include "kv/engine/history/history_records.h"
 #include "kv/engine/history/past_view.h"
@@ -107,12 +108,35 @@ bool has_item_with_ttl(const Answer& answer) {
 FeatureLevel level_of_stored_answer(std::string_view stored) {
   const auto answer = decode_answer(stored);
   if (!answer) return kFirstLevel;
+  if (reports_long_lease(*answer)) return kLongLeasesLevel;
   if (has_item_with_ttl(*answer) || answer->error >= Errc::kFutureRevision) return kItemTtlLevel;
   constexpr std::array kFirstRefusals{Errc::kRevisionMismatch, Errc::kIdempotencyMismatch,
                                       Errc::kOverloaded, Errc::kBadRequest, Errc::kNoLeader};
   const bool newer = answer->error && std::find(kFirstRefusals.begin(), kFirstRefusals.end(),
                                                 *answer->error) == kFirstRefusals.end();
   return newer ? kAccessLevel : kFirstLevel;
+}
+
+/// Returns a level that can read all answers that a group at `level` keeps, and at least `needed`.
+/// There may be millions, so the walk ends once none of them could raise the level.
+EngineResult<FeatureLevel> level_with_answers(Cursor& cursor, FeatureLevel level,
+                                              FeatureLevel needed) {
+  const FeatureLevel highest = level >= kLongLeasesLevel ? kLongLeasesLevel
+                               : level >= kItemTtlLevel  ? kItemTtlLevel
+                                                         : std::min(level, kAccessLevel);
+  for (const Space kept : {Space::kSessionAnswer, Space::kIdempotency}) {
+    if (needed >= highest) break;
+    const std::string space(1, static_cast<char>(kept));
+    for (cursor.seek(space); needed < highest && cursor.valid() && cursor.key().starts_with(space);
+         cursor.next()) {
+      const std::string answer = kept == Space::kSessionAnswer
+                                     ? std::string(cursor.value())
+                                     : answer_in_idempotency_record(cursor.value()).value_or("");
+      needed = std::max(needed, level_of_stored_answer(answer));
+    }
+    if (auto done = cursor.status(); !done) return done.error();
+  }
+  return std::min(needed, level);
 }
 
 EngineResult<FeatureLevel> level_needed(const Database& database, const Moment& moment,
@@ -151,7 +175,8 @@ EngineResult<FeatureLevel> level_needed(const Database& database, const Moment& 
   if (!history) return history.error();
   if (*history && (*history)->needs_fifth_level()) needed = std::max(needed, kCompactionLevel);
   // A restore to a time must know which times the revisions cannot tell.
-  if (*history && (*history)->on() && record.timeline.misdated().until != 0) return kTimelineLevel;
+  if (*history && (*history)->on() && record.timeline.misdated().until != 0)
+    needed = std::max(needed, kTimelineLevel);
   // From level 5 on a lease may name its granter, and an item with a ttl records that.
   for (const Space timed : {Space::kLease, Space::kKeyLife}) {
     if (record.level < kItemTtlLevel) break;
@@ -167,21 +192,15 @@ EngineResult<FeatureLevel> level_needed(const Database& database, const Moment& 
     if (cursor.valid() && cursor.key().starts_with(blocks))
       needed = std::max(needed, kItemTtlLevel);
   }
-  // There may be millions of answers, so the walk ends once none of them could raise the level.
-  const FeatureLevel highest_of_answers =
-      record.level >= kItemTtlLevel ? kItemTtlLevel : std::min(record.level, kAccessLevel);
-  for (const Space kept : {Space::kSessionAnswer, Space::kIdempotency}) {
-    if (needed >= highest_of_answers) break;
-    for (seek(kept); needed < highest_of_answers && cursor.valid() && space() == kept;
-         cursor.next()) {
-      const std::string answer = kept == Space::kSessionAnswer
-                                     ? std::string(cursor.value())
-                                     : answer_in_idempotency_record(cursor.value()).value_or("");
-      needed = std::max(needed, level_of_stored_answer(answer));
+  if (record.level >= kLongLeasesLevel) {
+    for (seek(Space::kLease); cursor.valid() && space() == Space::kLease; cursor.next()) {
+      LeaseRecord lease;
+      if (!decode_record(cursor.value(), lease)) return database.corrupt();
+      if (is_long_lease_ttl(lease.ttl_ms)) needed = std::max(needed, kLongLeasesLevel);
     }
     if (auto done = cursor.status(); !done) return done.error();
   }
-  return std::min(needed, record.level);
+  return level_with_answers(cursor, record.level, needed);
 }
 
 }  // namespace

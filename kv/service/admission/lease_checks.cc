@@ -16,11 +16,6 @@ namespace {
 
 constexpr std::chrono::hours kLockWaitMax{24};
 
-std::optional<Error> check_life(std::chrono::milliseconds ttl) {
-  if (ttl >= kTtlMin && ttl <= kTtlMax) return std::nullopt;
-  return Error(Errc::kBadRequest, "the ttl must be from 1 second to 30 days");
-}
-
 std::optional<Error> check_lock_name(std::string_view name, const Options& limits) {
   if (name.empty()) return Error(Errc::kKeyEmpty, "the lock's name is empty");
   if (name.size() <= limits.key_bytes_max) return std::nullopt;
@@ -43,7 +38,8 @@ std::optional<Error> check_lease_request(const LeaseRequest& request, const Opti
   if (request.near.size() > limits.key_bytes_max)
     return Error(Errc::kKeyTooLarge,
                  "`near` is over " + std::to_string(limits.key_bytes_max) + " bytes");
-  return check_life(request.ttl);
+  if (request.ttl >= kTtlMin && request.ttl <= kLeaseTtlMax) return std::nullopt;
+  return Error(Errc::kBadRequest, "the ttl must be from 1 second to 10 years");
 }
 
 std::optional<Error> check_lock_request(const LockRequest& request, const Options& limits) {
@@ -59,7 +55,8 @@ std::optional<Error> check_lock_request(const LockRequest& request, const Option
   if (request.value.size() > kLockValueBytesMax)
     return Error(Errc::kTooLarge,
                  "the lock's value is over " + std::to_string(kLockValueBytesMax) + " bytes");
-  return check_life(request.ttl);
+  if (request.ttl >= kTtlMin && request.ttl <= kTtlMax) return std::nullopt;
+  return Error(Errc::kBadRequest, "the ttl must be from 1 second to 30 days");
 }
 
 std::optional<Error> check_fence(const Fence& fence, const Options& limits) {

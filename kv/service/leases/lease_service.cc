@@ -153,7 +153,7 @@ void LeaseService::grant(LeaseRequest&& request, AuthStamp auth_stamp, Micros de
   const LeaseCommand command{.kind = LeaseCommand::Kind::kGrant,
                              .flag = request.near.empty() && request.id == 0,
                              .id = request.id,
-                             .ttl_ms = ttl_ms_of(request.ttl),
+                             .ttl_ms = static_cast<std::uint64_t>(request.ttl.count()),
                              .partition = partition,
                              .auth_stamp = auth_stamp};
   auto granted = [this, chosen = request.id != 0,

@@ -244,8 +244,8 @@ TEST(Leases, BelowLevel5_TwoPartitionsRaceForALease_OneGetsIt) {
 TEST(Leases, BadInput_IsRefused_AndNothingIsDone) {
   LeaseStory story(1, 1, 2);
   ASSERT_TRUE(story.begin());
-  for (const milliseconds ttl : {milliseconds{0}, milliseconds{-1}, milliseconds{999},
-                                 milliseconds{std::chrono::days{365}}}) {
+  for (const milliseconds ttl :
+       {milliseconds{0}, milliseconds{-1}, milliseconds{999}, kLeaseTtlMax + milliseconds{1}}) {
     EXPECT_EQ(code_of(story.ask(1, LeaseRequest{.action = LeaseAction::kGrant, .ttl = ttl})),
               Errc::kBadRequest);
     EXPECT_EQ(
@@ -253,6 +253,9 @@ TEST(Leases, BadInput_IsRefused_AndNothingIsDone) {
             1, LockRequest{.action = LockRequest::Action::kAcquire, .name = "l", .ttl = ttl})),
         Errc::kBadRequest);
   }
+  const LockRequest for_a_year{
+      .action = LockRequest::Action::kAcquire, .name = "l", .ttl = std::chrono::days{365}};
+  EXPECT_EQ(code_of(story.ask(1, for_a_year)), Errc::kBadRequest);
   EXPECT_EQ(story.put_with(1, "k", {.ttl = std::chrono::days{365}}), Errc::kBadRequest);
   EXPECT_EQ(story.put_with(1, "k", {.lease = 4096, .ttl = seconds{5}}), Errc::kBadRequest);
   for (const LeaseId id : {LeaseId{4096}, LeaseId{4097}, ~LeaseId{0}}) {

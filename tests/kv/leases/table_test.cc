@@ -65,7 +65,7 @@ class LeaseTableTest : public EngineTest {
     now_ms_ += ms;
     ASSERT_TRUE(ask({}));
   }
-  LeaseId grant(std::uint32_t ttl_ms) {
+  LeaseId grant(std::uint64_t ttl_ms) {
     return ask({.kind = LeaseKind::kGrant, .flag = true, .ttl_ms = ttl_ms}).value().leases[0].id;
   }
   bool renew(const Renewal& renewal) {
@@ -109,6 +109,39 @@ TEST_F(LeaseTableTest, ALease_EndsItsKeysAtItsDeadline_AndNotBefore) {
   EXPECT_TRUE(changes_[0].expired);
   EXPECT_EQ(timers(), 0u);
   EXPECT_EQ(step(leased("k", lease)).error, Errc::kLeaseNotFound);
+}
+
+TEST_F(LeaseTableTest, ALongLease_OutlastsASnapshot_AndEndsAtItsDeadline) {
+  constexpr std::uint64_t kTenYearsMs = kLeaseTtlMax.count(), kWidest = UINT32_MAX;
+  for (const std::uint64_t ttl_ms : {kWidest - 1, kWidest, kWidest + 1, kTenYearsMs}) {
+    const LeaseId lease = grant(ttl_ms);
+    step(leased("k", lease));
+    tick_after(ttl_ms / 2);
+    const LeaseStatus renewed =
+        ask({.kind = LeaseKind::kKeepAlive, .renewals = {{lease}}}).value().leases.at(0);
+    EXPECT_EQ(renewed.ttl_ms, ttl_ms);
+    EXPECT_EQ(renewed.remaining_ms, ttl_ms);
+    count_anew();
+    tick_after(ttl_ms + kLifeGraceMs - 1);
+    EXPECT_EQ(value("k"), "v");
+    tick_after(1);
+    EXPECT_FALSE(get("k"));
+  }
+  EXPECT_EQ(ask({.kind = LeaseKind::kGrant, .ttl_ms = kTenYearsMs + 1}).error().code,
+            Errc::kBadRequest);
+}
+
+TEST_F(LeaseTableTest, OnlyALongLease_NeedsTheEighthLevel) {
+  constexpr std::uint64_t kMonthMs = kTtlMax.count();
+  for (const LeaseKind kind : {LeaseKind::kGrant, LeaseKind::kPrepare}) {
+    EXPECT_EQ(lease_table_command({.kind = kind, .ttl_ms = kMonthMs}).level, kCoordinationLevel);
+    Command longer = lease_table_command({.kind = kind, .ttl_ms = kMonthMs + 1});
+    EXPECT_EQ(longer.level, kLongLeasesLevel);
+    longer.level = kSeventhLevel;
+    EXPECT_EQ(step(longer).error, Errc::kBadRequest) << "as a replica of version 0.5.0 answers";
+  }
+  const LeaseCommand renewal{.kind = LeaseKind::kKeepAlive, .renewals = {{7, 1, kMonthMs + 1}}};
+  EXPECT_EQ(lease_table_command(renewal).level, kLongLeasesLevel);
 }
 
 TEST_F(LeaseTableTest, K3_K4_OnlyTheOrderOfTheLog_DecidesBetweenRenewalAndEnd) {

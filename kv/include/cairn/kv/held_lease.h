@@ -15,7 +15,7 @@
 namespace cairn::kv {
 
 struct HeldLeaseOptions {
-  /// How long the keys outlive a holder that dies, from 1 s to 30 days. The lease is renewed after
+  /// How long the keys outlive a holder that dies, from 1 s to 10 years. The lease is renewed after
   /// each third of this time.
   std::chrono::milliseconds ttl = std::chrono::seconds{10};
   /// As in KeyValue::grant_lease().

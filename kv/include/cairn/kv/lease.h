@@ -13,9 +13,11 @@
 
 namespace cairn::kv {
 
-/// The shortest and the longest life of a lease, a lock, or a key with a ttl.
+/// The shortest and the longest life of a lock, or of a key with a ttl.
 inline constexpr std::chrono::milliseconds kTtlMin = std::chrono::seconds{1};
 inline constexpr std::chrono::milliseconds kTtlMax = std::chrono::days{30};
+/// A lease lasts from kTtlMin to ten years. More than kTtlMax needs feature level 8.
+inline constexpr std::chrono::milliseconds kLeaseTtlMax = std::chrono::days{3653};
 
 struct Lease {
   LeaseId id = 0;

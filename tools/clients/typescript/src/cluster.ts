@@ -5,12 +5,11 @@ import {
 import { diagnose, errorOf, parseObject } from "./failures.js";
 import { Leader } from "./leader.js";
 import { isArray } from "./options.js";
-import { backoff, now, onAbort, sleep, Slots } from "./timing.js";
+import { backoff, now, onAbort, sleep, Slots, TIMER_MAX_MS, timerDelay } from "./timing.js";
 import type { CallOptions, ClientOptions, Data, Fence, Fetch } from "./types.js";
 import { escape } from "./wire.js";
 
 const CALLS_MAX = 64;
-const TIMER_MAX_MS = 2 ** 31 - 1;
 // The store gives these refusals after it has looked up the idempotency key, so they also settle
 // what became of earlier attempts.
 const SETTLING_STATUSES = [404, 409, 412, 422];
@@ -331,7 +330,7 @@ export class Cluster {
       this.#exchange(exchange.endpoint, { method: "GET", path: "/livez" }, this.attemptTimeoutMs)
         .catch(end);
     };
-    const limit = setTimeout(end, Math.max(0, ms));
+    const limit = setTimeout(end, timerDelay(ms));
     const checks = probe ? setInterval(check, this.attemptTimeoutMs) : undefined;
     try {
       return await work;

@@ -1,5 +1,13 @@
 // Pauses, cancellation, and a bound on the calls that are under way.
 
+/** `setTimeout` fires at once if it is given more. */
+export const TIMER_MAX_MS = 2 ** 31 - 1;
+
+/** Returns the nearest delay that a timer can take. */
+export function timerDelay(ms: number): number {
+  return Math.min(Math.max(0, ms), TIMER_MAX_MS);
+}
+
 /** Milliseconds on a clock that never goes back. */
 export function now(): number {
   return performance.now();
@@ -23,7 +31,7 @@ export async function waitAmong(
   let finish!: (woken: boolean) => void;
   const finished = new Promise<boolean>((resolve) => (finish = resolve));
   const wake = () => { finish(true); };
-  const timer = ms === undefined ? undefined : setTimeout(finish, Math.max(0, ms), false);
+  const timer = ms === undefined ? undefined : setTimeout(finish, timerDelay(ms), false);
   const unlink = onAbort(signal, () => { finish(false); });
   waiters.add(wake);
   const woken = await finished;
