@@ -50,6 +50,8 @@ enum class RequestKind : std::uint16_t {
   kLoad = 47,  // LoadReport -> nothing: kv/node/peers/disk_load.h
   // An older node refuses this one too, and then does not wait for the sender's merges.
   kWriteRate = 52,  // WriteRateReport -> nothing: kv/node/replication/merge_monitor.h
+  // From feature level 8 on.
+  kWatchedRanges = 56,  // a group and a list of KeyRange -> nothing: kv/watch/watches.h
 };
 
 struct WriteRequest {

@@ -276,6 +276,15 @@ bool serve_write_rate(Services& parts, const PeerRequest& asked) {
   return true;
 }
 
+bool serve_watched_ranges(Services& parts, const PeerRequest& asked) {
+  raft::GroupId group = 0;
+  std::vector<KeyRange> ranges;
+  if (!read_plain_form(asked.body, group, ranges) || !can_read(parts, group)) return false;
+  parts.watches.note_watched_elsewhere(group, ranges);
+  asked.reply(AdminReply{});
+  return true;
+}
+
 bool serve_by_kind(Services& parts, const PeerRequest& asked) {
   switch (asked.kind) {
     case RequestKind::kWrite:
@@ -295,6 +304,8 @@ bool serve_by_kind(Services& parts, const PeerRequest& asked) {
       return serve_load(parts, asked);
     case RequestKind::kWriteRate:
       return serve_write_rate(parts, asked);
+    case RequestKind::kWatchedRanges:
+      return serve_watched_ranges(parts, asked);
     case RequestKind::kRead:
       return serve_get(parts, asked);
     case RequestKind::kScan:

@@ -189,8 +189,12 @@ void Watches::note_watched(const Poll& poll) {
   if (needs_.log == nullptr || filter.group == kAllPartitions ||
       !needs_.log->note_watched(filter.group, filter.range) || poll.for_peer)
     return;
-  const WatchOptions watch{.start = filter.range.start, .end = filter.range.end};
-  tell_replicas(poll, watch);
+  announce_watched(poll);
+}
+
+void Watches::note_watched_elsewhere(raft::GroupId group, const std::vector<KeyRange>& ranges) {
+  if (needs_.log == nullptr) return;
+  for (const KeyRange& range : ranges) (void)needs_.log->note_watched(group, range);
 }
 
 /// Has this node, and the others where the watch may resume, keep the items that changes replace.

@@ -91,6 +91,8 @@ class Watches final : private PollHost {
   void tick();
   /// Notes what is needed to read the group's events once the engine has forgotten the group.
   void replica_leaves(raft::GroupId group);
+  /// Notes the ranges that are watched at another node (RequestKind::kWatchedRanges).
+  void note_watched_elsewhere(raft::GroupId group, const std::vector<KeyRange>& ranges);
   void end_all(const Error& error);
 
   [[nodiscard]] std::size_t size() const { return polls_.size() - lane_polls_; }
@@ -114,6 +116,7 @@ class Watches final : private PollHost {
     Micros confirmed_at{0};
     bool probing = false;
     PreviousRanges previous;
+    std::vector<KeyRange> unannounced;  // newly watched, and not yet told to the other replicas
 
     [[nodiscard]] bool has_parked() const { return !parked.empty() || !awaiting_progress.empty(); }
   };
@@ -170,6 +173,9 @@ class Watches final : private PollHost {
   void peer_answered(const PollPtr& poll, Result<EventBatch> batch);
   /// Sends the watch to every other replica, and ignores the answers.
   void tell_replicas(const Poll& poll, const WatchOptions& watch);
+  /// Tells the other replicas of a newly watched range soon, in one message with those that follow.
+  void announce_watched(const Poll& poll);
+  void send_unannounced(raft::GroupId group);
 
   // watches_moved.cc: polls whose keys or replicas move.
   void route(const PollPtr& poll, raft::GroupId group) override;

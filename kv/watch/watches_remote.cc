@@ -6,6 +6,7 @@
 
 #include "kv/command/bytes.h"
 #include "kv/command/moved.h"
+#include "kv/command/plain_form.h"
 #include "kv/replica/errors.h"
 #include "kv/requests/peer_message.h"
 #include "kv/watch/watches.h"
@@ -15,6 +16,10 @@ namespace {
 
 /// A peer holds a poll no longer than this, since it does not hear of a cancellation.
 constexpr Micros kRelayedWaitMax = std::chrono::seconds{10};
+/// One message may announce many watched ranges.
+constexpr FeatureLevel kWatchedRangesLevel = kEighthLevel;
+constexpr Micros kAnnounceWatchedAfter = std::chrono::milliseconds{100};
+constexpr std::size_t kWatchedRangesPerMessage = 128;
 
 /// Says whether asking another node would change nothing.
 bool settles_poll(const Result<EventBatch>& batch) {
@@ -140,6 +145,30 @@ void Watches::tell_replicas(const Poll& poll, const WatchOptions& watch) {
       needs_.reads.remote().ask_node<EventBatch>(
           node.id, needs_.runtime.now() + poll.timeout,
           relayed_query(group, EventsRequest{.watch = watch}), [](const Result<EventBatch>&) {});
+}
+
+void Watches::announce_watched(const Poll& poll) {
+  const raft::GroupId group = poll.filter.group;
+  const KeyRange& range = poll.filter.range;
+  const auto& engine = needs_.data.shared_engine();
+  if (engine == nullptr || engine->highest_level() < kWatchedRangesLevel)
+    return tell_replicas(poll, {.start = range.start, .end = range.end});
+  std::vector<KeyRange>& waiting = partitions_[group].unannounced;
+  waiting.push_back(range);
+  if (waiting.size() == kWatchedRangesPerMessage) return send_unannounced(group);
+  if (waiting.size() == 1)
+    needs_.runtime.after(kAnnounceWatchedAfter, [this, group] { send_unannounced(group); });
+}
+
+void Watches::send_unannounced(raft::GroupId group) {
+  const std::vector<KeyRange> ranges = std::exchange(partitions_[group].unannounced, {});
+  if (ranges.empty() || !needs_.life.serves_reads()) return;
+  const PeerQuery<bool> query{RequestKind::kWatchedRanges, to_plain_form(group, ranges),
+                              [](std::string_view) { return std::optional(true); }};
+  for (const ClusterNode& node : needs_.membership.record().nodes)
+    if (node.id != needs_.membership.self() && should_have_replica(group, node.id))
+      needs_.reads.remote().ask_node<bool>(node.id, needs_.runtime.now() + needs_.options.timeout,
+                                           query, [](const Result<bool>&) {});
 }
 
 }  // namespace cairn::kv
