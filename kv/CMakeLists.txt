@@ -29,6 +29,7 @@ cairn_library(kv
   host/io_threads.cc
   host/loop_watchdog.cc
   host/process.cc
+  host/recent_refusals.cc
   host/store_loop.cc
   host/summary_board.cc
   host/thread_gets.cc

@@ -89,6 +89,9 @@ spec:
             - {name: CAIRN_PEER, value: "$(POD_NAME).$(DOMAIN):9001"}
             - name: CAIRN_CLUSTER
               value: "1=cairn-0.$(DOMAIN):9001,2=cairn-1.$(DOMAIN):9001,3=cairn-2.$(DOMAIN):9001"
+            # To serve etcd's clients, add these two, and port 2379 to the Services.
+            # - {name: CAIRN_ETCD, value: "0.0.0.0:2379"}
+            # - {name: CAIRN_ETCD_ADVERTISE, value: "$(POD_NAME).$(DOMAIN):2379"}
             # What a request may call the pods besides their full names.
             - name: CAIRN_ALLOW_HOST
               value: "cairn-client,cairn-client.$(POD_NAMESPACE),cairn-client.$(POD_NAMESPACE).svc,\

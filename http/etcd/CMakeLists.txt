@@ -18,6 +18,7 @@ cairn_library(etcd_server
   services/kv_service.cc
   services/lease_service.cc
   services/metrics.cc
+  services/metrics_page.cc
   services/node_service.cc
   services/services.cc
   services/snapshot_service.cc

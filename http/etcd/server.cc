@@ -49,7 +49,11 @@ void accept_connections(const std::shared_ptr<const Contexts>& owner) {
         const auto all = weak.lock();
         if (!all) return;
         const std::shared_ptr<Context>& context = all->by_thread[thread];
-        if (admission != Admission::kServe) ++context->metrics.refused.connection;
+        if (admission != Admission::kServe) {
+          ++context->metrics.refused.connection;
+          context->backend().note_refusal(kv::RefusedAt::kEtcdConnections,
+                                          context->door->options().connections_max);
+        }
         if (admission == Admission::kDrop) return;
         // Nobody looks at the leader while there is no connection.
         if (all->doors->port->connections() == 0) all->shared->leaderless_since = Time::max();
@@ -154,6 +158,8 @@ kv::Result<void> Server::check_built() {
 kv::Result<std::unique_ptr<Server>> Server::start(kv::Store& store, ServerOptions http) {
   http.listen = store.options().etcd;
   http.body_bytes_max = http.txn_body_bytes_max;
+  // Unlike on the HTTP port, a watch needs no connection, and so no file, of its own.
+  http.watchers_max = std::max<std::size_t>(store.options().watchers_max, 1);
   http.head_bytes_max = std::max(http.head_bytes_max, kHeadBytesMax);
   // A range without a limit is answered in one message, however large it is.
   http.buffer_bytes_max = std::max<std::uint64_t>(

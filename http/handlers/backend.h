@@ -72,6 +72,8 @@ class Backend {
                         std::function<void()> done) {
     done();
   }
+  /// See kv::note_refusal().
+  virtual void note_refusal(kv::RefusedAt /*limit*/, std::size_t /*most*/) {}
   /// Returns the refusal of the calls that have no error of their own.
   [[nodiscard]] virtual kv::Result<void> permits(kv::Permission permission) const = 0;
 

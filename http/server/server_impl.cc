@@ -106,7 +106,11 @@ void Server::Impl::on_accept(std::size_t door, net::Socket socket,
                              net::ServerPort::Admission admission) {
   using Admission = net::ServerPort::Admission;
   const std::shared_ptr<Door>& own = doors_[door];
-  if (admission != Admission::kServe) own->metrics().refused(HttpMetrics::Refused::kConnection);
+  if (admission != Admission::kServe) {
+    own->metrics().refused(HttpMetrics::Refused::kConnection);
+    own->handlers().backend.note_refusal(kv::RefusedAt::kHttpConnections,
+                                         own->options().connections_max);
+  }
   if (admission == Admission::kDrop) return;
   std::make_shared<Session>(own, own->host()->loop())
       ->start(std::move(socket), admission == Admission::kRefuse, tls_);

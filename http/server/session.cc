@@ -260,6 +260,8 @@ std::optional<std::stop_token> Session::begin_wait(std::uint64_t id) {
   auto stop = waits_.begin(id, guest_->identity(), door_->options().watchers_max);
   if (!stop) {
     door_->metrics().refused(HttpMetrics::Refused::kWatcher);
+    door_->handlers().backend.note_refusal(kv::RefusedAt::kHttpWatchers,
+                                           door_->options().watchers_max);
     return std::nullopt;
   }
   set_long_lived(true);

@@ -43,6 +43,9 @@ class StoreBackend : public Backend {
   void catch_up(kv::Revision written, kv::Timeout timeout, std::function<void()> done) override {
     kv::catch_up(store_, written, timeout, std::move(done));
   }
+  void note_refusal(kv::RefusedAt limit, std::size_t most) override {
+    kv::note_refusal(store_, limit, most);
+  }
   kv::Result<void> permits(kv::Permission permission) const override {
     return store_.permits(permission);
   }

@@ -57,7 +57,10 @@ Result<void> DoorServer::listen() {
 void DoorServer::accepted(net::Socket socket, net::ServerPort::Admission admission) {
   using Admission = net::ServerPort::Admission;
   ++metrics_.connections_total;
-  if (admission != Admission::kServe) ++metrics_.refused["connections"];
+  if (admission != Admission::kServe) {
+    ++metrics_.refused["connections"];
+    seams_.refused_connection();
+  }
   if (admission == Admission::kDrop) return;
   if (host_->connections() == 0) refresh_map();  // There were no rounds to keep it fresh.
   const auto connection = std::make_shared<DoorConnection>(*this, ++last_connection_);

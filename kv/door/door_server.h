@@ -29,6 +29,8 @@ struct DoorSeams {
   std::function<void(std::exception_ptr)> broken;
   /// Null without TLS.
   std::shared_ptr<net::TlsContext> tls{};
+  /// Is called for each connection beyond the limit.
+  std::function<void()> refused_connection = [] {};
 };
 
 class DoorServer {

@@ -225,6 +225,9 @@ Result<void> Host::open_door() {
   seams.tls = certificates_.clients();
   seams.node = [this]() -> Node& { return *node_; };
   seams.broken = [this](std::exception_ptr e) { broken(std::move(e)); };
+  seams.refused_connection = [this] {
+    refusals_.note(RefusedAt::kClientConnections, options_.client_limits.connections_max);
+  };
   door_ = std::make_unique<door::DoorServer>(std::move(seams), options_);
   return door_->listen();
 }
@@ -295,6 +298,7 @@ NodeSeams Host::seams() {
   seams.log_level = log_level_;
   seams.add_warnings = [this](std::vector<NodeWarning>& out) {
     certificates_.add_warnings(out);
+    refusals_.add_warnings(out);
     if (transport_ && !transport_->listen_warning().empty())
       out.push_back({transport_->listen_warning()});
   };

@@ -24,6 +24,7 @@
 #include "kv/host/held_calls.h"
 #include "kv/host/io_threads.h"
 #include "kv/host/loop_watchdog.h"
+#include "kv/host/recent_refusals.h"
 #include "kv/host/revocable_view.h"
 #include "kv/host/waiting_calls.h"
 #include "kv/service/node.h"
@@ -54,6 +55,7 @@ class Host : public std::enable_shared_from_this<Host> {
   [[nodiscard]] const Options& options() const { return options_; }
   [[nodiscard]] net::AsioLoop& loop() { return loop_; }
   [[nodiscard]] const Certificates& certificates() const { return certificates_; }
+  [[nodiscard]] RecentRefusals& refusals() { return refusals_; }
   [[nodiscard]] const net::AsioLoop& loop() const { return loop_; }
   /// Loop thread only.
   [[nodiscard]] Node& node() { return *node_; }
@@ -184,6 +186,7 @@ class Host : public std::enable_shared_from_this<Host> {
   const std::shared_ptr<wal::DeferredSyncs> deferred_syncs_;  // null unless syncs are deferred
   const std::shared_ptr<wal::FileSystem> files_;
   Certificates certificates_;
+  RecentRefusals refusals_;
   net::AsioLoop loop_;
   /// TracingOptions::on_spans is called from inside the node, and must run on the loop's thread.
   const std::shared_ptr<void> no_borrowing_ =

@@ -19,6 +19,10 @@ std::shared_ptr<net::TlsContext> client_tls_of(const Store& store) {
   return StoreAccess::host(store).certificates().clients();
 }
 
+void note_refusal(const Store& store, RefusedAt limit, std::size_t most) {
+  StoreAccess::host(store).refusals().note(limit, most);
+}
+
 Result<std::vector<IoThread*>> io_threads_of(const Store& store, std::size_t count) {
   return StoreAccess::host(store).io_threads().start(count);
 }

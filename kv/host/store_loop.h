@@ -9,6 +9,7 @@
 
 #include "cairn/kv/store.h"
 #include "kv/access/caller.h"
+#include "kv/host/recent_refusals.h"
 #include "kv/service/partition_summary.h"
 #include "net/asio_loop.h"
 #include "net/tls_context.h"
@@ -23,6 +24,8 @@ class IoThread;
 [[nodiscard]] net::AsioLoop& loop_of(const Store& store);
 /// Returns null unless the store's clients speak TLS.
 [[nodiscard]] std::shared_ptr<net::TlsContext> client_tls_of(const Store& store);
+/// Has the node's status show a refusal at a server's limit, which is `most`.
+void note_refusal(const Store& store, RefusedAt limit, std::size_t most);
 /// See IoThreads::start(). They live as long as the store.
 [[nodiscard]] Result<std::vector<IoThread*>> io_threads_of(const Store& store, std::size_t count);
 

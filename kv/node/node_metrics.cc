@@ -135,6 +135,8 @@ void add_replica_metrics(const NodeParts& parts, Samples& out) {
     out.gauge("cairn_has_leader", "1 while this node knows a leader of the partition",
               known_leader(parts.router, *r) != raft::kNobody, partition);
     out.gauge("cairn_is_leader", "1 where this node leads the partition", r->leads(), partition);
+    out.counter("cairn_leaders_seen_total", "terms in which this replica has known a leader",
+                parts.gossip.leaders_seen(group), partition);
     out.gauge("cairn_applied_index", "newest applied entry, by partition", double(r->applied()),
               partition);
     add_lag_metrics(parts, *r, out);
@@ -184,6 +186,7 @@ void add_peer_metrics(const NodeParts& parts, Samples& out) {
     if (peer.round_trip.count() != 0)
       out.gauge("cairn_peer_round_trip_seconds", "the shortest round trip of the last half minute",
                 std::chrono::duration<double>(peer.round_trip).count(), label("peer", peer.node));
+  parts.round_trips.add_metrics(out);
   out.gauge("cairn_broken_links",
             "running peers whose link with this node is silent, thin or loses large packets",
             static_cast<double>(parts.link_monitor.graph().broken_links(parts.runtime.self())));

@@ -56,6 +56,10 @@ bool unrecorded(const Answer& answer) {
           (answer.wrong_epoch && !answer.kept_by_session()) || conflict_in(answer));
 }
 
+bool is_failed_proposal(Errc code) {
+  return code == Errc::kNoLeader || code == Errc::kTimeout || code == Errc::kOutcomeUnknown;
+}
+
 /// An aborted attempt at a transaction stays aborted, so no earlier copy of its Decide can succeed.
 bool is_aborted(const Answer& answer) {
   const std::optional<Conflict> conflict = conflict_in(answer);
@@ -338,6 +342,7 @@ void Forwarder::end(Session& session, const std::shared_ptr<Call>& call, Result<
   if (!done) return;
   session.bytes -= call->bytes;
   --waiting_;
+  if (!result && is_failed_proposal(result.error().code)) ++failed_;
   done(std::move(result));
 }
 

@@ -40,6 +40,8 @@ class Forwarder {
   void tick();
   void end_all(const Error& error);
   [[nodiscard]] std::size_t waiting() const { return waiting_; }
+  /// Counts the writes that found no leader, or no quorum, in time.
+  [[nodiscard]] std::uint64_t failed() const { return failed_; }
   [[nodiscard]] bool waited_for() const { return waiting_ > 0; }
 
  private:
@@ -103,6 +105,7 @@ class Forwarder {
   Leaders& leaders_;
   std::map<raft::GroupId, Session> sessions_;
   std::size_t waiting_ = 0;
+  std::uint64_t failed_ = 0;
 };
 
 }  // namespace cairn::kv

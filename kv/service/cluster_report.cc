@@ -114,7 +114,7 @@ NodeView node_view(const Services& parts, NodeNumber id) {
   if (id == parts.runtime.self()) {
     view.http = options.http;
     view.client = options.client;
-    view.etcd = options.etcd;
+    view.etcd = parts.runtime.etcd_address();
     view.peer = options.peer;
     view.state = "self";
     view.stalled = parts.stalls.stalled();

@@ -96,6 +96,8 @@ void add_service_metrics(const Services& parts, Samples& out) {
   parts.access.add_metrics(out);
   parts.history.add_metrics(out);
   parts.backup_ledger.add_metrics(out);
+  out.counter("cairn_proposals_failed_total", "writes that found no leader or no quorum in time",
+              parts.writes.failed());
   add_watch_metrics(parts, out);
   add_limit_metrics(parts, out);
   parts.holdings.add_metrics(out);

@@ -15,6 +15,7 @@
 #include "kv/store/option_table.h"
 #include "net/address.h"
 #include "net/ip_network.h"
+#include "net/wire.h"
 
 namespace cairn::kv {
 namespace {
@@ -110,6 +111,20 @@ std::optional<Error> wrong_storage(const Options& o) {
   return std::nullopt;
 }
 
+std::optional<Error> wrong_etcd_addresses(const Options& o) {
+  if (!o.etcd.empty() && !net::parse_dialable(o.etcd)) return wrong("etcd", kAddressForm);
+  if (o.etcd_advertise.empty()) return std::nullopt;
+  if (o.etcd.empty()) return wrong("etcd_advertise", "needs `etcd`");
+  const auto address = net::parse_dialable(o.etcd_advertise);
+  if (!address || address->host.find(',') != std::string::npos)
+    return wrong("etcd_advertise", "must be one host:port without a scheme, such as db1:2379");
+  if (o.etcd_advertise.size() > net::kAddressBytesMax)
+    return wrong("etcd_advertise", "must have at most 255 bytes");
+  if (address->host == "0.0.0.0" || address->host == "::")
+    return wrong("etcd_advertise", "must name a host that clients can connect to");
+  return std::nullopt;
+}
+
 std::optional<Error> wrong_identity(const Options& o) {
   if (o.node_id > option_ranges::kNodeId.max)
     return wrong("node_id", "must be " + option_ranges::kNodeId.text());
@@ -132,7 +147,7 @@ std::optional<Error> wrong_identity(const Options& o) {
   if (!o.http.empty() && !net::parse_dialable(o.http)) return wrong("http", kAddressForm);
   if (!valid_zone(o.zone)) return wrong("zone", kZoneForm);
   if (!valid_zone(o.leader_zone)) return wrong("leader_zone", kZoneForm);
-  if (!o.etcd.empty() && !net::parse_dialable(o.etcd)) return wrong("etcd", kAddressForm);
+  if (auto error = wrong_etcd_addresses(o)) return error;
   if (!o.client.empty()) {
     const auto address = net::parse_dialable(o.client);
     if (!address) return wrong("client", kAddressForm);

@@ -457,6 +457,8 @@ class AtTheLimit(unittest.TestCase):
                 self.assertEqual(node.ask("GET", "/v1/watch?key=k").status, 429)
                 with Watch(node.http_port, "key=k", first.next().id) as resumed:
                     self.assertEqual([resumed.next().data, resumed.next()], ["overloaded", None])
+            self.assertIn("refused watches on its HTTP port, whose limit is 1",
+                          cluster.kvctl("status")[1])
 
 
 class Stopping(unittest.TestCase):

@@ -50,6 +50,7 @@ Call::Call(std::shared_ptr<Context> context, std::shared_ptr<Guest> guest,
       shows_token_(!head.token.empty()),
       needs_leader_(head.needs_leader),
       waits_(context_->door->waits()) {
+  ++context_->metrics.of(method()).started;
   // A much longer time would not fit the clock.
   if (!head.timeout || *head.timeout > std::chrono::years{10}) return;
   deadline_ = began_ + *head.timeout;
@@ -135,8 +136,20 @@ bool Call::affords_after_write(std::size_t more_bytes) {
 
 std::optional<std::stop_token> Call::begin_wait(std::uint64_t id) {
   auto stop = waits_.begin(id, guest_->identity(), context_->door->options().watchers_max);
-  if (!stop) ++context_->metrics.refused.watcher;
+  if (!stop) note_watcher_refusal();
   return stop;
+}
+
+bool Call::may_begin_wait() {
+  if (context_->door->waits().requests() < context_->door->options().watchers_max) return true;
+  note_watcher_refusal();
+  return false;
+}
+
+void Call::note_watcher_refusal() {
+  ++context_->metrics.refused.watcher;
+  context_->backend().note_refusal(kv::RefusedAt::kEtcdWatchers,
+                                   context_->door->options().watchers_max);
 }
 
 bool Call::misses_leader(Time now) const {
@@ -154,6 +167,7 @@ void Call::on_begin(const CallHead& head) {
 // Each of these keeps a copy of the pointer, because the call may end meanwhile.
 
 void Call::on_request(std::string_view message) {
+  context_->metrics.received_bytes += message.size();
   if (const auto state = lasting_) return state->on_request(message);
   serve_request(std::static_pointer_cast<Call>(shared_from_this()), message);
 }

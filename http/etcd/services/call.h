@@ -95,6 +95,8 @@ class Call final : public Exchange {
   /// Takes a place among the server's watchers, if one is free. The token is stopped by end_wait()
   /// and by the call's end.
   [[nodiscard]] std::optional<std::stop_token> begin_wait(std::uint64_t id = 0);
+  /// Says whether any such place is free. If none is, that counts as a refusal.
+  [[nodiscard]] bool may_begin_wait();
   void end_wait(std::uint64_t id) { waits_.stop(id); }
   void attach(std::shared_ptr<LastingCall> state) { lasting_ = std::move(state); }
   [[nodiscard]] bool is_lasting() const override { return lasting_ != nullptr; }
@@ -102,11 +104,13 @@ class Call final : public Exchange {
  private:
   void on_begin(const CallHead& head) override;
   void on_request(std::string_view message) override;
+  void on_response(std::size_t bytes) override { context_->metrics.sent_bytes += bytes; }
   void on_requests_end() override;
   void on_room() override;
   void on_tick(Time now) override;
   void on_end(wire::Code code) override;
   void refuse(const wire::DecodeError& error);
+  void note_watcher_refusal();
   [[nodiscard]] bool misses_leader(Time now) const;
   [[nodiscard]] bool lags_behind(kv::Revision revision) const;
   /// It keeps the call alive, and either runs `then` or ends the call.

@@ -22,6 +22,8 @@ void Metrics::operator+=(const Metrics& other) {
   refused.memory += other.refused.memory;
   refused.watcher += other.refused.watcher;
   timeouts += other.timeouts;
+  received_bytes += other.received_bytes;
+  sent_bytes += other.sent_bytes;
 }
 
 std::vector<kv::Sample> Metrics::samples(const SharedByDoors& doors,

@@ -17,10 +17,12 @@ class Metrics {
   static constexpr std::size_t kCodes = static_cast<std::size_t>(wire::Code::kUnauthenticated) + 1;
 
   struct Series {
+    net::Tally started;
     std::array<net::Tally, kCodes> by_code{};
     DurationHistogram durations;
 
     void operator+=(const Series& other) {
+      started += other.started;
       add_each(by_code, other.by_code);
       durations += other.durations;
     }
@@ -33,12 +35,16 @@ class Metrics {
   [[nodiscard]] Series& of(const wire::MethodInfo* method) {
     return method == nullptr ? series_.back() : series_[static_cast<std::size_t>(method->method)];
   }
+  [[nodiscard]] const Series& of(const wire::MethodInfo& method) const {
+    return series_[static_cast<std::size_t>(method.method)];
+  }
   void operator+=(const Metrics& other);
   [[nodiscard]] std::vector<kv::Sample> samples(const SharedByDoors& doors,
                                                 std::uint64_t withdrawals) const;
 
   Refusals refused;
   net::Tally timeouts;
+  net::Tally received_bytes, sent_bytes;  // of requests and responses
 
  private:
   std::vector<Series> series_ = std::vector<Series>(wire::all_methods().size() + 1);

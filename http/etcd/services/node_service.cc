@@ -59,10 +59,11 @@ void serve_page(Call& call, std::string_view target) {
     call.send_page(page);
     return call.finish();
   }
+  if (path == "/metrics") return serve_metrics(call);
   if (path != "/health" && path != "/readyz" && path != "/livez")
     return call.finish(
         {wire::Code::kNotFound,
-         "this port has /v3/, /version and /health; /v1/ and /metrics are on the port of --http"});
+         "this port has /v3/, /version, /health and /metrics; /v1/ is on the port of --http"});
   call.store().run_on_loop([] {});  // An I/O thread must not vouch for a node whose loop hangs.
   const bool healthy = path == "/livez" || is_healthy(call.context().backend(), path, query);
   call.send_page(healthy ? R"({"health":"true","reason":""})"
@@ -107,7 +108,7 @@ void serve_status(const CallPtr& call, wire::EmptyRequest&& /*request*/) {
   if (!call->permits(kv::Permission::kInspect)) return;
   kv::NodeStatus status = call->store().status();
   const kv::PartitionSummary now = call->store().summary();
-  const std::int64_t bytes = as_signed(status.disk.database_bytes + status.disk.log_bytes);
+  const std::int64_t bytes = as_signed(database_size_of(status.disk));
   wire::StatusResponse response{.header = call->header(),
                                 .version = kEtcdVersion,
                                 .db_size = bytes,

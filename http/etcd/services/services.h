@@ -46,6 +46,10 @@ void serve_observe(const CallPtr& call, wire::LeaderRequest&& request);
 void serve_resign(const CallPtr& call, wire::ResignRequest&& request);
 
 // node_service.cc
+/// Returns what etcd calls the size of the database. The newest writes are only in the log.
+[[nodiscard]] inline std::uint64_t database_size_of(const kv::DiskStatus& disk) {
+  return disk.database_bytes + disk.log_bytes;
+}
 void serve_page(Call& call, std::string_view target);
 void serve_health(const CallPtr& call, wire::HealthCheckRequest&& request);
 void serve_members(const CallPtr& call, wire::MemberListRequest&& request);
@@ -55,6 +59,9 @@ void serve_defragment(const CallPtr& call, wire::EmptyRequest&& request);
 void serve_move_leader(const CallPtr& call, wire::MoveLeaderRequest&& request);
 void serve_authenticate(const CallPtr& call, wire::AuthenticateRequest&& request);
 void serve_auth_status(const CallPtr& call, wire::EmptyRequest&& request);
+
+// metrics_page.cc
+void serve_metrics(Call& call);
 
 // snapshot_service.cc
 void serve_hash(const CallPtr& call, wire::EmptyRequest&& request);

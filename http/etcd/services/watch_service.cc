@@ -50,6 +50,13 @@ struct Watcher {
 };
 using WatcherPtr = std::shared_ptr<Watcher>;
 
+/// What a quorum round has shown. It holds for all requests that had arrived when the round began.
+struct QuorumRound {
+  std::uint64_t arrived_bytes = 0;  // see Exchange::arrived_bytes()
+  kv::Revision revision = 0;
+  kv::Revision compacted = 0;
+};
+
 WatcherPtr watcher_of(wire::WatchCreateRequest&& request) {
   auto watcher = std::make_shared<Watcher>();
   kv::WatchOptions& options = watcher->options;
@@ -153,21 +160,31 @@ class WatchStream final : public LastingCall, public std::enable_shared_from_thi
       return refuse("mvcc: watcher range is empty");
     if (watcher->id == kNoWatch || (watcher->id != 0 && watchers_.contains(watcher->id)))
       return refuse("mvcc: duplicate watch ID provided on the WatchStream");
+    if (!call_->may_begin_wait()) return refuse(reason_of(wire::errors::kTooManyRequests));
     call_->pause();
     const kv::PartitionSummary here = call_->store().summary();
+    if (call_->delivered_bytes() <= round_.arrived_bytes)
+      return check_rights(watcher, std::max(round_.revision, here.revision),
+                          std::max(round_.compacted, here.compacted), false);
     if (here.revision != 0 && here.leader == 0)
       return check_rights(watcher, here.revision, here.compacted, false);
-    const kv::Timeout timeout = here.revision != 0 ? kv::Timeout(kPresentWaitMax) : kv::Timeout();
-    call_->store().request(
-        kv::HistoryRequest{.timeout = timeout},
-        [self = shared_from_this(), watcher](const kv::Result<kv::Reply>& reply) {
-          const kv::PartitionSummary now = self->call_->store().summary();
-          if (!reply && lacks_quorum(reply.error()) && now.revision != 0)
-            return self->check_rights(watcher, now.revision, now.compacted, true);
-          if (!self->may_create(watcher, reply)) return;
-          const auto& history = std::get<kv::HistoryState>(*reply);
-          self->check_rights(watcher, history.revision, history.compacted, true);
-        });
+    ask_quorum(watcher, here.revision != 0 ? kv::Timeout(kPresentWaitMax) : kv::Timeout());
+  }
+
+  void ask_quorum(const WatcherPtr& watcher, kv::Timeout timeout) {
+    const auto answered = [self = shared_from_this(), watcher,
+                           arrived = call_->arrived_bytes()](const kv::Result<kv::Reply>& reply) {
+      const kv::PartitionSummary now = self->call_->store().summary();
+      if (!reply && lacks_quorum(reply.error()) && now.revision != 0) {
+        self->round_ = {arrived, now.revision, now.compacted};
+      } else {
+        if (!self->may_create(watcher, reply)) return;
+        const auto& history = std::get<kv::HistoryState>(*reply);
+        self->round_ = {arrived, history.revision, history.compacted};
+      }
+      self->check_rights(watcher, self->round_.revision, self->round_.compacted, true);
+    };
+    call_->store().request(kv::HistoryRequest{.timeout = timeout}, answered);
   }
 
   /// A poll that does not wait shows whether all keys of the range may be read.
@@ -422,6 +439,7 @@ class WatchStream final : public LastingCall, public std::enable_shared_from_thi
   std::map<std::int64_t, WatcherPtr> watchers_;
   std::deque<WatcherPtr> resting_;  // those without a poll under way
   WatcherPtr postponed_;            // Its creation is tried again at the next tick.
+  QuorumRound round_;               // the latest
   std::int64_t next_id_ = 0;
   std::optional<kv::Revision> barrier_;
   Time barrier_ends_;

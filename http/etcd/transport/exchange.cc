@@ -20,6 +20,7 @@ void Exchange::send(const wire::MessageType& type, const void* message) {
   if (ended()) return;
   std::string& out = flow_.output;
   if (out.empty()) out.reserve(kUsualResponseBytes + std::exchange(held_, 0));
+  const std::size_t before = out.size();
   if (format_ == wire::Format::kProtobuf) {
     wire::append_frame(out, type, message);
   } else {
@@ -27,11 +28,14 @@ void Exchange::send(const wire::MessageType& type, const void* message) {
     wire::encode_json(out, type, message);
     if (streams()) out += "}\n";
   }
+  on_response(out.size() - before);
   note_change();
 }
 
-void Exchange::send_page(std::string_view json) {
-  if (!ended()) flow_.output = json;
+void Exchange::send_page(std::string_view page, ContentType type) {
+  if (ended()) return;
+  flow_.output = page;
+  flow_.output_type = type;
 }
 
 void Exchange::finish(wire::Status status) {
@@ -89,6 +93,7 @@ std::optional<std::string_view> Exchange::take_request() {
     if (rest.find_first_not_of(" \t\r\n") == std::string_view::npos) return std::nullopt;
     const std::size_t size = wire::first_json_message_size(rest).value_or(rest.size());
     flow_.input_taken += size;
+    delivered_bytes_ += size;
     return rest.substr(0, size);
   }
   using State = wire::Frame::State;
@@ -104,6 +109,7 @@ std::optional<std::string_view> Exchange::take_request() {
     finish({wire::Code::kInvalidArgument, "this method takes only one request"});
   } else if (takes_many() || flow_.input_ended) {
     flow_.input_taken += frame.size;
+    delivered_bytes_ += frame.size;
     return frame.message;
   }
   return std::nullopt;

@@ -10,6 +10,7 @@
 #include <string_view>
 
 #include "http/etcd/transport/call_head.h"
+#include "http/wire/response.h"
 
 namespace cairn::http::etcd {
 
@@ -28,6 +29,7 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
     bool input_ended = false;
     std::string output;
     std::size_t output_taken = 0;
+    ContentType output_type = ContentType::kJson;  // of a page
     bool head_sent = false;
     std::optional<wire::Status> status;  // It is set once the call has ended.
   };
@@ -52,7 +54,7 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
     send(Message::kType, &message);
   }
   /// Answers a GET.
-  void send_page(std::string_view json);
+  void send_page(std::string_view page, ContentType type = ContentType::kJson);
   void finish(wire::Status status = {});
 
   /// While this is false no request is delivered, and a stream should wait for on_room().
@@ -66,6 +68,12 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
   void pause() { paused_ = true; }
   void resume();
   [[nodiscard]] bool takes_requests() const { return !paused_ && has_room(); }
+  /// These count the bytes of a stream's requests: those that have been delivered, the present one
+  /// included, and those that have arrived.
+  [[nodiscard]] std::uint64_t delivered_bytes() const { return delivered_bytes_; }
+  [[nodiscard]] std::uint64_t arrived_bytes() const {
+    return delivered_bytes_ + flow_.input.size() - flow_.input_taken;
+  }
 
  private:
   friend class Protocol;
@@ -75,6 +83,7 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
   virtual void on_request(std::string_view message) = 0;
   /// Comes only to methods that take a stream of requests.
   virtual void on_requests_end() = 0;
+  virtual void on_response(std::size_t /*bytes*/) {}
   /// All responses so far have been taken.
   virtual void on_room() = 0;
   /// Comes a few times a second.
@@ -95,6 +104,7 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
   const wire::MethodInfo* const method_;
   Protocol* protocol_ = nullptr;  // null once the connection has let go of the call
   Flow flow_;
+  std::uint64_t delivered_bytes_ = 0;
   std::size_t held_ = 0;
   std::size_t charged_ = 0;
   std::optional<Time> awaits_input_since_;

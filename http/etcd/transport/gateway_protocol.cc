@@ -90,6 +90,7 @@ class GatewayProtocol final : public Protocol {
       produce_lines(out, *call);
     } else if (call->ended()) {
       Response response{.status = wire::http_status_of(flow.status->code),
+                        .type = flow.output_type,
                         .body = std::move(flow.output)};
       if (response.body.empty() && !flow.status->ok())
         wire::append_json_error(response.body, *flow.status);

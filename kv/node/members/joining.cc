@@ -165,7 +165,7 @@ void Joining::say_founding(NodeNumber peer) {
   net::Gossip gossip;
   gossip.http = runtime_.options().http;
   gossip.client = runtime_.options().client;
-  gossip.etcd = runtime_.options().etcd;
+  gossip.etcd = runtime_.etcd_address();
   gossip.zone = runtime_.options().zone;
   gossip.founding = std::move(*word);
   (void)links_.send(peer, net::Channel::kControl, net::PeerMessage(std::move(gossip)));

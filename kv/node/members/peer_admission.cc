@@ -69,7 +69,7 @@ net::Hello PeerAdmission::make_hello(NodeNumber to, net::Channel channel) const 
   hello.boots = directory_.identity().boots();
   hello.http = runtime_.options().http;
   hello.client = runtime_.options().client;
-  hello.etcd = runtime_.options().etcd;
+  hello.etcd = runtime_.etcd_address();
   hello.zone = runtime_.options().zone;
   hello.wall_ms = runtime_.cluster_clock().own_vote_ms();
   hello.record_epoch = membership_.record().epoch;

@@ -27,7 +27,7 @@ void LeaderGossip::send() {
   net::Gossip word;
   word.http = runtime_.options().http;
   word.client = runtime_.options().client;
-  word.etcd = runtime_.options().etcd;
+  word.etcd = runtime_.etcd_address();
   word.zone = runtime_.options().zone;
   word.record_epoch = membership_.record().epoch;
   word.unready = unready_;
@@ -81,6 +81,8 @@ void LeaderGossip::on_raft_event(const Replica& replica, const raft::Event& even
     return;
   }
   if (routes_.leader(replica.group()) != leader) ++leader_changes_;
+  LeadersSeen& seen = leaders_seen_[replica.group()];
+  if (std::exchange(seen.newest, event.term) != event.term) ++seen.count;
   routes_.leads(replica.group(), event.term, leader);
   if (event.kind == Kind::kBecameLeader) {
     runtime_.log(LogLine::kDebug, "leads " + routes_.map().group_name(replica.group()) +

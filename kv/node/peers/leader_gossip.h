@@ -94,6 +94,11 @@ class LeaderGossip {
   /// Whether the metadata group's leader has lately said that it goes by this epoch.
   [[nodiscard]] bool confirms(std::uint64_t epoch) const;
   [[nodiscard]] std::uint64_t leader_changes() const { return leader_changes_; }
+  /// Counts the terms in which the group's replica here has known a leader.
+  [[nodiscard]] std::uint64_t leaders_seen(raft::GroupId group) const {
+    const auto seen = leaders_seen_.find(group);
+    return seen == leaders_seen_.end() ? 0 : seen->second.count;
+  }
 
  private:
   struct Voice {
@@ -121,6 +126,11 @@ class LeaderGossip {
   std::uint64_t metadata_voice_epoch_ = 0;
   Micros metadata_voice_at_{0};
   std::uint64_t leader_changes_ = 0;
+  struct LeadersSeen {
+    raft::Term newest = 0;
+    std::uint64_t count = 0;
+  };
+  std::map<raft::GroupId, LeadersSeen> leaders_seen_;
 };
 
 }  // namespace cairn::kv

@@ -48,6 +48,7 @@ void RoundTrips::answered(NodeNumber node, std::optional<Micros> took) {
   peer.under_way = false;
   if (!took) return;
   peer.filter.add(*took);
+  peer.pings.add(*took);
   links_.set_round_trip(node, peer.filter.value());
   sum_up();
   if (peer.filter.is_in_doubt()) ping(node, peer);
@@ -67,6 +68,12 @@ void RoundTrips::sum_up() {
   const std::size_t needed = std::min(voters / 2, trips.size());
   to_quorum_ = needed == 0 ? Micros{0} : trips[needed - 1];
   to_farthest_ = trips.empty() ? Micros{0} : trips.back();
+}
+
+void RoundTrips::add_metrics(Samples& out) const {
+  for (const auto& [node, peer] : peers_)
+    add_histogram("cairn_peer_ping_duration_seconds", "from a ping to the peer's answer",
+                  peer.pings, label("peer", node), out);
 }
 
 void RoundTrips::add_warnings(std::vector<NodeWarning>& warnings) const {

@@ -10,6 +10,8 @@
 #include "kv/node/peers/peer_links.h"
 #include "kv/node/peers/round_trip_filter.h"
 #include "kv/node/runtime/node_runtime.h"
+#include "kv/node/runtime/samples.h"
+#include "kv/replica/durations.h"
 #include "kv/replica/roles.h"
 
 namespace cairn::kv {
@@ -26,10 +28,12 @@ class RoundTrips {
   [[nodiscard]] Micros to_farthest() const { return to_farthest_; }
   /// Warns of a round trip that is too long for the timeouts, and names timeouts that fit.
   void add_warnings(std::vector<NodeWarning>& warnings) const;
+  void add_metrics(Samples& out) const;
 
  private:
   struct Peer {
     RoundTripFilter filter;
+    Durations pings;
     Micros next_ping{0};
     bool under_way = false;
     bool on_bulk = true;  // the last ping

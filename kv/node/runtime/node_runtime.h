@@ -30,6 +30,10 @@ class NodeRuntime final : public Runtime {
   /// `edit` changes only fields that no other thread reads.
   void edit_options(const std::function<void(Options&)>& edit) { edit(options_); }
   [[nodiscard]] NodeNumber self() const { return options_.node_id == 0 ? 1 : options_.node_id; }
+  /// Returns the address at which etcd's clients reach this node, or "" if it serves none.
+  [[nodiscard]] const std::string& etcd_address() const {
+    return options_.etcd_advertise.empty() ? options_.etcd : options_.etcd_advertise;
+  }
   /// It is the cluster's date. Ages and timeouts go by now().
   [[nodiscard]] std::uint64_t date_ms() const { return cluster_clock_.date_ms(); }
   [[nodiscard]] ClusterClock& cluster_clock() { return cluster_clock_; }

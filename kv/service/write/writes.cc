@@ -172,18 +172,18 @@ void Writes::not_proposed(raft::GroupId group, Micros deadline, const ProposeRes
     if (again && again->session.client == 0 && is_repeatable(*again) && runtime_.now() < deadline &&
         !refuse_changes(life_, membership_))
       return forwarder_.submit(group, std::move(*again), deadline, done, /*maybe_done=*/true);
+    ++failed_;
     done(router_.naming(
         group, Error(Errc::kOutcomeUnknown, "leadership was lost, or no quorum answered in time",
                      Committed::kUnknown)));
     return;
   }
   // It never takes effect as proposed, so it may be sent again, to whoever leads now.
-  if (auto refused = refuse_changes(life_, membership_))
-    done(std::move(*refused));
-  else if (deadline <= runtime_.now() || !again || again->session.client != 0)
-    done(router_.naming(group, no_leader()));  // a client with a session repeats the command itself
-  else
-    forwarder_.submit(group, std::move(*again), deadline, done);
+  if (auto refused = refuse_changes(life_, membership_)) return done(std::move(*refused));
+  if (runtime_.now() < deadline && again && again->session.client == 0)
+    return forwarder_.submit(group, std::move(*again), deadline, done);
+  ++failed_;
+  done(router_.naming(group, no_leader()));  // a client with a session repeats the command itself
 }
 
 void Writes::met_lock(raft::GroupId group, Micros deadline, ProposeResult&& result,

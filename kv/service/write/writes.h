@@ -57,6 +57,8 @@ class Writes {
   void serve_peer(NodeNumber from, std::uint64_t id, const WriteRequest& write,
                   const Command& command, Micros deadline);
   [[nodiscard]] const Refused& refused() const { return refused_; }
+  /// Counts the writes that this node took and that found no leader, or no quorum, in time.
+  [[nodiscard]] std::uint64_t failed() const { return failed_ + forwarder_.failed(); }
 
  private:
   /// These two go on with a write that need not wait for merges, or has done so.
@@ -96,6 +98,7 @@ class Writes {
   MapWaits& map_waits_;
 
   Refused refused_;
+  std::uint64_t failed_ = 0;
 };
 
 }  // namespace cairn::kv

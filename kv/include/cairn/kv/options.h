@@ -244,6 +244,9 @@ struct Options {
   /// from feature level 7 on. 0 keeps all values in the tables. It may differ between nodes and
   /// between starts, and applies to the values that are written afterwards.
   std::uint64_t value_file_threshold = 1024;
+  /// The "host:port" at which clients reach `etcd`, if that is another, as behind a port mapping.
+  /// Every member reports it for this node.
+  std::string etcd_advertise{};
 };
 
 /// Checks ranges and consistency; the error's detail names the field.

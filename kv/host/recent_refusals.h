@@ -1,0 +1,44 @@
+// Remembers at which limits a node has lately refused connections and watches, for its status.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <mutex>
+#include <vector>
+
+#include "cairn/kv/status.h"
+
+namespace cairn::kv {
+
+enum class RefusedAt : std::uint8_t {
+  kHttpConnections,
+  kHttpWatchers,
+  kEtcdConnections,
+  kEtcdWatchers,
+  kClientConnections,
+};
+
+/// Any thread may use it.
+class RecentRefusals {
+ public:
+  using Time = std::chrono::steady_clock::time_point;
+
+  /// `most` is the limit that is in effect.
+  void note(RefusedAt limit, std::size_t most, Time now = std::chrono::steady_clock::now());
+  /// Adds a warning for each limit that has refused something in the last five minutes.
+  void add_warnings(std::vector<NodeWarning>& out,
+                    Time now = std::chrono::steady_clock::now()) const;
+
+ private:
+  struct Latest {
+    Time at;
+    std::size_t most = 0;
+  };
+
+  mutable std::mutex mutex_;
+  std::map<RefusedAt, Latest> latest_;
+};
+
+}  // namespace cairn::kv
