@@ -38,7 +38,7 @@ target_link_libraries(cairn_tools PUBLIC cairn::net_tls cairn::http_text Boost::
 # All of kvd but its main(), which a test replaces to give it a faulty disk.
 cairn_library(server
   kvd/kvd.cc kvd/log.cc kvd/options.cc kvd/admin_token.cc kvd/flags.cc kvd/live_settings.cc
-  kvd/backup_files.cc kvd/backup_schedule.cc kvd/etcd.cc
+  kvd/backup_files.cc kvd/backup_schedule.cc kvd/etcd.cc kvd/etcd_hints.cc
   kvd/otlp_exporter.cc kvd/otlp_json.cc kvd/otlp_options.cc kvd/events.cc kvd/start_checks.cc)
 target_link_libraries(cairn_server PUBLIC cairn::tools cairn::http cairn::kv
                       PRIVATE cairn::etcd_server cairn::http_text cairn::kv_offline)

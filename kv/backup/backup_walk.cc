@@ -31,6 +31,11 @@ BackupFault what_else_it_is(std::string_view first_bytes) {
       return {.what = "this is compressed by " + std::string(name) + ": uncompress it first",
               .foreign_compression = true};
   }
+  // The first page of a bbolt database has this number behind its header.
+  if (first_bytes.size() >= 20 && first_bytes.substr(16, 4) == "\xed\xda\x0c\xed")
+    return {.what =
+                "this is not a backup, but a snapshot of etcd: start an etcd from it with `etcdctl "
+                "snapshot restore`, and run `kvctl import --from etcd://HOST:PORT`"};
   return {.what = "this is not a backup"};
 }
 

@@ -2,6 +2,7 @@
 
 #include <set>
 
+#include "kv/host/recent_refusals.h"
 #include "tools/kvd/flags.h"
 #include "tools/kvd/kvd.h"
 
@@ -150,6 +151,30 @@ TEST_F(KvdOptionsTest, FewFiles_FewerConnections) {
   EXPECT_TRUE(fit_connections(100, options_));
   EXPECT_LE(options_.http.connections_max + options_.store.client_limits.connections_max, 25u);
   EXPECT_GE(options_.store.client_limits.connections_max, 1u);
+}
+
+TEST_F(KvdOptionsTest, FewFiles_ThePrintedLimitsAreThoseInEffect) {
+  ASSERT_EQ(read({}), "");
+  const Settings printed = with_file_limit(Settings(kvd_settings()), options_, 4096);
+  ASSERT_TRUE(fit_connections(4096, options_));
+  EXPECT_EQ(printed.number("connections-max"), options_.http.connections_max);
+  EXPECT_EQ(printed.number("watchers-max"), options_.http.watchers_max);
+  EXPECT_EQ(printed.where("watchers-max"), "lowered from 10000 by ulimit -n 4096");
+  EXPECT_FALSE(printed.given("client-connections-max")) << "that port is off";
+}
+
+TEST(RecentRefusals, AWarning_LastsFiveMinutesFromTheLatestRefusal) {
+  using std::chrono::minutes;
+  const kv::RecentRefusals::Time start{};
+  kv::RecentRefusals refusals;
+  refusals.note(kv::RefusedAt::kHttpConnections, 7, start);
+  refusals.note(kv::RefusedAt::kClientConnections, 8, start);
+  refusals.note(kv::RefusedAt::kClientConnections, 8, start + minutes{3});
+  for (const auto& [after, count] : {std::pair{4, 2U}, {5, 1U}, {8, 0U}}) {
+    std::vector<kv::NodeWarning> warnings;
+    refusals.add_warnings(warnings, start + minutes{after});
+    EXPECT_EQ(warnings.size(), count) << after;
+  }
 }
 
 TEST_F(KvdOptionsTest, Limits_ReachStoreAndDoor) {

@@ -49,7 +49,7 @@ std::vector<VerbGroup> verb_groups() {
 }
 
 /// What other tools call our commands. By spelling alone, `set` would suggest `get`.
-constexpr std::array<std::pair<std::string_view, const char*>, 12> kSynonyms{
+constexpr std::array<std::pair<std::string_view, const char*>, 21> kSynonyms{
     {{"set", "put"},
      {"write", "put"},
      {"read", "get"},
@@ -61,7 +61,16 @@ constexpr std::array<std::pair<std::string_view, const char*>, 12> kSynonyms{
      {"list", "scan"},
      {"keys", "scan"},
      {"snapshot", "backup"},
-     {"version", "--version"}}};
+     {"version", "--version"},
+     {"alarm", "status"},
+     {"compaction", "history"},
+     {"defrag", "compact"},
+     {"elect", "lock"},
+     {"endpoint", "status or health"},
+     {"make-mirror", "import"},
+     {"move-leader", "leader"},
+     {"role", "auth role"},
+     {"user", "auth user"}}};
 
 std::string advice_on_unknown_verb(const std::string& name) {
   for (const auto& [synonym, ours] : kSynonyms)

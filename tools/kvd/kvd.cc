@@ -20,6 +20,7 @@
 #include "tools/kvd/admin_token.h"
 #include "tools/kvd/backup_schedule.h"
 #include "tools/kvd/etcd.h"
+#include "tools/kvd/etcd_hints.h"
 #include "tools/kvd/events.h"
 #include "tools/kvd/heap.h"
 #include "tools/kvd/live_settings.h"
@@ -293,21 +294,25 @@ int kvd_main(const std::vector<std::string>& arguments, const OpenStore& open) {
   Events::block_reload_signal();  // first, because reading the settings may take any time
   open_missing_streams();
   Settings settings(kvd_settings());
-  if (auto error = settings.load(arguments, Settings::process_environment())) {
-    return fail(kBadConfiguration, *error);
-  }
+  if (auto error = settings.load(arguments, Settings::process_environment()))
+    return fail(kBadConfiguration, with_etcd_hints(*error, settings, arguments));
   if (settings.on("help")) return printed(kUsage + settings.help());
   if (settings.on("version")) return printed("kvd " CAIRN_VERSION "\n");
-  if (auto wrong = settings.unexpected()) return fail(kBadConfiguration, *wrong);
+  if (auto wrong = settings.unexpected())
+    return fail(kBadConfiguration, with_etcd_hints(*wrong, settings, arguments));
   KvdOptions options;
   if (auto error = read_valid_options(settings, options)) return fail(kBadConfiguration, *error);
   const auto live = std::make_shared<LiveSettings>(settings, arguments);
-  if (settings.on("print-config")) return printed(without_secrets(live->print_config()));
-  if (settings.on("check-config")) return printed("the settings are valid\n");
+  const std::size_t file_limit = port::raise_file_limit();
+  const std::vector<std::string> of_etcd = etcd_warnings(options.store, process_variables());
+  if (settings.on("print-config") || settings.on("check-config")) {
+    for (const std::string& text : of_etcd) say("warning: " + text);
+    return printed(settings.on("print-config") ? without_secrets(live->print_config(file_limit))
+                                               : "the settings are valid\n");
+  }
   options = live->options();
   options.store.config_handler = live;
   if (!options.core_dumps) forbid_core_dumps();
-  const std::size_t file_limit = port::raise_file_limit();
   grow_descriptor_table(file_limit);  // before the log makes the first thread
   using Level = kv::LogLine::Level;
   Log log(options.log_format, options.log_level);
@@ -318,6 +323,7 @@ int kvd_main(const std::vector<std::string>& arguments, const OpenStore& open) {
                              "CAIRN_CERT", "CAIRN_CERT_KEY"});  // of the tools
   for (std::string& unread : unread_variables(process_variables(), known, false))
     log.write({Level::kWarning, std::move(unread)});
+  for (const std::string& text : of_etcd) log.write({Level::kWarning, text});
   if (auto fewer = fit_connections(file_limit, options))
     log.write({Level::kWarning, std::move(*fewer)});
   std::signal(SIGCHLD, SIG_DFL);  // If it were ignored, --backup-ship would have no exit status.

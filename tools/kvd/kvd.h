@@ -50,6 +50,9 @@ struct KvdOptions {
 /// enough. Says so, for people; nothing: all fit.
 [[nodiscard]] std::optional<std::string> fit_connections(std::size_t files_max,
                                                          KvdOptions& options);
+/// Returns the settings of `options` as they are printed, with what fit_connections() lowers.
+[[nodiscard]] Settings with_file_limit(Settings settings, KvdOptions options,
+                                       std::size_t files_max);
 /// A quarter of the memory that this process may use: the machine's, or less by a control group, as
 /// found below `root` (wal/port/limits.h).
 [[nodiscard]] std::uint64_t default_memory(const std::string& root = "");

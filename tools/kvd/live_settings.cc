@@ -65,9 +65,9 @@ KvdOptions LiveSettings::options() const {
   return options_;
 }
 
-std::string LiveSettings::print_config() const {
+std::string LiveSettings::print_config(std::size_t files_max) const {
   const std::lock_guard lock(mutex_);
-  return with_etcd_history(in_force_).print_config();
+  return with_file_limit(with_etcd_history(in_force_), options_, files_max).print_config();
 }
 
 void LiveSettings::attach(Log log, Enforce enforce) {

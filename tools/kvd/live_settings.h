@@ -25,7 +25,7 @@ class LiveSettings final : public kv::ConfigHandler {
   LiveSettings(const Settings& own, std::vector<std::string> arguments);
 
   [[nodiscard]] KvdOptions options() const;
-  [[nodiscard]] std::string print_config() const;
+  [[nodiscard]] std::string print_config(std::size_t files_max) const;
   /// Changes take effect from now on, and so do those that have arrived since the start.
   void attach(Log log, Enforce enforce);
   void detach();

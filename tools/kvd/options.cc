@@ -171,17 +171,39 @@ std::optional<std::string> fit_connections(std::size_t files_max, KvdOptions& op
       kOwnFiles + kv::table_descriptors_of(files_max) + kFilesOfThread * options.http.io_threads;
   const std::size_t room = files_max - std::min(files_max / 2, own);
   const std::size_t files = std::max<std::size_t>(room - std::min(room / 2, kRefusedFiles), 1);
-  // Watchers get the files that other connections leave over, but at least a fifth of all.
+  // Each watcher of the HTTP port has a connection beyond `http`. They get the files that other
+  // connections leave over, but at least a fifth of all.
   std::size_t& watchers = options.http.watchers_max;
   watchers =
       std::min(watchers, std::max({files - std::min(files, wanted), files / 5, std::size_t{1}}));
   const std::size_t allowed = std::max<std::size_t>(files - watchers, 1);
   if (wanted <= allowed) return std::nullopt;
-  for (std::size_t* connections : {&http, &native})
-    *connections = std::max<std::size_t>(*connections * allowed / wanted, 1);
+  http = std::max<std::size_t>(http * allowed / wanted, 1);
+  if (!options.store.client.empty()) native = std::max<std::size_t>(native * allowed / wanted, 1);
   return "only " + std::to_string(files_max) + " open files are allowed: at most " +
-         std::to_string(allowed) + " connections, not " + std::to_string(wanted) +
-         "; see ulimit -n";
+         std::to_string(allowed) + " connections, not " + std::to_string(wanted) + ", and " +
+         std::to_string(watchers) + " watchers on the HTTP port; see ulimit -n";
+}
+
+Settings with_file_limit(Settings settings, KvdOptions options, std::size_t files_max) {
+  (void)fit_connections(files_max, options);
+  const std::string cause = " by ulimit -n " + std::to_string(files_max);
+  const auto show = [&](const char* flag, std::size_t most) {
+    if (most < settings.number(flag))
+      (void)settings.replace(flag, std::to_string(most),
+                             "lowered from " + settings.text(flag) + cause);
+  };
+  show("connections-max", options.http.connections_max);
+  show("client-connections-max", options.store.client_limits.connections_max);
+  const char* const flag = "watchers-max";
+  const std::size_t on_http = options.http.watchers_max;
+  if (options.store.etcd.empty() && options.store.client.empty())
+    show(flag, on_http);
+  else if (on_http < settings.number(flag))
+    (void)settings.replace(flag, settings.text(flag),
+                           (settings.given(flag) ? settings.where(flag) : "default") +
+                               "; on the HTTP port lowered to " + std::to_string(on_http) + cause);
+  return settings;
 }
 
 std::uint64_t default_memory(const std::string& root) {

@@ -12,14 +12,13 @@ namespace {
 
 constexpr std::string_view kVariablePrefix = "CAIRN_";
 
-/// CAIRN_SERVICE_HOST=10.0.0.1, CAIRN_PORT=tcp://10.0.0.1:8001, CAIRN_PORT_8001_TCP_PORT=8001
+}  // namespace
+
 bool made_by_kubernetes(std::string_view name, std::string_view value) {
   const auto has = [name](std::string_view part) { return name.find(part) != name.npos; };
   return value.starts_with("tcp://") || value.starts_with("udp://") || has("_SERVICE_HOST") ||
          has("_SERVICE_PORT") || has("_TCP_") || has("_UDP_");
 }
-
-}  // namespace
 
 std::vector<std::string> process_variables() {
   std::vector<std::string> all;

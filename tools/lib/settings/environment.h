@@ -2,12 +2,17 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace cairn::tools {
 
 /// The environment of this process, as "NAME=VALUE".
 [[nodiscard]] std::vector<std::string> process_variables();
+
+/// Says whether Kubernetes has made the variable for a service: CAIRN_SERVICE_HOST=10.0.0.1,
+/// CAIRN_PORT=tcp://10.0.0.1:8001 or CAIRN_PORT_8001_TCP_PORT=8001.
+[[nodiscard]] bool made_by_kubernetes(std::string_view name, std::string_view value);
 
 /// A sentence for each CAIRN_* variable of `environment` that is not `known`, with the name that
 /// was probably meant. Those that Kubernetes makes for a service called cairn do not count.
