@@ -62,6 +62,19 @@ def follow_transcript(stage: Stage, transcript: str) -> None:
             f"{command}\nprinted\n{printed}\nwhere the page says\n{shown}"
 
 
+def with_pause_before_joining(script: str) -> str:
+    """While a reader types `member add`, the new nodes have time to ask and to be refused."""
+    pause = "until grep -qE 'node 1 (refuses|does not know)' n3.log; do sleep 0.1; done\n"
+    return script.replace("kvctl member add", pause + "kvctl member add", 1)
+
+
+def expect_no_error_logged(home: pathlib.Path) -> None:
+    lines = [line for log in home.glob("n?.log") for line in log.read_text().splitlines()]
+    assert any("Z info " in line for line in lines), "the nodes' logs were not found"
+    errors = [line for line in lines if "Z error " in line]
+    assert not errors, "the nodes have logged\n" + "\n".join(errors)
+
+
 def run(block: pages.Block) -> None:
     with Stage() as stage:
         stage.flags += ["--partitions", "8"] if EIGHT else []
@@ -77,7 +90,10 @@ def run(block: pages.Block) -> None:
         else:
             (home / ".curlrc").write_text("silent\nshow-error\nfail\n")
             script = FAILS_ON_PURPOSE.sub(r"s=0; \1 || s=$?; [ $s = \2 ]", block.text)
-            printed = shell(stage, script)
+            is_tutorial = block.page == "docs/tutorial.md"
+            printed = shell(stage, with_pause_before_joining(script) if is_tutorial else script)
+            if is_tutorial:
+                expect_no_error_logged(home)
             # The pages show the output of one partition.
             missing = None if EIGHT else pages.missing_line(block.prints, printed)
             assert missing is None, f"the page says\n{missing}\nbut it printed\n{printed[-6000:]}"

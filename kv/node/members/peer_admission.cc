@@ -223,8 +223,16 @@ void PeerAdmission::on_refused(NodeNumber peer, const net::PeerRefusal& refusal)
   }
   // A removed node with an old record refuses all newer nodes, which means nothing for them.
   const bool listens = !life_.running() || membership_.record().node(peer) != nullptr;
-  if (listens && refusals_.heard(peer, why))
-    runtime_.log(LogLine::Level::kError, text_of({peer, why}, mine, runtime_.options().data_dir));
+  if (listens && refusals_.heard(peer, why)) {
+    // A new node is started before it is added, so this refusal is a step of every join.
+    if (why.verdict == Verdict::kUnknownNode && !directory_.identity().founded())
+      runtime_.log(LogLine::Level::kInfo,
+                   "node " + std::to_string(peer) + " does not know this node yet: it waits for " +
+                       "kvctl member add " + std::to_string(runtime_.self()) + "=" +
+                       runtime_.options().peer);
+    else
+      runtime_.log(LogLine::Level::kError, text_of({peer, why}, mine, runtime_.options().data_dir));
+  }
   if (why.verdict != Verdict::kWiped) return;
   if (!directory_.identity().founded())
     joining_.ask_to_rejoin();
