@@ -115,6 +115,7 @@ target_sources(cairn_bench_load PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/bench_page.c
 
 cairn_library(transfer
   transfer/csv_format.cc
+  transfer/csv_rows.cc
   transfer/env_format.cc
   transfer/export.cc
   transfer/formats.cc

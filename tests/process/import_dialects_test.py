@@ -211,6 +211,51 @@ class Tables(Reading):
             with self.subTest(given=given):
                 self.refused("", self.saved(given), saying=saying)
 
+    def test_the_exports_of_databases_keep_their_bytes_or_get_a_warning(self):
+        expected = {"motto": '"Be brief', "port": "8080", "screen": '27"', "title": '"Shop"'}
+        for separator in "\t|":
+            given = "".join(f"{key}{separator}{value}\n"
+                            for key, value in ({"key": "value"} | expected).items())
+            self.assertEqual(self.read(given, "--quoting", "none"), expected)
+            self.assertNotIn("warning", self.said)
+            self.read(given)
+            self.assertRegex(self.said, r"warning: line 2: the quotes .*--quoting none.*rows: 2")
+            self.read(given, "--quoting", "csv")
+            self.assertNotIn("warning", self.said)
+        self.refused('key\tvalue\na\t"1\n', saying="give --quoting none")
+
+        copied = 'pem\tone\\ntwo\\t\\101\\x42\ndir\tC:\\\\\nq\t"a,b\\\tc\nnone\t\\N\n\\.\n'
+        self.assertEqual(self.read(copied, "--quoting", "copy"),
+                         {"pem": "one\ntwo\tAB", "dir": "C:\\", "q": '"a,b\tc', "none": ""})
+        self.assertIn("line 4: NULL is stored as an empty value", self.said)
+        self.assertEqual(self.read("key\tvalue\na\t1\nb\tx\\ny\n"), {"a": "1", "b": "x\\ny"})
+        self.assertRegex(self.said, "warning: line 3: a backslash .*--quoting copy")
+        self.refused("a\tb\\", "--quoting", "copy", saying="ends behind a backslash")
+        self.read('key,value\r\na,"C:\\x\n"\r\nb,"1\r\n2"\r\n')
+        self.assertRegex(self.said, r"\Awarning: line 4: [^\n]* carriage return\nread")
+
+    def test_columns_can_be_chosen(self):
+        given = "Code;Country name;code;Value\nDE;Germany;49;x\nFR;France;33;y\n"
+        self.refused("", self.saved(given), saying='4 columns; choose two with --key-column and '
+                     '--value-column, by their titles or numbers: "Code", "Country name", "code"')
+        self.assertEqual(self.read(given, "--key-column", "code", "--value-column", "COUNTRY NAME"),
+                         {"49": "Germany", "33": "France"})
+        self.assertEqual(self.read(given, "--key-column", "Code"), {"DE": "x", "FR": "y"})
+        self.refused(given, "--key-column", "CODE", saying="two columns are named CODE")
+        self.refused(given, "--key-column", "iso", saying='no header has the columns "iso" and')
+        self.assertEqual(self.read("1\ta\tb\n2\tc\t\n", "--key-column", "2", "--value-column", "3"),
+                         {"a": "b", "c": ""})
+        self.refused(given, "--key-column", "1", "--value-column", "5", saying='these with --key')
+        for wrong in (("--format", "env", "--key-column", "a"), ("--quoting", "sql")):
+            self.kvctl("import", *wrong, status=2)
+
+    def test_the_rule_below_a_header_is_no_key(self):
+        for given in ("key,value\n---,-----\na,1\n", "| key | value |\n|---|:--|\n| a | 1 |\n",
+                      " key | value\n-----+------\n a   | 1\n"):
+            self.assertEqual(self.read(given), {"a": "1"})
+            self.assertIn("line 2: the rule below the header is left out", self.said)
+        self.assertEqual(self.read("key,value\na,1\n---,---\n"), {"a": "1", "---": "---"})
+
     def test_a_json_list_of_keys_and_values(self):
         pairs = [{"value": "x" * 70_000, "key": "a"}, {"key": "b", "value": {"n": 1}},
                  {"key": "c", "value": "true"}]

@@ -13,7 +13,7 @@ import threading
 import unittest
 from urllib.parse import quote
 
-from cluster import BIN, PATIENCE, Cluster, wait_until
+from cluster import BIN, PATIENCE, Cluster, free_ports, wait_until
 
 ALL_BYTES = bytes(range(256))
 
@@ -173,6 +173,13 @@ class Formats(Transfer):
             with self.subTest(saying=saying):
                 self.refused(given, "--prefix", "bad/", saying=saying)
         self.assertEqual(self.texts("bad/"), {})
+
+    def test_a_cluster_that_cannot_be_reached_shows_before_the_source_has_ended(self):
+        self.environment["CAIRN_ENDPOINTS"] = f"127.0.0.1:{free_ports(1)[0]}"
+        process = self.start("import", "--timeout", "1s")
+        with contextlib.suppress(BrokenPipeError):
+            os.write(process.stdin.fileno(), lines(numbered("k", 5000)).encode())
+        self.assertEqual(process.wait(60 * PATIENCE), 3)
 
     def test_a_key_may_come_twice_if_it_is_clear_which_value_counts(self):
         self.assert_reads("A=1\nB=2\nA=1\n", {"A": "1", "B": "2"})

@@ -137,7 +137,26 @@ std::string written_prefix(const Settings& settings) {
          read.substr(std::min(read.size(), settings.text("strip-prefix").size()));
 }
 
-/// These three return what is wrong with the flags, if anything.
+/// These four return what is wrong with the flags, if anything.
+std::optional<std::string> read_table_flags(const Settings& settings, ImportRequest& request) {
+  using transfer::Format, transfer::Quoting;
+  for (const char* flag : {"key-column", "value-column", "quoting"}) {
+    if (!settings.given(flag)) continue;
+    if (request.etcd || request.reading.format.value_or(Format::kCsv) != Format::kCsv)
+      return settings.where(flag) + " is only for a table, which is --format csv";
+    if (settings.text(flag).empty()) return settings.where(flag) + " must not be empty";
+    request.reading.format = Format::kCsv;
+  }
+  transfer::CsvOptions& csv = request.reading.csv;
+  csv.key_column = settings.text("key-column");
+  csv.value_column = settings.text("value-column");
+  for (const auto& [word, quoting] :
+       {std::pair{"csv", Quoting::kCsv}, {"none", Quoting::kNone}, {"copy", Quoting::kCopy}})
+    if (settings.text("quoting") == word) csv.quoting = quoting;
+  if (settings.given("quoting") && !csv.quoting) return "--quoting is csv, none or copy";
+  return std::nullopt;
+}
+
 std::optional<std::string> read_source_flags(const Context& context, ImportRequest& request) {
   const Settings& settings = context.settings;
   if (settings.given("from") && !context.arguments.empty())
@@ -193,12 +212,15 @@ std::optional<std::string> read_lease_flag(const Settings& settings,
   return std::nullopt;
 }
 
-transfer::Format stage_source(const ImportRequest& request, bool prune,
+transfer::Format stage_source(const ImportRequest& request, bool prune, transfer::Session& session,
                               transfer::Staging& staging) {
   transfer::SourceReport report;
+  bool has_asked = false;
   {
     ProgressLine progress("read");
     report = read_source(request.source, request.reading, [&](transfer::Record&& record) {
+      // A cluster that cannot be used must show before a long source is read.
+      if (!std::exchange(has_asked, true)) (void)session.get("/v1/node");
       staging.add(std::move(record));
       progress.show(staging.bytes(), 0);
     });
@@ -312,7 +334,7 @@ transfer::Plan plan_import(const Settings& settings, const ImportRequest& reques
                            transfer::Session& session) {
   try {
     transfer::Staging staging(request.staging);
-    const transfer::Format format = stage_source(request, settings.on("prune"), staging);
+    const transfer::Format format = stage_source(request, settings.on("prune"), session, staging);
     return make_plan(session, staging,
                      {.prune = settings.on("prune"),
                       .keep_old_values = settings.on("dry-run"),
@@ -381,6 +403,7 @@ int import_source(const Context& context) {
   const Settings& settings = context.settings;
   ImportRequest request;
   if (auto error = read_source_flags(context, request)) return fail(kUsage, *error);
+  if (auto error = read_table_flags(settings, request)) return fail(kUsage, *error);
   if (auto error = read_key_flags(settings, request.staging)) return fail(kUsage, *error);
   if (auto error = read_lease_flag(settings, request.staging)) return fail(kUsage, *error);
   return status_of_transfer([&]() -> int {
@@ -424,6 +447,12 @@ Verb import_verb() {
                      "the source, in place of the argument; without either, stdin"),
            text_flag("format", "FORMAT",
                      "jsonl, json, csv, env, consul, etcd, scan or dir; else the content says"),
+           text_flag("key-column", "NAME",
+                     "of a table: the title or the number of the keys' column"),
+           text_flag("value-column", "NAME", "likewise for the values"),
+           text_flag("quoting", "csv|none|copy",
+                     "of a table: CSV's quotes; none, as by sqlite3 -tabs and psql -A; or the "
+                     "backslashes of PostgreSQL's COPY"),
            text_flag("prefix", "P", "put this before every key"),
            text_flag("strip-prefix", "P", "first take this from the beginning of every key"),
            switch_flag("prune", "delete the keys below --prefix or --within that the source lacks"),

@@ -1,11 +1,11 @@
-// Reads a table with a key and a value column as spreadsheets save it: with the quotes of RFC 4180,
-// and with the separator of their language.
+// Reads the key column and the value column of a table, as spreadsheets and databases save it.
 #include <algorithm>
 #include <cctype>
 #include <utility>
 
 #include "tools/lib/text/plain_text.h"
 #include "tools/lib/text/units.h"
+#include "tools/transfer/csv_rows.h"
 #include "tools/transfer/failure.h"
 #include "tools/transfer/formats.h"
 
@@ -15,143 +15,97 @@ namespace {
 constexpr std::string_view kSeparators = ",;\t|";
 constexpr std::size_t kCsvSampleBytes = 64u << 10;
 constexpr std::size_t kSampleRows = 20;
-constexpr std::size_t kColumnsMax = 16'384;
-
-struct CsvRow {
-  std::vector<std::string> cells;
-  std::uint64_t line = 0;
-  bool is_padded = false;  // A cell without quotes begins or ends with a blank.
-
-  /// Returns the number of cells without the empty ones at the end.
-  [[nodiscard]] std::size_t width() const {
-    std::size_t count = cells.size();
-    while (count > 0 && without_blanks(cells[count - 1]).empty()) --count;
-    return count;
-  }
-  [[nodiscard]] std::size_t filled_cells() const {
-    return std::ranges::count_if(cells, [](const std::string& cell) { return !cell.empty(); });
-  }
-  [[nodiscard]] std::optional<std::size_t> column(std::string_view title) const {
-    const auto found = std::ranges::find_if(cells, [title](const std::string& cell) {
-      return cell.size() < 64 && lower_case(plain_word(cell)) == title;
-    });
-    if (found == cells.end()) return std::nullopt;
-    return found - cells.begin();
-  }
-};
-
-class CsvRows {
- public:
-  /// With `trims`, blanks around a cell without quotes are no part of it.
-  CsvRows(TextInput& text, char separator, bool trims)
-      : text_(text), separator_(separator), trims_(trims) {}
-
-  /// Returns the next row that is not empty.
-  std::optional<CsvRow> next() {
-    while (!text_.ahead().empty()) {
-      row_ = {.line = text_.line()};
-      bytes_ = 0;
-      do read_cell();
-      while (takes(separator_));
-      takes('\n');
-      if (row_.width() > 0) return std::move(row_);
-    }
-    return std::nullopt;
-  }
-
- private:
-  bool takes(char wanted) {
-    if (!text_.ahead().starts_with(wanted)) return false;
-    wanted == '\n' ? text_.skip_line_end() : text_.skip(1);
-    if (++bytes_ > 2 * kValueBytesMax) throw BadInput(row_.line, "the row is too long");
-    return true;
-  }
-
-  /// Moves to `stop`, or to the end of the line or the text.
-  void append_until(char stop, std::string& cell) {
-    const char stops[] = {stop, '\n'};
-    for (std::string_view text = text_.ahead(); !text.empty(); text = text_.ahead()) {
-      const std::size_t size = std::min(text.size(), text.find_first_of({stops, 2}));
-      cell += text.substr(0, size);
-      text_.skip(size);
-      if ((bytes_ += size) > 2 * kValueBytesMax) throw BadInput(row_.line, "the row is too long");
-      if (size < text.size()) return;
-    }
-  }
-
-  void read_cell() {
-    if (row_.cells.size() == kColumnsMax) throw BadInput(row_.line, "it has too many columns");
-    std::string& cell = row_.cells.emplace_back();
-    while (takes(' ')) cell += ' ';
-    if (takes('"')) return read_quoted(cell);
-    append_until(separator_, cell);
-    if (without_blanks(cell).size() == cell.size()) return;
-    row_.is_padded = true;
-    if (trims_) cell = std::string(without_blanks(cell));
-  }
-
-  void read_quoted(std::string& cell) {
-    for (cell.clear();;) {
-      append_until('"', cell);
-      if (takes('\n')) {
-        cell += '\n';
-        continue;
-      }
-      if (!takes('"')) throw BadInput(row_.line, "the closing quote is missing");
-      if (!takes('"')) break;
-      cell += '"';
-    }
-    std::string rest;
-    append_until(separator_, rest);
-    if (!without_blanks(rest).empty())
-      throw BadInput(row_.line,
-                     "a cell goes on behind its closing quote; write a quote in it as \"\"");
-  }
-
-  TextInput& text_;
-  const char separator_;
-  const bool trims_;
-  CsvRow row_;
-  std::size_t bytes_ = 0;  // of the row
-};
+constexpr const char* kAdviceOnColumns = "--key-column and --value-column";
 
 struct CsvLayout {
   char separator = ',';
   CsvRow header{};  // without cells: there is none
   std::size_t key = 0, value = 1;
+  std::size_t width = 2;  // No row has more columns.
 };
 
-std::vector<CsvRow> first_rows(std::string_view sample, char separator) {
-  TextInput text = TextInput::of(sample);
-  CsvRows reader(text, separator, false);
-  std::vector<CsvRow> rows;
-  try {
-    while (auto row = rows.size() < kSampleRows ? reader.next() : std::nullopt)
-      rows.push_back(std::move(*row));
-  } catch (const BadInput&) {
-    return rows;  // The sample ends in a cell, or the real reading will name the mistake.
-  }
-  if (rows.size() > 1 && sample.size() == kCsvSampleBytes) rows.pop_back();
-  return rows;
-}
+/// The beginning of a table, which shows its layout.
+struct CsvSample {
+  std::string_view bytes;
+  std::string_view separators;  // those that it may have
+  const CsvOptions& options;
 
-std::optional<CsvLayout> layout_by_header(std::string_view sample, std::string_view separators) {
-  for (const char separator : separators) {
-    for (CsvRow& row : first_rows(sample, separator)) {
-      const auto key = row.column("key") ? row.column("key") : row.column("name");
-      const auto value = row.column("value");
-      if (key && value) return CsvLayout{separator, std::move(row), *key, *value};
+  [[nodiscard]] std::vector<CsvRow> rows(char separator) const {
+    TextInput text = TextInput::of(bytes);
+    CsvRows reader(text, {separator, options.quoting}, false);
+    std::vector<CsvRow> found;
+    try {
+      while (auto row = found.size() < kSampleRows ? reader.next() : std::nullopt)
+        found.push_back(std::move(*row));
+    } catch (const BadInput&) {
+      return found;  // The sample ends in a cell, or the real reading will name the mistake.
+    }
+    if (found.size() > 1 && bytes.size() == kCsvSampleBytes) found.pop_back();
+    return found;
+  }
+};
+
+std::optional<CsvLayout> layout_by_header(const CsvSample& sample) {
+  const CsvOptions& options = sample.options;
+  for (const char separator : sample.separators) {
+    for (CsvRow& row : sample.rows(separator)) {
+      auto key = row.column(options.key_column.empty() ? "key" : options.key_column);
+      if (!key && options.key_column.empty()) key = row.column("name");
+      const auto value = row.column(options.value_column.empty() ? "value" : options.value_column);
+      const std::size_t width = row.width();
+      if (key && value) return CsvLayout{separator, std::move(row), *key, *value, width};
     }
   }
   return std::nullopt;
 }
 
+/// Returns the separator that gives the most columns, with the first row that has more than two
+/// or, if there is none, that has two.
+CsvLayout widest_layout(const CsvSample& sample) {
+  CsvLayout widest{.separator = sample.separators[0], .width = 0};
+  for (const char separator : sample.separators) {
+    for (CsvRow& row : sample.rows(separator)) {
+      const std::size_t width = row.width();
+      if (width > widest.width) widest = {separator, std::move(row), 0, 1, width};
+      if (width > 2) break;
+    }
+  }
+  return widest;
+}
+
+/// Lists the titles of a row, as far as a message has room.
+std::string titles_of(const CsvRow& row, const std::vector<std::size_t>& but = {}) {
+  constexpr std::size_t kTitlesBytesMax = 1000;
+  std::string titles;
+  for (std::size_t i = 0; i < row.width(); ++i) {
+    if (std::ranges::count(but, i) != 0) continue;
+    if (titles.size() > kTitlesBytesMax) return titles + " and more";
+    titles += (titles.empty() ? "" : ", ") + in_quotes(without_blanks(row.cells[i]));
+  }
+  return titles;
+}
+
+/// The flags name no header, so both must be numbers.
+CsvLayout layout_by_numbers(const CsvSample& sample) {
+  const CsvOptions& options = sample.options;
+  CsvLayout layout = widest_layout(sample);
+  const CsvRow first = std::exchange(layout.header, {});
+  const std::uint64_t key = parse_number(options.key_column).value_or(0);
+  const std::uint64_t value = parse_number(options.value_column).value_or(0);
+  if (std::min(key, value) == 0 || std::max(key, value) > first.cells.size())
+    throw BadInput("no header has the columns " +
+                   in_quotes(options.key_column.empty() ? "key" : options.key_column) + " and " +
+                   in_quotes(options.value_column.empty() ? "value" : options.value_column) +
+                   "; choose two of these with " + kAdviceOnColumns + ": " + titles_of(first));
+  return {layout.separator, {}, key - 1, value - 1, first.cells.size()};
+}
+
 /// Takes the separator that gives each row two columns, or else the first row.
-CsvLayout layout_by_shape(std::string_view sample, std::string_view separators) {
+CsvLayout layout_by_shape(const CsvSample& sample) {
   std::string fit_all, fit_first;
-  for (const char separator : separators) {
+  for (const char separator : sample.separators) {
     const auto is_pair = [](const CsvRow& row) { return row.cells.size() > 1 && row.width() <= 2; };
-    const std::vector<CsvRow> rows = first_rows(sample, separator);
+    const std::vector<CsvRow> rows = sample.rows(separator);
     if (rows.empty() || !is_pair(rows[0])) continue;
     fit_first += separator;
     if (std::ranges::all_of(rows, is_pair)) fit_all += separator;
@@ -160,7 +114,24 @@ CsvLayout layout_by_shape(std::string_view sample, std::string_view separators) 
     throw BadInput(
         "it is unclear which character separates the columns; add a first line such as key,value "
         "or key;value");
-  return {(fit_all + fit_first + separators[0])[0]};
+  if (!fit_first.empty()) return {(fit_all + fit_first)[0]};
+  const CsvLayout widest = widest_layout(sample);
+  if (widest.width > 2)
+    throw BadInput("it has " + std::to_string(widest.width) + " columns; choose two with " +
+                   kAdviceOnColumns + ", by their titles or numbers: " + titles_of(widest.header));
+  return {sample.separators[0]};
+}
+
+CsvLayout layout_of(CsvSample sample, bool has_tabs, SourceReport& report) {
+  if (auto named = layout_by_header(sample)) return std::move(*named);
+  if (has_tabs) sample.separators = "\t";
+  const bool is_chosen = !sample.options.key_column.empty() || !sample.options.value_column.empty();
+  report.warnings.push_back(
+      is_chosen ? "the columns are chosen by number, so the first row is stored too"
+                : std::string("no header names the columns key and value, so the first row is "
+                              "stored too; name other titles with ") +
+                      kAdviceOnColumns);
+  return is_chosen ? layout_by_numbers(sample) : layout_by_shape(sample);
 }
 
 /// Reads the line with which Excel is told the separator.
@@ -174,36 +145,99 @@ std::optional<char> declared_separator(TextInput& text) {
   return separator;
 }
 
-void warn_of_other_columns(const CsvLayout& layout, SourceReport& report) {
-  std::string titles;
-  const std::vector<std::string>& cells = layout.header.cells;
-  for (std::size_t i = 0; i < layout.header.width(); ++i) {
-    if (i == layout.key || i == layout.value) continue;
-    const std::string title = lower_case(plain_word(cells[i]));
-    if (title == "key" || title == "value")
+void warn_of_other_columns(const CsvLayout& layout, const CsvOptions& options,
+                           SourceReport& report) {
+  CsvRow others = layout.header;
+  others.cells[layout.key].clear();
+  others.cells[layout.value].clear();
+  for (const auto& [chosen, usual] :
+       {std::pair{&options.key_column, "key"}, {&options.value_column, "value"}}) {
+    const bool is_told_apart = std::ranges::count(layout.header.cells, *chosen) == 1;
+    const std::string title = chosen->empty() ? usual : *chosen;
+    if (others.column(title) && (chosen->empty() || !is_told_apart))
       throw BadInput(layout.header.line, "two columns are named " + title + "; rename one");
-    if (titles.size() < 200) titles += (titles.empty() ? "" : ", ") + in_quotes(cells[i]);
   }
-  if (!titles.empty()) report.warnings.push_back("columns that are left out: " + titles);
+  if (const std::string titles = titles_of(layout.header, {layout.key, layout.value});
+      !titles.empty())
+    report.warnings.push_back("columns that are left out: " + titles);
+}
+
+bool is_header(const CsvRow& row, const CsvLayout& layout) {
+  const std::vector<std::string>& titles = layout.header.cells;
+  return !titles.empty() && row.cells.size() > std::max(layout.key, layout.value) &&
+         without_blanks(row.cells[layout.key]) == without_blanks(titles[layout.key]) &&
+         lower_case(plain_word(row.cells[layout.value])) ==
+             lower_case(plain_word(titles[layout.value]));
+}
+
+/// Says whether the row is a line of dashes, as sqlcmd, psql and Markdown put below a header.
+bool is_rule(const CsvRow& row) {
+  std::string all;
+  for (const std::string& cell : row.cells) all += cell;
+  return all.find_first_not_of("-+: ") == std::string::npos && std::ranges::count(all, '-') >= 3;
 }
 
 Record record_of(CsvRow row, const CsvLayout& layout) {
-  const bool has_header = !layout.header.cells.empty();
-  if (row.width() > (has_header ? layout.header.width() : 2))
-    throw BadInput(row.line,
-                   std::string("it has too many columns; put quotes around a value that "
-                               "has the separator in it") +
-                       (has_header ? "" : ", or name the columns key and value in a header"));
+  if (row.width() > layout.width)
+    throw BadInput(
+        row.line,
+        "it has too many columns; put quotes around a value that has the separator in it");
   if (row.cells.size() <= std::max(layout.key, layout.value))
     throw BadInput(row.line, "it has too few columns for a key and a value");
-  Record record{.key = std::move(row.cells[layout.key]),
-                .value = std::move(row.cells[layout.value]),
-                .line = row.line};
+  Record record{
+      .key = row.cells[layout.key], .value = std::move(row.cells[layout.value]), .line = row.line};
   if (record.key.empty()) throw BadInput(row.line, "a key cannot be empty");
   if (!is_utf8(record.key) || !is_utf8(record.value))
     throw BadInput(row.line, "it is not UTF-8 text; save the file as CSV UTF-8");
   return record;
 }
+
+/// Tells where cells are not stored as the file has them, or may have been meant otherwise.
+class CellWarnings {
+ public:
+  CellWarnings(const CsvLayout& layout, CsvDialect dialect) : layout_(layout), dialect_(dialect) {}
+
+  void look_at(const CsvRow& row) {
+    if (row.is_padded)
+      note(row, layout_.header.is_padded ? "blanks around a cell are left out, as in the header"
+                                         : "blanks around a cell are stored");
+    if (row.has_quoted_cell && dialect_.is_in_doubt())
+      note(row,
+           "the quotes around a cell are taken away, and keep separators and line ends within it. "
+           "Say --quoting csv if that is right, --quoting none for the output of sqlite3 or psql, "
+           "or --quoting copy for that of COPY");
+    if (row.has_backslash && dialect_.is_in_doubt())
+      note(row,
+           "a backslash is stored as it is. Say --quoting copy for the output of PostgreSQL's "
+           "COPY, and otherwise --quoting none or --quoting csv");
+    if (row.lost_carriage_return)
+      note(row, "a line end within a cell is stored as \\n, without its carriage return");
+    if (std::ranges::count(row.nulls, layout_.value) != 0)
+      note(row, "NULL is stored as an empty value");
+  }
+
+  void add_to(SourceReport& report) const {
+    for (const Finding& one : findings_)
+      report.warnings.push_back(
+          "line " + std::to_string(one.first_line) + ": " + std::string(one.text) +
+          (one.rows > 1 ? " (such rows: " + std::to_string(one.rows) + ")" : ""));
+  }
+
+ private:
+  struct Finding {
+    std::string_view text;
+    std::uint64_t first_line = 0, rows = 0;
+  };
+
+  void note(const CsvRow& row, std::string_view text) {
+    const auto known = std::ranges::find(findings_, text, &Finding::text);
+    ++(known != findings_.end() ? *known : findings_.emplace_back(Finding{text, row.line})).rows;
+  }
+
+  const CsvLayout& layout_;
+  const CsvDialect dialect_;
+  std::vector<Finding> findings_;
+};
 
 }  // namespace
 
@@ -216,35 +250,41 @@ std::string lower_case(std::string_view text) {
 bool has_csv_header(std::string_view sample) {
   if (sample.starts_with("sep=")) sample.remove_prefix(4);
   // Behind the first = of a .env file, such a line would be a part of a value.
-  return layout_by_header(sample.substr(0, sample.find('=')), kSeparators).has_value();
+  return layout_by_header({sample.substr(0, sample.find('=')), kSeparators, {}}).has_value();
 }
 
-void read_csv(TextInput& text, bool has_tabs, const RecordSink& sink, SourceReport& report) {
+void read_csv(TextInput& text, bool has_tabs, const CsvOptions& options, const RecordSink& sink,
+              SourceReport& report) {
   const std::optional<char> declared = declared_separator(text);
   const std::string separators = declared ? std::string(1, *declared) : std::string(kSeparators);
-  const std::string_view sample = text.ahead(kCsvSampleBytes).substr(0, kCsvSampleBytes);
-  const std::optional<CsvLayout> named = layout_by_header(sample, separators);
-  CsvLayout layout =
-      named ? *named : layout_by_shape(sample, has_tabs && !declared ? "\t" : separators);
-  if (named) layout.header.line += text.line() - 1;
-  if (named) warn_of_other_columns(layout, report);
-  if (!named)
-    report.warnings.emplace_back(
-        "no header names the columns key and value, so the first row is stored too");
-  CsvRows rows(text, layout.separator, layout.header.is_padded);
-  std::uint64_t titles = 0, headers = 0, first_padded = 0;
+  const std::string_view start = text.ahead(kCsvSampleBytes).substr(0, kCsvSampleBytes);
+  // A database's rows may have any number of commas, but a tab only between their cells.
+  if (options.quoting.value_or(Quoting::kCsv) != Quoting::kCsv)
+    has_tabs = has_tabs || start.substr(0, start.find('\n')).find('\t') != std::string_view::npos;
+  CsvLayout layout = layout_of({start, separators, options}, has_tabs && !declared, report);
+  if (!layout.header.cells.empty()) {
+    layout.header.line += text.line() - 1;
+    warn_of_other_columns(layout, options, report);
+  }
+  const CsvDialect dialect{layout.separator, options.quoting};
+  CsvRows rows(text, dialect, layout.header.is_padded);
+  CellWarnings warnings(layout, dialect);
+  std::uint64_t titles = 0, headers = 0;
+  bool follows_header = false;
   while (auto row = rows.next()) {
+    const bool may_be_rule = std::exchange(follows_header, false);
     if (row->line < layout.header.line) {
       if (row->filled_cells() > 1)
         throw BadInput(row->line, "it stands above the header in line " +
                                       std::to_string(layout.header.line) + "; remove or move it");
       ++titles;
-    } else if (named && row->column("value") == layout.value && row->cells.size() > layout.key &&
-               without_blanks(row->cells[layout.key]) ==
-                   without_blanks(layout.header.cells[layout.key])) {
-      ++headers;
+    } else if (is_header(*row, layout)) {
+      follows_header = ++headers == 1;
+    } else if (may_be_rule && is_rule(*row)) {
+      report.warnings.push_back("line " + std::to_string(row->line) +
+                                ": the rule below the header is left out");
     } else {
-      if (row->is_padded && first_padded == 0) first_padded = row->line;
+      warnings.look_at(*row);
       sink(record_of(std::move(*row), layout));
     }
   }
@@ -252,10 +292,7 @@ void read_csv(TextInput& text, bool has_tabs, const RecordSink& sink, SourceRepo
     report.warnings.push_back("rows above the header that are left out: " + std::to_string(titles));
   if (headers > 1)
     report.warnings.push_back("repeated headers that are left out: " + std::to_string(headers - 1));
-  if (first_padded != 0)
-    report.warnings.push_back("line " + std::to_string(first_padded) +
-                              ": blanks around a cell are " +
-                              (layout.header.is_padded ? "left out, as in the header" : "stored"));
+  warnings.add_to(report);
 }
 
 }  // namespace cairn::tools::transfer

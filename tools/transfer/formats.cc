@@ -201,7 +201,7 @@ std::string_view name_of(Format format) {
 }
 
 SourceReport read_text(TextInput& text, std::optional<Format> format, std::string_view name,
-                       const RecordSink& sink) {
+                       const RecordSink& sink, const CsvOptions& csv) {
   SourceReport report;
   report.format = format ? *format : detect_format(text, lower_case(name), report);
   switch (report.format) {
@@ -224,7 +224,7 @@ SourceReport read_text(TextInput& text, std::optional<Format> format, std::strin
       read_etcd(text, format.has_value(), sink, report);
       break;
     case Format::kCsv:
-      read_csv(text, lower_case(name).ends_with(".tsv"), sink, report);
+      read_csv(text, lower_case(name).ends_with(".tsv"), csv, sink, report);
       break;
     case Format::kTree:
       throw BadInput("--format dir needs a folder");
@@ -251,7 +251,7 @@ SourceReport read_source(const std::string& name, const SourceOptions& options,
   }
   const std::string shown = name == "-" ? "stdin" : in_quotes(name);
   TextInput text([&](char* to, std::size_t size) { return file.read_some(to, size, shown); });
-  return read_text(text, options.format, name, sink);
+  return read_text(text, options.format, name, sink, options.csv);
 }
 
 }  // namespace cairn::tools::transfer

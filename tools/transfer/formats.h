@@ -27,10 +27,24 @@ struct SourceReport {
   bool incomplete = false;  // The source says that it lacks some keys.
 };
 
+/// How a table keeps a separator or a line end within a cell.
+enum class Quoting {
+  kCsv,   // the quotes of RFC 4180
+  kNone,  // not at all, as in the output of sqlite3 -tabs and psql -A
+  kCopy,  // the backslashes of PostgreSQL's COPY
+};
+
+struct CsvOptions {
+  std::optional<Quoting> quoting{};  // none: kCsv, with a warning where another would differ
+  /// A title in the header, or a number from 1 for a table without a header. Empty: the usual.
+  std::string key_column{}, value_column{};
+};
+
 struct SourceOptions {
   std::optional<Format> format;  // none: as the content says
   Symlinks symlinks = Symlinks::kRefuse;
   std::function<SourceReport(const RecordSink&)> read_server{};  // if the source is a running etcd
+  CsvOptions csv{};
 };
 
 /// Reads a server, a file, a folder, or stdin for "-". Every kind of source is chosen here.
@@ -38,7 +52,8 @@ struct SourceOptions {
                                        const RecordSink& sink);
 /// `name` is that of the file, whose extension helps to tell the format if none is given.
 [[nodiscard]] SourceReport read_text(TextInput& text, std::optional<Format> format,
-                                     std::string_view name, const RecordSink& sink);
+                                     std::string_view name, const RecordSink& sink,
+                                     const CsvOptions& csv = {});
 
 /// The ends of the messages that refuse these formats.
 inline constexpr const char* kAdviceOnYaml =
@@ -52,7 +67,8 @@ void read_json_lines(TextInput& text, const RecordSink& sink);
 /// Reads an object, or a list of objects that each have a key and a value.
 void read_nested_json(TextInput& text, const RecordSink& sink, SourceReport& report);
 /// `has_tabs` names the separator for a text that has no header to show it.
-void read_csv(TextInput& text, bool has_tabs, const RecordSink& sink, SourceReport& report);
+void read_csv(TextInput& text, bool has_tabs, const CsvOptions& options, const RecordSink& sink,
+              SourceReport& report);
 /// Says whether the beginning of a text has a row that names the columns key and value.
 [[nodiscard]] bool has_csv_header(std::string_view sample);
 /// Reads the output of `kvctl scan --output json`, or of GET /v1/kv.

@@ -1,5 +1,7 @@
 #include "tools/transfer/text_input.h"
 
+#include <algorithm>
+
 #include "tools/lib/text/file_text.h"
 #include "tools/transfer/failure.h"
 
@@ -13,9 +15,16 @@ TextInput TextInput::of(std::string_view bytes) {
   });
 }
 
+bool TextInput::is_at_carriage_return() const {
+  return std::ranges::binary_search(carriage_returns_, erased_ + at_);
+}
+
 void TextInput::fill() {
   constexpr std::size_t kPieceBytes = 16u << 10, kSignatureBytes = 20;
+  erased_ += at_;
   text_.erase(0, std::exchange(at_, 0));
+  while (!carriage_returns_.empty() && carriage_returns_.front() < erased_)
+    carriage_returns_.pop_front();
   const std::size_t kept = undecoded_.size();
   undecoded_.resize(kept + kPieceBytes);
   undecoded_.resize(kept + read_(undecoded_.data() + kept, kPieceBytes));
@@ -91,6 +100,7 @@ void TextInput::append_with_plain_line_ends(std::string_view text) {
     const std::size_t carriage_return = text.find('\r');
     text_ += text.substr(0, carriage_return);
     if (carriage_return == std::string_view::npos) return;
+    carriage_returns_.push_back(erased_ + text_.size());
     text_ += '\n';
     after_carriage_return_ = true;
     text.remove_prefix(carriage_return + 1);

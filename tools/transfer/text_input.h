@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <string>
 #include <string_view>
@@ -36,6 +37,8 @@ class TextInput {
     ++at_;
     ++line_;
   }
+  /// Says whether the line end that comes next had a carriage return in the source.
+  [[nodiscard]] bool is_at_carriage_return() const;
   [[nodiscard]] std::uint64_t line() const { return line_; }
 
  private:
@@ -51,6 +54,8 @@ class TextInput {
   std::string undecoded_;
   std::string text_;
   std::size_t at_ = 0;
+  std::uint64_t erased_ = 0;                    // bytes that came before text_
+  std::deque<std::uint64_t> carriage_returns_;  // where in the whole text such line ends are
   std::uint64_t line_ = 1;
   bool after_carriage_return_ = false;
   bool ended_ = false;
