@@ -5,6 +5,7 @@ import json
 import os
 import subprocess
 import sys
+import tempfile
 import threading
 import unittest
 
@@ -209,6 +210,15 @@ class Backup(unittest.TestCase):
             self.shell('zcat "$1.gz" | kvctl restore - --data-dir "$2"', place, disk)
             self.assertIn(b'"whole":true', kvctl("verify", disk)[1])
             self.assertEqual(kvctl("restore", place, "--data-dir", disk)[0], 2)
+
+    def test_Restore_LooksAtItsDirectory_BeforeItReadsTheBackup(self):
+        with tempfile.TemporaryDirectory() as folder:
+            file = os.path.join(folder, "file")
+            with open(file, "wb") as junk:
+                junk.write(bytes(1000))
+            self.assertIn("is not empty", kvctl("restore", file, "--data-dir", folder)[2])
+            self.assertIn("Not a directory", kvctl("restore", file, "--data-dir", file + "/d")[2])
+            self.assertIn("not a backup", kvctl("restore", file, "--data-dir", folder + "/a/b")[2])
 
     def test_Backup_NoNode_SaysSo(self):
         port = free_ports(1)[0]

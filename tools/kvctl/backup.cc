@@ -350,9 +350,28 @@ kv::Result<kv::BackupFile> open_to_restore(wal::FileSystem& files,
   return kv::BackupFile::of(stream_name(options.backup), std::move(*file), *size);
 }
 
+/// The restore itself claims its directory only after it has read the whole backup.
+int check_directory_to_restore(const std::string& data_dir) {
+  namespace fs = std::filesystem;
+  std::error_code unknown;
+  for (fs::directory_iterator entry(data_dir, unknown); entry != fs::directory_iterator();
+       entry.increment(unknown))
+    if (const fs::path name = entry->path().filename(); name != "LOCK" && name != "lost+found")
+      return fail(kUsage,
+                  kv::Error(kv::Errc::kConfiguration,
+                            data_dir + " is not empty: name another --data-dir, or remove it first")
+                      .message());
+  fs::path nearest = fs::absolute(data_dir, unknown);
+  while (nearest.has_relative_path() && !fs::exists(nearest, unknown))
+    nearest = nearest.parent_path();
+  if (::access((nearest / ".").c_str(), W_OK | X_OK) == 0) return kDone;
+  return fail(kRefused, kv::Error(kv::Errc::kIo, data_dir + ": " + reason(errno)).message());
+}
+
 int restore(const Context& context) {
   kv::RestoreOptions options;
   if (auto wrong = read_restore_options(context.settings, options)) return fail(kUsage, *wrong);
+  if (const int status = check_directory_to_restore(options.data_dir)) return status;
   options.backup = context.arguments[0];
   wal::PosixFileSystem files;
   Descriptor copy;
