@@ -33,12 +33,15 @@ class Drawing(browser.Drawing):
 
     def __init__(self, text):
         self.by_chart = collections.Counter()
+        self.paths = collections.defaultdict(list)  # of the lines, by chart
         self._chart = None
         super().__init__(text)
 
     def element(self, attributes, names):
         if names == ["chart"]:
             self._chart = attributes["id"]
+        if names == ["line"]:
+            self.paths[self._chart].append(attributes["d"])
         for name in names:
             self.by_chart[self._chart, name] += 1
 
@@ -65,6 +68,10 @@ def check(drawing, page):
     need(drawing.by_chart["latency", "line"] == 3, "not three lines of latency")
     need(drawing.by_chart["percentiles", "line"] == 2, "not response and service")
     need(drawing.by_chart["histogram", "bar"] >= 5, "no histogram")
+    need(drawing.paths["rate"][0].count("L") > 90, "a short run has no finer points")
+    need(any(path.count("M") > 1 for path in drawing.paths["memory_bytes"]),
+         "the killed node's line has no gap")
+    need(drawing.by_chart["merge_backlog_bytes", "grid"] == 0, "a chart without data is drawn")
     chaos = sum(mark["kind"] == "chaos" for mark in run["marks"])
     need(chaos == 2, f"{chaos} marks of chaos in the run")
     for chart in ("rate", "latency"):

@@ -217,6 +217,7 @@ class KvbenchTest(DoorTest):
     def test_series_settings_and_environment(self):
         report = self.report("--rate", "100", "--duration", "2s", "--seed", "77")
         self.assertEqual(sum(second["ops"] for second in report["series"]), 200)
+        self.assertEqual(sum(tenth["ops"] for tenth in report["fine_series"]), 200)
         self.assertEqual(report["settings"]["seed"], 77)
         self.assertGreater(report["environment"]["fdatasync_p99_us"], 0)
         self.assertTrue(report["bottleneck"])
@@ -251,7 +252,26 @@ class KvbenchTest(DoorTest):
             page = path.read_text()
             self.assertTrue(page.startswith("<!DOCTYPE html>"))
             self.assertIn('"workload":"put"', page)
-            self.assertEqual(self.bench("--ops", "5", "--report", f"{folder}/no/x.html")[0], 1)
+            self.door.requests.clear()
+            for unwritable in (f"{folder}/no/x.html", folder):
+                self.assertEqual(self.bench("--ops", "5", "--report", unwritable)[:2], (1, b""))
+            self.assertEqual(self.door.requests, [])
+            for file in (path, path.with_name("new.html")):  # A run that fails touches neither.
+                self.bench("--report", str(file), endpoints=f"http://127.0.0.1:{free_port()}")
+            self.assertEqual((list(path.parent.iterdir()), path.read_text()), ([path], page))
+
+    def test_the_arguments_of_other_load_generators_get_the_right_flags(self):
+        status, _, err = run(KVBENCH, "-c64", "-d", "10s", "--keys", "5", self.door.url)
+        self.assertEqual(status, 2)
+        self.assertIn("--clients for -c, --duration for -d, --endpoints before the address", err)
+        self.assertIn("--endpoints", run(KVBENCH, "localhost:8001")[2])
+        self.assertIn("did you mean --watch?", run(KVBENCH, "--wacth", self.door.url)[2])
+
+    def test_a_value_that_is_too_large_names_the_limit(self):
+        for flags in ((), ("--no-load",)):
+            self.door.script = [(413, "too_large")] * 4
+            _, out, err = self.bench("--ops", "4", "--value-size", "2k", *flags)
+            self.assertIn("--value-bytes-max 2KiB", err + out.decode())
 
     def test_help_and_completion(self):
         status, out, _ = run(KVBENCH, "--help")

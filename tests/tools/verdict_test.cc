@@ -125,6 +125,20 @@ TEST(Series, Slots_BySecond) {
   EXPECT_EQ(series.slots()[2].errors, 1u);
 }
 
+TEST(Series, AShortRun_AlsoHasTenthsOfASecond) {
+  Series series, other;
+  series.succeeded(milliseconds(99), 5'000, true);
+  other.failed(milliseconds(750));
+  series.merge(other);
+  ASSERT_EQ(series.fine_slots().size(), 8u);
+  EXPECT_EQ(series.fine_slots()[0].writes, 1u);
+  EXPECT_EQ(series.fine_slots()[1].operations, 0u);
+  EXPECT_EQ(series.fine_slots()[7].errors, 1u);
+  other.succeeded(seconds(30), 5'000, true);
+  series.merge(other);
+  EXPECT_TRUE(series.fine_slots().empty());
+}
+
 TEST(Series, LongRuns_WidenAndStayWhole) {
   Series series;
   Series other;

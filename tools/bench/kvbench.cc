@@ -5,8 +5,11 @@
 
 #include <algorithm>
 #include <atomic>
+#include <cerrno>
 #include <csignal>
+#include <filesystem>
 #include <fstream>
+#include <system_error>
 #include <thread>
 
 #include "tools/bench/options/completion.h"
@@ -99,6 +102,20 @@ int printed(const std::string& text) {
   return print(text) ? kDone : fail(kFailed, "the output cannot be written");
 }
 
+/// Tries the file of --report before the run, and leaves it as it was.
+std::optional<std::string> why_unwritable(const std::string& report) {
+  if (report.empty()) return std::nullopt;
+  std::error_code unknown;
+  const auto type = std::filesystem::status(report, unknown).type();
+  // Opening a pipe would end its reader's input.
+  if (type == std::filesystem::file_type::fifo) return std::nullopt;
+  if (!std::ofstream(report, std::ios::app))
+    return report + ": cannot be written: " + std::generic_category().message(errno);
+  if (type == std::filesystem::file_type::not_found)
+    std::filesystem::remove(std::filesystem::canonical(report, unknown), unknown);
+  return std::nullopt;
+}
+
 /// The page comes first, because after a hangup nobody reads stdout.
 int write_results(const Options& options, const Report& report) {
   int status = kDone;
@@ -154,13 +171,14 @@ int kvbench_main(const std::vector<std::string>& arguments) {
     return printed(text);
   }
   Settings settings(bench_settings());
-  if (auto error = settings.load(arguments, Settings::process_environment())) {
-    return fail(kUsage, *error);
-  }
+  if (auto error = settings.load(arguments, Settings::process_environment()))
+    return fail(kUsage, with_advice_on_words(*error, settings, arguments));
   if (settings.on("help")) return printed(help_text());
-  if (auto wrong = settings.unexpected()) return fail(kUsage, *wrong);
+  if (auto wrong = settings.unexpected())
+    return fail(kUsage, with_advice_on_words(*wrong, settings, arguments));
   Options options;
   if (auto error = read_bench_options(settings, options)) return fail(kUsage, *error);
+  if (auto why = why_unwritable(options.report)) return fail(kFailed, *why);
   std::signal(SIGPIPE, SIG_IGN);
   raise_file_limit();
   return run_session(options);

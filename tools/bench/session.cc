@@ -278,7 +278,8 @@ std::optional<Trouble> Session::load() {
   for (const auto& [code, count] : result.tally.errors_by_code) {
     text += " " + std::to_string(count) + " " + code;
   }
-  return Trouble{kFailed, text};
+  const std::string advice = advice_on_value_size(result.tally, options_.work.value_size);
+  return Trouble{kFailed, advice.empty() ? text : text + "; " + advice};
 }
 
 std::optional<Trouble> Session::warm_up() {

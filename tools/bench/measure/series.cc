@@ -12,6 +12,11 @@ void add(Series::Slot& to, const Series::Slot& from) {
   to.latency.merge(from.latency);
 }
 
+void add(std::vector<Series::Slot>& to, const std::vector<Series::Slot>& from) {
+  if (to.size() < from.size()) to.resize(from.size());
+  for (std::size_t i = 0; i < from.size(); ++i) add(to[i], from[i]);
+}
+
 std::uint64_t not_negative(std::int64_t n) {
   return n < 0 ? 0 : static_cast<std::uint64_t>(n);
 }
@@ -24,6 +29,22 @@ Series::Slot& Series::slot_of(std::chrono::nanoseconds since_start) {
   while (index() >= kSlotsMax) widen();
   if (index() >= slots_.size()) slots_.resize(index() + 1);
   return slots_[index()];
+}
+
+Series::Slot* Series::fine_slot_of(std::chrono::nanoseconds since_start) {
+  if (!is_short_) return nullptr;
+  const std::uint64_t index = not_negative(since_start / kFineWidth);
+  if (index >= kFineSlotsMax) {
+    drop_fine_slots();
+    return nullptr;
+  }
+  if (index >= fine_slots_.size()) fine_slots_.resize(index + 1);
+  return &fine_slots_[index];
+}
+
+void Series::drop_fine_slots() {
+  is_short_ = false;
+  fine_slots_ = std::vector<Slot>();
 }
 
 void Series::widen() {
@@ -39,24 +60,28 @@ void Series::widen() {
 }
 
 void Series::succeeded(std::chrono::nanoseconds since_start, std::uint64_t latency, bool write) {
-  Slot& slot = slot_of(since_start);
-  ++slot.operations;
-  if (write) ++slot.writes;
-  slot.latency.record(latency);
+  for (Slot* const slot : {&slot_of(since_start), fine_slot_of(since_start)}) {
+    if (slot == nullptr) continue;
+    ++slot->operations;
+    if (write) ++slot->writes;
+    slot->latency.record(latency);
+  }
 }
 
 void Series::failed(std::chrono::nanoseconds since_start) {
-  Slot& slot = slot_of(since_start);
-  ++slot.operations;
-  ++slot.errors;
+  for (Slot* const slot : {&slot_of(since_start), fine_slot_of(since_start)}) {
+    if (slot == nullptr) continue;
+    ++slot->operations;
+    ++slot->errors;
+  }
 }
 
 void Series::merge(const Series& other) {
   Series theirs = other;
   while (width_ < theirs.width_) widen();
   while (theirs.width_ < width_) theirs.widen();
-  if (slots_.size() < theirs.slots_.size()) slots_.resize(theirs.slots_.size());
-  for (std::size_t i = 0; i < theirs.slots_.size(); ++i) add(slots_[i], theirs.slots_[i]);
+  add(slots_, theirs.slots_);
+  is_short_&& theirs.is_short_ ? add(fine_slots_, theirs.fine_slots_) : drop_fine_slots();
 }
 
 void WriteTimes::acknowledged(std::chrono::nanoseconds since_start) {

@@ -21,6 +21,9 @@ class Series {
     CoarseHistogram latency{};
   };
   static constexpr std::size_t kSlotsMax = 3600;
+  /// A short phase also has slots of a tenth of a second, in which a brief outage shows.
+  static constexpr std::chrono::milliseconds kFineWidth{100};
+  static constexpr std::size_t kFineSlotsMax = 300;
 
   void succeeded(std::chrono::nanoseconds since_start, std::uint64_t latency, bool write);
   void failed(std::chrono::nanoseconds since_start);
@@ -28,13 +31,20 @@ class Series {
 
   [[nodiscard]] const std::vector<Slot>& slots() const { return slots_; }
   [[nodiscard]] std::chrono::seconds width() const { return width_; }
+  /// It is empty once the phase has outlasted kFineSlotsMax of them.
+  [[nodiscard]] const std::vector<Slot>& fine_slots() const { return fine_slots_; }
 
  private:
   Slot& slot_of(std::chrono::nanoseconds since_start);
+  /// Returns null unless the phase is still short.
+  Slot* fine_slot_of(std::chrono::nanoseconds since_start);
+  void drop_fine_slots();
   void widen();
 
   std::vector<Slot> slots_;
   std::chrono::seconds width_{1};
+  std::vector<Slot> fine_slots_;
+  bool is_short_ = true;
 };
 
 /// The longest time of a phase in which no write was acknowledged. Copies share their state, so

@@ -19,6 +19,7 @@ bool has_restarted(const MetricsPage& before, const MetricsPage& now) {
 
 void ServerSample::absorb(const ServerSample& later) {
   at = later.at;
+  follows_gap = follows_gap || later.follows_gap;
   for (std::size_t i = 0; i < bytes.size(); ++i) bytes[i] = std::max(bytes[i], later.bytes[i]);
 }
 
@@ -30,7 +31,8 @@ ServerSample ServerSeries::peak() const {
 
 void ServerHistory::add(Look look) {
   const bool restarted = last_ && has_restarted(last_->page, look.page);
-  ServerSample sample{look.at};
+  ServerSample sample{.at = look.at,
+                      .follows_gap = (std::exchange(was_silent_, false) && last_) || restarted};
   for (std::size_t i = 0; i < kResources.size(); ++i) {
     const char* const metric = kResources[i].metric;
     if (!has_metric(look.page, metric)) continue;

@@ -41,6 +41,7 @@ inline constexpr std::array<Resource, 4> kResources{
 struct ServerSample {
   Clock::time_point at;
   std::array<std::optional<double>, kResources.size()> bytes{};  // none: it has no such metric
+  bool follows_gap = false;  // The node was silent, or has restarted, since the sample before.
 
   void absorb(const ServerSample& later);
 };
@@ -58,6 +59,7 @@ class ServerHistory {
   static constexpr std::size_t kSamplesMax = 600;
 
   void add(Look look);
+  void note_silence() { was_silent_ = true; }
 
   /// Returns the latest page, or null.
   [[nodiscard]] const MetricsPage* latest() const { return last_ ? &last_->page : nullptr; }
@@ -71,6 +73,7 @@ class ServerHistory {
   std::optional<Look> first_, last_;
   std::array<double, kResources.size()> counted_{};
   std::vector<ServerSample> samples_;  // The first one is the start, and absorbs no other.
+  bool was_silent_ = false;            // since the latest look
   std::size_t looks_per_sample_ = 1;
   std::size_t looks_missing_ = 0;  // from the last sample
 };

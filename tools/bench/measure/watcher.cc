@@ -70,7 +70,7 @@ void Watcher::look_at(Node& node) {
     node.answers = page.has_value();
     marks_.add("silent", node.name + (node.answers ? " answers again" : " does not answer"));
   }
-  if (!page) return;
+  if (!page) return node.history.note_silence();
   Look look{Clock::now(), parse_metrics(*page)};
   if (const auto view = ask(node, "/v1/cluster")) note_leaders(*view, node);
   if (const MetricsPage* before = node.history.latest()) note_changes(node, *before, look.page);

@@ -2,7 +2,12 @@
 // title, and then flags, examples, a table of two columns or prose.
 #include "tools/bench/options/help.h"
 
+#include <algorithm>
+#include <string_view>
+#include <utility>
+
 #include "tools/bench/options/options.h"
+#include "tools/lib/client/http_message.h"
 
 namespace cairn::tools::bench {
 namespace {
@@ -96,6 +101,32 @@ std::string help_text() {
     if (&group == &groups.front()) out += kExamples + workloads_text();
   }
   return out + kVerdicts;
+}
+
+std::string with_advice_on_words(std::string error, const Settings& settings,
+                                 const std::vector<std::string>& arguments) {
+  using Translation = std::pair<std::string_view, const char*>;
+  constexpr Translation kForeignFlags[] = {{"-c", "--clients"},  {"--connections", "--clients"},
+                                           {"-d", "--duration"}, {"-z", "--duration"},
+                                           {"-t", "--threads"},  {"-n", "--ops"},
+                                           {"-R", "--rate"},     {"-q", "--rate"}};
+  std::string advice;
+  for (std::size_t at = 0; at < arguments.size();) {
+    const std::string& word = arguments[at];
+    const std::size_t own = settings.words_of_flag(word);
+    at += std::max<std::size_t>(own, 1);
+    if (own != 0) continue;
+    const std::string flag = word.substr(0, word.find_first_of("0123456789="));  // as in -c64
+    const auto* const known = std::ranges::find(kForeignFlags, flag, &Translation::first);
+    if (known != std::end(kForeignFlags))
+      advice.append(", ").append(known->second).append(" for ").append(flag);
+    else if (word.starts_with("--"))
+      return error;
+    else if (word.find("://") != std::string::npos || word.starts_with("embedded:") ||
+             (word.find(':') != std::string::npos && parse_endpoint(word)))
+      advice += ", --endpoints before the address";
+  }
+  return advice.empty() ? error : "these arguments are not kvbench's: write" + advice.substr(1);
 }
 
 }  // namespace cairn::tools::bench

@@ -91,6 +91,8 @@ struct Report {
   }
 };
 
+/// Returns what to change if values were refused as too large, and else "".
+[[nodiscard]] std::string advice_on_value_size(const Tally& tally, std::size_t value_size);
 /// Returns what limits the meaning of the figures, as sentences.
 [[nodiscard]] std::vector<std::string> warnings_of(const Report& report);
 

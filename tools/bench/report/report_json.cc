@@ -34,18 +34,34 @@ void add_by_kind(JsonWriter& json, const Tally& tally) {
   json.close();
 }
 
+/// Adds a slot's counts to the open object, and closes it.
+void close_with_slot(JsonWriter& json, const Series::Slot& slot) {
+  json.number("ops", slot.operations - slot.errors);
+  json.number("errors", slot.errors).number("writes", slot.writes);
+  json.decimal("p50_us", micros(static_cast<double>(slot.latency.quantile(0.5))), 1);
+  json.decimal("p99_us", micros(static_cast<double>(slot.latency.quantile(0.99))), 1);
+  json.decimal("max_us", micros(static_cast<double>(slot.latency.max())), 1);
+  json.close();
+}
+
+void add_fine_series(JsonWriter& json, const Tally& tally) {
+  constexpr double kWidth = std::chrono::duration<double>(Series::kFineWidth).count();
+  const std::vector<Series::Slot>& slots = tally.series.fine_slots();
+  if (slots.empty()) return;
+  json.decimal("fine_series_seconds", kWidth, 1);
+  json.open_list("fine_series");
+  for (std::size_t i = 0; i < slots.size(); ++i)
+    close_with_slot(json.open().decimal("second", static_cast<double>(i) * kWidth, 1), slots[i]);
+  json.close_list();
+}
+
 void add_series(JsonWriter& json, const Tally& tally) {
   json.number("series_seconds", static_cast<std::uint64_t>(tally.series.width().count()));
   json.open_list("series");
   const auto width = static_cast<std::uint64_t>(tally.series.width().count());
   std::uint64_t second = 0;
   for (const Series::Slot& slot : tally.series.slots()) {
-    json.open().number("second", second).number("ops", slot.operations - slot.errors);
-    json.number("errors", slot.errors).number("writes", slot.writes);
-    json.decimal("p50_us", micros(static_cast<double>(slot.latency.quantile(0.5))), 1);
-    json.decimal("p99_us", micros(static_cast<double>(slot.latency.quantile(0.99))), 1);
-    json.decimal("max_us", micros(static_cast<double>(slot.latency.max())), 1);
-    json.close();
+    close_with_slot(json.open().number("second", second), slot);
     second += width;
   }
   json.close_list();
@@ -70,6 +86,7 @@ void add_servers(JsonWriter& json, const RunReport& run) {
       json.open().decimal("second", std::max(second.count(), 0.0), 1);
       for (std::size_t i = 0; i < kResources.size(); ++i)
         if (const auto& bytes = sample.bytes[i]) json.decimal(kResources[i].field, *bytes, 0);
+      if (sample.follows_gap) json.truth("follows_gap", true);
       json.close();
     }
     json.close_list().close();
@@ -244,6 +261,7 @@ std::string report_json(const Report& report) {
   if (report.open_loop) add_percentiles(json, "service_percentiles_us", tally.service);
   add_bars(json, tally.latency);
   add_series(json, tally);
+  add_fine_series(json, tally);
   add_servers(json, run);
   add_setting(json, report);
   return json.close().str() + "\n";

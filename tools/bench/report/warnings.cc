@@ -3,6 +3,7 @@
 
 #include "tools/bench/report/report.h"
 #include "tools/bench/text/text.h"
+#include "tools/lib/text/units.h"
 
 namespace cairn::tools::bench {
 namespace {
@@ -71,9 +72,19 @@ void add_other_runs(const Report& report, std::vector<std::string>& warnings) {
 
 }  // namespace
 
+std::string advice_on_value_size(const Tally& tally, std::size_t value_size) {
+  if (!tally.errors_by_code.contains("too_large")) return "";
+  const std::string size = format_bytes(value_size);
+  return "values of " + size +
+         " are over the store's limit, which is 1MiB by default: lower --value-size, or start the "
+         "nodes with --value-bytes-max " +
+         size + " (with --cluster, by --node-flags)";
+}
+
 std::vector<std::string> warnings_of(const Report& report) {
   const RunReport& run = report.shown();
-  std::vector<std::string> warnings{missed_rate(run), hidden_gap(report, run)};
+  std::vector<std::string> warnings{missed_rate(run), hidden_gap(report, run),
+                                    advice_on_value_size(run.tally, report.value_size)};
   std::erase(warnings, "");
   if (!report.cut_short.empty())
     warnings.insert(warnings.begin(), "the run was cut short: " + report.cut_short);

@@ -82,10 +82,12 @@ class Chart {
     this.svg.append(made);
     return made;
   }
+  // A null among the points leaves a gap in the line.
   line(points, colour, area = false) {
-    if (points.length === 0) return;
-    const path = points.map(([x, y], i) => `${i ? "L" : "M"}${this.x(x).toFixed(1)},` +
-                                           this.y(y).toFixed(1)).join("");
+    if (!points.some(Boolean)) return;
+    const path = points.map((point, i) => point
+        ? `${points[i - 1] ? "L" : "M"}${this.x(point[0]).toFixed(1)},${this.y(point[1]).toFixed(1)}`
+        : "").join("");
     if (area) {
       const base = this.height - this.bottom;
       this.add("path", {class: "area", fill: colour,
@@ -93,8 +95,8 @@ class Chart {
            `${base}Z`});
     }
     this.add("path", {class: "line", stroke: colour, d: path});
-    if (points.length === 1) {
-      this.add("circle", {cx: this.x(points[0][0]), cy: this.y(points[0][1]), r: 3, fill: colour});
+    for (const [x, y] of points.filter((point, i) => point && !points[i - 1] && !points[i + 1])) {
+      this.add("circle", {cx: this.x(x), cy: this.y(y), r: 3, fill: colour});
     }
   }
   // What the nearest point says, beside the pointer.
@@ -136,13 +138,16 @@ function legend(id, entries) {
 
 // --- over time ----------------------------------------------------------------------------------
 
-const width = run.series_seconds;
+// With only a few operations in each, the finer slots would show chance, and not the rate.
+const isFine = run.fine_series !== undefined && run.ops + run.errors >= 3 * run.fine_series.length;
+const width = isFine ? run.fine_series_seconds : run.series_seconds;
+const series = isFine ? run.fine_series : run.series;
 const end = Math.max(run.seconds, width);
 // The last slot is as long as it lasted, so that its rate is not too low.
-const slots = run.series.map((slot) => {
+const slots = series.map((slot) => {
   const lasted = Math.min(width, Math.max(run.seconds - slot.second, 0.001));
   return {...slot, x: slot.second + lasted / 2, lasted};
-}).filter((slot) => slot.lasted > 0.25 * width || run.series.length < 3);
+}).filter((slot) => slot.lasted > 0.25 * width || series.length < 3);
 
 function timeAxis(chart) {
   chart.xScale(0, end);
@@ -212,9 +217,9 @@ function drawLatency() {
   chart.yScale(all.length ? logTicks(Math.min(...all), Math.max(...all)) : [1, 10], true, latency);
   timeAxis(chart);
   drawMarks(chart, false);
-  chart.line(some.map((s) => [s.x, s.max_us]), css("third"));
-  chart.line(some.map((s) => [s.x, s.p99_us]), css("second"));
-  chart.line(some.map((s) => [s.x, s.p50_us]), css("main"));
+  for (const [field, colour] of [["max_us", "third"], ["p99_us", "second"], ["p50_us", "main"]]) {
+    chart.line(slots.map((s) => s.ops > 0 ? [s.x, s[field]] : null), css(colour));
+  }
   legend("latency-legend", [[css("main"), "p50"], [css("second"), "p99"], [css("third"), "max"]]);
   chart.hover(some, (s) => `${s.second} s\np50 ${latency(s.p50_us)}\np99 ${latency(s.p99_us)}\n` +
                            `max ${latency(s.max_us)}`);
@@ -226,7 +231,8 @@ const RESOURCES = [["memory_bytes", "Memory"], ["database_bytes", "Database on d
 const COLOURS = ["main", "second", "third", "good", "bad", "mark", "ink"];
 
 function drawServers() {
-  const told = RESOURCES.filter(([field]) => run.servers.some((s) => s.series.some((p) => field in p)));
+  // An empty database has a few bytes.
+  const told = RESOURCES.filter(([field]) => run.servers.some((s) => s.series.some((p) => p[field] >= 1024)));
   byId("servers").replaceChildren(...told.map(([field, title]) => {
     const panel = html("section", {class: "panel"}), heading = html("h2", {}, `${title} `);
     heading.append(html("span", {class: "legend", id: `${field}-legend`}));
@@ -236,13 +242,15 @@ function drawServers() {
   for (const [field] of told) {
     const chart = new Chart(field, 190, {left: 68});
     const lines = run.servers.map((server) => server.series.filter((p) => field in p).map(
-        (p) => ({x: Math.min(p.second, end), bytes: p[field], node: server.node})));
+        (p) => ({x: Math.min(p.second, end), bytes: p[field], node: server.node,
+                 followsGap: p.follows_gap})));
     const top = Math.max(1024, ...lines.flat().map((p) => p.bytes));
     const unit = 1024 ** Math.floor(Math.log2(top) / 10);
     chart.yScale(ticks(top / unit).map((t) => t * unit), false, size);
     timeAxis(chart);
     const colour = (i) => css(COLOURS[i % COLOURS.length]);
-    lines.forEach((line, i) => chart.line(line.map((p) => [p.x, p.bytes]), colour(i)));
+    lines.forEach((line, i) => chart.line(
+        line.flatMap((p) => [...(p.followsGap ? [null] : []), [p.x, p.bytes]]), colour(i)));
     legend(`${field}-legend`, run.servers.map((server, i) => [colour(i), server.node]));
     chart.hover(lines.flat(), ({x}) => [`${x.toFixed(0)} s`, ...lines.map(
         (line) => line.find((p) => p.x >= x)).filter(Boolean).map(
@@ -432,11 +440,14 @@ function words() {
 
 function draw() {
   drawRate();
-  drawLatency();
   drawServers();
-  drawPercentiles();
-  drawHistogram();
   drawRamp();
+  // Only an operation that succeeds has a latency.
+  for (const [id, drawChart] of [["latency", drawLatency], ["percentiles", drawPercentiles],
+                                 ["histogram", drawHistogram]]) {
+    if (run.histogram_us.length > 0) drawChart();
+    else byId(id)?.closest("section").remove();
+  }
 }
 
 head();
