@@ -127,6 +127,8 @@ Call make_call(Request&& request) {
     Problem& problem = call.problem.emplace();
     problem.code = Code::kMethodNotAllowed;
     problem.detail = "this path takes " + std::string(allowed_methods(found.endpoint));
+    if (request.method == Method::kPost && route_of(found.endpoint, Method::kPut) != nullptr)
+      problem.detail += "; curl -d sends POST unless you add -X PUT";
   } else {
     call.access = call.route->access;
     call.problem = decode_key(call, found.key);

@@ -32,12 +32,14 @@ bool is_visible(char c) {
   return c > 0x20 && c < 0x7F;
 }
 
-/// Advises on the parameters with which other stores list a folder. For any other name the sentence
-/// must end as it does, because kvctl recognises a node that lacks one of its parameters by it.
+/// Advises on the parameters that people often try. For any other name the sentence must end as it
+/// does, because kvctl recognises a node that lacks one of its parameters by it.
 std::string unknown_parameter_text(const std::string& name) {
   std::string text = "the parameter \"" + printable(name) + "\" is not known here";
   if (name == "recurse" || name == "recursive" || name == "keys")
     text += ": for all keys below dir/, use /v1/kv?prefix=dir/";
+  if (name == "ttl") text += R"(: a put and a lock take it; a lease takes the body {"ttl":60})";
+  if (name == "pretty") text += ": to indent the answer, pipe it to jq";
   return text;
 }
 

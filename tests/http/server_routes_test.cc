@@ -318,7 +318,8 @@ TEST_F(Routes, UnknownRouteAndMethod_HaveProblems) {
   const Answer post = ask(request("POST", "/v1/kv/k", "x"));
   EXPECT_EQ(code_of(post), "method_not_allowed");
   EXPECT_EQ(post.field("allow"), "GET, HEAD, PUT, DELETE");
-  EXPECT_EQ(member(post, "detail"), "this path takes GET, HEAD, PUT, DELETE") << "as curl -d asks";
+  EXPECT_EQ(member(post, "detail"),
+            "this path takes GET, HEAD, PUT, DELETE; curl -d sends POST unless you add -X PUT");
   EXPECT_EQ(ask(request("PUT", "/v1/kv", "x")).field("allow"), "GET, HEAD, DELETE");
   EXPECT_EQ(ask(request("BREW", "/health")).field("allow"), "GET, HEAD");
 }

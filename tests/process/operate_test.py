@@ -219,6 +219,15 @@ class Operate(unittest.TestCase):
                 self.assertEqual(name.endswith("_total"), f"# TYPE {name} counter" in pages, name)
 
 
+class Hints(unittest.TestCase):
+    def test_the_usual_mistakes_with_curl_get_advice(self):
+        with Cluster(1) as cluster:
+            for method, path, advice in (("POST", "/v1/kv/k", "-X PUT"),
+                                         ("POST", "/v1/leases?ttl=60", 'the body {"ttl":60}'),
+                                         ("GET", "/v1/kv/k?pretty", "jq")):
+                self.assertIn(advice, cluster.nodes[0].ask(method, path).json()["detail"])
+
+
 if __name__ == "__main__":
     assert os.path.exists(os.path.join(BIN, "kvd")), "build it first"
     unittest.main(verbosity=2)
