@@ -158,7 +158,7 @@ foreign() { run_tests release -L foreign; }
 # run_etcd_clients NAME: the tests of tests/etcd with the label etcd-NAME.
 run_etcd_clients() {
   if lacks_etcd_libraries; then skip "the programs are built without the etcd API"; return; fi
-  if [[ $1 =~ ^(coredns|kubernetes)$ ]] && ! conda_program >/dev/null; then
+  if [[ $1 =~ ^(coredns|vault|kubernetes)$ ]] && ! conda_program >/dev/null; then
     skip "neither micromamba, mamba nor conda is on the PATH"
     return
   fi
@@ -220,6 +220,7 @@ pipelines() {
 }
 coredns() { run_etcd_clients coredns; }
 patroni() { run_etcd_clients patroni; }
+vault() { run_etcd_clients vault; }
 kubernetes() { run_etcd_clients kubernetes; }
 fresh_seeds() {
   local first=$((RANDOM * 32768 + RANDOM + 1000000)) count=${CAIRN_FRESH_SEEDS:-10000}
