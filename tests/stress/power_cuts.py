@@ -57,7 +57,8 @@ class Disk:
         for place in (self.data, self.cache):
             if place.is_mount():
                 # The loop device above lets go of its image a little later.
-                run("timeout", "60", "sh", "-c", 'until umount "$0" 2>&1; do sleep .05; done', place)
+                retry = 'until umount "$0" 2>&1; do sleep .05; done'
+                run("timeout", "60", "sh", "-c", retry, place)
 
     def write_back_by_chance(self):
         sync_file_range = ctypes.CDLL(None).sync_file_range

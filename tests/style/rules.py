@@ -95,7 +95,8 @@ def check_portability(source):
 
 
 def check_tests_do_not_sleep(source):
-    if source.folder != "tests" or source.path.startswith("tests/style/"):
+    """The stress test is left out, because delays are its input."""
+    if source.folder != "tests" or source.path.startswith(("tests/style/", "tests/stress/")):
         return
     what = "a test waits for an event with a deadline, or moves virtual time"
     if source.is_cpp:

@@ -6,7 +6,6 @@
 #include <set>
 
 #include "tests/wal/log_fixture.h"
-#include "wal/segment_store.h"
 
 namespace cairn::wal::test {
 namespace {
@@ -431,27 +430,6 @@ TEST_F(LogSegments, SegmentWanted_WhileItsSpareIsFilled_TakesItOver) {
   EXPECT_EQ(files_named("filling-"), 0u);
   run();
   survive_power_cut();
-}
-
-TEST_F(LogSegments, NextSpareIsMade_WhileTheSpareOfTheLastRunIsWritten_AndTakesAnotherName) {
-  for (int number = 1; number <= 4; ++number) {
-    SCOPED_TRACE(number);
-    MemoryFileSystem left;
-    const std::string spare = "log/spare-" + std::to_string(number);
-    left.load({.directories = {"log"}, .files = {{spare, std::string(4096, '\0')}}});
-    SegmentStore store(left, "log", options);
-    ASSERT_TRUE(store.tidy());
-    SegmentHeader header;
-    header.sequence = 1;
-    header.file_bytes = 4096;
-    const WriteOutcome outcome = store.bear(header, [&store](File& file) {
-      while (store.prepare_spare_step()) continue;  // Another thread does this in the meantime.
-      return file.write_at(0, std::string_view("acknowledged"));
-    });
-    ASSERT_EQ(outcome.kind, WriteOutcome::Kind::kDurable);
-    EXPECT_TRUE(left.read_file("log/" + segment_name(1)).starts_with("acknowledged"));
-    EXPECT_EQ(left.image().files.size(), 2u) << "there is no new spare";
-  }
 }
 
 TEST_F(LogSegments, SpareGrows_RestsBetweenItsPieces) {

@@ -1,0 +1,39 @@
+// The log's thread and the background thread use the same directory at the same time.
+#include "wal/segment_store.h"
+
+#include <gtest/gtest.h>
+
+#include <string>
+#include <string_view>
+
+#include "wal/memory_file_system.h"
+
+namespace cairn::wal::test {
+namespace {
+
+TEST(Spares, NextSpareIsMade_WhileTheSpareOfTheLastRunIsWritten_AndTakesAnotherName) {
+  WalOptions options;
+  options.segment_bytes = 4096;
+  options.spare_segments = 1;
+  for (int number = 1; number <= 4; ++number) {
+    SCOPED_TRACE(number);
+    MemoryFileSystem left;
+    const std::string spare = "log/spare-" + std::to_string(number);
+    left.load({.directories = {"log"}, .files = {{spare, std::string(4096, '\0')}}});
+    SegmentStore store(left, "log", options);
+    ASSERT_TRUE(store.tidy());
+    SegmentHeader header;
+    header.sequence = 1;
+    header.file_bytes = 4096;
+    const WriteOutcome outcome = store.bear(header, [&store](File& file) {
+      while (store.prepare_spare_step()) continue;  // Another thread does this in the meantime.
+      return file.write_at(0, std::string_view("acknowledged"));
+    });
+    ASSERT_EQ(outcome.kind, WriteOutcome::Kind::kDurable);
+    EXPECT_TRUE(left.read_file("log/" + segment_name(1)).starts_with("acknowledged"));
+    EXPECT_EQ(left.image().files.size(), 2u) << "there is no new spare";
+  }
+}
+
+}  // namespace
+}  // namespace cairn::wal::test
