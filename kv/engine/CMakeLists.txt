@@ -1,4 +1,4 @@
-# The state machine of all groups of a node, on LevelDB. Neither LevelDB nor xxHash is seen outside.
+# The state machine of all groups of a node, on LevelDB. xxHash is not seen outside.
 # The library holds kv/storage too.
 cairn_library(kv_engine
   ../storage/compression.cc

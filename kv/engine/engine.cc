@@ -151,15 +151,7 @@ class EngineImpl final : public Engine {
   void flush(std::function<void(boost::system::result<FlushPoint>)> done, FlushPace pace) override {
     database_->flush(std::move(done), pace);
   }
-  void hurry(bool on) override { database_->flusher().hurry(on); }
-  MergeBacklog backlog() const override { return database_->backlog(); }
-  EngineResult<CompactionStep> compact(const std::string& from, std::uint64_t bytes) override {
-    return database_->compact(from, bytes);
-  }
-  bool has_garbage(bool calm) const override { return database_->garbage().has_work(calm); }
-  bool collect_garbage(bool calm) override { return database_->garbage().step(calm); }
-  void allow_value_copies(bool allowed) override { database_->allow_value_copies(allowed); }
-  std::vector<std::string> value_files() const override { return database_->value_files().names(); }
+  Database& database() const override { return *database_; }
   std::optional<FileFault> check_value_file(std::string_view name) const override {
     return database_->check_value_file(value_file_number(name).value_or(0));
   }

@@ -26,7 +26,6 @@
 #include "kv/command/command.h"
 #include "kv/engine/core/holdings_report.h"
 #include "kv/engine/core/packed_items.h"
-#include "kv/storage/compaction_step.h"
 #include "kv/storage/table_check.h"
 #include "kv/storage/types.h"
 #include "raft/types.h"
@@ -293,10 +292,10 @@ struct EngineMetrics {
 };
 
 class CutPoint;
+class Database;
 class HandoverSource;
 struct HashedKeys;
 class LeaseReader;
-struct MergeBacklog;
 struct Ownership;
 class UndecidedTxns;
 
@@ -353,30 +352,14 @@ class Engine {
   /// under way are merged into one more. Apply.
   virtual void flush(std::function<void(boost::system::result<FlushPoint>)> done,
                      FlushPace pace = FlushPace::kAtOnce) = 0;
-  /// While true, flushes and merges take no rests.
-  virtual void hurry(bool on) = 0;
-  /// See kv/storage/merge_backlog.h.
-  [[nodiscard]] virtual MergeBacklog backlog() const = 0;
+  /// Returns the database, for its merges, garbage and value files. Only the engine writes to it.
+  [[nodiscard]] virtual Database& database() const = 0;
   /// One bounded step towards the room of keys that were deleted, and flushed since: LevelDB merges
   /// tables that it would leave alone as long as nothing is written. Apply.
   virtual void reclaim() = 0;
-  /// Says whether collect_garbage() may have work. `calm`: nobody writes, so less is worth it.
-  [[nodiscard]] virtual bool has_garbage(bool calm) const = 0;
-  /// Compacts one range that holds many deleted records, and collects some value files. Returns
-  /// false if there was neither. It blocks as compact() does, and must not run beside it.
-  [[nodiscard]] virtual bool collect_garbage(bool calm) = 0;
-  /// Says whether flushes may take space to copy live values out of files that are mostly dead. At
-  /// first they may not.
-  virtual void allow_value_copies(bool allowed) = 0;
-  /// Returns the names of the value files that the database consists of.
-  [[nodiscard]] virtual std::vector<std::string> value_files() const = 0;
-  /// Checks every byte of one, and its count of live bytes. A file that has been collected has no
-  /// fault. Nor is a wrong count one: it is noted in the metrics, and the file is collected.
+  /// Checks every byte of a value file, and its count of live bytes. A file that has been collected
+  /// has no fault. Nor is a wrong count one: it is noted in the metrics, and the file is collected.
   [[nodiscard]] virtual std::optional<FileFault> check_value_file(std::string_view name) const = 0;
-  /// Runs one step of a full compaction, which begins with an empty `from`. It blocks until the
-  /// background executor has merged about `bytes` of tables, and fails if there is no executor.
-  [[nodiscard]] virtual boost::system::result<CompactionStep> compact(const std::string& from,
-                                                                      std::uint64_t bytes) = 0;
 
   /// Fails with kMoved if the group does not own the key. A caller that knows an epoch of the group
   /// in which it does may give that, which spares a lock.

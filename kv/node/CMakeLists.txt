@@ -188,4 +188,4 @@ target_include_directories(cairn_kv_node PUBLIC
 target_link_libraries(cairn_kv_node
   PUBLIC cairn::raft cairn::wal cairn::net cairn::kv_command cairn::kv_placement cairn::kv_identity
          cairn::kv_engine cairn::kv_backup
-  PRIVATE CapnProto::capnp OpenSSL::SSL)
+  PRIVATE CapnProto::capnp OpenSSL::SSL leveldb::leveldb)

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "kv/cluster/identity/identity.h"
+#include "kv/storage/database.h"
 #include "kv/storage/manifest.h"
 #include "kv/storage/table_check.h"
 
@@ -173,7 +174,8 @@ void Scrubber::list_tables() {
 void Scrubber::step_table() {
   if (tables_.empty()) {
     phase_ = Phase::kValues;
-    if (const auto engine = data_.shared_engine()) value_files_ = engine->value_files();
+    if (const auto engine = data_.shared_engine())
+      value_files_ = engine->database().value_files().names();
     return step();
   }
   const auto look = std::make_shared<Look>();

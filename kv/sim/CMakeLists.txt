@@ -86,7 +86,7 @@ target_include_directories(cairn_sim PUBLIC
 cairn_compile_alone(oracles/durable_tail.cc oracles/model.cc report/report.cc)
 target_link_libraries(cairn_sim PUBLIC cairn::kv cairn::kv_node
   cairn::kv_offline cairn::net cairn::wal cairn::raft
-  Boost::headers)
+  Boost::headers PRIVATE leveldb::leveldb)
 
 # The report's page is built in: its parts are files of report/.
 foreach(part head.html body.html page.css page.js moves.js)

@@ -164,6 +164,7 @@ class Database {
   bool between_flushes(const std::function<void()>& work);
   GarbageCollector& garbage() const { return garbage_; }
   ValueFiles& value_files() const { return values_; }
+  /// Says whether flushes may copy live values out of mostly dead files. At first they may not.
   void allow_value_copies(bool allowed);
   bool has_value_garbage(bool calm) const;
   /// Makes one flush for the sake of value files, and returns false if none was needed or has

@@ -88,6 +88,7 @@ class Flusher {
   /// wait for answers. 0 when writes are about to wait for it, or somebody waits for a flush. Any
   /// thread, as the next.
   [[nodiscard]] double ease() const;
+  /// While true, flushes and merges take no rests.
   void hurry(bool on) { hurried_ = on; }
   [[nodiscard]] MergeBacklog backlog() const;
   /// Says whether write() would wait for a flush. Apply thread.

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "kv/storage/database.h"
 #include "kv/storage/merge_backlog.h"
 
 namespace cairn::kv {
@@ -53,7 +54,7 @@ void DiskMonitor::look() {
 void DiskMonitor::seen(const DiskSpace& space, std::uint64_t table_bytes) {
   if (!storage_.is_transient())  // MemoryBudget judges that.
     disk_.seen(space, storage_.engine().metrics().unflushed_bytes, table_bytes,
-               storage_.engine().backlog().level0_merge_bytes);
+               storage_.engine().database().backlog().level0_merge_bytes);
   // Each flush lets the log be cut further.
   if (disk_.low() && !life_.withdrawn() &&
       storage_.engine().metrics().unflushed_bytes > kLowFlushBytes)

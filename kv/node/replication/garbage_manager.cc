@@ -1,4 +1,5 @@
 #include "kv/node/replication/garbage_manager.h"
+#include "kv/storage/database.h"
 
 #include <chrono>
 #include <memory>
@@ -33,7 +34,7 @@ void GarbageManager::maintain(const EngineMetrics& metrics) {
                 : unflushed >= kGarbageFlushedUnderLoad && now - flushed_at_ >= kGarbageFlushEvery;
   if (due && !storage_.flush_under_way()) storage_.start_flush();
   // While a view keeps collected files, more copies would take space and free none.
-  storage_.engine().allow_value_copies(
+  storage_.engine().database().allow_value_copies(
       !disk_.low() || (disk_.lets_merge() && metrics.value_files.retired_bytes == 0));
   if (!busy_) step();
 }
@@ -41,13 +42,14 @@ void GarbageManager::maintain(const EngineMetrics& metrics) {
 void GarbageManager::step() {
   const bool calm = is_calm();
   busy_ = life_.running() && !life_.withdrawn() && storage_.has_engine() &&
-          (!disk_.low() || disk_.lets_merge()) && storage_.engine().has_garbage(calm);
+          (!disk_.low() || disk_.lets_merge()) &&
+          storage_.engine().database().garbage().has_work(calm);
   if (!busy_) return;
   const auto worked = std::make_shared<bool>(false);
   runtime_.run(
       Worker::kManualCompaction,
       [engine = storage_.shared_engine(), calm, worked] {
-        *worked = engine->collect_garbage(calm);
+        *worked = engine->database().garbage().step(calm);
       },
       [this, worked, begun = runtime_.now()] {
         busy_ = *worked;

@@ -1,4 +1,5 @@
 #include "kv/node/replication/merge_monitor.h"
+#include "kv/storage/database.h"
 
 #include <algorithm>
 #include <chrono>
@@ -37,7 +38,7 @@ void MergeMonitor::tick() {
   const Micros now = runtime_.now();
   std::erase_if(peers_,
                 [now](const auto& peer) { return now - peer.second.heard_at > kRateHoldsFor; });
-  const MergeBacklog backlog = storage_.engine().backlog();
+  const MergeBacklog backlog = storage_.engine().database().backlog();
   backlog_bytes_ = backlog.pending_bytes;
   own_rate_ = pace_.update(backlog, now);
   if (own_rate_ && *own_rate_ < write_buffer_bytes(runtime_.options()) / kStuckBufferSeconds)
@@ -52,7 +53,7 @@ void MergeMonitor::tick() {
   }
   // Merges rest only while nobody is near the limit. On a full disk they free the space.
   const bool near_limit = own_rate_ && 2 * written_per_second_ >= static_cast<double>(*own_rate_);
-  storage_.engine().hurry(near_limit || disk_.low());
+  storage_.engine().database().flusher().hurry(near_limit || disk_.low());
   const bool has_recovered = now - told_at_ > kRecoveredAfter && storage_.apply().idle();
   outrun_ = own_rate_ == std::uint64_t{0} || (outrun_ && !has_recovered);
   router_.set_outrun(outrun_);

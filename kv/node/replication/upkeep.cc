@@ -10,6 +10,7 @@
 
 #include "cairn/kv/options.h"
 #include "kv/replica/roles.h"
+#include "kv/storage/database.h"
 
 namespace cairn::kv {
 namespace {
@@ -126,7 +127,7 @@ Compaction::Needs Upkeep::compaction_needs() {
         Worker::kManualCompaction,
         [engine = storage_.shared_engine(), from, step, before = *collected_before] {
           const std::uint64_t freed = collected_value_bytes(*engine) - before;
-          *step = engine->compact(from, kCompactionStepBytes);
+          *step = engine->database().compact(from, kCompactionStepBytes);
           if (*step) (*step)->bytes_before += freed;
         },
         [this, step, done = std::move(done)] {

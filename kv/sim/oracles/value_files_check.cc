@@ -1,4 +1,5 @@
 #include "kv/sim/oracles/value_files_check.h"
+#include "kv/storage/database.h"
 
 #include <string>
 
@@ -9,7 +10,8 @@ std::uint64_t check_value_files(World& world) {
   for (const NodeId id : world.running()) {
     const Engine* const engine = world.node(id).engine();
     if (engine == nullptr) continue;
-    for (const std::string& name : engine->value_files()) (void)engine->check_value_file(name);
+    for (const std::string& name : engine->database().value_files().names())
+      (void)engine->check_value_file(name);
     const ValueFileMetrics found = engine->metrics().value_files;
     files += found.files;
     if (found.miscounts != 0)

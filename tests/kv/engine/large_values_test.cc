@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "kv/engine/core/look.h"
+#include "kv/storage/database.h"
 #include "kv/storage/merge_backlog.h"
 #include "kv/storage/value_format.h"
 #include "tests/kv/engine/fixture.h"
@@ -36,8 +37,8 @@ std::vector<std::string> value_files_in(ValueDisk& disk, const std::string& dire
 
 /// The files on the disk are the recorded ones, and their counts are exact.
 void expect_exact_files(ValueDisk& disk, const std::string& directory, const Engine& engine) {
-  EXPECT_EQ(value_files_in(disk, directory), engine.value_files());
-  for (const std::string& name : engine.value_files())
+  EXPECT_EQ(value_files_in(disk, directory), engine.database().value_files().names());
+  for (const std::string& name : engine.database().value_files().names())
     EXPECT_FALSE(engine.check_value_file(name)) << name;
   EXPECT_EQ(engine.metrics().value_files.miscounts, 0u);
 }
@@ -57,7 +58,7 @@ class ValueFilesTest : public EngineTest {
   void restart(const EngineOptions& options = with_value_files()) {
     close();
     open(options);
-    engine_->allow_value_copies(true);
+    engine_->database().allow_value_copies(true);
   }
   /// Nobody waits for this flush, so it collects too.
   bool flush() {
@@ -75,7 +76,8 @@ class ValueFilesTest : public EngineTest {
   std::string first_path() { return "data/engine/" + on_disk().front(); }
   void expect_exact() { expect_exact_files(disk_, "data/engine", *engine_); }
   void collect_all() {
-    while (engine_->has_garbage(true) && engine_->collect_garbage(true)) {
+    while (engine_->database().garbage().has_work(true) &&
+           engine_->database().garbage().step(true)) {
     }
   }
 };
@@ -153,7 +155,7 @@ TEST_F(ValueFilesTest, Garbage_GoesAtHalf_AndAtAThirdOnceWritesPause) {
   put_and_flush(0, kKeys, 'a');
   put_and_flush(0, kKeys * 2 / 5, 'b');
   EXPECT_EQ(files().relocated_bytes, 0u);
-  EXPECT_FALSE(engine_->has_garbage(false));
+  EXPECT_FALSE(engine_->database().garbage().has_work(false));
   const std::string before = digest();
   collect_all();
   EXPECT_EQ(files().bytes, files().live_bytes);
@@ -164,25 +166,25 @@ TEST_F(ValueFilesTest, Garbage_GoesAtHalf_AndAtAThirdOnceWritesPause) {
 }
 
 TEST_F(ValueFilesTest, WithoutSpaceForCopies_OnlyDeadFilesGo) {
-  engine_->allow_value_copies(false);
+  engine_->database().allow_value_copies(false);
   put_and_flush(0, kKeys, 'a');
   put_and_flush(1, kKeys, 'b');
   EXPECT_EQ(on_disk().size(), 2u);
-  EXPECT_EQ(engine_->backlog().pending_bytes, 0u);
-  engine_->allow_value_copies(true);
-  EXPECT_GT(engine_->backlog().pending_bytes, kBytes);
-  engine_->allow_value_copies(false);
+  EXPECT_EQ(engine_->database().backlog().pending_bytes, 0u);
+  engine_->database().allow_value_copies(true);
+  EXPECT_GT(engine_->database().backlog().pending_bytes, kBytes);
+  engine_->database().allow_value_copies(false);
   auto view = engine_->view();
   run(remove_prefix("k", kKeys));
   ASSERT_TRUE(flush());
   view.reset();
-  engine_->allow_value_copies(false);
+  engine_->database().allow_value_copies(false);
   EXPECT_TRUE(on_disk().empty());
   EXPECT_EQ(files().relocated_bytes, 0u);
 }
 
 TEST_F(ValueFilesTest, WithoutSpaceForCopies_OneFlushDropsAllDeadFiles) {
-  engine_->allow_value_copies(false);
+  engine_->database().allow_value_copies(false);
   constexpr int kMany = 600;  // They fill about ten write buffers.
   put_and_flush(0, kMany, 'a');
   run(remove_prefix("k", kMany));
@@ -195,8 +197,8 @@ TEST_F(ValueFilesTest, AwaitedFlush_LeavesTheCollectionToLater) {
   run(remove_prefix("k", kKeys - 1));
   ASSERT_TRUE(EngineTest::flush());
   EXPECT_EQ(files().relocated_bytes, 0u);
-  EXPECT_TRUE(engine_->has_garbage(false));
-  EXPECT_TRUE(engine_->collect_garbage(false));
+  EXPECT_TRUE(engine_->database().garbage().has_work(false));
+  EXPECT_TRUE(engine_->database().garbage().step(false));
   EXPECT_LT(files().bytes, 2 * kBytes);
 }
 
@@ -323,7 +325,7 @@ class ValueCrashTest : public ::testing::Test {
     auto engine =
         Engine::open(disk, "e", kCluster, kNode, with_value_files(threshold), nullptr, nullptr);
     if (!engine || !(*engine)->create_group(kGroup, three_voters(), kEpoch)) return nullptr;
-    (*engine)->allow_value_copies(true);
+    (*engine)->database().allow_value_copies(true);
     return std::move(*engine);
   }
 
@@ -336,7 +338,7 @@ class ValueCrashTest : public ::testing::Test {
       if (i % 20 == 0)
         engine.flush([&](const auto& point) { promised = point ? i : promised; },
                      FlushPace::kSteady);
-      if (i % 50 == 0) (void)engine.collect_garbage(true);
+      if (i % 50 == 0) (void)engine.database().garbage().step(true);
     }
     return promised;
   }

@@ -9,6 +9,7 @@
 #include <thread>
 
 #include "kv/engine/engine.h"
+#include "kv/storage/database.h"
 #include "tests/kv/engine/fixture.h"
 #include "tests/kv/engine/stream.h"
 #include "wal/posix_file_system.h"
@@ -82,7 +83,7 @@ TEST_F(ThreadsTest, CompactionInSteps_BesideWritesAndFlushes_LeavesTheNewestValu
   const auto steps_of_a_pass = [&] {
     int steps = 0;
     for (std::optional<std::string> from = ""; from; ++steps)
-      from = engine->compact(*from, 200'000).value().next;
+      from = engine->database().compact(*from, 200'000).value().next;
     return steps;
   };
   std::jthread compactor([&](const std::stop_token& stop) {
@@ -118,7 +119,7 @@ TEST_F(ThreadsTest, Compaction_FreesWhatAnEarlierOneKeptForAView) {
   };
   const auto bytes_after_a_pass = [&] {
     for (std::optional<std::string> from = ""; from;)
-      from = engine->compact(*from, kKeys * kValueBytes / 3).value().next;
+      from = engine->database().compact(*from, kKeys * kValueBytes / 3).value().next;
     return engine->table_bytes(kGroup);
   };
   put_all(std::string(kValueBytes, 'v'));
