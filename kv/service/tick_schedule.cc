@@ -1,6 +1,7 @@
 #include "kv/service/tick_schedule.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "cairn/kv/options.h"
@@ -32,27 +33,23 @@ bool is_unused(Services& parts) {
          !parts.disk.low();
 }
 
+/// The parts that keep the node awake while calls wait in them, in the order of their ticks.
+auto parts_with_deadlines(Services& parts) {
+  return std::tie(parts.all_partition_reads, parts.closed_revisions, parts.named_revisions,
+                  parts.conflicts, parts.merges, parts.pacer, parts.transfers, parts.admin,
+                  parts.resharder);
+}
+
 /// Ends or repeats the requests that have waited too long.
 void expire_calls(Services& parts) {
   expire_replica_calls(parts);
-  parts.all_partition_reads.tick();
-  parts.closed_revisions.tick();
-  parts.named_revisions.tick();
-  parts.conflicts.tick();
-  parts.merges.tick();
-  parts.pacer.tick();
-  parts.transfers.tick();
-  parts.admin.tick();
-  parts.resharder.tick();
+  std::apply([](auto&... part) { (part.tick(), ...); }, parts_with_deadlines(parts));
 }
 
-/// It must name every part of expire_calls(), or the node would sleep through that one's deadlines.
-bool has_waiting_calls(const Services& parts) {
-  return parts.replicas.waited_for() || parts.forwarder.waited_for() || parts.reads.waited_for() ||
-         parts.requests.waited_for() || parts.all_partition_reads.waited_for() ||
-         parts.closed_revisions.waited_for() || parts.named_revisions.waited_for() ||
-         parts.conflicts.waited_for() || parts.transfers.waited_for() || parts.admin.waited_for() ||
-         parts.resharder.waited_for() || parts.pacer.waited_for();
+bool has_waiting_calls(Services& parts) {
+  const auto any = [](const auto&... part) { return (part.waited_for() || ...); };
+  return any(parts.replicas, parts.forwarder, parts.reads, parts.requests) ||
+         std::apply(any, parts_with_deadlines(parts));
 }
 
 void maintain_without_disk(Services& parts) {

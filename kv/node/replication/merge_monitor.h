@@ -49,6 +49,7 @@ class MergeMonitor {
 
   /// Call it every few hundredths of a second while anything is written.
   void tick();
+  [[nodiscard]] bool waited_for() const { return false; }  // Writes wait in the pacer.
   /// Notes a write that is about to be proposed. Writers can fill a small buffer between two ticks.
   void count(std::uint64_t bytes);
   void heard(NodeNumber from, const WriteRateReport& report);
