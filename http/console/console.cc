@@ -77,7 +77,9 @@ bool asks_for_console(std::string_view path, const Fields& fields) {
 Response console_response(Method method, std::string_view path, const Fields& fields,
                           bool enabled) {
   if (!enabled)
-    return console_refusal(Code::kNotFound, "the console is off: start the node without --no-ui");
+    return console_refusal(Code::kNotFound,
+                           "the console is off: start the node without --no-ui, "
+                           "or in C++ with ServerOptions::ui");
   if (method != Method::kGet && method != Method::kHead) {
     Response response = console_refusal(Code::kMethodNotAllowed, "this path takes GET, HEAD");
     response.allow = allowed_methods(Endpoint::kConsole);

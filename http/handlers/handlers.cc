@@ -187,7 +187,8 @@ std::optional<std::stop_token> begin_wait(const Call& call, const Responder& res
   if (!stop) {
     answer_error({kv::Errc::kOverloaded,
                   "there are too many watches and waiting requests, or the last places are kept "
-                  "for other users: end some, or raise --watchers-max"},
+                  "for other users: end some, or raise --watchers-max "
+                  "(ServerOptions::watchers_max in C++)"},
                  call.is_write(), false, respond);
   }
   return stop;

@@ -175,12 +175,9 @@ void delete_item(HandlerContext& context, Call&& call, Responder&& respond) {
 void list(HandlerContext& context, Call&& call, Responder&& respond) {
   Params params(call.query, call.fields);
   kv::ScanOptions options;
-  const auto prefix = params.text("prefix");
-  const auto start = params.text("start");
-  const auto end = params.text("end");
-  options.prefix = prefix.value_or("");
-  options.start = start.value_or("");
-  options.end = end.value_or("");
+  options.prefix = params.text("prefix").value_or("");
+  options.start = params.text("start").value_or("");
+  options.end = params.text("end").value_or("");
   options.limit = params.number("limit", context.options.list_limit_default);
   options.reverse = params.flag("reverse");
   options.keys_only = params.flag("keys_only");
@@ -190,13 +187,6 @@ void list(HandlerContext& context, Call&& call, Responder&& respond) {
   options.cursor = params.cursor();
   if (auto complaint = params.complaint()) {
     return answer_bad_request(call, std::move(*complaint), respond);
-  }
-  if (prefix && (start || end)) {
-    return answer_bad_request(
-        call,
-        "the parameter prefix excludes start and end in a list: leave out prefix, and send whole "
-        "keys as start and end, as in start=log/&end=log/2025",
-        respond);
   }
   if (options.count_only && (options.keys_only || !options.cursor.empty())) {
     return answer_bad_request(call, "the parameter count_only excludes keys_only and cursor",

@@ -44,6 +44,7 @@ struct OperationShape : kv::FieldListOf<kv::TxnOp> {
     f.json("prev", x.return_previous);
     f.json("lease", x.lease);
     f.json("ttl", x.ttl);
+    f.json("keep_ttl", x.keep_ttl);
   }
 };
 

@@ -57,7 +57,7 @@ struct BytesName {
 /// Which of the members that go with only some operations were given.
 struct OperationExtras {
   bool value = false, by = false, limit = false, prev = false, lease = false, ttl = false;
-  bool start = false, end = false;
+  bool start = false, end = false, keep_ttl = false;
 };
 
 const char* misplaced(const OperationExtras& has, OpKind kind) {
@@ -71,6 +71,7 @@ const char* misplaced(const OperationExtras& has, OpKind kind) {
   if (has.prev && !put && kind != OpKind::kRemove) return "\"prev\" belongs to put and delete";
   if (has.lease && !put && kind != OpKind::kAdd) return "\"lease\" belongs to put and add";
   if (has.ttl && !put && kind != OpKind::kAdd) return "\"ttl\" belongs to put and add";
+  if (has.keep_ttl && kind != OpKind::kAdd) return "\"keep_ttl\" belongs to add";
   if (has.lease && has.ttl) return "\"lease\" and \"ttl\" exclude each other";
   return nullptr;
 }
@@ -228,10 +229,14 @@ class TxnReader {
     } else if (name == "ttl") {
       has.ttl = true;
       op.ttl = read_ttl(json_);
+    } else if (name == "keep_ttl") {
+      has.keep_ttl = true;
+      op.keep_ttl = json_.boolean();
     } else {
       json_.unknown(name,
                     "an operation is put (with value, lease, ttl, prev), delete (with prev), get, "
-                    "list (with limit, start, end), add (with by, lease, ttl) or delete_prefix");
+                    "list (with limit, start, end), add (with by, lease, ttl, keep_ttl) or "
+                    "delete_prefix");
     }
   }
 

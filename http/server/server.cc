@@ -14,8 +14,10 @@ kv::Result<Server> Server::start(kv::Store& store, ServerOptions options) {
     return kv::Error(kv::Errc::kShuttingDown,
                      "the store has stopped, or was opened by another process: open it here first");
   }
+  const std::string host = options.listen.substr(0, options.listen.rfind(':'));
   auto impl = Impl::start(make_store_backend(store), std::move(options));
   if (!impl) return impl.error();
+  kv::announce_http(store, host + ':' + std::to_string((*impl)->port()));
   return Server(std::move(*impl));
 }
 

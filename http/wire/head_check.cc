@@ -21,7 +21,8 @@ bool has_only_target_bytes(std::string_view text) {
 std::string way_out(std::string_view host) {
   const std::string name(host_name(host));
   return "Host is " + name + ", a name that this node does not know as its own: start it with " +
-         "--allow-host " + name + ", or let Host be localhost or an address";
+         "--allow-host " + name +
+         ", or in C++ with ServerOptions::allowed_hosts, or let Host be localhost or an address";
 }
 
 // Looks at one head, line by line. Each step returns false once refused.

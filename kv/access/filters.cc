@@ -155,8 +155,7 @@ bool may_see_quota(const Principal& user, const Quota& quota) {
 }
 
 KeyRange listed_range(const ScanOptions& options) {
-  return options.prefix.empty() ? KeyRange{options.start, options.end}
-                                : range_of_prefix(options.prefix);
+  return range_of_prefix(options.prefix, options.start, options.end);
 }
 
 }  // namespace

@@ -35,7 +35,12 @@ enum class CommandKind : std::uint8_t {
 };
 
 struct Operation {
-  enum class Kind : std::uint8_t { kPut = 1, kRemove = 2 } kind = Kind::kPut;
+  enum class Kind : std::uint8_t {
+    kPut = 1,
+    kRemove = 2,
+    /// A put that leaves the key's deadline as it is. Only the Outcome of a transaction has it.
+    kPutKeepingTtl = 3,
+  } kind = Kind::kPut;
   std::string key;
   std::string value;
   LeaseId lease = 0;         // kPut: the item ends with this lease
@@ -149,6 +154,9 @@ template <class AnyTxn>
 }
 
 [[nodiscard]] inline FeatureLevel level_of(const TxnBody& txn) {
+  if (std::ranges::any_of(txn.then, &TxnOp::keep_ttl) ||
+      std::ranges::any_of(txn.otherwise, &TxnOp::keep_ttl))
+    return kKeepTtlLevel;
   if (!txn.result.empty()) return kTxnResultLevel;
   const auto is_bounded = [](const TxnOp& op) { return has_bounds(op); };
   if (std::ranges::any_of(txn.then, is_bounded) || std::ranges::any_of(txn.otherwise, is_bounded))

@@ -104,7 +104,8 @@ bool is_item_key(std::string_view key) {
 
 bool is_valid_write(const Operation& write) {
   if (!is_item_key(write.key)) return false;
-  if (write.kind == Operation::Kind::kPut) return write.value.size() <= kCommandValueBytesMax;
+  if (write.kind == Operation::Kind::kPut || write.kind == Operation::Kind::kPutKeepingTtl)
+    return write.value.size() <= kCommandValueBytesMax;
   return write.kind == Operation::Kind::kRemove;
 }
 
@@ -112,6 +113,10 @@ bool has_valid_writes(const std::vector<Outcome>& outcomes) {
   return std::ranges::all_of(outcomes, [](const Outcome& outcome) {
     return std::ranges::all_of(outcome.writes, is_valid_write);
   });
+}
+
+bool keeps_a_ttl(const Outcome& outcome) {
+  return std::ranges::count(outcome.writes, Operation::Kind::kPutKeepingTtl, &Operation::kind) != 0;
 }
 
 template <class T>
@@ -127,8 +132,9 @@ Command commit_table_command(const CommitCommand& command) {
   Command carrier;
   carrier.kind = CommandKind::kTable;
   carrier.table = kCommitTable;
-  carrier.level = kSpanningLevel;
   const auto* const finish = std::get_if<Finish>(&command);
+  const bool keeps_ttls = finish != nullptr && std::ranges::any_of(finish->outcomes, keeps_a_ttl);
+  carrier.level = keeps_ttls ? kKeepTtlLevel : kSpanningLevel;
   PlainWriter write{carrier.record};
   write(StampRequest{finish != nullptr ? finish->at_least : 0},
         static_cast<std::uint8_t>(command.index()));

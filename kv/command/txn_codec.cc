@@ -19,6 +19,7 @@ constexpr std::uint8_t kResultFlag = 2;
 constexpr std::uint8_t kPreviousFlag = 1;
 constexpr std::uint8_t kAddLifetimeFlag = 2;
 constexpr std::uint8_t kBoundsFlag = 4;
+constexpr std::uint8_t kKeepTtlFlag = 8;
 constexpr std::size_t kCompareBytesMin = 15;
 constexpr std::size_t kTxnOpBytesMin = 6;
 constexpr std::size_t kResultItemBytesMin = 40;
@@ -47,6 +48,7 @@ bool compare_fits(const Compare& compare) {
 bool txn_op_fits(const TxnOp& op) {
   using Kind = TxnOp::Kind;
   if (op.kind > Kind::kRemovePrefix || op.key.size() > kCommandKeyBytesMax) return false;
+  if (op.keep_ttl && op.kind != Kind::kAdd) return false;
   if (op.kind == Kind::kList) return op.limit >= 1 && op.limit <= kTxnVisitsMax && bounds_fit(op);
   if (has_bounds(op)) return false;
   if (op.kind == Kind::kRemovePrefix) return true;
@@ -85,9 +87,9 @@ void write_branch(Out& out, const std::vector<TxnOp>& branch) {
   for (const TxnOp& op : branch) {
     out.le(static_cast<std::uint8_t>(op.kind));
     const bool timed_add = adds_with_lifetime(op);
-    out.le(static_cast<std::uint8_t>((op.return_previous ? kPreviousFlag : 0) |
-                                     (timed_add ? kAddLifetimeFlag : 0) |
-                                     (has_bounds(op) ? kBoundsFlag : 0)));
+    out.le(static_cast<std::uint8_t>(
+        (op.return_previous ? kPreviousFlag : 0) | (timed_add ? kAddLifetimeFlag : 0) |
+        (has_bounds(op) ? kBoundsFlag : 0) | (op.keep_ttl ? kKeepTtlFlag : 0)));
     out.sized(op.key);
     if (has_bounds(op)) {
       out.sized(op.start);
@@ -121,7 +123,8 @@ bool read_branch(ByteReader& in, std::vector<TxnOp>& branch) {
   for (TxnOp& op : branch) {
     op.kind = read_byte<TxnOp::Kind>(in);
     const auto flags = in.le<std::uint8_t>();
-    if (flags > (kPreviousFlag | kAddLifetimeFlag | kBoundsFlag)) return false;
+    if (flags > (kPreviousFlag | kAddLifetimeFlag | kBoundsFlag | kKeepTtlFlag)) return false;
+    op.keep_ttl = (flags & kKeepTtlFlag) != 0;
     op.return_previous = (flags & kPreviousFlag) != 0;
     const bool timed_add = (flags & kAddLifetimeFlag) != 0;
     op.key = in.sized();

@@ -200,6 +200,7 @@ Result<void> Host::start() {
 
 Result<std::shared_ptr<Node>> Host::open_node() {
   Options in_force = options_;
+  in_force.http = http_;
   if (edit_options_) edit_options_(in_force);
   if (deferred_syncs_) deferred_syncs_->forget_failure();
   auto node = Node::open(seams(), std::move(in_force));
@@ -232,21 +233,6 @@ Result<void> Host::open_door() {
   return door_->listen();
 }
 
-std::vector<Sample> Host::metrics() const {
-  std::vector<Sample> samples = node_->metrics();
-  add_thread_metrics(samples);
-  certificates_.add_metrics(samples);
-  audit_.add_metrics(samples);
-  watchdog_.add_metrics(samples);
-  samples.push_back({"cairn_direct_reads_total", "", static_cast<double>(direct_reads_.answered()),
-                     Sample::Type::kCounter, "gets and pages that ran on their caller's thread"});
-  samples.push_back({"cairn_calls_refused_total", "", static_cast<double>(waiting_calls_.refused()),
-                     Sample::Type::kCounter,
-                     "calls that were refused because too many waited for the event loop"});
-  if (door_) door_->add_metrics(samples);
-  return samples;
-}
-
 void Host::reload_files() {
   if (left_behind()) return;
   loop_.post([this] {
@@ -272,6 +258,13 @@ void Host::reconfigure(std::function<void(Options&)> edit) {
   loop_.post([this, edit = std::move(edit)] {
     edit_options_ = edit;
     if (node_) node_->reconfigure(edit);
+  });
+}
+
+void Host::announce_http(std::string address) {
+  loop_.post([this, address = std::move(address)] {
+    http_ = address;
+    if (node_) node_->reconfigure([this](Options& in_force) { in_force.http = http_; });
   });
 }
 

@@ -29,6 +29,7 @@
 #include "kv/host/waiting_calls.h"
 #include "kv/service/node.h"
 #include "kv/service/read/direct_reads.h"
+#include "kv/store/option_table.h"
 #include "net/asio_loop.h"
 #include "net/asio_transport.h"
 #include "wal/deferred_syncs.h"
@@ -67,9 +68,16 @@ class Host : public std::enable_shared_from_this<Host> {
   [[nodiscard]] Result<void> flush();
   /// Edits the options of the node, and of one that is opened anew. It replaces the last edit.
   void reconfigure(std::function<void(Options&)> edit);
+  /// Tells peers and clients this address of the HTTP API from now on.
+  void announce_http(std::string address);
   /// Returns the default timeout of calls, with the last edit.
   [[nodiscard]] std::chrono::milliseconds timeout() const { return timeout_; }
   [[nodiscard]] LogLine::Level log_level() const { return *log_level_; }
+
+  /// Returns a message in the terms of the program that reads it (Options::name_kvd_flags).
+  [[nodiscard]] std::string in_programs_terms(std::string message) const {
+    return options_.name_kvd_flags ? std::move(message) : with_option_names(std::move(message));
+  }
 
   /// Runs `task` on the loop: now, if this is the loop's thread and the node is not on the stack;
   /// else soon. Dropped once the loop has stopped.
@@ -183,6 +191,7 @@ class Host : public std::enable_shared_from_this<Host> {
   Options options_;
   std::atomic<std::chrono::milliseconds> timeout_{options_.timeout};
   std::function<void(Options&)> edit_options_;                // loop thread
+  std::string http_ = options_.http;                          // as it is announced; loop thread
   const std::shared_ptr<wal::DeferredSyncs> deferred_syncs_;  // null unless syncs are deferred
   const std::shared_ptr<wal::FileSystem> files_;
   Certificates certificates_;

@@ -1,4 +1,4 @@
-// Who of the node's threads is busy: what names a bottleneck.
+// The host's metrics. Those of its threads show which one is the bottleneck.
 #include <time.h>
 
 #include "kv/host/host.h"
@@ -26,6 +26,21 @@ nanoseconds this_thread() {
 }
 
 }  // namespace
+
+std::vector<Sample> Host::metrics() const {
+  std::vector<Sample> samples = node_->metrics();
+  add_thread_metrics(samples);
+  certificates_.add_metrics(samples);
+  audit_.add_metrics(samples);
+  watchdog_.add_metrics(samples);
+  samples.push_back({"cairn_direct_reads_total", "", static_cast<double>(direct_reads_.answered()),
+                     Sample::Type::kCounter, "gets and pages that ran on their caller's thread"});
+  samples.push_back({"cairn_calls_refused_total", "", static_cast<double>(waiting_calls_.refused()),
+                     Sample::Type::kCounter,
+                     "calls that were refused because too many waited for the event loop"});
+  if (door_) door_->add_metrics(samples);
+  return samples;
+}
 
 void Host::add_thread_metrics(std::vector<Sample>& out) const {
   constexpr const char* kCpu = "cairn_thread_cpu_seconds_total";

@@ -53,6 +53,7 @@ class OneAnswer {
     if (net::AsioLoop::has_deferred() ||
         (embedder_ != nullptr && !only_wakes_ && net::AsioLoop::in_borrowed_turn()))
       return defer(std::move(result));
+    if (!result && embedder_ != nullptr) result = in_programs_terms(std::move(result).error());
     auto done = std::exchange(done_, nullptr);
     if (embedder_ == nullptr) {
       done(std::move(result));
@@ -65,6 +66,11 @@ class OneAnswer {
   }
 
  private:
+  [[nodiscard]] Error in_programs_terms(Error error) const {
+    error.detail = embedder_->in_programs_terms(std::move(error.detail));
+    return error;
+  }
+
   /// The callback moves last, so that it is still here if memory runs out.
   void defer(Result<T>&& result) {
     const auto later = std::make_shared<OneAnswer>(nullptr, dropped_, embedder_);

@@ -11,6 +11,10 @@ bool loop_runs(const Store& store) {
   return !host.left_behind() && !host.stopped();
 }
 
+void announce_http(const Store& store, std::string address) {
+  if (store.options().http.empty()) StoreAccess::host(store).announce_http(std::move(address));
+}
+
 net::AsioLoop& loop_of(const Store& store) {
   return StoreAccess::host(store).loop();
 }

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "cairn/kv/store.h"
@@ -20,6 +21,8 @@ class IoThread;
 
 /// Returns false after Store::stop(), and in a forked child.
 [[nodiscard]] bool loop_runs(const Store& store);
+/// Tells peers and clients this address of the HTTP API, unless Options::http names one.
+void announce_http(const Store& store, std::string address);
 /// The loop lives as long as the store.
 [[nodiscard]] net::AsioLoop& loop_of(const Store& store);
 /// Returns null unless the store's clients speak TLS.

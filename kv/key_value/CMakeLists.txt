@@ -9,5 +9,6 @@ cairn_library(kv_key_value
   pinned_reads.cc
   renewer.cc
   transact.cc
+  wait_for_replicas.cc
   watch.cc)
 target_link_libraries(cairn_kv_key_value PUBLIC cairn::kv_command Threads::Threads)

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <set>
 #include <system_error>
 
 #include "kv/command/txn_codec.h"
@@ -18,6 +19,10 @@ Result<std::int64_t> checked_sum(std::int64_t a, std::int64_t b) {
   return sum;
 }
 
+bool expires(const auto& item_or_write) {
+  return item_or_write.lease != 0 || item_or_write.ttl.count() != 0;
+}
+
 /// Returns what a key holds after a write. Only an add looks at `before`.
 Result<std::optional<Item>> item_after(const TxnOp& write, const std::optional<Item>& before) {
   if (write.kind == TxnOp::Kind::kRemove) return std::optional<Item>();
@@ -26,7 +31,10 @@ Result<std::optional<Item>> item_after(const TxnOp& write, const std::optional<I
   Result<std::int64_t> sum = number_of(before);
   if (sum) sum = checked_sum(*sum, write.by);
   if (!sum) return sum.error();
-  return std::optional(Item{.key = write.key, .value = std::to_string(*sum), .lease = write.lease});
+  const bool keeps = write.keep_ttl && before && expires(*before);
+  return std::optional(Item{.key = write.key,
+                            .value = std::to_string(*sum),
+                            .lease = keeps ? before->lease : write.lease});
 }
 
 /// A key that came or changed since the listing has a higher revision than all that were listed,
@@ -64,11 +72,28 @@ Attempt::Lookup<std::optional<Item>> Attempt::get(std::string_view key) const {
   const auto written = writes_.find(key);
   const auto known = items_.find(key);
   const bool replaced = written != writes_.end() && written->second.kind != TxnOp::Kind::kAdd;
-  if (!replaced && known == items_.end()) return TxnOp::get(std::string(key));
+  if (!replaced && known == items_.end()) return std::vector{TxnOp::get(std::string(key))};
   if (written == writes_.end()) return known->second;
   auto item = item_after(written->second, replaced ? std::nullopt : known->second);
   if (!item) return item.error();
   return std::move(*item);
+}
+
+Attempt::Lookup<std::vector<std::optional<Item>>> Attempt::get_many(
+    const std::vector<std::string>& keys) const {
+  std::vector<std::optional<Item>> items;
+  std::set<std::string_view> unknown;
+  std::vector<TxnOp> reads;
+  for (const std::string& key : keys) {
+    auto found = get(key);
+    if (!found) return found.error();
+    if (found->index() == 0)
+      items.push_back(std::get<0>(std::move(*found)));
+    else if (unknown.insert(key).second)
+      reads.push_back(TxnOp::get(key));
+  }
+  if (!reads.empty()) return reads;
+  return items;
 }
 
 Attempt::Lookup<std::vector<Item>> Attempt::list(std::string_view prefix,
@@ -84,7 +109,7 @@ Attempt::Lookup<std::vector<Item>> Attempt::list(std::string_view prefix,
     wanted += last->second.kind == TxnOp::Kind::kRemove ? 1 : 0;
   const auto asked = static_cast<std::uint32_t>(std::min<std::uint64_t>(wanted, kListedMax));
   const auto found = listings_.find({range.start, range.end, asked});
-  if (found == listings_.end()) return TxnOp::list(std::string(prefix), asked, bounds);
+  if (found == listings_.end()) return std::vector{TxnOp::list(std::string(prefix), asked, bounds)};
   const Listing& listing = found->second;
   if (listing.more && (!limit || listing.items.size() < wanted))
     return Error(Errc::kTooLarge, "the prefix has more than the " + std::to_string(kListedMax) +
@@ -105,7 +130,20 @@ Attempt::Lookup<std::vector<Item>> Attempt::list(std::string_view prefix,
   return items;
 }
 
-void Attempt::learn(const TxnOp& read, TxnOpResult result) {
+void Attempt::learn(const std::vector<TxnOp>& reads, std::vector<TxnOpResult> results) {
+  for (std::size_t i = 0; i < reads.size(); ++i) learn_one(reads[i], std::move(results[i]));
+}
+
+bool Attempt::has_seen(std::vector<TxnOpResult> results) const {
+  Attempt again;
+  again.learn(reads_, std::move(results));
+  return std::ranges::equal(guards_, again.guards_, [](const Compare& a, const Compare& b) {
+    return a.key == b.key && a.end == b.end && a.field == b.field && a.number == b.number;
+  });
+}
+
+void Attempt::learn_one(const TxnOp& read, TxnOpResult result) {
+  reads_.push_back(read);
   if (read.kind == TxnOp::Kind::kGet) {
     guards_.push_back(Compare::revision_is(read.key, result.item ? result.item->mod_revision : 0));
     items_.emplace(read.key, std::move(result.item));
@@ -125,9 +163,10 @@ Result<void> Attempt::write(TxnOp operation) {
     return {};
   }
   TxnOp& merged = earlier->second;
-  if (operation.lease != 0 || operation.ttl.count() != 0) {
+  if (expires(operation) && !(operation.keep_ttl && expires(merged))) {
     merged.lease = operation.lease;
     merged.ttl = operation.ttl;
+    merged.keep_ttl = merged.keep_ttl && operation.keep_ttl;
   }
   if (merged.kind == TxnOp::Kind::kAdd) {
     const Result<std::int64_t> by = checked_sum(merged.by, operation.by);

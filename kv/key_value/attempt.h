@@ -19,16 +19,23 @@ namespace cairn::kv::calls {
 
 class Attempt {
  public:
-  /// Either the answer, or the read that must be made and learned before there can be one.
+  /// Either the answer, or the reads that must be made and learned before there can be one.
   template <class T>
-  using Lookup = Result<std::variant<T, TxnOp>>;
+  using Lookup = Result<std::variant<T, std::vector<TxnOp>>>;
 
   [[nodiscard]] Lookup<std::optional<Item>> get(std::string_view key) const;
+  [[nodiscard]] Lookup<std::vector<std::optional<Item>>> get_many(
+      const std::vector<std::string>& keys) const;
   [[nodiscard]] Lookup<std::vector<Item>> list(std::string_view prefix,
                                                std::optional<std::uint32_t> limit,
                                                const KeyBounds& bounds) const;
-  /// Takes in the result of a read that was made under guards(), and guards it too.
-  void learn(const TxnOp& read, TxnOpResult result);
+  /// Takes in the results of reads that saw the same state as the earlier ones, and guards them
+  /// too.
+  void learn(const std::vector<TxnOp>& reads, std::vector<TxnOpResult> results);
+  /// Returns all reads that it has learned, in their order.
+  [[nodiscard]] const std::vector<TxnOp>& reads() const { return reads_; }
+  /// Says whether reads() have found the same items again.
+  [[nodiscard]] bool has_seen(std::vector<TxnOpResult> results) const;
 
   /// Notes a put, a remove or an add. All writes of a key are merged into one.
   [[nodiscard]] Result<void> write(TxnOp operation);
@@ -50,6 +57,9 @@ class Attempt {
     bool more = false;
   };
 
+  void learn_one(const TxnOp& read, TxnOpResult result);
+
+  std::vector<TxnOp> reads_;
   std::map<std::string, std::optional<Item>, std::less<>> items_;
   // by the start and the end of the range, and the limit
   std::map<std::tuple<std::string, std::string, std::uint32_t>, Listing> listings_;

@@ -330,7 +330,7 @@ void Follower::cancel() {
   if (const std::shared_ptr<State> state = state_) state->cancel();
 }
 
-Result<Follower> KeyValue::follow(FollowOptions keys, FollowCallbacks callbacks) {
+Result<Follower> KeyValue::follow(FollowOptions keys, FollowCallbacks callbacks) const {
   return calls::wait_for<Follower>(*driver_, [&](Callback<Follower>&& done) {
     std::make_shared<Follower::State>(*this, std::move(keys), std::move(callbacks))
         ->begin(std::move(done));
@@ -338,7 +338,7 @@ Result<Follower> KeyValue::follow(FollowOptions keys, FollowCallbacks callbacks)
 }
 
 void KeyValue::async_follow(FollowOptions keys, FollowCallbacks callbacks,
-                            Callback<Follower> done) {
+                            Callback<Follower> done) const {
   std::make_shared<Follower::State>(*this, std::move(keys), std::move(callbacks))
       ->begin(calls::handed_over(driver_, std::move(done)));
 }

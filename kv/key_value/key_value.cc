@@ -105,7 +105,7 @@ struct PageWalk {
 };
 
 template <class Visited>
-Result<std::uint64_t> walk_pages(KeyValue& kv, ScanOptions options,
+Result<std::uint64_t> walk_pages(const KeyValue& kv, ScanOptions options,
                                  const std::function<bool(const Visited&)>& visit) {
   PageWalk<Visited> walk{std::move(options), nullptr};
   if (visit) walk.visit = std::cref(visit);  // a copy would lose what the function keeps in itself
@@ -126,7 +126,7 @@ struct AsyncPageWalk : PageWalk<Visited> {
 };
 
 template <class Visited>
-void walk_on(KeyValue kv, const std::shared_ptr<AsyncPageWalk<Visited>>& walk) {
+void walk_on(const KeyValue& kv, const std::shared_ptr<AsyncPageWalk<Visited>>& walk) {
   if (auto refused = walk->refusal()) return walk->done(std::move(*refused));
   kv.async_scan(walk->options, [kv, walk](Result<ScanResult> page) {
     if (!page) return walk->done(page.error());
@@ -148,14 +148,13 @@ void begin_walk(const KeyValue& kv, PageWalk<Visited> walk, Callback<std::uint64
 
 // --- plain calls -------------------------------------------------------------------------------
 
-Result<PutResult> KeyValue::put(std::string_view key, std::string_view value,
-                                WriteOptions options) {
+Result<PutResult> KeyValue::put(StringViewArg key, StringViewArg value, WriteOptions options) {
   return wait_for<PutResult>(*driver_, [&](Callback<PutResult>&& done) {
     driver_->put(std::string(key), std::string(value), std::move(options), std::move(done));
   });
 }
 
-Result<RemoveResult> KeyValue::remove(std::string_view key, WriteOptions options) {
+Result<RemoveResult> KeyValue::remove(StringViewArg key, WriteOptions options) {
   if (has_lifetime(options)) return lifetime_without_put();
   return wait_for<RemoveResult>(*driver_, [&](Callback<RemoveResult>&& done) {
     driver_->remove(std::string(key), std::move(options), std::move(done));
@@ -168,27 +167,27 @@ Result<BatchResult> KeyValue::write(const WriteBatch& batch, WriteOptions option
   });
 }
 
-Result<RemovePrefixResult> KeyValue::remove_prefix(std::string_view prefix,
+Result<RemovePrefixResult> KeyValue::remove_prefix(StringViewArg prefix,
                                                    RemovePrefixOptions options) {
   return wait_for<RemovePrefixResult>(*driver_, [&](Callback<RemovePrefixResult>&& done) {
     driver_->remove_prefix(std::string(prefix), std::move(options), std::move(done));
   });
 }
 
-Result<std::optional<Item>> KeyValue::get(std::string_view key, ReadOptions options) {
+Result<std::optional<Item>> KeyValue::get(StringViewArg key, ReadOptions options) const {
   Result<ReadResult> found = read(key, std::move(options));
   if (!found) return found.error();
   return std::move(found->item);
 }
 
-Result<ReadResult> KeyValue::read(std::string_view key, ReadOptions options) {
+Result<ReadResult> KeyValue::read(StringViewArg key, ReadOptions options) const {
   if (auto found = driver_->try_get(key, options)) return std::move(*found);
   return wait_for<ReadResult>(*driver_, [&](Callback<ReadResult>&& done) {
     driver_->get(std::string(key), std::move(options), std::move(done));
   });
 }
 
-Result<ScanResult> KeyValue::scan(ScanOptions options) {
+Result<ScanResult> KeyValue::scan(ScanOptions options) const {
   if (auto page = driver_->try_scan(options)) return std::move(*page);
   return wait_for<ScanResult>(*driver_, [&](Callback<ScanResult>&& done) {
     driver_->scan(std::move(options), std::move(done));
@@ -196,12 +195,12 @@ Result<ScanResult> KeyValue::scan(ScanOptions options) {
 }
 
 Result<std::uint64_t> KeyValue::for_each(ScanOptions options,
-                                         const std::function<bool(const Item&)>& visit) {
+                                         const std::function<bool(const Item&)>& visit) const {
   return walk_pages(*this, std::move(options), visit);
 }
 
-Result<std::uint64_t> KeyValue::for_each_page(ScanOptions options,
-                                              const std::function<bool(const ScanResult&)>& visit) {
+Result<std::uint64_t> KeyValue::for_each_page(
+    ScanOptions options, const std::function<bool(const ScanResult&)>& visit) const {
   return walk_pages(*this, std::move(options), visit);
 }
 
@@ -211,12 +210,13 @@ Result<Reply> KeyValue::request(Request request) {
   });
 }
 
-Result<Lease> KeyValue::grant_lease(std::chrono::milliseconds ttl, std::string_view near) {
+Result<Lease> KeyValue::grant_lease(std::chrono::milliseconds ttl, StringViewArg near) {
   return ask(lease_grant(ttl, std::string(near)));
 }
 
-Result<LockState> KeyValue::inspect_lock(std::string_view name) {
-  return ask(LockRequest{.action = LockRequest::Action::kInspect, .name = std::string(name)});
+Result<LockState> KeyValue::inspect_lock(StringViewArg name) const {
+  return KeyValue(*this).ask(
+      LockRequest{.action = LockRequest::Action::kInspect, .name = std::string(name)});
 }
 
 Result<MemberPlan> KeyValue::promote(std::uint64_t node, Timeout timeout) {
@@ -234,12 +234,12 @@ Result<CompactResult> KeyValue::compact() {
 
 // --- calls with callbacks ----------------------------------------------------------------------
 
-void KeyValue::async_put(std::string key, std::string value, WriteOptions options,
+void KeyValue::async_put(StringArg key, StringArg value, WriteOptions options,
                          Callback<PutResult> done) {
   driver_->put(std::move(key), std::move(value), std::move(options), or_dropped(std::move(done)));
 }
 
-void KeyValue::async_remove(std::string key, WriteOptions options, Callback<RemoveResult> done) {
+void KeyValue::async_remove(StringArg key, WriteOptions options, Callback<RemoveResult> done) {
   if (has_lifetime(options)) return refuse_soon(*this, lifetime_without_put(), std::move(done));
   driver_->remove(std::move(key), std::move(options), or_dropped(std::move(done)));
 }
@@ -258,27 +258,27 @@ void KeyValue::async_write(WriteBatch batch, WriteOptions options, Callback<Batc
   driver_->write(std::move(batch), std::move(options), or_dropped(std::move(done)));
 }
 
-void KeyValue::async_remove_prefix(std::string prefix, RemovePrefixOptions options,
+void KeyValue::async_remove_prefix(StringArg prefix, RemovePrefixOptions options,
                                    Callback<RemovePrefixResult> done) {
   driver_->remove_prefix(std::move(prefix), std::move(options), or_dropped(std::move(done)));
 }
 
-void KeyValue::async_get(std::string key, ReadOptions options, Callback<ReadResult> done) {
+void KeyValue::async_get(StringArg key, ReadOptions options, Callback<ReadResult> done) const {
   driver_->get(std::move(key), std::move(options), or_dropped(std::move(done)));
 }
 
-void KeyValue::async_scan(ScanOptions options, Callback<ScanResult> done) {
+void KeyValue::async_scan(ScanOptions options, Callback<ScanResult> done) const {
   driver_->scan(std::move(options), or_dropped(std::move(done)));
 }
 
 void KeyValue::async_for_each(ScanOptions options, std::function<bool(const Item&)> visit,
-                              Callback<std::uint64_t> done) {
+                              Callback<std::uint64_t> done) const {
   begin_walk<Item>(*this, {std::move(options), std::move(visit)}, std::move(done));
 }
 
 void KeyValue::async_for_each_page(ScanOptions options,
                                    std::function<bool(const ScanResult&)> visit,
-                                   Callback<std::uint64_t> done) {
+                                   Callback<std::uint64_t> done) const {
   begin_walk<ScanResult>(*this, {std::move(options), std::move(visit)}, std::move(done));
 }
 
@@ -286,14 +286,15 @@ void KeyValue::async_request(Request request, Callback<Reply> done) {
   driver_->request(std::move(request), or_dropped(std::move(done)));
 }
 
-void KeyValue::async_grant_lease(std::chrono::milliseconds ttl, std::string near,
+void KeyValue::async_grant_lease(std::chrono::milliseconds ttl, StringArg near,
                                  Callback<Lease> done) {
   async_ask(lease_grant(ttl, std::move(near)), std::move(done));
 }
 
-void KeyValue::async_inspect_lock(std::string name, Callback<LockState> done) {
-  async_ask(LockRequest{.action = LockRequest::Action::kInspect, .name = std::move(name)},
-            std::move(done));
+void KeyValue::async_inspect_lock(StringArg name, Callback<LockState> done) const {
+  KeyValue(*this).async_ask(
+      LockRequest{.action = LockRequest::Action::kInspect, .name = std::move(name)},
+      std::move(done));
 }
 
 void KeyValue::async_move_leader(std::uint32_t partition, std::uint64_t to, Timeout timeout,
@@ -320,22 +321,31 @@ void KeyValue::async_compact(Callback<CompactResult> done) {
   void KeyValue::async_##name(Parameter x, Callback<Answer> done) { \
     async_ask(__VA_ARGS__, std::move(done));                        \
   }
+// The same for a call that changes nothing.
+#define CAIRN_CONST_CALL(Answer, name, Parameter, ...)                    \
+  Result<Answer> KeyValue::name(Parameter x) const {                      \
+    return KeyValue(*this).ask(__VA_ARGS__);                              \
+  }                                                                       \
+  void KeyValue::async_##name(Parameter x, Callback<Answer> done) const { \
+    KeyValue(*this).async_ask(__VA_ARGS__, std::move(done));              \
+  }
 // NOLINTEND(bugprone-macro-parentheses)
 
 CAIRN_CALL(TxnResult, txn, Txn, std::move(x))
 CAIRN_CALL(Lease, keep_alive, LeaseId, about_lease(x, LeaseRequest::Action::kKeepAlive))
-CAIRN_CALL(Lease, inspect_lease, LeaseId, about_lease(x, LeaseRequest::Action::kInspect))
+CAIRN_CONST_CALL(Lease, inspect_lease, LeaseId, about_lease(x, LeaseRequest::Action::kInspect))
 CAIRN_CALL(Lease, revoke_lease, LeaseId, about_lease(x, LeaseRequest::Action::kRevoke))
-CAIRN_CALL(LeaseList, list_leases, LeaseListRequest, std::move(x))
-CAIRN_CALL(LockList, list_locks, LockListRequest, std::move(x))
+CAIRN_CONST_CALL(LeaseList, list_leases, LeaseListRequest, std::move(x))
+CAIRN_CONST_CALL(LockList, list_locks, LockListRequest, std::move(x))
 CAIRN_CALL(HistoryState, history, HistoryRequest, x)
-CAIRN_CALL(Usage, usage, UsageRequest, std::move(x))
+CAIRN_CONST_CALL(Usage, usage, UsageRequest, std::move(x))
 CAIRN_CALL(AuthState, auth, AuthRequest, std::move(x))
 CAIRN_CALL(Quotas, quotas, QuotaRequest, std::move(x))
 CAIRN_CALL(MemberPlan, change_members, MemberChange, std::move(x))
 CAIRN_CALL(ReshardPlan, reshard, const ReshardRequest&, x)
 CAIRN_CALL(StateReport, compare_states, const StateComparison&, x)
 #undef CAIRN_CALL
+#undef CAIRN_CONST_CALL
 
 // --- time --------------------------------------------------------------------------------------
 

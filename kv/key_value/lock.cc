@@ -223,14 +223,46 @@ void Lock::async_release(Callback<void> done) {
   State::async_release(state_, std::move(done));
 }
 
-Result<Lock> KeyValue::lock(std::string_view name, LockOptions options) {
+Result<Lock> KeyValue::lock(StringViewArg name, LockOptions options) {
   return calls::wait_for<Lock>(*driver_, [&](Callback<Lock>&& done) {
     std::make_shared<Lock::State>(*this, std::string(name), std::move(options))
         ->begin(std::move(done));
   });
 }
 
-void KeyValue::async_lock(std::string name, LockOptions options, Callback<Lock> done) {
+namespace {
+
+/// Returns nothing if the task is to be started again.
+std::optional<Result<void>> run_task_once(KeyValue& kv, std::string_view name,
+                                          const LockedTask& task, const LockOptions& options) {
+  std::stop_source ends;
+  const std::stop_callback on_callers_stop(options.stop, [ends]() mutable { ends.request_stop(); });
+  LockOptions watched = options;
+  watched.on_lost = [ends, on_lost = options.on_lost](const Error& why) mutable {
+    ends.request_stop();
+    if (on_lost) on_lost(why);
+  };
+  const Result<Lock> lock = kv.lock(name, std::move(watched));
+  if (!lock) return Result<void>(lock.error());
+  const Result<void> ran = task(*lock, ends.get_token());
+  if (options.stop.stop_requested()) return Result<void>(calls::cancelled(Committed::kUnknown));
+  const bool is_overtaken = !lock->held() || (!ran && ran.error() == Errc::kStaleToken);
+  if (is_overtaken || (!ran && calls::is_transient(ran.error()))) return std::nullopt;
+  return ran;
+}
+
+}  // namespace
+
+Result<void> KeyValue::run_with_lock(StringViewArg name, const LockedTask& task,
+                                     const LockOptions& options) {
+  if (!task) return Error(Errc::kBadRequest, "run_with_lock needs a task");
+  for (unsigned failures = 0;; ++failures) {
+    if (auto ended = run_task_once(*this, name, task, options)) return std::move(*ended);
+    if (auto slept = sleep(calls::pause_after(*driver_, failures)); !slept) return slept;
+  }
+}
+
+void KeyValue::async_lock(StringArg name, LockOptions options, Callback<Lock> done) {
   std::make_shared<Lock::State>(*this, std::move(name), std::move(options))
       ->begin(calls::handed_over(driver_, std::move(done)));
 }

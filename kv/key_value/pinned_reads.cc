@@ -2,7 +2,10 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <map>
 #include <memory>
+#include <mutex>
+#include <string_view>
 #include <utility>
 
 #include "kv/command/txn_codec.h"
@@ -10,7 +13,7 @@
 namespace cairn::kv::calls {
 namespace {
 
-void list_pinned(KeyValue& kv, const TxnOp& list, const ReadOptions& options,
+void list_pinned(const KeyValue& kv, const TxnOp& list, const ReadOptions& options,
                  Callback<TxnOpResult> done) {
   const auto listed = std::make_shared<Result<TxnOpResult>>(TxnOpResult{.kind = list.kind});
   const auto take = [listed, limit = list.limit](const ScanResult& page) {
@@ -24,7 +27,7 @@ void list_pinned(KeyValue& kv, const TxnOp& list, const ReadOptions& options,
     return result.items.size() < limit;
   };
   ScanOptions scan{.prefix = list.key, .limit = list.limit, .read = options};
-  if (has_bounds(list)) {
+  if (has_bounds(list)) {  // An older node refuses a prefix with bounds.
     const KeyRange range = range_of(list);
     scan = {.start = range.start, .end = range.end, .limit = list.limit, .read = options};
   }
@@ -34,21 +37,101 @@ void list_pinned(KeyValue& kv, const TxnOp& list, const ReadOptions& options,
                          });
 }
 
-}  // namespace
-
-void pin_revision(KeyValue& kv, const ReadOptions& options, Callback<Revision> done) {
-  kv.async_scan({.limit = 1, .keys_only = true, .read = options},
-                [done = std::move(done)](const Result<ScanResult>& page) {
-                  page ? done(page->revision) : done(page.error());
-                });
-}
-
-void read_pinned(KeyValue& kv, const TxnOp& read, const ReadOptions& options,
-                 Callback<TxnOpResult> done) {
+void read_one_pinned(const KeyValue& kv, const TxnOp& read, const ReadOptions& options,
+                     Callback<TxnOpResult> done) {
   if (read.kind == TxnOp::Kind::kList) return list_pinned(kv, read, options, std::move(done));
   kv.async_get(read.key, options, [done = std::move(done)](Result<ReadResult> got) {
     got ? done(TxnOpResult{.item = std::move(got->item)}) : done(got.error());
   });
+}
+
+/// Returns the items of these results that have a ttl, by their keys.
+std::multimap<std::string_view, Item*> items_with_ttl(std::vector<TxnOpResult>& results) {
+  std::multimap<std::string_view, Item*> found;
+  for (TxnOpResult& result : results) {
+    if (result.item && result.item->ttl.count() != 0)
+      found.emplace(result.item->key, &*result.item);
+    for (Item& item : result.items)
+      if (item.ttl.count() != 0) found.emplace(item.key, &item);
+  }
+  return found;
+}
+
+/// Collects the results of reads that are made at the same time.
+class PinnedResults : public std::enable_shared_from_this<PinnedResults> {
+ public:
+  PinnedResults(const KeyValue& kv, const std::vector<TxnOp>& reads, Timeout timeout,
+                Callback<std::vector<TxnOpResult>> done)
+      : kv_(kv),
+        present_{.then = reads, .timeout = timeout},
+        results_(reads.size()),
+        missing_(reads.size()),
+        done_(std::move(done)) {}
+
+  /// With a callback executor, several threads may call this at once.
+  void take(std::size_t index, Result<TxnOpResult> result) {
+    {
+      const std::lock_guard lock(mutex_);
+      if (result)
+        results_[index] = std::move(*result);
+      else
+        failure_ = result.error();
+      if (--missing_ != 0) return;
+    }
+    if (failure_) return done_(*failure_);
+    if (items_with_ttl(results_).empty()) return done_(std::move(results_));
+    kv_.async_txn(std::move(present_), [self = shared_from_this()](Result<TxnResult> present) {
+      if (!present) return self->done_(present.error());
+      self->count_down_ttls(present->results);
+      self->done_(std::move(self->results_));
+    });
+  }
+
+ private:
+  /// An item of the past has its whole ttl. The present tells what is left, if it is unchanged.
+  void count_down_ttls(std::vector<TxnOpResult>& present) {
+    const auto newest = items_with_ttl(present);
+    for (const auto& [key, item] : items_with_ttl(results_))
+      if (const auto at = newest.find(key);
+          at != newest.end() && at->second->mod_revision == item->mod_revision)
+        item->ttl = at->second->ttl;
+  }
+
+  KeyValue kv_;
+  Txn present_;
+  std::mutex mutex_;
+  std::vector<TxnOpResult> results_;
+  std::size_t missing_;
+  std::optional<Error> failure_;
+  const Callback<std::vector<TxnOpResult>> done_;
+};
+
+}  // namespace
+
+void pin_present(const KeyValue& kv, const ReadOptions& options, Callback<Pin> done) {
+  kv.async_scan({.limit = 1, .keys_only = true, .read = options},
+                [done = std::move(done)](const Result<ScanResult>& page) {
+                  if (!page) return done(page.error());
+                  Pin pin{page->revision};
+                  if (page->next && !page->items.empty())
+                    pin.last_page = {.end = key_after(page->items.back().key),
+                                     .keys_only = true,
+                                     .cursor = *page->next};
+                  done(std::move(pin));
+                });
+}
+
+void release_pin(const KeyValue& kv, Pin pin) {
+  if (pin.last_page) kv.async_scan(std::move(*pin.last_page), nullptr);
+}
+
+void read_pinned(const KeyValue& kv, const std::vector<TxnOp>& reads, const ReadOptions& options,
+                 Callback<std::vector<TxnOpResult>> done) {
+  const auto all = std::make_shared<PinnedResults>(kv, reads, options.timeout, std::move(done));
+  // The last answer may change `reads` before this loop has ended.
+  for (std::size_t i = 0, count = reads.size(); i < count; ++i)
+    read_one_pinned(kv, reads[i], options,
+                    [all, i](Result<TxnOpResult> result) { all->take(i, std::move(result)); });
 }
 
 }  // namespace cairn::kv::calls

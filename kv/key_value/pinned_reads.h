@@ -2,16 +2,26 @@
 // keys pins that revision for about a minute, also where no history is kept.
 #pragma once
 
+#include <optional>
+#include <vector>
+
 #include "cairn/kv/key_value.h"
 
 namespace cairn::kv::calls {
 
-/// Pins the present, and gives its revision.
-void pin_revision(KeyValue& kv, const ReadOptions& options, Callback<Revision> done);
+struct Pin {
+  Revision revision = 0;
+  std::optional<ScanOptions> last_page{};  // It ends the list, unless its first page did.
+};
 
-/// Answers a get or a list as a transaction would have at `options.revision`. It fails with
-/// kCompacted if the pin is gone, or if rights hide a part of the list.
-void read_pinned(KeyValue& kv, const TxnOp& read, const ReadOptions& options,
-                 Callback<TxnOpResult> done);
+void pin_present(const KeyValue& kv, const ReadOptions& options, Callback<Pin> done);
+
+/// Ends the pin's list, so that it does not displace the pins of lists that are still being read.
+void release_pin(const KeyValue& kv, Pin pin);
+
+/// Answers one or more gets and lists as a transaction would have at `options.revision`. It fails
+/// with kCompacted if the pin is gone, or if rights hide a part of a list.
+void read_pinned(const KeyValue& kv, const std::vector<TxnOp>& reads, const ReadOptions& options,
+                 Callback<std::vector<TxnOpResult>> done);
 
 }  // namespace cairn::kv::calls

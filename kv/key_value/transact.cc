@@ -48,26 +48,31 @@ using calls::Updater;
 
 // --- what the function calls -------------------------------------------------------------------
 
-std::optional<Item> Transaction::get(std::string_view key) {
+std::optional<Item> Transaction::get(StringViewArg key) {
   return run_.look_up([key](const calls::Attempt& attempt) { return attempt.get(key); });
 }
 
-std::int64_t Transaction::number(std::string_view key) {
+std::vector<std::optional<Item>> Transaction::get_many(const std::vector<std::string>& keys) {
+  return run_.look_up([&keys](const calls::Attempt& attempt) { return attempt.get_many(keys); });
+}
+
+std::int64_t Transaction::number(StringViewArg key) {
   const Result<std::int64_t> held = calls::number_of(get(key));
   if (!held) run_.fail(held.error());
   return *held;
 }
 
-std::vector<Item> Transaction::list(std::string_view prefix, std::optional<std::uint32_t> limit,
+std::vector<Item> Transaction::list(StringViewArg prefix, std::optional<std::uint32_t> limit,
                                     const KeyBounds& bounds) {
   return run_.look_up(
       [&](const calls::Attempt& attempt) { return attempt.list(prefix, limit, bounds); });
 }
 
-Transaction& Transaction::put(std::string_view key, std::string_view value, Lifetime lifetime) {
+Transaction& Transaction::put(StringViewArg key, StringViewArg value, Lifetime lifetime) {
   TxnOp operation = TxnOp::put(std::string(key), std::string(value));
   operation.lease = lifetime.lease;
   operation.ttl = lifetime.ttl;
+  operation.keep_ttl = lifetime.keep_ttl;  // The commit refuses it.
   run_.write(std::move(operation));
   return *this;
 }
@@ -107,23 +112,24 @@ std::int64_t Transaction::exactly(long double number) {
   return static_cast<std::int64_t>(number);
 }
 
-Transaction& Transaction::remove(std::string_view key) {
+Transaction& Transaction::remove(StringViewArg key) {
   run_.write(TxnOp::remove(std::string(key)));
   return *this;
 }
 
-Transaction& Transaction::add(std::string_view key, std::int64_t by) {
+Transaction& Transaction::add(StringViewArg key, std::int64_t by) {
   return add(key, by, Lifetime());
 }
 
-Transaction& Transaction::add(std::string_view key, std::int64_t by, Lifetime lifetime) {
+Transaction& Transaction::add(StringViewArg key, std::int64_t by, Lifetime lifetime) {
   TxnOp operation = TxnOp::add(std::string(key), by, lifetime.ttl);
   operation.lease = lifetime.lease;
+  operation.keep_ttl = lifetime.keep_ttl;
   run_.write(std::move(operation));
   return *this;
 }
 
-Transaction& Transaction::result(std::string_view bytes) {
+Transaction& Transaction::result(StringViewArg bytes) {
   run_.set_result(bytes);
   return *this;
 }
@@ -159,7 +165,7 @@ void KeyValue::async_transact(TransactFunction function, TransactOptions options
               });
 }
 
-Result<UpdateResult> KeyValue::update(std::string_view key, const UpdateFunction& function,
+Result<UpdateResult> KeyValue::update(StringViewArg key, const UpdateFunction& function,
                                       TransactOptions options) {
   const auto updater = std::make_shared<Updater>(Updater{std::string(key), function});
   const auto run =
@@ -167,7 +173,7 @@ Result<UpdateResult> KeyValue::update(std::string_view key, const UpdateFunction
   return updater->result_of(run->run(Updater::function_of(updater)));
 }
 
-void KeyValue::async_update(std::string key, UpdateFunction function, TransactOptions options,
+void KeyValue::async_update(StringArg key, UpdateFunction function, TransactOptions options,
                             Callback<UpdateResult> done) {
   const auto updater = std::make_shared<Updater>(Updater{std::move(key), std::move(function)});
   std::make_shared<Transaction::Run>(*this, std::move(options), updater->key)

@@ -1,10 +1,11 @@
-// Optimistic transactions made of declared ones. Each read is a Txn whose
-// conditions check the reads before it, so the function never sees two moments. The commit is a Txn
-// under the same conditions. A run that writers keep from reading is repeated at a pinned revision,
-// and runs that update the same key take turns.
+// Optimistic transactions made of declared ones. The function never sees two moments: a read is a
+// Txn whose conditions check the reads before it, or else is made at a pinned revision. The commit
+// is a Txn whose conditions check all reads. A run pins a revision once it has made many reads, or
+// from its start if writers have kept it from reading. Runs that update the same key take turns.
 #pragma once
 
 #include <algorithm>
+#include <bit>
 #include <chrono>
 #include <cstdint>
 #include <exception>
@@ -16,6 +17,7 @@
 #include <string_view>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "cairn/kv/driver.h"
 #include "cairn/kv/key_value.h"
@@ -44,6 +46,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
  public:
   using Concluded = calls::Concluded;
   using Verdict = calls::Verdict;
+  using Results = std::vector<TxnOpResult>;
 
   /// `read_back` names a key that a replayed commit must tell the value of.
   Run(const KeyValue& kv, TransactOptions options, std::string read_back = {})
@@ -67,7 +70,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
       call(function);
       auto verdict = calls::wait_for<Verdict>(
           driver_, [&](Callback<Verdict>&& done) { conclude(std::move(done)); });
-      if (!verdict || *verdict) leave_queue();
+      if (!verdict || *verdict) finish();
       if (!verdict && thrown_ && verdict.error().committed == Committed::kNo)
         std::rethrow_exception(thrown_);
       if (!verdict) return verdict.error();
@@ -91,7 +94,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
       auto found = look(attempt_);
       if (!found) fail(found.error());
       if (found->index() == 0) return std::get<0>(std::move(*found));
-      wanted_ = std::get<TxnOp>(std::move(*found));
+      wanted_ = std::get<1>(std::move(*found));
       if (!blocking_) continue;
       const Result<void> waited =
           calls::wait_for<void>(driver_, [&](Callback<void>&& done) { fetch(std::move(done)); });
@@ -124,6 +127,10 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   static constexpr calls::Micros kConflictPauseFirst = std::chrono::milliseconds{1};
   static constexpr calls::Micros kConflictPauseMax = std::chrono::milliseconds{100};
   static constexpr calls::Micros kTurnWaitMax = std::chrono::seconds{1};
+  /// Checking all earlier reads with each new one costs the square of their number. So a run tries
+  /// to pin a revision at this many round trips, and at each double of it while it has no pin. A
+  /// shorter run does without, because a pin may cost each idle partition a log entry.
+  static constexpr std::uint32_t kFetchesBeforePin = 64;
 
   /// It is thrown through the program's function, which cannot go on without the answer of a read.
   struct LeaveFunction {};
@@ -135,7 +142,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
     return std::nullopt;
   }
 
-  [[nodiscard]] bool interrupted() const { return failure_ || conflict_ || wanted_; }
+  [[nodiscard]] bool interrupted() const { return failure_ || conflict_ || !wanted_.empty(); }
   [[nodiscard]] bool keyed() const { return !options_.idempotency_key.empty(); }
 
   void call(const TransactFunction& function) {
@@ -161,9 +168,9 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
 
   void step() {
     if (!interrupted()) call(function_);
-    if (wanted_) return fetch(step_when_done());
+    if (!wanted_.empty()) return fetch(step_when_done());
     conclude([self = shared_from_this()](Result<Verdict> verdict) {
-      if (!verdict || *verdict) self->leave_queue();
+      if (!verdict || *verdict) self->finish();
       if (!verdict) return self->done_(verdict.error());
       Verdict& concluded = *verdict;
       concluded ? self->done_(std::move(*concluded)) : self->step();
@@ -176,55 +183,83 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
     kv_.async_txn(std::move(txn), kv_.cancellable(options_.stop, if_cancelled, std::move(done)));
   }
 
-  /// Makes the read that the function is waiting for. How it went is noted here, not told to
+  /// Makes the reads that the function is waiting for. How they went is noted here, not told to
   /// `done`.
-  void fetch(Callback<void> done) {
-    const TxnOp read = std::exchange(wanted_, std::nullopt).value_or(TxnOp());
-    if (attempt_.guards().empty()) first_key_ = read.key;
-    if (pinned_ != 0) return fetch_pinned(read, std::move(done));
-    send({.conditions = attempt_.guards(), .then = {read}, .fence = options_.fence}, Committed::kNo,
-         [self = shared_from_this(), read, done = std::move(done)](Result<TxnResult> result) {
-           self->fetched(read, std::move(result));
+  void fetch(const Callback<void>& done) {
+    if (attempt_.guards().empty()) first_key_ = wanted_.front().key;
+    ++fetches_;
+    if (pin_.revision != 0) return fetch_pinned(done);
+    if (fetches_ < kFetchesBeforePin || !std::has_single_bit(fetches_)) return fetch_present(done);
+    // A partition that the function does not need may have no leader, so this gets little time.
+    pin_within(10, [self = shared_from_this(), done](const Result<void>& pinned) {
+      pinned ? self->check_pin(done) : self->fetch_present(done);
+    });
+  }
+
+  void fetch_present(const Callback<void>& done) {
+    unpin();
+    send({.conditions = attempt_.guards(), .then = wanted_, .fence = options_.fence},
+         Committed::kNo, [self = shared_from_this(), done](Result<TxnResult> result) {
+           self->fetched(std::exchange(self->wanted_, {}), std::move(result));
            done({});
          });
   }
 
-  [[nodiscard]] ReadOptions read_options() const {
-    return {.timeout = calls::time_until(driver_, deadline_),
-            .revision = pinned_,
-            .fence = options_.fence};
-  }
-
-  void fetch_pinned(const TxnOp& read, Callback<void> done) {
-    auto was_read = [self = shared_from_this(), read,
-                     done = std::move(done)](Result<TxnOpResult> result) {
-      if (result)
-        self->attempt_.learn(read, std::move(*result));
-      else if (result.error().code == Errc::kCancelled)
-        self->failure_ = result.error();
-      else  // The next run reads the present, and meets the error itself if that lasts.
-        self->conflict_ = true;
-      done({});
-    };
-    calls::read_pinned(
-        kv_, read, read_options(),
-        kv_.cancellable<TxnOpResult>(options_.stop, Committed::kNo, std::move(was_read)));
-  }
-
-  void fetched(const TxnOp& read, Result<TxnResult> result) {
+  void fetched(const std::vector<TxnOp>& reads, Result<TxnResult> result) {
     if (!result) {
       Error& error = failure_.emplace(result.error());
       if (error.code == Errc::kOutcomeUnknown) error.code = Errc::kTimeout;
       error.committed = Committed::kNo;
     } else if (!result->succeeded) {
       conflict_ = true;
-    } else if (result->results.size() != 1) {
+    } else if (result->results.size() != reads.size()) {
       failure_ = Error(Errc::kInternal, "a read was answered without its result");
     } else {
       moment_ = result->revision;
-      attempt_.learn(read, std::move(result->results.front()));
+      attempt_.learn(reads, std::move(result->results));
     }
   }
+
+  /// A pin serves the rest of the run only if the earlier reads find the same items at it.
+  void check_pin(const Callback<void>& done) {
+    read_pinned(attempt_.reads(), [self = shared_from_this(), done](Result<Results> again) {
+      const bool same = again && self->attempt_.has_seen(std::move(*again));
+      same ? self->fetch_pinned(done) : self->fetch_present(done);
+    });
+  }
+
+  /// After an error the run goes on in the present, and meets the error there if that lasts.
+  void fetch_pinned(const Callback<void>& done) {
+    read_pinned(wanted_, [self = shared_from_this(), done](Result<Results> results) {
+      if (!results) return self->fetch_present(done);
+      self->moment_ = self->pin_.revision;
+      self->attempt_.learn(std::exchange(self->wanted_, {}), std::move(*results));
+      done({});
+    });
+  }
+
+  void read_pinned(const std::vector<TxnOp>& reads, Callback<Results> done) {
+    calls::read_pinned(kv_, reads,
+                       {.timeout = calls::time_until(driver_, deadline_),
+                        .revision = pin_.revision,
+                        .fence = options_.fence},
+                       kv_.cancellable(options_.stop, Committed::kNo, std::move(done)));
+  }
+
+  /// Pins the present within one of so many equal shares of the time that is left.
+  void pin_within(int shares, Callback<void> done) {
+    const calls::Micros end = driver_.now() + (deadline_ - driver_.now()) / shares;
+    auto was_pinned = [self = shared_from_this(), done = std::move(done)](Result<calls::Pin> pin) {
+      if (!pin) return done(pin.error());
+      self->pin_ = std::move(*pin);
+      done({});
+    };
+    calls::pin_present(
+        kv_, {.timeout = calls::time_until(driver_, end), .fence = options_.fence},
+        kv_.cancellable<calls::Pin>(options_.stop, Committed::kNo, std::move(was_pinned)));
+  }
+
+  void unpin() { calls::release_pin(kv_, std::exchange(pin_, {})); }
 
   /// A transaction goes to the partition of its first condition, which keeps the idempotency key.
   [[nodiscard]] const std::string& home_key() const {
@@ -303,27 +338,23 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
     }
     const std::string updated = std::exchange(attempt_, {}).updated_key();
     conflict_ = false;
-    const bool was_pinned = std::exchange(pinned_, 0) != 0;
-    if (may_pin_ && !was_pinned) return pin(std::move(done));
+    fetches_ = 0;
+    unpin();
+    const bool began_pinned = std::exchange(began_pinned_, false);
+    if (may_pin_ && !began_pinned) return begin_pinned(std::move(done));
     if (turns_ && !queued_ && !updated.empty()) return await_turn(updated, std::move(done));
     after(pause, std::move(done), [](const Callback<Verdict>& go_on) { go_on(Verdict()); });
   }
 
-  void pin(Callback<Verdict> done) {
-    auto was_pinned = [self = shared_from_this(),
-                       done = std::move(done)](const Result<Revision>& revision) {
-      if (!revision && revision.error().code == Errc::kCancelled)
-        return done(self->last_word(revision.error()));
-      self->may_pin_ = revision.has_value();
-      self->pinned_ = self->moment_ = revision ? *revision : 0;
+  /// A partition that the function does not need may have no leader, so this gets half the time.
+  void begin_pinned(Callback<Verdict> done) {
+    pin_within(2, [self = shared_from_this(), done = std::move(done)](const Result<void>& pinned) {
+      if (!pinned && pinned.error().code == Errc::kCancelled)
+        return done(self->last_word(pinned.error()));
+      self->may_pin_ = self->began_pinned_ = pinned.has_value();
+      self->moment_ = self->pin_.revision;
       done(Verdict());
-    };
-    // A partition that the function does not need may have no leader, so this gets half the time.
-    ReadOptions options = read_options();
-    options.timeout = calls::time_until(driver_, deadline_ - (deadline_ - driver_.now()) / 2);
-    calls::pin_revision(
-        kv_, options,
-        kv_.cancellable<Revision>(options_.stop, Committed::kNo, std::move(was_pinned)));
+    });
   }
 
   /// A newcomer does not commit ahead of those who wait for their turn, or they might never win.
@@ -349,6 +380,11 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
                     kv_.cancellable<void>(
                         options_.stop, Committed::kNo,
                         kv_.cancellable<void>(queued_->place.get_token(), Committed::kNo, go_on)));
+  }
+
+  void finish() {
+    unpin();
+    leave_queue();
   }
 
   void leave_queue() {
@@ -402,15 +438,17 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   Callback<Concluded> done_;   // of an asynchronous call
 
   calls::Attempt attempt_;
-  std::optional<TxnOp> wanted_;  // the read that the function was left for
+  std::vector<TxnOp> wanted_;  // the reads that the function was left for
   std::optional<Error> failure_;
   std::exception_ptr thrown_;  // by the function itself
   bool conflict_ = false;
   bool aborted_ = false;
   std::string result_;
   Revision moment_ = 0;
-  Revision pinned_ = 0;  // This run reads at that revision; 0 is the present.
-  bool may_pin_ = true;
+  calls::Pin pin_;             // This run reads at its revision, or in the present if that is 0.
+  std::uint32_t fetches_ = 0;  // of this run
+  bool began_pinned_ = false;
+  bool may_pin_ = true;  // The next run may begin at a pin.
   using Place = RetryTurns::Place;
   struct Queued {
     std::string key;

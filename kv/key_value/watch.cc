@@ -319,11 +319,11 @@ void Watch::cancel() {
   if (const std::shared_ptr<State> state = state_) state->cancel();
 }
 
-Result<Watch> KeyValue::watch(WatchOptions options) {
+Result<Watch> KeyValue::watch(WatchOptions options) const {
   return watch(std::move(options), nullptr);
 }
 
-Result<Watch> KeyValue::watch(WatchOptions options, Callback<EventBatch> on_batch) {
+Result<Watch> KeyValue::watch(WatchOptions options, Callback<EventBatch> on_batch) const {
   return calls::wait_for<Watch>(*driver_, [&](Callback<Watch>&& done) {
     std::make_shared<Watch::State>(*this, std::move(options), std::move(on_batch))
         ->begin(std::move(done), true);
@@ -331,7 +331,7 @@ Result<Watch> KeyValue::watch(WatchOptions options, Callback<EventBatch> on_batc
 }
 
 void KeyValue::async_watch(WatchOptions options, Callback<EventBatch> on_batch,
-                           Callback<Watch> done) {
+                           Callback<Watch> done) const {
   std::make_shared<Watch::State>(*this, std::move(options), std::move(on_batch))
       ->begin(calls::or_dropped(std::move(done)), false);
 }

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "kv/cluster/placement/scope.h"
+#include "kv/command/bounds.h"
 #include "kv/command/hex.h"
 #include "kv/command/range.h"
 #include "kv/replica/list_cursor.h"
@@ -124,11 +125,12 @@ std::optional<ScanCursor> decode_cursor(std::string_view text) {
 Result<EngineView::Range> range_of(const ScanOptions& options) {
   if (options.limit < 1 || options.limit > kListMax)
     return Error(Errc::kBadRequest, "limit must be 1 to 10000");
-  if (!options.prefix.empty() && (!options.start.empty() || !options.end.empty()))
-    return Error(Errc::kBadRequest, "prefix and start/end exclude each other");
+  if (!options.prefix.empty())
+    if (auto bad = check_bounds(options.prefix, options)) return std::move(*bad);
+  KeyRange keys = range_of_prefix(options.prefix, options.start, options.end);
   EngineView::Range range;
-  range.start = options.prefix.empty() ? options.start : options.prefix;
-  range.end = options.prefix.empty() ? options.end : prefix_end(options.prefix);
+  range.start = std::move(keys.start);
+  range.end = std::move(keys.end);
   range.limit = options.limit;
   range.reverse = options.reverse;
   range.keys_only = options.keys_only;

@@ -52,6 +52,7 @@ struct FieldList<TxnOp> : FieldListOf<TxnOp, 8> {
     f(8, x.ttl);
     f(9, x.start);
     f(10, x.end);
+    f(11, x.keep_ttl);
   }
 };
 

@@ -87,7 +87,7 @@ Result<std::optional<Saga::Held>> Saga::load(const std::string& key) {
                                   *std::move(record), (*item)->mod_revision});
 }
 
-Result<SagaReport> Saga::run(std::string_view id, std::string_view input) {
+Result<SagaReport> Saga::run(StringViewArg id, StringViewArg input) {
   const Result<std::string> key = key_of(id);
   if (!key) return key.error();
   Result<std::optional<Held>> held = load(*key);
@@ -246,19 +246,19 @@ Result<Saga::Held> Saga::unstick(std::string_view id, bool settled) {
   return save(std::move(next));
 }
 
-Result<SagaReport> Saga::retry(std::string_view id) {
+Result<SagaReport> Saga::retry(StringViewArg id) {
   Result<Held> held = unstick(id, false);
   if (!held) return held.error();
   return drive(*std::move(held));
 }
 
-Result<SagaReport> Saga::settle(std::string_view id) {
+Result<SagaReport> Saga::settle(StringViewArg id) {
   Result<Held> held = unstick(id, true);
   if (!held) return held.error();
   return drive(*std::move(held));
 }
 
-Result<void> Saga::forget(std::string_view id) {
+Result<void> Saga::forget(StringViewArg id) {
   const Result<std::string> key = key_of(id);
   if (!key) return key.error();
   const Result<std::optional<Held>> held = load(*key);

@@ -431,12 +431,12 @@ kv::KeyValue Cluster::node_as(std::uint64_t id, kv::Credentials credentials) {
   return kv::KeyValue(std::make_shared<NodeDriver>(impl().stage, id, std::move(guest)));
 }
 
-void Cluster::async_put(std::uint64_t node, std::string key, std::string value,
+void Cluster::async_put(std::uint64_t node, kv::StringArg key, kv::StringArg value,
                         kv::WriteOptions options, kv::Callback<kv::PutResult> done) {
   impl().then(impl().world.put(node, std::move(key), std::move(value), std::move(options)),
               std::move(done));
 }
-void Cluster::async_remove(std::uint64_t node, std::string key, kv::WriteOptions options,
+void Cluster::async_remove(std::uint64_t node, kv::StringArg key, kv::WriteOptions options,
                            kv::Callback<kv::RemoveResult> done) {
   this->node(node).async_remove(std::move(key), std::move(options), std::move(done));
 }
@@ -444,7 +444,7 @@ void Cluster::async_write(std::uint64_t node, kv::WriteBatch batch, kv::WriteOpt
                           kv::Callback<kv::BatchResult> done) {
   this->node(node).async_write(std::move(batch), std::move(options), std::move(done));
 }
-void Cluster::async_get(std::uint64_t node, std::string key, kv::ReadOptions options,
+void Cluster::async_get(std::uint64_t node, kv::StringArg key, kv::ReadOptions options,
                         kv::Callback<kv::ReadResult> done) {
   impl().then(impl().world.get(node, std::move(key), options), std::move(done));
 }
@@ -453,11 +453,11 @@ void Cluster::async_scan(std::uint64_t node, kv::ScanOptions options,
   impl().then(impl().world.scan(node, std::move(options)), std::move(done));
 }
 
-kv::Result<kv::PutResult> Cluster::put(std::uint64_t node, std::string key, std::string value,
+kv::Result<kv::PutResult> Cluster::put(std::uint64_t node, kv::StringArg key, kv::StringArg value,
                                        kv::WriteOptions options) {
   return impl().wait(impl().world.put(node, std::move(key), std::move(value), std::move(options)));
 }
-kv::Result<kv::RemoveResult> Cluster::remove(std::uint64_t node, std::string key,
+kv::Result<kv::RemoveResult> Cluster::remove(std::uint64_t node, kv::StringArg key,
                                              kv::WriteOptions options) {
   return this->node(node).remove(key, std::move(options));
 }
@@ -465,7 +465,7 @@ kv::Result<kv::BatchResult> Cluster::write(std::uint64_t node, kv::WriteBatch ba
                                            kv::WriteOptions options) {
   return this->node(node).write(batch, std::move(options));
 }
-kv::Result<kv::ReadResult> Cluster::get(std::uint64_t node, std::string key,
+kv::Result<kv::ReadResult> Cluster::get(std::uint64_t node, kv::StringArg key,
                                         kv::ReadOptions options) {
   return impl().wait(impl().world.get(node, std::move(key), options));
 }

@@ -1,6 +1,8 @@
 #include "kv/store/option_table.h"
 
 #include <algorithm>
+#include <cstddef>
+#include <map>
 #include <utility>
 
 namespace cairn::kv {
@@ -47,6 +49,41 @@ Result<void> OptionTable::check() const {
     if (const auto fault = row.fault())
       return Error(Errc::kConfiguration, row.name + ": " + *fault);
   return {};
+}
+
+namespace {
+
+/// Returns the names of the options by their flags, which have their dashes.
+std::map<std::string, std::string, std::less<>> option_names_by_flag() {
+  std::map<std::string, std::string, std::less<>> names;
+  Options unused;
+  const OptionTable table = option_table(unused);
+  for (const OptionRow& row : table.rows())
+    if (!row.flag.empty()) names.emplace("--" + row.flag, "Options::" + row.name);
+  return names;
+}
+
+bool is_in_kvctl_command(std::string_view message, std::size_t at) {
+  const std::size_t command = message.rfind("kvctl ", at);
+  return command != std::string_view::npos && message.find_first_of(",;:)", command) > at;
+}
+
+}  // namespace
+
+std::string with_option_names(std::string message) {
+  constexpr std::string_view kAdd = "kvctl member add", kCall = "change_members() or ";
+  for (std::size_t at = 0; (at = message.find("--", at)) != std::string::npos; at += 2) {
+    if ((at != 0 && message[at - 1] != ' ') || is_in_kvctl_command(message, at)) continue;
+    const std::size_t size = message.find_first_not_of("abcdefghijklmnopqrstuvwxyz-", at) - at;
+    static const auto names = option_names_by_flag();
+    if (const auto name = names.find(std::string_view(message).substr(at, size));
+        name != names.end())
+      message.replace(at, name->first.size(), name->second);
+  }
+  if (const std::size_t at = message.find(kAdd);
+      at != std::string::npos && message.find(kCall) == std::string::npos)
+    message.insert(at, kCall);
+  return message;
 }
 
 }  // namespace cairn::kv

@@ -129,4 +129,8 @@ class OptionTable {
 /// Returns the rows of a store's options (kv/store/option_rows.cc).
 [[nodiscard]] OptionTable option_table(Options& options);
 
+/// The store's messages name kvd's flags. This returns one as a program needs it, with
+/// `Options::peer` in the place of `--peer`. The flags of a kvctl command stay as they are.
+[[nodiscard]] std::string with_option_names(std::string message);
+
 }  // namespace cairn::kv

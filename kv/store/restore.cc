@@ -1,7 +1,9 @@
 // Puts what kv/offline does on the real disk.
 #include "cairn/kv/restore.h"
 
+#include <cstddef>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "kv/offline/backup_file.h"
@@ -12,6 +14,25 @@
 #include "wal/posix_file_system.h"
 
 namespace cairn::kv {
+namespace {
+
+/// The errors of a restore name the flags of `kvctl restore`.
+Error naming_restore_options(Error error) {
+  constexpr std::pair<std::string_view, const char*> kNames[] = {{"--at ", "at "},
+                                                                 {"--at,", "at,"},
+                                                                 {"--cluster", "cluster"},
+                                                                 {"--data-dir", "data_dir"},
+                                                                 {"--end-locks", "end_locks"},
+                                                                 {"--id", "node_id"},
+                                                                 {"--partitions", "partitions"}};
+  for (const auto& [flag, field] : kNames)
+    if (const std::size_t at = error.detail.find(flag);
+        at == 0 || (at != std::string::npos && error.detail[at - 1] == ' '))
+      error.detail.replace(at, flag.size(), std::string("RestoreOptions::") + field);
+  return error;
+}
+
+}  // namespace
 
 Result<Restored> restore(const RestoreOptions& options, const Progress& progress) {
   // What the store is going to be opened with follows the same rules.
@@ -26,7 +47,9 @@ Result<Restored> restore(const RestoreOptions& options, const Progress& progress
   if (options.revisions_past >= Revision{1} << 53 || options.at >= Revision{1} << 53)
     return Error(Errc::kConfiguration, "revisions_past and at: must be revisions, below 2^53");
   wal::PosixFileSystem files;
-  return restore_backup(files, options, port::system_random, progress);
+  Result<Restored> restored = restore_backup(files, options, port::system_random, progress);
+  if (restored) return restored;
+  return naming_restore_options(restored.error());
 }
 
 Result<BackupReport> verify_backup(const std::string& file, const Progress& progress) {

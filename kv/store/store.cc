@@ -36,7 +36,7 @@ class ReadyWait : public std::enable_shared_from_this<ReadyWait> {
     if (reasons.empty()) return done_({});
     const microseconds left = deadline_ - host_.loop().monotonic();
     if (left <= microseconds{0})
-      return done_(Error(Errc::kTimeout, "not ready: " + joined(reasons)));
+      return done_(Error(Errc::kTimeout, host_.in_programs_terms("not ready: " + joined(reasons))));
     host_.loop().call_after(std::min<microseconds>(left, kLookAgain),
                             [self = shared_from_this()] { self->look(); });
   }
@@ -56,6 +56,11 @@ class ReadyWait : public std::enable_shared_from_this<ReadyWait> {
   microseconds deadline_;
   Callback<void> done_;
 };
+
+std::vector<std::string> lines_for_program(const Host& host, std::vector<std::string> lines) {
+  for (std::string& line : lines) line = host.in_programs_terms(std::move(line));
+  return lines;
+}
 
 bool is_plain_keep_alive(const LeaseRequest& request) {
   return request.action == LeaseRequest::Action::kKeepAlive && !request.timeout.over() &&
@@ -294,7 +299,7 @@ Result<void> Store::Impl::wait(const std::function<void(Wake)>& begin) {
 
 std::vector<std::string> Store::not_ready_reasons() const {
   return impl_->look<std::vector<std::string>>({"the store has stopped"}, [this](const Node& node) {
-    return node.not_ready_reasons(impl_->who);
+    return lines_for_program(*impl_->host, node.not_ready_reasons(impl_->who));
   });
 }
 
@@ -309,7 +314,7 @@ void Store::async_cluster(milliseconds timeout, Callback<ClusterView> done) cons
   KeyValue(*this).async_ask(ClusterRequest{timeout}, std::move(done));
 }
 
-RingView Store::ring(std::string_view key) const {
+RingView Store::ring(StringViewArg key) const {
   return impl_->look(RingView(), [&](const Node& node) { return node.ring(key, impl_->who); });
 }
 
@@ -323,8 +328,15 @@ NodeStatus Store::status() const {
   NodeStatus stopped;
   stopped.node = node_id();
   stopped.not_ready = {"the store has stopped"};
-  return impl_->look(std::move(stopped),
-                     [this](const Node& node) { return node.status(impl_->who); });
+  return impl_->look(std::move(stopped), [this](const Node& node) {
+    NodeStatus status = node.status(impl_->who);
+    status.not_ready = lines_for_program(*impl_->host, std::move(status.not_ready));
+    for (NodeWarning& warning : status.warnings)
+      warning.text = impl_->host->in_programs_terms(std::move(warning.text));
+    for (PeerStatus& peer : status.peers)
+      peer.trouble = impl_->host->in_programs_terms(std::move(peer.trouble));
+    return status;
+  });
 }
 
 std::vector<SlowRequest> Store::slow_requests() const {

@@ -1,8 +1,13 @@
-// Compressed backups. They are apart from kv/key_value/backup.cc, so that a client needs no Snappy.
+// Backups that are compressed or written to a file. They are apart from kv/key_value/backup.cc, so
+// that a client needs neither Snappy nor a file system.
+#include <cstdint>
+#include <filesystem>
+#include <string>
 #include <utility>
 
 #include "cairn/kv/store.h"
 #include "kv/backup/backup_compression.h"
+#include "wal/posix_file_system.h"
 
 namespace cairn::kv {
 namespace {
@@ -25,6 +30,26 @@ class CompressedStream final : public BackupStream {
   const std::shared_ptr<BackupCompressor> compressor_ = std::make_shared<BackupCompressor>();
 };
 
+Result<void> outcome_at(const std::string& path, const wal::Result<void>& done) {
+  if (done) return {};
+  return Error(wal::is_disk_full(done.error()) ? Errc::kDiskFull : Errc::kIo,
+               path + ": " + done.error().message());
+}
+
+Result<void> write_synced_backup(Store& store, wal::FileSystem& files, const std::string& path,
+                                 const BackupOptions& options) {
+  const auto file = files.open(path, wal::OpenMode::kCreateTruncate);
+  if (!file) return outcome_at(path, file.error());
+  std::uint64_t size = 0;
+  wal::Result<void> written;
+  const auto append = [&](std::string_view piece) {
+    written = (*file)->write_at(std::exchange(size, size + piece.size()), piece);
+    return written.has_value();
+  };
+  if (auto taken = store.backup(append, options); !taken && written) return taken;
+  return outcome_at(path, written ? (*file)->sync() : written);
+}
+
 }  // namespace
 
 std::shared_ptr<BackupStream> compressed(std::shared_ptr<BackupStream> backup) {
@@ -36,6 +61,19 @@ Result<void> Store::backup(const std::function<bool(std::string_view)>& take,
   if (!options.compress) return backup(take);
   BackupCompressor compressor;
   return backup([&](std::string_view piece) { return take(compressor.compress(piece)); });
+}
+
+Result<void> Store::backup_to_file(const std::string& file, const BackupOptions& options) {
+  wal::PosixFileSystem files;
+  const std::string partial = file + ".partial";
+  Result<void> made = write_synced_backup(*this, files, partial, options);
+  if (made) made = outcome_at(file, files.rename(partial, file, wal::RenameMode::kReplace));
+  if (!made) {
+    (void)files.remove(partial);
+    return made;
+  }
+  const std::string directory = std::filesystem::path(file).parent_path();
+  return outcome_at(file, files.sync_directory(directory.empty() ? "." : directory));
 }
 
 }  // namespace cairn::kv

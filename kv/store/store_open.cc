@@ -76,6 +76,23 @@ std::optional<Error> refuse_member(wal::FileSystem& files, const std::string& di
                                          " of a cluster of several nodes");
 }
 
+Error naming_options(Error error) {
+  error.detail = with_option_names(std::move(error.detail));
+  return error;
+}
+
+void name_options_in_callbacks(Options& options) {
+  if (options.log)
+    options.log = [log = std::move(options.log)](LogLine line) {
+      line.text = with_option_names(std::move(line.text));
+      log(line);
+    };
+  if (options.on_failure)
+    options.on_failure = [on_failure = std::move(options.on_failure)](const Error& error) {
+      on_failure(naming_options(error));
+    };
+}
+
 /// What lasts, such as a full disk or a failing audit log, does not hold up the start: the store
 /// serves what it can, and its status tells of it.
 Result<void> await_start(Store& store) {
@@ -129,8 +146,10 @@ Result<Store> StoreAccess::open(Options options, std::shared_ptr<wal::FileSystem
   const bool alone = options.cluster.empty() && options.peer.empty();
   if (alone && options.node_id == 0) options.node_id = 1;
   if (!alone || options.storage != Storage::kMemory) await_closing(options.data_dir);
+  const bool names_flags = options.name_kvd_flags;
+  if (!names_flags) name_options_in_callbacks(options);
   auto host = Host::open(std::move(options), files, around_tasks);
-  if (!host) return host.error();
+  if (!host) return names_flags ? host.error() : naming_options(host.error());
   Store store(std::make_shared<Store::Impl>(std::move(*host)));
   store.owned_ = store.impl_;
   if (!alone) return store;

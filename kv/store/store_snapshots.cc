@@ -34,7 +34,7 @@ Snapshot::~Snapshot() = default;
 Snapshot::Snapshot(Snapshot&&) noexcept = default;
 Snapshot& Snapshot::operator=(Snapshot&&) noexcept = default;
 
-Result<std::optional<Item>> Snapshot::get(std::string_view key) const {
+Result<std::optional<Item>> Snapshot::get(StringViewArg key) const {
   if (!impl_) return snapshot_moved_from();
   return impl_->view->get(key);
 }
@@ -44,7 +44,7 @@ Result<ScanResult> Snapshot::scan(const ScanOptions& options) const {
   return impl_->view->scan(options);
 }
 
-Result<Snapshot> Store::snapshot(ReadOptions options) {
+Result<Snapshot> Store::snapshot(ReadOptions options) const {
   if (auto view = impl_->try_view(options))
     return Snapshot(std::make_unique<Snapshot::Impl>(Snapshot::Impl{std::move(view)}));
   // Lent on the loop: a view that arrives while stop() runs is on the list that stop() takes back.
@@ -216,7 +216,7 @@ Result<void> Iterator::status() const {
   return Error(Errc::kBadRequest, "this Iterator was moved from: use the one that it was moved to");
 }
 
-void Iterator::seek(std::string_view key) {
+void Iterator::seek(StringViewArg key) {
   if (impl_) impl_->go_forward_from(key);
 }
 

@@ -126,6 +126,8 @@ Coordinator::Send Coordinator::prepare_at(raft::GroupId group, Prepare prepare) 
   Send send{group, commit_table_command(std::move(prepare)), std::move(leases)};
   send.command.fence = command_.fence;
   send.command.epoch = command_.epoch;
+  // The Finish will need this level, and must not wait for it while the keys are locked.
+  if (level_of(command_) >= kKeepTtlLevel) send.command.level = kKeepTtlLevel;
   return send;
 }
 

@@ -114,6 +114,10 @@ std::string Error::message() const {
   return text;
 }
 
+std::ostream& operator<<(std::ostream& out, detail::Operand<Error> error) {
+  return out << error.value.message();
+}
+
 void throw_exception_from_error(const Error& e, const boost::source_location& /*where*/) {
   throw Exception(e);
 }

@@ -10,42 +10,42 @@ std::string detail::digits_beyond_int64(std::uint64_t number) {
   return std::in_range<std::int64_t>(number) ? std::string() : std::to_string(number);
 }
 
-Compare Compare::exists(std::string key) {
+Compare Compare::exists(StringArg key) {
   return {.key = std::move(key), .number = 1};
 }
 
-Compare Compare::absent(std::string key) {
+Compare Compare::absent(StringArg key) {
   return {.key = std::move(key)};
 }
 
-Compare Compare::value_is(std::string key, std::string value) {
+Compare Compare::value_is(StringArg key, StringArg value) {
   return {.key = std::move(key), .field = Field::kValue, .value = std::move(value)};
 }
 
-Compare Compare::value_as_number(std::string key, Relation relation, std::int64_t number) {
+Compare Compare::value_as_number(StringArg key, Relation relation, std::int64_t number) {
   return {.key = std::move(key),
           .field = Field::kValueAsNumber,
           .relation = relation,
           .number = static_cast<std::uint64_t>(number)};
 }
 
-Compare Compare::revision_is(std::string key, Revision revision) {
+Compare Compare::revision_is(StringArg key, Revision revision) {
   return {.key = std::move(key), .field = Field::kModRevision, .number = revision};
 }
 
-TxnOp TxnOp::put(std::string key, std::string value) {
+TxnOp TxnOp::put(StringArg key, StringArg value) {
   return {.kind = Kind::kPut, .key = std::move(key), .value = std::move(value)};
 }
 
-TxnOp TxnOp::remove(std::string key) {
+TxnOp TxnOp::remove(StringArg key) {
   return {.kind = Kind::kRemove, .key = std::move(key)};
 }
 
-TxnOp TxnOp::get(std::string key) {
+TxnOp TxnOp::get(StringArg key) {
   return {.kind = Kind::kGet, .key = std::move(key)};
 }
 
-TxnOp TxnOp::list(std::string prefix, std::uint32_t limit, KeyBounds bounds) {
+TxnOp TxnOp::list(StringArg prefix, std::uint32_t limit, KeyBounds bounds) {
   return {.kind = Kind::kList,
           .key = std::move(prefix),
           .limit = limit,
@@ -53,15 +53,21 @@ TxnOp TxnOp::list(std::string prefix, std::uint32_t limit, KeyBounds bounds) {
           .end = std::move(bounds.end)};
 }
 
-TxnOp TxnOp::add(std::string key, std::int64_t by) {
+TxnOp TxnOp::add(StringArg key, std::int64_t by) {
   return {.kind = Kind::kAdd, .key = std::move(key), .by = by};
 }
 
-TxnOp TxnOp::add(std::string key, std::int64_t by, std::chrono::milliseconds ttl) {
+TxnOp TxnOp::add(StringArg key, std::int64_t by, std::chrono::milliseconds ttl) {
   return {.kind = Kind::kAdd, .key = std::move(key), .by = by, .ttl = ttl};
 }
 
-TxnOp TxnOp::remove_prefix(std::string prefix) {
+TxnOp TxnOp::keeping_ttl() const {
+  TxnOp operation = *this;
+  operation.keep_ttl = true;
+  return operation;
+}
+
+TxnOp TxnOp::remove_prefix(StringArg prefix) {
   return {.kind = Kind::kRemovePrefix, .key = std::move(prefix)};
 }
 

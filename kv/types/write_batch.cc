@@ -4,22 +4,22 @@
 
 namespace cairn::kv {
 
-WriteBatch& WriteBatch::put(std::string_view key, std::string_view value) {
+WriteBatch& WriteBatch::put(StringViewArg key, StringViewArg value) {
   operations_.push_back({.remove = false, .key = std::string(key), .value = std::string(value)});
   return *this;
 }
 
-WriteBatch& WriteBatch::remove(std::string_view key) {
+WriteBatch& WriteBatch::remove(StringViewArg key) {
   operations_.push_back({.remove = true, .key = std::string(key), .value = {}});
   return *this;
 }
 
-WriteBatch& WriteBatch::require(std::string_view key, Revision revision) {
+WriteBatch& WriteBatch::require(StringViewArg key, Revision revision) {
   requirements_.push_back({.key = std::string(key), .revision = revision});
   return *this;
 }
 
-WriteBatch& WriteBatch::require_absent(std::string_view key) {
+WriteBatch& WriteBatch::require_absent(StringViewArg key) {
   return require(key, 0);
 }
 

@@ -102,6 +102,11 @@ class Idioms(unittest.TestCase):
             self.node.ask("DELETE", f"/v1/locks/taken?token={lock.token}")
             raise KeyError()
 
+    def test_AnAdd_CanKeepTheTtl(self):
+        sums = [self.client.add("window", ttl=ttl, keep_ttl=True) for ttl in (600, 9000, None)]
+        self.assertEqual(sums, [1, 2, 3])
+        self.assertTrue(500 < self.client.get("window").ttl <= 600)
+
     def test_EveryTime_MayBeATimedelta(self):
         long, short = timedelta(minutes=10, microseconds=1), timedelta(milliseconds=10)
         with cairn.Client(self.url, timeout=long, attempt_timeout=long) as client:

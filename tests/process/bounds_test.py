@@ -63,11 +63,14 @@ class Present(unittest.TestCase):
                 cursor = delete(f"&end=log/4&cursor={cursor}").json()["next"]
             self.assertEqual(keys_at(node), KEYS[3:])
 
-    def test_a_list_with_a_prefix_and_a_bound_says_what_to_send(self):
+    def test_a_list_takes_a_prefix_with_bounds(self):
         with Cluster(size=1) as cluster:
-            refused = cluster.nodes[0].ask("GET", "/v1/kv?prefix=log/&end=log/3")
-            self.assertEqual(refused.status, 400)
-            self.assertIn("leave out prefix", refused.json()["detail"])
+            node = cluster.nodes[0]
+            for key in [*KEYS, "other"]:
+                node.write(key, b"v")
+            listed = node.ask("GET", "/v1/kv?prefix=log/&start=log/4").json()["items"]
+            self.assertEqual([item["key"] for item in listed], KEYS[3:])
+            self.assertEqual(node.ask("GET", "/v1/kv?prefix=log/&end=3").status, 400)
 
 
 class NativeNode(MixedNode):

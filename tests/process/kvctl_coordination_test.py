@@ -71,6 +71,13 @@ class OnePartition(Verbs):
         self.assertIn("not_a_number", self.said)
         self.assertNotIn("t/c", self.items("t/"))
 
+    def test_txn_lines_add_and_keep_a_ttl(self):
+        self.kvctl("txn", "add window/hits 1 ttl 10m keep_ttl")
+        self.kvctl("txn", "add window/hits 1 ttl 10h keep_ttl")
+        item = json.loads(self.kvctl("get", "window/hits", "--output", "json"))
+        self.assertEqual(item["value"], "2")
+        self.assertTrue(500 < item["ttl"] <= 600, item)
+
     def test_txn_lines_compare_numbers_and_add_with_a_ttl(self):
         take = ("txn", "if number(n/stock) >= 10", "add n/stock -10", "add n/hits 1 ttl 60")
         self.put("n/stock", "9")

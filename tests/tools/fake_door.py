@@ -160,12 +160,8 @@ class Door:
         return item if keys_only else {**item, **field("value", value)}
 
     def list(self, handler, query):
-        start = query.get("prefix", query.get("start", [""]))[0].encode()
-        keys = sorted(
-            key
-            for key in self.items
-            if ("prefix" in query and key.startswith(start)) or ("start" in query and key >= start)
-        )
+        prefix, start = (query.get(name, [""])[0].encode() for name in ("prefix", "start"))
+        keys = sorted(key for key in self.items if key.startswith(prefix) and key >= start)
         if "end" in query:
             keys = [key for key in keys if key < query["end"][0].encode()]
         if "reverse" in query:

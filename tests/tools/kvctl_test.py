@@ -135,7 +135,8 @@ class KvctlTest(DoorTest):
         self.assertEqual(self.ok("scan", "p/", "--count"), b"7\n")
         ends = self.ok("scan", "--start", "p/5", "--end", "q", "--output", "raw")
         self.assertEqual(ends, b"p/5\tv5\np/6\tv6\n")
-        self.refused(2, "scan", "p/", "--start", "a")
+        self.assertEqual(self.ok("scan", "p/", "--start", "p/6", "--output", "raw"), b"p/6\tv6\n")
+        self.refused(2, "scan", "p/", "--prefix", "q/")
 
     def test_scan_says_that_rights_have_filtered_it(self):
         self.door.answers["/v1/kv"] = {"items": [], "count": 0, "revision": 7, "filtered": True}

@@ -61,6 +61,9 @@ TEST(TxnLines, NumberForm_SendsJsonNumbers_AndOtherFormsStayBytes) {
 TEST(TxnLines, Add_TakesATtl) {
   EXPECT_EQ(txn_json("add hits 1 ttl 60\nadd day 1 TTL 1h30m"),
             R"({"then":[{"add":"hits","by":1,"ttl":60},{"add":"day","by":1,"ttl":"1h30m"}]})");
+  EXPECT_EQ(txn_json("add hits 1 ttl 60 keep_ttl\nadd keep_ttl 1 keep_ttl"),
+            R"({"then":[{"add":"hits","keep_ttl":true,"by":1,"ttl":60},)"
+            R"({"add":"keep_ttl","keep_ttl":true,"by":1}]})");
   EXPECT_THAT(txn_json("add hits 1 lease 7"), testing::StartsWith("line 1: "));
 }
 

@@ -260,14 +260,12 @@ class ScanOutput {
 bool add_range(const Context& context, Target& target) {
   const bool by_ends = context.settings.given("start") || context.settings.given("end");
   const bool by_prefix = context.settings.given("prefix") || !context.arguments.empty();
-  if (by_ends && by_prefix) return false;
   if (context.settings.given("prefix") && !context.arguments.empty()) return false;
-  if (!by_ends) {
+  if (by_prefix || !by_ends)
     target.with("prefix",
                 context.arguments.empty() ? context.settings.text("prefix") : context.arguments[0]);
-    return true;
-  }
-  target.with("start", context.settings.text("start"));
+  if (context.settings.given("start") || (by_ends && !by_prefix))
+    target.with("start", context.settings.text("start"));
   if (context.settings.given("end")) target.with("end", context.settings.text("end"));
   return true;
 }
@@ -275,7 +273,7 @@ bool add_range(const Context& context, Target& target) {
 int scan(const Context& context) {
   const Settings& settings = context.settings;
   Target range("/v1/kv");
-  if (!add_range(context, range)) return fail(kUsage, "give one prefix, or --start and --end");
+  if (!add_range(context, range)) return fail(kUsage, "give only one prefix");
   HttpResponse response;
   if (settings.on("count")) {
     if (settings.given("limit")) return fail(kUsage, "--count counts all keys: leave out --limit");

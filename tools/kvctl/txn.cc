@@ -110,7 +110,7 @@ Verb txn_verb() {
           "run a transaction",
           "kvctl txn 'if a == x' 'if version(b) < 5' 'put b 1' 'add n -1' else 'get a'\n"
           "  kvctl txn 'if c absent' 'put c \"two words\" ttl 10s' 'delete d' 'list p/ 10'\n"
-          "  kvctl txn 'if number(stock) >= 10' 'add stock -10' 'add hits 1 ttl 1m'\n"
+          "  kvctl txn 'if number(stock) >= 10' 'add stock -10' 'add hits 1 ttl 1m keep_ttl'\n"
           "  kvctl txn < transaction.json",
           0,
           SIZE_MAX,

@@ -236,6 +236,7 @@ int run(KvdOptions options, const OpenStore& open, Log& log, LiveSettings& live)
   options.store.data_dir = whole_path(options.store.data_dir);
   options.store.log = [&log](const kv::LogLine& line) { log.write(line); };
   options.store.on_failure = [&events](const kv::Error& error) { events.store_failed(error); };
+  options.store.name_kvd_flags = true;
   options.store.awaits_access_control = !options.admin_token_to.empty();
   options.http.stop_timeout = kHttpStopTimeout;
   options.http.more_metrics = log_metrics;

@@ -30,7 +30,8 @@ EngineResult<void> attach_key(Applying& entry, std::string_view key, const KeyLi
   if (lifetime.lease == 0) {
     auto life = records.read<KeyLifeRecord>(key);
     if (!life) return life.error();
-    life->deadline_ms = records.deadline_after(lifetime.ttl_ms);
+    if (!lifetime.keeps_deadline || !life->stored())
+      life->deadline_ms = records.deadline_after(lifetime.ttl_ms);
     life->mod_revision = entry.revision;
     records.write(key, *life);
     return {};

@@ -22,6 +22,9 @@ namespace cairn::kv {
 struct KeyLifetime {
   LeaseId lease = 0;
   std::uint64_t ttl_ms = 0;
+  /// `ttl_ms` is the rest of the key's present ttl. Its deadline stays, since one that was computed
+  /// anew would move with each write.
+  bool keeps_deadline = false;
 };
 
 /// Returns why no key of this partition can be attached to the lease: kLeaseNotFound, or below

@@ -77,13 +77,13 @@ EngineResult<Answer> decide_txn(Applying& entry, const Decide& decide, AppliedIt
       own_writes.push_back(write);
       continue;
     }
-    if (remote.has_ended(*of, write.lease))
+    if (!write.keeps_lifetime && remote.has_ended(*of, write.lease))
       return refused_at(Errc::kLeaseNotFound,
                         member_name(succeeded ? "then" : "else", write.operation));
     using Kind = Operation::Kind;
-    remote.add_write(*of,
-                     {write.after.version != 0 ? Kind::kPut : Kind::kRemove, std::string(write.key),
-                      std::string(write.value), write.lease, write.ttl_ms});
+    const Kind put = write.keeps_lifetime ? Kind::kPutKeepingTtl : Kind::kPut;
+    remote.add_write(*of, {write.after.version != 0 ? put : Kind::kRemove, std::string(write.key),
+                           std::string(write.value), write.lease, write.ttl_ms});
   }
   if (decide.terms.pools_quotas) {
     auto refusal = pool_quotas(entry, decide, intended_writes(*plan), remote);
@@ -227,8 +227,10 @@ EngineResult<void> write_outcome(Applying& entry, const Outcome& outcome) {
   for (const Operation& write : outcome.writes) {
     const auto known = entry.items.look_up(entry.group, write.key);
     if (!known) return known.error();
-    if (write.kind == Operation::Kind::kPut) {
-      auto put = put_item(late, write.key, write.value, {write.lease, write.ttl_ms}, **known);
+    if (write.kind != Operation::Kind::kRemove) {
+      const KeyLifetime lifetime{write.lease, write.ttl_ms,
+                                 write.kind == Operation::Kind::kPutKeepingTtl};
+      auto put = put_item(late, write.key, write.value, lifetime, **known);
       if (!put) return put;
     } else if ((*known)->present()) {
       entry.items.remove(entry.group, outcome.decided, write.key, **known);

@@ -117,7 +117,8 @@ std::vector<IntendedWrite> intended_writes(const TxnPlan& plan) {
 
 EngineResult<Answer> apply_plan(Applying& entry, AppliedItems& items, TxnPlan&& plan) {
   for (const PlannedWrite& write : plan.writes) {
-    if (write.lease == 0) continue;
+    // A kept lease that has ended has yet to remove this key, and will.
+    if (write.lease == 0 || write.keeps_lifetime) continue;
     const auto refusal = check_lease(entry, write.lease);
     if (!refusal) return refusal.error();
     if (!*refusal) continue;
@@ -134,8 +135,8 @@ EngineResult<Answer> apply_plan(Applying& entry, AppliedItems& items, TxnPlan&& 
     const auto known = items.look_up(write.key);
     if (!known) return known.error();
     if (write.after.version != 0) {
-      const auto put =
-          put_item(entry, write.key, write.value, {write.lease, write.ttl_ms}, **known);
+      const auto put = put_item(entry, write.key, write.value,
+                                {write.lease, write.ttl_ms, write.keeps_lifetime}, **known);
       if (!put) return put.error();
     } else if ((*known)->present()) {
       entry.items.remove(entry.group, entry.revision, write.key, **known);

@@ -7,6 +7,7 @@
 #include <system_error>
 #include <utility>
 
+#include "kv/command/lifetime_word.h"
 #include "kv/command/limits.h"
 #include "kv/command/txn_codec.h"
 
@@ -215,10 +216,12 @@ void TxnPlanner::add(const TxnOp& op, TxnOpResult& result) {
   const std::int64_t number = item ? number_in(*item) : 0;
   if (stopped()) return;
   if (__builtin_add_overflow(number, op.by, &result.number)) return refuse(Errc::kOutOfRange);
+  const bool keeps = op.keep_ttl && item && lifetime_word(*item) != 0;
   put({.key = op.key,
        .value = plan_.texts.emplace_front(std::to_string(result.number)),
-       .lease = op.lease,
-       .ttl_ms = ttl_ms_of(op.ttl)},
+       .lease = keeps ? item->lease : op.lease,
+       .ttl_ms = ttl_ms_of(keeps ? item->ttl : op.ttl),
+       .keeps_lifetime = keeps},
       item ? stamps_of(*item) : KeyStamps(), result);
 }
 

@@ -58,6 +58,8 @@ struct PlannedWrite {
   LeaseId lease = 0;
   std::uint32_t ttl_ms = 0;
   std::size_t operation = 0;  // its index in the branch
+  /// `lease` or `ttl_ms` is what the key has already, and the key ends when it would have.
+  bool keeps_lifetime = false;
 };
 
 /// It points into the transaction's body.

@@ -352,7 +352,7 @@ std::string PeerAdmission::address_reason() const {
   if (options.peer.empty() || links_.any_up()) return {};
   return "its peers look for it at " + me->peer + ", and it listens at " + options.peer +
          ": kvctl member update " + std::to_string(runtime_.self()) + "=" + options.peer +
-         " tells them; if all nodes have moved, stop them and use --data-dir";
+         " tells them; if all nodes have moved, stop them and give kvctl member update --data-dir";
 }
 
 std::string PeerAdmission::restored_alone() const {

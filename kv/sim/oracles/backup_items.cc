@@ -75,7 +75,7 @@ class BackupItemReader final : public BackupVisitor {
 
   void write(const kv::Operation& operation, Revision revision) {
     const auto before = into_.items.extract(operation.key);
-    if (operation.kind == kv::Operation::Kind::kPut)
+    if (operation.kind != kv::Operation::Kind::kRemove)
       into_.items[operation.key] =
           item_after_put(before ? &before.mapped() : nullptr, operation.key, operation.value,
                          revision, operation.lease);

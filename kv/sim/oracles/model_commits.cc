@@ -95,7 +95,7 @@ void Model::finish(raft::Index index, const Stamp& stamp, const kv::Outcome& out
   }
   for (const kv::Operation& late : outcome.writes) {
     Change change{late.key, outcome.decided, at(late.key, index), std::nullopt};
-    if (late.kind == kv::Operation::Kind::kPut)
+    if (late.kind != kv::Operation::Kind::kRemove)
       change.after =
           item_after_put(current(late.key), late.key, late.value, outcome.decided, late.lease);
     if (!change.before && !change.after) continue;

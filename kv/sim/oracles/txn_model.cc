@@ -128,7 +128,8 @@ class TxnBranch {
       effect_.error = Errc::kNotANumber;
     else if (__builtin_add_overflow(*number, op.by, &result.number))
       effect_.error = Errc::kOutOfRange;
-    put(op, std::to_string(result.number), op.lease, result);
+    const bool keeps = op.keep_ttl && before != nullptr && before->lease != 0;
+    put(op, std::to_string(result.number), keeps ? before->lease : op.lease, result);
   }
 
   void remove(const std::string& key, TxnOpResult& result) {

@@ -134,7 +134,8 @@ class TransactionWorkload final : public Workload {
     if (what <= 16) return TxnOp::remove_prefix(area.prefix + "x/");
     if (what == 17) return TxnOp::add(key, 1);
     if (what <= 19) return TxnOp::add(area.prefix + "n", std::numeric_limits<std::int64_t>::max());
-    if (what <= 24) return TxnOp::add(area.prefix + "n", static_cast<std::int64_t>(what) - 23);
+    if (what == 24) return TxnOp::add(area.prefix + "n", 1).keeping_ttl();
+    if (what <= 23) return TxnOp::add(area.prefix + "n", static_cast<std::int64_t>(what) - 23);
     TxnOp write = what <= 29 ? TxnOp::remove(key) : TxnOp::put(key, new_value());
     write.return_previous = chance(random, 500);
     return write;

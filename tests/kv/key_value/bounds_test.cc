@@ -41,6 +41,24 @@ TEST_P(Contract, RemovePrefix_WithBounds_DeletesOnlyBetweenThem) {
   }
 }
 
+TEST_P(Contract, Scan_TakesAPrefixWithBounds) {
+  for (const std::string& p : {key("p/"), "scanned by " + GetParam() + "/"}) {
+    put_letters(kv(), p);
+    kv().put(p.substr(0, p.size() - 1) + "0", "beyond").value();
+    const KeyValue& reader = kv();
+    EXPECT_EQ(values_of(reader.scan({.prefix = p, .start = p + "d"}).value().items), "def");
+    std::string walked;
+    const auto note = [&](const Item& item) { return !(walked += item.value).empty(); };
+    reader
+        .for_each({.prefix = p, .start = p + "b", .end = p + "f", .limit = 3, .reverse = true},
+                  note)
+        .value();
+    EXPECT_EQ(walked, "edcb");
+    EXPECT_EQ(reader.scan({.prefix = p, .end = p + "c", .count_only = true}).value().count, 2u);
+    EXPECT_EQ(outcome_of(reader.scan({.prefix = p, .start = "d"})), "bad_request");
+  }
+}
+
 TEST_P(Contract, RemovePrefix_OfOrderedKeys_DeletesTheOlderOnes) {
   const auto entry = [](std::int64_t time) { return OrderedKey(key("log/")).add(time); };
   for (const std::int64_t time : {-5, 9, 10, 300})

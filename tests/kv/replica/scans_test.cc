@@ -78,7 +78,7 @@ TEST(Cursor, Hostile_IsRefused) {
   EXPECT_FALSE(decode_cursor("10-" + std::string(40'000, '6')));
 }
 
-TEST(RangeOf, PrefixAndStart_ExcludeEachOther) {
+TEST(RangeOf, StartOutsideOfThePrefix_IsRefused) {
   ScanOptions options;
   options.prefix = "p";
   options.start = "a";

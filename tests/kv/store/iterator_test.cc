@@ -65,7 +65,9 @@ TEST_P(IteratorTest, Options_BoundTheRange_OrAreRefused) {
   EXPECT_EQ(rest_of(snapshot.iterator()).size(), users.size() + 2);
   EXPECT_EQ(rest_of(snapshot.iterator({.start = "user/96", .end = "user0", .keys_only = true})),
             (std::map<std::string, std::string>{{"user/96", ""}, {"user/98", ""}}));
-  EXPECT_EQ(snapshot.iterator({.prefix = "a", .start = "b"}).status().error().code,
+  EXPECT_EQ(rest_of(snapshot.iterator({.prefix = "user/", .start = "user/96", .keys_only = true})),
+            (std::map<std::string, std::string>{{"user/96", ""}, {"user/98", ""}}));
+  EXPECT_EQ(snapshot.iterator({.prefix = "a", .start = "c"}).status().error().code,
             Errc::kBadRequest);
 }
 

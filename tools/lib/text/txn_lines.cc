@@ -24,8 +24,8 @@ constexpr const char* kConditionForms =
     "number(KEY) < NUMBER\" (also version, revision and create_revision, with == != < <= > >=)";
 constexpr const char* kOperationForms =
     "a line is \"if ...\", \"else\", \"put KEY VALUE [ttl TIME | lease ID]\", \"delete KEY\", "
-    "\"get KEY\", \"list PREFIX [LIMIT]\", \"add KEY NUMBER [ttl TIME]\" or \"delete_prefix "
-    "PREFIX\"; put quotes around words with blanks";
+    "\"get KEY\", \"list PREFIX [LIMIT]\", \"add KEY NUMBER [ttl TIME] [keep_ttl]\" or "
+    "\"delete_prefix PREFIX\"; put quotes around words with blanks";
 constexpr std::string_view kWordBlanks = " \t";
 
 std::string keyword_of(std::string word) {
@@ -182,7 +182,11 @@ Complaint read_put(const Words& words, boost::json::object& operation) {
   return {};
 }
 
-Complaint read_add(const Words& words, boost::json::object& operation) {
+Complaint read_add(Words words, boost::json::object& operation) {
+  if (words.size() > 3 && keyword_of(words.back()) == "keep_ttl") {
+    operation["keep_ttl"] = true;
+    words.pop_back();
+  }
   const bool has_ttl = words.size() == 5 && keyword_of(words[3]) == "ttl";
   if (words.size() != 3 && !has_ttl) return kOperationForms;
   const auto by = signed_number_of(words[2]);

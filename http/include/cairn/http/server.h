@@ -88,7 +88,8 @@ class Server {
  public:
   /// Listens and serves. `store` outlives the server, and is not moved meanwhile. Errors:
   /// kConfiguration (names the option), kAddressInUse (names the address), kIo, and kShuttingDown
-  /// if the store does not run.
+  /// if the store does not run. Unless Options::http names another address, the store tells its
+  /// peers and kvctl this one.
   [[nodiscard]] static kv::Result<Server> start(kv::Store& store, ServerOptions options);
   ~Server();  // stop()
   Server(Server&&) noexcept;

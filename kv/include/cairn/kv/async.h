@@ -15,9 +15,10 @@
 // If the handler's execution context is destroyed first, the call is cancelled and the handler is
 // destroyed without being called.
 //
-// Inside a co_await expression gcc 12 destroys twice what a lambda captures, and the strings in
-// `WriteOptions{...}`. Give options there in braces alone, as above, or by name. Requests,
-// functions and options that hold a list, a function or a stop token must have a name.
+// Inside a co_await expression, gcc 12 destroys twice what a lambda captures, and the members of a
+// struct that is written as `WriteOptions{...}`. Such a lambda is refused when it is compiled. Such
+// a struct cannot be told from a sound one, so give options in braces alone, as above, and give a
+// request a name first.
 #pragma once
 
 #include <boost/asio/any_io_executor.hpp>
@@ -30,6 +31,7 @@
 #include <optional>
 #include <stop_token>
 #include <string>
+#include <type_traits>
 #include <utility>
 
 #include "cairn/kv/braced_options.h"
@@ -46,6 +48,9 @@ namespace cairn::kv {
 [[nodiscard]] bool may_write(const Request& request);
 
 namespace detail {
+
+inline constexpr bool kReads = false;
+inline constexpr bool kWrites = true;
 
 /// Begins a call: `start` is given the pending call and the callback. The callback takes an
 /// `Answer`, which hand_over() turns into the handler's `T`.
@@ -88,32 +93,70 @@ auto initiate_with_stop(const KeyValue& kv, bool writes, Token&& token, Call cal
                                std::forward<Token>(token));
 }
 
-inline constexpr bool kReads = false;
-inline constexpr bool kWrites = true;
+/// Refuses a temporary lambda that a coroutine has defined, if gcc 12 would destroy its captures
+/// twice. `Begun` is what the call returns, which for a callback or a future is not awaited.
+template <class Function, class Begun>
+void refuse_unsafe_lambda() {
+#if defined(__GNUC__) && !defined(__clang__) && __GNUC__ < 13
+  constexpr bool kIsAwaited = !std::is_void_v<Begun> && !requires(Begun begun) {
+    begun.wait();
+  };
+  // gcc names a coroutine's lambdas after the coroutine's frame.
+  constexpr bool kIsOfCoroutine =
+      __builtin_strstr(__PRETTY_FUNCTION__, ".Frame*)::<lambda") != nullptr;
+  static_assert(
+      std::is_trivially_destructible_v<Function> || !kIsAwaited || !kIsOfCoroutine,
+      "gcc 12 destroys this lambda's captures twice inside co_await: write `auto function "
+      "= [...](...) {...};` first, and pass `function` without std::move");
+#endif
+}
+
+/// Begins a call that takes a program's function. `begin` is given it as a `Stored`.
+template <class Stored, class Function, class Begin>
+auto with_function(Function&& function, Begin begin) {
+  refuse_unsafe_lambda<Function, std::invoke_result_t<Begin, Stored>>();
+  return begin(Stored(std::forward<Function>(function)));
+}
+
+/// Begins `(kv.*call)(options, visit, done)`.
+template <class Visited, class Call, class Visit, class Token>
+auto initiate_walk(const KeyValue& kv, Call call, ScanOptions options, Visit&& visit,
+                   Token&& token) {
+  using Stored = std::function<bool(const Visited&)>;
+  return with_function<Stored>(std::forward<Visit>(visit), [&](Stored stored) {
+    auto start = [handle = kv, call, options = std::move(options), stored = std::move(stored)](
+                     PendingCall& pending, Callback<std::uint64_t> done) mutable {
+      (handle.*call)(std::move(options), pending.guard(std::move(stored)),
+                     handle.cancellable(pending.stop_token(), Committed::kNo, std::move(done)));
+    };
+    return initiate_stoppable<std::uint64_t>(kReads, std::stop_token(), std::move(start),
+                                             std::forward<Token>(token));
+  });
+}
 
 }  // namespace detail
 
 // --- writes ------------------------------------------------------------------------------------
 
 template <class Options = detail::BracedWriteOptions, class Token>
-auto async_put(KeyValue& kv, std::string key, std::string value, Options options, Token&& token) {
+auto async_put(KeyValue& kv, StringArg key, StringArg value, Options options, Token&& token) {
   return detail::initiate<PutResult>(kv, detail::kWrites, std::forward<Token>(token),
                                      &KeyValue::async_put, std::move(key), std::move(value),
                                      WriteOptions(std::move(options)));
 }
 template <class Token>
-auto async_put(KeyValue& kv, std::string key, std::string value, Token&& token) {
+auto async_put(KeyValue& kv, StringArg key, StringArg value, Token&& token) {
   return async_put(kv, std::move(key), std::move(value), {}, std::forward<Token>(token));
 }
 
 template <class Options = detail::BracedWriteOptions, class Token>
-auto async_remove(KeyValue& kv, std::string key, Options options, Token&& token) {
+auto async_remove(KeyValue& kv, StringArg key, Options options, Token&& token) {
   return detail::initiate<RemoveResult>(kv, detail::kWrites, std::forward<Token>(token),
                                         &KeyValue::async_remove, std::move(key),
                                         WriteOptions(std::move(options)));
 }
 template <class Token>
-auto async_remove(KeyValue& kv, std::string key, Token&& token) {
+auto async_remove(KeyValue& kv, StringArg key, Token&& token) {
   return async_remove(kv, std::move(key), {}, std::forward<Token>(token));
 }
 
@@ -129,67 +172,56 @@ auto async_write(KeyValue& kv, WriteBatch batch, Token&& token) {
 }
 
 template <class Options = detail::BracedRemovePrefixOptions, class Token>
-auto async_remove_prefix(KeyValue& kv, std::string prefix, Options options, Token&& token) {
+auto async_remove_prefix(KeyValue& kv, StringArg prefix, Options options, Token&& token) {
   return detail::initiate<RemovePrefixResult>(kv, detail::kWrites, std::forward<Token>(token),
                                               &KeyValue::async_remove_prefix, std::move(prefix),
                                               RemovePrefixOptions(std::move(options)));
 }
 template <class Token>
-auto async_remove_prefix(KeyValue& kv, std::string prefix, Token&& token) {
+auto async_remove_prefix(KeyValue& kv, StringArg prefix, Token&& token) {
   return async_remove_prefix(kv, std::move(prefix), {}, std::forward<Token>(token));
 }
 
 // --- reads -------------------------------------------------------------------------------------
 
 template <class Options = detail::BracedReadOptions, class Token>
-auto async_get(KeyValue& kv, std::string key, Options options, Token&& token) {
+auto async_get(const KeyValue& kv, StringArg key, Options options, Token&& token) {
   return detail::initiate<ReadResult>(kv, detail::kReads, std::forward<Token>(token),
                                       &KeyValue::async_get, std::move(key),
                                       ReadOptions(std::move(options)));
 }
 template <class Token>
-auto async_get(KeyValue& kv, std::string key, Token&& token) {
+auto async_get(const KeyValue& kv, StringArg key, Token&& token) {
   return async_get(kv, std::move(key), {}, std::forward<Token>(token));
 }
 
 template <class Options = detail::BracedScanOptions<detail::BracedReadOptions>, class Token>
-auto async_scan(KeyValue& kv, Options options, Token&& token) {
+auto async_scan(const KeyValue& kv, Options options, Token&& token) {
   return detail::initiate<ScanResult>(kv, detail::kReads, std::forward<Token>(token),
                                       &KeyValue::async_scan, ScanOptions(std::move(options)));
 }
-/// This takes braces whose `.read` has a name. Its const makes it lose where both forms fit.
+/// This takes braces whose `.read` has a name. Converting `kv` makes it lose where both forms fit.
 template <class Token>
-auto async_scan(const KeyValue& kv, detail::BracedScanOptions<detail::NamedReadOptions> options,
-                Token&& token) {
+auto async_scan(std::reference_wrapper<const KeyValue> kv,
+                detail::BracedScanOptions<detail::NamedReadOptions> options, Token&& token) {
   return detail::initiate<ScanResult>(kv, detail::kReads, std::forward<Token>(token),
                                       &KeyValue::async_scan, ScanOptions(options));
 }
 
 /// `visit` runs where callbacks run, and never after the handler.
-template <class Options = detail::BracedScanOptions<detail::BracedReadOptions>, class Token>
-auto async_for_each(KeyValue& kv, Options options, std::function<bool(const Item&)> visit,
-                    Token&& token) {
-  auto start = [handle = kv, options = ScanOptions(std::move(options)), visit = std::move(visit)](
-                   detail::PendingCall& pending, Callback<std::uint64_t> done) mutable {
-    handle.async_for_each(
-        std::move(options), pending.guard(std::move(visit)),
-        handle.cancellable(pending.stop_token(), Committed::kNo, std::move(done)));
-  };
-  return detail::initiate_stoppable<std::uint64_t>(detail::kReads, std::stop_token(),
-                                                   std::move(start), std::forward<Token>(token));
+template <class Options = detail::BracedScanOptions<detail::BracedReadOptions>,
+          class Visit = std::function<bool(const Item&)>, class Token>
+auto async_for_each(const KeyValue& kv, Options options, Visit&& visit, Token&& token) {
+  return detail::initiate_walk<Item>(kv, &KeyValue::async_for_each, ScanOptions(std::move(options)),
+                                     std::forward<Visit>(visit), std::forward<Token>(token));
 }
 
-template <class Options = detail::BracedScanOptions<detail::BracedReadOptions>, class Token>
-auto async_for_each_page(KeyValue& kv, Options options,
-                         std::function<bool(const ScanResult&)> visit, Token&& token) {
-  auto start = [handle = kv, options = ScanOptions(std::move(options)), visit = std::move(visit)](
-                   detail::PendingCall& pending, Callback<std::uint64_t> done) mutable {
-    handle.async_for_each_page(
-        std::move(options), pending.guard(std::move(visit)),
-        handle.cancellable(pending.stop_token(), Committed::kNo, std::move(done)));
-  };
-  return detail::initiate_stoppable<std::uint64_t>(detail::kReads, std::stop_token(),
-                                                   std::move(start), std::forward<Token>(token));
+template <class Options = detail::BracedScanOptions<detail::BracedReadOptions>,
+          class Visit = std::function<bool(const ScanResult&)>, class Token>
+auto async_for_each_page(const KeyValue& kv, Options options, Visit&& visit, Token&& token) {
+  return detail::initiate_walk<ScanResult>(kv, &KeyValue::async_for_each_page,
+                                           ScanOptions(std::move(options)),
+                                           std::forward<Visit>(visit), std::forward<Token>(token));
 }
 
 // --- requests and transactions -----------------------------------------------------------------
@@ -214,27 +246,36 @@ auto async_txn(KeyValue& kv, Named txn, Token&& token) {
   return async_ask(kv, std::move(txn), std::forward<Token>(token));
 }
 
-template <class Options = detail::BracedTransactOptions, class Token>
-auto async_transact(KeyValue& kv, TransactFunction function, Options options, Token&& token) {
-  return detail::initiate_with_stop<TransactResult>(
-      kv, detail::kWrites, std::forward<Token>(token), &KeyValue::async_transact,
-      TransactOptions(std::move(options)), std::move(function));
+template <class Options = detail::BracedTransactOptions, class Function = TransactFunction,
+          class Token>
+auto async_transact(KeyValue& kv, Function&& function, Options options, Token&& token) {
+  return detail::with_function<TransactFunction>(
+      std::forward<Function>(function), [&](TransactFunction stored) {
+        return detail::initiate_with_stop<TransactResult>(
+            kv, detail::kWrites, std::forward<Token>(token), &KeyValue::async_transact,
+            TransactOptions(std::move(options)), std::move(stored));
+      });
 }
-template <class Token>
-auto async_transact(KeyValue& kv, TransactFunction function, Token&& token) {
-  return async_transact(kv, std::move(function), {}, std::forward<Token>(token));
+template <class Function = TransactFunction, class Token>
+auto async_transact(KeyValue& kv, Function&& function, Token&& token) {
+  return async_transact(kv, std::forward<Function>(function), {}, std::forward<Token>(token));
 }
 
-template <class Options = detail::BracedTransactOptions, class Token>
-auto async_update(KeyValue& kv, std::string key, UpdateFunction function, Options options,
+template <class Options = detail::BracedTransactOptions, class Function = UpdateFunction,
+          class Token>
+auto async_update(KeyValue& kv, StringArg key, Function&& function, Options options,
                   Token&& token) {
-  return detail::initiate_with_stop<UpdateResult>(
-      kv, detail::kWrites, std::forward<Token>(token), &KeyValue::async_update,
-      TransactOptions(std::move(options)), std::move(key), std::move(function));
+  return detail::with_function<UpdateFunction>(
+      std::forward<Function>(function), [&](UpdateFunction stored) {
+        return detail::initiate_with_stop<UpdateResult>(
+            kv, detail::kWrites, std::forward<Token>(token), &KeyValue::async_update,
+            TransactOptions(std::move(options)), std::move(key), std::move(stored));
+      });
 }
-template <class Token>
-auto async_update(KeyValue& kv, std::string key, UpdateFunction function, Token&& token) {
-  return async_update(kv, std::move(key), std::move(function), {}, std::forward<Token>(token));
+template <class Function = UpdateFunction, class Token>
+auto async_update(KeyValue& kv, StringArg key, Function&& function, Token&& token) {
+  return async_update(kv, std::move(key), std::forward<Function>(function), {},
+                      std::forward<Token>(token));
 }
 
 template <std::same_as<HistoryRequest> Named, class Token>
@@ -243,15 +284,16 @@ auto async_history(KeyValue& kv, Named request, Token&& token) {
 }
 
 template <std::same_as<UsageRequest> Named, class Token>
-auto async_usage(KeyValue& kv, Named request, Token&& token) {
-  return async_ask(kv, std::move(request), std::forward<Token>(token));
+auto async_usage(const KeyValue& kv, Named request, Token&& token) {
+  return detail::initiate<Usage>(kv, detail::kReads, std::forward<Token>(token),
+                                 &KeyValue::async_usage, std::move(request));
 }
 
 // --- watches, leases and locks -----------------------------------------------------------------
 
 /// Begins a watch whose batches are taken with async_next().
 template <class Options = detail::BracedWatchOptions, class Token>
-auto async_watch(KeyValue& kv, Options options, Token&& token) {
+auto async_watch(const KeyValue& kv, Options options, Token&& token) {
   return detail::initiate<Watch>(kv, detail::kReads, std::forward<Token>(token),
                                  &KeyValue::async_watch, WatchOptions(std::move(options)),
                                  Callback<EventBatch>());
@@ -275,8 +317,7 @@ auto async_next(Watch& watch, Token&& token) {
 }
 
 template <class Token>
-auto async_grant_lease(KeyValue& kv, std::chrono::milliseconds ttl, std::string near,
-                       Token&& token) {
+auto async_grant_lease(KeyValue& kv, std::chrono::milliseconds ttl, StringArg near, Token&& token) {
   return detail::initiate<Lease>(kv, detail::kWrites, std::forward<Token>(token),
                                  &KeyValue::async_grant_lease, ttl, std::move(near));
 }
@@ -311,7 +352,7 @@ auto async_keep_alive(KeyValue& kv, LeaseId lease, Token&& token) {
 }
 
 template <class Token>
-auto async_inspect_lease(KeyValue& kv, LeaseId lease, Token&& token) {
+auto async_inspect_lease(const KeyValue& kv, LeaseId lease, Token&& token) {
   return detail::initiate<Lease>(kv, detail::kReads, std::forward<Token>(token),
                                  &KeyValue::async_inspect_lease, lease);
 }
@@ -325,13 +366,13 @@ auto async_revoke_lease(KeyValue& kv, LeaseId lease, Token&& token) {
 /// The Lock's destructor waits for its release, which async_release() spares a coroutine. A lock
 /// that is granted after a cancellation is given back.
 template <class Options = detail::BracedLockOptions, class Token>
-auto async_lock(KeyValue& kv, std::string name, Options options, Token&& token) {
+auto async_lock(KeyValue& kv, StringArg name, Options options, Token&& token) {
   return detail::initiate_with_stop<Lock>(kv, detail::kWrites, std::forward<Token>(token),
                                           &KeyValue::async_lock, LockOptions(std::move(options)),
                                           std::move(name));
 }
 template <class Token>
-auto async_lock(KeyValue& kv, std::string name, Token&& token) {
+auto async_lock(KeyValue& kv, StringArg name, Token&& token) {
   return async_lock(kv, std::move(name), {}, std::forward<Token>(token));
 }
 
@@ -346,7 +387,7 @@ auto async_release(Lock& lock, Token&& token) {
 }
 
 template <class Token>
-auto async_inspect_lock(KeyValue& kv, std::string name, Token&& token) {
+auto async_inspect_lock(const KeyValue& kv, StringArg name, Token&& token) {
   return detail::initiate<LockState>(kv, detail::kReads, std::forward<Token>(token),
                                      &KeyValue::async_inspect_lock, std::move(name));
 }

@@ -1,14 +1,19 @@
 // What braces alone make where a call of <cairn/kv/async.h> takes options. Inside a co_await
 // expression gcc 12 destroys an aggregate twice, so these have the options' fields as types without
-// a destructor. Programs do not name them.
+// a destructor. Programs do not name them. tests/style/headers_test.py keeps their fields equal to
+// those of the plain options.
 #pragma once
 
 #include <chrono>
+#include <concepts>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <string_view>
+#include <type_traits>
 
 #include "cairn/kv/held_lease.h"
 #include "cairn/kv/item.h"
@@ -36,6 +41,29 @@ class BracedFence {
   Revision token_ = 0;
 };
 
+/// Refers to a list, a function or a stop token until the call has copied it.
+template <class T>
+class Borrowed {
+ public:
+  Borrowed() = default;
+  template <std::convertible_to<T> Given>
+  requires std::is_object_v<std::remove_reference_t<Given>> Borrowed(
+      Given&& given)  // NOLINT: converts
+      : given_(&given), copy_([](const void* kept) -> T {
+          return *static_cast<const std::remove_cvref_t<Given>*>(kept);
+        }) {
+    static_assert(std::is_trivially_destructible_v<Given> || std::same_as<Given, std::stop_token>,
+                  "give this list or function a name first, and put the name in the braces");
+  }
+  [[nodiscard]] T get() const { return given_ != nullptr ? copy_(given_) : T(); }
+
+ private:
+  const void* given_ = nullptr;
+  T (*copy_)(const void*) = nullptr;
+};
+
+using BorrowedOnLost = Borrowed<std::function<void(const Error&)>>;
+
 struct BracedWriteOptions {
   bool if_absent = false;
   Revision if_revision = 0;
@@ -43,14 +71,25 @@ struct BracedWriteOptions {
   std::string_view idempotency_key{};
   Timeout timeout{};
   std::optional<Revision> require_revision{};
+  Borrowed<std::optional<RevisionSet>> require_revision_in{};
   LeaseId lease = 0;
   std::chrono::milliseconds ttl{0};
   BracedFence fence{};
   bool explain = false;
+  Revision min_revision = 0;
   operator WriteOptions() const {  // NOLINT: converts
-    return {if_absent, if_revision,      return_previous, std::string(idempotency_key),
-            timeout,   require_revision, std::nullopt,    lease,
-            ttl,       fence.get(),      explain};
+    return {.if_absent = if_absent,
+            .if_revision = if_revision,
+            .return_previous = return_previous,
+            .idempotency_key = std::string(idempotency_key),
+            .timeout = timeout,
+            .require_revision = require_revision,
+            .require_revision_in = require_revision_in.get(),
+            .lease = lease,
+            .ttl = ttl,
+            .fence = fence.get(),
+            .explain = explain,
+            .min_revision = min_revision};
   }
 };
 
@@ -62,8 +101,16 @@ struct BracedReadOptions {
   Revision revision = 0;
   BracedFence fence{};
   bool explain = false;
+  bool by_time = false;
   operator ReadOptions() const {  // NOLINT: converts
-    return {consistency, min_revision, timeout, max_age, revision, fence.get(), explain};
+    return {.consistency = consistency,
+            .min_revision = min_revision,
+            .timeout = timeout,
+            .max_age = max_age,
+            .revision = revision,
+            .fence = fence.get(),
+            .explain = explain,
+            .by_time = by_time};
   }
 };
 
@@ -91,8 +138,16 @@ struct BracedScanOptions {
   Read read{};
   bool allow_changes = false;
   operator ScanOptions() const {  // NOLINT: converts
-    return {std::string(prefix), std::string(start), std::string(end),    limit, reverse,
-            keys_only,           count_only,         std::string(cursor), read,  allow_changes};
+    return {.prefix = std::string(prefix),
+            .start = std::string(start),
+            .end = std::string(end),
+            .limit = limit,
+            .reverse = reverse,
+            .keys_only = keys_only,
+            .count_only = count_only,
+            .cursor = std::string(cursor),
+            .read = read,
+            .allow_changes = allow_changes};
   }
 };
 
@@ -103,6 +158,7 @@ struct BracedRemovePrefixOptions {
   std::string_view idempotency_key{};
   bool explain = false;
   BracedFence fence{};
+  Revision min_revision = 0;
   std::string_view start{};
   std::string_view end{};
   operator RemovePrefixOptions() const {  // NOLINT: converts
@@ -112,6 +168,7 @@ struct BracedRemovePrefixOptions {
             .idempotency_key = std::string(idempotency_key),
             .explain = explain,
             .fence = fence.get(),
+            .min_revision = min_revision,
             .start = std::string(start),
             .end = std::string(end)};
   }
@@ -122,8 +179,13 @@ struct BracedTransactOptions {
   Timeout timeout{};
   std::uint32_t attempts_max = TransactOptions().attempts_max;
   BracedFence fence{};
+  Borrowed<std::stop_token> stop{};
   operator TransactOptions() const {  // NOLINT: converts
-    return {std::string(idempotency_key), timeout, attempts_max, fence.get()};
+    return {.idempotency_key = std::string(idempotency_key),
+            .timeout = timeout,
+            .attempts_max = attempts_max,
+            .fence = fence.get(),
+            .stop = stop.get()};
   }
 };
 
@@ -131,18 +193,26 @@ struct BracedLockOptions {
   std::chrono::milliseconds ttl = LockOptions().ttl;
   std::optional<std::chrono::milliseconds> wait{};
   std::string_view value{};
+  BorrowedOnLost on_lost{};
+  Borrowed<std::stop_token> stop{};
   Timeout timeout{};
   operator LockOptions() const {  // NOLINT: converts
-    return {.ttl = ttl, .wait = wait, .value = std::string(value), .timeout = timeout};
+    return {.ttl = ttl,
+            .wait = wait,
+            .value = std::string(value),
+            .on_lost = on_lost.get(),
+            .stop = stop.get(),
+            .timeout = timeout};
   }
 };
 
 struct BracedHeldLeaseOptions {
   std::chrono::milliseconds ttl = HeldLeaseOptions().ttl;
   std::string_view near{};
+  BorrowedOnLost on_lost{};
   Timeout timeout{};
   operator HeldLeaseOptions() const {  // NOLINT: converts
-    return {.ttl = ttl, .near = std::string(near), .timeout = timeout};
+    return {.ttl = ttl, .near = std::string(near), .on_lost = on_lost.get(), .timeout = timeout};
   }
 };
 
@@ -160,25 +230,28 @@ struct BracedWatchOptions {
   bool initial = false;
   bool cursor_per_event = false;
   operator WatchOptions() const {  // NOLINT: converts
-    return {std::string(key),
-            std::string(prefix),
-            std::string(start),
-            std::string(end),
-            after,
-            std::string(cursor),
-            previous,
-            only,
-            latest,
-            bytes_max,
-            initial,
-            cursor_per_event};
+    return {.key = std::string(key),
+            .prefix = std::string(prefix),
+            .start = std::string(start),
+            .end = std::string(end),
+            .after = after,
+            .cursor = std::string(cursor),
+            .previous = previous,
+            .only = only,
+            .latest = latest,
+            .bytes_max = bytes_max,
+            .initial = initial,
+            .cursor_per_event = cursor_per_event};
   }
 };
 
 struct BracedNextOptions {
   std::optional<std::chrono::milliseconds> wait{};
+  Borrowed<std::stop_token> stop{};
   Timeout timeout{};
-  operator NextOptions() const { return {.wait = wait, .timeout = timeout}; }  // NOLINT: converts
+  operator NextOptions() const {  // NOLINT: converts
+    return {.wait = wait, .stop = stop.get(), .timeout = timeout};
+  }
 };
 
 }  // namespace cairn::kv::detail

@@ -109,7 +109,22 @@ enum class ErrorReason : std::uint8_t {
   kMergeBacklog,    // kOverloaded: writes come faster than a node can merge its tables
 };
 
-/// An error with its circumstances.
+struct Error;
+
+namespace detail {
+
+/// An operand of the operators of Error. It costs a conversion, so the compiler prefers an operator
+/// that a program has defined itself.
+template <class T>
+struct Operand {
+  Operand(const T& given) : value(given) {}  // NOLINT: converts
+  const T& value;
+};
+
+}  // namespace detail
+
+/// An error with its circumstances. `error == Errc::kTimeout` compares its code, and
+/// `std::cout << error` writes its message().
 struct Error {
   Errc code = Errc::kInternal;
   std::string detail;                    // for people; no key or value stands in it
@@ -130,6 +145,13 @@ struct Error {
     return std::move(*this);
   }
   [[nodiscard]] std::string message() const;  // name and detail
+  /// Says whether the same request may succeed if it is sent again after `retry_after_ms`.
+  [[nodiscard]] bool retryable() const noexcept { return kv::retryable(code); }
+
+  friend bool operator==(detail::Operand<Error> error, detail::Operand<Errc> other) noexcept {
+    return error.value.code == other.value;
+  }
+  friend std::ostream& operator<<(std::ostream& out, detail::Operand<Error> error);
 };
 
 /// Thrown only by Result<T>::value() on an error.

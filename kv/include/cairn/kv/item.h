@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "cairn/kv/error.h"
+#include "cairn/kv/string_arg.h"
 #include "cairn/kv/timing.h"
 
 namespace cairn::kv {
@@ -199,13 +200,13 @@ struct RemoveResult {
 /// keeps them in one, which is faster.
 class WriteBatch {
  public:
-  WriteBatch& put(std::string_view key, std::string_view value);
-  WriteBatch& remove(std::string_view key);
+  WriteBatch& put(StringViewArg key, StringViewArg value);
+  WriteBatch& remove(StringViewArg key);
   /// Makes the batch fail with kRevisionMismatch unless this is the key's mod revision; 0 means
   /// that the key must not exist. Conditions see the state before the batch.
-  WriteBatch& require(std::string_view key, Revision revision);
+  WriteBatch& require(StringViewArg key, Revision revision);
   /// Makes the batch fail with kRevisionMismatch if the key exists.
-  WriteBatch& require_absent(std::string_view key);
+  WriteBatch& require_absent(StringViewArg key);
 
   struct Requirement {
     std::string key;
@@ -242,8 +243,8 @@ struct ReadResult {
   TimingPtr timing{};
 };
 
-/// A half-open range of keys, by byte order. `prefix` excludes `start`/`end`; an empty `end` means
-/// to the last key.
+/// A half-open range of keys, by byte order. An empty `end` means to the last key. Together with a
+/// `prefix`, `start` and `end` are whole keys that begin with it (kBadRequest otherwise).
 struct ScanOptions {
   std::string prefix{};
   std::string start{};

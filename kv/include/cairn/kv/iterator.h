@@ -17,7 +17,7 @@
 
 namespace cairn::kv {
 
-/// A half-open range of keys. `prefix` excludes `start` and `end`; an empty `end` is open.
+/// A half-open range of keys, as in ScanOptions.
 struct IteratorOptions {
   std::string prefix{};
   std::string start{};
@@ -39,7 +39,7 @@ class Iterator {
   [[nodiscard]] Result<void> status() const;
 
   /// Goes to the first item of the range whose key is not below `key`.
-  void seek(std::string_view key);
+  void seek(StringViewArg key);
   void seek_first();
   void seek_last();
   /// These two do nothing while it is not valid.

@@ -53,36 +53,36 @@ class KeyValue {
   // kOutcomeUnknown.
 
   /// Stores a value.
-  [[nodiscard]] Result<PutResult> put(std::string_view key, std::string_view value,
+  [[nodiscard]] Result<PutResult> put(StringViewArg key, StringViewArg value,
                                       WriteOptions options = {});
   /// Deletes a key. It is no error if the key does not exist.
-  [[nodiscard]] Result<RemoveResult> remove(std::string_view key, WriteOptions options = {});
+  [[nodiscard]] Result<RemoveResult> remove(StringViewArg key, WriteOptions options = {});
   /// Applies a batch as a whole. One without operations and conditions succeeds with revision 0.
   [[nodiscard]] Result<BatchResult> write(const WriteBatch& batch, WriteOptions options = {});
   /// Deletes some of the keys with a prefix, and says how to go on. An empty prefix means all keys.
   /// RemovePrefixOptions::start and `end` narrow it to a range, such as the keys older than a date.
-  [[nodiscard]] Result<RemovePrefixResult> remove_prefix(std::string_view prefix,
+  [[nodiscard]] Result<RemovePrefixResult> remove_prefix(StringViewArg prefix,
                                                          RemovePrefixOptions options = {});
 
   // Reads. Their errors are kKeyEmpty, kKeyTooLarge, kBadRequest, kCompacted, kStaleToken,
   // kOverloaded, kNoLeader, kTimeout, kShuttingDown and kFenced.
 
   /// Returns the item, if the key exists.
-  [[nodiscard]] Result<std::optional<Item>> get(std::string_view key, ReadOptions options = {});
+  [[nodiscard]] Result<std::optional<Item>> get(StringViewArg key, ReadOptions options = {}) const;
   /// Like get(), with the revision of the answer and how it was served.
-  [[nodiscard]] Result<ReadResult> read(std::string_view key, ReadOptions options = {});
+  [[nodiscard]] Result<ReadResult> read(StringViewArg key, ReadOptions options = {}) const;
   /// Returns one page of a range: ScanOptions::limit items and about 8 MiB at most.
-  [[nodiscard]] Result<ScanResult> scan(ScanOptions options);
+  [[nodiscard]] Result<ScanResult> scan(ScanOptions options) const;
   /// Calls `visit` with each item of a range until it returns false, and returns how many it was
   /// given. ScanOptions::limit is the size of the pages, and the timeout is that of each page. A
   /// linearizable walk shows one moment, or fails with kCompacted if that is lost on the way: drop
   /// what it has visited then, and begin again. ScanOptions::allow_changes lets it go on instead.
   [[nodiscard]] Result<std::uint64_t> for_each(ScanOptions options,
-                                               const std::function<bool(const Item&)>& visit);
+                                               const std::function<bool(const Item&)>& visit) const;
   /// Likewise with each page, of which there is at least one, and returns how many pages it was
   /// given. Unlike an item, a page tells its revision and whether rights have filtered it.
   [[nodiscard]] Result<std::uint64_t> for_each_page(
-      ScanOptions options, const std::function<bool(const ScanResult&)>& visit);
+      ScanOptions options, const std::function<bool(const ScanResult&)>& visit) const;
 
   // Transactions. They have the errors of reads and of writes.
 
@@ -95,39 +95,44 @@ class KeyValue {
       const TransactFunction& function, TransactOptions options = {});
   /// Replaces the value of a key by what `function` makes of it, as a transaction. Like a put, it
   /// takes the key off its lease.
-  [[nodiscard]] Result<UpdateResult> update(std::string_view key, const UpdateFunction& function,
+  [[nodiscard]] Result<UpdateResult> update(StringViewArg key, const UpdateFunction& function,
                                             TransactOptions options = {});
 
   // Watches, leases and locks.
 
   /// Begins a watch whose batches are taken with Watch::next() (<cairn/kv/watch.h>). A watch "from
   /// now on" sees every write that begins after this has returned.
-  [[nodiscard]] Result<Watch> watch(WatchOptions options);
+  [[nodiscard]] Result<Watch> watch(WatchOptions options) const;
   /// Begins a watch that gives each batch with events to `on_batch`. An error, such as kCompacted
   /// or kShuttingDown, is the last thing that `on_batch` is given.
-  [[nodiscard]] Result<Watch> watch(WatchOptions options, Callback<EventBatch> on_batch);
+  [[nodiscard]] Result<Watch> watch(WatchOptions options, Callback<EventBatch> on_batch) const;
   /// Loads a range of keys into the program's own state, and keeps that in step with them
   /// (<cairn/kv/follower.h>). It returns when the load has begun; Follower::sync() waits for it.
-  [[nodiscard]] Result<Follower> follow(FollowOptions keys, FollowCallbacks callbacks);
+  [[nodiscard]] Result<Follower> follow(FollowOptions keys, FollowCallbacks callbacks) const;
   /// Makes a lease for any keys. Those in the partition of the key or {tag} `near` cost least.
-  [[nodiscard]] Result<Lease> grant_lease(std::chrono::milliseconds ttl,
-                                          std::string_view near = {});
+  [[nodiscard]] Result<Lease> grant_lease(std::chrono::milliseconds ttl, StringViewArg near = {});
   /// Makes a lease that renews itself until it is destroyed (<cairn/kv/held_lease.h>).
   [[nodiscard]] Result<HeldLease> hold_lease(const HeldLeaseOptions& options = {});
   /// Begins the lease's ttl again. It fails with kLeaseNotFound if the lease has ended.
   [[nodiscard]] Result<Lease> keep_alive(LeaseId lease);
   /// Returns the lease's remaining time and its keys.
-  [[nodiscard]] Result<Lease> inspect_lease(LeaseId lease);
+  [[nodiscard]] Result<Lease> inspect_lease(LeaseId lease) const;
   /// Ends the lease and deletes its keys.
   [[nodiscard]] Result<Lease> revoke_lease(LeaseId lease);
   /// Returns one page of the living leases.
-  [[nodiscard]] Result<LeaseList> list_leases(LeaseListRequest request = {});
+  [[nodiscard]] Result<LeaseList> list_leases(LeaseListRequest request = {}) const;
   /// Waits for a lock, which is granted in the order of asking (<cairn/kv/lock.h>).
-  [[nodiscard]] Result<Lock> lock(std::string_view name, LockOptions options = {});
+  [[nodiscard]] Result<Lock> lock(StringViewArg name, LockOptions options = {});
+  /// Runs `task` on this thread while it holds a lock, so that one program at a time runs it. If
+  /// the lock is lost, or the task fails for a reason that may pass, the call waits for the lock
+  /// again and starts the task anew. It ends when the task succeeds with the lock still held, with
+  /// any other error of the task or of lock(), or with kCancelled after LockOptions::stop.
+  [[nodiscard]] Result<void> run_with_lock(StringViewArg name, const LockedTask& task,
+                                           const LockOptions& options = {});
   /// Returns who holds a lock, and how many wait for it.
-  [[nodiscard]] Result<LockState> inspect_lock(std::string_view name);
+  [[nodiscard]] Result<LockState> inspect_lock(StringViewArg name) const;
   /// Returns one page of the locks that are held.
-  [[nodiscard]] Result<LockList> list_locks(LockListRequest request = {});
+  [[nodiscard]] Result<LockList> list_locks(LockListRequest request = {}) const;
 
   // The cluster. Any node may be asked; the metadata group's leader decides (the partition's leader
   // for move_leader). What is accepted is carried out in the background, by whoever leads then:
@@ -137,8 +142,12 @@ class KeyValue {
   // StatusRequest, a LogLevelRequest and a DrainRequest.
 
   /// Adds, removes, replaces or promotes nodes. A new node is started with the present members as
-  /// its Options::cluster; it waits until it is added.
+  /// its Options::cluster; it waits until it is added. The call returns once the change is
+  /// recorded, and wait_for_replicas() waits until it is done.
   [[nodiscard]] Result<MemberPlan> change_members(MemberChange change);
+  /// Waits until no change of members is in progress, and every partition has at least `count`
+  /// replicas that vote and follow its leader. kTimeout says in its detail what is missing.
+  [[nodiscard]] Result<void> wait_for_replicas(std::uint32_t count, Timeout timeout = {}) const;
   /// Changes the number of partitions. It returns once the request is recorded.
   [[nodiscard]] Result<ReshardPlan> reshard(const ReshardRequest& request);
   /// Gives a learner its votes. It fails with kNotCaughtUp while the learner is behind.
@@ -166,7 +175,7 @@ class KeyValue {
   /// Returns how much of the past is kept, after changing that if the request says so.
   [[nodiscard]] Result<HistoryState> history(HistoryRequest request = {});
   /// Returns how many keys and bytes there are below a prefix.
-  [[nodiscard]] Result<Usage> usage(UsageRequest request = {});
+  [[nodiscard]] Result<Usage> usage(UsageRequest request = {}) const;
   /// Reads or changes users, roles and tokens (<cairn/kv/auth.h>).
   [[nodiscard]] Result<AuthState> auth(AuthRequest request = {});
   /// Lists, sets or removes quotas (<cairn/kv/quota.h>).
@@ -185,43 +194,44 @@ class KeyValue {
   // writes, begin the second in the callback of the first, or put both in a batch. While too many
   // calls wait, further ones free their arguments at once and are answered with kOverloaded.
 
-  void async_put(std::string key, std::string value, WriteOptions options,
-                 Callback<PutResult> done);
-  void async_remove(std::string key, WriteOptions options, Callback<RemoveResult> done);
+  void async_put(StringArg key, StringArg value, WriteOptions options, Callback<PutResult> done);
+  void async_remove(StringArg key, WriteOptions options, Callback<RemoveResult> done);
   void async_write(WriteBatch batch, WriteOptions options, Callback<BatchResult> done);
-  void async_remove_prefix(std::string prefix, RemovePrefixOptions options,
+  void async_remove_prefix(StringArg prefix, RemovePrefixOptions options,
                            Callback<RemovePrefixResult> done);
-  void async_get(std::string key, ReadOptions options, Callback<ReadResult> done);
-  void async_scan(ScanOptions options, Callback<ScanResult> done);
+  void async_get(StringArg key, ReadOptions options, Callback<ReadResult> done) const;
+  void async_scan(ScanOptions options, Callback<ScanResult> done) const;
   /// `visit` runs like a callback. If it throws, the call ends with kBadRequest.
   void async_for_each(ScanOptions options, std::function<bool(const Item&)> visit,
-                      Callback<std::uint64_t> done);
+                      Callback<std::uint64_t> done) const;
   void async_for_each_page(ScanOptions options, std::function<bool(const ScanResult&)> visit,
-                           Callback<std::uint64_t> done);
+                           Callback<std::uint64_t> done) const;
   void async_txn(Txn txn, Callback<TxnResult> done);
   /// `function` runs like a callback, so it cannot wait for a read: it is left there, and run again
-  /// from its beginning when the answer has come. If it throws, the call ends with kBadRequest.
+  /// from its beginning when the answer has come. So read many keys with Transaction::get_many().
+  /// If it throws, the call ends with kBadRequest.
   CAIRN_NEEDS_EXCEPTIONS void async_transact(TransactFunction function, TransactOptions options,
                                              Callback<TransactResult> done);
-  void async_update(std::string key, UpdateFunction function, TransactOptions options,
+  void async_update(StringArg key, UpdateFunction function, TransactOptions options,
                     Callback<UpdateResult> done);
   /// With an empty `on_batch` the batches are taken with Watch::async_next().
-  void async_watch(WatchOptions options, Callback<EventBatch> on_batch, Callback<Watch> done);
-  void async_follow(FollowOptions keys, FollowCallbacks callbacks, Callback<Follower> done);
-  void async_grant_lease(std::chrono::milliseconds ttl, std::string near, Callback<Lease> done);
+  void async_watch(WatchOptions options, Callback<EventBatch> on_batch, Callback<Watch> done) const;
+  void async_follow(FollowOptions keys, FollowCallbacks callbacks, Callback<Follower> done) const;
+  void async_grant_lease(std::chrono::milliseconds ttl, StringArg near, Callback<Lease> done);
   void async_hold_lease(const HeldLeaseOptions& options, Callback<HeldLease> done);
   void async_keep_alive(LeaseId lease, Callback<Lease> done);
-  void async_inspect_lease(LeaseId lease, Callback<Lease> done);
+  void async_inspect_lease(LeaseId lease, Callback<Lease> done) const;
   void async_revoke_lease(LeaseId lease, Callback<Lease> done);
-  void async_lock(std::string name, LockOptions options, Callback<Lock> done);
-  void async_inspect_lock(std::string name, Callback<LockState> done);
-  void async_list_leases(LeaseListRequest request, Callback<LeaseList> done);
-  void async_list_locks(LockListRequest request, Callback<LockList> done);
+  void async_lock(StringArg name, LockOptions options, Callback<Lock> done);
+  void async_inspect_lock(StringArg name, Callback<LockState> done) const;
+  void async_list_leases(LeaseListRequest request, Callback<LeaseList> done) const;
+  void async_list_locks(LockListRequest request, Callback<LockList> done) const;
   void async_history(HistoryRequest request, Callback<HistoryState> done);
-  void async_usage(UsageRequest request, Callback<Usage> done);
+  void async_usage(UsageRequest request, Callback<Usage> done) const;
   void async_auth(AuthRequest request, Callback<AuthState> done);
   void async_quotas(QuotaRequest request, Callback<Quotas> done);
   void async_change_members(MemberChange change, Callback<MemberPlan> done);
+  void async_wait_for_replicas(std::uint32_t count, Timeout timeout, Callback<void> done) const;
   void async_reshard(const ReshardRequest& request, Callback<ReshardPlan> done);
   /// `done` gets the new leader's id.
   void async_move_leader(std::uint32_t partition, std::uint64_t to, Timeout timeout,

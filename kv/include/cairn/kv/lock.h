@@ -74,4 +74,8 @@ class Lock {
   std::shared_ptr<State> state_;
 };
 
+/// The task of KeyValue::run_with_lock(). It gives `lock.fence()` to its reads and writes, and
+/// returns soon after `stop` is requested, which happens when the lock is lost or the caller stops.
+using LockedTask = std::function<Result<void>(const Lock& lock, std::stop_token stop)>;
+
 }  // namespace cairn::kv

@@ -99,7 +99,8 @@ struct Options {
   /// made; afterwards MemberChange::replicas changes it.
   std::uint32_t replicas = 3;
 
-  /// "host:port" of this node's HTTP API, told to the other nodes. Empty: none.
+  /// "host:port" of this node's HTTP API, told to the other nodes. If it is empty, they are told
+  /// the address of the http::Server that was last started on this store.
   std::string http{};
   /// "host:port" at which the store serves the native protocol (<cairn/kv/client.h>), told to the
   /// other nodes. Empty: none.
@@ -247,6 +248,8 @@ struct Options {
   /// The "host:port" at which clients reach `etcd`, if that is another, as behind a port mapping.
   /// Every member reports it for this node.
   std::string etcd_advertise{};
+  /// Errors, warnings and log lines name kvd's flags, such as `--peer`, instead of these options.
+  bool name_kvd_flags = false;
 };
 
 /// Checks ranges and consistency; the error's detail names the field.

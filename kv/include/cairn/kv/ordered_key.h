@@ -22,6 +22,7 @@
 #include <utility>
 
 #include "cairn/kv/error.h"
+#include "cairn/kv/string_arg.h"
 
 namespace cairn::kv {
 namespace detail {
@@ -80,10 +81,10 @@ bool take_key_part(std::string_view& rest, Number& number) {
 class OrderedKey {
  public:
   /// The prefix is taken as it is.
-  explicit OrderedKey(std::string_view prefix = {}) : bytes_(prefix) {}
+  explicit OrderedKey(StringViewArg prefix = {}) : bytes_(prefix) {}
 
   /// Adds a string of any bytes.
-  OrderedKey& add(std::string_view text) {
+  OrderedKey& add(StringViewArg text) {
     for (const char c : text) {
       const auto byte = static_cast<unsigned char>(c);
       const char escape = detail::key_escape_of(byte);

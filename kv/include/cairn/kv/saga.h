@@ -182,7 +182,7 @@ class Saga {
   /// name), kIdempotencyMismatch (the id was used with another input), kConfiguration (it was begun
   /// with other steps), and those of the database; after these the saga is where it was, and may be
   /// run again.
-  [[nodiscard]] Result<SagaReport> run(std::string_view id, std::string_view input = {});
+  [[nodiscard]] Result<SagaReport> run(StringViewArg id, StringViewArg input = {});
 
   /// Goes on with each saga of this kind that has not moved for `abandoned_after`, and waits for as
   /// long to see which these are. Returns how they ended.
@@ -192,13 +192,13 @@ class Saga {
   [[nodiscard]] Result<std::vector<SagaReport>> unfinished();
 
   /// Tries again to undo the step that a saga is stuck at, then goes on.
-  [[nodiscard]] Result<SagaReport> retry(std::string_view id);
+  [[nodiscard]] Result<SagaReport> retry(StringViewArg id);
   /// Takes that step for undone, since a person has done it, and goes on.
-  [[nodiscard]] Result<SagaReport> settle(std::string_view id);
+  [[nodiscard]] Result<SagaReport> settle(StringViewArg id);
 
   /// Removes the state of a saga that has ended. Its id then counts as new. kBadRequest while it is
   /// under way or stuck.
-  [[nodiscard]] Result<void> forget(std::string_view id);
+  [[nodiscard]] Result<void> forget(StringViewArg id);
 
  private:
   struct Held;  // a saga's state, and the revision at which it was read or written

@@ -54,7 +54,7 @@ namespace cairn::kv {
 /// is overwritten meanwhile on disk, but no write buffer. Release it before the store's stop().
 class Snapshot {
  public:
-  [[nodiscard]] Result<std::optional<Item>> get(std::string_view key) const;
+  [[nodiscard]] Result<std::optional<Item>> get(StringViewArg key) const;
   /// It is as fresh as snapshot() was asked for, whatever `consistency` and `max_age` say here.
   [[nodiscard]] Result<ScanResult> scan(const ScanOptions& options) const;
   /// Returns an iterator (<cairn/kv/iterator.h>) that stands at the first item of the range.
@@ -97,7 +97,7 @@ class Store : public KeyValue {
   [[nodiscard]] Result<void> permits(Permission permission) const;
 
   /// A view that is linearizable when taken. kBadRequest if a partition has no replica here.
-  [[nodiscard]] Result<Snapshot> snapshot(ReadOptions options = {});
+  [[nodiscard]] Result<Snapshot> snapshot(ReadOptions options = {}) const;
 
   /// Returns when every write that was answered is durable. Only with Storage::kBackgroundSync is
   /// there anything to wait for, and with kMemory nothing ever becomes durable. After kIo the last
@@ -108,9 +108,17 @@ class Store : public KeyValue {
   /// Like KeyValue::backup(), and can compress.
   [[nodiscard]] Result<void> backup(const std::function<bool(std::string_view)>& take,
                                     const BackupOptions& options);
+  /// Writes a backup to a file, which it replaces only once the new backup is whole and synced.
+  /// Until then the bytes are in `file` + ".partial". It also fails with kDiskFull and kIo.
+  [[nodiscard]] Result<void> backup_to_file(const std::string& file,
+                                            const BackupOptions& options = {});
 
   /// Waits until every partition with a replica here has a leader and this node has caught up with
   /// what was committed when it asked. kTimeout says in its detail what is missing.
+  ///
+  /// A ready store may have a single copy of its data. A directory that was used alone stays a
+  /// cluster of one, whatever Options::cluster lists, until change_members() adds the others. Use
+  /// wait_for_replicas() to be sure that the data are replicated.
   [[nodiscard]] Result<void> wait_ready(std::chrono::milliseconds timeout);
   /// Empty: ready. Otherwise why not, a short line each.
   [[nodiscard]] std::vector<std::string> not_ready_reasons() const;
@@ -120,7 +128,7 @@ class Store : public KeyValue {
   /// The same with what the partitions' leaders say of them. If a leader does not answer in time
   /// (0: one second), this node's own view of its partition is used.
   void async_cluster(std::chrono::milliseconds timeout, Callback<ClusterView> done) const;
-  [[nodiscard]] RingView ring(std::string_view key) const;
+  [[nodiscard]] RingView ring(StringViewArg key) const;
   [[nodiscard]] std::vector<Sample> metrics() const;
   /// This node's health, disk, clock and work under way. `kvctl status` shows all nodes'.
   [[nodiscard]] NodeStatus status() const;

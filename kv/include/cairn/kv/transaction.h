@@ -56,6 +56,7 @@ concept Arithmetic = Whole<T> || std::floating_point<Promoted<T>>;
 struct Lifetime {
   LeaseId lease = 0;
   std::chrono::milliseconds ttl{0};
+  bool keep_ttl = false;  // only for an add, as in TxnOp
 };
 
 /// All reads of one run see the same moment, and the run's own writes. Nothing is written before
@@ -71,25 +72,28 @@ class Transaction {
 
   /// Returns the item, if the key exists. One that this run wrote has only its key, value and
   /// lease.
-  [[nodiscard]] std::optional<Item> get(std::string_view key);
+  [[nodiscard]] std::optional<Item> get(StringViewArg key);
+  /// Returns the items of up to 1,024 keys, in the order of `keys`, for the cost of one round trip.
+  /// Later calls of get() and number() for these keys cost none.
+  [[nodiscard]] std::vector<std::optional<Item>> get_many(const std::vector<std::string>& keys);
   /// Returns the value as a decimal 64-bit number, or 0 if the key does not exist. Any other value
   /// ends the call with kNotANumber.
-  [[nodiscard]] std::int64_t number(std::string_view key);
+  [[nodiscard]] std::int64_t number(StringViewArg key);
   /// Returns the items with this prefix in key order: all of them, or the first `limit`. The run
   /// commits only if no key came, changed or went among them. The lists of one run can have up to
   /// 5,000 items together (kTooLarge). Keys outside of `bounds` are not listed and cause no
   /// conflict: `t.list("log/", 100, {.end = "log/2025"})`.
-  [[nodiscard]] std::vector<Item> list(std::string_view prefix,
+  [[nodiscard]] std::vector<Item> list(StringViewArg prefix,
                                        std::optional<std::uint32_t> limit = {},
                                        const KeyBounds& bounds = {});
 
   /// Stores a value. A later write of the same key replaces this one.
-  Transaction& put(std::string_view key, std::string_view value, Lifetime lifetime = {});
+  Transaction& put(StringViewArg key, StringViewArg value, Lifetime lifetime = {});
   /// Stores a number in decimal, with the digits that it takes to read the same number back and
   /// without an exponent. A `char` is stored as that character, and a `bool` as 1 or 0. Infinity
   /// and NaN end the call with kNotANumber.
   template <detail::Arithmetic Number>
-  Transaction& put(std::string_view key, const Number& number, Lifetime lifetime = {}) {
+  Transaction& put(StringViewArg key, const Number& number, Lifetime lifetime = {}) {
     if constexpr (std::same_as<Number, char>) {
       return put(key, std::string_view(&number, 1), lifetime);
     } else if constexpr (detail::Whole<Number>) {
@@ -99,16 +103,17 @@ class Transaction {
     }
   }
   /// Deletes the key if it exists.
-  Transaction& remove(std::string_view key);
+  Transaction& remove(StringViewArg key);
   /// Adds to a number without reading it, so that other writers of the key cause no conflict.
-  Transaction& add(std::string_view key, std::int64_t by);
+  Transaction& add(StringViewArg key, std::int64_t by);
   /// Likewise, and gives the key a lifetime, which begins again with each such add. It replaces the
-  /// lifetime that this run gave the key before, and needs feature level 5.
-  Transaction& add(std::string_view key, std::int64_t by, Lifetime lifetime);
+  /// lifetime that this run gave the key before, and needs feature level 5. With `keep_ttl`, a key
+  /// that has a lifetime keeps it.
+  Transaction& add(StringViewArg key, std::int64_t by, Lifetime lifetime);
   /// Likewise for other types. A fraction ends the call with kNotANumber, and a number beyond
   /// std::int64_t with kOutOfRange.
   template <detail::Arithmetic Number>
-  Transaction& add(std::string_view key, const Number& by, Lifetime lifetime = {}) {
+  Transaction& add(StringViewArg key, const Number& by, Lifetime lifetime = {}) {
     const auto number = +by;
     if constexpr (detail::Whole<Number>) {
       if (std::in_range<std::int64_t>(number))
@@ -118,7 +123,7 @@ class Transaction {
   }
   /// Sets TransactResult::result, to at most 1 MiB (kTooLarge). An idempotency key keeps the bytes
   /// with the commit, even if the run writes nothing, and that needs feature level 7.
-  Transaction& result(std::string_view bytes);
+  Transaction& result(StringViewArg bytes);
   /// Drops all writes of this run, later ones too. The call succeeds with `committed` false.
   void abort();
 

@@ -64,27 +64,26 @@ struct Compare {
   std::string end{};  // the range ends before this key; empty means that it is open
 
   /// The key exists.
-  [[nodiscard]] static Compare exists(std::string key);
+  [[nodiscard]] static Compare exists(StringArg key);
   /// The key does not exist.
-  [[nodiscard]] static Compare absent(std::string key);
+  [[nodiscard]] static Compare absent(StringArg key);
   /// The key has this value.
-  [[nodiscard]] static Compare value_is(std::string key, std::string value);
+  [[nodiscard]] static Compare value_is(StringArg key, StringArg value);
   /// The key's value, as a decimal number, is in this relation to `number`.
-  [[nodiscard]] static Compare value_as_number(std::string key, Relation relation,
+  [[nodiscard]] static Compare value_as_number(StringArg key, Relation relation,
                                                std::int64_t number);
   /// A number beyond std::int64_t fails the transaction with kOutOfRange.
   template <std::unsigned_integral Unsigned>
-  [[nodiscard]] static Compare value_as_number(std::string key, Relation relation,
-                                               Unsigned number) {
+  [[nodiscard]] static Compare value_as_number(StringArg key, Relation relation, Unsigned number) {
     Compare compare = value_as_number(std::move(key), relation, static_cast<std::int64_t>(number));
     compare.value = detail::digits_beyond_int64(number);
     return compare;
   }
   /// A fraction would be cut off.
   template <std::floating_point Fraction>
-  static Compare value_as_number(std::string key, Relation relation, Fraction number) = delete;
+  static Compare value_as_number(StringArg key, Relation relation, Fraction number) = delete;
   /// The key has this mod revision; 0 means that it does not exist.
-  [[nodiscard]] static Compare revision_is(std::string key, Revision revision);
+  [[nodiscard]] static Compare revision_is(StringArg key, Revision revision);
 };
 
 /// One operation. A branch writes each key at most once (kDuplicateKey), and its reads see the
@@ -102,35 +101,42 @@ struct TxnOp {
   std::chrono::milliseconds ttl{0};  // kPut and kAdd, as in WriteOptions
   std::string start{};               // kList, as in KeyBounds
   std::string end{};                 // kList, as in KeyBounds
+  /// kAdd: a key that has a ttl or a lease keeps it, and `ttl` and `lease` apply only to other
+  /// keys. It needs feature level 8.
+  bool keep_ttl = false;
 
   /// Stores the value.
-  [[nodiscard]] static TxnOp put(std::string key, std::string value);
+  [[nodiscard]] static TxnOp put(StringArg key, StringArg value);
   /// Deletes the key if it exists.
-  [[nodiscard]] static TxnOp remove(std::string key);
+  [[nodiscard]] static TxnOp remove(StringArg key);
   /// Reads the key.
-  [[nodiscard]] static TxnOp get(std::string key);
+  [[nodiscard]] static TxnOp get(StringArg key);
   /// Reads the first keys with this prefix.
-  [[nodiscard]] static TxnOp list(std::string prefix, std::uint32_t limit = 100,
+  [[nodiscard]] static TxnOp list(StringArg prefix, std::uint32_t limit = 100,
                                   KeyBounds bounds = {});
   /// Adds to a decimal 64-bit number; an absent key counts as 0. It can fail the transaction with
-  /// kNotANumber or kOutOfRange.
-  [[nodiscard]] static TxnOp add(std::string key, std::int64_t by);
+  /// kNotANumber or kOutOfRange. Like a put without a ttl, it makes the key permanent.
+  [[nodiscard]] static TxnOp add(StringArg key, std::int64_t by);
   /// Adds to a number, and lets the key end after `ttl` from now. It needs feature level 5.
-  [[nodiscard]] static TxnOp add(std::string key, std::int64_t by, std::chrono::milliseconds ttl);
+  [[nodiscard]] static TxnOp add(StringArg key, std::int64_t by, std::chrono::milliseconds ttl);
   /// A number beyond std::int64_t fails the transaction with kOutOfRange.
   template <std::unsigned_integral Unsigned>
-  [[nodiscard]] static TxnOp add(std::string key, Unsigned by, std::chrono::milliseconds ttl = {}) {
+  [[nodiscard]] static TxnOp add(StringArg key, Unsigned by, std::chrono::milliseconds ttl = {}) {
     TxnOp operation = add(std::move(key), static_cast<std::int64_t>(by), ttl);
     operation.value = detail::digits_beyond_int64(by);
     return operation;
   }
   /// A fraction would be cut off.
   template <std::floating_point Fraction>
-  static TxnOp add(std::string key, Fraction by) = delete;
+  static TxnOp add(StringArg key, Fraction by) = delete;
   template <std::floating_point Fraction>
-  static TxnOp add(std::string key, Fraction by, std::chrono::milliseconds ttl) = delete;
+  static TxnOp add(StringArg key, Fraction by, std::chrono::milliseconds ttl) = delete;
   /// Deletes all keys with this prefix.
-  [[nodiscard]] static TxnOp remove_prefix(std::string prefix);
+  [[nodiscard]] static TxnOp remove_prefix(StringArg prefix);
+
+  /// Returns this add with `keep_ttl`. `TxnOp::add("hits", 1, 60s).keeping_ttl()` counts within a
+  /// minute that begins with the first hit.
+  [[nodiscard]] TxnOp keeping_ttl() const;
 };
 
 /// What one operation did. Each kind fills the fields that name it.

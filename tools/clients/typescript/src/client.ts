@@ -5,8 +5,8 @@ import { Listing } from "./listing.js";
 import { checkOptions, mustBeAwaited } from "./options.js";
 import { sendTxn, Transaction } from "./transaction.js";
 import type {
-  Abortable, CallOptions, ClientOptions, CountResult, Data, DeleteOptions, DeleteResult,
-  LeaseOptions, Lifetime, ListOptions, LockOptions, PutOptions, PutResult, ReadOptions, Txn,
+  Abortable, AddLifetime, CallOptions, ClientOptions, CountResult, Data, DeleteOptions,
+  DeleteResult, LeaseOptions, ListOptions, LockOptions, PutOptions, PutResult, ReadOptions, Txn,
   TxnResult, WatchOptions, WriteOptions,
 } from "./types.js";
 import { Mirror, Watch } from "./watch.js";
@@ -95,10 +95,12 @@ export class Client implements AsyncDisposable {
 
   /** Adds to a decimal 64-bit number, and returns the sum. An absent key counts as 0. */
   async add(
-    key: Data, by: number | bigint = 1, options: WriteOptions & Lifetime = {},
+    key: Data, by: number | bigint = 1, options: WriteOptions & AddLifetime = {},
   ): Promise<bigint> {
     checkOptions("add", options);
-    const then = [{ add: key, by, ttl: options.ttl, lease: options.lease }];
+    const { ttl, lease, keepTtl } = options;
+    // An older server refuses `keep_ttl` even if it is false.
+    const then = [{ add: key, by, ttl, lease, keepTtl: keepTtl === false ? undefined : keepTtl }];
     const { results } = await sendTxn(this.#cluster, { then }, options);
     return results[0]?.value ?? 0n;
   }

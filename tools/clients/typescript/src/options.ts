@@ -14,7 +14,7 @@ const OPTIONS = {
   "put": [...DELETE, ...LIFETIME],
   "delete": DELETE,
   "deletePrefix": CALL,
-  "add": [...WRITE, ...LIFETIME],
+  "add": [...WRITE, ...LIFETIME, "keepTtl"],
   "txn": WRITE,
   "transact": [...CALL, "attempts"],
   "Transaction.put": LIFETIME,

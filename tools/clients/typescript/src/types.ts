@@ -50,7 +50,7 @@ export interface ReadOptions extends CallOptions {
 }
 
 export interface ListOptions extends ReadOptions {
-  /** Lists from `start` up to but not including `end`, in place of a prefix. */
+  /** Lists from `start` up to but not including `end`. Both begin with the prefix, if any. */
   start?: Data;
   end?: Data;
   limit?: number;
@@ -77,6 +77,11 @@ export interface Lifetime {
   ttl?: number;
   /** The key is deleted when this lease ends. */
   lease?: string | { readonly id: string };
+}
+
+export interface AddLifetime extends Lifetime {
+  /** A key that has a ttl or a lease keeps it, and `ttl` and `lease` apply only to other keys. */
+  keepTtl?: boolean;
 }
 
 export type PutOptions = DeleteOptions & Lifetime;
@@ -153,7 +158,7 @@ export type Operation =
   | { delete: Data; prev?: boolean }
   | { get: Data }
   | { list: Data; limit?: number }
-  | ({ add: Data; by: number | bigint } & Lifetime)
+  | ({ add: Data; by: number | bigint } & AddLifetime)
   | { deletePrefix: Data };
 
 /** Runs `then` if all conditions hold, and `otherwise` if not. */

@@ -121,9 +121,12 @@ class AsyncClient:
 
     async def add(self, key: Data, by: int = 1, *, ttl: Duration | None = None,
                   lease: int | HasLeaseId | None = None, fence: Fencing | None = None,
-                  idempotency_key: str | None = None) -> int:
-        """Adds to a decimal number, and returns the sum. A key that does not exist counts as 0."""
+                  idempotency_key: str | None = None, keep_ttl: bool = False) -> int:
+        """Adds to a decimal number, and returns the sum. A key that does not exist counts as 0.
+        With `keep_ttl`, a key that has a ttl or a lease keeps it."""
         operation: Operation = {"add": key, "by": by}
+        if keep_ttl:
+            operation["keep_ttl"] = keep_ttl
         if ttl is not None:
             operation["ttl"] = ttl
         if lease is not None:

@@ -140,6 +140,7 @@ class Operation(TypedDict, total=False):
     lease: int | HasLeaseId
     ttl: Duration
     prev: bool
+    keep_ttl: bool
 
 
 @dataclass(frozen=True)

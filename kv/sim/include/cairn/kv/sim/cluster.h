@@ -113,23 +113,24 @@ class Cluster {
   [[nodiscard]] kv::KeyValue node_as(std::uint64_t id, kv::Credentials credentials);
 
   // --- calls. A node that does not run refuses; one that dies leaves the outcome unknown.
-  void async_put(std::uint64_t node, std::string key, std::string value, kv::WriteOptions options,
-                 kv::Callback<kv::PutResult> done);
-  void async_remove(std::uint64_t node, std::string key, kv::WriteOptions options,
+  void async_put(std::uint64_t node, kv::StringArg key, kv::StringArg value,
+                 kv::WriteOptions options, kv::Callback<kv::PutResult> done);
+  void async_remove(std::uint64_t node, kv::StringArg key, kv::WriteOptions options,
                     kv::Callback<kv::RemoveResult> done);
   void async_write(std::uint64_t node, kv::WriteBatch batch, kv::WriteOptions options,
                    kv::Callback<kv::BatchResult> done);
-  void async_get(std::uint64_t node, std::string key, kv::ReadOptions options,
+  void async_get(std::uint64_t node, kv::StringArg key, kv::ReadOptions options,
                  kv::Callback<kv::ReadResult> done);
   void async_scan(std::uint64_t node, kv::ScanOptions options, kv::Callback<kv::ScanResult> done);
   // Likewise, letting time pass until the answer is there.
-  kv::Result<kv::PutResult> put(std::uint64_t node, std::string key, std::string value,
+  kv::Result<kv::PutResult> put(std::uint64_t node, kv::StringArg key, kv::StringArg value,
                                 kv::WriteOptions options = {});
-  kv::Result<kv::RemoveResult> remove(std::uint64_t node, std::string key,
+  kv::Result<kv::RemoveResult> remove(std::uint64_t node, kv::StringArg key,
                                       kv::WriteOptions options = {});
   kv::Result<kv::BatchResult> write(std::uint64_t node, kv::WriteBatch batch,
                                     kv::WriteOptions options = {});
-  kv::Result<kv::ReadResult> get(std::uint64_t node, std::string key, kv::ReadOptions options = {});
+  kv::Result<kv::ReadResult> get(std::uint64_t node, kv::StringArg key,
+                                 kv::ReadOptions options = {});
   kv::Result<kv::ScanResult> scan(std::uint64_t node, kv::ScanOptions options);
 
   // --- what is seen

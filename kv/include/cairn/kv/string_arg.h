@@ -1,0 +1,48 @@
+// The types of the parameters that take keys, values and names. Programs pass strings to them and
+// do not name them.
+//
+// The standard string types take the number 0 as a null pointer, so `put("n", 0)` would compile and
+// crash. These take everything else that the standard types take, and refuse a number.
+#pragma once
+
+#include <concepts>
+#include <cstddef>
+#include <string>
+#include <string_view>
+#include <type_traits>
+#include <utility>
+
+namespace cairn::kv {
+namespace detail {
+
+template <class T>
+concept NumberOrNull =
+    std::integral<std::remove_cvref_t<T>> || std::same_as<std::remove_cvref_t<T>, std::nullptr_t>;
+
+template <class String>
+class CheckedString : public String {
+ public:
+  using String::String;
+  CheckedString() = default;
+  template <std::convertible_to<String> Text>
+  requires(!NumberOrNull<Text>) CheckedString(Text&& text)  // NOLINT: converts
+      : String(converted(std::forward<Text>(text))) {}
+  template <NumberOrNull Number>
+  CheckedString(Number /*number*/) {  // NOLINT: converts
+    static_assert(!NumberOrNull<Number>,
+                  "keys and values are strings: write \"0\" or std::to_string(number)");
+  }
+
+ private:
+  /// Converts implicitly, because a direct conversion is ambiguous for a type such as OrderedKey.
+  static String converted(String text) { return text; }
+};
+
+}  // namespace detail
+
+/// A std::string_view that cannot be made from a number or from `nullptr`.
+using StringViewArg = detail::CheckedString<std::string_view>;
+/// A std::string that cannot be made from a number or from `nullptr`.
+using StringArg = detail::CheckedString<std::string>;
+
+}  // namespace cairn::kv

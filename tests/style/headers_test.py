@@ -1,0 +1,99 @@
+#!/usr/bin/env python3
+"""What the public headers accept and refuse when a program is compiled.
+
+usage: headers_test.py COMPILER
+"""
+
+import pathlib
+import re
+import subprocess
+import sys
+import unittest
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+HEADERS = {path.name: path.read_text() for path in (ROOT / "kv/include/cairn/kv").glob("*.h")}
+COMPILER = sys.argv.pop(1)
+FIELD = re.compile(r"^  (?!operator|///)\S.*? (\w+)(?:\{0?\}| = [^;]*);", re.M)
+
+# A program has defined its own operators, which must win over those of Error.
+OWN_OPERATORS = """
+#include <cairn/kv/store.h>
+#include <ostream>
+using namespace cairn::kv;
+struct Own { operator bool() const; };
+namespace cairn::kv { Own operator<<(std::ostream&, const Error&); }
+namespace exact { Own operator==(const Error&, Errc);
+  Own use(Error e) { return e == Errc::kIo; } }
+namespace whole { bool operator==(const Error&, const Error&);
+  bool use(Error e) { return e == Errc::kIo; } }
+Own print(std::ostream& out, Error e) { return out << e; }
+auto get = &Store::get;
+void read(const Store& store) { (void)store.get({"key", 3}); (void)store.snapshot(); }
+"""
+# Each has another type, because the compiler refuses each type only once.
+NUMBERS = ['store.put("n", 0)', 'store.get(0u)', 'store.async_put("n", 0, {}, {})',
+           'WriteBatch().put("n", 0l)', 'TxnOp::put("n", 0u)', 'Compare::value_is("n", 0l)',
+           'store.snapshot()->iterator().seek(nullptr)']
+COROUTINE = """
+#include <utility>
+#include <boost/asio/use_awaitable.hpp>
+#include <cairn/kv/async.h>
+using namespace cairn::kv;
+using boost::asio::use_awaitable;
+auto made(std::string text) { return [text](Transaction&) {}; }
+boost::asio::awaitable<void> run(KeyValue& kv, std::string text, RevisionSet set) {
+  TransactFunction named = [text](Transaction&) {};
+  co_await async_transact(kv, std::move(named), use_awaitable);
+  co_await async_transact(kv, made(text), use_awaitable);
+  co_await async_transact(kv, [&text](Transaction&) {}, use_awaitable);
+  async_transact(kv, [text](Transaction&) {}, [](auto) {});
+  co_await async_put(kv, "k", "v", {.require_revision_in = set, .min_revision = 5}, use_awaitable);
+
+  co_await async_transact(kv, [text](Transaction&) {}, use_awaitable);
+  co_await async_update(kv, "k", [text](const Item*) { return text; }, use_awaitable);
+  co_await async_for_each(kv, {}, [text](const Item&) { return true; }, use_awaitable);
+  co_await async_for_each_page(kv, {}, [text](const ScanResult&) { return true; }, use_awaitable);
+}
+#if !defined(__clang__) && __GNUC__ < 13
+#error the compiler has the fault
+#endif
+"""
+
+
+def errors_of(source):
+    compiled = subprocess.run([COMPILER, "-std=c++20", "-fsyntax-only", "-w", "-Ikv/include",
+                               "-xc++", "-"], input=source, cwd=ROOT, text=True,
+                              capture_output=True, check=False)
+    return re.findall(r"error: .*", compiled.stderr)
+
+
+def struct_named(name):
+    return re.search(rf"^struct {name} \{{\n.*?^\}};", "".join(HEADERS.values()), re.M | re.S)[0]
+
+
+class Headers(unittest.TestCase):
+    def test_BracedOptions_HaveAndPassOnTheFieldsOfThePlainOnes(self):
+        names = re.findall(r"^struct Braced(\w+)", HEADERS["braced_options.h"], re.M)
+        self.assertIn("WriteOptions", names)
+        for name in names:
+            plain, braced = FIELD.findall(struct_named(name)), struct_named("Braced" + name)
+            self.assertEqual(FIELD.findall(braced), plain, name)
+            self.assertEqual(re.findall(r"\.(\w+) = (?:std::string\()?\1\b", braced), plain, name)
+
+    def test_OperatorsOfAProgram_StillCompile(self):
+        self.assertEqual(errors_of(OWN_OPERATORS), [])
+
+    def test_ANumberForAString_IsRefusedWithAdvice(self):
+        errors = errors_of("#include <cairn/kv/store.h>\nusing namespace cairn::kv;\n"
+                           "void use(Store& store) {" + ";".join(NUMBERS) + ";}")
+        self.assertEqual(["std::to_string" in error for error in errors], [True] * len(NUMBERS))
+
+    def test_ALambdaThatWouldBeDestroyedTwice_IsRefusedWithAdvice(self):
+        errors = errors_of(COROUTINE)
+        if errors:
+            self.assertIn("the compiler has the fault", errors.pop(0))
+            self.assertEqual(["auto function =" in error for error in errors], [True] * 4)
+
+
+if __name__ == "__main__":
+    unittest.main()
