@@ -1,5 +1,6 @@
 # The Markdown pages: their marks and links, their C++ examples, their commands, and the reference.
 cairn_python_test(docs_pages pages_test.py LABELS style)
+cairn_python_test(docs_names names_test.py LABELS style)
 cairn_python_test(docs_examples examples_test.py ${CMAKE_CXX_COMPILER} LABELS style)
 
 if(CAIRN_SANITIZE)

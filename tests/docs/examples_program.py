@@ -13,6 +13,7 @@ import pages
 FUNCTION = re.compile(r"^void (\w+)\(cairn::kv::KeyValue& kv(, const std::string& \w+)?\)", re.M)
 USES_STORE = re.compile(r"\b(store|client)\.\w+\(")
 OPENS_STORE = re.compile(r"Store::open|Client::connect")
+HAS_ITS_OWN_TEST = "docs/growing.md"
 
 
 def as_test(block: pages.Block) -> str:
@@ -28,7 +29,8 @@ def as_test(block: pages.Block) -> str:
 
 
 def main() -> int:
-    manual = [page for page in pages.all_pages() if re.fullmatch(r"docs/[^/]+", page)]
+    manual = [page for page in pages.all_pages()
+              if re.fullmatch(r"docs/[^/]+", page) and page != HAS_ITS_OWN_TEST]
     tests = "".join(as_test(block) for page in manual for block in pages.blocks_of(page)
                     if block.language == "cpp")
     pathlib.Path(sys.argv[1]).write_text(

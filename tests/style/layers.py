@@ -141,7 +141,7 @@ def _refusal(source, quote, name):
 
 
 def check_layers(source):
-    if not source.is_cpp or source.path.startswith("tests/embed/"):
+    if not source.is_cpp or source.path.startswith(("tests/embed/", "tools/examples/")):
         return
     for match in _INCLUDE.finditer(source.text):
         refusal = _refusal(source, match.group(1), match.group(2))

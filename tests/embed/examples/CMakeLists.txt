@@ -40,3 +40,9 @@ add_executable(from_leveldb from_leveldb.cc)
 target_include_directories(from_leveldb SYSTEM PRIVATE ${LEVELDB_HEADERS})
 target_link_libraries(from_leveldb PRIVATE cairn::kv ${LEVELDB_LIBRARY})
 add_test(NAME from_leveldb COMMAND from_leveldb)
+
+# The service of docs/growing.md is a project of its own.
+add_subdirectory(../../../tools/examples/visits visits)
+find_program(KVCTL kvctl REQUIRED)
+add_test(NAME visits_simulated COMMAND visits_test)
+add_test(NAME visits COMMAND python3 -B ${PROJECT_SOURCE_DIR}/visits_test.py $<TARGET_FILE:visits> ${KVCTL})
