@@ -33,8 +33,8 @@ cairn_library(kv_command
   COLD
   ../types/metric_labels.cc
   plain_text.cc
-  ../store/option_rows.cc
-  ../store/option_table.cc
+  ../types/option_rows.cc
+  ../types/option_table.cc
   ../store/options.cc
   config_records.cc
   policy.cc

@@ -29,7 +29,7 @@
 #include "kv/host/waiting_calls.h"
 #include "kv/service/node.h"
 #include "kv/service/read/direct_reads.h"
-#include "kv/store/option_table.h"
+#include "kv/types/option_table.h"
 #include "net/asio_loop.h"
 #include "net/asio_transport.h"
 #include "wal/deferred_syncs.h"

@@ -144,7 +144,7 @@ class Node {
   /// Others lead from now on, as long as there are any; or no longer.
   void drain(bool on, Caller who = {});
   [[nodiscard]] std::uint64_t id() const;
-  /// `edit` changes only options whose rows are live (kv/store/option_table.h).
+  /// `edit` changes only options whose rows are live (kv/types/option_table.h).
   void reconfigure(const std::function<void(Options&)>& edit);
   [[nodiscard]] BackupLedger& backup_ledger();
 

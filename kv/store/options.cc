@@ -12,7 +12,7 @@
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/command/feature_level.h"
 #include "kv/command/open_ports.h"
-#include "kv/store/option_table.h"
+#include "kv/types/option_table.h"
 #include "net/address.h"
 #include "net/ip_network.h"
 #include "net/wire.h"

@@ -1,11 +1,11 @@
-// Options that change while a store runs. The rows of kv/store/option_rows.cc say which those are.
+// Options that change while a store runs. The rows of kv/types/option_rows.cc say which those are.
 #include <cstddef>
 #include <type_traits>
 #include <variant>
 
 #include "cairn/kv/store.h"
 #include "kv/host/store_impl.h"
-#include "kv/store/option_table.h"
+#include "kv/types/option_table.h"
 
 namespace cairn::kv {
 namespace {

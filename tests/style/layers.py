@@ -14,7 +14,7 @@ MAY_INCLUDE = {
     "http": ("cairn/kv/", "cairn/http/", "kv/host/store_loop.h", "net/address.h", "net/asio_loop.h",
              "net/connection_host.h", "net/stream.h", "net/tls_context.h", "net/tls_session.h",
              "net/server_port.h", "net/tally.h", "kv/host/io_thread.h",
-             "kv/store/option_table.h", "kv/command/fair_share.h", "kv/requests/", "wal/process.h",
+             "kv/types/option_table.h", "kv/command/fair_share.h", "kv/requests/", "wal/process.h",
              "wal/port/"),
     "tools": ("raft/", "wal/", "net/", "kv/", "http/", "cairn/"),
     "tests": ("raft/", "wal/", "net/", "kv/", "http/", "tools/", "cairn/"),
@@ -39,8 +39,6 @@ KV_FLOORS = (
     ("client", "saga", "sim"),
     ("store",),
 )
-# The table of options needs only the public headers.
-SEEN_FROM_BELOW = ("kv/store/option_table.h",)
 _KV_FLOOR = {folder: floor for floor, folders in enumerate(KV_FLOORS) for folder in folders}
 
 # The subfolders of a folder, lowest first. Each includes only itself and the floors below its own.
@@ -90,8 +88,6 @@ def _begins(name, prefixes):
 
 
 def _kv_refusal(path, name):
-    if name in SEEN_FROM_BELOW:
-        return None
     own, other = path.split("/")[1], name.split("/")[1]
     if own not in _KV_FLOOR:
         return f"kv/{own}/ needs a place in KV_FLOORS of tests/style/layers.py"

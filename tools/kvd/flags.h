@@ -1,4 +1,4 @@
-// Turns a table of options (kv/store/option_table.h) into flags, and the flags' values into its
+// Turns a table of options (kv/types/option_table.h) into flags, and the flags' values into its
 // fields.
 #pragma once
 
@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "kv/store/option_table.h"
+#include "kv/types/option_table.h"
 #include "tools/lib/settings/settings.h"
 
 namespace cairn::tools {

@@ -126,7 +126,7 @@ class OptionTable {
   std::vector<OptionRow> rows_;
 };
 
-/// Returns the rows of a store's options (kv/store/option_rows.cc).
+/// Returns the rows of a store's options (kv/types/option_rows.cc).
 [[nodiscard]] OptionTable option_table(Options& options);
 
 /// The store's messages name kvd's flags. This returns one as a program needs it, with

@@ -1,4 +1,4 @@
-#include "kv/store/option_table.h"
+#include "kv/types/option_table.h"
 
 #include <algorithm>
 #include <cstddef>

@@ -2,7 +2,7 @@
 #include <algorithm>
 
 #include "kv/command/holdings.h"
-#include "kv/store/option_table.h"
+#include "kv/types/option_table.h"
 
 namespace cairn::kv {
 namespace {
