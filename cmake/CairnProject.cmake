@@ -144,11 +144,12 @@ function(cairn_add_part library part)
   target_sources(${library} PRIVATE $<TARGET_OBJECTS:${part}>)
 endfunction()
 
-# cairn_library(name sources... [COLD sources...]): the static library cairn_<name>, known as
-# cairn::<name>. What lies in the folder's include/ is public: installed, and compiled alone by the
-# target all_verify_interface_header_sets. A source that generates a header stands before COLD.
+# cairn_library(name [INTERNAL] sources... [COLD sources...]): the static library cairn_<name>, known
+# as cairn::<name>. Unless it is INTERNAL, the folder's include/ has its public headers: they are
+# installed, and compiled alone by the target all_verify_interface_header_sets. A source that
+# generates a header stands before COLD.
 function(cairn_library name)
-  cmake_parse_arguments(L "" "" COLD ${ARGN})
+  cmake_parse_arguments(L INTERNAL "" COLD ${ARGN})
   if(L_COLD AND cairn_lightens_cold_code)
     add_library(cairn_${name} STATIC ${L_COLD})
     set_target_properties(cairn_${name} PROPERTIES CAIRN_COLD ON)
@@ -173,7 +174,7 @@ function(cairn_library name)
                         $<${is_shared}:LINKER:--exclude-libs=libcairn_${name}.a>)
   endif()
   set(include_dir ${CMAKE_CURRENT_SOURCE_DIR}/include)
-  if(IS_DIRECTORY ${include_dir})
+  if(IS_DIRECTORY ${include_dir} AND NOT L_INTERNAL)
     file(GLOB_RECURSE headers CONFIGURE_DEPENDS ${include_dir}/*.h)
     target_sources(cairn_${name} PUBLIC FILE_SET HEADERS BASE_DIRS ${include_dir} FILES ${headers})
   endif()
