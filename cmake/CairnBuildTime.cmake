@@ -148,7 +148,7 @@ endfunction()
 #   busy_test    Tests that compute for seconds themselves.
 function(cairn_kind_of target result)
   get_target_property(is_cold ${target} CAIRN_COLD)
-  set(edges "bench_load|client|http|kv|kv_door.*|kv_offline|net_stream|net_tls|server|sim_tool|tools")
+  set(edges "bench_load.*|client|http|kv|kv_(door.*|key_value|offline)|net_(stream|tls)|server|sim_tool|tools")
   if(target MATCHES "^(raft|raft_random|wal|kv_placement)_tests?$")
     set(${result} busy_test PARENT_SCOPE)
   elseif(target MATCHES "_tests?$|^(removed_files|shared_main)$")
