@@ -1,8 +1,9 @@
-// The way of one request through the gate to its part and back.
+// Takes one request through the gate to the part that serves it, and the answer back.
 //
-// The gate judges an outsider by this node's copy of the rights, which may be behind. So a refusal
-// stands only after a partition has confirmed the copy, and a success only with its PolicyCheck
-// (kv/requests/traits.h). Where that fails, the copy catches up and the request is judged again.
+// The gate checks an outside caller against this node's copy of the rights, which may be stale. So
+// a refusal is final only after a partition has confirmed the copy, and a success only after the
+// request's PolicyCheck (kv/requests/traits.h). If the copy proves stale, it catches up and the
+// request is checked again.
 #pragma once
 
 #include <algorithm>
@@ -25,7 +26,8 @@
 
 namespace cairn::kv {
 
-/// Shows a request to the observers, and has them told of its end. Returns their refusal, if any.
+/// Shows a request to the observers, and wraps `done` so that they also see its result. Returns
+/// their refusal, if any.
 template <class T>
 [[nodiscard]] std::optional<Error> show_to_observers(Gate& gate, const Intent& what,
                                                      const Caller& who, Callback<T>& done) {
@@ -40,14 +42,15 @@ template <class T>
   return std::move(verdict.refusal);
 }
 
-/// Gives a call that has not begun the time until `deadline`, beyond what it asks to wait.
+/// Sets the timeout of a call that has not begun to the time left until `deadline`. The time that
+/// the call asks to wait comes on top.
 template <class Call>
 void allow_until(Call& call, Micros deadline, Micros now) {
   call.allow(call.wait_left(), std::max<Micros>(deadline - now, std::chrono::milliseconds{1}));
 }
 
-/// An outsider's request. The callback of its next step keeps it alive. It stays in one place,
-/// because moving a call costs more than the allocation.
+/// The request of an outside caller, kept alive by the callback of its next step. It lives on the
+/// heap, because moving a call from step to step costs more than the allocation.
 template <class Call>
 class AuthorizedCall : public std::enable_shared_from_this<AuthorizedCall<Call>> {
  public:
@@ -71,7 +74,8 @@ class AuthorizedCall : public std::enable_shared_from_this<AuthorizedCall<Call>>
   [[nodiscard]] Rights& rights() const { return parts_.access.rights; }
   [[nodiscard]] PolicyCopy& copy() const { return parts_.access.copy; }
 
-  /// A user or a token may be newer than the copy, and so may access control itself.
+  /// Says whether the copy of the rights may be too old to identify the caller. A user, a token or
+  /// access control itself may be newer than the copy.
   [[nodiscard]] bool is_identity_in_doubt() const {
     const bool first_token =
         who_.login && !who_.login->principal && !who_.login->credentials.token.empty();
@@ -121,7 +125,8 @@ class AuthorizedCall : public std::enable_shared_from_this<AuthorizedCall<Call>>
 
   void run() {
     judged_ = rights().principal_of(who_);
-    // The answer may come inside the call, drop the callback, and judge the request again.
+    // Keep this object alive: the answer may come during the call below, drop the callback, and
+    // have the request checked again.
     const auto alive = this->shared_from_this();
     const TraceContext::Working resumed(parts_.runtime.trace(), trace_);
     const AuthContext pass{who_, auth_stamp_of(*judged_),
@@ -129,7 +134,8 @@ class AuthorizedCall : public std::enable_shared_from_this<AuthorizedCall<Call>>
     Callback<Value> answer = [alive](Result<Value>&& result) {
       alive->answered(std::move(result));
     };
-    // One who shows nothing cannot become a user, so that call is never needed again.
+    // A call without credentials is never repeated, since its caller cannot become a user. So it
+    // needs no copy.
     if (!shows_credentials()) return run_routed(parts_, call_, pass, std::move(answer));
     call_.prepare(parts_);
     Call attempt = call_;
@@ -153,7 +159,8 @@ class AuthorizedCall : public std::enable_shared_from_this<AuthorizedCall<Call>>
     conclude(std::move(result));
   }
 
-  /// `read` is what a read has found; a write that comes here has taken no effect.
+  /// Updates the copy of the rights, and then checks the request again. `read` is the result of a
+  /// read. A write that comes here has taken no effect.
   void catch_up(std::optional<Value> read) {
     rights().count_judged_again();
     copy().catch_up(deadline(), [self = this->shared_from_this(),
@@ -197,7 +204,7 @@ class AuthorizedCall : public std::enable_shared_from_this<AuthorizedCall<Call>>
   Callback<Value> done_;
   const PolicyCheck policy_check_;
   const Micros begun_;
-  const Micros timeout_;  // of the call as it came
+  const Micros timeout_;  // the call's original timeout
   const std::shared_ptr<RequestTrace> trace_ = parts_.runtime.trace().sampled();
   bool confirmed_ = false;
   std::shared_ptr<const Principal> judged_;
@@ -207,7 +214,7 @@ class AuthorizedCall : public std::enable_shared_from_this<AuthorizedCall<Call>>
   return {who, {.blocks_thread = who.terms.blocks_thread}};
 }
 
-/// Runs a call of the program once the revision that it names is known.
+/// Runs a call of the embedding program once the revision that the call names is known.
 template <class Call>
 void run_when_named(Services& parts, const std::shared_ptr<Call>& call, const Caller& who,
                     Callback<typename Call::Value> done) {

@@ -45,7 +45,7 @@ struct PeerViews {
     PartitionView& known =
         told.id < serving ? view.partitions[told.id] : view.emptied[told.id - serving];
     if (told.term < known.term) return;
-    told.wanted = std::move(known.wanted);  // These two are from the record of this node.
+    told.wanted = std::move(known.wanted);  // These two fields come from this node's record.
     told.intervals = std::move(known.intervals);
     known = std::move(told);
   }
@@ -144,7 +144,8 @@ bool is_partly_linked_follower(const Services& parts, NodeNumber node) {
 }
 
 /// Marks the replicas that could not help to commit, unless their own state already says why. The
-/// node that shows them may reach one that its leader does not.
+/// leader marks them, because the node that shows the view may reach a replica that the leader does
+/// not.
 void mark_stalled(const Services& parts, const Replica& leader, PartitionView& view) {
   for (const raft::NodeId member : unable_members(parts, leader))
     for (ReplicaView& replica : view.replicas)
@@ -182,7 +183,8 @@ PartitionView partition_view(const Services& parts, std::uint32_t partition) {
   return view;
 }
 
-/// A node without a replica goes on naming a dead leader until it hears of the next one.
+/// Says whether the group's leader is known and answers. Knowing it is not enough: a node without a
+/// replica goes on naming a dead leader until it hears of the next one.
 bool has_live_leader(const Services& parts, raft::GroupId group) {
   const raft::NodeId leader = parts.routes.leader(group);
   return leader != raft::kNobody && parts.links.answers(node_of(leader));
@@ -279,7 +281,7 @@ LeaderHint report_leader_of(const Services& parts, raft::GroupId group) {
   const auto facts = hint.is_here ? parts.links.all().end() : parts.links.all().find(hint.node);
   if (facts == parts.links.all().end()) return hint;
   hint.http = facts->second.http;
-  // A node that listens everywhere is reached under the host that its peers know.
+  // If the leader listens on all interfaces, use the host of its peer address.
   const std::string& peer = facts->second.address;
   if (hint.http.starts_with("0.0.0.0:") || hint.http.starts_with("[::]:"))
     hint.http.replace(0, hint.http.rfind(':'), peer, 0, peer.rfind(':'));
@@ -295,7 +297,7 @@ void survey_cluster(Services& parts, std::chrono::milliseconds timeout,
   const auto choose_node = [&](const PartitionView& partition) {
     const raft::GroupId group = parts.routes.map().group_of_partition(partition.id);
     NodeNumber who = partition.leader;
-    if (who == 0) who = parts.router.any_member(group, 0);  // it may have heard of one
+    if (who == 0) who = parts.router.any_member(group, 0);  // a member may know the leader
     if (who != 0 && who != parts.runtime.self()) asked[who].push_back(partition.id);
   };
   std::ranges::for_each(views->view.partitions, choose_node);

@@ -24,7 +24,7 @@ void survey_cluster(Services& parts, std::chrono::milliseconds timeout, Callback
 [[nodiscard]] std::vector<PartitionView> held_partitions(
     const Services& parts, const std::vector<std::uint32_t>& partitions);
 [[nodiscard]] RingView report_ring(const Services& parts, std::string_view key);
-/// Makes the map by which native clients find the leaders.
+/// Builds the map with which native clients find the leaders.
 [[nodiscard]] ClusterMap report_map(const Services& parts);
 
 [[nodiscard]] std::vector<IntervalView> interval_views(const HashRanges& ranges);

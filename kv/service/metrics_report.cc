@@ -34,7 +34,7 @@ void add_health_metrics(const Services& parts, const NodeStatus& status, Samples
 
 }  // namespace
 
-/// Each group reports its own metrics. Those here repeat what the node's status says.
+/// Each part of the node adds its own metrics. The gauges written here repeat the node's status.
 std::vector<Sample> report_metrics(const Services& parts) {
   std::vector<Sample> samples;
   Samples out(samples);
@@ -42,7 +42,7 @@ std::vector<Sample> report_metrics(const Services& parts) {
   out.gauge("cairn_ready", "1 while this node is ready", status.not_ready.empty());
   for (const auto& [group, r] : parts.replicas) {
     if (group == kMetadataGroup || !r->leads()) continue;
-    if (group > parts.routes.partitions()) continue;  // It is outside the map.
+    if (group > parts.routes.partitions()) continue;  // It has left the map.
     const LedPartition led = led_partition(parts, *r);
     out.gauge("cairn_failures_tolerated",
               "further nodes that may fail before the partition stops taking writes; -1: it has",

@@ -8,7 +8,7 @@
 namespace cairn::kv {
 namespace {
 
-/// A rate below this was probably meant in another unit.
+/// A rate below this many bytes per second was probably meant in another unit.
 constexpr std::uint64_t kAbsurdRate = 64u << 10;
 
 std::string rate_text(std::uint64_t bytes_per_second) {

@@ -1,4 +1,4 @@
-// The face of a node. Each request is described to the gate and then handed to one part.
+// Node's entry points. Each request is described to the gate and then handed to one part.
 #include "kv/service/node.h"
 
 #include <algorithm>
@@ -48,10 +48,10 @@
 namespace cairn::kv {
 namespace {
 
-/// No plain cursor begins with it, so a release that knows no bounds refuses such a cursor.
+/// Begins a cursor with bounds. No plain cursor does, so a release without bounds refuses it.
 constexpr char kBoundedCursorLead = 'b';
 
-/// Returns what each cursor of a delete with these bounds begins with. Without bounds it is empty.
+/// Returns the prefix of every cursor of a delete with these bounds, or "" without bounds.
 std::string bounds_mark_of(const RemovePrefixOptions& options) {
   if (!has_bounds(options)) return {};
   const std::uint64_t hash = hash_bytes(to_plain_form(KeyRange{options.start, options.end}), {});
@@ -92,7 +92,7 @@ void name_revision(Caller& who, Revision revision) {
   who.terms.min_revision = std::max(who.terms.min_revision, revision);
 }
 
-/// The request must pass the gate while the result lives.
+/// Starts timing and tracing a request, which must pass the gate while the returned object lives.
 template <class T>
 TraceContext::Working time_and_trace(Services& parts, Timed what, Caller& who, Callback<T>& done) {
   auto trace = parts.tracer.sample(what, who.trace);
@@ -233,7 +233,7 @@ void Node::remove_prefix(std::string prefix, RemovePrefixOptions options,
   ScanCursor cursor;
   if (!options.cursor.empty())
     cursor = decode_cursor(position).value_or(ScanCursor{kNoPartition, {}});
-  // One of a newer map may name a group that this node has not heard of.
+  // A cursor from a newer map may name a group that this node has not heard of.
   if (cursor.pass.epoch > parts_->routes.epoch() && cursor.partition >= parts_->routes.groups())
     return done(keys_moved());
   name_revision(who, options.min_revision);
@@ -245,11 +245,11 @@ void Node::remove_prefix(std::string prefix, RemovePrefixOptions options,
 
 void Node::request(Request request, Callback<Reply> done, Caller who) {
   const auto traced = time_and_trace(*parts_, timed_request(request), who, done);
-  // No partition is asked about the rights of such a request, since it must work without one.
+  // These requests must work without any partition, so only refresh the local copy of the rights.
   if (who.is_outsider() && (subject_of(request) == Subject::kOperation ||
                             std::holds_alternative<StatusRequest>(request)))
     parts_->access.copy.look();
-  // The gate refuses a longer wait for a lock, and one for events is cut to a day.
+  // Cap the wait at a day. The gate refuses a longer wait for a lock; a wait for events is cut.
   const auto wait =
       std::clamp<std::chrono::milliseconds>(wait_of(request), {}, std::chrono::hours{24});
   if (const auto* txn = std::get_if<Txn>(&request)) name_revision(who, txn->min_revision);
@@ -368,7 +368,7 @@ void Node::catch_up(Revision written, Timeout timeout, std::function<void()> don
   if (!parts_->life.serves_reads() || parts_->routes.partitions() == 0) return done();
   const raft::GroupId group = parts_->routes.map().group_of_partition(0);
   if (!parts_->reads.reads_here(group, {})) return done();
-  // An older leader would tell of the commit only with its next heartbeat.
+  // Ask for a read index: an older leader would report the commit only with its next heartbeat.
   if (!orders_writes())
     return await_read_index(group, timeout, [done = std::move(done)](bool /*reached*/) { done(); });
   await_revision(*parts_, group, written, parts_->ticker.deadline_of(timeout), std::move(done));

@@ -32,8 +32,9 @@ Intent read_intent(Intent::Kind kind, const ReadOptions& options) {
           .fence = options.fence ? &*options.fence : nullptr};
 }
 
-/// Batches that are taken do not end their request, so they miss the check of its answer. They are
-/// offered only while that check would change nothing, and no observer needs to see them.
+/// Guards the `take` function of a watch. Batches that it takes do not end their request, so they
+/// skip the rights check of the answer. They are therefore offered only while that check would
+/// change nothing and no observer needs to see them.
 void guard_take(Services& parts, EventsRequest& asked, const AuthContext& pass) {
   const Options& options = parts.runtime.options();
   const auto recorded = [&options] {
@@ -51,7 +52,7 @@ void guard_take(Services& parts, EventsRequest& asked, const AuthContext& pass) 
   };
 }
 
-/// Says whether the user granted the lease. The answer is no where that is not recorded.
+/// Says whether the user granted the lease. The answer is no if the granter is not recorded.
 void ask_if_granted_by(Services& parts, LeaseId id, std::uint64_t user, Timeout timeout,
                        Callback<bool>&& done) {
   const Caller judged;
@@ -66,15 +67,16 @@ void ask_if_granted_by(Services& parts, LeaseId id, std::uint64_t user, Timeout 
       });
 }
 
-/// An id that a client has chosen may name another user's lease later. The store's own never recur.
+/// Says whether a client may have chosen this id. Such an id may later name another user's lease,
+/// whereas the ids that the store makes never recur.
 bool looks_chosen(LeaseId id, const Routes& routes) {
   constexpr LeaseId kLowestMade = LeaseId{1} << 48;
   return routes.partitions() == 1 && (home_of(id) != 0 || id < kLowestMade || id > INT64_MAX);
 }
 
-/// Keep-alives of many callers share an entry, so the lease's keys are judged by a read before it.
-/// One key of the user's is enough, and so is having granted the lease: otherwise anybody could
-/// make a lease end by adding a key to it.
+/// Renews a lease if the user has the right on one of its keys, or granted it. To require all keys
+/// would let anybody end a lease by adding a key to it. The keys are checked by a read beforehand,
+/// because the keep-alives of many callers share one entry.
 void renew_if_allowed(Services& parts, LeaseRequest&& asked,
                       const std::shared_ptr<const Principal>& user, Callback<Reply>&& done) {
   const LeaseId id = asked.id;
@@ -107,7 +109,7 @@ void renew_if_allowed(Services& parts, LeaseRequest&& asked,
   parts.leases.answer({.id = id, .timeout = timeout}, std::move(inspected));
 }
 
-/// Returns what lists with the rights of a pass, also after the call that the pass was given to.
+/// Returns a function that lists with the rights of `pass`, and stays valid when `pass` is gone.
 ScanFunction scan_as(Services& parts, const AuthContext& pass) {
   return [&parts, user = pass.user](ScanOptions&& options, Callback<ScanResult>&& done) {
     const Caller judged;
@@ -115,7 +117,8 @@ ScanFunction scan_as(Services& parts, const AuthContext& pass) {
   };
 }
 
-/// A client that goes by the founding map uses one session for all keys of a founding partition.
+/// Opens a session in the partition. For a client that routes by the founding map, it is opened in
+/// all heirs of that partition, because the client uses one session for all their keys.
 void open_session(Services& parts, Command&& command, std::uint32_t partition, Timeout timeout,
                   Callback<Answer>&& done) {
   const std::uint32_t founded = parts.membership.record().partitions();
@@ -161,7 +164,7 @@ void CommandCall::run(Services& parts, const AuthContext& pass, Callback<Answer>
   if (command.kind == CommandKind::kOpenSession &&
       parts.routes.epoch() != PartitionMap::kFoundingEpoch)
     return open_session(parts, std::move(command), partition, timeout, std::move(done));
-  command.epoch = 0;  // This node routes it, whichever map its client went by.
+  command.epoch = 0;  // This node routes it, whichever map the client used.
   const raft::GroupId group = group_for(command, partition, parts.routes);
   parts.write_router.submit(group, std::move(command), parts.ticker.deadline_of(timeout),
                             std::move(done));
@@ -219,7 +222,7 @@ void ScanCall::run(Services& parts, const AuthContext& pass, Callback<Value>&& d
     parts.queries.scan(std::move(part), std::move(was_read), readable);
   };
   if (!pass.user || readable) return scan(std::move(options), std::move(done));
-  // The node's state may have changed, and time has passed, when a later part is read.
+  // Check the deadline and the node's state again before each part of the list is read.
   const auto scan_part = [&parts, scan, deadline = parts.ticker.deadline_of(options.read.timeout)](
                              ScanOptions&& part, Callback<Value>&& was_read) {
     const Micros left = deadline - parts.runtime.now();
@@ -248,7 +251,8 @@ void ViewCall::run(Services& parts, const AuthContext& pass, Callback<Value>&& d
 
 // --- all other requests ------------------------------------------------------------------------
 
-/// Under a key, a waiter that is judged again keeps its place in the lock's queue.
+/// Gives a waiting lock request an idempotency key, so that it keeps its place in the lock's queue
+/// if it is repeated.
 void RequestCall::prepare(Services& parts) {
   auto* const lock = std::get_if<LockRequest>(&request);
   if (lock != nullptr && lock->action == LockRequest::Action::kAcquire && lock->wait.count() > 0 &&
@@ -289,12 +293,14 @@ void RequestCall::run(Services& parts, const AuthContext& pass, Callback<Reply>&
 
 void RequestCall::allow(Micros wait, Timeout left) {
   set_timeout(request, left);
-  // A waiter whose time is over must still leave the queue, which one without a wait skips.
+  // Keep a wait of at least 1 ms. A waiter whose time is over must still leave the queue, and a
+  // request without a wait skips that step.
   const std::chrono::milliseconds least{first_wait.count() > 0 ? 1 : 0};
   set_wait(request, std::max(std::chrono::ceil<std::chrono::milliseconds>(wait), least));
 }
 
-/// A poll whose events were all hidden waits on, so that it does not tell when they happened.
+/// A poll whose events were all hidden from the user goes on waiting, so that it does not reveal
+/// when they happened.
 bool RequestCall::conclude(const Principal& user, Reply& reply, Micros waited) {
   auto* const batch = std::get_if<EventBatch>(&reply);
   const bool had_events = batch != nullptr && !batch->events.empty();

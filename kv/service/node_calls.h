@@ -23,15 +23,16 @@ namespace cairn::kv {
 
 struct Services;
 
-/// What the gate has found of a caller. It is valid only during the call that it is given to.
+/// What the gate has found out about a caller. It is valid only during the function call that
+/// receives it.
 struct AuthContext {
   const Caller& who;
   AuthStamp auth_stamp{};
-  /// It is null if the caller may do everything.
+  /// Null if the caller may do everything.
   std::shared_ptr<const Principal> user{};
 };
 
-/// What a call need not say for itself.
+/// The default members of a call. Each kind of call hides those that it needs to change.
 struct CallDefaults {
   /// Whether a read is made again under new rights, because they decide what it reads.
   static constexpr bool kReadsAgain = false;
@@ -39,9 +40,9 @@ struct CallDefaults {
   [[nodiscard]] static raft::GroupId group_read() { return PolicyCopy::kAllGroups; }
   /// Returns how long the call asks to wait beyond its timeout.
   [[nodiscard]] static Micros wait() { return Micros{0}; }
-  /// Returns what allow() has left of that.
+  /// Returns the part of wait() that is left after allow().
   [[nodiscard]] static Micros wait_left() { return Micros{0}; }
-  /// Says whether the call itself goes on where its keys have moved, and must not be repeated.
+  /// Says whether the call follows moved keys by itself, and so must not be repeated for them.
   [[nodiscard]] static bool follows_keys() { return false; }
   /// Runs once, before a call that may be made several times.
   static void prepare(Services& /*parts*/) {}
@@ -52,11 +53,12 @@ struct CallDefaults {
   }
 };
 
-/// A command that names keys goes to their partition, any other to the one that its caller names.
+/// Returns the group of the command's first key, or that of `partition` if it names no keys.
 [[nodiscard]] raft::GroupId group_for(const Command& command, std::uint32_t partition,
                                       const Routes& routes);
 
-// `run` uses its call up. `allow` gives a repeat the time that is left to wait and beyond that.
+// In each call below, `run` consumes the call. `allow` prepares a repeat: it sets the time that is
+// left to wait, and the timeout on top of that.
 
 struct CommandCall : CallDefaults {
   using Value = Answer;
@@ -71,7 +73,7 @@ struct CommandCall : CallDefaults {
   [[nodiscard]] static bool conclude(const Principal& user, Answer& answer, Micros waited);
 };
 
-/// Its command is the first step.
+/// A prefix delete. `command` is its first step.
 struct PrefixCall : CommandCall {
   using Value = RemovePrefixResult;
   PrefixPass progress{};
@@ -117,7 +119,7 @@ struct ViewCall : CallDefaults {
 struct RequestCall : CallDefaults {
   using Value = Reply;
   Request request;
-  Micros first_wait{0};  // wait_of() the request as it came
+  Micros first_wait{0};  // wait_of() the original request
 
   [[nodiscard]] PolicyCheck policy_check() const { return policy_check_of(request); }
   [[nodiscard]] Micros wait() const { return first_wait; }

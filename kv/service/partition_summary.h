@@ -12,11 +12,11 @@ namespace cairn::kv {
 struct PartitionSummary {
   std::uint64_t cluster_id = 0;
   std::uint64_t node = 0;
-  std::uint32_t partitions = 0;  // of the cluster
+  std::uint32_t partitions = 0;  // in the whole cluster
   std::uint64_t leader = 0;      // a node's id, or 0 if none is known
   std::uint64_t term = 0;
-  bool serves_reads = false;  // of its own state, for which it needs no quorum
-  /// These four are 0 at a node without a replica.
+  bool serves_reads = false;  // from its own state, without a quorum
+  /// These four fields are 0 at a node without a replica.
   Revision revision = 0;
   Revision compacted = 0;  // see HistoryState
   std::uint64_t commit_index = 0;
@@ -28,8 +28,8 @@ struct PartitionSummary {
 /// Who leads the partition of a request, as far as this node knows.
 struct LeaderHint {
   bool is_here = false;
-  std::uint64_t node = 0;                    // 0: none is known
-  std::string http{};                        // of another node; it may be empty
+  std::uint64_t node = 0;  // 0: none is known
+  std::string http{};      // the leader's address if it is another node; may be empty
   std::optional<std::uint32_t> partition{};  // if the cluster has several
 };
 

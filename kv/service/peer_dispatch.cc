@@ -17,7 +17,8 @@ namespace cairn::kv {
 namespace {
 
 constexpr Micros kRecordTimeout = std::chrono::seconds{2};
-/// A follower that can tell by the terms that its entries differ has withdrawn by then.
+/// A leader suspends itself once a follower has been ahead of its log for this long. A follower
+/// that can tell by the terms that its entries differ has withdrawn by then.
 constexpr Micros kOutrunFor = std::chrono::milliseconds{1'500};
 
 /// Says whether a follower has committed entries behind the end of this leader's log.
@@ -52,7 +53,8 @@ net::HelloReply PeerDispatch::reply_to_refused(const net::Hello& hello, Verdict 
 }
 
 void PeerDispatch::on_refused(NodeNumber peer, const net::PeerRefusal& refusal) {
-  // Only these refusals are sure to say; the others may follow a hello, which has.
+  // Only these refusals are sure to state whether access control is on. The others may follow a
+  // hello, which has stated it.
   if (refusal.access_control || refusal.verdict == Verdict::kUnknownNode)
     parts_.access.stand_in.hear(peer, refusal.access_control);
   parts_.admission.on_refused(peer, refusal);
@@ -133,7 +135,8 @@ void PeerDispatch::on_raft(NodeNumber from, net::RaftBatch& batch) {
     if (r == nullptr || m.message.from != from || parts_.life.withdrawn() ||
         member == raft::kNobody)
       continue;
-    // Without room it could not store its vote, and would only unseat the leader.
+    // Ignore a transfer of leadership while the disk is full: this node could not store its vote,
+    // and would only unseat the leader.
     if (parts_.life.lacks_room() && std::holds_alternative<raft::TimeoutNow>(m.message.body))
       continue;
     if (shows_rollback(from, *r, m.message)) return;
@@ -147,7 +150,8 @@ void PeerDispatch::on_raft(NodeNumber from, net::RaftBatch& batch) {
 
 bool PeerDispatch::shows_rollback(NodeNumber from, const Replica& replica,
                                   const raft::Message& message) {
-  // A follower cannot tell if its term has had two leaders, or if no entry of the term reaches it.
+  // The leader checks too, because a follower cannot see the rollback if its term has had two
+  // leaders, or if no entry of the term reaches it.
   if (outruns_leader(replica, message)) {
     const Micros now = parts_.runtime.now();
     const auto since = outrun_since_.try_emplace({replica.group(), message.term}, now).first;

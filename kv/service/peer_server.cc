@@ -27,7 +27,8 @@ namespace {
 
 constexpr Micros kRequestTimeoutMax = std::chrono::minutes{10};
 
-/// The callback that answers one request. If the connection is gone, the peer learns of it by that.
+/// The callback that answers one request. If the connection is gone, the reply is dropped, and the
+/// peer learns of the failure from the lost connection.
 struct ReplyTo {
   PeerLinks* links;
   NodeNumber peer;
@@ -66,7 +67,7 @@ struct PeerRequest {
   ReplyTo reply;
 };
 
-/// Replies with the gate's refusal, if there is one.
+/// If the gate refuses the request, replies with the refusal and returns true.
 bool turned_away(Services& parts, const PeerRequest& asked, const Intent& what) {
   auto refused = parts.gate.admit(what, {Caller::Kind::kPeer, asked.reply.peer});
   if (refused) asked.reply(Refusal{*refused});
@@ -114,7 +115,8 @@ bool serve_get(Services& parts, const PeerRequest& asked) {
 bool serve_scan(Services& parts, const PeerRequest& asked) {
   auto scan = decode_scan_request(asked.body);
   if (!scan || !parts.life.serves_reads()) return false;
-  // If a pin has gone with its replica, the answer must say so, and the list then begins again.
+  // Serve a pinned list even without a replica: the answer must say that the pin is gone, so that
+  // the list begins again.
   const bool pinned =
       scan->pin.use == PinRequest::Use::kAdvance || scan->pin.use == PinRequest::Use::kResume;
   if (!pinned && !can_read(parts, scan->group)) return false;
@@ -135,7 +137,8 @@ bool serve_finish_list(Services& parts, const PeerRequest& asked) {
   return true;
 }
 
-/// From level 5 on every peer reads the tagged form, which a reply needs for its newer fields.
+/// Encodes a reply in the form of its request, or in the tagged form if its newer fields need that
+/// and every peer reads it, which holds from level 5 on.
 std::string encode_relayed_reply(const Services& parts, const Reply& reply, WireForm asked_in) {
   if (asked_in == WireForm::kTagged) return encode_tagged(reply);
   bool complete = false;
@@ -211,7 +214,7 @@ bool serve_quota(Services& parts, const PeerRequest& asked) {
 bool serve_backup(Services& parts, const PeerRequest& asked) {
   const auto backup = decode_backup_request(asked.body);
   if (!backup || !parts.life.serves_reads()) return false;
-  // A cut, and a stream that has begun, outlive their replica.
+  // Only a new stream without a cut needs the replica: cuts and begun streams outlive it.
   if (backup->cut == 0 && backup->sequence == 0 && !can_read(parts, backup->group)) return false;
   if (turned_away(parts, asked, {Intent::Kind::kBackupPiece})) return true;
   parts.backups.serve(asked.reply.peer, *backup, asked.reply);

@@ -105,7 +105,7 @@ concept ListsHolders =
 
 template <ListsHolders Asked>
 void answer(Services& parts, Asked&& asked, Callback<typename Asked::Reply> done) {
-  Command of_this_level;  // A peer below that level could not read the request.
+  Command of_this_level;  // A peer below this level could not read the request.
   of_this_level.level = kHolderListsLevel;
   if (auto refused = parts.levels.admit(of_this_level, nullptr)) return done(*refused);
   parts.all_partition_reads.list(asked, std::move(done));
@@ -155,8 +155,8 @@ void answer_peer(Services& parts, raft::GroupId /*group*/, ConfigRequest&& asked
 
 // The cluster.
 
-/// A node that has moved waits until a member dials it, and the change may need its vote. So it is
-/// dialled at its new address for as long as the call lasts.
+/// Dials the nodes whose address the change updates, at their new address, for as long as the call
+/// lasts. A node that has moved waits until a member dials it, and the change may need its vote.
 void dial_moved_nodes(Services& parts, const MemberChange& change, Callback<MemberPlan>& done) {
   if (change.update.empty() || change.dry_run || !parts.life.works() || !parts.links.networked())
     return;
@@ -265,7 +265,7 @@ void dispatch_request(Services& parts, Request&& request, const AuthContext& pas
                       Callback<Reply>&& done) {
   std::visit(
       [&]<class T>(T& asked) {
-        if constexpr (std::same_as<T, Txn>)  // so frequent that it is spared a callback
+        if constexpr (std::same_as<T, Txn>)  // so frequent that it skips as_reply()
           answer(parts, std::move(asked), pass, std::move(done));
         else if (auto refused = refuse_other_node(parts, routing_key_of(request)))
           done(std::move(*refused));

@@ -22,11 +22,11 @@ struct RelayedRequest {
   WireForm form = WireForm::kPositional;
 };
 
-/// Reads the body of a peer's RequestKind::kRelayed, which must change nothing.
+/// Decodes a peer's RequestKind::kRelayed. Returns nullopt if it is malformed or may write.
 [[nodiscard]] std::optional<RelayedRequest> decode_relayed(std::string_view body);
 
-/// Answers for `group` alone, from the replica here, what a peer's RemoteReads asks. It is never
-/// relayed again.
+/// Answers a request of a peer's RemoteReads for its group alone, from this node's replica. The
+/// request is never relayed again.
 void dispatch_relayed(Services& parts, RelayedRequest&& relayed, Micros deadline,
                       Callback<Reply>&& done);
 

@@ -11,7 +11,7 @@
 namespace cairn::kv {
 namespace {
 
-/// The database and the log each store about so much with every key and value.
+/// The database and the log each store about this many extra bytes with every item.
 constexpr double kBytesPerItem = 64;
 
 double share_of(const KeyMove& move) {
@@ -37,8 +37,9 @@ std::vector<NodeNumber> holders_of(const ClusterRecord& record, std::uint32_t pa
   return nodes;
 }
 
-/// Fewer partitions share what clients make the cluster keep, and each has the same bounds. The
-/// partitions on this node stand for all.
+/// Warns if a merge would take a partition over its limits of holdings or history. Fewer partitions
+/// then share the same load, each with the same limits. The estimate extrapolates from the
+/// partitions on this node.
 void warn_of_merged_bounds(const Services& parts, ReshardPlan& plan) {
   HoldingAmounts held{}, room{};
   std::uint64_t history_max = 0;

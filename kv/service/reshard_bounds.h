@@ -1,4 +1,4 @@
-// Checks the bounds that the result of a change of partitions will meet, for its plan.
+// Checks a plan to change the number of partitions against the limits that its result must meet.
 #pragma once
 
 #include "cairn/kv/members.h"
@@ -10,10 +10,11 @@ namespace cairn::kv {
 
 /// Says whether givers keep the past of the keys that they hand over.
 [[nodiscard]] bool keeps_history(const Services& parts);
-/// Adds what each node's disk has to take. It is pure, and slow for thousands of partitions.
+/// Adds to `plan` the disk space that each node needs. This function is pure, and slow for
+/// thousands of partitions.
 void add_disk_needs(const ClusterRecord& record, const PrefixUsage& all, bool history,
                     ReshardPlan& plan);
-/// Adds the room that those disks have, and a warning for each bound that would not hold.
+/// Adds to `plan` the free space of those disks, and a warning for each limit that it would exceed.
 void add_warnings(const Services& parts, ReshardPlan& plan);
 
 }  // namespace cairn::kv

@@ -16,10 +16,11 @@ namespace {
 
 /// The estimate of the time assumes a modest machine that also serves clients.
 constexpr double kMovedBytesPerSecond = 10e6, kMovedKeysPerSecond = 50e3, kMovesPerSecond = 20;
-/// Each move reads all of its giver, which is so much quicker than copying.
+/// A scan is this many times as fast as a copy. Each move scans the whole of its giver.
 constexpr double kScansPerCopy = 20;
 
-/// Hashing spreads the keys evenly, so a move has the share of them that it has of the circle.
+/// Estimates the bytes and the time of each move. Hashing spreads the keys evenly, so a move's
+/// share of the keys is its share of the hash range.
 ReshardPlan estimated_plan(const PartitionMap& map, std::uint32_t count, const PrefixUsage& all) {
   ReshardPlan plan{.from = map.serving(), .to = count};
   std::chrono::duration<double> time{0};
@@ -42,8 +43,9 @@ ReshardPlan estimated_plan(const PartitionMap& map, std::uint32_t count, const P
   return plan;
 }
 
-/// A partition that does not answer must not keep an operator from turning a change round. So the
-/// reads get only a part of the time, and the call goes on without them.
+/// One ReshardRequest: reads the cluster's state, makes a plan, and records the new count. The
+/// reads get only a part of the time, and the call goes on without them, because a silent partition
+/// must not keep an operator from reversing a change.
 class ReshardCall : public std::enable_shared_from_this<ReshardCall> {
  public:
   ReshardCall(Services& parts, const ReshardRequest& asked, Callback<ReshardPlan> done)
@@ -52,7 +54,7 @@ class ReshardCall : public std::enable_shared_from_this<ReshardCall> {
         deadline_(parts.ticker.deadline_of(asked.timeout)),
         done_(std::move(done)) {}
 
-  /// The reads run together, since each costs round trips.
+  /// Starts the reads. They run in parallel, since each costs round trips.
   void look() {
     if (!parts_.life.works()) return record();
     const bool is_first_split = asked_.count != 1 && parts_.routes.partitions() == 1;
@@ -84,7 +86,8 @@ class ReshardCall : public std::enable_shared_from_this<ReshardCall> {
         });
   }
 
-  /// A chosen id names no home. One beyond the first page stops the first handover instead.
+  /// Looks for leases whose id a client chose, which names no home partition. Only the first page
+  /// is checked; such a lease beyond it stops the first handover instead.
   void check_leases() {
     const auto is_chosen = [](const ListedLease& lease) { return home_of(lease.id) != 0; };
     parts_.all_partition_reads.list(
@@ -116,7 +119,7 @@ class ReshardCall : public std::enable_shared_from_this<ReshardCall> {
     return all;
   }
 
-  /// Thousands of moves would hold the event loop for too long.
+  /// Makes the plan on the read executor, since thousands of moves would block the event loop.
   void plan(const PrefixUsage& all) {
     if (!parts_.life.works()) return record();
     parts_.all_partition_reads.read_fresh<ReshardPlan>(
@@ -135,7 +138,8 @@ class ReshardCall : public std::enable_shared_from_this<ReshardCall> {
         /*linearizable=*/false);
   }
 
-  /// This also gives the refusal of a node that has stopped working.
+  /// Records the requested count, and answers with `made`. A node that has stopped working gets its
+  /// refusal from here too.
   void record(ReshardPlan made = {}) {
     parts_.admin.reshard(asked_, deadline_,
                          [made = std::move(made),
@@ -160,7 +164,7 @@ class ReshardCall : public std::enable_shared_from_this<ReshardCall> {
 void answer_reshard(Services& parts, const ReshardRequest& asked, Callback<ReshardPlan> done) {
   if (asked.count == 0 || asked.count > kPartitionsMax)
     return done(Error(Errc::kBadRequest, "the count of partitions must be from 1 to 4096"));
-  Command of_this_level;  // A peer below that level could not read the request.
+  Command of_this_level;  // A peer below this level could not read the request.
   of_this_level.level = kReshardingLevel;
   if (auto refused = parts.levels.admit(of_this_level, nullptr)) return done(*refused);
   std::make_shared<ReshardCall>(parts, asked, std::move(done))->look();

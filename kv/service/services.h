@@ -1,7 +1,9 @@
-// The parts that serve requests, on top of those that host the Raft groups. Each is given only
-// parts that stand before it. The few calls upwards are functions that services.cc connects.
+// The parts that serve requests, on top of those that host the Raft groups. Each part is given only
+// parts that are declared before it. The few calls to later parts go through functions that
+// services.cc connects.
 //
-// A part with a tick() needs a line in tick_schedule.cc, and one with an end_all() in shutdown.cc.
+// A part with a tick() needs a line in tick_schedule.cc, and a part with an end_all() needs a line
+// in shutdown.cc.
 #pragma once
 
 #include <functional>
@@ -43,7 +45,7 @@ namespace cairn::kv {
 struct Services : NodeParts {
   Services(const NodeSeams& seams, Options options, Joining::Events joined);
 
-  /// Tells the parts that keep a copy of an option which can change while the node runs.
+  /// Passes the options that can change at run time to the parts that keep a copy of them.
   void options_changed();
 
   // Admission and writes.

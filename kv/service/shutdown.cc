@@ -16,8 +16,9 @@ constexpr Micros kFlushMax = std::chrono::milliseconds{900};
 constexpr Micros kCloseMax = std::chrono::milliseconds{300};
 constexpr Micros kRoomLook = std::chrono::milliseconds{1000};
 
-/// Ends all work, so that no caller is left waiting. It may be repeated. The order matters: a call
-/// that ends may hand its work to a later part, as a proposal does that is then forwarded.
+/// Ends all work, so that no caller is left waiting. Calling it again is safe. The order matters: a
+/// call that ends may hand its work to a later part. A proposal that ends, for example, is
+/// forwarded.
 void end_all_calls(Services& parts, const Error& error) {
   parts.pacer.end_all(error);
   parts.replicas.end_all(error);
@@ -71,7 +72,8 @@ void Shutdown::stop(std::function<void()> done) {
   }
   const bool founded = parts_.life.running();
   parts_.life.begin_stopping();
-  // What follows these three lines may find no memory, and the node's failure then ends the stop.
+  // Set these three fields first. Later steps may run out of memory, and the node's failure then
+  // needs them to end the stop.
   stopped_ = std::move(done);
   step_ = Step::kDraining;
   deadline_ = parts_.runtime.now() + kDrainMax;

@@ -16,7 +16,7 @@ class Shutdown final : private Lifecycle::Observer {
   void stop(std::function<void()> done);
   /// Runs at each tick while the node is stopping. Every step has a deadline.
   void advance();
-  /// Lets go of the transport and the directory, after the stop.
+  /// Releases the transport and the directory. Call it after the stop.
   void release();
 
  private:

@@ -17,7 +17,7 @@
 namespace cairn::kv {
 namespace {
 
-/// Searches a database for damage if the last life has doubted it.
+/// Searches the database for damage if the node's previous run marked it as doubtful.
 Result<void> look_through_engine(Services& parts) {
   const NodeSeams& seams = parts.runtime.seams();
   const std::string& dir = parts.runtime.options().data_dir;

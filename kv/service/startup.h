@@ -13,7 +13,7 @@ namespace cairn::kv {
 [[nodiscard]] Result<void> open_data(Services& parts);
 /// Begins to listen, dial and tick.
 [[nodiscard]] Result<void> start_parts(Services& parts, net::PeerEvents& events);
-/// Says whether all its partitions have a leader and have caught up. It fails if they never will.
+/// Says whether all partitions have a leader and have caught up here. Fails if they never will.
 [[nodiscard]] Result<bool> has_started(const Services& parts);
 
 }  // namespace cairn::kv

@@ -17,23 +17,25 @@
 namespace cairn::kv {
 namespace {
 
-/// A replica that has lacked an entry for so long would hold up the writes that depend on it.
+/// A replica that has lacked an entry for this long counts as unable, because it would hold up the
+/// writes that depend on it.
 constexpr Micros kBehindMax = std::chrono::seconds{5};
 
-/// How many more of these voters may fail; -1: no majority is up.
+/// Returns how many more of these voters may fail, or -1 if no majority is up.
 template <class IsUp>
 std::int64_t failures_tolerated(const std::vector<raft::NodeId>& voters, IsUp is_up) {
   const auto up = std::count_if(voters.begin(), voters.end(), is_up);
   return std::max<std::int64_t>(-1, up - static_cast<std::int64_t>(voters.size() / 2 + 1));
 }
 
-/// No request depends on a group that waits for keys or has retired.
+/// Says whether the group waits for keys or has retired. No request depends on such a group.
 bool is_spare(const Services& parts, raft::GroupId group) {
   return group > parts.routes.partitions();
 }
 
-/// While the cluster moves a replica here by itself, the node passes that group's requests on as it
-/// did before. Otherwise all nodes that take a dead one's replicas would be unready together.
+/// Says whether the cluster is moving a replica of the group to this node by itself. The node stays
+/// ready meanwhile, and forwards the group's requests as before. Otherwise all nodes that take over
+/// a dead node's replicas would be unready together.
 bool is_moving_here(const Services& parts, raft::GroupId group) {
   const ClusterRecord& record = parts.membership.record();
   const ClusterNode* const me = record.node(parts.runtime.self());
@@ -58,7 +60,8 @@ void add_zone_warning(const Services& parts, std::vector<NodeWarning>& warnings)
                         zone + " moves it"});
 }
 
-/// A node cannot tell whether the others have failed or its own links have.
+/// Warns if this node hears fewer than half of the nodes. It cannot tell whether the others have
+/// failed or its own links have.
 void add_cut_off_warning(const Services& parts, std::vector<NodeWarning>& warnings) {
   std::vector<ClusterNode> nodes = parts.membership.record().nodes;
   std::erase_if(nodes, [](const ClusterNode& node) { return node.vacated; });
@@ -71,7 +74,8 @@ void add_cut_off_warning(const Services& parts, std::vector<NodeWarning>& warnin
                         true});
 }
 
-/// A node without a copy of the policy may still know that its cluster has access control.
+/// Warns of ports that are open to all. The stand-in is asked too, because a node without a copy of
+/// the policy may still know that its cluster has access control.
 void add_open_ports_warning(const Services& parts, std::vector<NodeWarning>& warnings) {
   std::string text = open_ports_warning(parts.runtime.options());
   if (!text.empty() && !parts.access.copy.shared()->enabled &&
@@ -100,21 +104,23 @@ void add_findings(const Services& parts, const Principal* viewer, NodeStatus& st
   if (options.config_handler) options.config_handler->add_warnings(status.warnings);
 }
 
-/// A cluster is founded without zones. Its second record has them, and its third ends the moves.
+/// Says whether a new cluster is still spreading its replicas over the zones. A cluster is founded
+/// without zones. Its second record has them, and its third ends the moves.
 bool awaits_zones(const Services& parts) {
   const ClusterRecord& record = parts.membership.record();
   if (!parts.life.running() || parts.runtime.options().zone.empty() ||
       parts.directory.identity().boot() != 1 || parts.levels.agreed() < kZonesLevel)
     return false;
-  // The moves may wait for a node that is down, while the others can serve.
+  // Do not wait if a node is down: the moves may wait for it, but the other nodes can serve.
   for (const ClusterNode& node : record.nodes)
     if (!parts.links.reaches(node.id)) return false;
   return record.epoch == 1 ? !parts.records.new_zones(record).empty()
                            : record.epoch == 2 && record.has_zones() && !record.settled();
 }
 
-/// A node cannot serve a group whose leader it does not reach. Without a replica it may not know
-/// that leader, and then goes by its links to the group's voters.
+/// Adds a reason for each group whose leader this node does not reach, and which it therefore
+/// cannot serve. Without a replica it may not know the leader, and then goes by its links to the
+/// group's voters.
 void add_unreachable_leaders(const Services& parts, std::vector<std::string>& reasons) {
   if (!parts.life.works() || !parts.links.networked()) return;
   const LinkGraph& graph = parts.link_monitor.graph();
@@ -259,7 +265,7 @@ NodeStatus report_status(const Services& parts, const Principal* viewer) {
 }
 
 NodeStatus report_status(Services& parts, const Caller& who) {
-  (void)parts.access.copy.policy();  // Right after a start, nothing may have loaded it yet.
+  (void)parts.access.copy.policy();  // loads the policy, if nothing has since the start
   const auto viewer = who.is_outsider() ? parts.access.rights.principal_of(who) : nullptr;
   return report_status(parts, viewer.get());
 }
@@ -273,7 +279,8 @@ std::vector<raft::NodeId> unable_members(const Services& parts, const Replica& r
   for (const raft::PeerStatus& peer : status.peers) {
     if (peer.id == parts.membership.member()) continue;
     const NodeNumber node = node_of(peer.id);
-    // A new leader does not know for how long a replica has been behind.
+    // A replica without an entry of this term counts as unable, because a new leader does not know
+    // for how long it has been behind.
     const bool has_followed =
         parts.storage.wal().term_at(replica.group(), peer.match) == status.term;
     if (!has_followed || !parts.links.answers(node) ||
@@ -282,7 +289,7 @@ std::vector<raft::NodeId> unable_members(const Services& parts, const Replica& r
         replica.behind_since(peer.match) > kBehindMax)
       unable.push_back(peer.id);
   }
-  // After the leader's failure, voters that do not reach each other could elect no other.
+  // Voters that do not reach each other count as unable: they could not elect a new leader.
   std::vector<raft::NodeId> able = status.config.voters;
   std::erase_if(able, [&unable](raft::NodeId voter) { return has_member(unable, voter); });
   for (const raft::NodeId voter : parts.link_monitor.graph().partly_linked(

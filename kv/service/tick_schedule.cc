@@ -27,7 +27,8 @@ std::uint64_t ticks_per_beat(const Options& options) {
   return std::max<std::uint64_t>(1, options.heartbeat / Ticks::kLength);
 }
 
-/// A node whose disk is nearly full keeps its usual pace, to notice when there is room again.
+/// Says whether the node is alone and gets no requests, so that it may tick less often. A node
+/// whose disk is nearly full keeps its usual pace, to notice when there is room again.
 bool is_unused(Services& parts) {
   return !parts.links.networked() && parts.ticker.ticks_since_request() > kTicksUntilUnused &&
          !parts.disk.low();

@@ -25,7 +25,7 @@ AccessControl::AccessControl(NodeRuntime& runtime, const PolicyCopy::Needs& need
   copy.on_change([this] {
     publish();
     if (life_.works()) stand_in.remember(copy.shared());
-    runtime_.after(Micros{0}, [this] { waiting.review(); });  // a request may be on the stack
+    runtime_.after(Micros{0}, [this] { waiting.review(); });  // later: a request may be running
   });
 }
 
@@ -42,7 +42,7 @@ void AccessControl::tick() {
   publish();
   if (runtime_.now() < next_review_) return;
   next_review_ = runtime_.now() + std::chrono::seconds{1};
-  waiting.review();  // for tokens that have expired
+  waiting.review();  // ends waiting reads of expired tokens
 }
 
 std::optional<std::chrono::milliseconds> AccessControl::admin_token_left() const {

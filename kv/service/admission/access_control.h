@@ -1,4 +1,4 @@
-// The parts of kv/access as one node has them.
+// Owns this node's instances of the parts in kv/access, and connects them.
 #pragma once
 
 #include <chrono>

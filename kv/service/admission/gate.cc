@@ -34,7 +34,7 @@ std::uint64_t data_bytes_of(const Command& command) {
   }
   if (history_command_of(command)) return 0;  // a shorter history is a way out of a full disk
   if (is_range_txn_without_puts(command)) return 0;
-  // A token must be revocable on a disk that is nearly full.
+  // Changes of rights count as no data, so that a token can be revoked on a nearly full disk.
   if (command.kind == CommandKind::kTable && command.table == kPolicyTable) return 0;
   std::uint64_t data = command.kind == CommandKind::kTable ? command.record.size() : 0;
   for (const Operation& op : command.operations)
@@ -90,7 +90,7 @@ std::optional<Error> Gate::admit(const Intent& what, const Caller& who) {
     case Kind::kInspect:
     case Kind::kDebug:
     case Kind::kCoordinate:
-      break;  // these are needed most when the node is unwell
+      break;  // these always pass: they are needed most when the node is in trouble
   }
   if (what.timeout.over()) return no_time_left();
   return std::nullopt;
@@ -127,7 +127,7 @@ std::optional<Error> Gate::check_forwarded(const Intent& what) {
   if (what.command == nullptr) return std::nullopt;
   if (auto refused = refuse_changes(life_, membership_)) return refused;
   if (steers_handover(*what.command)) return std::nullopt;
-  if (ends_transactions(*what.command)) return std::nullopt;  // Its Prepare has taken the space.
+  if (ends_transactions(*what.command)) return std::nullopt;  // Its Prepare took the space.
   return take_space(is_lease_upkeep(*what.command) ? 0 : data_bytes_of(*what.command));
 }
 
@@ -181,9 +181,9 @@ std::optional<Error> Gate::check_command(const Intent& what, const Caller& who) 
   if (what.kind == Intent::Kind::kRemovePrefix) return check_prefix(command, what.partition);
   const bool opens_session =
       command.kind == CommandKind::kOpenSession && command.session.client != 0;
-  // A table's bytes are made by code in this program, never by a client.
+  // Only code in this program may send a table command, never a client.
   const bool for_table = command.kind == CommandKind::kTable && who.kind == Caller::Kind::kProgram;
-  // A client may still know a partition that has left the map.
+  // A client with an old map may open a session in a partition that has left the map.
   const std::size_t partitions = opens_session ? routes_.groups() : routes_.partitions();
   if (!(opens_session || for_table) || what.partition >= partitions)
     return Error(Errc::kBadRequest, "no such partition, or no such command");
@@ -229,7 +229,7 @@ std::optional<Error> Gate::check_operations(const std::vector<Operation>& operat
 
 std::optional<Error> Gate::check_prefix(const Command& step, std::uint32_t partition) const {
   if (auto bad = check_bounds(step.prefix, step.bounds)) return bad;
-  // The cursor comes from the client, and its key becomes part of a command (hazard Z3).
+  // Check the cursor: it comes from the client, and its key enters a command (hazard Z3).
   const std::string& after = step.start_after;
   const bool cursor_fits = partition < routes_.groups() && after.size() <= kCommandKeyBytesMax &&
                            (after.empty() || after.starts_with(step.prefix));

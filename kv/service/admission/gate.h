@@ -35,11 +35,13 @@ class Gate {
 
   /// Returns the refusal, or nullopt if the request may go on.
   [[nodiscard]] std::optional<Error> admit(const Intent& what, const Caller& who);
-  /// Shows a request to the observers. The verdict has the first refusal and all their `after`.
+  /// Shows a request to the observers. The verdict has the first refusal, and an `after` that calls
+  /// every observer's `after`.
   [[nodiscard]] RequestObserver::Verdict announce(const Intent& what, const Caller& who);
   /// Observers are asked in the order in which they were added, and must outlive all requests.
   void observe(RequestObserver& observer) { observers_.push_back(&observer); }
-  /// The limiter sees all requests first, or else only those with wrong credentials, and last.
+  /// With `sees_all`, the limiter becomes the first observer of every request. Otherwise it is the
+  /// last observer, and sees only requests with wrong credentials.
   void place_limiter(RequestObserver& limiter, bool sees_all) {
     std::erase(observers_, &limiter);
     if (sees_all) observers_.insert(observers_.begin(), &limiter);
@@ -50,23 +52,26 @@ class Gate {
     return !observers_.empty() ||
            (credentials_observer_ != nullptr && rights_.shows_wrong_credentials(who));
   }
-  /// Says whether the reads of such a caller must pass here even if they succeed.
+  /// Says whether even successful reads of this kind of caller must pass the gate.
   [[nodiscard]] bool must_see_reads(Caller::Kind caller) const;
   [[nodiscard]] const RequestObservers& observers() const { return observers_; }
   void set_rule(GateRule rule) { rule_ = std::move(rule); }
-  /// Until this says yes, the keys of a request must be in one partition.
+  /// Until `allowed` returns true, all keys of a request must be in one partition.
   void allow_spanning_if(std::function<bool()> allowed) { may_span_ = std::move(allowed); }
 
  private:
-  /// The node that took the request from its client has checked the limits, by its own options.
+  /// Checks a request from a peer. It skips the limits, because the node that took the request from
+  /// the client has checked them against its own options.
   [[nodiscard]] std::optional<Error> check_forwarded(const Intent& what);
   [[nodiscard]] std::optional<Error> check_command(const Intent& what, const Caller& who);
   [[nodiscard]] std::optional<Error> check_txn_request(const Intent& what, const Txn& txn);
   [[nodiscard]] std::optional<Error> check_other_request(const Intent& what);
-  /// Makes the checks of everything that enters a log, where it stores `data` bytes.
+  /// Makes the checks common to all requests that become a log entry. `data` is the number of bytes
+  /// that the request stores.
   [[nodiscard]] std::optional<Error> check_entry(const Intent& what, std::uint64_t data,
                                                  std::string_view idempotency_key);
-  /// Commands that add no data pass as long as there is room for their own records.
+  /// Counts `data` bytes against the free disk space, or refuses them. A command that adds no data
+  /// passes as long as there is room for its own records.
   [[nodiscard]] std::optional<Error> take_space(std::uint64_t data);
   [[nodiscard]] std::optional<Error> check_operations(
       const std::vector<Operation>& operations) const;

@@ -1,5 +1,5 @@
-// A snapshot that was taken for an outsider. Its data stand still, but each read is judged by the
-// rights as they are then.
+// A snapshot that was taken for an outside caller. Its data are fixed, but each read is checked
+// against the caller's rights at the time of that read.
 #pragma once
 
 #include <cstdint>
@@ -13,7 +13,7 @@
 
 namespace cairn::kv {
 
-/// The node's copy of the policy and its time, for readers on any thread.
+/// Shares the node's copy of the policy, and the date for tokens, with readers on any thread.
 class PublishedPolicy {
  public:
   struct Moment {

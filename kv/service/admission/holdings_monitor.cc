@@ -10,12 +10,13 @@
 namespace cairn::kv {
 namespace {
 
-/// The warning comes before the first refusal, which a fair share makes at nine tenths.
+/// A room is reported as nearly full at this ratio. Fair sharing begins to refuse at 0.9, so the
+/// warning comes first.
 constexpr double kRoomNearlyFull = 0.8;
 constexpr double kRoomFineAgain = 0.7;
 constexpr Micros kRoomsLookEvery = std::chrono::seconds{1};
-constexpr std::size_t kHoldersShown = 10;     // of each kind
-constexpr std::size_t kUserWarningsMax = 10;  // in a status, and in the log at each look
+constexpr std::size_t kHoldersShown = 10;     // the most users listed for each kind
+constexpr std::size_t kUserWarningsMax = 10;  // in one status, and in the log per check
 
 using Holder = std::pair<std::uint64_t, std::uint64_t>;  // a user, and what it holds
 

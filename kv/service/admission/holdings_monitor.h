@@ -1,5 +1,5 @@
-// Tells operators how full the rooms are that users share, and who fills them: in a node's status,
-// its metrics and its log. It decides nothing. Only the event loop uses it.
+// Reports how full the capacities ("rooms") are that users share, and who fills them: in a node's
+// status, its metrics and its log. Only the event loop uses this class.
 #pragma once
 
 #include <cstdint>
@@ -25,7 +25,7 @@ namespace cairn::kv {
 
 class HoldingsMonitor {
  public:
-  /// Tells the places for waiting requests of one kind.
+  /// Returns how many requests of one kind wait on this node, and how many may.
   using PlacesOf = std::function<WaitShares::Places(WaitShares::Kind)>;
 
   HoldingsMonitor(NodeRuntime& runtime, const Routes& routes, NodeStorage& storage,
@@ -37,25 +37,27 @@ class HoldingsMonitor {
         policy_(policy),
         places_(std::move(places)) {}
 
-  /// Returns the refusal of a user's request that would take a waiting place from others.
+  /// Refuses a watch or a lock request that would wait, if the user has used up its share of the
+  /// places for waiting requests.
   [[nodiscard]] std::optional<Error> admit(const Principal& user, const Request& request,
                                            Callback<Reply>& done);
 
-  /// Runs a few times a second, and logs the rooms and the users that come close to their limit
-  /// or have space again.
+  /// Runs a few times a second. Logs when a room or a user comes close to its limit, and when it
+  /// has space again.
   void tick();
-  /// `viewer` is null for the program. Only administrators see what other users hold.
+  /// Adds counts and warnings to `status`. `viewer` is null if the embedding program asks. Only
+  /// administrators see what other users hold.
   void add_status(const Principal* viewer, NodeStatus& status) const;
   void add_metrics(Samples& out) const;
 
  private:
-  /// One kind of holding, over all partitions here.
+  /// The use of one kind of holding, such as leases, summed over this node's partitions.
   struct Room {
     std::string name, words, advice;
     std::uint64_t held = 0;
     std::map<std::uint64_t, std::uint64_t> by_user{};
-    std::map<std::string, std::uint64_t> refused{};  // by bound
-    /// These describe the fullest partition, or the node for waiting requests.
+    std::map<std::string, std::uint64_t> refused{};  // refusals, by the limit that caused them
+    /// The next fields describe the fullest partition, or the whole node for waiting requests.
     double fullness = 0;
     std::string where{};
     std::uint64_t used = 0, max = 0;
@@ -76,8 +78,8 @@ class HoldingsMonitor {
   };
 
   [[nodiscard]] std::vector<Room> rooms(bool by_user) const;
-  /// Returns those that fill at least `fullness` of their limit, the fullest first. Of each user
-  /// and kind it returns only the fullest partition.
+  /// Returns the users' holdings that fill at least `fullness` of their limit, the fullest first.
+  /// For each user and kind it returns only the fullest partition.
   [[nodiscard]] std::vector<UserHolding> users_near_limits(double fullness) const;
   [[nodiscard]] std::string warning_of(const UserHolding& holding) const;
   void log_rooms();
@@ -93,7 +95,7 @@ class HoldingsMonitor {
   WaitShares waits_;
   Micros next_look_{0};
   std::map<std::string, bool> nearly_full_;  // as last logged, by the room's name
-  std::set<std::pair<std::uint64_t, std::string>> near_limit_;  // likewise, by user and kind
+  std::set<std::pair<std::uint64_t, std::string>> near_limit_;  // as last logged, by user and kind
 };
 
 }  // namespace cairn::kv

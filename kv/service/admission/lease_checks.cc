@@ -71,7 +71,8 @@ const Fence* fence_in(const Intent& what) {
   return txn != nullptr && txn->fence ? &*txn->fence : what.fence;
 }
 
-/// What keeps or ends a lease or a lock passes as long as there is room for its own record.
+/// Refuses a request for lack of disk space. A request that only keeps or ends a lease or a lock
+/// passes as long as there is room for its own record.
 std::optional<Error> check_room(const Request& request, bool adds, const DiskGuard& disk) {
   if (!may_write(request) || !(adds ? disk.low() : disk.exhausted())) return std::nullopt;
   return no_disk_space("the disk is nearly full; try again when there is space");

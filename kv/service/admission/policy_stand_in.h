@@ -1,7 +1,7 @@
-// Judges outsiders while this node has no policy but knows that its cluster has one: it waits to
-// join, has lost its replicas, or was started to turn access control on. Requests for data prove
-// their rights at a partition. Status, metrics, draining and the log level do not, and would be
-// open to all.
+// Checks the rights of outside callers while this node has no policy but knows that its cluster has
+// one: the node waits to join, has lost its replicas, or was started to turn access control on.
+// Requests for data have their rights checked at a partition. Status, metrics, draining and the log
+// level do not, so without this class they would be open to all.
 #pragma once
 
 #include <cstdint>
@@ -17,21 +17,21 @@
 
 namespace cairn::kv {
 
-/// Only the event loop uses it.
+/// Only the event loop uses this class.
 class PolicyStandIn {
  public:
   PolicyStandIn(NodeRuntime& runtime, const PolicyCopy::Needs& needs)
       : runtime_(runtime), needs_(needs) {}
 
-  /// Reads the policy that this directory saw last. It blocks, so it is called before the node
-  /// runs.
+  /// Reads the last policy that remember() stored in the data directory. This blocks, so call it
+  /// before the node runs.
   void recall();
   /// Keeps the policy on disk for recall(), unless it is there already.
   void remember(const std::shared_ptr<const Policy>& policy);
   /// Notes what a peer has said about access control in its cluster.
   void hear(NodeNumber peer, bool access_control);
 
-  /// Is asked only while the node's copy of the policy is empty.
+  /// Returns a request's refusal, if any. Is called only while the node's policy copy is empty.
   [[nodiscard]] std::optional<Error> refuse(const Intent& what, const Caller& who) const;
 
  private:
@@ -42,7 +42,7 @@ class PolicyStandIn {
   const PolicyCopy::Needs needs_;
   std::set<NodeNumber> peers_with_access_control_;
 
-  std::shared_ptr<const Policy> last_;  // as recall() found it
+  std::shared_ptr<const Policy> last_;  // the policy that recall() read
   bool last_is_damaged_ = false;
   std::uint64_t stored_cluster_ = 0, stored_revision_ = 0;
   bool storing_ = false;

@@ -15,12 +15,12 @@
 namespace cairn::kv {
 namespace {
 
-/// The date is stored so long before a token expires, which is more than an idle node sleeps. A
-/// restart in that time ends the token early.
+/// The date is stored this long before a token expires, which is longer than an idle node sleeps. A
+/// restart within that time ends the token early.
 constexpr std::uint64_t kStoredAheadMs = 3'000;
 constexpr std::uint64_t kDateToleranceMs = 1'000;
 constexpr Micros kTokenDateRetry = std::chrono::seconds{10};
-/// It follows a stored date that no peer has confirmed.
+/// This suffix marks a stored date that no peer has confirmed.
 constexpr std::string_view kUnconfirmedSuffix = " unconfirmed";
 
 /// Says whether a majority has agreed on a date that is not behind the data.
@@ -43,7 +43,7 @@ void TokenDate::recall() {
   is_unconfirmed_ = text.ends_with(kUnconfirmedSuffix);
   if (stored_ms_ != 0)
     runtime_.cluster_clock().set_token_floor(stored_ms_, stored_ms_ + kStoredAheadMs);
-  // Whoever is locked out cannot read the status.
+  // Log the warnings too, because a user who is locked out cannot read the status.
   std::vector<NodeWarning> warnings;
   add_warnings(warnings);
   for (const NodeWarning& warning : warnings) runtime_.log(LogLine::Level::kWarning, warning.text);
@@ -70,7 +70,7 @@ bool TokenDate::clocks_went_back() {
   const ClusterClock& clock = runtime_.cluster_clock();
   const std::uint64_t agreed_ms = clock.agreed_date_ms();
   if (agreed_ms == 0) return false;
-  // Peers that have started with their clocks behind correct nothing.
+  // A step back is no correction if it comes from peers that started with their clocks behind.
   return agreed_ms + kDateToleranceMs < std::exchange(last_agreed_ms_, agreed_ms) &&
          clock.offset() <= std::chrono::milliseconds{kDateToleranceMs};
 }
@@ -79,7 +79,7 @@ void TokenDate::store(std::uint64_t date_ms) {
   storing_ = true;
   is_ahead_ = false;
   const ClusterClock& clock = runtime_.cluster_clock();
-  // A date that has run on from the stored one is as certain as that was.
+  // A date that was counted on from the stored date is only as certain as the stored date.
   const bool is_unconfirmed = date_ms > clock.date_ms()
                                   ? is_unconfirmed_ && !has_plausible_date(clock)
                                   : !clock.is_confirmed();

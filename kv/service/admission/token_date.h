@@ -28,8 +28,8 @@ class TokenDate {
   NodeRuntime& runtime_;
   std::uint64_t stored_ms_ = 0;
   std::uint64_t last_agreed_ms_ = 0;
-  bool is_ahead_ = false;        // The stored date was wrong.
-  bool is_unconfirmed_ = false;  // The stored date rests on the own clock alone.
+  bool is_ahead_ = false;        // The stored date was in the future.
+  bool is_unconfirmed_ = false;  // The stored date rests on this node's clock alone.
   bool storing_ = false;
   Micros next_store_{0};
 };

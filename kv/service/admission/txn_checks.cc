@@ -17,7 +17,7 @@
 namespace cairn::kv {
 namespace {
 
-constexpr std::uint32_t kDefaultListLimit = 100;  // of TxnOp::limit
+constexpr std::uint32_t kDefaultListLimit = 100;  // the default of TxnOp::limit
 
 Error at_member(std::string_view part, std::size_t index, Error error) {
   error.detail = member_name(part, index) + ": " + error.detail;
@@ -36,7 +36,8 @@ std::optional<Error> check_lifetime(LeaseId lease, std::chrono::milliseconds ttl
   return Error(Errc::kBadRequest, "ttl must be from 1 second to 30 days");
 }
 
-/// Recognises the unsigned number that TxnOp::add() or Compare::value_as_number() could not take.
+/// Refuses an unsigned number that was too large for TxnOp::add() or Compare::value_as_number().
+/// Those functions leave its digits in `value`.
 std::optional<Error> check_fits_int64(std::uint64_t number, const std::string& value) {
   if (value.empty() || value != detail::digits_beyond_int64(number)) return std::nullopt;
   return Error(Errc::kOutOfRange, value +
@@ -44,7 +45,7 @@ std::optional<Error> check_fits_int64(std::uint64_t number, const std::string& v
                                       "was meant, give it a signed type");
 }
 
-/// An operand that the field does not use shows that another comparison was meant.
+/// Refuses an operand that the compared field does not use: the caller meant another comparison.
 std::optional<Error> check_operands(const Compare& compare) {
   if (compare.field == Compare::Field::kValueAsNumber)
     if (auto bad = check_fits_int64(compare.number, compare.value)) return bad;
@@ -58,7 +59,7 @@ std::optional<Error> check_operands(const Compare& compare) {
   return std::nullopt;
 }
 
-/// Likewise for the fields of an operation that belong to other kinds.
+/// Refuses an operation that sets fields which belong to other kinds of operation.
 std::optional<Error> check_operands(const TxnOp& op) {
   using Kind = TxnOp::Kind;
   if (op.kind == Kind::kAdd)
@@ -81,7 +82,7 @@ std::optional<Error> check_operands(const TxnOp& op) {
   return check_bounds(op.key, op);
 }
 
-/// A write with `prefix` covers every key below `key`.
+/// The keys of one write: `key` alone, or with `prefix` every key that begins with `key`.
 struct WrittenKeys {
   std::string_view key;
   bool prefix = false;
@@ -92,7 +93,8 @@ struct WrittenKeys {
   }
 };
 
-/// In sorted order, a write that covers any later one covers its neighbour.
+/// Refuses a branch that writes a key twice. It is enough to compare neighbours in sorted order,
+/// because a write that covers any later write also covers the next one.
 std::optional<Error> check_written_once(std::string_view part, std::span<const TxnOp> branch) {
   if (branch.size() < 2) return std::nullopt;
   boost::container::small_vector<WrittenKeys, 8> writes;
@@ -109,8 +111,8 @@ std::optional<Error> check_written_once(std::string_view part, std::span<const T
                                              " writes too; a branch writes each key at most once"});
 }
 
-/// Checks members one by one, and keeps the sum of their bytes. Unless they may span
-/// partitions, it keeps their partition too.
+/// Checks a transaction's members one by one, and sums their bytes. Unless `may_span` is set, it
+/// also checks that they are all in one partition.
 class MemberChecks {
  public:
   MemberChecks(const Options& limits, const Routes& routes, bool may_span)

@@ -27,8 +27,8 @@ struct TxnMembers {
   std::string_view result;
 };
 
-/// What passes can be encoded as a command and writes no key twice. Unless it `may_span`, it also
-/// lives in one partition.
+/// Checks that the transaction can be encoded as a command and writes no key twice. Unless
+/// `may_span` is set, all its keys must also be in one partition.
 [[nodiscard]] std::optional<Error> check_txn(const TxnMembers& txn, const Options& limits,
                                              const Routes& routes, bool may_span = false);
 /// Returns the bytes of keys and values that the transaction may add to the state.

@@ -9,7 +9,7 @@
 namespace cairn::kv {
 namespace {
 
-/// Leaves the options of the read between the fence's two checks.
+/// Removes the fence from `options`, and adapts them to the read between the fence's two checks.
 Fence take_fence(ReadOptions& options) {
   options.consistency = Consistency::kLinearizable;
   options.max_age = {};

@@ -12,8 +12,9 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::size_t kKeepAlivesGatheredMax = 131'072;
-/// An entry costs as much as a hundred keep-alives in it. So the more the last round had, the
-/// longer the next one gathers; a keep-alive that comes alone goes at once.
+/// The pause between two rounds grows by this much for each keep-alive of the last round, because
+/// an entry costs as much as a hundred keep-alives in it. A keep-alive that comes alone is sent at
+/// once.
 constexpr Micros kPausePerKeepAlive{500};
 constexpr Micros kKeepAlivePauseMax = std::chrono::milliseconds{100};
 
@@ -72,7 +73,7 @@ void KeepAlives::answered(raft::GroupId group, const Result<LeaseReport>& report
   std::vector<Call> calls = std::exchange(queue.sent, {});
   if (!report && report.error().code == Errc::kOverloaded &&
       runtime_.now() + kKeepAlivePauseMax < queue.sent_deadline) {
-    // Other traffic must not make leases run out (hazard O7).
+    // Retry after an overload: other traffic must not make leases expire (hazard O7).
     queue.gathered.insert(queue.gathered.begin(), std::make_move_iterator(calls.begin()),
                           std::make_move_iterator(calls.end()));
     queue.hurried = true;
@@ -112,7 +113,7 @@ void KeepAlives::tick() {
   for (auto& [group, queue] : queues_) {
     for (Call& call : queue.gathered)
       if (call.done && call.deadline <= now) unsent.push_back(std::exchange(call.done, {}));
-    // Those with the entry's own deadline learn from it whether it was proposed.
+    // Calls with the entry's own deadline wait for its result, which says whether it was proposed.
     for (Call& call : queue.sent)
       if (call.done && call.deadline <= now && call.deadline < queue.sent_deadline)
         unanswered.push_back(std::exchange(call.done, {}));

@@ -1,5 +1,5 @@
-// Gathers keep-alives, so that those of a partition share a log entry, and the entries of all
-// partitions a sync. Each is answered only when its entry has been applied.
+// Batches keep-alives, so that those of one partition share a log entry, and the entries of all
+// partitions share a sync. A keep-alive is answered only when its entry has been applied.
 #pragma once
 
 #include <cstddef>
@@ -30,7 +30,7 @@ class KeepAlives {
 
   /// Fails with kLeaseNotFound if the lease has ended.
   void renew(raft::GroupId group, const Renewal& renewal, Micros deadline, Callback<Renewed> done);
-  /// Ends what is past its deadline.
+  /// Fails the calls that are past their deadline.
   void tick();
   void end_all(const Error& error);
   [[nodiscard]] const Counters& counters() const { return counters_; }
@@ -39,13 +39,13 @@ class KeepAlives {
   struct Call {
     Renewal renewal;
     Micros deadline{0};
-    Callback<Renewed> done;  // null once it has ended
+    Callback<Renewed> done;  // null once the call has been answered
   };
   struct Queue {
     std::deque<Call> gathered;
     std::vector<Call> sent;
     Micros sent_deadline{0};
-    bool busy = false;     // an entry is under way, or has just failed
+    bool busy = false;     // an entry is in flight, or has just failed
     bool hurried = false;  // a call has no time to wait for the next round
   };
 

@@ -19,10 +19,10 @@ constexpr Micros kMaintainWithin = std::chrono::seconds{5};
 constexpr Micros kPostponedRemovalPause = std::chrono::milliseconds{20};
 constexpr std::size_t kGatheredKeyBytesMax = 4u << 20;
 constexpr unsigned kMapsPerVisitMax = 1000;
-/// No partition has changed after this epoch.
+/// As the `since` of visit(), this selects the branches alone: no partition changes after it.
 constexpr std::uint32_t kOnlyBranches = UINT32_MAX;
 
-/// The metadata group answers it with the number of partitions.
+/// Asks a peer about a lease. Sent for the metadata group, it asks for the number of partitions.
 struct DetailsRequest {
   raft::GroupId group = 0;
   LeaseId id = 0;
@@ -32,7 +32,7 @@ struct PartitionCount {
   std::uint32_t partitions = 0;
 };
 
-/// Leaves the first keys, within the bounds of one partition's answer.
+/// Sorts the lease's keys, and keeps only as many as one partition's answer may have.
 void keep_first_keys(Lease& lease) {
   std::ranges::sort(lease.keys);
   lease.keys.erase(std::unique(lease.keys.begin(), lease.keys.end()), lease.keys.end());
@@ -43,7 +43,8 @@ void keep_first_keys(Lease& lease) {
   lease.keys.resize(kept);
 }
 
-/// A lease whose id a client chose has no branches, so every id here names its home.
+/// Returns the home group that the id encodes. Ids that clients chose encode none, but their leases
+/// have no branches and so never come here.
 raft::GroupId named_home(LeaseId id) {
   return partition_group(home_of(id));
 }
@@ -75,7 +76,8 @@ void LeaseBranches::visit(std::vector<std::uint32_t> branches, std::uint32_t sin
         groups.push_back(one.group);
     return groups;
   };
-  // A restored lease may name the receiver of an unfinished handover, which no backup has.
+  // Skip a partition that the newest map lacks. A restored lease may name the receiver of an
+  // unfinished handover, which is in no backup.
   auto if_there = [this, deadline, step = std::move(step)](std::size_t index, raft::GroupId group,
                                                            Callback<void> ended) {
     if (routes_.known(group)) return step(index, group, std::move(ended));
@@ -127,8 +129,8 @@ void LeaseBranches::serve_peer(std::string_view body, Micros deadline, Callback<
   calls_.read_lease(asked->group, asked->id, deadline, was_read, asked->with_keys);
 }
 
-/// The branch is made first, then named in the home, and only then made to last. So the home knows
-/// every branch that has keys, and one that it never hears of ends by itself.
+/// The branch is made first, then registered in the home, and only then made permanent. So the home
+/// knows every branch that has keys, and a branch that the home never hears of ends by itself.
 void LeaseBranches::attach(raft::GroupId group, const LeaseStatus& home, bool was_there,
                            Micros deadline, Callback<void> done) {
   if (home.ended()) return end_branch(group, home, deadline, done);
@@ -187,7 +189,7 @@ void LeaseBranches::gather_keys(Lease lease, const std::vector<std::uint32_t>& p
   visit(partitions, kOnlyBranches, deadline, add_keys,
         [this, all, deadline, done = std::move(done)](const Result<void>& gathered) {
           if (!gathered) return done(gathered.error());
-          // If the lease has ended meanwhile, some branches have shown no keys.
+          // Check that the lease still lives: if it has ended, some branches showed no keys.
           read(named_home(all->id), all->id, false, deadline, [=](const Result<LeaseReport>& home) {
             if (!home) return done(home.error());
             home->leases.front().ended() ? done(lease_not_found()) : done(*all);
@@ -240,7 +242,7 @@ void LeaseBranches::end_branches(const LeaseStatus& home, std::uint32_t since, M
   auto drop = [=, this, done = std::move(done)](const Result<void>& emptied) {
     if (!emptied) return done(emptied.error());
     if (home.branches.empty()) return done(*newest);
-    // If this is lost, the home's leader finds the branches gone and repeats it.
+    // If this command is lost, the home's leader finds the branches gone and sends it again.
     calls_.send(named_home(home.id), {.kind = LeaseCommand::Kind::kDropBranches, .id = home.id},
                 deadline, [done, newest](const Result<LeaseReport>&) { done(*newest); });
   };
@@ -254,7 +256,8 @@ void LeaseBranches::maintain(raft::GroupId group, const std::vector<LeaseStatus>
   maintain_next();
 }
 
-/// A home ends its branches. A branch makes sure that its home lives and knows it.
+/// Works through the queued leases. The home of an ended lease ends its branches. A branch checks
+/// that its lease still lives and that the home knows the branch.
 void LeaseBranches::maintain_next() {
   if (std::exchange(starting_, true)) return;
   while (!to_maintain_.empty() &&

@@ -1,6 +1,6 @@
-// The steps between a lease's home and its branches, from feature level 5 on. The home alone
-// decides the lease's life. A branch holds the lease's keys of another partition until the home
-// ends it. Event loop only.
+// Keeps a lease's home partition and its branches in step, from feature level 5 on. The home alone
+// decides when the lease ends. A branch holds the lease's keys in another partition until the home
+// ends the branch. Only the event loop uses this class.
 #pragma once
 
 #include <cstddef>
@@ -31,24 +31,24 @@ class LeaseBranches {
   [[nodiscard]] bool in_use() const {
     return routes_.resharding() || (routes_.partitions() > 1 && levels_.allows_spanning());
   }
-  /// Says whether other nodes may have made some, having heard of feature level 5 sooner.
+  /// Says whether branches may exist. Other nodes may have heard of feature level 5 sooner, and
+  /// made some.
   [[nodiscard]] bool may_exist() const {
     return routes_.partitions() > 1 && levels_.others_may_span();
   }
   /// Reads the lease in one partition linearizably, here or on another node.
   void read(raft::GroupId group, LeaseId id, bool with_keys, Micros deadline,
             LeaseCalls::Done done);
-  /// Gives the size of the newest map, which this node may not have yet.
+  /// Returns the number of partitions in the newest map, which this node may not have yet.
   void count_partitions(Micros deadline, Callback<std::uint32_t> done);
   void serve_peer(std::string_view body, Micros deadline, Callback<std::string> done);
 
-  /// Gives the lease a branch in `group`. `home` is what its home has just said, and `was_there`
-  /// says that this was done a moment ago. If the lease has ended, so has the branch afterwards,
-  /// and the result is kLeaseNotFound.
+  /// Gives the lease a branch in `group`. `home` is the status that the lease's home has just
+  /// reported, and `was_there` says that the branch was attached a moment ago. If the lease has
+  /// ended, this ends the branch too, and fails with kLeaseNotFound.
   void attach(raft::GroupId group, const LeaseStatus& home, bool was_there, Micros deadline,
               Callback<void> done);
-  /// Adds the keys of these partitions to those of `lease`, which was read under the map of
-  /// `epoch`.
+  /// Adds the lease's keys in `partitions` to `lease`, which was read under the map of `epoch`.
   void gather_keys(Lease lease, const std::vector<std::uint32_t>& partitions, std::uint32_t epoch,
                    Micros deadline, Callback<Lease> done);
   /// Fails with kForbidden unless the user may delete the keys of all branches.
@@ -62,13 +62,14 @@ class LeaseBranches {
   /// the authorisation stamp, because a lease that has ended must lose all its keys.
   void remove_keys(raft::GroupId group, LeaseCommand step, Micros deadline, LeaseCalls::Done done);
 
-  /// Takes the leases that a tick of the group has reported. A later tick reports them again.
+  /// Queues the leases that a tick of the group has reported for maintain_next(). If the queue is
+  /// full, a later tick reports them again.
   void maintain(raft::GroupId group, const std::vector<LeaseStatus>& leases);
 
  private:
   using Place = std::pair<raft::GroupId, LeaseId>;
 
-  /// Takes the step in these branches, and in the partitions that have changed after `since`.
+  /// Runs `step` in each of `branches`, and in each partition that changed after the epoch `since`.
   void visit(std::vector<std::uint32_t> branches, std::uint32_t since, Micros deadline,
              PartitionStep<void> step, Callback<void> done, FanOut how = {});
   void register_branch(raft::GroupId group, const LeaseStatus& branch, Micros deadline,
@@ -82,7 +83,7 @@ class LeaseBranches {
   const FeatureLevels& levels_;
   LeaseCalls& calls_;
   std::deque<Place> to_maintain_;
-  std::set<Place> maintaining_;  // those that wait, and those under way
+  std::set<Place> maintaining_;  // queued or running
   bool starting_ = false;
 };
 

@@ -1,4 +1,4 @@
-// The way from a node's parts to a partition's table of leases and locks.
+// Sends commands to a partition's table of leases and locks, and reads that table.
 #pragma once
 
 #include <cstddef>
@@ -34,17 +34,18 @@ class LeaseCalls {
         reads_(reads),
         writes_(writes) {}
 
-  /// Says why no command may be sent now. The gate has seen only the first step of a request.
+  /// Returns an error if no command may be sent now. Later steps of a request need this check,
+  /// because the gate has seen only the first.
   [[nodiscard]] std::optional<Error> refuse_now() const {
     return refuse_changes(life_, membership_);
   }
-  /// Takes the command through the group's log, wherever its leader is. A report about a lease
-  /// that reaches `done` has that lease.
+  /// Takes the command through the group's log, wherever its leader is. If the command is about a
+  /// lease, the report that reaches `done` is sure to contain that lease.
   void send(raft::GroupId group, const LeaseCommand& command, Micros deadline, Done done,
             std::string idempotency_key = {});
 
   [[nodiscard]] Reads& reads() { return reads_; }
-  /// These two read the replica here, linearizably.
+  /// These two functions read this node's replica, linearizably.
   void read_lease(raft::GroupId group, LeaseId id, Micros deadline, Done done,
                   bool with_keys = true);
   void read_lock(raft::GroupId group, std::string name, Micros deadline, Done done);
@@ -59,8 +60,8 @@ class LeaseCalls {
   void end_all(const Error& error);
 
  private:
-  /// A transaction that was prepared by the revision `begun` may have been answered already, so
-  /// this waits for those that concern the lease.
+  /// Reads the lease with its keys. It first waits for the transactions that were prepared by the
+  /// revision `begun` and may change those keys, because they may have been answered already.
   void read_keys(raft::GroupId group, LeaseId id, Revision begun, Micros deadline,
                  const Done& done);
 

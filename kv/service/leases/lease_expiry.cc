@@ -9,20 +9,22 @@
 namespace cairn::kv {
 namespace {
 
-/// Lease time that is in no entry is lost with its leader, so it is written at least this often.
+/// Lease time is written to the log at least this often, because time that is in no entry is lost
+/// with the leader.
 constexpr std::uint64_t kCheckpointMs = 600;
 constexpr Micros kTickTimeout = std::chrono::seconds{5};
-/// Among many leases a timer rings at every look, mostly just to be set again. Every second look is
-/// enough for those.
+/// The least time between two rounds, which skips every second tick(). With many leases some timer
+/// is always due, mostly just to be set again.
 constexpr Micros kRoundsApart = std::chrono::milliseconds{150};
-/// Writes get their turn between two rounds, and each round costs a sync. So a round has one tick,
-/// and one more for each such time by which expiry has fallen behind.
+/// A round has one tick, and one more for each such interval by which expiry has fallen behind.
+/// Writes run between two rounds, and each round costs a sync.
 constexpr std::uint64_t kLagPerTickMs = 200;
 constexpr std::uint64_t kTicksAtOnceMax = 4;
 constexpr Micros kTickUnappliedFor = std::chrono::milliseconds{kCheckpointMs};
 
-/// While the leader's apply thread hangs or lags, its timers and the answers to its ticks say
-/// nothing. The other replicas go on applying, and need ticks to end their leases in time.
+/// Says whether the leader's apply thread hangs or lags. Its timers and the answers to its ticks
+/// are then out of date, but the other replicas go on applying, and need ticks to end their leases
+/// in time.
 bool lags_with_applying(const Replica& leader, const Engine& engine) {
   return leader.applied() < leader.commit() && leader.group() != kMetadataGroup &&
          leader.behind_since(leader.applied()) >= kTickUnappliedFor &&
@@ -74,8 +76,8 @@ void LeaseExpiry::tick_ended(raft::GroupId group, bool applied) {
   if (--rounds_[group].under_way > 0 || !applied || !life_.works()) return;
   Replica* const still = replicas_.find(group);
   if (still == nullptr) return;
-  // What has become due only since this tick waits for the next look. With many leases something
-  // always has, and the ticks would never pause.
+  // Go on at once only with timers that were already due at this tick. With many leases some new
+  // timer is always due, and the ticks would never pause.
   const Timers::Shown left = storage_.engine().leases().timers(group);
   if (left.earliest_ms <= left.now_ms) look_at(*still);
 }

@@ -25,20 +25,20 @@ class LeaseExpiry {
         driver_(driver),
         branches_(branches) {}
 
-  /// Runs about ten times a second while busy(), and at least once a second.
+  /// Must be called about ten times a second while busy(), and otherwise at least once a second.
   void tick();
-  /// Says whether a group that this node leads had timers at the last look.
+  /// Says whether the last tick() found timers in a group that this node leads.
   [[nodiscard]] bool busy() const { return busy_; }
 
   [[nodiscard]] std::uint64_t ticks() const { return ticks_; }
-  /// Returns by how much the oldest due timer was overdue at the last look.
+  /// Returns how far the oldest due timer was overdue at the last tick().
   [[nodiscard]] std::uint64_t lag_ms() const { return lag_ms_; }
 
  private:
   /// The ticks of one group that were proposed together.
   struct Round {
     std::uint64_t under_way = 0;
-    Micros next_at{0};  // unless they leave something that was due
+    Micros next_at{0};  // the earliest time for the next round, unless there is a backlog
   };
 
   void look_at(Replica& leader);

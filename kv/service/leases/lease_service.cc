@@ -29,13 +29,14 @@ Lease lease_of(LeaseReport&& report) {
   return lease;
 }
 
-/// A later step has failed after an earlier one took effect, so "nothing was done" is not true.
+/// Returns the error for a step that failed after an earlier step took effect. The outcome is
+/// unknown, since "nothing was done" would not be true.
 Error cut_short(const Error& error) {
   return {Errc::kOutcomeUnknown, "only a part of the request is known to be done: " + error.detail,
           Committed::kUnknown};
 }
 
-/// Draws the group of a partition, and passes over those without a known leader if it can.
+/// Picks the group of a random partition, preferring those with a known leader.
 raft::GroupId any_led_group(const Routes& routes, std::uint64_t random) {
   const std::uint32_t count = routes.map().serving();
   const auto first = static_cast<std::uint32_t>(random % count);
@@ -45,7 +46,9 @@ raft::GroupId any_led_group(const Routes& routes, std::uint64_t random) {
   }
 }
 
-/// A home may leave the map once its last lease is revoked, but its group keeps the first answer.
+/// Wraps `done` of a repeated revocation, so that "not found" is checked with the lease's former
+/// home. A home may leave the map once its last lease is revoked, but its group keeps the first
+/// answer.
 void ask_former_home_if_absent(LeaseCalls& calls, const LeaseRequest& revoke, AuthStamp auth_stamp,
                                Micros deadline, Callback<Lease>& done) {
   done = [&calls, id = revoke.id, key = revoke.idempotency_key, auth_stamp, deadline,
@@ -61,8 +64,9 @@ void ask_former_home_if_absent(LeaseCalls& calls, const LeaseRequest& revoke, Au
   };
 }
 
-/// The revision at which all keys are gone is known only after the revocation's own idempotency
-/// record was written, so the home keeps it in a second one. `rest` runs unless that one exists.
+/// Runs `rest`, the remainder of a revocation, unless an earlier attempt has finished it. The home
+/// keeps the revision at which all keys are gone in a second idempotency record, because that
+/// revision is known only after the first record was written.
 void finish_revocation_once(LeaseCalls& calls, const Lease& begun, Micros deadline,
                             const std::function<void(const Callback<Lease>&)>& rest,
                             const Callback<Lease>& done) {
@@ -140,12 +144,12 @@ void LeaseService::answer(LeaseRequest&& request, Callback<Lease>&& done, AuthSt
 void LeaseService::grant(LeaseRequest&& request, AuthStamp auth_stamp, Micros deadline,
                          Callback<Lease>&& done) {
   if (request.id != 0 && routes_.partitions() > 1) return done(chosen_id_refused());
-  // A retry must reach the partition that has the first answer.
+  // Place the lease by a key if there is one, so that a retry finds the first answer.
   const std::string& place = request.near.empty() ? request.idempotency_key : request.near;
   const raft::GroupId group =
       place.empty() ? any_led_group(routes_, runtime_.random()) : routes_.group_of(place);
-  // A retry must also have the same bytes under any map. A group that has had a handover knows
-  // its own partition.
+  // Count by the founding partitions, so that a retry has the same bytes under any map. A group
+  // that has had a handover knows its own partition.
   const std::uint32_t partition =
       place.empty() ? partition_in(group)
                     : partition_at(hash_bytes(hashed_part(place), routes_.map().hash()),
@@ -236,8 +240,8 @@ void LeaseService::revoke(LeaseRequest&& request, AuthStamp auth_stamp, Micros d
           !first->has_branches && !first->more && first->leases.front().ended();
       if (was_one_step || !branches_.may_exist() || !routes_.known(home_group(id)))
         return done(revoked);
-      // The first attempt may have begun under any earlier map, and the home may have forgotten its
-      // branches since.
+      // A repeat looks further back: its first attempt may have begun under any earlier map, and
+      // the home may have forgotten its branches since.
       std::uint32_t since = epoch;
       if (revoked.replayed) since = first->has_branches ? 0 : PartitionMap::kFoundingEpoch;
       const auto rest =
@@ -258,8 +262,9 @@ void LeaseService::revoke(LeaseRequest&& request, AuthStamp auth_stamp, Micros d
   branches_.read(home_group(id), id, false, deadline, std::move(was_read));
 }
 
-/// A branch may have been added since the first read. And the home's leader may have ended all
-/// branches since, but the answer must still have a revision that shows their keys gone.
+/// Visits the branches of both `before` and a new read of the home. A branch may have been added
+/// since `before`. Or the home's leader may have ended all branches, and the answer must still have
+/// a revision that shows their keys gone.
 void LeaseService::revoke_branches(const LeaseStatus& before, std::uint32_t epoch, Lease revoked,
                                    Micros deadline, const Callback<Lease>& done) {
   auto was_read = [=, this](const Result<LeaseReport>& report) {
@@ -295,10 +300,11 @@ void LeaseService::revoke_at_home(LeaseRequest&& request, AuthStamp auth_stamp, 
     };
     if (report->more) return remove_keys(home_group(id), id, deadline, finish);
     if (home.state != LeaseState::kElsewhere) return finish(report);
-    // A branch does not know the granter, whose revocation needs no right on the keys.
+    // A branch does not know who granted the lease. The granter needs no right on the keys, so its
+    // revocation goes to the branch without a principal.
     const AuthStamp for_branch{report->by_granter ? 0 : auth_stamp.principal,
                                auth_stamp.auth_revision};
-    // The keys' partition gives the revision that a reader of those keys can ask for.
+    // Answer with the revision of the keys' partition, which a reader of those keys can ask for.
     remove_keys(
         partition_group(home.partition), id, deadline,
         [this, id, deadline, finish](const Result<LeaseReport>& branch) {
@@ -345,8 +351,8 @@ void LeaseService::bind(raft::GroupId group, LeaseId id, bool was_bound, Micros 
               });
 }
 
-/// The branch is made first, then named in the home, then confirmed. The home names one branch for
-/// good, so a step that arrives late cannot bring back a lease that has ended.
+/// The branch is made first, then named in the home, then confirmed. The home never names a second
+/// branch, so a step that arrives late cannot bring back a lease that has ended.
 void LeaseService::follow_home(raft::GroupId group, const LeaseStatus& lease, Micros deadline,
                                const Callback<void>& done) {
   const std::uint32_t partition = partition_in(group);

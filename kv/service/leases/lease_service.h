@@ -1,8 +1,8 @@
 // Answers the requests about leases that have passed the gate.
 //
 // A lease lives in its home, the partition that granted it, and has a branch wherever else it has
-// keys (lease_branches.h). Below feature level 5 it can have only one. That branch has a timer of
-// its own, so a keep-alive renews both, and it stays so when the level rises.
+// keys (lease_branches.h). Below feature level 5 it can have only one branch. That branch has a
+// timer of its own, so a keep-alive renews both home and branch, even after the level has risen.
 #pragma once
 
 #include "cairn/kv/lease.h"
@@ -28,16 +28,17 @@ class LeaseService {
         branches_(branches) {}
 
   void answer(LeaseRequest&& request, Callback<Lease>&& done, AuthStamp auth_stamp = {});
-  /// Inspects the lease from the replica here, which is that of its home or of its branch.
+  /// Inspects the lease in this node's replica of `group`, which is the lease's home or branch.
   void inspect_here(raft::GroupId group, LeaseId id, Micros deadline, Callback<Lease> done);
   /// Lets the keys of `group`, which is not the lease's home, use the lease. `was_bound` says that
-  /// this was done a moment ago. Below feature level 5 it fails with kCrossPartition if the lease
-  /// is for another partition.
+  /// the lease was bound a moment ago. Below feature level 5 it fails with kCrossPartition if the
+  /// lease is for another partition.
   void bind(raft::GroupId group, LeaseId id, bool was_bound, Micros deadline, Callback<void> done);
 
  private:
   [[nodiscard]] raft::GroupId home_group(LeaseId id) const;
-  /// Makes `done` say "not found" only if the newest map has the lease's home where this one has.
+  /// Wraps `done`, so that "not found" stands only if the newest map puts the lease's home in the
+  /// same partition as this node's map. Otherwise the result is keys_moved().
   template <class T>
   void confirm_absence(LeaseId id, Micros deadline, Callback<T>& done);
   void grant(LeaseRequest&& request, AuthStamp auth_stamp, Micros deadline, Callback<Lease>&& done);
@@ -48,17 +49,18 @@ class LeaseService {
   void inspect(raft::GroupId group, LeaseId id, Micros deadline, Callback<Lease> done);
   void revoke(LeaseRequest&& request, AuthStamp auth_stamp, Micros deadline,
               Callback<Lease>&& done);
-  /// Does all of a revocation but for the branches that follow the home. Gives the report of its
-  /// first step, with the revision of its last.
+  /// Revokes the lease, except in the branches that follow the home. The report is that of the
+  /// first step, with the revision of the last step.
   void revoke_at_home(LeaseRequest&& request, AuthStamp auth_stamp, Micros deadline,
                       LeaseCalls::Done&& done);
-  /// `before` is what the home said before the revocation, and `epoch` that of the map then.
+  /// Ends the branches of a revoked lease. `before` is the home's status before the revocation, and
+  /// `epoch` is the map's epoch at that time.
   void revoke_branches(const LeaseStatus& before, std::uint32_t epoch, Lease revoked,
                        Micros deadline, const Callback<Lease>& done);
   /// Goes on with a revocation in one partition until no key is left there.
   void remove_keys(raft::GroupId group, LeaseId id, Micros deadline, LeaseCalls::Done done,
                    AuthStamp auth_stamp = {});
-  /// Takes the next step of bind(), by what the home has said of the lease.
+  /// Takes the next step of bind(), which depends on the status that the home has reported.
   void follow_home(raft::GroupId group, const LeaseStatus& lease, Micros deadline,
                    const Callback<void>& done);
 

@@ -13,7 +13,7 @@
 namespace cairn::kv {
 namespace {
 
-/// A replica that is cut off sees no change, so an observer asks a quorum again this often.
+/// A waiting inspection asks a quorum again this often, since a cut-off replica sees no change.
 constexpr std::chrono::seconds kInspectAgainAfter{2};
 constexpr Micros kAcquireAgainAfter = std::chrono::milliseconds{100};
 
@@ -40,7 +40,7 @@ Error wait_cancelled(Committed committed) {
   return {Errc::kCancelled, "the wait for the lock was cancelled", committed};
 }
 
-/// The lock may still be granted to the waiter's place before that lapses.
+/// The outcome is unknown, because the lock may still be granted before the waiter's place lapses.
 Error waiter_cut_off() {
   Error error = no_leader(
       "this node cannot keep the place in the lock's queue: wait at another node, with the same "
@@ -116,7 +116,7 @@ void LockService::as_holder(LockRequest&& request, AuthStamp auth_stamp,
     if (!report) return done(std::move(report).error());
     done(state_of(name, *report, renews));
   };
-  // A renewal that was answered from a record would promise time that it has not added.
+  // A renewal has no idempotency key: a replayed answer would promise time that was not added.
   calls_.send(routes_.group_of(request.name), command, ticker_.deadline_of(request.timeout),
               std::move(answered), renews ? std::string() : std::move(request.idempotency_key));
 }
@@ -177,7 +177,7 @@ void LockService::acquire_answered(CallId id, const Result<LeaseReport>& report)
     if (!call->queued || code == Errc::kIdempotencyMismatch || code == Errc::kForbidden)
       return finish(id, report.error());
     if (!is_moved(report) && is_cut_off(*call)) return finish(id, waiter_cut_off());
-    // Lease time stands still without a leader, so the place may well outlast the trouble.
+    // Keep trying. Lease time stands still without a leader, so the place may outlast the outage.
     call->asleep = true;
     if (is_moved(report)) return map_waits_.wait([this, id](bool /*again*/) { resume(id); });
     return runtime_.after(kAcquireAgainAfter, [this, id] { resume(id); });
@@ -194,7 +194,8 @@ void LockService::acquire_answered(CallId id, const Result<LeaseReport>& report)
   await_turn(id, *report);
 }
 
-/// A short timeout of the request does not count, since no ordinary election may end a wait.
+/// The limit is at least twice the node's default timeout, even if the request's is shorter,
+/// because an ordinary election must not end a wait.
 bool LockService::is_cut_off(const Call& call) const {
   const auto usual = runtime_.options().timeout;
   return runtime_.now() - call.placed_at >=
@@ -269,7 +270,7 @@ LockService::Call* LockService::find(CallId id) {
 void LockService::end_all(const Error& error) {
   while (!open_.empty()) {
     const auto& [id, call] = *open_.begin();
-    // The lock may still be granted to its place before that lapses.
+    // The outcome of an acquisition is unknown: it may be granted before its place lapses.
     const bool acquires = call.request.action == LockRequest::Action::kAcquire;
     finish(id, acquires ? Error(Errc::kOutcomeUnknown, error.detail, Committed::kUnknown) : error);
   }

@@ -1,8 +1,8 @@
 // Answers the requests about locks that have passed the gate, and looks after those that wait.
 //
-// The queue is in the partition's log. The node that a waiter has asked keeps its place alive, so
-// the place lapses when that node dies. A waiter has one command under way at a time: its leaving
-// is never overtaken by its own asking.
+// A lock's queue is in the partition's log. The node that a waiter has asked keeps the waiter's
+// place alive, so the place lapses when that node dies. A waiter has one command in flight at a
+// time, so its command to leave is never overtaken by its own command to acquire.
 #pragma once
 
 #include <cstddef>
@@ -36,7 +36,7 @@ class LockService {
         calls_(calls),
         watch_(watch) {}
 
-  /// `relayed`: a peer inspects the lock, and only the replica here may answer.
+  /// `relayed` says that a peer inspects the lock, so only this node's replica may answer.
   void answer(LockRequest&& request, Callback<LockState>&& done, bool relayed = false,
               AuthStamp auth_stamp = {});
   void end_all(const Error& error);
@@ -49,14 +49,14 @@ class LockService {
   struct Call {
     LockRequest request;
     Callback<LockState> done;
-    raft::GroupId group = 0;  // of its last step
+    raft::GroupId group = 0;  // the group of the call's last step
     Claim claim;
     AuthStamp auth_stamp;
     Micros wait_until{0};
     Micros placed_at{0};  // when the partition last confirmed its place in the queue
     bool relayed = false;
     bool queued = false;
-    bool asleep = false;  // nothing of it is under way
+    bool asleep = false;  // no command or read of the call is in flight
     std::optional<std::stop_callback<std::function<void()>>> on_stop;
   };
 
@@ -67,7 +67,8 @@ class LockService {
   void inspected(CallId id, Result<LockState> state);
   void acquire(CallId id);
   void acquire_answered(CallId id, const Result<LeaseReport>& report);
-  /// Says whether a waiter should leave this node, which has long been unable to keep its place.
+  /// Says whether this node has failed to renew the waiter's place for so long that the waiter
+  /// should go to another node.
   [[nodiscard]] bool is_cut_off(const Call& call) const;
   void await_turn(CallId id, const LeaseReport& report);
   void leave(CallId id);

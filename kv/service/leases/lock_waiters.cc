@@ -11,7 +11,7 @@
 namespace cairn::kv {
 namespace {
 
-/// A relayed wait has this much time for its way and its reads.
+/// A wait that is relayed to a peer gets this much extra time for the network and the peer's reads.
 constexpr Micros kRelayedWaitSlack = std::chrono::seconds{1};
 
 bool fulfils(const std::optional<LeaseReport>& report, const LockWaiters::Waiter& waiter) {
@@ -31,7 +31,7 @@ void LockWaiters::await(raft::GroupId group, const std::string& name, Waiter wai
   const Waiter& added = lock.waiters.emplace(id, std::move(waiter)).first->second;
   const auto look_again = [this, name, id] { wake(name, id, false); };
   runtime_.after(time, look_again);
-  // A replica that does not own the lock will show no change of it.
+  // Look again when the map changes: a replica that does not own the lock shows no change of it.
   const auto follow_lock = [this, look_again] {
     map_waits_.wait([look_again](bool again) {
       if (again) look_again();

@@ -1,5 +1,6 @@
-// Tells those who wait for a lock when to look at it again. With a replica here it sees each change
-// as it is applied, and reads the lock once for all of them; without one it asks another node.
+// Wakes the requests that wait for a lock when they should look at it again. With a replica on this
+// node it sees each change as it is applied, and reads the lock once for all waiters. Without a
+// replica it asks another node.
 #pragma once
 
 #include <cstdint>
@@ -20,11 +21,11 @@ namespace cairn::kv {
 class LockWaiters {
  public:
   struct Waiter {
-    Revision token = 0;  // the holder's, or 0, as the waiter has seen it ...
-    Revision seen = 0;   // ... at this revision
-    /// If it is set, only a grant to this ticket matters.
+    Revision token = 0;  // the holder's token as the waiter saw it, or 0 for a free lock
+    Revision seen = 0;   // the revision at which the waiter saw that token
+    /// If set, only a grant to this ticket counts as a change.
     std::optional<std::uint64_t> ticket{};
-    /// Gets the lock if the replica here shows the change, else null. It runs once.
+    /// Is called once: with the lock's report if the local replica shows the change, else null.
     std::function<void(const LeaseReport*)> wake{};
   };
 
@@ -33,7 +34,7 @@ class LockWaiters {
 
   /// Wakes the waiter when the lock may have changed, and at `until` in any case.
   void await(raft::GroupId group, const std::string& name, Waiter waiter, Micros until);
-  /// Wakes those whose locks these entries have changed.
+  /// Wakes the waiters whose locks these entries have changed.
   void look(const std::vector<ApplyResult>& applied);
 
  private:

@@ -14,10 +14,11 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::size_t kFactsMax = 4096;
-/// It is far below kFenceMemoryMs, so the partition still knows what this node thinks it does.
+/// How long this node remembers a step. This is far below kFenceMemoryMs, so the partition does not
+/// forget a token before this node does.
 constexpr Micros kFactLife = std::chrono::seconds{20};
 
-/// A step has failed, so the request itself was never sent.
+/// Turns the error of a step into that of the request, which was never sent and so took no effect.
 Error not_begun(const Error& error) {
   if (error.code == Errc::kOutcomeUnknown) return no_leader(error.detail);
   Error refusal = error;
@@ -47,8 +48,9 @@ struct Prerequisites::Job {
   Command command;
   Micros deadline{0};
   Callback<Answer> done;
-  std::set<LeaseId> leases;  // those that are still to be bound
-  // What the steps have learned and the key's partition does not know makes its refusal clearer.
+  std::set<LeaseId> leases;  // the leases that are still to be bound
+  // What the steps have learned and the key's partition does not know. answer() uses these two
+  // fields to make a refusal more precise.
   Revision newest_token = 0;
   bool lease_elsewhere = false;
 
@@ -67,7 +69,7 @@ void Prerequisites::submit(raft::GroupId group, Command&& command, std::set<Leas
     if (auto refused = calls_.refuse_now()) return done(std::move(*refused));
     return writes_.submit(group, std::move(command), deadline, std::move(done));
   }
-  if (command.epoch == 0) command.epoch = routes_.epoch();  // The steps are chosen by this map.
+  if (command.epoch == 0) command.epoch = routes_.epoch();  // the map by which the steps are chosen
   const auto job = std::make_shared<Job>(
       Job{group, std::move(command), deadline, std::move(done), std::move(leases)});
   if (!job->command.fence) return bind_next(job);
@@ -101,9 +103,10 @@ void Prerequisites::bind_next(const std::shared_ptr<Job>& job) {
                  [job](Result<Answer> answer) { job->answer(std::move(answer)); });
 }
 
-/// The lock's own partition vouches for the token, so one that is made up raises no fence. Its word
-/// counts only for half of kFenceMemoryMs from before it was asked: a newer token that `group`
-/// hears of meanwhile is still remembered when the word arrives, however late that is.
+/// The lock's own partition confirms the token, so an invented token raises no fence. The
+/// confirmation is valid for half of kFenceMemoryMs, counted from before it was asked for. So if
+/// `group` hears of a newer token meanwhile, it still remembers that token when a valid
+/// confirmation arrives.
 void Prerequisites::introduce(raft::GroupId group, const Fence& fence, Micros deadline,
                               Callback<Revision> done) {
   const Fact fact{group, fence.token, fence.name, routes_.epoch()};

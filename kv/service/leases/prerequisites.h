@@ -1,8 +1,8 @@
 // Takes the steps in other partitions that a request needs first: a lease must be bound to the
 // key's partition, and that partition must have heard of a fence's token.
 //
-// These steps never refuse a write for its lease or its token. Its own entry does, so a repeat
-// still gets its first answer.
+// These steps never refuse a write for its lease or its token. The write's own log entry does that,
+// so a repeated write still gets its first answer.
 #pragma once
 
 #include <cstdint>
@@ -38,12 +38,13 @@ class Prerequisites {
     std::set<LeaseId> leases = leases_of(command);
     submit(group, std::move(command), std::move(leases), deadline, std::move(done));
   }
-  /// Does the same for a command of which only these leases concern the group.
+  /// Like submit_whole(), but binds only `leases`: those of the command that concern `group`.
   void submit(raft::GroupId group, Command&& command, std::set<LeaseId> leases, Micros deadline,
               Callback<Answer> done);
 
   /// Runs `read` once all `groups` have heard of the token, and passes its result on if none of
-  /// them has heard of a newer one afterwards. All three steps must go by one map.
+  /// them has heard of a newer one afterwards. It fails with keys_moved() if the map changes
+  /// meanwhile.
   template <class T>
   void fenced(const SelectGroups& groups, const Fence& fence, Micros deadline,
               std::function<void(Callback<T>)> read, Callback<T> done) {
@@ -64,13 +65,15 @@ class Prerequisites {
 
  private:
   struct Job;
-  /// A partition, and a lock's token and name or, without a name, a lease. A token is known only
-  /// in one epoch of the map, because a handover may remove its fence.
+  /// A step that was taken: a partition, a fencing token, its lock's name and the map's epoch, or a
+  /// partition and a lease with an empty name. A token counts as known only in that epoch, because
+  /// a handover may remove its fence.
   using Fact = std::tuple<raft::GroupId, std::uint64_t, std::string, std::uint32_t>;
 
   [[nodiscard]] static std::set<LeaseId> leases_of(const Command& command);
   void bind_next(const std::shared_ptr<Job>& job);
-  /// Makes the group hear of the token if that is the lock's newest. Gives the newest one seen.
+  /// Tells the group of the fence's token, if that is the lock's newest. Returns the newest token
+  /// that was seen.
   void introduce(raft::GroupId group, const Fence& fence, Micros deadline, Callback<Revision> done);
   void tell(raft::GroupId group, const Fence& fence, std::uint64_t until_ms, Micros deadline,
             LeaseCalls::Done done);

@@ -22,7 +22,8 @@ namespace {
 
 constexpr std::uint32_t kUsageLimitMax = 10'000;
 constexpr std::size_t kReadingsMax = 16'384;
-/// A partition ends its part of a page after 1 MiB of records, which take more room in memory.
+/// The most memory for one partition's part of a page. A part ends after 1 MiB of stored records,
+/// which take more room in memory.
 constexpr std::size_t kPartBytesMax = 2u << 20;
 
 std::optional<Error> check_settings(const HistorySettings& settings) {
@@ -53,7 +54,8 @@ Result<HistoryCommand> history_change_of(const HistoryRequest& asked, const Part
   return HistoryCommand{Kind::kMarkEtcd, {kEtcdHistoryWindow}};
 }
 
-/// The table has only one reason to call a well-formed command bad.
+/// Adds the reason to a bare kBadRequest of the history table, which refuses a well-formed command
+/// for only one reason.
 Error explain_history_refusal(Error error) {
   if (error.code == Errc::kBadRequest && error.detail.empty())
     error.detail =
@@ -69,7 +71,8 @@ std::optional<Error> check_usage(const UsageRequest& asked) {
   return std::nullopt;
 }
 
-/// Where a change has not reached all partitions, the shortest window is the one that holds.
+/// Merges the partitions' states. If a change of settings has not reached all partitions, the
+/// shortest window counts.
 HistoryState merge_history(const std::vector<HistoryState>& parts, Revision complete_from) {
   HistoryState all{.oldest = complete_from};
   for (const HistoryState& part : parts) {
@@ -91,7 +94,8 @@ HistoryState merge_history(const std::vector<HistoryState>& parts, Revision comp
 Usage merge_usage(const std::vector<Usage>& parts, std::uint32_t limit) {
   Usage all;
   std::map<std::string_view, PrefixUsage> children;
-  // A list that was cut short says nothing about the children beyond its last one.
+  // The merged list ends at the horizon: a part that was cut short says nothing about the children
+  // after its last.
   std::optional<std::string_view> horizon;
   for (const Usage& part : parts) {
     all.total = {part.total.prefix, all.total.keys + part.total.keys,
@@ -119,7 +123,8 @@ void AllPartitionReads::history(const HistoryRequest& asked, Callback<HistorySta
   if (asked.change || asked.compact != 0 || asked.serves_etcd)
     return change_history(asked, deadline, std::move(done));
   if (!awaits_suggestion()) return history_state(deadline, std::move(done), /*complete=*/true);
-  // A node that has just started would else say that history is off, against its options.
+  // Apply this node's history options first. Otherwise a node that has just started would say that
+  // history is off.
   const HistorySettings wanted{runtime_.options().history, runtime_.options().history_bytes_max};
   submit_to_all({HistoryCommand::Kind::kSuggest, wanted}, deadline,
                 [this, deadline, done = std::move(done)](const Result<void>&) {

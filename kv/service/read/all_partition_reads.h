@@ -27,7 +27,7 @@ namespace cairn::kv {
 /// Adds up what the partitions have answered to one request for `limit` children.
 [[nodiscard]] Usage merge_usage(const std::vector<Usage>& parts, std::uint32_t limit);
 
-/// Only the event loop uses it.
+/// Only the event loop uses this class.
 class AllPartitionReads {
  public:
   AllPartitionReads(NodeRuntime& runtime, Ticker& ticker, const Routes& routes, LocalData& data,
@@ -46,14 +46,14 @@ class AllPartitionReads {
   /// `Asked` is LeaseListRequest or LockListRequest.
   template <class Asked>
   void list(const Asked& asked, Callback<typename Asked::Reply> done);
-  /// Reads the state of all partitions' history, and changes nothing. Only a `complete` one is sure
-  /// to have the newest revision: it fails with keys_moved() if the map lacks a handover.
+  /// Reads the state of all partitions' history. Only a `complete` read is sure to have the newest
+  /// revision: it fails with keys_moved() if this node's map lacks a handover.
   void history_state(Micros deadline, Callback<HistoryState> done, bool complete = false);
   /// Has a partition's leader propose a command of the history table.
   void submit(raft::GroupId group, const HistoryCommand& command, Micros deadline,
               Callback<Answer> done);
 
-  /// These answer for one group from the replica here, and never ask another node.
+  /// These functions answer for one group from this node's replica, and never ask another node.
   void read_here(raft::GroupId group, const HistoryRequest& asked, Micros deadline,
                  Callback<HistoryState> done);
   void read_here(raft::GroupId group, const UsageRequest& asked, Micros deadline,
@@ -75,7 +75,7 @@ class AllPartitionReads {
   [[nodiscard]] bool waited_for() const { return !readings_.empty(); }
 
  private:
-  /// A read on the read executor, which stops once it has ended.
+  /// A read on the read executor. Setting `ended` makes it stop.
   struct Reading {
     Micros deadline{0};
     std::function<void(Error)> fail;
@@ -84,7 +84,8 @@ class AllPartitionReads {
 
   void change_history(const HistoryRequest& asked, Micros deadline, Callback<HistoryState> done);
   [[nodiscard]] bool awaits_suggestion() const;
-  /// A failure says what is known of the change as a whole.
+  /// Submits the command to every partition. On failure, the error's `committed` describes all
+  /// partitions together.
   void submit_to_all(const HistoryCommand& command, Micros deadline, Callback<void> done);
   /// Asks all partitions for a page, once there is memory for that, and merges their answers.
   template <class Asked, class Merge>

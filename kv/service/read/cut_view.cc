@@ -20,14 +20,14 @@ std::vector<ChangedKey> changes_within(const LaterChanges& changes, const KeyRan
   return within;
 }
 
-/// Returns the keys that the page says something about.
+/// Returns the part of `range` that the page covers.
 KeyRange covered_by(const EngineView::Page& page, const EngineView::Range& range) {
   if (!page.more) return {range.start, range.end};
   if (range.reverse) return {page.last_key, range.end};
   return {range.start, key_after(page.last_key)};
 }
 
-/// `changes` are in the order of the page.
+/// Merges `changes` into the page. They must be in the page's order.
 EngineView::Page with_changes(const EngineView::Page& below, const std::vector<ChangedKey>& changes,
                               const EngineView::Range& range) {
   EngineView::Page page{
@@ -80,7 +80,7 @@ boost::system::result<EngineView::Page> CutView::scan(raft::GroupId group,
   if (range.revision == revision_) wider.revision = 0;
   const auto own = changes_.find(group);
   if (own == changes_.end()) return below_->scan(group, wider);
-  // The page is still full after the removed keys are left out.
+  // Read one more item for each removed key, so that the page is still full without them.
   if (range.limit != 0 && !range.count_only)
     for (const ChangedKey change : changes_within(own->second, {range.start, range.end}))
       wider.limit += change->second.item ? 0 : 1;

@@ -20,7 +20,8 @@ struct LaterChange {
 };
 using LaterChanges = std::map<std::string, LaterChange, std::less<>>;
 
-/// It shows only its own revision: what reads another one or the usage goes to the view below.
+/// The changes apply only to the view's own revision. Reads of other revisions, and of the usage,
+/// go to the view below.
 class CutView final : public EngineView {
  public:
   CutView(std::shared_ptr<const EngineView> below, Revision revision,

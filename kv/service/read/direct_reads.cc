@@ -14,11 +14,11 @@
 namespace cairn::kv {
 namespace {
 
-/// A walk's page stays in the processor's cache while its items are visited.
+/// A walk's page is small enough to stay in the processor's cache while its items are visited.
 constexpr std::size_t kWalkPageBytesMax = 256u << 10;
 constexpr std::size_t kWalkPageBytesMin = 16u << 10;
 constexpr std::size_t kWalkBytesOfAllPages = 8u << 20;
-/// Each page costs a seek, so a walk that goes on doubles its pages after every few.
+/// A walk doubles its page size after this many pages, because each page costs a seek.
 constexpr unsigned kWalkPagesPerSize = 4;
 constexpr std::uint64_t kWalkPageItemsMax = 1024;
 
@@ -34,7 +34,7 @@ bool is_plain_read(const ReadOptions& options) {
          (options.max_age.count() == 0 || (has_bound && options.max_age.count() > 0));
 }
 
-/// A count takes turns with other reads.
+/// Counts are left to the loop, which queues them fairly with other reads.
 bool is_plain_list(const ScanOptions& options) {
   return is_plain_read(options.read) && !options.count_only;
 }
@@ -79,7 +79,7 @@ std::optional<ScanResult> read_granted_page(const PartitionMap& map, const Engin
 
 }  // namespace
 
-/// One read's stay in a slot. It has no source if the read belongs on the loop.
+/// Holds a slot for the length of one read. source() is null if the loop must serve the read.
 class DirectReads::Reader {
  public:
   Reader(DirectReads& reads, const Caller& who, KnownGuest* known = nullptr,
@@ -104,7 +104,7 @@ class DirectReads::Reader {
     if (key.empty() || key.size() > source_->key_bytes_max) return false;
     return !is_restricted() || !refuse_needs(*guest_, {.kind = Intent::Kind::kGet, .key = key});
   }
-  /// The loop filters a list of which the user may read only a part.
+  /// Returns false if the user may read only a part of the range: the loop filters such a list.
   [[nodiscard]] bool may_list(const ScanOptions& options, const KeyRange& range) const {
     if (!source_->terms.serves_lists) return false;
     if (!is_restricted()) return true;
@@ -127,8 +127,8 @@ class DirectReads::Reader {
     return all;
   }
 
-  /// Says whether no undecided transaction may write in the range of these groups, and they own
-  /// what the map says.
+  /// Says whether no undecided transaction may write in the range of these groups, and each group
+  /// owns the keys that the map gives it.
   [[nodiscard]] bool is_settled(const EngineView& view, const std::vector<GroupGrant>& grants,
                                 const KeyRange& range) const {
     return std::ranges::none_of(grants, [&](const GroupGrant& one) {
@@ -139,7 +139,7 @@ class DirectReads::Reader {
     });
   }
 
-  /// After a read: says whether the caller was judged by rights as new as the state that was read.
+  /// Says whether the caller's rights are as new as the state that was read. Call it after a read.
   [[nodiscard]] bool rights_hold(raft::GroupId group) const {
     return guest_ == nullptr ||
            std::max<std::uint64_t>(reads_.auth_revision_, source_->engine->auth_floor(group)) <=
@@ -162,7 +162,7 @@ class DirectReads::Reader {
     if (engine.undecided(group).writer_of(key, revision)) return std::nullopt;
     auto item = engine.get(group, key, handover.epoch);
     if (!item || !permit(group)->holds(grant) || !rights_hold(group)) return std::nullopt;
-    // The key may have been removed after `revision`, which the loop finds out.
+    // The key may have been removed after `revision`. Leave that case to the loop.
     if (!*item && engine.undecided(group).known_upto() != revision) return std::nullopt;
     // The engine publishes its revision after the write that carries it, so the item may be newer.
     if (*item) revision = std::max(revision, (*item)->mod_revision);
@@ -193,7 +193,7 @@ class DirectReads::Reader {
       known =
           std::make_shared<Principal>(resolve_principal(*source.policy, who_.login->credentials));
     guest_ = known.get();
-    // A token while access control is off may mean that this node has yet to hear of it.
+    // Leave a token to the loop: access control may be on without this node knowing yet.
     if (guest_->unrestricted()) return who_.login->credentials.token.empty();
     return guest_->status_at(source.cluster_clock->token_date_ms()) == AuthStatus::kUser;
   }
@@ -268,8 +268,8 @@ std::optional<ReadResult> DirectReads::get(std::string_view key, const ReadOptio
   return grant ? reader.get(group, *grant, key, options) : std::nullopt;
 }
 
-/// A grant that is taken before the read index, and still holds after the read, shows that the
-/// replica which was confirmed is the one that was read.
+/// The grant is taken before the read index. If it still holds after the read, then the replica
+/// that the read index confirmed is the replica that was read.
 std::optional<DirectReads::GetPlan> DirectReads::plan_get(std::string_view key,
                                                           const ReadOptions& options,
                                                           const Caller& who, KnownGuest& known) {
@@ -379,7 +379,8 @@ std::optional<ScanResult> DirectReads::later_page(const Reader& reader,
   return result;
 }
 
-/// Several partitions need one revision for all, and a guest's view must follow the guest's rights.
+/// Serves only the program, and only with one partition. Several partitions need a common revision,
+/// and a guest's view must follow changes of the guest's rights.
 void DirectReads::view(const ReadOptions& options, const Caller& who,
                        const std::function<void(std::shared_ptr<const PartitionsView>)>& lend) {
   if (!is_plain_read(options) || who.is_outsider()) return;
@@ -435,7 +436,8 @@ bool DirectReads::Walk::begin() {
   return true;
 }
 
-/// A page that is cut short may have no item. It is read on until it has one, or is the last.
+/// Reads the partition's next page. A page that was cut short may be empty, so this reads on until
+/// it has an item or the last page.
 bool DirectReads::Walk::read_page(Partition& partition, const EngineView& view) {
   EngineView::Range& rest = partition.rest;
   do {
@@ -456,7 +458,7 @@ bool DirectReads::Walk::advance(Partition& partition) {
   if (++partition.position < partition.page.items.size() || !partition.page.more) return true;
   const Reader reader(reads_, who_);
   if (reader.source() == nullptr || !reader.may_list(options_, range_)) return false;
-  // The same permit means the same node, whose views drain() has not touched yet.
+  // If the permit is unchanged, so is the node, and drain() has not reset its views yet.
   const GroupGrant& own = grants_[static_cast<std::size_t>(&partition - partitions_.data())];
   if (!view_ || reader.permit(own.group) != own.permit.get()) return false;
   if (!read_page(partition, ***view_)) return false;

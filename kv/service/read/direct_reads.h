@@ -38,7 +38,7 @@
 
 namespace cairn::kv {
 
-/// Why one group may be read.
+/// The permission to read one group, and the permit that gave it.
 struct GroupGrant {
   raft::GroupId group = 0;
   std::shared_ptr<const ReadPermit> permit;
@@ -48,7 +48,7 @@ struct GroupGrant {
 /// All that a direct read needs of a node.
 struct ReadSource {
   struct Terms {
-    bool serves_program = false;  // No observer at the gate must see these callers' reads.
+    bool serves_program = false;  // No observer needs to see the program's reads.
     bool serves_guests = false;
     bool serves_lists = false;  // Views may be kept between pages.
     friend bool operator==(const Terms&, const Terms&) = default;
@@ -71,23 +71,25 @@ struct ReadSource {
   NodeNumber self = 0;
   std::size_t key_bytes_max = 0;
   std::chrono::microseconds slow_after{0};
-  /// These three post to the loop, unless it is far behind. The first two return false then.
+  /// These three functions post a task to the loop, unless the loop is far behind. In that case the
+  /// first two return false.
   std::function<bool(FirstPage)> pin;
   std::function<bool(std::uint64_t list, std::vector<raft::GroupId>, bool has_ended)> use_pins;
   std::function<void(const char* kind, raft::GroupId, ReadPath, std::chrono::microseconds, TraceId)>
       on_slow;
 };
 
-/// It outlives the nodes of its host. Any thread may call any function.
+/// Serves direct reads. It outlives the nodes of its host. Any thread may call any function.
 class DirectReads {
  public:
   /// Reads that begin from now on use this source. Null sends them all to the loop.
   void publish(std::shared_ptr<const ReadSource> source);
-  /// After publish(nullptr): waits for the reads under way, and lets go of the engine.
+  /// Waits for the running reads, and releases the engine. Call it after publish(nullptr).
   void drain();
   /// Sends all reads to the loop for good.
   void disable() noexcept { disabled_ = true; }
-  /// Guests that were judged by older rights go to the loop from now on. Event loop only.
+  /// From now on, sends guests to the loop if their rights were resolved before `revision`. Only
+  /// the event loop may call this.
   void note_auth_revision(std::uint64_t revision);
 
   [[nodiscard]] std::optional<ReadResult> get(std::string_view key, const ReadOptions& options,
@@ -95,14 +97,14 @@ class DirectReads {
 
   /// A get in two steps, for a caller that can have the loop ask for a read index in between.
   struct GetPlan {
-    std::uint64_t source = 0;  // its version
+    std::uint64_t source = 0;  // the version of the ReadSource
     raft::GroupId group = 0;
     ReadPermit::Grant grant;
     std::chrono::microseconds begun{0};
     /// The group's replica must first reach a read index that is asked for after plan_get().
     bool needs_read_index = false;
   };
-  /// Who a guest was last found to be. One who serves many guests keeps this for each.
+  /// The principal that a guest was last resolved to. A server keeps one for each of its guests.
   using KnownGuest = std::shared_ptr<const Principal>;
   [[nodiscard]] std::optional<GetPlan> plan_get(std::string_view key, const ReadOptions& options,
                                                 const Caller& who, KnownGuest& known);
@@ -112,15 +114,17 @@ class DirectReads {
   /// Returns the revision that the group has applied here, or 0 while there is no source.
   [[nodiscard]] Revision revision(raft::GroupId group);
 
-  /// Reads the first page of a list, or a later one of a list that has lately begun here. `random`
-  /// is asked for a name if the list needs pins.
+  /// Reads the first page of a list, or a later page of a list that recently began here. If the
+  /// list needs pins, `random` supplies its id.
   [[nodiscard]] std::optional<ScanResult> scan(const ScanOptions& options, const Caller& who,
                                                std::uint64_t (*random)());
-  /// Takes a program's lasting view, if it can, and gives it to `lend` before drain() can return.
+  /// Takes a lasting view for the embedding program, if it can, and passes the view to `lend`
+  /// before drain() can return.
   void view(const ReadOptions& options, const Caller& who,
             const std::function<void(std::shared_ptr<const PartitionsView>)>& lend);
 
-  /// Reads a range at one moment. Between two calls it holds nothing that drain() must wait for.
+  /// Iterates over a range as it was at one moment. Between two calls it holds nothing that drain()
+  /// must wait for.
   class Walk {
    public:
     Walk(DirectReads& reads, const ScanOptions& options, const Caller& who);
@@ -128,12 +132,12 @@ class DirectReads {
     Walk(const Walk&) = delete;
     Walk& operator=(const Walk&) = delete;
 
-    /// Returns null at the end of the range, and where the loop has to go on. The item is valid
-    /// until the next call.
+    /// Returns the next item, which is valid until the next call. Returns null at the end of the
+    /// range, or when the loop has to read the rest.
     [[nodiscard]] const Item* next();
     /// Says whether the whole range has been returned.
     [[nodiscard]] bool ended() const { return begun_ && !broken_off_ && heap_.empty(); }
-    /// Returns the cursor with which the loop goes on.
+    /// Returns the cursor from which the loop reads the rest.
     [[nodiscard]] std::string cursor() const;
 
    private:
@@ -177,10 +181,10 @@ class DirectReads {
   [[nodiscard]] std::optional<ScanResult> later_page(const Reader& reader,
                                                      const ScanOptions& options);
 
-  /// A list whose first page was a direct read. Its pins keep the view for as long as they see fit.
+  /// A list whose first page was a direct read. The loop's pins own the view, and may drop it.
   struct OpenList {
     std::uint64_t list = 0;
-    std::uint64_t source = 0;  // its version
+    std::uint64_t source = 0;  // the version of the ReadSource
     std::weak_ptr<const EngineView> view;
     std::vector<GroupGrant> grants;
     std::chrono::microseconds begun{0};
@@ -188,12 +192,12 @@ class DirectReads {
   };
 
   static constexpr std::size_t kSlots = 64;
-  /// Two cache lines, because processors fetch them in pairs.
+  /// A slot is aligned to two cache lines, because processors fetch them in pairs.
   struct alignas(128) Slot {
     std::mutex mutex;  // guards the fields below
     std::uint64_t version = 0;
     std::shared_ptr<const ReadSource> source;
-    std::weak_ptr<const Login> login;  // the last guest, and who that was found to be
+    std::weak_ptr<const Login> login;  // the last guest; `principal` is its user
     KnownGuest principal;
     std::atomic<std::uint64_t> answered{0};  // may be read without the mutex
   };
@@ -204,10 +208,10 @@ class DirectReads {
   std::atomic<std::uint64_t> auth_revision_{0};
   std::array<Slot, kSlots> slots_;
 
-  std::mutex mutex_;  // guards the three below; it is taken after a slot's
+  std::mutex mutex_;  // guards the three fields below; lock it after a slot's mutex
   std::shared_ptr<const ReadSource> source_;
-  std::array<OpenList, 64> lists_;  // A list takes the place that its name gives it.
-  /// Those of the walks. drain() empties each, and its walk removes it.
+  std::array<OpenList, 64> lists_;  // indexed by the list's id modulo the size
+  /// The views of the walks. drain() resets each pointer, and the walk removes its element.
   std::list<std::unique_ptr<EngineView>> views_;
 };
 

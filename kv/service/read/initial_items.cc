@@ -25,13 +25,15 @@
 namespace cairn::kv {
 namespace {
 
-/// No other cursor of a watch begins with it, since those are hexadecimal.
+/// The first character of a cursor among initial items. Other watch cursors are hexadecimal, so
+/// they never begin with it.
 constexpr char kInitialCursorMark = 'i';
 constexpr std::size_t kInitialPageItemsMax = 1000;
 constexpr std::size_t kInitialItemBytesGuess = 1024;
 constexpr std::size_t kInitialItemOverhead = 128;
-/// A list's moment may name a node for each partition. A longer one is left out of the cursor, and
-/// the next page takes a new moment, whose newer items follow as changes.
+/// The longest list moment that a cursor carries. A moment may name a node for each partition. If
+/// it is longer, it is left out, and the next page takes a new moment, whose newer items follow as
+/// changes.
 constexpr std::size_t kInitialMomentBytesMax = 96;
 
 /// How far a watch has got among its initial items.
@@ -100,7 +102,7 @@ class InitialRead : public std::enable_shared_from_this<InitialRead> {
                         });
   }
 
-  /// Learns a revision that is not above that of anything which is read afterwards.
+  /// Polls once to get a base revision. Whatever is read afterwards is at least as new.
   void fix_position() {
     if (watch_.after) return refuse("initial and after exclude each other");
     if (watch_.only == Event::Kind::kRemove)
@@ -131,7 +133,8 @@ class InitialRead : public std::enable_shared_from_this<InitialRead> {
     });
   }
 
-  /// A list of one key without a tag would ask all partitions, and have none's own revision.
+  /// Reads a watch's single key with a get. A list of a key without a tag would ask all partitions,
+  /// and its revision would not be that of the key's partition.
   void read_key() {
     if (!at_.last_key.empty()) return page_read({});
     parts_.queries.get(std::string(watch_.key), {.timeout = time_left()},

@@ -32,7 +32,7 @@ struct InitialItemsNeeds {
 /// Says whether the watch has yet to be given all of its initial items.
 [[nodiscard]] bool awaits_initial_items(const WatchOptions& watch);
 
-/// `scan` lists with the rights of whoever asks.
+/// `scan` must list with the caller's rights.
 void read_initial_items(const InitialItemsNeeds& parts, EventsRequest&& asked, ScanFunction scan,
                         Callback<Reply>&& done);
 

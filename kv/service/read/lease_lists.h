@@ -14,7 +14,7 @@ namespace cairn::kv {
 [[nodiscard]] std::optional<Error> check_list_request(const LeaseListRequest& asked);
 [[nodiscard]] std::optional<Error> check_list_request(const LockListRequest& asked);
 
-/// Returns the cursor from which a list goes on behind this id.
+/// Returns the cursor from which a list continues after this id.
 [[nodiscard]] std::string lease_cursor_after(LeaseId id);
 
 [[nodiscard]] LeaseList merge_lists(std::vector<LeaseList> parts, std::uint32_t limit);

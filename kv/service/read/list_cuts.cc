@@ -13,7 +13,8 @@
 namespace cairn::kv {
 namespace {
 
-/// What may change in one partition between the two rounds. Beyond it the list begins again.
+/// The most bytes that may change in one partition between the two rounds. With more, the list
+/// begins again.
 constexpr std::size_t kLaterChangesBytesMax = 32u << 20;
 
 Result<LaterChanges> later_changes(EventLog& log, const ListCuts::Frozen& frozen, Revision head,
@@ -59,7 +60,8 @@ void ListCuts::read_changes(const Frozen& frozen, Revision revision, Micros dead
                             const Callback<LaterChanges>& done) {
   const std::shared_ptr<Engine> engine = data_.shared_engine();
   const Revision head = engine->revision(frozen.group);
-  // The event log shows neither that keys came, nor what became of those that left.
+  // Give up after a handover: the event log shows neither the keys that arrived, nor what became of
+  // those that left.
   if (epoch_of(engine->ownership(frozen.group)) != frozen.view->epoch(frozen.group))
     return done(keys_moved());
   if (engine->last_change(frozen.group) <= frozen.view->revision(frozen.group))
@@ -81,7 +83,7 @@ void ListCuts::read_changes(const Frozen& frozen, Revision revision, Micros dead
 void ListCuts::advance(ScanRequest request, Micros deadline, Callback<PageReply> done) {
   const std::optional<Pins::Moment> pin = reads_.pins().find(request.pin.list, request.group);
   if (!pin) return done(pin_is_gone());
-  // The list then begins again, and asks another node.
+  // Report a lost replica as a lost pin, so that the list begins again and asks another node.
   done = [this, group = request.group, done = std::move(done)](Result<PageReply> page) {
     !page&& reads_.lost_replica(group, page.error()) ? done(pin_is_gone()) : done(std::move(page));
   };

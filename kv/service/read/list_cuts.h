@@ -1,6 +1,6 @@
 // The second round of a list or a snapshot over several partitions. The first round has frozen each
-// partition at a moment of its own. This one brings a frozen partition forward to the revision that
-// was chosen for all, with the changes that its event log has. Event loop only.
+// partition at a moment of its own. The second round brings a frozen partition forward to the
+// revision that was chosen for all, with the changes that its event log has. Event loop only.
 #pragma once
 
 #include <memory>
@@ -24,13 +24,13 @@ class ListCuts {
     Revision settled = 0;  // the view has every change of the range up to here
   };
 
-  /// `log` is null until the node has its data.
+  /// `log` is null until the node has opened its data.
   ListCuts(const LocalData& data, const std::shared_ptr<EventLog>& log, Reads& reads,
            ClosedRevisions& closed_revisions)
       : data_(data), log_(log), reads_(reads), closed_revisions_(closed_revisions) {}
 
-  /// Gives what has changed up to `revision`, which is not below the view's last change. It fails
-  /// with pin_is_gone() if the event log no longer has that, and with keys_moved() after a
+  /// Returns the changes up to `revision`, which must not be below the view's last change. Fails
+  /// with pin_is_gone() if the event log no longer has them, and with keys_moved() after a
   /// handover.
   void changes_upto(Frozen frozen, Revision revision, Micros deadline, Callback<LaterChanges> done);
   /// Brings the pin of a list forward to `request.fresh.revision`, and reads the page again unless

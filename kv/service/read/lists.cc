@@ -29,14 +29,15 @@ struct Lists::Job {
 
 namespace {
 
-/// Such a list is of one revision: it has every change up to that, and no later one.
+/// Says whether the list must show exactly one revision: every change up to it, and none later.
 bool is_cut(const ReadOptions& read, std::size_t groups) {
   if (freshness_of(read).is_linearizable()) return true;
   return groups == 1 && read.revision == 0 && read.consistency != Consistency::kEventual;
 }
 
-/// A page names the revision before an undecided transaction, though it may show later changes.
-/// Whoever asks for at least the list's revision must see those again.
+/// Raises the list's revision to the newest change that any page shows. A page names the revision
+/// before an undecided transaction, but may show later changes. A read that asks for at least the
+/// list's revision must see those changes again.
 void name_newest_change(ListMoment& moment, const std::vector<PageReply>& pages) {
   const auto shows_more = [](const PageReply& page) { return page.last_change > page.revision; };
   if (std::ranges::none_of(pages, shows_more)) return;
@@ -55,8 +56,8 @@ bool Lists::pins_parts(const ScanOptions& options, const KeySet& readable) const
          !decode_list_cursor(options.cursor).value_or(ListCursor{}).moment.past;
 }
 
-/// Nobody knows beforehand how large a list is, and most are small. So one that finds no memory
-/// free is first tried as a small one, and waits only if it is not.
+/// The size of a list is not known beforehand, and most lists are small. So if the memory for a
+/// large list is not free, this first tries a small one, and waits for memory only if that fails.
 void Lists::scan(ScanOptions&& options, Micros deadline, Callback<ScanResult>&& done,
                  Readable readable) {
   if (const auto range = range_of(options); !range) return done(range.error());
@@ -92,7 +93,7 @@ void Lists::start(ScanOptions&& options, ListSize size, Micros deadline, Readabl
     }
   }
   if (job->moment.past) options.read.revision = job->moment.revision;
-  // A caller that has since seen something newer, or now asks for the past, leaves the moment.
+  // Keep the cursor's moment, unless the caller has seen something newer or now asks for the past.
   const bool resumes = job->moment.list != 0 &&
                        (job->moment.past || (options.read.revision == 0 &&
                                              options.read.min_revision <= job->moment.revision));
@@ -109,7 +110,8 @@ void Lists::begin_moment(const JobPtr& job) {
   const auto renew_moment = [this, job](const PartitionMap& map) {
     finish(*job);
     job->groups = groups_of_scan(job->options, map);
-    // A member of an earlier release neither pins nor knows the cursor.
+    // Pin only at a high enough feature level: a member of an earlier release neither pins nor
+    // knows the cursor.
     const Freshness fresh = freshness_of(job->options.read);
     const bool cuts = is_cut(job->options.read, job->groups.size()) && map.size() > 1 &&
                       (job->met_transactions || levels_.allows_spanning());
@@ -132,7 +134,7 @@ void Lists::begin_moment(const JobPtr& job) {
     std::exchange(job->done, nullptr)(std::move(result));
   };
   ScanOptions first = job->options;
-  if (job->readable) {  // The first page may have hidden keys, so it only makes the pins.
+  if (job->readable) {  // Only pin: the first page may have hidden keys.
     first.limit = 1;
     first.keys_only = true;
     first.count_only = false;
@@ -147,7 +149,7 @@ void Lists::begin_moment(const JobPtr& job) {
   PageSource same_moment;
   if (levels_.agreed() >= kCoordinationLevel)
     same_moment = [this, job](auto&&... page) {
-      // The rest of a page is worth only a part of the time, since the page can do without it.
+      // Allow half of the remaining time for the rest of a page, since a short page is valid too.
       pinned_pages(job, runtime_.now() + (job->deadline - runtime_.now()) / 2)(page...);
     };
   scan_groups(routes_.map(), renew_moment, std::move(first),
@@ -169,9 +171,10 @@ void Lists::read_first_page(const JobPtr& job, std::size_t index, raft::GroupId 
     if (!reply) return done(std::move(reply));
     const NodeNumber holder = reply->from != 0 ? reply->from : runtime_.self();
     if (reply->pinned) job->moment.holders[index] = holder;
-    // The list has failed in another partition meanwhile.
+    // Release the pin if the list has failed in another partition meanwhile.
     if (reply->pinned && !job->done) reads_.finish_list(elsewhere(holder), job->moment.list);
-    // Every replica knows what it owned in the past, but an old map may lack who had the rest.
+    // For the past, the replica's epoch may be older than the map's, since every replica knows what
+    // it owned then. It must not be newer: an old map may lack the owner of the other keys.
     const bool fits = job->moment.past ? reply->epoch <= known.epoch : reply->epoch == known.epoch;
     fits ? done(std::move(reply)) : done(keys_moved());
   };
@@ -229,7 +232,7 @@ void Lists::cut_at_one_revision(const JobPtr& job, const EngineView::Range& rang
 
 PageSource Lists::pinned_pages(const JobPtr& job, Micros timeout) {
   const Freshness fresh{.revision = job->options.read.revision};
-  // One failure begins a new moment at once, while the other partitions are still being asked.
+  // Copy the moment: one failure begins a new moment while other partitions are still being asked.
   return [=, this, moment = job->moment](std::size_t index, raft::GroupId group,
                                          EngineView::Range range, Callback<PageReply> page) {
     const NodeNumber holder = elsewhere(moment.holders[index]);
@@ -250,7 +253,7 @@ void Lists::read_pins(const JobPtr& job, Micros timeout, Callback<ScanResult> do
 }
 
 void Lists::resume_moment(const JobPtr& job) {
-  // A holder that is silent leaves half of the time for a new moment.
+  // Wait only half of the time for the pins' holders, so that the rest is left for a new moment.
   const Micros timeout = runtime_.now() + (job->deadline - runtime_.now()) / 2;
   read_pins(job, timeout, [this, job](Result<ScanResult> result) {
     if (result) return answer(*job, std::move(*result));

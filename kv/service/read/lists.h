@@ -1,11 +1,11 @@
 // Reads a list over its partitions, page after page at one moment. The nodes that serve the first
-// page pin what they read it from, and the cursor names them. If any pin is gone, the list goes on
-// at a new moment in all partitions, so that no page mixes two. A linearizable list takes a second
-// round, which brings all its pins to one revision (list_cuts.h).
+// page pin the views that they read, and the cursor names those nodes. If any pin is gone, the list
+// goes on at a new moment in all partitions, so that no page mixes two moments. A linearizable list
+// takes a second round, which brings all its pins to one revision (list_cuts.h).
 //
-// A list of the present asks only partitions with keys. An empty one gets keys only above a freeze
-// of their owner, which has closed the list's revision before. So a watch from there misses
-// nothing.
+// A list of the present asks only the partitions that own keys. An empty partition gets keys only
+// at a revision above their giver's freeze, and the giver has closed the list's revision before
+// that. So a watch from the list's revision misses nothing.
 #pragma once
 
 #include <functional>
@@ -41,9 +41,10 @@ class Lists {
 
   using Readable = std::shared_ptr<const KeySet>;
 
-  /// Says whether a list for a user of these rights must be given them, to show one moment.
+  /// Says whether scan() must be given the user's `readable` keys, so that the readable parts of
+  /// the range are all read at one moment.
   [[nodiscard]] bool pins_parts(const ScanOptions& options, const KeySet& readable) const;
-  /// With `readable` it pins the whole range, and reads only those keys from the pins.
+  /// Reads one page. With `readable` it pins the whole range, but reads only those keys.
   void scan(ScanOptions&& options, Micros deadline, Callback<ScanResult>&& done, Readable readable);
 
  private:
@@ -62,7 +63,7 @@ class Lists {
   void read_pins(const JobPtr& job, Micros timeout, Callback<ScanResult> done);
   void answer(Job& job, ScanResult result);
   void finish(const Job& job);
-  /// Reads calls this node nobody.
+  /// Returns `holder`, or kNobody if that is this node, which is how Reads names it.
   [[nodiscard]] NodeNumber elsewhere(NodeNumber holder) const;
 
   NodeRuntime& runtime_;

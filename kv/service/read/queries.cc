@@ -144,7 +144,7 @@ void Queries::get(std::string&& key, const ReadOptions& options, Callback<ReadRe
 void Queries::get_from_former_owner(const std::string& key, const Freshness& fresh, Micros deadline,
                                     Callback<ReadResult> done) {
   struct Search {
-    Callback<ReadResult> done;  // It is called without waiting for the other groups.
+    Callback<ReadResult> done;  // called without waiting for the other groups
     Error failure = keys_moved();
   };
   const auto search = std::make_shared<Search>(Search{std::move(done)});
@@ -177,7 +177,7 @@ void Queries::get_past(raft::GroupId group, const std::string& key, const Freshn
   auto read = [this, group, key, fresh, deadline](Callback<ReadResult> answer) {
     reads_.get(group, key, fresh, deadline, std::move(answer));
   };
-  // A watch that begins at the answer's revision must get every change since the item.
+  // Answer with the requested revision, so that a watch from there gets every later change.
   auto answer = [then = fresh.revision, done = std::move(done)](Result<ReadResult> result) {
     if (result) result->revision = then;
     done(std::move(result));
@@ -205,7 +205,7 @@ void Queries::view(ReadOptions options, Callback<std::shared_ptr<const Partition
   if (auto bad = check_max_age(options)) return done(std::move(*bad));
   if (options.revision != 0) return done(view_of_the_past());
   if (options.explain) return done(view_explained());
-  // A lease would save a long-lived view little, so it asks a quorum.
+  // A view asks a quorum even for kLease: the leader lease would save little for a long-lived view.
   if (options.consistency == Consistency::kLease) options.consistency = Consistency::kLinearizable;
   const Freshness fresh = freshness_of(options);
   for (std::uint32_t p = 0; p < routes_.map().serving(); ++p) {

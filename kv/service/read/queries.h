@@ -32,7 +32,7 @@ class Queries {
   void get(std::string&& key, const ReadOptions& options, Callback<ReadResult>&& done);
   void scan(ScanOptions&& options, Callback<ScanResult>&& done, Lists::Readable readable = {});
   [[nodiscard]] const Lists& lists() const { return lists_; }
-  /// Freezes all partitions with keys, each of which needs a replica here.
+  /// Takes a view of all partitions that own keys. Each of them needs a replica on this node.
   void view(ReadOptions options, Callback<std::shared_ptr<const PartitionsView>> done);
 
  private:
@@ -42,11 +42,13 @@ class Queries {
   void freeze_at_one_revision(Micros deadline, int attempts_left, const ViewDone& done);
   void get_past(raft::GroupId group, const std::string& key, const Freshness& fresh,
                 Micros deadline, Callback<ReadResult> done);
-  /// Asks all groups that have had a handover since the revision. Only the owner of then answers.
+  /// Reads a key at a past revision from the group that owned it then. It asks all groups that have
+  /// had a handover since, and only that owner answers.
   void get_from_former_owner(const std::string& key, const Freshness& fresh, Micros deadline,
                              Callback<ReadResult> done);
   void page(ScanRequest request, Micros deadline, Callback<PageReply> done);
-  /// Reads at a revision. If the partition has not reached it, it is closed there and read again.
+  /// Runs `read` at a revision. If the partition has not reached the revision, this closes the
+  /// revision there and reads again.
   template <class T>
   void read_past(raft::GroupId group, Revision revision, Micros deadline,
                  std::function<void(Callback<T>)> read, Callback<T> done);

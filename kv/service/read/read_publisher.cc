@@ -100,7 +100,8 @@ std::shared_ptr<const ReadSource> ReadPublisher::make_source() {
   return source;
 }
 
-/// A list whose pin is not kept goes on at a new moment, as it does when its pin has expired.
+/// Pins the view of a first page that was read directly. If a pin is not kept, the list goes on at
+/// a new moment, as it does when a pin has expired.
 void ReadPublisher::keep_pins(const ReadSource::FirstPage& page) {
   if (!needs_.life.works()) return;
   const Micros waited = needs_.runtime.now() - page.begun;

@@ -19,7 +19,7 @@
 
 namespace cairn::kv {
 
-/// Only the event loop uses it. It does nothing without NodeSeams::direct_reads.
+/// Only the event loop uses this class. It does nothing without NodeSeams::direct_reads.
 class ReadPublisher {
  public:
   struct Needs {
@@ -40,10 +40,9 @@ class ReadPublisher {
 
   /// Nothing is published before the node has started.
   void start();
-  /// Publishes a new source if the node has changed. Each tick calls it, which is soon enough for a
-  /// change that allows more reads. One that forbids reads must call it at once, or block the
-  /// group's ReadPermit until it has been called; a key that moves to another group is such a
-  /// change.
+  /// Publishes a new source if the node has changed. Each tick calls this, which is soon enough for
+  /// a change that allows more reads. A change that forbids reads, such as keys moving to another
+  /// group, must call it at once, or block the group's ReadPermit until it has been called.
   void refresh();
 
  private:

@@ -1,5 +1,5 @@
-// How many chunks of a handover may be under way. It grows while they only cross a long link, and
-// shrinks once they queue, since the clients' writes would wait behind them. Pure.
+// How many chunks of a handover may be in flight. The window grows while they only cross a long
+// link, and shrinks once they queue, since the clients' writes would wait behind them. Pure.
 #pragma once
 
 #include <algorithm>
@@ -15,13 +15,14 @@ class CopyWindow {
   using Time = std::chrono::microseconds;
 
   [[nodiscard]] std::size_t chunks() const { return chunks_; }
-  /// A chunk was committed so long after it was sent.
+  /// Notes that a chunk was committed `took` after it was sent.
   void stored(Time took, Time round_trip) {
     fastest_ = std::min(fastest_, took);
     const bool has_queued = round_trip < kLongRoundTrip || took - fastest_ > round_trip / 2;
     chunks_ = std::clamp<std::size_t>(has_queued ? chunks_ - 1 : chunks_ + kGrowth, 1, kChunksMax);
   }
-  /// A long link begins with several, since each doubling would cost a round trip.
+  /// Sets the first window. On a long link it has several chunks, since each step of growth costs a
+  /// round trip.
   void begin(Time round_trip) { chunks_ = round_trip < kLongRoundTrip ? 1 : kFirstChunks; }
   void reset() { chunks_ = 1; }
 

@@ -15,17 +15,17 @@ namespace {
 constexpr Micros kHandoverStepWithin = std::chrono::seconds{5};
 constexpr std::size_t kAcceptedChunkBytesMax = 2U << 20;
 constexpr Micros kBusyLogPause = std::chrono::milliseconds{50};
-/// The receiver's nodes are asked again for room after so many bytes.
+/// The nodes are asked again for disk space each time this many bytes have been copied.
 constexpr std::uint64_t kRoomCheckedEvery = 8U << 20;
-/// A node that has lately told of so much room to spare is not asked, which saves a round trip.
+/// A node is not asked if it recently reported this much space to spare, which saves a round trip.
 constexpr std::uint64_t kAmpleRoom = 1ULL << 30;
 constexpr Micros kRoomAnswerWithin = std::chrono::milliseconds{300};
 constexpr Micros kObstaclePause = std::chrono::milliseconds{500};
 constexpr Micros kLeftoversPause = std::chrono::milliseconds{20};
 constexpr Micros kDrainPause = std::chrono::milliseconds{2};
-/// Transactions on the keys are refused for so long at most, and then get another turn.
+/// The giver refuses transactions on the keys for at most this long, and then admits them again.
 constexpr Micros kDrainingMax = std::chrono::milliseconds{150};
-/// Frozen keys must not wait long for the home of a lease, or for a busy log.
+/// While keys are frozen, a step waits at most this long for a lease's home or a busy log.
 constexpr Micros kFrozenWaitMax = std::chrono::seconds{1};
 constexpr std::size_t kBranchesAtOnce = 512;
 constexpr std::size_t kBranchedLeasesKept = 262'144;
@@ -76,7 +76,7 @@ void Handover::send(std::uint32_t partition, HandoverCommand command, Answered a
       needs_.runtime.now() + kHandoverStepWithin,
       while_running([this, partition, may_overtake, command = std::move(command),
                      answered = std::move(answered)](const Result<Answer>& answer) {
-        // A busy log must not cost all that has been copied, unless keys are frozen for long.
+        // Retry on a busy log, to save the copy, unless keys have been frozen for long.
         const Micros now = needs_.runtime.now();
         if (!answer && answer.error().code == Errc::kOverloaded &&
             now < freezing_since_.value_or(now) + kFrozenWaitMax)
@@ -167,7 +167,8 @@ std::map<NodeNumber, std::uint64_t> Handover::disk_needs() const {
   return needs;
 }
 
-/// A node that does not answer is not waited for, since the others can commit without it.
+/// Asks the nodes whether their disks have room. A node that does not answer counts as having room,
+/// since the others can commit without it.
 void Handover::check_room() {
   const std::map<NodeNumber, std::uint64_t> nodes = disk_needs();
   struct Round {
@@ -205,7 +206,7 @@ void Handover::check_room() {
   }
 }
 
-/// The last rounds must keep up with the writers, and are short.
+/// The final catch-up rounds are not paced: they must keep up with the writers, and are short.
 void Handover::pace_chunk() {
   if (catch_up_rounds_ == 0 &&
       pace_.holds_back(needs_.backlog_at(move_.receiver()), needs_.runtime.now()))
@@ -216,7 +217,8 @@ void Handover::pace_chunk() {
 void Handover::read_chunk() {
   chunk_began_ = needs_.runtime.now();
   const std::shared_ptr<Engine> engine = needs_.data.shared_engine();
-  // A node that has lost the lead may have got the answer to its freeze from another one.
+  // Give up if this replica is behind the handover's last step. A node that has lost the lead may
+  // have got the answer to its freeze from another node.
   if (engine->revision(move_.giver()) < std::max(attempt_, frozen_at_)) return end(no_leader());
   const auto chunk = std::make_shared<EngineResult<HandoverSource::Chunk>>();
   needs_.runtime.run(
@@ -240,7 +242,8 @@ void Handover::branch_leases(const std::shared_ptr<HandoverSource::Chunk>& chunk
     if (home_of(id) != move_.to && !branched_.contains(id)) lacking.insert(id);
   }
   if (lacking.empty()) return send_chunk(std::move(*chunk));
-  // Changes gather during many rounds, and the keys would be frozen while those are copied.
+  // Put off the freeze while many leases lack a branch. Changes gather during the many rounds that
+  // they take, and the keys would be frozen while those changes are copied.
   if (frozen_at_ == 0 && chunk->caught_up && lacking.size() > kBranchesAtOnce)
     chunk->caught_up = ++freezes_put_off_ > kFreezesPutOffMax;
   const auto for_each_lease = [count = lacking.size(), to = move_.receiver()](const PartitionMap&) {
@@ -261,7 +264,8 @@ void Handover::branch_leases(const std::shared_ptr<HandoverSource::Chunk>& chunk
                    {.awaits_all = true, .running_max = kBranchesAtOnce, .attempts_max = 1});
 }
 
-/// A lease that ends between the steps makes them fail at once, and the repeat finds it ended.
+/// Gives the lease a branch at the receiver, with one retry. If the lease ends between the steps,
+/// they fail at once, and the retry finds it ended.
 void Handover::branch_lease(LeaseId id, bool may_repeat, const Callback<void>& done) {
   const Micros deadline =
       needs_.runtime.now() + (freezing_since_ ? kFrozenWaitMax : kHandoverStepWithin);
@@ -279,10 +283,10 @@ void Handover::branch_lease(LeaseId id, bool may_repeat, const Callback<void>& d
 void Handover::send_chunk(HandoverSource::Chunk&& chunk) {
   const Replica* const giver = needs_.replicas.find(move_.giver());
   if (giver == nullptr || !giver->serves()) return end(no_leader());
-  // Writers that are faster than the copy have to wait for it at last.
+  // Freeze after too many rounds, so that writers that are faster than the copy wait for it.
   if (frozen_at_ == 0 && chunk.scanned_all && ++catch_up_rounds_ > kCatchUpRoundsMax)
     chunk.caught_up = true;
-  // The summaries and a large value might not fit into one entry.
+  // The last chunk must be small: the summaries and a large value might not fit into one entry.
   const bool last = frozen_at_ != 0 && chunk.caught_up && chunk.bytes <= kAcceptedChunkBytesMax;
   if (!last) last_sent_ = {chunk.caught_up, chunk.may_rest && !chunk.records.empty()};
   if (!last && chunk.records.empty()) return go_on();
@@ -328,8 +332,8 @@ void Handover::go_on() {
   step_after_chunk(sent.caught_up, sent.busy);
 }
 
-/// While clients write, the copy rests as long as it works. It does not wait for room while the
-/// giver refuses transactions on the keys.
+/// While clients write, the copy pauses after each chunk for as long as the chunk took. It does not
+/// check for disk space while the giver refuses transactions on the keys.
 void Handover::step_after_chunk(bool caught_up, bool busy) {
   if (frozen_at_ != 0) return read_chunk();
   if (caught_up) return freeze();

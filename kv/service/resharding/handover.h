@@ -1,5 +1,5 @@
 // One attempt at a handover, made by the giver's leader. It ends at the first failure, and the next
-// attempt finds out from both groups how far this one got. Event loop only.
+// attempt finds out from both groups how far this attempt got. Event loop only.
 #pragma once
 
 #include <cstdint>
@@ -50,7 +50,7 @@ class Handover : public std::enable_shared_from_this<Handover> {
   };
 
   /// `done` gets the revision at which the receiver accepted the keys, or 0 if the handover is
-  /// cancelled. Both groups then know that. Its steps stop when its owner drops it.
+  /// cancelled. By then both groups know the outcome. The attempt stops when its owner drops it.
   Handover(const Needs& needs, Move move, Callback<Revision> done)
       : needs_(needs), map_(needs.routes.map()), move_(std::move(move)), done_(std::move(done)) {}
 
@@ -59,9 +59,9 @@ class Handover : public std::enable_shared_from_this<Handover> {
   [[nodiscard]] std::uint32_t epoch() const { return map_.epoch() + 1; }
   [[nodiscard]] bool cancels() const { return move_.cancelled; }
   [[nodiscard]] std::uint64_t copied_bytes() const { return copied_bytes_; }
-  /// Returns what it has been waiting for, or nothing.
+  /// Returns what the handover is waiting for, or an empty string.
   [[nodiscard]] const std::string& obstacle() const { return obstacle_; }
-  /// Returns when it began to freeze the keys, if it has.
+  /// Returns when the handover began to freeze the keys, if it has.
   [[nodiscard]] std::optional<Micros> freezing_since() const { return freezing_since_; }
 
  private:
@@ -72,7 +72,8 @@ class Handover : public std::enable_shared_from_this<Handover> {
   template <class Step>
   auto while_running(Step step);
   void after(Micros pause, void (Handover::*step)());
-  /// With `may_overtake`, a chunk that is refused may only have come before an earlier one.
+  /// Submits a command to the partition. `may_overtake` says that a chunk may arrive before an
+  /// earlier chunk, so that a refusal only means that it must be sent again.
   void send(std::uint32_t partition, HandoverCommand command, Answered answered,
             bool may_overtake = false);
   void end(Result<Revision> outcome);
@@ -92,7 +93,8 @@ class Handover : public std::enable_shared_from_this<Handover> {
   void branch_lease(LeaseId id, bool may_repeat, const Callback<void>& done);
   void send_chunk(HandoverSource::Chunk&& chunk);
   void send_copy(HandoverCommand command);
-  /// Repeats a chunk whose turn has come, or takes the next step if the window has room for it.
+  /// Resends a refused chunk once all earlier chunks are stored, or takes the next step if the
+  /// window has room.
   void go_on();
   void step_after_chunk(bool caught_up, bool busy);
   void freeze();
@@ -110,14 +112,15 @@ class Handover : public std::enable_shared_from_this<Handover> {
   std::set<LeaseId> branched_;
   unsigned freezes_put_off_ = 0, catch_up_rounds_ = 0;
   Micros chunk_began_{0};
-  /// The chunks that are not stored yet, by number. One that came out of turn waits here for it.
+  /// The chunks that are not stored yet, by number. The command is kept for a chunk that arrived
+  /// out of order and must be sent again.
   std::map<std::uint64_t, std::optional<HandoverCommand>> unstored_;
   CopyWindow window_;
   BacklogPace pace_;
   struct SentChunk {
     bool caught_up = false, busy = false;
   };
-  std::optional<SentChunk> last_sent_;  // while the step after it waits for the window
+  std::optional<SentChunk> last_sent_;  // set while the next step waits for the window
   std::optional<Micros> freezing_since_;
   Revision frozen_at_ = 0;
   std::vector<TableSummary> summaries_;

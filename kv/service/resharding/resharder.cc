@@ -20,8 +20,9 @@ constexpr Micros kProgressEvery = std::chrono::seconds{2};
 constexpr std::uint32_t kHandoversBetweenRests = 16;
 constexpr Micros kRestForEachPartition{500};
 
-/// A request over all partitions begins again with each new map. Handovers of few keys follow each
-/// other faster than it can visit many partitions, so they leave it a gap now and then.
+/// Returns the pause before the next handover, which is 0 for most. A request over all partitions
+/// begins again with each new map, and small handovers can follow each other faster than it visits
+/// many partitions. An occasional pause lets it finish.
 Micros rest_before_handover(const ClusterRecord& record) {
   if ((record.resharding.moves_done + 1) % kHandoversBetweenRests != 0) return {};
   return kRestForEachPartition * static_cast<Micros::rep>(record.groups.size());
@@ -41,7 +42,7 @@ void Resharder::tick() {
   if (handover_ && (!move || handover_->epoch() != epoch || !leads(move->giver()) ||
                     handover_->cancels() != move->cancelled))
     handover_.reset();
-  // It waits for a newer record that is being stored, which its own proposal may have made.
+  // Also wait while a newer record is being stored, which this node's own proposal may have made.
   if (!waited_for() || !needs_.life.works() || records_.learning() > record.epoch) return;
   const bool may_propose = !proposing_ && runtime_.now() >= next_proposal_;
   const auto is_up = [this](const ClusterNode& node) {
@@ -96,7 +97,7 @@ void Resharder::report_progress(const Move& move) {
   const std::uint64_t copied = handover_ ? handover_->copied_bytes() : 0;
   if (now.obstacle.empty() && copied == 0) now.obstacle = failure_;
   now.obstacle.resize(std::min(now.obstacle.size(), kObstacleBytesMax));
-  // A change of members ends only while the record stands still.
+  // Record no progress during a change of members, which ends only while the record is unchanged.
   if (membership_.record().settled() && now.obstacle.empty()) now.copied_bytes = copied;
   if (now == move) return;
   if (!now.obstacle.empty())
@@ -128,14 +129,15 @@ void Resharder::reconcile() {
     propose(without_last_partition(membership_.record()));
 }
 
-/// It rests as long as a step took, so that clients keep most of the apply thread.
+/// Removes the group's leftovers step by step. It pauses after each step for as long as the step
+/// took, so that clients keep most of the apply thread.
 void Resharder::clean_up(raft::GroupId group) {
   cleaning_.erase(group);
   const OwnershipPtr ownership =
       leads(group) ? needs_.data.shared_engine()->ownership(group) : nullptr;
   if (!ownership || !ownership->has_leftovers) return;
   cleaning_.insert(group);
-  // With history, each step writes as much as it deletes.
+  // Pace the steps too: with history, each step writes as much as it deletes.
   if (cleaning_pace_[group].holds_back(needs_.backlog_at(group), runtime_.now()))
     return needs_.runtime.after(BacklogPace::kLookEvery, [this, group] { clean_up(group); });
   needs_.writes.submit(group, handover_table_command({}), runtime_.now() + kReshardStepWithin,
@@ -146,8 +148,9 @@ void Resharder::clean_up(raft::GroupId group) {
                        });
 }
 
-/// A partition without keys stays in the map while it has leases, decisions, or a past to be read.
-/// It also stays, and so is shown, until it has followed its keys to their nodes.
+/// Says whether the last partition can leave the map. A partition without keys stays while it has
+/// leases, decisions or readable history. It also stays, and so is shown, until its replicas have
+/// followed its keys to their nodes.
 bool Resharder::is_last_partition_unused() {
   const PartitionMap::Partition& last = needs_.routes.map().partitions().back();
   if (last_changed_.first != last.changed_at) last_changed_ = {last.changed_at, runtime_.now()};

@@ -22,7 +22,7 @@ class Resharder {
       : needs_(needs), runtime_(runtime), membership_(membership), records_(records) {}
 
   void tick();
-  /// It has nothing urgent to do in a cluster whose partitions stay as they are.
+  /// Says whether a change of partitions is in progress. Otherwise tick() has nothing urgent to do.
   [[nodiscard]] bool waited_for() const { return membership_.record().resharding.wanted != 0; }
   /// Looks for leftovers and for an empty partition.
   void reconcile();
@@ -37,7 +37,8 @@ class Resharder {
   void begin_handover(const Move& move);
   void handover_ended(const Result<Revision>& outcome);
   void report_progress(const Move& move);
-  /// Proposes a successor of this node's record. It has no effect if another one comes first.
+  /// Proposes `next` as the successor of this node's record. It has no effect if another successor
+  /// is committed first.
   void propose(const ClusterRecord& next);
   void clean_up(raft::GroupId group);
   [[nodiscard]] bool is_last_partition_unused();
@@ -48,11 +49,11 @@ class Resharder {
   RecordManager& records_;
 
   std::shared_ptr<Handover> handover_;
-  /// The epoch of the handover that has ended last, and when it was accepted.
+  /// The epoch of the last handover that ended, and the revision at which it was accepted.
   std::pair<std::uint32_t, Revision> ended_{};
   /// When the last partition's keys changed, and when this node heard of that.
   std::pair<Revision, Micros> last_changed_{};
-  std::string failure_;           // of the last attempt
+  std::string failure_;           // why the last attempt failed
   std::uint32_t seen_epoch_ = 0;  // of the last handover that this node was to make
   Micros next_attempt_{0}, next_report_{0}, next_proposal_{0};
   bool proposing_ = false;

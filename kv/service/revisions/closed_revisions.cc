@@ -19,14 +19,15 @@
 namespace cairn::kv {
 namespace {
 
-/// A leader that is replaced between two steps may leave the entry with an ordinary stamp.
+/// A close is tried again, because a change of leader between two steps may leave the entry with an
+/// ordinary stamp.
 constexpr int kCloseAttempts = 2;
 
 Error of_the_future() {
   return Error(Errc::kBadRequest, "revision lies in the future: only the past can be read");
 }
 
-/// Whether the entry takes effect is of no concern to a reader.
+/// Turns an unknown outcome into a timeout. A reader does not care whether the entry takes effect.
 Error as_read_error(Error error) {
   if (error.code != Errc::kOutcomeUnknown) return error;
   return Error(Errc::kTimeout, "no quorum closed the revision in time");
@@ -36,7 +37,7 @@ struct ProgressRequest {
   raft::GroupId group = 0;
 };
 
-/// Removes the waiters that `is_done` chooses, before any of them is called back.
+/// Removes and returns the waiters that `is_done` selects, so that they can be called back safely.
 template <class Waiter, class IsDone>
 std::vector<Waiter> take_waiters(std::vector<Waiter>& all, IsDone is_done) {
   const auto done = std::stable_partition(all.begin(), all.end(), std::not_fn(is_done));
@@ -84,7 +85,8 @@ void ClosedRevisions::survey(Micros deadline, Callback<Survey> done) {
   begin_survey();
 }
 
-/// One that is under way began too early for those who have come since.
+/// Starts a survey for the callers that wait, unless a survey is running. They cannot share that
+/// survey, because it began before they asked.
 void ClosedRevisions::begin_survey() {
   if (next_survey_.empty() || std::exchange(survey_under_way_, true)) return;
   surveying_ = std::exchange(next_survey_, {});
@@ -175,7 +177,8 @@ void ClosedRevisions::close_for_read(raft::GroupId group, Revision revision, Mic
   close_if_given(group, revision, deadline, std::move(done));
 }
 
-/// Revisions run ahead of a clock after a change of leader, so some partition may have given it.
+/// Closes a revision that is ahead of this node's clock, if some partition has reached it.
+/// Revisions can run ahead of a clock after a change of leader.
 void ClosedRevisions::close_if_given(raft::GroupId group, Revision revision, Micros deadline,
                                      Callback<Revision> done) {
   needs_.read_history(deadline, [this, group, revision, deadline,
@@ -209,8 +212,9 @@ bool ClosedRevisions::cannot_write(const Replica* here) const {
   return here != nullptr && (here->last_word() || (here->leads() && needs_.life.lacks_room()));
 }
 
-/// The promise must outlive a crash. A start renews it for the highest revision on the node's disk,
-/// and what a group's only member has applied is there.
+/// Has the local replica promise that the revision is closed, if it cannot write. The promise must
+/// survive a crash. A restart renews it for the highest revision on the node's disk, so the
+/// revision must have been applied by a group whose only member is this node.
 bool ClosedRevisions::promise(raft::GroupId group, Revision revision) {
   if (!needs_.life.serves_reads()) return false;
   Replica* const here = needs_.replicas.find(group);
@@ -251,7 +255,7 @@ void ClosedRevisions::close_ended(raft::GroupId group, Revision sent,
   if (answer && !answer->error) {
     closing.reached = std::max(closing.reached, answer->revision);
   } else {
-    // Whether the entry takes effect is of no concern to a reader.
+    // Report no unknown outcome: a reader does not care whether the entry takes effect.
     Error error = answer ? refusal_of(*answer) : answer.error();
     if (error.code == Errc::kOutcomeUnknown) error = needs_.leaders.naming(group, no_leader());
     outcome = std::move(error);
@@ -284,7 +288,8 @@ void ClosedRevisions::close_everywhere(std::optional<Revision> wanted, Micros de
   });
 }
 
-/// A partition that this node has not heard of may have got keys before their owner was closed.
+/// During a change of partitions, checks that all partitions have reached the revision. A partition
+/// that this node has not heard of may have got keys before their giver was closed.
 void ClosedRevisions::confirm_closed(Revision revision, Micros deadline,
                                      const Callback<Revision>& done) {
   if (!needs_.routes.resharding()) return done(revision);
@@ -300,7 +305,7 @@ bool ClosedRevisions::waited_for() const {
          std::ranges::any_of(closing_, [](const auto& one) { return one.second.under_way; });
 }
 
-/// Those who share a step may have less time than the step.
+/// Fails the callers whose deadline has passed, which may be earlier than that of a shared step.
 void ClosedRevisions::tick() {
   const auto is_late = [now = needs_.runtime.now()](const auto& one) {
     return one.deadline <= now;

@@ -1,6 +1,6 @@
-// Closes revisions, so that a read at one gives the same answer whenever it is repeated, and finds
-// one at which all partitions can be read. Callers that ask at about the same time share the work.
-// Only the event loop uses it.
+// Closes revisions, so that a read at a closed revision always gives the same answer, and finds a
+// revision at which all partitions can be read. Callers that ask at about the same time share the
+// work. Only the event loop uses this class.
 //
 // A revision is closed in a partition once an entry with at least that revision is committed there,
 // because every later entry is stamped higher still. Only undecided transactions can then write at
@@ -31,7 +31,7 @@ struct PartitionProgress {
   Revision last_change = 0;
   FeatureLevel level = kSpanningLevel;
   std::uint32_t epoch = PartitionMap::kFoundingEpoch;  // of its last handover
-  Revision last_removal = 0;  // at least 1; a peer of an earlier release does not say
+  Revision last_removal = 0;  // at least 1; 0 from a peer of an earlier release
 };
 
 /// Returns a revision that has every change of these partitions, and that as many of them as
@@ -66,17 +66,18 @@ class ClosedRevisions {
   /// Closes a revision that some partition has reached. It fails with kDiskFull if the group can
   /// commit nothing.
   void close(raft::GroupId group, Revision revision, Micros deadline, Callback<void> done);
-  /// Like close(), but a partition that can write no entry may promise the same instead. Its state
-  /// is then final up to the revision without having reached it.
+  /// Like close(), but a partition that cannot write an entry may instead promise to write nothing
+  /// more at or below the revision. Its state is then final up to the revision without having
+  /// reached it.
   void close_or_promise(raft::GroupId group, Revision revision, Micros deadline,
                         Callback<void> done);
-  /// Closes a revision that a client has named, at any feature level, and gives a committed
-  /// revision of the group that is at least as high; that one may not be applied here yet. A
-  /// revision that neither this node's clock nor any partition has reached fails with kBadRequest.
+  /// Closes a revision that a client has named, at any feature level. Returns a committed revision
+  /// of the group that is at least as high, and may not be applied here yet. Fails with kBadRequest
+  /// if neither this node's clock nor any partition has reached the named revision.
   void close_for_read(raft::GroupId group, Revision revision, Micros deadline,
                       Callback<Revision> done);
-  /// Closes `wanted` in every partition, or without it the present revision, and gives that
-  /// revision. One that no partition has reached is kBadRequest.
+  /// Closes `wanted`, or by default the present revision, in every partition, and returns the
+  /// closed revision. Fails with kBadRequest if no partition has reached `wanted`.
   void close_everywhere(std::optional<Revision> wanted, Micros deadline, Callback<Revision> done);
 
   /// Answers a peer's survey for the group that `body` names.
@@ -118,7 +119,7 @@ class ClosedRevisions {
   const Needs needs_;
   std::vector<Surveyor> surveying_, next_survey_;
   bool survey_under_way_ = false;
-  std::map<raft::GroupId, int> unanswered_;  // by the survey under way
+  std::map<raft::GroupId, int> unanswered_;  // the running survey's open requests
   std::map<raft::GroupId, Closing> closing_;
   std::uint64_t closing_entries_ = 0;
 };

@@ -11,7 +11,8 @@
 namespace cairn::kv {
 namespace {
 
-/// The dates of two nodes may differ by this much. It is too little to misdate a write.
+/// A write may name a revision this far ahead of the date. The dates of two nodes may differ by
+/// this much, and it is too little to misdate a write.
 constexpr std::uint64_t kWriteLeadMs = 500;
 constexpr std::size_t kNamedWaitersMax = 16'384;
 
@@ -59,14 +60,14 @@ void NamedRevisions::surveyed(Waiter& waiter, const Result<Revision>& newest) {
   if (newest) runtime_.cluster_clock().saw(*newest);
   if (take(waiter.named)) return std::exchange(waiter.done, nullptr)({});
   if (!newest) return std::exchange(waiter.done, nullptr)(newest.error());
-  // It waits for the date if that leaves the write half of its time.
+  // A write waits for the date to reach its revision, if that takes at most half of its time.
   const auto timeout_ms = std::max(waiter.deadline - runtime_.now(), Micros{0}).count() / 2000;
   const Revision reached = revision_at(runtime_.date_ms() + static_cast<std::uint64_t>(timeout_ms));
   if (!waiter.named.by_write || waiter.named.revision > reached)
     std::exchange(waiter.done, nullptr)(never_given(waiter.named.revision, waiter.named.by_write));
 }
 
-/// Gossip may bring the revision while a partition keeps the survey waiting.
+/// Checks each waiter again: gossip may bring its revision while a partition delays the survey.
 void NamedRevisions::tick() {
   for (const auto& waiter : std::exchange(waiting_, {})) {
     if (!waiter->done) continue;

@@ -1,5 +1,5 @@
-// Judges the revision that a request names as one that its sender has seen. A write is
-// then stamped above it, and a read waits for it.
+// Checks the `min_revision` of a request, which is a revision that its sender has seen. A write is
+// then stamped above that revision, and a read waits for it.
 //
 // A revision that is far ahead of all that this node knows may be invented, or another cluster's.
 // Stamping above it would misdate every later write, so the partitions are asked first.
@@ -16,13 +16,14 @@
 
 namespace cairn::kv {
 
-/// An older leader would ignore the revision that a forwarded write names.
+/// From this level on a write may name a revision. An older leader would ignore the revision of a
+/// forwarded write.
 inline constexpr FeatureLevel kOrderedWritesLevel = kSixthLevel;
 
-/// Only the event loop uses it.
+/// Only the event loop uses this class.
 class NamedRevisions {
  public:
-  /// Finds a revision that is at least every one that was given before.
+  /// Finds a revision that is at least as high as every revision that the cluster has given so far.
   using FindNewest = std::function<void(Micros deadline, Callback<Revision>)>;
 
   NamedRevisions(NodeRuntime& runtime, const NodeDirectory& directory, FeatureLevels& levels,
@@ -36,7 +37,7 @@ class NamedRevisions {
   [[nodiscard]] bool accepts(const Intent& what, const Caller& who) {
     return (what.min_revision == 0 && who.terms.min_revision == 0) || take(named_by(what, who));
   }
-  /// Ends without an error once accepts() would say yes.
+  /// Calls `done` without an error once accepts() would return true.
   void await(const Intent& what, const Caller& who, Micros deadline, Callback<void> done);
   /// Says whether the cluster is known to be at kOrderedWritesLevel.
   [[nodiscard]] bool orders_writes();

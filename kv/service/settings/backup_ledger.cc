@@ -8,7 +8,8 @@ namespace {
 
 /// A backup is overdue after two intervals and this time, which covers a failover of its writer.
 constexpr std::chrono::minutes kBackupOverdueGrace{1};
-/// A backup from further in the future was dated by a wrong clock, and must not delay the next.
+/// A backup that is dated more than this far in the future was dated by a wrong clock, and must not
+/// delay the next backup.
 constexpr std::chrono::minutes kBackupDateSlack{1};
 
 }  // namespace

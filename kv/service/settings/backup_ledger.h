@@ -1,8 +1,9 @@
-// What a node knows and reports of the cluster's scheduled backups. The program writes them
-// (tools/kvd/backup_schedule.h). Nodes take turns by replacing one replicated BackupStatus.
+// What a node knows and reports of the cluster's scheduled backups, which the program writes
+// (tools/kvd/backup_schedule.h). A node claims the next backup by replacing the one replicated
+// BackupStatus.
 //
 // Below feature level 5, and while a disk is full, that record cannot be written. Only the leader
-// of partition 0 then gets a turn, and it keeps the status in memory.
+// of partition 0 can then claim a backup, and it keeps the status in memory.
 #pragma once
 
 #include <chrono>
@@ -18,7 +19,7 @@
 
 namespace cairn::kv {
 
-/// Only the event loop uses it.
+/// Only the event loop uses this class.
 class BackupLedger {
  public:
   BackupLedger(const Lifecycle& life, const NodeRuntime& runtime, const StallMonitor& stalls,
@@ -28,11 +29,12 @@ class BackupLedger {
   /// `every` is 0 without a schedule. `failure` is empty unless this node's last attempt failed.
   void set_schedule(std::chrono::milliseconds every, std::uint64_t failures, std::string failure);
   [[nodiscard]] BackupStatus status() const;
-  /// Says whether the last backup is at least so old, or there is none. While the date is in doubt,
-  /// only the time counts that this node has itself seen pass.
+  /// Says whether the last backup is at least `time` old, or there is none. While the cluster's
+  /// date is in doubt, this counts only the time that this node has itself seen pass.
   [[nodiscard]] bool is_older_than(std::chrono::milliseconds time) const;
-  /// `next.version` is that of the status which it replaces. Fails with kRevisionMismatch if
-  /// another node came first. A stalled node fails too, so that its turn runs out.
+  /// Replaces the status. `next.version` must be the version of the status that is replaced. Fails
+  /// with kRevisionMismatch if another node came first. It fails on a stalled node too, so that the
+  /// node's claim expires.
   void replace(const BackupStatus& next, Callback<void> done);
 
   void add_status(NodeStatus& out) const;
@@ -41,12 +43,12 @@ class BackupLedger {
  private:
   /// Says whether this node would know of a backup that any node has written.
   [[nodiscard]] bool is_informed() const;
-  /// The first node that takes a turn records when it got its schedule, so no restart hides that
-  /// every attempt fails.
+  /// Returns the date at which the first backup was due. The first node to claim a backup records
+  /// when it got its schedule, so that a restart cannot hide that every attempt fails.
   [[nodiscard]] std::uint64_t first_due_ms() const;
-  /// Before the first backup it counts from first_due_ms().
+  /// Returns the age of the last backup, or before the first backup the time since first_due_ms().
   [[nodiscard]] std::chrono::milliseconds age() const;
-  /// It is negative for a date of the future.
+  /// Returns the time since the date, which is negative for a date in the future.
   [[nodiscard]] std::chrono::milliseconds time_since(std::uint64_t date_ms) const;
 
   const Lifecycle& life_;
@@ -56,7 +58,8 @@ class BackupLedger {
   std::optional<BackupStatus> unshared_;
   std::chrono::milliseconds every_{0};
   Micros scheduled_at_{0};
-  /// A date is compared with the cluster's only once. From then on the monotonic clock counts.
+  /// The last date given to time_since(), and its time on the monotonic clock. So each date is
+  /// compared with the cluster's date only once.
   mutable std::optional<std::pair<std::uint64_t, Micros>> dated_;
   /// The date of the last backup, and since when this node has known of it.
   mutable std::optional<std::pair<std::uint64_t, Micros>> known_;

@@ -13,7 +13,8 @@ namespace {
 
 using ConfigAction = ConfigRequest::Action;
 
-/// It is not Options::timeout, so that a timeout which was set too short can be taken back.
+/// The default timeout for settings. It is separate from Options::timeout, so that a timeout which
+/// was set too short can still be changed back.
 constexpr std::chrono::milliseconds kConfigTimeout{5000};
 constexpr Micros kConfigPollEvery = std::chrono::seconds{1};
 constexpr std::size_t kConfigNamesMax = 256;
@@ -32,7 +33,8 @@ std::optional<Error> check_config_request(const ConfigRequest& asked) {
   return std::nullopt;
 }
 
-/// An older node refuses every change of the settings while they hold a name that it does not know.
+/// Returns the feature level that the request needs. Newer settings need a higher level, because an
+/// older node refuses every change while the settings hold a name that it does not know.
 FeatureLevel level_needed_by(const ConfigRequest& asked) {
   const auto is_new = [](const ConfigValue& one) {
     return one.name == "leader_node" || one.name == "leader_zone" || one.name == "replace_after";
@@ -149,13 +151,13 @@ void ConfigService::adopt(const ConfigVersion& version) {
 
 void ConfigService::tick() {
   if (handler() == nullptr || polling_) return;
-  // A replica that is leaving or has diverged may stay unreadable for long, so a peer is asked.
+  // Ask a peer if the local replica is unreadable: it may stay so if it is leaving or has diverged.
   const Micros now = needs_.runtime.now();
   if (has_caught_up()) {
     const Revision revision = needs_.storage.engine().revision(group());
     if (std::exchange(read_at_, revision) == revision) return;
   } else if (now < next_poll_ || needs_.reads.reads_here(group()) ||
-             !needs_.levels.allows_spanning()) {  // It says whether peers can read the request.
+             !needs_.levels.allows_spanning()) {  // peers could not read the request
     return;
   }
   next_poll_ = now + kConfigPollEvery;
@@ -195,7 +197,8 @@ void ConfigService::attempt(const ChangePtr& change) {
        });
 }
 
-/// The table takes only the successor of the version that was checked here.
+/// Checks the change against `state` and proposes it. The table accepts only the successor of that
+/// state's version, so a concurrent change makes this begin again.
 void ConfigService::propose(const ChangePtr& change, const ConfigState& state) {
   const auto values =
       config_values_after(change->asked, state, handler()->effective(state.history));
@@ -224,8 +227,9 @@ void ConfigService::propose(const ChangePtr& change, const ConfigState& state) {
   });
 }
 
-/// Partitions keep the settings of history themselves, so those that were touched are passed on.
-/// One that is merely unset stays as it is, because the node's own value may discard the history.
+/// Finishes a change. The history settings that it touched are passed on to the partitions, which
+/// keep their own copy. A setting that was merely unset is not passed on, because the node's own
+/// value might discard the history.
 void ConfigService::conclude(const ChangePtr& change, const ConfigVersion& before,
                              const ConfigVersion& after, const HistorySettings& history) {
   adopt(after);

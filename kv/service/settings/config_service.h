@@ -14,7 +14,7 @@
 
 namespace cairn::kv {
 
-/// Only the event loop uses it.
+/// Only the event loop uses this class.
 class ConfigService {
  public:
   struct Needs {
@@ -34,7 +34,7 @@ class ConfigService {
   /// Reads the replica here, and never asks another node.
   void read_here(const ConfigRequest& asked, Micros deadline, Callback<ConfigState> done);
 
-  /// Returns the newest that this node has seen.
+  /// Returns the newest backup status that this node has seen.
   [[nodiscard]] const BackupStatus& backup_status() const { return backup_; }
   /// Says whether the cluster has a setting for scheduled backups.
   [[nodiscard]] bool sets_backups() const { return sets_backups_; }
@@ -58,7 +58,8 @@ class ConfigService {
   [[nodiscard]] ConfigHandler* handler() const {
     return needs_.runtime.options().config_handler.get();
   }
-  /// A replica that replays its log would show settings that were replaced long ago.
+  /// Says whether the local replica is current. While it replays its log, it would show settings
+  /// that were replaced long ago.
   [[nodiscard]] bool has_caught_up() const;
   void read(const ConfigRequest& asked, Micros deadline, Callback<ConfigState> done);
   void adopt(const ConfigVersion& version);

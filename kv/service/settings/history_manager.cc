@@ -16,14 +16,17 @@ namespace cairn::kv {
 namespace {
 
 constexpr Micros kTaskTimeout = std::chrono::seconds{5};
-/// Keeps a trickle of writes from being followed by as many entries that expire them.
+/// The pause between two tasks of a group. Without it, each of a trickle of writes would be
+/// followed by an entry that expires it.
 constexpr Micros kTaskPause = std::chrono::seconds{1};
-/// While clients write, their entries remove expired idempotency records well within this time.
+/// Expired idempotency records get an entry of their own after this long. While clients write,
+/// their entries remove such records well within this time.
 constexpr std::uint64_t kSweepAfterMs = 5000;
-/// A change of leader loses the log time since the last entry, and the windows end later by that.
+/// An idle group with running windows writes its log time this often. A change of leader loses the
+/// log time since the last entry, which makes the windows end that much later.
 constexpr std::uint64_t kLogTimeKeptEveryMs = 600'000;
 constexpr std::uint64_t kDateBackMs = 2000;
-/// A restore puts the revisions a minute ahead.
+/// The status warns if revisions are further ahead than this. A restore puts them a minute ahead.
 constexpr std::chrono::seconds kRevisionsAheadMax{90};
 
 std::optional<Command> holdings_task(const Engine& engine, raft::GroupId group,
@@ -37,7 +40,7 @@ std::optional<Command> holdings_task(const Engine& engine, raft::GroupId group,
   return holdings_command(wanted);
 }
 
-/// Says whether an idle group needs an entry, which tells its timeline of the time or the date.
+/// Says whether an idle group needs an entry to bring its timeline's time or date up to date.
 bool timeline_lags(const Engine& engine, raft::GroupId group, const GroupMaintenance& maintenance,
                    std::uint64_t now_ms, std::uint64_t date_ms) {
   const GroupTime& time = maintenance.time;
@@ -88,14 +91,14 @@ void HistoryManager::add_metrics(Samples& out) const {
             std::chrono::duration<double>(revisions_ahead()).count());
 }
 
-/// Settings and limits go ahead of a leader's first write, so that they apply to every write.
+/// Proposes settings and limits before a leader's first write, so that they apply to every write.
 void HistoryManager::before_proposal(Replica& leader, const Command& command) {
   suggest_settings(leader);
   propose_limits(leader);
   if (command.kind != CommandKind::kTable) return;
   const auto asked = history_command_of(command);
   if (!asked || asked->kind != HistoryCommand::Kind::kClose) return;
-  // Whoever asks has judged by its own clock, which may be wrong.
+  // Check the revision against this node's clock, since the sender's clock may be wrong.
   if (asked->revision <= present() + (kClockLeadMsMax << kRevisionCounterBits))
     leader.stamp_from(asked->revision);
 }

@@ -21,7 +21,7 @@
 
 namespace cairn::kv {
 
-/// Only the event loop uses it.
+/// Only the event loop uses this class.
 class HistoryManager {
  public:
   HistoryManager(const Lifecycle& life, NodeRuntime& runtime, const Routes& routes,
@@ -34,7 +34,7 @@ class HistoryManager {
     for (auto& [group, duty] : duties_) duty.suggested_in = duty.limits_in = 0;
   }
   /// Returns the highest revision that this node knows not to be of the future: the end of the
-  /// present millisecond, or the newest that it has heard of.
+  /// present millisecond, or the newest revision that it has heard of.
   [[nodiscard]] Revision present() const;
   void add_status(NodeStatus& out) const;
   void add_metrics(Samples& out) const;
@@ -42,7 +42,7 @@ class HistoryManager {
  private:
   struct Duty {
     raft::Term suggested_in = 0;
-    raft::Term limits_in = 0;  // in which the limits of holdings were proposed, or found in force
+    raft::Term limits_in = 0;  // the term for which the limits of holdings are settled
     bool busy = false;         // a maintenance command is in flight
     Micros rests_until{0};
   };

@@ -34,9 +34,10 @@ std::set<raft::GroupId> groups_of_tags(const Command& command, const PartitionMa
   return groups;
 }
 
-/// A transaction whose pages have used up its time looks as if a leader had not answered.
+/// Adds a hint to the error of a large transaction. If its pages have used up its time, the error
+/// looks as if a leader had not answered.
 Error with_hint_at_size(Error error) {
-  if (is_moved(error)) return error;  // It is repeated, so its size is not to blame.
+  if (is_moved(error)) return error;  // The call is repeated, and its size is not the cause.
   if (error.code == Errc::kOutcomeUnknown || error.code == Errc::kNoLeader)
     error.detail += "; the transaction is large, and may need a longer timeout";
   return error;
@@ -80,8 +81,9 @@ void Commits::begin_attempt(const RunPtr& run) {
   prepare_once_led(run, run->coordinator.groups());
 }
 
-/// A transaction that waits for a leader must hold no locks, or an outage of one partition would
-/// block keys of the others. An empty Finish finds that leader and changes nothing.
+/// Begins the attempt once each of `groups` has a known leader. A transaction must hold no locks
+/// while it waits for a leader, or an outage of one partition would block keys of the others. An
+/// empty Finish finds a leader and changes nothing.
 void Commits::prepare_once_led(const RunPtr& run, std::vector<raft::GroupId> groups) {
   while (!groups.empty() && leaders_.leader_of(groups.back()) != raft::kNobody) groups.pop_back();
   if (groups.empty()) return carry_out(run, run->coordinator.begin_attempt(history_.present()));
@@ -129,7 +131,8 @@ void Commits::take(const RunPtr& run, Coordinator::Pause&& pause) {
   });
 }
 
-/// The spans of the Decide are on the trace, and those of the whole attempt take their place.
+/// Ends the transaction. The trace has only the spans of the Decide, so they are replaced by spans
+/// for the whole attempt.
 void Commits::take(const RunPtr& run, Coordinator::End&& ended) {
   const Micros now = runtime_.now();
   const Micros prepared = run->deciding_since.value_or(now);
@@ -152,8 +155,9 @@ void Commits::take(const RunPtr& run, Coordinator::End&& ended) {
   close_tags(run, std::move(*ended.answer));
 }
 
-/// Whatever is written under one of the tags after the answer must get a higher revision. The locks
-/// see to that only for the transaction's own keys.
+/// Closes the transaction's revision in the partitions of its tags, and then answers. Any later
+/// write under one of those tags must get a higher revision, which the locks ensure only for the
+/// transaction's own keys.
 void Commits::close_tags(const RunPtr& run, Answer answer) {
   const auto close = [this, run, revision = answer.revision](std::size_t, raft::GroupId group,
                                                              Callback<void> closed) {
@@ -187,7 +191,7 @@ void Commits::end(const RunPtr& run, Result<Answer> answer) {
   std::exchange(run->done, nullptr)(std::move(answer));
 }
 
-/// The others wait for an entry, and end with that.
+/// Ends the runs that pause. The other runs wait for a log entry, and end when that wait ends.
 void Commits::end_all(const Error& error) {
   for (const auto& [id, run] : std::exchange(pausing_, {})) end(run, error);
 }

@@ -36,7 +36,8 @@ class Commits {
         closed_revisions_(closed_revisions),
         page_bytes_(page_bytes) {}
 
-  /// Takes a write or a transaction that spans partitions. The answer is as if one had it all.
+  /// Commits a write or a transaction that spans partitions. The answer is the same as if one
+  /// partition held all its keys.
   void submit(Command&& command, Micros deadline, Callback<Answer> done);
 
   void end_all(const Error& error);

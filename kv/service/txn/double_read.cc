@@ -29,7 +29,7 @@ class TwiceReadItems final : public TxnSource {
     const auto found = items.find(key);
     return found == items.end() ? std::nullopt : std::optional(found->second);
   }
-  /// No transaction with a range is read twice.
+  /// Is never called: a transaction that reads a range is not read twice.
   boost::system::result<void> walk(const KeyRange& /*range*/, const Visitor& /*visit*/) override {
     return make_error_code(boost::system::errc::not_supported);
   }
@@ -37,9 +37,9 @@ class TwiceReadItems final : public TxnSource {
   std::map<std::string, Item, std::less<>> items;
 };
 
-/// The revisions at which one partition had what it has answered twice.
+/// The span of revisions in which one partition had the items that both rounds found.
 struct UnchangedSpan {
-  Revision from = 0;  // of the keys that are present
+  Revision from = 0;  // the last change of the keys that are present
   Revision first_read = 0, upto = 0;
   bool has_absent_keys = false;
 };
@@ -97,7 +97,8 @@ class DoubleRead : public std::enable_shared_from_this<DoubleRead> {
   }
 
  private:
-  /// The items that were read, those that the transaction sees, and its answer.
+  /// Memory is reserved for three copies: the items that were read, those that the transaction
+  /// sees, and its answer.
   static constexpr std::size_t kCopies = 3;
 
   void measure(std::size_t /*index*/, TxnResult& read) {
@@ -148,7 +149,8 @@ class DoubleRead : public std::enable_shared_from_this<DoubleRead> {
     visit_all(&DoubleRead::date_absent_keys, &DoubleRead::conclude);
   }
 
-  /// An absent key may have come and gone, unless its partition has removed nothing meanwhile.
+  /// Finds out since when the partition's absent keys have been absent. Such a key may have come
+  /// and gone between the rounds, unless the partition has removed nothing meanwhile.
   void date_absent_keys(std::size_t index, const Callback<void>& done) {
     UnchangedSpan& span = spans_[index];
     if (!span.has_absent_keys || (span.first_read == upto_ && span.upto == upto_)) return done({});
@@ -199,7 +201,7 @@ class DoubleRead : public std::enable_shared_from_this<DoubleRead> {
   std::vector<TxnResult> first_, read_;
   std::size_t bytes_ = 0;  // of the values in the first round
   std::vector<UnchangedSpan> spans_;
-  Revision from_ = 0, upto_ = 0;  // All partitions had these items at the revisions in between.
+  Revision from_ = 0, upto_ = 0;  // All partitions had the items between these revisions.
   bool has_closed_ = false;
 };
 

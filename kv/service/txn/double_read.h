@@ -26,8 +26,8 @@ struct DoubleReadNeeds {
   Micros deadline;
 };
 
-/// Gives nullopt if the transaction must take locks instead: because it reads a range, because a
-/// key has changed, or because no one revision is known to have all these items.
+/// Calls `done` with nullopt if the transaction must take locks instead: because it reads a range,
+/// because a key has changed, or because no single revision is known to have all these items.
 void read_twice(const Command& command, const DoubleReadNeeds& needs,
                 Callback<std::optional<TxnResult>> done);
 

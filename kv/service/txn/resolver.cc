@@ -13,7 +13,7 @@ namespace {
 constexpr Micros kResolveStepWithin = std::chrono::seconds{2};
 constexpr Micros kForgetAfter = std::chrono::milliseconds{50};
 constexpr Micros kAskAgainAfter = std::chrono::milliseconds{500};
-/// A Finish takes further outcomes up to this size. A larger one goes alone.
+/// A Finish gathers outcomes up to this size. A larger outcome is sent alone.
 constexpr std::size_t kFinishBytesMax = 1u << 20;
 constexpr unsigned kFinishesUnderWayMax = 4;  // to one participant
 constexpr std::size_t kAbortsUnderWayMax = 1024;
@@ -104,7 +104,8 @@ void Resolver::deliver(raft::GroupId participant) {
          });
 }
 
-/// A decision is forgotten above all its Finishes, so a backup that lacks it has them.
+/// Queues each decision that has reached all participants to be forgotten. That happens at a
+/// revision above all its Finishes, so a backup that lacks the decision has the Finishes.
 void Resolver::delivered(const std::vector<Delivery>& deliveries, Revision at) {
   for (const auto& [open, index] : deliveries) {
     open->finished_at = std::max(open->finished_at, at);
@@ -164,8 +165,9 @@ void Resolver::look_at_prepared(const Replica& replica, const UndecidedTxns& und
   }
 }
 
-/// If it was decided, the deciding partition's leader delivers that. It may also have been decided,
-/// finished here and forgotten meanwhile. The release then finds nothing to release.
+/// Asks the deciding partition to abort the transaction, and then releases its locks here. If it
+/// was already decided, that partition's leader delivers the decision. If it was also finished here
+/// and forgotten meanwhile, the release finds nothing to do.
 void Resolver::have_aborted(raft::GroupId group, const PreparedTxn& txn) {
   ++aborting_;
   const auto asked = [this, group, prepared = txn.prepared](const Answer* /*released*/) {

@@ -1,7 +1,7 @@
-// Brings transactions across partitions to their end, in the groups that this node leads. It
-// delivers their decisions and then has them forgotten, and it has a transaction aborted that stays
-// prepared for too long. It works only from replicated state, so the next leader goes on where this
-// one stopped. Event loop only.
+// Finishes transactions across partitions, in the groups that this node leads. It delivers their
+// decisions and then has the decisions forgotten. It also has a transaction aborted that stays
+// prepared for too long. It works only from replicated state, so the next leader continues its
+// work. Only the event loop uses this class.
 #pragma once
 
 #include <cstddef>
@@ -26,7 +26,7 @@ class Resolver {
   /// The transactions that are prepared in a replica here.
   struct Undecided {
     std::uint64_t count = 0;
-    Micros oldest{0};  // as far as this node has seen it
+    Micros oldest{0};  // how long this node has seen the oldest as prepared
   };
 
   Resolver(const Lifecycle& life, Runtime& runtime, const Routes& routes,
@@ -66,7 +66,7 @@ class Resolver {
     bool asking = false;
   };
   struct GroupState {
-    raft::Term term = 0;  // in which this node took up the decisions up to `taken_upto`
+    raft::Term term = 0;  // the term in which the decisions up to `taken_upto` were taken up
     Revision taken_upto = 0;
     Finish to_forget;
     bool forgetting = false;
@@ -80,7 +80,7 @@ class Resolver {
   void forget_soon(raft::GroupId decider);
   void look_at_prepared(const Replica& replica, const UndecidedTxns& undecided);
   void have_aborted(raft::GroupId group, const PreparedTxn& txn);
-  /// Gives null unless the command was applied.
+  /// Submits the command. `done` gets its answer, or null if it failed.
   void submit(raft::GroupId group, const CommitCommand& command,
               std::function<void(const Answer*)> done);
 

@@ -38,7 +38,8 @@ void Transactions::read_here(raft::GroupId group, TxnBody&& txn, Micros deadline
 void Transactions::answer(Txn&& txn, Micros deadline, Callback<Reply> done, AuthStamp auth_stamp) {
   const bool writes = needs_log_entry(txn);
   Command command = txn_command(txn);
-  // Below its level the way through the log either raises the level or says who holds it back.
+  // If the cluster is below the command's level, even a read goes through the log. That either
+  // raises the level, or says which node holds it back.
   const bool logged = writes || levels_.reached() < level_of(command);
   attach_auth_stamp(command, auth_stamp);
   const raft::GroupId group = routes_.group_of(first_key_of(command.txn));
@@ -46,12 +47,12 @@ void Transactions::answer(Txn&& txn, Micros deadline, Callback<Reply> done, Auth
   if (routes_.partitions() == 1)
     return read(group, std::move(command.txn), deadline,
                 [done = std::move(done)](Result<TxnResult> result) {
-                  // Transactions across partitions show that this node's map is out of date.
+                  // A conflict implies several partitions, so this node's map is out of date.
                   if (!result && result.error().code == Errc::kTxnConflict)
                     return done(keys_moved());
                   done(txn_reply(std::move(result)));
                 });
-  // Where other transactions keep it from reading, it takes its turn among them.
+  // If other transactions keep it from reading, it goes through the log and queues with them.
   const auto kept = std::make_shared<Command>(std::move(command));
   auto was_read = [=, this, done = std::move(done)](Result<std::optional<TxnResult>> result) {
     if (!result) return done(result.error());

@@ -1,6 +1,7 @@
-// Answers declared transactions that have passed the gate. One that may write, or that carries an
-// idempotency key or a fence, is one log entry. Any other is read like a linearizable get. Across
-// partitions the first kind takes two-phase commit, and the second is read twice if that is enough.
+// Answers declared transactions that have passed the gate. A transaction that may write, or that
+// carries an idempotency key or a fence, is one log entry, or a two-phase commit if it spans
+// partitions. Any other is read like a linearizable get, or if it spans partitions, is read twice
+// where that is enough (double_read.h).
 #pragma once
 
 #include "cairn/kv/item.h"

@@ -12,10 +12,11 @@ namespace {
 constexpr std::size_t kConflictsWaitingMax = 4096;
 constexpr std::size_t kConflictBytesMax = 64u << 20;
 constexpr Micros kConflictWaitMax = std::chrono::milliseconds{100};
-/// A claim outlasts the pause of its sender, and the time between two ticks of the lease table.
+/// A claim lasts this long, which exceeds both its sender's pause and the time between two ticks of
+/// the lease table.
 constexpr Micros kClaimLasts = std::chrono::milliseconds{250};
-/// Nobody claims keys behind a transaction that has been in the way for so long. Others would then
-/// wait for it although they have no key in common with it.
+/// A transaction that has blocked others for this long counts as stalled, and commands no longer
+/// claim keys behind it. Such claims would make others wait that share no key with it.
 constexpr Micros kStalledAfter = std::chrono::milliseconds{500};
 
 }  // namespace
@@ -64,7 +65,7 @@ std::optional<Answer> ConflictQueue::judge_newcomer(raft::GroupId group, const C
     if (claim.until > runtime_.now() && claim.by.footprint.conflicts_with(newcomer.footprint))
       return conflict_answer({.priority = priority});
   }
-  queue->second.claims.erase(newcomer.priority);  // This is the attempt that it was kept for.
+  queue->second.claims.erase(newcomer.priority);  // The claim was kept for this attempt.
   return std::nullopt;
 }
 
@@ -101,7 +102,7 @@ void ConflictQueue::look(raft::GroupId group) {
       dies = dies || !waiting.contender.may_wait_for(holder->priority);
       waiting.conflict = {Conflict::Kind::kLocked, revision, holder->priority, holder->decider};
     }
-    // Behind a Prepare that has just gone ahead, it would only waste another entry.
+    // Keep waiting if a conflicting Prepare was just proposed: a retry would waste an entry.
     blocked = blocked || std::ranges::any_of(queue.claims, [&wanted](const auto& other) {
                 const Claim& claim = other.second;
                 return claim.proposed && claim.by.takes_locks &&
@@ -113,7 +114,7 @@ void ConflictQueue::look(raft::GroupId group) {
     }
     --size_;
     bytes_ -= waiting.write.command.size();
-    // Only a transaction comes back under the same priority.
+    // Keep the claim only for a transaction, since nothing else returns with the same priority.
     if (dies || priority.begun == 0) queue.claims.erase(priority);
     blocked || dies ? give_back(std::move(waiting)) : propose_again(*leader, std::move(waiting));
   }
@@ -160,7 +161,8 @@ void ConflictQueue::tick() {
   }
 }
 
-/// None of them has had an effect, so their senders may take them to any leader again.
+/// Returns all waiting commands as not proposed. None has had an effect, so their senders may send
+/// them to any leader again.
 void ConflictQueue::end_all(const Error& /*error*/) {
   for (auto& [group, queue] : groups_) {
     queue.claims.clear();

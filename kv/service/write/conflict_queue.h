@@ -1,10 +1,10 @@
 // The commands that a leader has applied without effect, because an undecided transaction had
 // locked one of their keys. It proposes them again when the lock is gone. Event loop only.
 //
-// A command that holds locks elsewhere waits only for a younger transaction, and is given back
-// otherwise, so there is no deadlock. While a command waits it has a claim on its keys, and younger
-// transactions are turned away from those, so it does not starve. Nothing waits here for long: its
-// sender tries again, and holds neither locks nor a number of its session meanwhile.
+// A command that holds locks elsewhere waits only for a younger transaction, and is otherwise
+// returned to its sender, so there is no deadlock. A waiting command has a claim on its keys, which
+// turns younger transactions away, so it does not starve. No command waits here for long: its
+// sender tries again, and meanwhile holds neither locks nor a sequence number of its session.
 #pragma once
 
 #include <cstddef>
@@ -30,7 +30,7 @@ class ConflictQueue {
 
   /// Takes a command whose answer is a conflict.
   void hold(BlockedWrite&& write);
-  /// Returns the answer of a Prepare that must not go ahead of a waiting command.
+  /// Returns a conflict answer for a Prepare that must not overtake a waiting command.
   [[nodiscard]] std::optional<Answer> turn_away(raft::GroupId group, const Command& command) {
     return groups_.empty() ? std::nullopt : judge_newcomer(group, command);
   }
@@ -43,7 +43,7 @@ class ConflictQueue {
   [[nodiscard]] std::uint64_t conflicts() const { return conflicts_; }
 
  private:
-  /// What the order of conflicting commands depends on.
+  /// The facts about a command that decide its order among conflicting commands.
   struct Contender {
     TxnId priority{};  // A command that takes no locks has a `begun` of 0, and so goes first.
     Footprint footprint{};

@@ -60,7 +60,8 @@ bool PrefixDelete::advance(const Answer& answer) {
   return pass_.positions_done != 0;
 }
 
-/// A group must not take its second step for a repeat of its first, so the key changes.
+/// Starts again at partition 0, with a new idempotency key, so that no group takes its second step
+/// for a repeat of its first.
 void PrefixDelete::begin_another_pass() {
   partition_ = 0;
   pass_ = {};

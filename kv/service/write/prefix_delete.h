@@ -1,9 +1,9 @@
 // A prefix delete on its way through the partitions, with one atomic step in each.
 //
-// A pass goes by the map of its first step, and ends when its steps have covered the hash circle.
-// If it meets a group that has had a handover since, keys may have moved behind it, and another
-// pass begins. Only the steps' answers steer it, so a repeat takes the same way and gets the same
-// answers.
+// A pass uses the map of its first step, and ends when its steps have covered the whole hash range.
+// If it meets a group that has had a handover since, keys may have moved to a partition that it has
+// passed, so another pass begins. Only the steps' answers steer it, so a repeat takes the same
+// steps and gets the same answers.
 #pragma once
 
 #include <cstdint>
@@ -29,7 +29,8 @@ class PrefixDelete : public std::enable_shared_from_this<PrefixDelete> {
         submit_(std::move(submit)),
         done_(std::move(done)) {}
 
-  /// No step begins after half of the time, which leaves the other half for the last one.
+  /// Starts the delete. No step begins after half of the time, which leaves the other half for the
+  /// last step.
   void start(Command first_step, std::uint32_t partition, PrefixPass pass, Micros deadline);
 
  private:

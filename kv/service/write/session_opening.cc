@@ -9,7 +9,7 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::size_t kOpeningsAtOnce = 256;
-/// A client leaves a node that is silent for a second.
+/// The longest wait for one group. A client leaves a node that is silent for a second.
 constexpr Micros kOpeningTimeout = std::chrono::milliseconds{750};
 
 }  // namespace

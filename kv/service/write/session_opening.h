@@ -1,6 +1,6 @@
-// Opens one session in several groups, for a client that knows only the founding partitions.
-// Handovers take it along from then on. A group never opens a session for a numbered write, since
-// it could not tell a new session from one that has expired.
+// Opens one session in several groups, for a client that knows only the founding partitions. Later
+// handovers copy the session to the receiver. A group never opens a session for a numbered write,
+// since it could not tell a new session from one that has expired.
 #pragma once
 
 #include <cstddef>
@@ -15,7 +15,8 @@
 
 namespace cairn::kv {
 
-/// Returns the groups that have keys of one of the `founded` first partitions of the cluster.
+/// Returns the groups that now own keys of `partition` of the founding map, which had `founded`
+/// partitions.
 [[nodiscard]] std::vector<raft::GroupId> heirs_of(std::uint32_t partition, std::uint32_t founded,
                                                   const PartitionMap& map);
 
@@ -26,8 +27,9 @@ class SessionOpening : public std::enable_shared_from_this<SessionOpening> {
   SessionOpening(const Runtime& runtime, MapWaits& pauses, Submit submit, Callback<Answer> done)
       : runtime_(runtime), pauses_(pauses), submit_(std::move(submit)), done_(std::move(done)) {}
 
-  /// A group that stays unavailable is left out, so that it does not hold up writes to the others.
-  /// The client opens a new session when that group later says that it lacks this one.
+  /// Opens the session in `groups`. A group that stays unavailable is left out, so that it does not
+  /// hold up writes to the others. If it later says that it lacks the session, the client opens a
+  /// new session.
   void start(std::vector<raft::GroupId> groups, Micros deadline);
 
  private:
@@ -42,7 +44,7 @@ class SessionOpening : public std::enable_shared_from_this<SessionOpening> {
   std::vector<raft::GroupId> waiting_;
   std::size_t under_way_ = 0;
   bool starting_ = false;
-  Micros timeout_{0};  // with each group
+  Micros timeout_{0};  // for each group
   std::optional<Answer> opened_;
 };
 

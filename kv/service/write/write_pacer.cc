@@ -15,17 +15,18 @@ namespace {
 constexpr std::size_t kPacedWritesMax = 65'536;
 /// The writes that wait may take a quarter of the memory, within these bounds.
 constexpr std::uint64_t kPacedBytesMin = 16u << 20, kPacedBytesMax = 64u << 20;
-/// A node or a client sends a write again after a second without an answer.
+/// The longest Wait::kBrief. A node or a client resends a write after a second without an answer.
 constexpr Micros kBriefWaitMax = std::chrono::milliseconds{500};
-/// A write that enters the log later before its deadline might end with an unknown outcome.
+/// A write stops waiting this long before its deadline. If it entered the log later, it might end
+/// with an unknown outcome.
 constexpr Micros kLeftForCommit = std::chrono::milliseconds{500};
-/// Writers may be ahead of the rate by this much, which must span a tick.
+/// Writers may be this many seconds ahead of the rate. This must be longer than a tick.
 constexpr double kBurstSeconds = 0.04;
-/// An item takes about so much of the write buffer besides its key and its value.
+/// An item takes about this much of the write buffer besides its key and its value.
 constexpr std::uint64_t kRecordOverheadBytes = 128;
-/// A step of a lock costs at most so much.
+/// A command that costs more than this is not taken for a step of a lock.
 constexpr std::uint64_t kLockStepBytesMax = 2048;
-/// The steps of locks that pass the queue take at least so long to fill one write buffer.
+/// Limits the lock steps that skip the queue: they take at least this long to fill a write buffer.
 constexpr Micros kLockStepsFillBufferIn = std::chrono::seconds{100};
 constexpr Micros kLockStepsBurst = std::chrono::seconds{1};
 
@@ -36,7 +37,8 @@ bool changes_items(const Command& command) {
          command.kind == CommandKind::kRemovePrefix;
 }
 
-/// An estimate is enough, since the limit follows what the write buffer really takes.
+/// Estimates the command's bytes in the write buffer. An estimate is enough, since the limit
+/// follows what the buffer really takes.
 std::uint64_t cost_of(const Command& command) {
   std::uint64_t bytes = command.record.size() + command.txn.bytes();
   for (const Operation& op : command.operations) bytes += op.key.size() + op.value.size();
@@ -72,9 +74,9 @@ struct LockSteps {
   }
 };
 
-/// etcd's clients take a lock or a leadership by putting one key with a lease, and give it up by
-/// deleting that key. Nothing else tells their transactions from other writes. The calls of the
-/// embedding program are left out, so that none overtakes an earlier one for the same key.
+/// Says whether the command only puts one key with a lease, or deletes one key. That is how etcd's
+/// clients take and give up a lock or a leadership, and nothing else marks those writes. The
+/// embedding program's calls never count, so that none overtakes an earlier call for the same key.
 bool looks_like_lock_step(const Command& command) {
   if (command.auth_revision == 0 && command.session.client == 0) return false;
   LockSteps found;
@@ -172,7 +174,7 @@ void WritePacer::release(raft::GroupId group, Queue& queue, double seconds,
   }
 }
 
-/// The writes are resumed last, because their callbacks may bring new ones.
+/// The writes are resumed last, because their callbacks may submit new writes.
 void WritePacer::tick() {
   const Micros now = runtime_.now();
   const double seconds =

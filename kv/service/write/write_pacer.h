@@ -1,6 +1,6 @@
-// Holds the writes of the partitions that this node leads to the rate that their replicas can merge
-// (kv/node/replication/merge_monitor.h). A write waits here before it enters the log, so one whose
-// time runs out is refused as not committed. Event loop only.
+// Limits the writes of the partitions that this node leads to the rate that their replicas can
+// merge (kv/node/replication/merge_monitor.h). A write waits here before it enters the log, so if
+// its time runs out, it is refused as not committed. Only the event loop uses this class.
 #pragma once
 
 #include <array>
@@ -26,21 +26,23 @@ namespace cairn::kv {
 
 class WritePacer {
  public:
-  /// A wait is brief if its sender would take a longer silence for a lost request, or holds locks.
-  /// kEvenIfFull lasts until the deadline too, and is for AuthStamp::blocks_thread.
+  /// How long a write may wait. kBrief is for a write that holds locks, or whose sender would take
+  /// a longer silence for a lost request. kEvenIfFull waits until the deadline even if the queue is
+  /// full, and is for AuthStamp::blocks_thread.
   enum class Wait : std::uint8_t { kUntilDeadline, kBrief, kEvenIfFull };
-  /// Gets nothing if the write may go on, which includes that this node no longer leads.
+  /// Is called without an error if the write may go on, also when this node no longer leads.
   using Resume = std::function<void(std::optional<Error>)>;
 
   WritePacer(NodeRuntime& runtime, Ticker& ticker, const ReplicaSet& replicas, MergeMonitor& merges)
       : runtime_(runtime), ticker_(ticker), replicas_(replicas), merges_(merges) {}
 
-  /// Returns what the command costs if it has to wait. Otherwise it is counted as written. Only
-  /// changes of items ever wait: leases, locks and the cluster's own commands go on. So do the
-  /// writes that locks are made of in etcd's API, up to a small rate.
+  /// Returns the command's cost if it has to wait, and otherwise counts it as written. Only changes
+  /// of items ever wait, not leases, locks or the cluster's own commands. The writes from which
+  /// etcd's clients build locks also pass, up to a small rate.
   [[nodiscard]] std::optional<std::uint64_t> must_wait(const Replica& leader,
                                                        const Command& command);
-  /// Follows must_wait(). `resume` runs once, and within this call only if the queue is full.
+  /// Queues a write for which must_wait() returned a cost. `resume` runs once, and within this call
+  /// only if the queue is full.
   void hold(raft::GroupId group, std::uint64_t cost, Wait wait, Micros deadline, Resume resume);
 
   void tick();
@@ -57,7 +59,8 @@ class WritePacer {
     Resume resume;
   };
   struct Queue {
-    /// The long waits and the brief ones. They take turns, or the brief ones would always expire.
+    /// The long waits and the brief waits. The two are served alternately, or the brief waits would
+    /// always expire.
     std::array<std::deque<Held>, 2> held;
     std::size_t turn = 0;
     double debt = 0;  // bytes that were written ahead of the rate
@@ -82,8 +85,8 @@ class WritePacer {
   std::size_t size_ = 0;
   std::uint64_t bytes_ = 0, delayed_ = 0, refused_ = 0;
   Micros ticked_at_{0};
-  Micros locks_paid_at_{0};  // when the steps of locks so far will have been within their rate
-  WriteLimit last_limit_;    // that a write has waited for
+  Micros locks_paid_at_{0};  // when the lock steps so far will be within their rate
+  WriteLimit last_limit_;    // the last limit that a write waited for
   std::optional<Micros> waited_at_, refused_at_;
   Steady<bool> slowed_{false, std::chrono::seconds{3}};
 };

@@ -14,7 +14,7 @@ namespace cairn::kv {
 
 class WriteRouter {
  public:
-  /// These lead to kv/service/txn and kv/service/leases, which themselves write through Writes.
+  /// Calls into kv/service/txn and kv/service/leases, which themselves write through Writes.
   struct Detours {
     std::function<void(Command&&, Micros, Callback<Answer>)> across_partitions;
     std::function<void(raft::GroupId, Command&&, Micros, Callback<Answer>)> after_prerequisites;

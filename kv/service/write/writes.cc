@@ -12,7 +12,8 @@
 namespace cairn::kv {
 namespace {
 
-/// A relayed command has not waited for a leader here, so its client may soon try again.
+/// The retry hint for a client whose command could not be relayed. It is short, because the command
+/// has not waited for a leader here.
 constexpr std::uint32_t kRelayRetryMs = 20;
 
 /// Says whether a busy log must take the command all the same.
@@ -85,7 +86,7 @@ void Writes::propose(raft::GroupId group, Command&& command, Micros deadline,
 
 void Writes::repeat_if_moved(raft::GroupId group, const Command& command, Micros deadline,
                              Callback<Answer>& done) {
-  if (command.epoch != 0) return;  // Its sender has planned it for one map.
+  if (command.epoch != 0) return;  // Its sender planned it for one particular map.
   done = [=, this, epoch = routes_.epoch(), done = std::move(done)](Result<Answer> answer) {
     if (!is_moved(answer)) return done(std::move(answer));
     map_waits_.wait(epoch, deadline, [=, this](bool again) {

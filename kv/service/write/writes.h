@@ -22,7 +22,7 @@
 
 namespace cairn::kv {
 
-/// Tells a peer to ask `leader` instead, or somebody else if that is nobody.
+/// Makes the refusal that tells a peer to ask `leader`, or any other node if that is kNobody.
 [[nodiscard]] Refusal not_leading(NodeNumber leader);
 
 class Writes {
@@ -50,8 +50,9 @@ class Writes {
         pacer_(pacer),
         map_waits_(map_waits) {}
 
-  /// A command without an epoch gets that of the present map. One that concerns_all_partitions()
-  /// or deletes a prefix waits for a handover here; any other may be told that its keys have moved.
+  /// Takes the command to the group's log. A command without an epoch gets that of the present map.
+  /// A command that concerns_all_partitions() or deletes a prefix waits for a handover here; any
+  /// other may be told that its keys have moved.
   void submit(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer> done);
   /// Proposes a peer's write here or refuses it, and replies. It is never forwarded again.
   void serve_peer(NodeNumber from, std::uint64_t id, const WriteRequest& write,
@@ -61,23 +62,23 @@ class Writes {
   [[nodiscard]] std::uint64_t failed() const { return failed_ + forwarder_.failed(); }
 
  private:
-  /// These two go on with a write that need not wait for merges, or has done so.
+  /// These two functions propose a write that need not wait for merges, or has finished waiting.
   void propose(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer>&& done);
   void propose_for_peer(NodeNumber from, std::uint64_t id, const WriteRequest& write,
                         const Command& command, Micros deadline);
   void repeat_if_moved(raft::GroupId group, const Command& command, Micros deadline,
                        Callback<Answer>& done);
-  /// Says for how long the answer to a command with an idempotency key is kept for repeats.
+  /// Sets in a command with an idempotency key how long its answer is kept for repeats.
   void keep_answer(Command& command) const;
   void not_proposed(raft::GroupId group, Micros deadline, const ProposeResult& result,
                     const Callback<Answer>& done);
-  /// The command has met a lock and had no effect. It is sent again, unless its sender does that.
+  /// Handles a command that met a lock and had no effect: sends it again, unless its sender will.
   void met_lock(raft::GroupId group, Micros deadline, ProposeResult&& result,
                 const Callback<Answer>& done);
-  /// Makes a conflict into an error that names the partition which the lock waits for.
+  /// Turns a conflict into an error that names the partition for which the lock waits.
   [[nodiscard]] Result<Answer> told_to_client(Result<Answer> answer) const;
-  /// Sends a command that its client has numbered on to the leader, once and unchanged. If its fate
-  /// is unknown, the client repeats it under the same number.
+  /// Forwards a command that has its client's sequence number to the leader, once and unchanged. If
+  /// its outcome is unknown, the client repeats it under the same number.
   void relay(raft::GroupId group, const Command& command, Micros deadline,
              const Callback<Answer>& done);
   void reply(NodeNumber to, std::uint64_t id, const RpcReply& answer,
