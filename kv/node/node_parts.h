@@ -1,5 +1,6 @@
-// The parts with which a node hosts its Raft groups. Each is given only parts that stand before it.
-// They are destroyed in reverse order, so whatever holds a view of the engine goes before it.
+// The parts with which a node hosts its Raft groups. Each part is given only parts that are
+// declared before it. They are destroyed in reverse order, so whatever holds a view of the engine
+// is destroyed before the engine.
 #pragma once
 
 #include <functional>
@@ -58,10 +59,11 @@ namespace cairn::kv {
 struct NodeParts {
   NodeParts(const NodeSeams& seams, Options options);
 
-  /// Sets the date by the clocks of the members. One that has not joined yet has no clock, and
-  /// neither has one that was vacated and is still down.
+  /// Sets the cluster's date by the clocks of the members. Members that have not joined yet, or
+  /// were vacated and are still down, do not count.
   void adjust_date();
-  /// Returns how much more a node's disk can take. Of this node it is measured now.
+  /// Returns how much more a node's disk can take: measured now for this node, as last reported for
+  /// a peer.
   [[nodiscard]] DiskLoad disk_load(NodeNumber node) const;
 
   // What the node is and knows, and its time.

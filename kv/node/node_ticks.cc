@@ -38,7 +38,8 @@ void space_candidates(NodeParts& parts) {
   for (const auto& [group, replica] : parts.replicas) replica->set_round_trip(ticks);
 }
 
-/// A replica may be removed while a read waits there, and then gets no read index any more.
+/// Redirects the reads that wait at replicas which their groups have left behind. Such a replica
+/// may be removed, and then never gets its read index.
 void redirect_reads_left_behind(const NodeParts& parts) {
   constexpr Micros kAnswerWithin = std::chrono::milliseconds{100};
   for (const auto& [group, replica] : parts.replicas)
@@ -53,7 +54,8 @@ Fitness::Handicap handicap_of(const NodeParts& parts) {
   return parts.disk.low() ? kDiskNearlyFull : kNone;
 }
 
-/// After a stall the node is ready again only once it has worked its backlog off.
+/// Samples the stall monitor. After a stall, the node is ready again only once its replicas have
+/// caught up.
 void watch_for_stalls(NodeParts& parts) {
   const bool was_stalled = parts.stalls.stalled();
   parts.stalls.look();
@@ -62,8 +64,9 @@ void watch_for_stalls(NodeParts& parts) {
     for (const auto& [group, replica] : parts.replicas) replica->catch_up_again();
 }
 
-/// A follower whose work hangs attracts no leadership. A leader keeps its preference until it is
-/// stalled, so that a busy machine moves nothing.
+/// A node that leads nothing announces no preference while its work hangs, so that it attracts no
+/// leadership. A leader keeps its preference until it counts as stalled, so that a busy machine
+/// moves no leaders.
 Fitness::Preference preference_to_announce(const NodeParts& parts) {
   const auto leads = [](const auto& replica) { return replica.second->leads(); };
   if (parts.stalls.is_suspect() && std::ranges::none_of(parts.replicas, leads))
@@ -71,7 +74,8 @@ Fitness::Preference preference_to_announce(const NodeParts& parts) {
   return parts.balance.preference();
 }
 
-/// A leader without room refuses writes, so none would stall and make it step down.
+/// Announces this node's fitness, and gives way to fitter nodes. A leader without disk space would
+/// not step down by itself: it refuses writes, so no write stalls.
 void compare_fitness(NodeParts& parts) {
   const Fitness own{handicap_of(parts), parts.storage.fastest_sync(),
                     preference_to_announce(parts)};
@@ -79,7 +83,7 @@ void compare_fitness(NodeParts& parts) {
   if (parts.life.works()) parts.balance.give_way_to_fitter(own, parts.merges.holds_others_up());
 }
 
-/// Plans need the size of each group, and the room on each disk.
+/// Announces the room on this node's disk and the size of each group that it leads, for planning.
 void announce_sizes(NodeParts& parts) {
   constexpr std::uint64_t kTicksPerTurn = 20, kTurns = 25;  // Each group is measured every 5 s.
   if (!parts.links.networked() || !parts.life.works()) return;
@@ -143,7 +147,7 @@ void check_health(NodeParts& parts) {
   for (PeerStatus& peer : parts.links.statuses())
     facts.peers.push_back({peer.node, std::move(peer.address), peer.up, std::move(peer.trouble)});
   for (const auto& [group, r] : parts.replicas) {
-    if (group > parts.routes.partitions()) continue;  // It is outside the map.
+    if (group > parts.routes.partitions()) continue;  // It has left the map.
     if (r->leads()) facts.leads.push_back(group);
     if (r->has_state() && known_leader(parts.router, *r) == raft::kNobody)
       facts.leaderless.push_back(group);

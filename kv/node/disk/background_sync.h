@@ -1,9 +1,9 @@
 // Syncs the log of a store with Storage::kBackgroundSync soon after it was written.
 //
-// A crash may lose entries whose revisions were answered, and those must never be given again: they
-// are also the ids of leases and the tokens of locks. So no entry is committed whose revision is
-// kUnsyncedRevisions or more above the durable ones, and after a crash that many are left out.
-// Such an entry waits for a sync on the log's thread, and the event loop goes on meanwhile.
+// A crash may lose entries that were already answered. Their revisions must never be given again,
+// because they are also the ids of leases and the tokens of locks. So a start after a crash skips
+// kUnsyncedRevisions, and no entry is committed while its revision is that far above the durable
+// revision. Such an entry waits for a sync on the log's thread, while the event loop goes on.
 #pragma once
 
 #include <deque>
@@ -31,8 +31,8 @@ class BackgroundSync {
 
   /// Notes entries that are being added to the log.
   void appended(std::span<const raft::Entry> entries);
-  /// Returns the callback for a commit of all that was appended. It runs `done` as soon as that may
-  /// count as stored, and in the order of the commits.
+  /// Returns the callback for a commit of all that was appended. The callback runs `done` as soon
+  /// as the entries may count as stored, in the order of the commits.
   [[nodiscard]] std::function<void()> guard(std::function<void()> done);
   /// No `done` runs from now on.
   void stop() { held_.clear(); }

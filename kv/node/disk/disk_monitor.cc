@@ -52,7 +52,7 @@ void DiskMonitor::look() {
 }
 
 void DiskMonitor::seen(const DiskSpace& space, std::uint64_t table_bytes) {
-  if (!storage_.is_transient())  // MemoryBudget judges that.
+  if (!storage_.is_transient())  // MemoryBudget limits such a store.
     disk_.seen(space, storage_.engine().metrics().unflushed_bytes, table_bytes,
                storage_.engine().database().backlog().level0_merge_bytes);
   // Each flush lets the log be cut further.

@@ -17,7 +17,7 @@ class DiskMonitor {
   DiskMonitor(const Lifecycle& life, NodeRuntime& runtime, DiskGuard& disk, NodeStorage& storage)
       : life_(life), runtime_(runtime), disk_(disk), storage_(storage) {}
 
-  /// Begins a measurement, unless one is under way.
+  /// Begins a measurement, unless one is running.
   void look();
   /// Makes the next look add up the database's files again.
   void forget_size() { measured_at_ = {}; }

@@ -8,12 +8,13 @@ namespace {
 
 constexpr double kNoRateLimit = std::numeric_limits<double>::infinity();
 constexpr double kSpeedAveragedOverSeconds = 4;
-/// Under a steady overload, about so many write buffers wait in level 0 and above the targets.
+/// Under a steady overload, about this many write buffers wait in level 0 or exceed the targets.
 constexpr double kBuffersInBacklog = 6;
-/// A merge that drops deleted keys writes next to nothing, and must not stop the writers by that.
+/// The backlog is assumed to take at most this long. A merge that drops deleted keys writes next to
+/// nothing, and its low measured speed must not stop the writers.
 constexpr double kBacklogSecondsMax = 60;
-/// In write buffers. The apply thread blocks at 3. The rest is for the writes that are in the log
-/// already, and for those that are never paced.
+/// The fill levels, in write buffers, at which writers are slowed and stopped. The apply thread
+/// blocks at 3. The margin is for writes that are already in the log, or are never paced.
 constexpr double kBufferSlowsAt = 1, kBufferStopsAt = 1.75;
 
 }  // namespace
@@ -27,7 +28,7 @@ std::optional<std::uint64_t> MergePace::update(const MergeBacklog& backlog,
   return static_cast<std::uint64_t>(rate);
 }
 
-/// Only the time with a backlog counts, since the background may be idle otherwise.
+/// Updates the average merge speed. Only time with a backlog counts, since merges may else be idle.
 void MergePace::measure_speed(const MergeBacklog& backlog, std::chrono::microseconds now) {
   if (last_.pending_bytes != 0) {
     const double seconds = std::chrono::duration<double>(now - last_at_).count();
@@ -47,8 +48,9 @@ double MergePace::rate_by_merges(const MergeBacklog& backlog) const {
   return headroom * std::max(share_a_second, 1 / kBacklogSecondsMax);
 }
 
-/// The square makes what is left shrink with the time waited, and not exponentially. So a merge
-/// that takes many seconds still leaves the writers a usable rate.
+/// The rate falls with the square of the room that is left, so that this room shrinks inversely
+/// with the time waited, not exponentially. A merge that takes many seconds then still leaves the
+/// writers a usable rate.
 double MergePace::rate_by_buffer(const MergeBacklog& backlog) const {
   const double filled = static_cast<double>(backlog.waiting_bytes) / buffer_bytes_;
   if (filled <= kBufferSlowsAt) return kNoRateLimit;

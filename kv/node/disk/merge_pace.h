@@ -1,9 +1,9 @@
 // Turns a database's merge backlog into the rate at which it can take writes without ever blocking
 // its apply thread. Pure.
 //
-// The lower of two rates counts. The first spreads what level 0 can still take over the time that
-// the backlog needs at the measured speed of the merges. The second falls to zero as the write
-// buffer fills behind a flush, and so holds even where that estimate is wrong.
+// The rate is the lower of two. The first spreads what level 0 can still take over the time that
+// the backlog needs at the measured merge speed. The second falls to zero as the write buffer fills
+// behind a flush, and so protects the apply thread even if the first estimate is wrong.
 #pragma once
 
 #include <chrono>
@@ -19,7 +19,7 @@ class MergePace {
  public:
   explicit MergePace(std::size_t buffer_bytes) : buffer_bytes_(static_cast<double>(buffer_bytes)) {}
 
-  /// Returns bytes of the write buffer a second, or nothing if there is no limit.
+  /// Returns the limit in write buffer bytes per second, or nothing if there is no limit.
   [[nodiscard]] std::optional<std::uint64_t> update(const MergeBacklog& backlog,
                                                     std::chrono::microseconds now);
 

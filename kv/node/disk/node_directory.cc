@@ -87,7 +87,7 @@ Result<void> NodeDirectory::found_alone() {
   const Options& options = runtime_.options();
   net::FoundingRecord record;
   record.partitions = std::max<std::uint32_t>(options.partitions, 1);
-  record.replicas = options.replicas;  // as soon as there are so many nodes
+  record.replicas = options.replicas;  // takes effect once there are that many nodes
   record.hash_id = kHashXxh3;
   record.founders = {{runtime_.self(), options.peer, identity().incarnation()}};
   record.cluster_id = compute_cluster_id(record);
@@ -124,7 +124,7 @@ void NodeDirectory::finish_change(std::shared_ptr<Identity> changed, const Resul
   changes_.pop_front();
   if (!changes_.empty()) begin_change();
   done(result);
-  // No further change would be written, so a peer that restarts would be refused for ever.
+  // Fault the node: with no later change written, a restarted peer would be refused for ever.
   if (!result && result.error().code == Errc::kIo)
     life_.mark_faulted("this node's identity could not be written: " + result.error().detail);
 }

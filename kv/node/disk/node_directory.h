@@ -1,4 +1,4 @@
-// The data directory itself: its lock, and the identity files that say whose it is.
+// The data directory itself: its lock, and the identity files that name its node and cluster.
 #pragma once
 
 #include <cstddef>
@@ -19,14 +19,15 @@ class NodeDirectory {
 
   NodeDirectory(Lifecycle& life, NodeRuntime& runtime) : life_(life), runtime_(runtime) {}
 
-  /// Creates and locks the directory, and moves aside the data that an earlier life has marked.
+  /// Creates and locks the directory, and moves aside the data that an earlier run has marked for
+  /// that.
   [[nodiscard]] Result<void> lock();
   void unlock() { lock_.reset(); }
-  /// Fences the node if the directory is gone. Its open files would still take writes, which would
-  /// be lost with the process.
+  /// Fences the node if the directory is gone. Otherwise its open files would still take writes,
+  /// which would be lost when the process ends.
   void check_in_place();
 
-  /// Reads the identity and makes this boot durable in it.
+  /// Reads the identity, and durably records this boot in it.
   [[nodiscard]] Result<void> open_identity();
   [[nodiscard]] const Identity& identity() const { return *identity_; }
   /// Calls `then` once a hello may name this boot: when no later start can take its place any more.
@@ -34,8 +35,8 @@ class NodeDirectory {
   void announce_boot(std::function<void()> then);
   /// Founds a cluster of this node alone. It blocks, so it is called before the node runs.
   [[nodiscard]] Result<void> found_alone();
-  /// Changes run one at a time, on the log executor and on a copy, which then replaces the
-  /// original.
+  /// Runs `work` on the log executor, on a copy of the identity that then replaces the original.
+  /// Changes run one at a time.
   void change_identity(Change work, Callback<void> done);
 
   /// Records in the identity that the cluster is at `level` or about to reach it. After a failure
@@ -59,7 +60,7 @@ class NodeDirectory {
 
   std::shared_ptr<const wal::FileLock> lock_;
   std::shared_ptr<Identity> identity_;
-  std::deque<QueuedChange> changes_;  // the first one is under way
+  std::deque<QueuedChange> changes_;  // the first is running
   std::size_t quarantined_ = 0;
   bool noting_level_ = false;
   bool is_boot_announced_ = true;

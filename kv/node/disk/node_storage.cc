@@ -15,13 +15,14 @@
 namespace cairn::kv {
 namespace {
 
-/// Table blocks are in the system's page cache as well. A get from there costs up to twice the
-/// processor time, but the system can take that memory back.
+/// The block cache is kept small, because table blocks are also in the system's page cache. A get
+/// from there costs up to twice the processor time, but the system can reclaim that memory.
 constexpr std::uint64_t kBlockCacheMax = 64u << 20;
-/// The pause after each MiB of a spare segment. It is complete before a log of 60 MB/s needs it.
+/// The pause after writing each MiB of a spare segment. At this pace the segment is complete before
+/// a log that grows by 60 MB/s needs it.
 constexpr Micros kSpareRest = std::chrono::milliseconds{8};
-/// Beyond this size of the log, the entries of quiet groups are moved on, because a start reads it
-/// all.
+/// When the log's files exceed this size, the live entries of quiet groups are copied forward,
+/// because a start reads the whole log.
 constexpr std::uint64_t kLogFilesBytes = 256ull << 20;
 
 constexpr unsigned kSyncsInSample = 64;
@@ -58,7 +59,7 @@ Result<void> NodeStorage::open_log(std::uint64_t cluster_id,
   wal_options.cluster_id = cluster_id;
   wal_options.node_id = runtime_.self();
   wal_options.segment_bytes = fitted_bytes(options, options.segment_bytes, 64);
-  // A small store gets a small log. A member's grows early, since it is trimmed late.
+  // The log starts small. A cluster member's log grows sooner, since it is trimmed later.
   const bool alone = seams.transport == nullptr;
   wal_options.first_segment_share = alone ? 1024 : 64;
   if (alone) wal_options.segments_to_double = 8;
@@ -72,7 +73,7 @@ Result<void> NodeStorage::open_log(std::uint64_t cluster_id,
   wal_options.after_rest = [clock = seams.clock](wal::Task task) {
     clock->call_after(kSpareRest, std::move(task));
   };
-  // Work on files in memory costs less than waking another thread.
+  // A transient store writes on the loop: files in memory cost less than waking another thread.
   if (is_transient()) wal_options.chores = nullptr;
   wal::Executor& writer = is_transient() ? *seams.loop : *seams.log;
   auto log = wal::Wal::open(*seams.files, options.data_dir + "/wal", wal_options, *seams.loop,
@@ -108,7 +109,8 @@ Result<Revision> NodeStorage::skip_lost_revisions(Revision newest) {
   for (const raft::GroupId group : map_.groups())
     if (auto noted = engine_->open_gap(group, newest, newest, last); !noted)
       return data_error(noted.error(), "");
-  // The log does not hold the gap, and once it has grown no later start could find it again.
+  // Flush the gap now. The log does not hold it, and once the log has grown, no later start could
+  // work it out again.
   const auto flushed = std::make_shared<std::promise<boost::system::error_code>>();
   std::future<boost::system::error_code> outcome = flushed->get_future();
   engine_->flush([flushed](const boost::system::result<FlushPoint>& point) {
@@ -137,7 +139,7 @@ Result<void> NodeStorage::open_engine(std::uint64_t cluster_id, FeatureLevel off
   engine_options.block_cache_bytes = std::min(options.memory_bytes / 4, kBlockCacheMax);
   engine_options.record_cache_bytes = engine_options.block_cache_bytes;
   engine_options.metadata_table_bytes = options.memory_bytes / 8;
-  // Value files get a quarter of the descriptors, and those that the tables have no memory for.
+  // Value files get a quarter of the descriptors, plus those that the tables lack memory to use.
   engine_options.open_files_max = open_tables_within(
       options.memory_bytes / 2, seams.table_descriptors / 4 * 3, engine_options.write_buffer_bytes);
   engine_options.open_value_files_max = static_cast<int>(
@@ -174,7 +176,7 @@ EventLog::Limits NodeStorage::event_limits() const {
                             ? fitted_bytes(options, options.watch_bytes_max, 16)
                             : 0,
           .memory_bytes = std::clamp(memory, kEventMemoryMin, kEventMemoryMax),
-          // etcd's clients resume behind their last event, however old that is.
+          // etcd's clients resume after their last event, however old that event is.
           .keeps_summaries = !options.etcd.empty()};
 }
 
@@ -249,7 +251,7 @@ void NodeStorage::stop_commits() {
 }
 
 void NodeStorage::log_read_failed(const boost::system::error_code& code) {
-  // The read waits behind a write that has no room yet; the core will ask again.
+  // No failure: the read is queued behind a write that has no room yet. The core will ask again.
   if (code == boost::system::errc::no_space_on_device) return;
   if (code == wal::WalError::kCorrupt) return events_.log_damaged(wal_->damage());
   life_.mark_faulted("the log could not be read: " + code.message());
@@ -278,7 +280,7 @@ void NodeStorage::mark_diverged(raft::GroupId group, raft::Index index) {
 }
 
 void NodeStorage::start_flush() {
-  // A flush that finds no room ends the database; the log holds what is not flushed.
+  // Do not flush to a full disk, which would fail the database. The log keeps what is unflushed.
   if (flush_under_way_ || disk_.exhausted()) return;
   flush([](bool) {}, FlushPace::kSteady);
 }

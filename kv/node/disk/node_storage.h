@@ -32,7 +32,7 @@ namespace cairn::kv {
 
 class BackgroundSync;
 
-/// Returns `bytes`, but with Storage::kMemory at most one of so many parts of the store's size.
+/// Returns `bytes`, but with Storage::kMemory at most 1/`parts` of the store's size.
 [[nodiscard]] std::uint64_t fitted_bytes(const Options& options, std::uint64_t bytes,
                                          unsigned parts);
 [[nodiscard]] std::size_t write_buffer_bytes(const Options& options);
@@ -41,7 +41,7 @@ class NodeStorage final : public LocalData {
  public:
   struct Events {
     std::function<void(std::vector<ApplyResult>)> applied;
-    /// Lets those who wrote to the log earlier commit first, so that they are told first.
+    /// Is called before each commit, so that earlier writers commit, and are told, first.
     std::function<void()> before_commit;
     std::function<void()> database_damaged;
     std::function<void(const std::string& where)> log_damaged;
@@ -49,7 +49,7 @@ class NodeStorage final : public LocalData {
 
   NodeStorage(Lifecycle& life, NodeRuntime& runtime, const PartitionMap& map, const DiskGuard& disk)
       : life_(life), runtime_(runtime), map_(map), disk_(disk) {}
-  /// Call it before the log is opened.
+  /// Sets the callbacks. Call this before the log is opened.
   void connect(Events events) { events_ = std::move(events); }
 
   /// `recovered` is wal::WalOptions::recovered.
@@ -76,13 +76,13 @@ class NodeStorage final : public LocalData {
   [[nodiscard]] Micros fastest_sync() const { return fastest_sync_; }
   /// Calls `durable` once everything that was added to the log so far is on disk.
   void commit_log(std::function<void()> durable);
-  /// Does the same for those who commit in Events::before_commit.
+  /// Like commit_log(), for callers that commit from within Events::before_commit.
   void add_commit(std::function<void()> durable);
   /// Adds a group's entries to the log.
   void append(raft::GroupId group, std::span<const raft::Entry> entries);
-  /// After a crash with background syncs: notes durably in all partitions that the revisions behind
-  /// `newest` may have been given to lost writes. Returns the last of them until the store has
-  /// passed it, and otherwise `newest`.
+  /// After a crash with background syncs, durably notes in all partitions that the revisions just
+  /// above `newest` may have been given to lost writes. Returns the last revision of that gap until
+  /// the store has passed it, and otherwise `newest`.
   [[nodiscard]] Result<Revision> skip_lost_revisions(Revision newest);
   /// Deals with a read of the log that failed for another reason than a trimmed range.
   void log_read_failed(const boost::system::error_code& code);
@@ -90,14 +90,14 @@ class NodeStorage final : public LocalData {
   [[nodiscard]] bool has_engine() const { return apply_ != nullptr; }
   [[nodiscard]] Engine& engine() const { return *engine_; }
   [[nodiscard]] ApplyStage& apply() const { return *apply_; }
-  /// Whether the database is corrupt. If so, the event has been raised.
+  /// Says whether the database is corrupt, and if so calls Events::database_damaged.
   bool engine_damaged();
-  /// Deals with an engine that takes nothing more until it is opened again.
+  /// Handles the failure of an engine, which takes no more writes until it is opened again.
   void engine_failed(const std::string& what);
   /// Records durably that the group's state has diverged at `index`.
   void mark_diverged(raft::GroupId group, raft::Index index);
 
-  /// It is null until the engine is opened.
+  /// Returns null until the engine is opened.
   [[nodiscard]] const std::shared_ptr<EventLog>& event_log() const { return event_log_; }
   [[nodiscard]] EventLog::Limits event_limits() const;
   /// Drops the events that are too old, and those that the disk has no room for.
@@ -132,8 +132,9 @@ class NodeStorage final : public LocalData {
   [[nodiscard]] EventLog::Time event_time() const { return {runtime_.now(), runtime_.date_ms()}; }
   void trim_events();
   void start_apply_stage();
-  /// A copy-on-write file system needs room even to overwrite the log. The failed write is never
-  /// retried: the log is recovered from its files, as after a crash.
+  /// Handles a failed write to the log. It may be a full disk, since a copy-on-write file system
+  /// needs room even to overwrite. The write is never retried: the log is recovered from its files,
+  /// as after a crash.
   void log_failed(boost::system::error_code code);
   void log_is_full(bool full);
   void flush(std::function<void(bool)> done, FlushPace pace);
@@ -157,7 +158,7 @@ class NodeStorage final : public LocalData {
   bool log_closed_ = false;
   bool flush_under_way_ = false;
   bool writing_events_ = false;
-  std::uint64_t event_failures_ = 0;  // that were logged
+  std::uint64_t event_failures_ = 0;  // the count at the last warning
   std::map<raft::GroupId, raft::Index> flushed_;
   std::set<raft::GroupId> lack_room_;  // groups whose snapshot did not fit
 };

@@ -14,7 +14,7 @@
 namespace cairn::kv {
 namespace {
 
-/// So much of a group's log is read back into memory.
+/// About this many bytes at the end of a group's log are read back into memory.
 constexpr std::size_t kTailBytes = 1u << 20;
 
 /// Lists a folder. A missing folder counts as empty.
@@ -98,7 +98,8 @@ Result<raft::Restored> restore_group(wal::Wal& wal, const EngineGroup& state,
     if (state.applied > 0 && state.installed_index != state.applied)
       return Error(Errc::kCorrupt,
                    where + ": the engine holds applied entries, the log knows none");
-    // After a snapshot the reset below sets it; set alone, it would describe a new group.
+    // After a snapshot, the reset below sets the configuration. Setting it here without that reset
+    // would describe a new group.
     if (state.applied == 0) wal.set_config(state.group, raft::encode_configuration(state.config));
   } else {
     r.hard_state = {log->hard_state.term, log->hard_state.vote, log->hard_state.commit};
@@ -107,21 +108,21 @@ Result<raft::Restored> restore_group(wal::Wal& wal, const EngineGroup& state,
     r.last_index = log->last_index;
     r.last_term = log->last_term;
   }
-  // A log of an older leader may reach past the snapshot that took its place.
+  // The log may hold an older leader's entries that reach past the snapshot which replaced them.
   const bool replaced = state.installed_index == state.applied && state.applied > r.start_index &&
                         state.applied <= r.last_index &&
                         wal.term_at(state.group, state.applied) != state.applied_term;
   if (state.applied > r.last_index || replaced) {
-    // The flip of an installed snapshot was the last thing before the stop: complete its reset.
+    // The node stopped right after switching to an installed snapshot: complete the log's reset.
     if (state.installed_index != state.applied)
       return Error(Errc::kCorrupt, where + ": the engine is ahead of the log, at " +
                                        std::to_string(state.applied) + " against " +
                                        std::to_string(r.last_index));
     r.start_index = r.last_index = state.applied;
     r.start_term = r.last_term = state.applied_term;
-    // The leader's term may not have become durable before its snapshot: no vote was cast in it. It
-    // goes to the log before the reset: a log must never be newer than its term, and the core takes
-    // what it begins with for durable and does not say it again.
+    // The leader's term may not have become durable before its snapshot did; if so, no vote was
+    // cast in that term. Write the term before the reset, because a log must never be newer than
+    // its term, and the core takes its initial state as durable and does not write it again.
     if (r.hard_state.term < r.last_term) {
       r.hard_state.term = r.last_term;
       r.hard_state.vote = raft::kNobody;
@@ -153,7 +154,8 @@ Error data_error(const boost::system::error_code& code, const std::string& detai
 }
 
 /// A node that began a new log would forget its votes and acknowledgements. Older releases did not
-/// note the log in the identity; there an unflushed database proves it, being younger than the log.
+/// note the log in the identity. For them, a database that was never flushed proves that there was
+/// a log, because the log is created first.
 Result<void> look_for_log(wal::FileSystem& files, const std::string& dir, bool noted) {
   const auto log = names_in(files, dir + "/wal"), engine = names_in(files, dir + "/engine");
   if (!log) return log.error();

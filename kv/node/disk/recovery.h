@@ -17,7 +17,8 @@ inline constexpr std::string_view kRetiredConfig = "retired";
 
 /// Translates an error of the log or the engine into a public one.
 [[nodiscard]] Error data_error(const boost::system::error_code& code, const std::string& detail);
-/// Fails if the directory had a log and has lost it. `noted` says that the identity knows of one.
+/// Fails if the directory had a log and has lost it. `noted` says that the identity has recorded a
+/// log.
 [[nodiscard]] Result<void> look_for_log(wal::FileSystem& files, const std::string& dir, bool noted);
 /// Fails if the manifest has lost its last edits, because LevelDB would then remove tables whose
 /// entries have been cut from the log.

@@ -13,7 +13,8 @@ namespace {
 constexpr Micros kStallSpanMin = std::chrono::seconds{10};
 constexpr Micros kStallSuspectedAfter = std::chrono::seconds{1};
 constexpr int kStallSpanInElectionTimeouts = 5;
-/// While the event loop itself does not run, the whole process may be paused or starved.
+/// At most this much time counts between two looks. If the event loop itself did not run, the whole
+/// process may have been paused or starved.
 constexpr Micros kStallCountedPerLook = std::chrono::milliseconds{500};
 
 }  // namespace
@@ -28,7 +29,8 @@ std::array<wal::Executor::Activity, 4> StallMonitor::activities() const {
   wal::Executor::Activity tables;
   if (seams.background != nullptr) tables = seams.background->activity();
   if (seams.merge_timer != nullptr) tables = seams.merge_timer->activity();
-  // One task of the apply thread may write many batches, or wait for merges that advance.
+  // Count written bytes and merge steps as progress too: one task of the apply thread may write
+  // many batches, or wait for merges that advance.
   wal::Executor::Activity apply = seams.apply->activity();
   if (apply.has_work)
     apply.steps += (tables.has_work ? tables.steps : 0) + storage_.engine().metrics().written_bytes;

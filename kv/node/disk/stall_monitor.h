@@ -1,5 +1,5 @@
-// Notices that this node has work and does not advance: its log, its tables, its apply thread or
-// its reads hang. Fitness, readiness, status and healing all go by that.
+// Detects that this node has work and makes no progress: its log, its tables, its apply thread or
+// its reads hang. Fitness, readiness, status and healing all use this result.
 //
 // A worker that takes steps is not stalled, however long its backlog is. The monitor posts nothing,
 // so it wakes no idle thread.
@@ -21,7 +21,7 @@ class StallMonitor {
   StallMonitor(NodeRuntime& runtime, const NodeStorage& storage)
       : runtime_(runtime), storage_(storage) {}
 
-  /// Call it a few times a second.
+  /// Samples the workers. Call this a few times a second.
   void look();
   [[nodiscard]] bool stalled() const { return stalled_ != nullptr; }
   /// Says whether work has hung for a second. That is too short to give anything up, but such a
@@ -36,7 +36,7 @@ class StallMonitor {
     const char* label;
     const char* subject;
     wal::Executor::Activity seen{};
-    Micros waited{0};  // with work, since its last step
+    Micros waited{0};  // how long it has had work without taking a step
   };
 
   [[nodiscard]] Micros span() const;
@@ -45,7 +45,7 @@ class StallMonitor {
   NodeRuntime& runtime_;
   const NodeStorage& storage_;
 
-  /// A part may wait for one before it, so the first that is stalled is the cause.
+  /// A part may wait for an earlier part, so the first stalled part is the cause.
   std::array<Part, 4> parts_{{{"log", "the writes to its log"},
                               {"tables", "the flushes and merges of its tables"},
                               {"apply", "the writes to its database"},

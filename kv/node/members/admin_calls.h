@@ -31,8 +31,8 @@ class AdminCalls final : public LeaderCalls {
   void change_members(const MemberChange& change, Micros deadline, Callback<MemberPlan> done);
   void reshard(const ReshardRequest& request, Micros deadline, Callback<ReshardPlan> done);
   void move_leader(const MoveLeaderRequest& request, Micros deadline, Callback<std::uint64_t> done);
-  /// Asks once, and nobody waits for the answer. A directory keeps asking until the record names
-  /// it, so one that has stopped meanwhile takes no member's place.
+  /// Sends a request to rejoin once, and ignores the answer. A directory keeps asking until the
+  /// record names it, so a directory that has stopped meanwhile takes no member's place.
   void rejoin(const RejoinRequest& request, Micros deadline);
 
  private:
@@ -52,7 +52,7 @@ class AdminCalls final : public LeaderCalls {
   Router& router_;
   const FeatureLevels& levels_;
   AdminService& service_;
-  unsigned rejoins_ = 0;  // so that they go to different nodes while no leader is known
+  unsigned rejoins_ = 0;  // varies the target while no leader is known
 };
 
 }  // namespace cairn::kv

@@ -29,7 +29,7 @@ Callback<std::uint64_t> answering_with(Plan plan, Callback<Plan> done) {
       };
 }
 
-/// Returns the members that are down, and are wanted in a group that waits for such a one.
+/// Returns the members that are down and are wanted in a blocked group.
 std::vector<NodeNumber> awaited_nodes(const ClusterRecord& record, const LeaderGossip& gossip,
                                       const PeerLinks& links) {
   std::vector<NodeNumber> awaited;
@@ -105,7 +105,8 @@ void AdminService::decide(const ReshardRequest& request, Micros /*deadline*/,
   ReshardPlan plan{.from = now.partition_map().serving(), .to = request.count};
   auto next = with_partitions(now, request.count);
   if (!next && next.error().code == Errc::kUnchanged) {
-    // Only a commit shows that no newer leader has recorded another number of partitions.
+    // Commit the unchanged record anyway: only that proves that no newer leader has recorded
+    // another number of partitions.
     next = now;
     ++next->epoch;
   }

@@ -13,7 +13,7 @@ namespace {
 using std::chrono::milliseconds;
 
 constexpr Micros kPlanEvery = std::chrono::seconds{1};
-/// A node that has not looked for so long was paused, and does not know what happened meanwhile.
+/// If watch() has not run for this long, the node was paused and has missed what happened.
 constexpr Micros kUnwatchedMax = std::chrono::seconds{5};
 /// A new cluster's readiness waits no longer than this for its even placement.
 constexpr Micros kFoundingMax = std::chrono::seconds{10};
@@ -66,8 +66,8 @@ void Healer::watch() {
   const Micros now = runtime_.now();
   level_seen_ = level_seen_ || levels_.agreed() >= kHealingLevel;
   std::erase_if(seen_, [&](const auto& seen) { return record.node(seen.first) == nullptr; });
-  // A node that was cut off or paused must not take its own absence for that of the others.
-  // Its timers pause meanwhile. If they began again, a flapping node could hold them back for ever.
+  // A node that was cut off or paused must not take its own absence for that of the others. Its
+  // timers pause meanwhile. If they restarted, a flapping node could delay them for ever.
   const std::vector<raft::NodeId>& voters = record.groups[kMetadataGroup].voters;
   const auto heard = std::ranges::count_if(
       voters, [&](raft::NodeId voter) { return is_heard(*record.node(node_of(voter))); });
@@ -88,7 +88,7 @@ void Healer::watch() {
   if (record.epoch != 1)
     is_founding_ = !balance_.has_asked_for_all();
   else if (founded_uneven_.value_or(false))
-    founded_uneven_.reset();  // The leaders have told by now whether a restore has brought data.
+    founded_uneven_.reset();  // Recompute: the leaders have now said if a restore brought data.
 }
 
 void Healer::watch_moves() {
@@ -165,7 +165,8 @@ std::optional<ClusterRecord> Healer::even_record() const {
   return with_even_placement(record, bytes);
 }
 
-/// Zones that are about to be recorded move the replicas themselves.
+/// Proposes an even placement of the replicas, unless zones are about to be recorded, which moves
+/// the replicas anyway.
 void Healer::even_out() {
   const ClusterRecord& record = membership_.record();
   if (!all_are_up() || !gossip_.reached_everywhere(record.epoch) ||
@@ -192,7 +193,7 @@ bool Healer::awaits_even_placement() const {
 void Healer::log_changes(const std::vector<Prospect>& prospects) {
   const auto before = std::exchange(logged_, {});
   for (const Prospect& prospect : prospects) {
-    // Another replace_after gives another time, which is news too.
+    // Include replace_after, so that a new due time is logged too.
     const auto& now = logged_[prospect.node] = {
         prospect.state, prospect.reason + std::to_string(runtime_.options().replace_after.count())};
     const auto known = before.find(prospect.node);

@@ -1,5 +1,5 @@
-// Watches which nodes are up, and has the planner of kv/cluster/placement/healing.h judge that.
-// Each node does so for its status, and the metadata group's leader proposes the outcome.
+// Watches which nodes are up, and passes that to the planner of kv/cluster/placement/healing.h.
+// Every node does so for its status, but only the metadata group's leader proposes the plan.
 #pragma once
 
 #include <cstdint>
@@ -36,7 +36,8 @@ class Healer {
         records_(records),
         balance_(balance) {}
 
-  /// Notes who has gone down or come up. Both run a few times a second.
+  /// watch() notes who has gone down or come up, and reconcile() proposes what follows from it.
+  /// Both run a few times a second.
   void watch();
   void reconcile();
 
@@ -50,7 +51,7 @@ class Healer {
     bool up = true;
     Micros since{0};
     std::optional<Micros> failed_at{};
-    std::optional<Micros> stuck_at{};  // It is forgotten once no group moves.
+    std::optional<Micros> stuck_at{};  // reset once no group is moving
   };
 
   void watch_moves();
@@ -76,9 +77,9 @@ class Healer {
   std::map<NodeNumber, Seen> seen_;
   std::optional<Micros> watched_at_;
   Micros next_plan_{0};
-  bool level_seen_ = false;  // A node without replicas forgets the level while a member is down.
+  bool level_seen_ = false;  // latched: a node without replicas may forget the level
   bool is_founding_ = true;
-  mutable std::optional<bool> founded_uneven_;  // Placing all replicas is too costly to repeat.
+  mutable std::optional<bool> founded_uneven_;  // Cached, since placing all replicas is costly.
   std::uint64_t even_epoch_ = 0;                // of a record that needs no evening out
   std::map<NodeNumber, std::pair<Prospect::State, std::string>> logged_;
   std::uint64_t changes_ = 0;

@@ -1,5 +1,5 @@
-// Gets a node without a cluster into one. It founds a cluster with its peers, is added by an
-// operator, or comes back after its directory was lost or set aside.
+// Brings a node into a cluster. The node founds a cluster with its peers, is added by an operator,
+// or comes back after its directory was lost or set aside.
 #pragma once
 
 #include <cstdint>
@@ -39,9 +39,10 @@ class Joining {
         links_(links) {}
   void connect(Events events) { events_ = std::move(events); }
 
-  /// Reads what the directory remembers of a life whose data were set aside.
+  /// Reads what the directory remembers of its former life: its membership before its data were set
+  /// aside.
   [[nodiscard]] Result<void> recall_former_life();
-  /// A node that had a former life never founds a cluster.
+  /// Says whether the node had a former life. Such a node never founds a cluster.
   [[nodiscard]] bool returns() const { return former_.has_value(); }
   /// Adds the peers that the options and the former life name.
   void add_peers();
@@ -55,9 +56,10 @@ class Joining {
   void on_down(NodeNumber peer) {
     if (founding_) founding_->lost(peer);
   }
-  /// Answers what is new in the word, so that its sender knows that it was heard.
+  /// Handles a peer's founding message. If it has news, this replies, so that the sender knows that
+  /// it was heard.
   void heard(NodeNumber from, const net::FoundingWord& word);
-  /// Joins if the record names this very directory. Nothing is written before one does.
+  /// Joins if the record names this very directory. Nothing is written until a record does.
   void join_by(const ClusterRecord& record);
   /// Notes that a peer knows another directory under this node's id.
   void ask_to_rejoin() { rejoin_ = true; }
@@ -68,7 +70,7 @@ class Joining {
   [[nodiscard]] std::uint64_t cluster_id() const { return target_.cluster_id; }
   /// The newest record heard from that cluster.
   [[nodiscard]] const ClusterRecord& candidate() const { return candidate_; }
-  /// The record whose nodes may connect. Until one is heard, it is that of the former life.
+  /// Returns the record whose nodes may connect: the candidate, or until then the former life's.
   [[nodiscard]] const ClusterRecord& known_record() const {
     return candidate_.epoch == 0 && former_ ? former_->record : candidate_;
   }
@@ -77,7 +79,7 @@ class Joining {
 
  private:
   void say_founding(NodeNumber peer);
-  /// From here on this node's frames carry the cluster's id.
+  /// Begins to join this cluster. From now on this node's frames carry the cluster's id.
   void begin_join(const net::FoundingRecord& founding);
   void begin_return();
   /// Accepts the peers' founding record, unless the former life belonged to another cluster.

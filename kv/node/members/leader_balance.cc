@@ -18,15 +18,16 @@ constexpr Micros kSettlesIn = std::chrono::seconds{10};
 constexpr Micros kSlowFor = std::chrono::seconds{5};  // before a slow disk costs the leadership
 constexpr unsigned kLeavingAttemptsMax = 3;
 constexpr raft::Index kTakesOverWithin = 64;  // entries
-/// A node is preferred once it has been ready for so long. A new leader also stays for so long, to
-/// hear whether an operator has chosen it.
+/// A node counts as preferred once it has been ready for this long. A new leader also stays for
+/// this long, to hear whether an operator has chosen it.
 constexpr Micros kPreferenceAfter = std::chrono::seconds{2};
 
 bool is_a_failure(Handicap handicap) {
   return handicap != Handicap::kNone && handicap != Handicap::kDraining;
 }
 
-/// Such a node's log may be up to date while its apply thread waits, and it would serve nothing.
+/// Says whether the node's flushes are behind. Its log may then be up to date while its apply
+/// thread waits, so as a leader it would serve nothing.
 bool is_behind_with_tables(const LeaderGossip& gossip, NodeNumber node) {
   return gossip.disk_load(node).backlog == DiskLoad::Backlog::kFlushing;
 }
@@ -53,7 +54,7 @@ void LeaderBalance::ask_to_lead() {
   if (lead_epoch_ != membership_.record().epoch) ask_anew();
   const ClusterRecord& record = membership_.record();
   if (!record.settled() || !holds_its_share()) {
-    // A cluster that evens out after its founding has no clients and no caches to wait for.
+    // Do not wait in a cluster that evens out after its founding: it has no clients or caches yet.
     const bool is_new = record.spreads && record.epoch == 2 && runtime_.running_for() < kSettlesIn;
     lead_after_ = runtime_.now() + (is_new ? Micros{1} : kSettlesIn);
   }
@@ -61,7 +62,8 @@ void LeaderBalance::ask_to_lead() {
       is_behind_with_tables(gossip_, runtime_.self()) ||
       !probations_[runtime_.self()].is_over(runtime_.now()))
     return;
-  // A preferred node that has just restarted would escape its probation by asking as any other.
+  // Wait until this node reports its preference. Otherwise a preferred node that has just restarted
+  // would escape its probation by asking like any other node.
   if (rank_.broken_links == 0 &&
       own_.preference != preference_in_settings(runtime_.options(), record.node(runtime_.self())))
     return;
@@ -88,7 +90,7 @@ bool LeaderBalance::holds_its_share() const {
   for (raft::GroupId group = 0; group < groups.size(); ++group) {
     const Replica* const here = replicas_.find(group);
     if (here != nullptr && !here->caught_up()) return false;
-    // A group that waits for a dead node must not keep this one from leading the others.
+    // Skip a group that waits for a dead node: it must not keep this node from leading the others.
     if (has_member(groups[group].voters, membership_.member()) && !gossip_.is_blocked(group) &&
         (here == nullptr || !has_member(here->core().config().voters, membership_.member())))
       return false;
@@ -127,13 +129,14 @@ void LeaderBalance::move(const MoveLeaderRequest& request, Micros deadline,
 }
 
 void LeaderBalance::keep_lead(raft::GroupId group) {
-  follow_preference();  // A change that came before this move must not end it.
+  follow_preference();  // An earlier change of the preference must not undo this move.
   const Replica* const here = replicas_.find(group);
   if (here != nullptr && here->leads()) gossip_.announce_moved(group, here->core().term());
 }
 
 Preference LeaderBalance::preference() const {
-  // A leader of an older version knows no links, and would hand the lead back.
+  // Claim no preference while a link is broken: a leader of an older version knows nothing of
+  // links, and would hand the lead back.
   if (rank_.broken_links != 0 || !ready_since_ || runtime_.now() - *ready_since_ < kPreferenceAfter)
     return Preference::kNone;
   return preference_in_settings(runtime_.options(), membership_.record().node(runtime_.self()));
@@ -310,7 +313,7 @@ bool LeaderBalance::goes_before(NodeNumber other, const Replica& led) const {
 
 std::vector<raft::NodeId> LeaderBalance::successors(const Replica& led,
                                                     const raft::Status& status) const {
-  // On a long link many entries are always under way.
+  // A follower that is only waiting for entries in flight counts too: a long link always has many.
   const auto is_up_to_date = [&](const raft::PeerStatus& peer) {
     return peer.match + kTakesOverWithin >= status.last ||
            (peer.state == raft::PeerStatus::State::kReplicate && peer.next > status.last &&
@@ -319,7 +322,7 @@ std::vector<raft::NodeId> LeaderBalance::successors(const Replica& led,
   std::map<std::pair<LeaderRank, int>, std::vector<raft::NodeId>> by_rank;
   for (const raft::PeerStatus& peer : status.peers) {
     const NodeNumber node = node_of(peer.id);
-    // A voter that is to leave the group would only hand it on.
+    // Pass over a voter that is to leave the group, unless it is fitter: it would only hand on.
     const bool stays = rank_of(node) < rank_ || membership_.record().wants(led.group(), peer.id);
     if (!peer.learner && stays && links_.answers(node) && is_up_to_date(peer) &&
         goes_before(node, led))
@@ -337,11 +340,11 @@ void LeaderBalance::hand_leaders_over() {
     if (ready.empty() || status.transferee != raft::kNobody) continue;
     const LeaderRank better = rank_of(node_of(ready.front()));
     const bool gives_way = better < rank_ || holds_others_up_;
-    // An attempt that fails holds writes up, which a mere preference is seldom worth.
+    // Retry less often for a mere preference, because an attempt that fails holds writes up.
     const Micros pause = gives_way ? kHandOverEvery : kSettlesIn;
     if (last != Micros{0} && runtime_.now() - last < pause) continue;
-    // A node of an older version does not say that it drains or lacks room, and hands the group
-    // back. So of an unfit node's choices only a draining one's first is spread evenly.
+    // An unfit node picks its successor at random, except at the first attempt of a drain. A node
+    // of an older version does not report that it drains or lacks room, and hands the group back.
     const bool spreads = !gives_way || (draining_ && last == Micros{0});
     const std::uint64_t choice = spreads ? group : runtime_.random();
     last = runtime_.now();

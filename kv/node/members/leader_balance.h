@@ -51,8 +51,8 @@ class LeaderBalance {
         driver_(driver),
         admin_(admin) {}
 
-  /// Asks for this node's partitions once it has caught up and the record has stood for a while. It
-  /// asks for each only once.
+  /// Asks for the leadership of this node's share of the partitions, once the node has caught up
+  /// and the record has been unchanged for a while. It asks for each partition only once.
   void ask_to_lead();
   [[nodiscard]] bool has_asked_for_all() const {
     return lead_epoch_ == membership_.record().epoch && lead_next_ >= map_.serving() &&
@@ -60,25 +60,26 @@ class LeaderBalance {
   }
   /// Carries out an operator's move, and tells the new leader to keep the partition.
   void move(const MoveLeaderRequest& request, Micros deadline, Callback<std::uint64_t> done);
-  /// Neither the preference nor the ring takes the group away, for as long as this leadership lasts
-  /// and the preference is not changed.
+  /// Keeps the group's leadership here against the preference and the ring, for as long as this
+  /// leadership lasts and the preference is not changed.
   void keep_lead(raft::GroupId group);
-  /// Lets a voter that stays lead a group which this node is to leave. Returns true while that is
-  /// under way. After a few attempts it gives up, and this node changes the members itself: the
-  /// others may hand the leadership back every time, because they drain or lack room.
+  /// Hands the leadership of a group that this node is to leave to a voter that stays. Returns true
+  /// while that is in progress. After a few attempts it gives up, and this node changes the members
+  /// itself: the others may hand the leadership back every time, because they drain or lack room.
   [[nodiscard]] bool hand_over_first(Replica& replica, const raft::Status& status,
                                      const WantedGroup& wanted);
 
   void drain(bool on);
   [[nodiscard]] bool draining() const { return draining_; }
-  /// Returns what the settings say of this node, once it has been ready for a moment.
+  /// Returns how much the settings prefer this node as a leader, or kNone until it has been ready
+  /// for a moment.
   [[nodiscard]] Fitness::Preference preference() const;
-  /// Takes this node's present fitness, and spreads the groups led here over the voters that go
-  /// before it and are up to date. It runs a few times a second. If this node's merges hold other
-  /// leaders up, any voter of its rank that is not behind with its tables goes before it.
+  /// Notes this node's present fitness, and spreads the groups that it leads over the voters that
+  /// rank before it and are up to date. Runs a few times a second. If this node's merges hold other
+  /// leaders up, any voter of the same rank whose tables are not behind ranks before it.
   void give_way_to_fitter(const Fitness& own, bool holds_others_up);
-  /// A leader whose links are too poor for a majority cannot even hand over. Its followers then
-  /// leave it, if another voter is linked well enough.
+  /// Stops following a leader whose links do not reach a majority, if another voter's do. Such a
+  /// leader cannot even hand over.
   void abandon_cut_off_leaders();
 
  private:
@@ -87,8 +88,8 @@ class LeaderBalance {
   [[nodiscard]] bool holds_its_share() const;
   void follow_preference();
   void rank_self();
-  /// A peer's trouble counts at once and this node's only once it has lasted, so a passing
-  /// difference moves nothing. What a peer does not report counts as equal.
+  /// Returns a peer's rank. A peer's trouble counts at once, and this node's only after it has
+  /// lasted, so a brief difference moves no leader. What a peer does not report counts as equal.
   [[nodiscard]] LeaderRank rank_of(NodeNumber peer) const;
   /// Returns kNone for a peer that is on probation.
   [[nodiscard]] Fitness::Preference preference_of(NodeNumber node) const;
@@ -97,11 +98,11 @@ class LeaderBalance {
   void hand_leaders_over();
   /// Returns the first of the most preferred voters, in the order of the ring.
   [[nodiscard]] raft::NodeId favourite(raft::GroupId group) const;
-  /// A new leader of a giver would begin its copy again.
+  /// Says whether the group is the giver of a handover. A new leader would restart its copy.
   [[nodiscard]] bool gives_keys(raft::GroupId group) const;
   /// Says whether a voter should lead the group instead of this node.
   [[nodiscard]] bool goes_before(NodeNumber other, const Replica& led) const;
-  /// Returns the best of those voters that could take over now.
+  /// Returns the best-ranked voters that should lead instead of this node, and could take over now.
   [[nodiscard]] std::vector<raft::NodeId> successors(const Replica& led,
                                                      const raft::Status& status) const;
 
@@ -121,18 +122,18 @@ class LeaderBalance {
   Fitness own_;
   LeaderRank rank_;
   Micros fastest_sync_{0};                      // of all nodes that answer
-  std::map<NodeNumber, Probation> probations_;  // This node's own delays ask_to_lead().
+  std::map<NodeNumber, Probation> probations_;  // This node's own probation delays ask_to_lead().
   /// The last known leader of each group, and how much it was preferred.
   std::map<raft::GroupId, std::pair<NodeNumber, Fitness::Preference>> leaders_;
   std::optional<Micros> ready_since_;                // when all its replicas had first caught up
-  std::pair<std::uint64_t, std::string> preferred_;  // the node and the zone, as last seen
+  std::pair<std::uint64_t, std::string> preferred_;  // leader_node and leader_zone, as last seen
   std::map<raft::GroupId, Micros> followed_at_;      // when this node last did not lead the group
   Micros fast_enough_at_{0};                         // when its disk was last no slower than rank_
   std::map<raft::GroupId, Micros> handed_over_;      // the time of the last attempt
   /// The attempts of hand_over_first() under the record of `leaving_epoch_`.
   std::map<raft::GroupId, unsigned> leaving_attempts_;
   std::uint64_t leaving_epoch_ = 0;
-  std::uint64_t lead_epoch_ = 0;  // the record by which it asks
+  std::uint64_t lead_epoch_ = 0;  // the epoch of the record that ask_to_lead() follows
   std::uint32_t lead_next_ = 0;   // the next partition to ask for
   Micros lead_after_{0};
   bool asks_to_lead_ = false;

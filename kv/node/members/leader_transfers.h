@@ -24,7 +24,7 @@ class LeaderTransfers {
         links_(links),
         states_(states) {}
 
-  /// This node must lead the partition.
+  /// Starts a transfer. This node must lead the partition.
   void begin(const MoveLeaderRequest& request, Micros deadline, Callback<PartitionLeader> done);
   void tick();
   void end_all(const Error& error);

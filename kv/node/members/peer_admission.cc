@@ -18,12 +18,12 @@ namespace cairn::kv {
 namespace {
 
 constexpr Micros kAskEvery = std::chrono::milliseconds{500};
-/// A restarted machine resets the old connection at once, so only one that has vanished takes so
-/// long.
+/// How long to wait for a connected process to answer. A restarted machine resets the old
+/// connection at once, so only a machine that has vanished takes this long.
 constexpr Micros kConnectedAnswersWithin = std::chrono::seconds{1};
 constexpr Micros kRejoinTimeout = std::chrono::seconds{3};
-/// A member of a restored cluster that was never met may just have been started before its restore.
-/// Its empty directory must keep asking for so long before it takes the place of the restored one.
+/// In a restored cluster, an empty directory must keep asking for this long before it takes the
+/// place of a member that was never met. That member may just have been started before its restore.
 constexpr Micros kRestoreGrace = std::chrono::seconds{5};
 
 /// Says whether `record` has an address that the local replica of the metadata group does not know.
@@ -38,8 +38,8 @@ bool has_corrected_addresses(const ClusterRecord& record, const Identity& identi
   });
 }
 
-/// Returns the verdict of a node that admits nobody. It still tells a sender that was rolled back,
-/// but only on proof, because it records no further boots.
+/// Returns the verdict of a node that admits nobody. It still tells a sender that it was rolled
+/// back, but only with proof, because this node records no further boots.
 PeerAdmission::Verdict verdict_of_absent_node(const net::Hello& hello, const Identity& me,
                                               const PeerLinks& links) {
   using enum net::HelloReply::Verdict;
@@ -176,10 +176,10 @@ bool PeerAdmission::ask_connected(const net::Hello& hello,
                                asked + kConnectedAnswersWithin, answered);
 }
 
-/// The peer's boot is stored durably before anything that it says counts.
+/// Durably stores the peer's boot, and only then admits the peer.
 void PeerAdmission::store_and_admit(const net::Hello& hello,
                                     const std::function<void(Verdict)>& verdict) {
-  // A boot that is refused by now must not replace the stored one.
+  // Check again: a boot that would now be refused must not replace the stored boot.
   if (const Verdict now = judge_hello(hello).verdict; now != Verdict::kAccepted)
     return verdict(now);
   directory_.change_identity(
@@ -189,7 +189,7 @@ void PeerAdmission::store_and_admit(const net::Hello& hello,
         return identity.record_peer(node, triple);
       },
       [this, hello, verdict](const Result<void>& stored) {
-        // The cluster record may have changed while it was being stored.
+        // Check again: the cluster record may have changed while the boot was being stored.
         verdict(stored ? judge_hello(hello).verdict : Verdict::kBusy);
       });
 }
@@ -212,16 +212,16 @@ void PeerAdmission::on_refused(NodeNumber peer, const net::PeerRefusal& refusal)
   net::PeerRefusal why = refusal;
   const std::uint64_t mine = directory_.identity().founding().cluster_id;
   if (mine != 0 && why.cluster_id != 0 && why.cluster_id != mine) {
-    why.verdict = Verdict::kForeignCluster;  // whatever else it says
+    why.verdict = Verdict::kForeignCluster;  // whatever its verdict was
     why.successor = 0;
   }
   links_.set_foreign_cluster(peer, why.verdict == Verdict::kForeignCluster ? why.cluster_id : 0);
-  if (why.verdict == Verdict::kWiped && suspension_.active()) return;  // as its hello has asked
+  if (why.verdict == Verdict::kWiped && suspension_.active()) return;  // as this node's hello asked
   if (why.verdict == Verdict::kBusy) {
-    if (!life_.running()) refusals_.end(peer);  // it asks for this node's place by now
+    if (!life_.running()) refusals_.end(peer);  // the peer now requests a place for this node
     return;
   }
-  // A removed node with an old record refuses all newer nodes, which means nothing for them.
+  // Ignore a refusal from a non-member: a removed node with an old record refuses all newer nodes.
   const bool listens = !life_.running() || membership_.record().node(peer) != nullptr;
   if (listens && refusals_.heard(peer, why)) {
     // A new node is started before it is added, so this refusal is a step of every join.
@@ -250,7 +250,7 @@ void PeerAdmission::on_up(NodeNumber peer) {
 std::vector<std::string> PeerAdmission::obstacles() const {
   std::vector<std::string> all;
   if (suspension_.active()) return {suspension_.reason()};
-  // A node that was added and has never been met has no part in anything yet.
+  // Ignore refusals from nodes that were added and never met: they have no part in anything yet.
   Refusals of_members = refusals_;
   of_members.keep([this](NodeNumber node) { return membership_.member_of(node) != raft::kNobody; });
   if (const auto refused = of_members.any(); refused && !links_.any_up() && !life_.joining())

@@ -58,15 +58,16 @@ class PeerAdmission {
 
   [[nodiscard]] net::Hello make_hello(NodeNumber to, net::Channel channel) const;
   void on_hello(const net::Hello& hello, const std::function<void(Verdict)>& verdict);
-  /// Tells members of a cluster that this one has replaced (kvctl recover) to stand back. The
-  /// verdict is kWiped, which makes older releases set their data aside too.
+  /// Makes the reply to a refused hello. Members of a cluster that this cluster has replaced (kvctl
+  /// recover) are told so. Their verdict is kWiped, which makes older releases set their data aside
+  /// too.
   [[nodiscard]] net::HelloReply reply_to_refused(const net::Hello& hello, Verdict verdict) const;
   void on_refused(NodeNumber peer, const net::PeerRefusal& refusal);
   void on_up(NodeNumber peer);
 
   /// Tells operators why no peer talks to this node, where they can do something about it.
   [[nodiscard]] std::vector<std::string> obstacles() const;
-  /// Warns if a node that has founded a cluster alone is told of others by its options.
+  /// Warns if this node has founded a cluster alone, but its options list other nodes.
   [[nodiscard]] std::optional<NodeWarning> unused_list_warning() const;
 
  private:
@@ -85,12 +86,13 @@ class PeerAdmission {
   void consider_rejoin(const net::Hello& hello, const std::function<void(Verdict)>& verdict);
   /// Says whether this node has ever met the directory that the record names.
   [[nodiscard]] bool has_met(const ClusterNode& node) const;
-  /// The cluster was recovered without this node. It must stop serving, because it could still form
-  /// a majority with others that were left out.
+  /// Handles the news that the cluster was recovered without this node. The node must stop serving,
+  /// because it could still form a majority with others that were left out.
   void superseded(NodeNumber by, std::uint64_t successor);
-  /// Peers dial the address in the cluster record, so a node that has moved waits in vain.
+  /// Returns an obstacle if this node listens at another address than the cluster record has. Peers
+  /// dial the recorded address, so the node would wait in vain.
   [[nodiscard]] std::string address_reason() const;
-  /// Detects a backup that was restored on fewer nodes than a majority.
+  /// Returns an obstacle if a backup was restored on fewer nodes than a majority.
   [[nodiscard]] std::string restored_alone() const;
 
   const Lifecycle& life_;
@@ -116,7 +118,7 @@ class PeerAdmission {
   };
 
   std::set<NodeNumber> taken_at_;  // peers that have another process under this node's id
-  std::map<NodeNumber, std::uint64_t> waiting_copies_;  // the nonce of the last that was logged
+  std::map<NodeNumber, std::uint64_t> waiting_copies_;  // the copy last logged, by its nonce
   std::map<NodeNumber, Applicant> applicants_;
 };
 

@@ -8,9 +8,10 @@
 namespace cairn::kv {
 namespace {
 
-/// A single look could be deceived by a delayed answer from before a member's log was dropped.
+/// Members must be up to date at this many looks in a row. A single look could be misled by a
+/// delayed answer from before a member's log was dropped.
 constexpr int kRoundsCaughtUp = 3;
-/// So many entries on their way count as held. Raft itself asks for all of them.
+/// A member counts as up to date if it lacks at most this many entries. Raft itself requires all.
 constexpr raft::Index kLagMax = 64;
 /// A move is stuck after `replace_after` without progress, but never sooner than this.
 constexpr Micros kMoveStuckAfterMin = std::chrono::seconds{15};
@@ -91,7 +92,8 @@ NodeNumber Reconciler::find_stuck(raft::GroupId group, const raft::Status& statu
     const std::uint64_t sent = outbox_.bytes_sent(group, peer.id);
     if (peer.match > joiner.match || sent > joiner.snapshot_bytes)
       joiner = {status.term, now, peer.match, std::max(sent, joiner.snapshot_bytes)};
-    // A leader sends only a few snapshots at a time, so one that waits advances with those.
+    // A leader sends only a few snapshots at a time, so a member that waits for its snapshot counts
+    // as advancing while the others advance.
     if (sent == 0)
       for (const auto& [other, to] : outbox_.under_way())
         if (const auto ahead = joiners_[other].find(to); ahead != joiners_[other].end())
@@ -110,7 +112,7 @@ bool Reconciler::caught_up(raft::GroupId group, const raft::Status& status,
     if (peer == status.peers.end()) return false;
     // A present voter need not be up: the change itself asks for a majority.
     if (has_member(status.config.voters, member)) return true;
-    // A group without work is quiet: nobody is heard, and everybody holds everything.
+    // An idle group is quiet: no member is heard, and all have every entry.
     return (peer->recently_active || status.quiet) &&
            peer->state == raft::PeerStatus::State::kReplicate &&
            peer->match + kLagMax >= status.commit;

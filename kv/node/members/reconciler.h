@@ -42,8 +42,8 @@ class Reconciler {
     raft::Term term = 0;
     int rounds = 0;  // successive looks at which all wanted members were up to date
   };
-  /// The furthest that a member has come on its way into a group. A snapshot that begins again and
-  /// again is no progress.
+  /// How far a member has come on its way into a group, at its furthest. So a snapshot that
+  /// restarts again and again counts as no progress.
   struct Joiner {
     raft::Term term = 0;
     Micros advanced_at{0};

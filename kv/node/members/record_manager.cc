@@ -79,7 +79,8 @@ std::optional<Error> RecordManager::admit(const ClusterRecord& next) {
   return levels_.admit(set_cluster_command(next), leading_metadata());
 }
 
-/// The first zones wait for each other, so that replicas move once during a rolling restart.
+/// The first zones are recorded only when all members have one, so that replicas move only once
+/// during a rolling restart.
 std::vector<MemberZone> RecordManager::new_zones(const ClusterRecord& record) const {
   std::vector<MemberZone> zones;
   for (const ClusterNode& node : record.nodes) {
@@ -140,7 +141,7 @@ void RecordManager::propose(const ClusterRecord& next, Callback<std::uint64_t> d
 void RecordManager::propose_founding(Replica& metadata) {
   if (!metadata.serves() || founding_proposed_in_ == metadata.core().term()) return;
   founding_proposed_in_ = metadata.core().term();
-  // A change of members may have come before it.
+  // Skip it if it is stored already; a change of members may have come before it.
   if (const auto known = storage_.engine().get(kMetadataGroup, kFoundingKey); !known || *known)
     return;
   Command command;
@@ -178,7 +179,7 @@ void RecordManager::reconcile() {
     if (const auto next = with_zones(applied_, zones)) return attempt(*next);
   for (const ClusterNode& node : applied_.nodes) {
     if (node.incarnation != 0 || !links_.up(node.id)) continue;
-    // The connection may be one of its earlier life, before it was removed.
+    // Skip a peer that is already founded: it may be the directory from before the node's removal.
     if (links_.all().at(node.id).founded) continue;
     const auto next = with_met(applied_, node.id, links_.all().at(node.id).incarnation);
     if (next) attempt(*next);
@@ -241,7 +242,7 @@ void RecordManager::record_changed(const ClusterRecord& before) {
         LogLine::Level::kInfo,
         wanted != 0 ? "the number of partitions changes to " + std::to_string(wanted)
                     : "the number of partitions is now " + std::to_string(routes_.map().serving()));
-  // A node that has gone would never take its refusal back.
+  // Forget the refusals of removed nodes, which would never take them back.
   refusals_.keep([this](NodeNumber node) { return membership_.record().node(node) != nullptr; });
   links_.follow_record();
   manager_.create_wanted();

@@ -48,8 +48,8 @@ class RecordManager {
 
   /// Takes the record that the directory holds, and finds this node's place in it.
   void load();
-  /// Stores a newer record before using it, so that a restarted node never judges peers by an older
-  /// one.
+  /// Stores a newer record and only then uses it, so that a restarted node never checks its peers
+  /// against an older record.
   void learn(const ClusterRecord& record);
   /// The newest epoch that is stored or being stored.
   [[nodiscard]] std::uint64_t learning() const { return learning_; }
@@ -58,21 +58,22 @@ class RecordManager {
   void refresh();
   /// The record as refresh() last read it. Its epoch is 0 without a replica.
   [[nodiscard]] const ClusterRecord& applied() const { return applied_; }
-  /// Drops that record if the replica has been retired.
+  /// Clears applied() if the metadata group's replica has been retired.
   void forget_if_retired() {
     if (replicas_.find(kMetadataGroup) == nullptr) applied_ = {};
   }
-  /// Whether the metadata group goes by the record that this node uses. A leader that was cut off
-  /// must not move its group back to an earlier one.
+  /// Says whether the metadata group's record is the record that this node uses. A leader that was
+  /// cut off must not move its group back to an earlier record.
   [[nodiscard]] bool is_current() const;
 
-  /// Says whether this node leads the metadata group, and has no proposal under way.
+  /// Says whether this node leads the metadata group, and has no proposal in flight.
   [[nodiscard]] bool may_propose() const { return leading_metadata() != nullptr && !proposing_; }
   /// Proposes the successor of applied(). It is refused if another change comes first.
   void propose(const ClusterRecord& next, Callback<std::uint64_t> done);
   /// Has the metadata group's first leader store the founding record.
   void propose_founding(Replica& metadata);
-  /// Makes the changes that nobody asks for: addresses, zones, first meetings, a change's end.
+  /// Proposes the changes that no operator asks for: addresses, zones, first meetings with new
+  /// nodes, and the end of a change of members.
   void reconcile();
   /// Returns why the feature level does not allow this record, and proposes a raise if one is due.
   [[nodiscard]] std::optional<Error> admit(const ClusterRecord& next);
@@ -80,7 +81,8 @@ class RecordManager {
   [[nodiscard]] std::vector<MemberZone> new_zones(const ClusterRecord& record) const;
 
  private:
-  /// It is cached, because placing all replicas costs more than the rest of a small node's start.
+  /// Returns the cluster's first record. It is cached, because placing all replicas costs more than
+  /// the rest of a small node's start.
   const ClusterRecord& first_record();
   void use(const ClusterRecord& record);
   void record_changed(const ClusterRecord& before);

@@ -41,7 +41,8 @@ Result<void> ReplicaManager::recover() {
     adopt_replica(state.group, std::move(*restored), state);
   }
   runtime_.cluster_clock().saw(newest);
-  // Before this start, a list may have shown any of these revisions without an entry to close it.
+  // Promise again what may have been promised before this start: a list may have shown any of these
+  // revisions without an entry to close it.
   const Result<Revision> given = storage_.skip_lost_revisions(newest);
   if (!given) return given.error();
   const bool skips = *given != newest;
@@ -246,7 +247,8 @@ void ReplicaManager::retire(raft::GroupId group) {
   if (leaving == nullptr || life_.withdrawn()) return;
   leaving->read_permit()->block();
   states_.release(group);  // what it holds back is applied before the group leaves
-  // Commits under way still point to it. A call that is repeated at once must not find it again.
+  // Keep the replica alive for the commits in flight that point to it. Take it out of the set
+  // first, so that a call which is repeated at once does not find it again.
   retiring_[group] = replicas_.take(group);
   leaving->end_all(ReadIndexResult::kNoLeader);
   const raft::Status status = leaving->core().status();

@@ -1,6 +1,7 @@
 // Brings replicas onto this node and takes them off it. A new replica starts empty, without even a
-// configuration, and waits for its leader's snapshot. An unwanted one goes in three durable steps:
-// the log marks it retired, the engine forgets it, and its log is emptied. Its term and vote stay.
+// configuration, and waits for its leader's snapshot. An unwanted replica is removed in three
+// durable steps: the log marks it retired, the engine forgets it, and its log is emptied. Its term
+// and vote stay.
 #pragma once
 
 #include <cstdint>
@@ -43,17 +44,19 @@ class ReplicaManager {
   /// Makes the replicas that log and engine hold. Either may lack a group that the other has,
   /// because it was not flushed before a crash or was being retired.
   [[nodiscard]] Result<void> recover();
-  /// Starts the first elections, and continues what the last life left unfinished.
+  /// Starts the first elections, and continues what the previous run left unfinished.
   void start();
-  /// Closes by entries the revisions that replicas have only promised to be closed, and returns
-  /// true if none is left. Until then no group may leave this node: the promises rest on its disk.
+  /// Proposes entries that close the revisions which replicas have only promised to be closed.
+  /// Returns true if none is left. Until then no group may leave this node, because the promises
+  /// rest on its disk.
   [[nodiscard]] bool write_promised_revisions();
   /// Lets a new group's preferred leader ask for votes as soon as a majority is within reach.
   void campaign_first();
   void create_wanted();
-  /// Retires the replicas whose leaders say that their groups have reached this very record, which
-  /// does not want them here. A leader of an older term may speak of a time before the replica was
-  /// added, and one with a newer record may have added it again. `leaves` hears of each first.
+  /// Retires the replicas that this node's record does not want here, once their leaders report
+  /// that their groups have reached exactly this record. A leader of an older term may speak of a
+  /// time before the replica was added, and a leader with a newer record may have added it again.
+  /// `leaves` is called for each replica before it is retired.
   void retire_unwanted(const net::Gossip& word, const std::function<void(raft::GroupId)>& leaves);
   /// Estimates the size of the group's data here.
   [[nodiscard]] std::uint64_t bytes_of(raft::GroupId group) const;
@@ -84,8 +87,8 @@ class ReplicaManager {
   RaftDriver& driver_;
 
   std::set<raft::GroupId> creating_;
-  std::map<raft::GroupId, std::unique_ptr<Replica>> retiring_;  // null: found half retired
-  std::map<raft::GroupId, wal::LogHardState> promises_;         // of groups without a replica here
+  std::map<raft::GroupId, std::unique_ptr<Replica>> retiring_;  // null: half retired at start
+  std::map<raft::GroupId, wal::LogHardState> promises_;         // term and vote of absent replicas
   std::set<raft::GroupId> first_campaign_due_;
 };
 

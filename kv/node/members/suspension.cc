@@ -15,9 +15,10 @@
 namespace cairn::kv {
 namespace {
 
-/// Peers that refuse each other exchange hellos twice a second.
+/// A hello counts as current for this long. Peers that refuse each other send two a second.
 constexpr Micros kHelloCountsFor = std::chrono::seconds{2};
-/// It is longer than a peer needs to miss another one.
+/// The node must be spare for this long before it sets its data aside. That is longer than a peer
+/// needs to notice that another peer is gone.
 constexpr Micros kSpareFor = std::chrono::seconds{2};
 
 /// Says whether `--cluster` gives this node its `--peer`, and no member its recorded address.
@@ -35,7 +36,8 @@ bool lists_other_machines(const Options& options, const ClusterRecord& record) {
 
 constexpr unsigned kHalfDigestBits = 32;
 
-/// The upper half covers the sender's address, and the lower half those of all but the receiver.
+/// Hashes the record's addresses. The upper half covers the sender's address, and the lower half
+/// the addresses of all nodes but the receiver.
 std::uint64_t address_digest(const ClusterRecord& record, NodeNumber sender, NodeNumber receiver) {
   std::string own, all;
   for (const ClusterNode& node : record.nodes) {
@@ -52,8 +54,8 @@ bool is_recorded_member(const net::Hello& hello, const ClusterRecord& record) {
   return !hello.addresses_corrected && (hello.address_digest ^ expected) >> kHalfDigestBits == 0;
 }
 
-/// Returns the batches by the nonces of their boots. If the current boot has taken the place of one
-/// that ended unannounced, it inherits what that one has found.
+/// Returns the recovered batches by the nonces of their boots. If the current boot has taken the
+/// place of a boot that ended unannounced, it inherits that boot's batch.
 std::map<std::uint64_t, std::uint64_t> decode_recovered_batches(std::string_view bytes,
                                                                 const Identity& identity) {
   std::map<std::uint64_t, std::uint64_t> batches;
@@ -132,7 +134,7 @@ void Suspension::rolled_back(const std::string& why) {
   life_.withdraw(why);
   reopen_after([files = seams.files, dir = runtime_.options().data_dir, why](Identity&) {
     const Result<void> written = write_marker(*files, dir, Marker::kRolledBack, why);
-    // The name alone is the verdict, and a full disk can still rename a file.
+    // On failure, rename a file: the name alone is the verdict, and a full disk allows that.
     return written ? written : rename_marker(*files, dir, Marker::kAddress, Marker::kRolledBack);
   });
 }
@@ -142,7 +144,7 @@ void Suspension::superseded(NodeNumber by, std::uint64_t successor) {
                           " was recovered without this directory and goes on as cluster " +
                           cluster_text(successor);
   if (reopens_) return;
-  // With an empty directory, a copy could take the place of its original.
+  // A moved node keeps its data: it may be a copy, which once emptied could replace its original.
   if (cause_ == Cause::kMoved) {
     const std::string advice = why + ": empty the directory if this node is to join that cluster";
     if (why_ != advice) suspend(cause_, advice);
@@ -213,7 +215,7 @@ void Suspension::tick() {
   if (cause_ != Cause::kRolledBack || reopens_) return;
   if (!is_spare()) return spare_since_.reset();
   if (!spare_since_) spare_since_ = runtime_.now();
-  // Peers that have all gone since their last hellos confirm nothing.
+  // Require a hello from the end of the wait: all peers may have gone since their last hellos.
   const auto confirms = [this](const auto& peer) {
     return peer.second.at - *spare_since_ >= kSpareFor;
   };
@@ -235,7 +237,8 @@ bool Suspension::a_peer_says(View view) const {
   });
 }
 
-/// Older releases do not say whether they need this node, so those that answer are counted.
+/// Says whether the others have majorities without this node. Older releases do not say whether
+/// they need it, so among them the peers that answer are counted.
 bool Suspension::is_spare() const {
   if (a_peer_says(View::kConnected)) return false;
   if (a_peer_says(View::kSpare)) return true;

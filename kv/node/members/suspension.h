@@ -1,7 +1,7 @@
 // Keeps a directory out of its cluster while it must not act as the member that it names: it was
 // rolled back, or it may be a copy at another address. A suspended node opens neither its log nor
 // its database, so it cannot vote or serve. It only exchanges hellos, which no peer accepts, and is
-// opened again when they have settled the matter (docs/disks.md).
+// opened again once the hellos have shown what to do (docs/disks.md).
 #pragma once
 
 #include <cstdint>
@@ -37,15 +37,16 @@ class Suspension {
 
   /// Sets the data of a suspended node aside, because its cluster was recovered without it.
   void superseded(NodeNumber by, std::uint64_t successor);
-  /// Records durably how much of the log this boot has found, so that later boots can still prove a
-  /// rollback to a peer. It blocks, and is called before the log grows.
+  /// Durably records how much of the log this boot has recovered, so that a peer can still detect a
+  /// rollback at later boots. This blocks, and is called before the log grows.
   void note_recovered(std::uint64_t batch);
 
-  /// `record` is the cluster record of a node that is not suspended.
+  /// Fills in the hello's fields about suspension. `record` is used if the node is not suspended.
   void describe(net::Hello& hello, const ClusterRecord& record) const;
   void heard(const net::Hello& hello);
-  /// A member dials only the addresses in its record, so its call shows that the record leads here.
-  /// The call of a copy that was given other addresses shows nothing.
+  /// Ends the suspension of a moved node when a member dials it. A member dials only the addresses
+  /// in its record, so the record must now have this address. A call from a copy that was given
+  /// other addresses proves nothing.
   void dialled_by(const net::Hello& hello);
   /// Sets the data of a rolled-back directory aside once its groups have majorities without it.
   void tick();
@@ -66,7 +67,7 @@ class Suspension {
   [[nodiscard]] bool is_current(const Heard& heard) const;
   [[nodiscard]] bool a_peer_says(View view) const;
   [[nodiscard]] bool is_spare() const;
-  /// Opens the node again after `write`. If that fails, the program is told.
+  /// Runs `write`, and then opens the node again. If `write` fails, the program is told.
   void reopen_after(NodeDirectory::Change write);
 
   Lifecycle& life_;

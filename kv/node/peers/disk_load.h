@@ -1,4 +1,5 @@
-// How much more a node's disk can take. Nodes tell each other when it changes, and copies go by it.
+// How much more a node's disk can take. Nodes tell each other when it changes, and copies of data
+// are paced by it.
 #pragma once
 
 #include <cstddef>
@@ -12,10 +13,10 @@
 namespace cairn::kv {
 
 struct DiskLoad {
-  /// The database blocks all writes once it is too far behind with its tables.
+  /// How far the database is behind with its tables. If it falls too far, it blocks all writes.
   enum class Backlog : std::uint8_t { kNone, kMerging, kFlushing };
 
-  std::optional<std::uint64_t> room{};  // DiskGuard::room_for_copies(); an older version says none
+  std::optional<std::uint64_t> room{};  // DiskGuard::room_for_copies(); empty from older versions
   Backlog backlog = Backlog::kNone;
 };
 
@@ -29,8 +30,8 @@ struct LoadReport {
   friend bool operator==(const LoadReport&, const LoadReport&) = default;
 };
 
-/// LevelDB takes no further table at twelve files in level 0, and a write waits at three full
-/// buffers.
+/// Classifies a database's backlog, well before it blocks: LevelDB takes no further table at twelve
+/// files in level 0, and a write waits at three full buffers.
 [[nodiscard]] constexpr DiskLoad::Backlog backlog_of(std::uint64_t buffered_bytes,
                                                      std::size_t buffer_bytes,
                                                      std::uint64_t level0_files) {

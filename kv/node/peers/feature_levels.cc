@@ -22,8 +22,9 @@ Error upgrade_pending(FeatureLevel needed, NodeNumber node, std::optional<std::u
   return error;
 }
 
-/// Only a cluster at level 5 records a partition map, and only one at level 6 moves replicas by
-/// itself. A node whose replicas are all new has no other proof of that while a member is down.
+/// Returns the level that the record proves to be in force. Only a cluster at level 5 records a
+/// partition map, and only a cluster at level 6 moves replicas by itself. A node whose replicas are
+/// all new has no other proof of the level while a member is down.
 FeatureLevel level_shown_by(const ClusterRecord& record, FeatureLevel offered) {
   if (record.spreads && offered >= kHealingLevel) return kHealingLevel;
   return record.resharding.map && offered >= kReshardingLevel ? kReshardingLevel : kFirstLevel;
@@ -81,7 +82,8 @@ void FeatureLevels::reconcile(const Replicas& replicas) {
     if (replica->serves()) raise(*replica, level);
 }
 
-/// Old commands do more at a newer level, so even a new cluster's first write follows the raise.
+/// The raise goes first even before a new cluster's first write, because old commands do more at a
+/// newer level.
 void FeatureLevels::prepare(Replica& leader, const Command& command) {
   if (is_below(leader, offered_)) raise(leader, agreed());
   if (before_proposal_) before_proposal_(leader, command);
@@ -149,7 +151,7 @@ bool FeatureLevels::is_below(const Replica& replica, FeatureLevel level) const {
   return engine && engine->level(replica.group()) < level;
 }
 
-/// A second raise to the same level changes nothing, and reconcile() repeats one that was lost.
+/// A second raise to the same level changes nothing, and reconcile() repeats a raise that was lost.
 void FeatureLevels::raise(Replica& leader, FeatureLevel level) {
   const std::tuple proposal{leader.group(), leader.core().term(), level};
   if (!is_below(leader, level) || !raising_.insert(proposal).second) return;

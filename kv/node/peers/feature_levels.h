@@ -6,8 +6,8 @@
 // with an older build. Once one group has risen there is no way back: the other groups follow, and
 // peers that offer less are refused.
 //
-// The founders of a cluster all meet, and then connect again. For a few seconds their first offers
-// still count, so that a leader who has not reached one of them again begins at the right level.
+// The founders of a cluster all meet, and then connect again. Their first offers still count for a
+// few seconds, so that a leader begins at the right level even if a founder has not reconnected.
 #pragma once
 
 #include <cstdint>
@@ -30,7 +30,7 @@
 
 namespace cairn::kv {
 
-/// Only the event loop uses it.
+/// Only the event loop uses this class.
 class FeatureLevels {
  public:
   /// Says whether the very directory that the record names for a peer is connected.
@@ -53,8 +53,8 @@ class FeatureLevels {
     return reached() >= kTaggedAdminLevel ? WireForm::kTagged : WireForm::kPositional;
   }
 
-  /// Says whether requests may use keys of several partitions. A node without replicas cannot know
-  /// the level while a member is away, and leaves it to the leaders then.
+  /// Says whether requests may use keys of several partitions. While a member is away, a node
+  /// without replicas cannot know the level, and leaves the decision to the leaders.
   [[nodiscard]] bool allows_spanning() const;
   /// Says whether partitions may be at level 5, although this node may not have heard of it.
   [[nodiscard]] bool others_may_span() const;
@@ -75,7 +75,8 @@ class FeatureLevels {
     if (needed == kFirstLevel) return std::nullopt;
     return admit_at(needed, replica);
   }
-  /// Has `hook` run whenever admit() is asked at a leader, which every client's command passes.
+  /// Registers a hook that runs whenever admit() is called at a leader, as it is for every client's
+  /// command.
   void before_proposal(std::function<void(Replica&, const Command&)> hook) {
     before_proposal_ = std::move(hook);
   }
@@ -86,11 +87,11 @@ class FeatureLevels {
   [[nodiscard]] std::optional<Error> admit_at(FeatureLevel needed, Replica* replica);
   /// Returns nullopt for a peer that is not connected.
   [[nodiscard]] std::optional<std::uint32_t> offer_of(const ClusterNode& node) const;
-  /// Returns the level that all founders have offered, or the first level once that is too long
-  /// ago.
+  /// Returns the level that all founders offered when they met, or the first level once those
+  /// offers have expired.
   [[nodiscard]] FeatureLevel founders_level() const;
   [[nodiscard]] bool is_below(const Replica& replica, FeatureLevel level) const;
-  /// Does nothing if the group has that level, or if it was proposed and has no answer yet.
+  /// Proposes the level, unless the group has it or a proposal of it is in flight.
   void raise(Replica& leader, FeatureLevel level);
 
   const NodeNumber self_;
@@ -101,9 +102,9 @@ class FeatureLevels {
   NodeLog& log_;
   std::weak_ptr<const Engine> engine_;
   std::map<NodeNumber, std::uint32_t> offers_;
-  std::map<NodeNumber, std::uint32_t> founding_offers_;  // the lowest of each founder
+  std::map<NodeNumber, std::uint32_t> founding_offers_;  // each founder's lowest offer
   Micros founding_offers_end_{0};
-  std::set<std::tuple<raft::GroupId, raft::Term, FeatureLevel>> raising_;  // proposals under way
+  std::set<std::tuple<raft::GroupId, raft::Term, FeatureLevel>> raising_;  // in flight
   std::function<void(Replica&, const Command&)> before_proposal_;
   FeatureLevel logged_ = kFirstLevel;
 };

@@ -10,16 +10,16 @@
 namespace cairn::kv {
 
 struct Fitness {
-  /// From the least to the worst. Gossip carries these numbers, and an older version sends 0.
+  /// Ordered from the mildest to the worst. Gossip carries these numbers; an older version sends 0.
   enum class Handicap : std::uint8_t { kNone, kDiskNearlyFull, kDraining, kCannotWrite, kStalled };
-  /// Whether the settings name it as the leader, by its zone or by its id. Gossip carries these
-  /// too.
+  /// Whether the settings prefer the node as a leader, by its zone or by its id. Gossip carries
+  /// these numbers too.
   enum class Preference : std::uint8_t { kNone, kZone, kNode };
 
   Handicap handicap = Handicap::kNone;
   /// The shortest of the log's recent syncs, which a passing stall does not raise. 0: not known.
   std::chrono::microseconds fastest_sync{0};
-  /// It counts only between nodes of equal LeaderRank.
+  /// Decides only between nodes of equal LeaderRank.
   Preference preference = Preference::kNone;
 };
 
@@ -33,8 +33,8 @@ struct LeaderRank {
   friend auto operator<=>(const LeaderRank&, const LeaderRank&) = default;
 };
 
-/// Sorts disks into classes, counted from the cluster's fastest. Disks of about the same speed are
-/// in one class, so that leadership does not follow their noise.
+/// Returns a disk's speed class, which is 0 for disks about as fast as the cluster's fastest. Disks
+/// of similar speed share a class, so that leadership does not follow measurement noise.
 [[nodiscard]] inline int slowness_of(std::chrono::microseconds sync,
                                      std::chrono::microseconds fastest) {
   constexpr int kTimesSlower = 4;

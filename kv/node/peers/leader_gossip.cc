@@ -10,10 +10,10 @@ namespace cairn::kv {
 namespace {
 
 constexpr Micros kVoiceMax = std::chrono::seconds{3};
-constexpr Micros kSyncToldMax = std::chrono::hours{1};  // It fits 32 bits.
+constexpr Micros kSyncToldMax = std::chrono::hours{1};  // fits 32 bits in microseconds
 constexpr Micros kLoadToldWithin = std::chrono::seconds{2};
 
-/// Keeps the five highest bits, so that a disk in use has news only now and then.
+/// Rounds down to the five highest bits, so that the report of a busy disk seldom changes.
 std::uint64_t rounded_down(std::uint64_t bytes) {
   const int dropped = std::max(static_cast<int>(std::bit_width(bytes)) - 5, 0);
   return bytes >> dropped << dropped;

@@ -26,7 +26,7 @@ class LeaderGossip {
  public:
   /// What a group's leader reports.
   struct Reached {
-    std::uint64_t epoch = 0;  // the group has the members that this record wants
+    std::uint64_t epoch = 0;  // the group has the members that this epoch's record wants
     raft::Term term = 0;
     std::uint64_t bytes = 0;  // of the group's data
   };
@@ -49,7 +49,7 @@ class LeaderGossip {
   /// Whether there is news that should not wait for the next round.
   [[nodiscard]] bool due() const { return due_; }
   void heard(NodeNumber from, const net::Gossip& word);
-  /// Sets what is said of this node's own fitness.
+  /// Sets the fitness that this node reports in its gossip.
   void announce(const Fitness& fitness) {
     due_ =
         due_ || fitness.handicap != fitness_.handicap || fitness.preference != fitness_.preference;
@@ -61,7 +61,7 @@ class LeaderGossip {
   void announce_ready(bool ready) { unready_ = !ready; }
   /// Tells the peers of this node's load and of its blocked groups, if that is news to them.
   void announce(const DiskLoad& load);
-  /// Returns what this node or a peer that answers has said last.
+  /// Returns the load that this node, or a peer that answers, last reported.
   [[nodiscard]] DiskLoad disk_load(NodeNumber node) const;
   void on_raft_event(const Replica& replica, const raft::Event& event);
 
@@ -82,16 +82,16 @@ class LeaderGossip {
     due_ = true;
   }
   void announce_bytes(raft::GroupId group, std::uint64_t bytes) { reached_[group].bytes = bytes; }
-  /// Notes which node is to join a group that this node leads and does not advance, or 0.
+  /// Notes the node that is to join a group led here and does not advance, or 0 for none.
   void announce_stuck(raft::GroupId group, NodeNumber node) { voices_[group].stuck = node; }
   [[nodiscard]] NodeNumber stuck(raft::GroupId group) const { return voices_[group].stuck; }
-  /// Says whether this node leads the group, or another has lately said that it does.
+  /// Says whether this node leads the group, or another node has recently said that it does.
   [[nodiscard]] bool is_led(raft::GroupId group) const;
   /// Says whether the group's leader waits for a node that is to join it and is down.
   [[nodiscard]] bool is_blocked(raft::GroupId group) const;
   [[nodiscard]] const Reached& reached(raft::GroupId group) const { return reached_[group]; }
   [[nodiscard]] bool reached_everywhere(std::uint64_t epoch) const;
-  /// Whether the metadata group's leader has lately said that it goes by this epoch.
+  /// Says whether the metadata group's leader has recently reported that it uses this epoch.
   [[nodiscard]] bool confirms(std::uint64_t epoch) const;
   [[nodiscard]] std::uint64_t leader_changes() const { return leader_changes_; }
   /// Counts the terms in which the group's replica here has known a leader.
@@ -116,7 +116,7 @@ class LeaderGossip {
   Forwarder& forwarder_;
 
   std::vector<Reached> reached_;  // by group
-  std::vector<Voice> voices_;     // of other leaders, by group
+  std::vector<Voice> voices_;     // what other leaders last reported, by group
   std::map<raft::GroupId, raft::Term> moved_in_;
   Fitness fitness_;
   DiskLoad disk_load_;

@@ -16,7 +16,7 @@
 
 namespace cairn::kv {
 
-/// Gossip carries these numbers.
+/// The ways in which a link can be broken. Gossip carries these numbers.
 enum class LinkFault : std::uint8_t { kNone, kSilent, kThin, kLosesLargePackets };
 
 class LinkGraph {
@@ -39,7 +39,8 @@ class LinkGraph {
                                          Certainty least = Certainty::kConfirmed) const;
   [[nodiscard]] bool reaches_majority(NodeNumber node, const std::vector<raft::NodeId>& voters,
                                       Certainty least) const;
-  /// Returns voters without which the rest of `able` all reach each other, but leaves `needed`.
+  /// Returns the voters to leave out so that the rest of `able` all reach each other. At least
+  /// `needed` voters remain.
   [[nodiscard]] std::vector<raft::NodeId> partly_linked(std::vector<raft::NodeId> able,
                                                         raft::NodeId leader,
                                                         std::size_t needed) const;

@@ -21,7 +21,8 @@ constexpr std::size_t kProbePaddingBytes = 2'048;  // more than an Ethernet fram
 constexpr Micros kPaddedProbeEvery = std::chrono::seconds{2};
 constexpr Micros kLargeLostAfter = std::chrono::seconds{5};
 
-/// A leader's six followers may share its uplink, so a smaller factor would prove nothing.
+/// A link is thin only if others are this many times as fast. A leader's six followers may share
+/// its uplink, so a smaller factor would prove nothing.
 constexpr int kTimesFasterThanThin = 8;
 constexpr std::uint64_t kComparedBytesMin = 32u << 10;
 constexpr std::size_t kComparedPeersMax = 5;
@@ -53,7 +54,7 @@ void LinkMonitor::tick() {
         peer.silent_for >= kSilentAfter)
       continue;
     reports[node] = *peer.report;
-    // Those who do not hear that peer must learn too that it does not hear this node.
+    // Pass on that the peer does not hear this node, for the nodes that do not hear the peer.
     const auto is_about_self = [&](const auto& link) {
       return link.from == self && link.to == node;
     };
@@ -68,7 +69,7 @@ void LinkMonitor::tick() {
 }
 
 void LinkMonitor::watch(NodeNumber node, Peer& peer, Micros elapsed) {
-  // A node that is joining has nothing to say.
+  // A node that is joining has nothing to say, so its silence is no fault.
   const bool joins = links_.up(node) && !links_.all().at(node).heard_at;
   peer.silent_for = joins ? Micros{0} : peer.silent_for + elapsed;
   peer.without_gossip += elapsed;
@@ -77,7 +78,7 @@ void LinkMonitor::watch(NodeNumber node, Peer& peer, Micros elapsed) {
   if (peer.silent_for >= kSilentAfter && peer.without_large < kLargeLostAfter)
     peer.without_large = Micros{0};
   if (peer.report && links_.up(node)) {
-    // On a full link the probes may be lost or late like anything else.
+    // Count lost probes only while the link keeps up: a full link loses or delays everything.
     if (peer.without_gossip < kSilentAfter && peer.behind < kStampsLagAfter)
       peer.without_large += elapsed;
     if (peer.behind >= kStampsLagAfter && !peer.pinged) confirm_lag(node, peer);
@@ -87,7 +88,7 @@ void LinkMonitor::watch(NodeNumber node, Peer& peer, Micros elapsed) {
                            runtime_.now() + kPaddedProbeEvery, [](const auto&) {}))
       peer.next_probe = now_ + kPaddedProbeEvery;
   }
-  // The log has its own lines for a peer that is down.
+  // Do not log silence: the log has its own lines for a peer that is down.
   const LinkFault fault = fault_of(peer);
   if (fault != LinkFault::kSilent && std::exchange(peer.logged, fault) != fault)
     runtime_.log(fault == LinkFault::kNone ? LogLine::Level::kInfo : LogLine::Level::kWarning,
@@ -126,7 +127,7 @@ void LinkMonitor::compare_with_others(NodeNumber slow, std::uint64_t bytes_per_s
   for (const auto& [node, peer] : peers_)
     if (node != slow && peer.silent_for < kSilentAfter && others.size() < kComparedPeersMax)
       others.push_back(node);
-  // With this node they are then a majority of those that are compared.
+  // This many fast peers make, with this node, a majority of the compared nodes.
   const auto missing = std::make_shared<std::size_t>((others.size() + 2) / 2);
   for (const NodeNumber node : others) {
     if (peers_.at(node).behind >= kStampsLagAfter) continue;
@@ -150,7 +151,7 @@ void LinkMonitor::message_arrived(NodeNumber from, net::Channel channel) {
 
 void LinkMonitor::bytes_arrived(NodeNumber from, net::Channel channel) {
   message_arrived(from, channel);
-  if (channel == net::Channel::kBulk) probe_arrived(from);  // It may wait behind them.
+  if (channel == net::Channel::kBulk) probe_arrived(from);  // A probe may wait behind these bytes.
   if (Peer* const peer = find(from)) peer->bytes += net::kProgressBytes;
 }
 

@@ -38,10 +38,10 @@ class LinkMonitor {
               PeerCalls& calls)
       : runtime_(runtime), membership_(membership), links_(links), calls_(calls) {}
 
-  /// It runs a few times a second.
+  /// Runs a few times a second.
   void tick();
   void message_arrived(NodeNumber from, net::Channel channel);
-  /// Notes another net::kProgressBytes.
+  /// Notes that another net::kProgressBytes have arrived.
   void bytes_arrived(NodeNumber from, net::Channel channel);
   void probe_arrived(NodeNumber from);
   void heard(NodeNumber from, const net::Gossip& word);
@@ -57,10 +57,10 @@ class LinkMonitor {
   struct Peer {
     Micros silent_for = kSilentAfter;
     Micros without_gossip = kSilentAfter;
-    Micros without_large = Micros{0};  // It grows only while gossip arrives.
-    Micros behind{0};  // how much less its stamps have advanced than this node's time
+    Micros without_large = Micros{0};  // grows only while gossip arrives
+    Micros behind{0};  // how far the peer's stamps have fallen behind this node's time
     std::uint64_t stamp_ms = 0;
-    std::uint64_t bytes = 0;  // that have arrived since the last ping left
+    std::uint64_t bytes = 0;  // received since the last ping was sent
     bool pinged = false;
     bool is_thin = false;
     Micros next_probe{0}, next_comparison{0};
@@ -72,7 +72,7 @@ class LinkMonitor {
   [[nodiscard]] static LinkFault fault_of(const Peer& peer);
   void watch(NodeNumber node, Peer& peer, Micros elapsed);
   void confirm_lag(NodeNumber node, Peer& peer);
-  /// Calls the link from `slow` thin if a majority of the nodes is linked far better.
+  /// Marks the link from `slow` as thin if a majority of the nodes is linked far better.
   void compare_with_others(NodeNumber slow, std::uint64_t bytes_per_second);
 
   NodeRuntime& runtime_;
@@ -82,7 +82,7 @@ class LinkMonitor {
 
   std::map<NodeNumber, Peer> peers_;
   Micros ticked_at_{0};
-  Micros now_{0};  // It stands still while this node does, whose own pause is no fault of a link.
+  Micros now_{0};  // stands still while this node is paused, which is no fault of a link
   LinkGraph::Report report_;
   LinkGraph graph_;
 };

@@ -16,9 +16,9 @@ namespace {
 
 constexpr FeatureLevel kCompressedChunksLevel = kSixthLevel;
 constexpr std::size_t kBulkRoomBytes = 4u << 20;
-/// A removed node stays connected for so long, to learn of its removal and drop its replicas.
+/// A removed node stays connected for this long, to learn of its removal and drop its replicas.
 constexpr Micros kGracePeriod = std::chrono::seconds{5};
-/// Every member gossips once a second.
+/// A peer counts as silent after this long. Every member gossips once a second.
 constexpr Micros kSilenceMax = std::chrono::seconds{5};
 
 /// Explains the transport's reason for the end of a connection to an operator.
@@ -69,7 +69,7 @@ void PeerLinks::follow_record() {
     departed_.erase(node.id);
     if (node.id == runtime_.self()) continue;
     add(node.id, node.peer);
-    // Another directory than the record names speaks for another member.
+    // Reconnect if the peer is not the directory that the record names: it is another member.
     if (up(node.id) && !is_connected(node)) set_->reset(node.id);
   }
   for (const auto& [node, facts] : facts_)
@@ -100,7 +100,7 @@ void PeerLinks::connected(NodeNumber peer, const net::Hello& hello) {
   facts.incarnation = hello.incarnation;
   facts.nonce = hello.nonce;
   facts.level = hello.feature_level;
-  facts.fitness.preference = Fitness::Preference::kNone;  // It may have restarted.
+  facts.fitness.preference = Fitness::Preference::kNone;  // The peer may have restarted.
   facts.load_told.reset();
   facts.founded = hello.founding.cluster_id != 0;
   facts.heard_at = facts.founded ? std::optional(runtime_.now()) : std::nullopt;

@@ -27,7 +27,7 @@ struct PeerFacts {
   std::uint64_t incarnation = 0;  // of the directory that connected last
   bool founded = false;           // that directory belonged to a cluster when it said hello
   bool too_old = false;           // its last hello offered a lower feature level than is in force
-  bool unready = false;           // It tells load balancers to send it no requests.
+  bool unready = false;           // The peer tells load balancers to send it no requests.
   bool link_broken = false;       // as LinkGraph has confirmed
   Fitness fitness{};
   /// When it last sent anything. It is empty for a node that is joining, which has nothing to say.
@@ -35,10 +35,10 @@ struct PeerFacts {
   std::uint32_t level = 0;  // the feature level that its last hello offered
   Micros round_trip{0};     // 0: not known
   LoadReport load{};
-  std::optional<LoadReport> load_told{};  // what it has heard of this node
+  std::optional<LoadReport> load_told{};  // this node's load, as last told to the peer
   std::uint64_t nonce = 0;                // of the boot that connected last
-  net::LogPosition durable{};             // the furthest that it has reported
-  std::uint64_t foreign_cluster = 0;      // that its last refusal named, if that is not ours
+  net::LogPosition durable{};             // the furthest position that the peer has reported
+  std::uint64_t foreign_cluster = 0;      // named by its last refusal, if not this node's cluster
 };
 
 class PeerLinks {
@@ -63,8 +63,8 @@ class PeerLinks {
   void reset_all();
   /// Connects to the nodes of the cluster record, and marks all others as departed.
   void follow_record();
-  /// Disconnects the departed nodes whose grace period is over. Returns them and the other
-  /// departed.
+  /// Disconnects the departed nodes whose grace period is over. Returns all departed nodes,
+  /// including those.
   std::vector<NodeNumber> drop_departed();
 
   void connected(NodeNumber peer, const net::Hello& hello);
@@ -123,7 +123,7 @@ class PeerLinks {
   const Membership& membership_;
 
   std::map<NodeNumber, PeerFacts> facts_;
-  std::map<NodeNumber, Micros> departed_;  // each stays connected until then
+  std::map<NodeNumber, Micros> departed_;  // when each grace period ends
   std::function<net::LogPosition()> durable_;
   std::unique_ptr<net::PeerSet> set_;
 };

@@ -11,7 +11,8 @@
 namespace cairn::kv {
 namespace {
 
-/// All peers seem silent to a node that has just been paused itself, so each gets time to answer.
+/// A request waits at least this long even for a silent peer, because all peers seem silent to a
+/// node that has just been paused itself.
 constexpr Micros kSilentPeerAnswersWithin = std::chrono::milliseconds{250};
 
 bool any_replica_answers(RequestKind kind) {

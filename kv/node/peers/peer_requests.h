@@ -1,6 +1,6 @@
 // Matches replies to this node's requests. Each request ends once: with its reply, with the loss of
-// its connection, or at its deadline. One that another node could answer as well also ends when its
-// peer falls silent.
+// its connection, or at its deadline. A request that another node could answer instead also ends
+// when its peer falls silent.
 #pragma once
 
 #include <cstdint>
@@ -26,8 +26,8 @@ class PeerRequests final : public PeerCalls {
   PeerRequests(NodeRuntime& runtime, Ticker& ticker, PeerLinks& links, const Beats& beats)
       : runtime_(runtime), ticker_(ticker), links_(links), beats_(beats) {}
 
-  /// Makes the request ids of this boot differ from those of every other one. A peer replies on
-  /// whichever connection it has by then, so a reply to an earlier boot can arrive in this one.
+  /// Makes the request ids of this boot differ from those of every other boot. A peer replies on
+  /// whichever connection it has by then, so a reply to an earlier boot can arrive in this boot.
   void begin_boot(std::uint64_t nonce) { last_request_ = nonce / 2; }
 
   bool try_request(NodeNumber to, net::Channel channel, RequestKind kind, std::string body,
@@ -39,7 +39,7 @@ class PeerRequests final : public PeerCalls {
   LinkFacts link_to(NodeNumber peer) const override { return links_.link_to(peer); }
   bool is_connected(const ClusterNode& node) const override { return links_.is_connected(node); }
 
-  /// Has `heard` told of the auth revision in a reply, before the reply itself is given.
+  /// Registers a callback that gets the auth revision in each reply, before the reply is delivered.
   void on_auth_revision(std::function<void(NodeNumber, std::uint64_t)> heard) {
     heard_ = std::move(heard);
   }
@@ -64,10 +64,11 @@ class PeerRequests final : public PeerCalls {
     Micros sent{0};
     bool ends_in_silence = false;
   };
-  /// Calls back with the spans on the trace. `there` has the peer's own, or is null without a
-  /// reply.
+  /// Calls the request's callback with its spans on the trace. `there` has the peer's own spans, or
+  /// is null without a reply.
   void end(const Open& open, std::optional<RpcReply> reply, const PhaseSpans* there);
-  /// Callbacks run only after the walk, because they may send new requests.
+  /// Ends the requests that `is_over` selects. Their callbacks run only after all are collected,
+  /// because they may send new requests.
   void end_if(const std::function<bool(const Open&)>& is_over);
 
   NodeRuntime& runtime_;

@@ -11,13 +11,13 @@ class Probation {
  public:
   using Time = std::chrono::microseconds;
 
-  /// A failure during the probation belongs to the one that began it.
+  /// Starts a probation, twice as long as the last. A failure during a probation only restarts it.
   void failed(Time now) {
     if (now - unsound_at_ > kForgottenAfter) length_ = Time{0};
     if (is_over(now)) length_ = std::clamp(2 * length_, kFirst, kLongest);
     unsound_at_ = now;
   }
-  /// Begins a probation that is not over once more.
+  /// Restarts the probation, unless it is over.
   void restart(Time now) {
     if (!is_over(now)) unsound_at_ = now;
   }

@@ -1,4 +1,4 @@
-// Which peers refuse this node, and why, by the last word of each.
+// Which peers refuse this node and why, according to each peer's last reply.
 #pragma once
 
 #include <map>
@@ -18,25 +18,26 @@ class Refusals {
     net::PeerRefusal why;
   };
 
-  /// True: this peer had said something else before, or nothing.
+  /// Notes a refusal. Returns true if it is the peer's first, or differs from its last.
   bool heard(NodeNumber peer, const net::PeerRefusal& why);
-  /// The peer talks to this node, or has gone.
+  /// Forgets the refusal of a peer that has admitted this node, or has gone.
   void end(NodeNumber peer) { by_peer_.erase(peer); }
   void clear() { by_peer_.clear(); }
-  /// Ends those of nodes that `is_known` denies: they would never be taken back.
+  /// Forgets the refusals of nodes that fail `is_known`: they would never be taken back.
   template <class IsKnown>
   void keep(IsKnown is_known) {
     std::erase_if(by_peer_, [&](const auto& refusal) { return !is_known(refusal.first); });
   }
 
-  /// Of one of them; nullopt: nobody refuses this node.
+  /// Returns any one refusal, or nullopt if no peer refuses this node.
   [[nodiscard]] std::optional<Refusal> any() const;
 
  private:
   std::map<NodeNumber, net::PeerRefusal> by_peer_;
 };
 
-/// For people. `mine`: the cluster that this node's `directory` belongs to; 0: none.
+/// Describes a refusal to an operator. `mine` is the cluster that this node's `directory` belongs
+/// to, or 0 for none.
 [[nodiscard]] std::string text_of(const Refusals::Refusal& refusal, std::uint64_t mine,
                                   const std::string& directory);
 

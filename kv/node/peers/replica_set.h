@@ -25,7 +25,7 @@ class ReplicaSet final : public LocalReplicas {
     if (group >= by_group_.size()) by_group_.resize(group + 1);
     by_group_[group] = owned_.emplace(group, std::move(replica)).first->second.get();
   }
-  /// The group must have a replica here.
+  /// Removes and returns the group's replica, which must exist.
   [[nodiscard]] std::unique_ptr<Replica> take(raft::GroupId group) {
     by_group_[group] = nullptr;
     auto replica = std::move(owned_.at(group));

@@ -1,5 +1,5 @@
 // Turns the times of pings into a link's round trip. Load and queues only add to a ping, so the
-// shortest recent one counts. Pure.
+// shortest recent ping counts. Pure.
 #pragma once
 
 #include <algorithm>
@@ -13,7 +13,8 @@ class RoundTripFilter {
  public:
   using Time = std::chrono::microseconds;
 
-  /// Several pings that agree on a much longer time mean another path, and replace the older ones.
+  /// Adds a ping's time. Several pings that agree on a much longer time mean that the path has
+  /// changed, and replace the older pings.
   void add(Time ping) {
     long_pings_ = ping >= kJumpMin && ping >= value() * 3 / 2 ? long_pings_ + 1 : 0;
     pings_.push_back(std::max(ping, Time{1}));
@@ -36,7 +37,8 @@ class RoundTripFilter {
  private:
   static constexpr std::size_t kKept = 30;
   static constexpr std::ptrdiff_t kAgreeing = 4;
-  /// Busy nodes on one machine may take nearly so long, ping after ping.
+  /// Shorter pings never count as a new path: busy nodes on one machine may take nearly this long,
+  /// ping after ping.
   static constexpr Time kJumpMin = std::chrono::milliseconds{4};
 
   std::deque<Time> pings_;

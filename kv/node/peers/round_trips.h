@@ -1,4 +1,4 @@
-// Measures the round trip to each peer, by a ping a second. The pings take turns on the two
+// Measures the round trip to each peer, by a ping a second. The pings alternate between the two
 // channels, so that bulk data on one of them does not count as distance.
 #pragma once
 
@@ -23,7 +23,7 @@ class RoundTrips {
 
   void tick();
 
-  /// Returns the time in which a majority of the cluster's voting nodes answers this one.
+  /// Returns the time in which a majority of the cluster's voting nodes answers this node.
   [[nodiscard]] Micros to_quorum() const { return to_quorum_; }
   [[nodiscard]] Micros to_farthest() const { return to_farthest_; }
   /// Warns of a round trip that is too long for the timeouts, and names timeouts that fit.
@@ -36,7 +36,7 @@ class RoundTrips {
     Durations pings;
     Micros next_ping{0};
     bool under_way = false;
-    bool on_bulk = true;  // the last ping
+    bool on_bulk = true;  // the channel of the last ping
   };
   void ping(NodeNumber node, Peer& peer);
   void answered(NodeNumber node, std::optional<Micros> took);

@@ -20,7 +20,7 @@ NodeNumber Router::any_member(raft::GroupId group, unsigned attempt) const {
   std::vector<NodeNumber> up;
   for (const NodeNumber member : routes_.members(group))
     if (member != membership_.self() && links_.up(member)) up.push_back(member);
-  // While the group is on its way, nodes that are not wanted there may hold it still.
+  // Also try other nodes: while the group moves, nodes that are no longer wanted may still hold it.
   if (up.empty() || attempt >= 2 * up.size())
     for (const auto& [peer, facts] : links_.all())
       if (links_.up(peer)) up.push_back(peer);
@@ -36,7 +36,8 @@ void Router::redirected(raft::GroupId group, NodeNumber node, NodeNumber leader)
   if (leader != raft::kNobody && leader != node) routes_.leads(group, 0, leader);
 }
 
-/// Once a wanted member leads, it may remove this one at any moment, and then answers it no more.
+/// A replica that the record no longer wants is left behind once a wanted member leads. That leader
+/// may remove it at any moment, and then no longer answers it.
 bool Router::left_behind(raft::GroupId group) const {
   const Replica* here = replicas_.find(group);
   if (here == nullptr || here->leads()) return false;
@@ -52,7 +53,7 @@ std::string Router::name_of(raft::GroupId group) const {
   return one_of_several ? map.group_name(group) : std::string();
 }
 
-/// A node without replicas sees no level in force.
+/// Ask agreed() too, because a node without replicas sees no level in force.
 bool Router::take_wide_sessions() const {
   return levels_.reached() >= kWideSessionsLevel || levels_.agreed() >= kWideSessionsLevel;
 }

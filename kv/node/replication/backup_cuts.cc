@@ -16,19 +16,20 @@
 namespace cairn::kv {
 namespace {
 
-/// A partition that has passed the revision before it hears of it makes the next lead twice as
-/// long.
+/// How far the first attempt's revision is ahead of the newest. The lead doubles each time that a
+/// partition passes the revision before it hears of the cut.
 constexpr std::chrono::milliseconds kFirstCutLead{25};
 constexpr unsigned kCutAttemptsMax = 9;
 constexpr unsigned kCutsOvertakenMax = 32;
 constexpr Micros kCutStepWithin = std::chrono::seconds{10};
-/// A client must hear which partition has no leader before its own request times out.
+/// This is short, so that a client hears which partition has no leader before it times out.
 constexpr Micros kSurveyWithin = std::chrono::seconds{5};
 constexpr Micros kRenewCutEvery = std::chrono::seconds{15};
 constexpr Micros kKeptWithoutRenewal = std::chrono::seconds{60};
 constexpr std::size_t kKeptStatesMax = 32'768;
 
-/// Without a group it renews or ends all that the node keeps under the name.
+/// Asks a node to keep a group's state for a cut. Without a group, it renews or ends all states
+/// that the node keeps under the cut's name.
 struct CutRequest {
   std::uint64_t name = 0;
   raft::GroupId group = kMetadataGroup;
@@ -53,8 +54,9 @@ struct FieldList<CutRequest> : FieldListOf<CutRequest> {
 struct BackupCuts::Taking {
   Callback<CutPtr> done;  // empty once it has ended
   unsigned attempts = 0;
-  unsigned overtaken = 0;  // by a new partition
-  /// A partition that can write no entry can only promise a revision that its node has reached.
+  unsigned overtaken = 0;  // attempts that missed a new partition
+  /// Set to cut at the newest revision itself. A partition that cannot write an entry can only
+  /// promise a revision that its node has reached.
   bool without_lead = false;
 
   [[nodiscard]] std::chrono::milliseconds lead() const {
@@ -106,7 +108,7 @@ void BackupCuts::mark(const TakingPtr& taking, const std::shared_ptr<Cut>& cut) 
       map_, [groups = map_.groups()](const PartitionMap&) { return groups; }, keep,
       [this, taking, cut](const Result<void>& kept) {
         if (!taking->done) return;
-        // Closing it before the clocks have come so far would misdate the next writes.
+        // Wait out the lead: closing the revision ahead of the clocks would misdate writes.
         if (kept)
           return runtime_.after(taking->lead(), [this, taking, cut] { close(taking, cut); });
         const bool has_no_leader = kept.error().code == Errc::kNoLeader && !is_moved(kept);
@@ -132,8 +134,8 @@ void BackupCuts::close(const TakingPtr& taking, const CutPtr& cut) {
                    });
 }
 
-/// A replica may retire long before its turn comes, so each holder catches up with the cut now. If
-/// one has retired already, the cut is taken anew.
+/// Has each holder catch up with the cut now, because its replica may retire long before the backup
+/// reads it. If a replica has retired already, the cut is taken anew.
 void BackupCuts::complete(const TakingPtr& taking, const CutPtr& cut) {
   if (!taking->done) return;
   const auto ask = [this, cut](std::size_t, raft::GroupId group, Callback<void> done) {
@@ -155,8 +157,8 @@ void BackupCuts::complete(const TakingPtr& taking, const CutPtr& cut) {
   });
 }
 
-/// A partition that this node did not know may have taken keys over before the cut. A survey
-/// succeeds only with a map that has all handovers so far.
+/// Checks that the cut has every partition: one that this node did not know may have taken keys
+/// over before the cut. The survey succeeds only with a map that has all handovers so far.
 void BackupCuts::confirm(const TakingPtr& taking, const CutPtr& cut) {
   if (!taking->done) return;
   cluster_.newest_revision(
@@ -167,7 +169,7 @@ void BackupCuts::confirm(const TakingPtr& taking, const CutPtr& cut) {
         };
         if (std::ranges::none_of(map_.partitions(), is_missing)) return end(taking, cut);
         if (++taking->overtaken > kCutsOvertakenMax) return end(taking, keys_moved());
-        --taking->attempts;  // A longer lead would only make this likelier.
+        --taking->attempts;  // Keep the lead: a longer lead would only make this likelier.
         attempt(taking);
       });
 }

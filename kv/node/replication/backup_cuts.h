@@ -1,6 +1,6 @@
-// Gives a backup one revision of the whole cluster. It chooses one that is a little ahead of all
-// partitions, and has a replica of each keep its state as it is just before it passes that
-// revision. No write waits for this. Event loop only.
+// Gives a backup one revision of the whole cluster, its cut. It chooses a revision a little ahead
+// of all partitions, and has one replica of each keep its state from just before it passes that
+// revision. No write waits for this. Only the event loop uses this class.
 #pragma once
 
 #include <cstdint>
@@ -21,18 +21,18 @@ namespace cairn::kv {
 
 class BackupCuts {
  public:
-  /// The parts above give these, since they can write.
+  /// Calls into kv/service, which has the parts that can write.
   struct Cluster {
     std::function<bool()> has_one_moment;  // false with one partition, or beside an older node
-    /// It fails with kUpgradePending if no partition is at feature level 5.
+    /// Finds the newest revision. Fails with kUpgradePending if no partition is at feature level 5.
     std::function<void(Micros deadline, Callback<Revision>)> newest_revision;
     std::function<void(raft::GroupId, Revision, Micros deadline, Callback<void>)> close;
   };
-  /// The states are kept for as long as it lives.
+  /// A cut's holders keep their states for as long as this object lives.
   struct Cut {
     std::uint64_t name = 0;
     Revision revision = 0;
-    std::map<raft::GroupId, NodeNumber> holders{};  // nobody is this node
+    std::map<raft::GroupId, NodeNumber> holders{};  // kNobody stands for this node
   };
   using CutPtr = std::shared_ptr<const Cut>;
   struct Kept {
@@ -52,9 +52,10 @@ class BackupCuts {
         reads_(reads) {}
   void connect(Cluster cluster) { cluster_ = std::move(cluster); }
 
-  /// Gives null if each partition is to be read at a moment of its own.
+  /// Takes a cut. The result is null if each partition is to be read at a moment of its own.
   void take(Callback<CutPtr> done);
-  /// Hands over the state that is kept here. Its point is null if there is none.
+  /// Removes and returns the state that this node keeps for the cut. Its point is null if there is
+  /// none.
   [[nodiscard]] Kept claim(std::uint64_t name, raft::GroupId group);
   void serve_peer(std::string_view body, Callback<std::string> done);
 

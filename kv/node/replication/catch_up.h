@@ -19,9 +19,9 @@ class CatchUp {
   struct Look {
     Time at{0};
     raft::Index last = 0;              // of the leader's log
-    raft::Index match = 0;             // of the follower's
-    std::uint64_t snapshot_bytes = 0;  // sent by the stream under way
-    std::uint64_t entry_bytes = 0;     // the average in the log
+    raft::Index match = 0;             // of the follower's log
+    std::uint64_t snapshot_bytes = 0;  // sent by the running stream
+    std::uint64_t entry_bytes = 0;     // the average size of a log entry
     bool by_snapshot = false;
   };
   /// In bytes a second.

@@ -1,5 +1,6 @@
 // Compaction on demand: flushes the database, then merges its tables range by range. Callers who
-// arrive during a pass share the next one, since they may have deleted keys that it has passed.
+// arrive during a pass share the next pass, since they may have deleted keys that the running pass
+// has left behind.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +20,7 @@ class Compaction {
  public:
   /// What a pass needs from its node. All calls and callbacks run on the event loop.
   struct Needs {
-    /// Says why no table may be written now, if that is so.
+    /// Returns an error if no table may be written now.
     std::function<std::optional<Error>()> refusal;
     std::function<void(std::function<void(bool flushed)>)> flush;
     std::function<void(const std::string& from, Callback<CompactionStep>)> step;

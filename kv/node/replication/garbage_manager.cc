@@ -10,10 +10,10 @@ namespace {
 
 constexpr Micros kGarbageCalmAfter = std::chrono::seconds{2};
 constexpr std::uint64_t kGarbageFlushedWhileCalm = 256u << 10;
-/// Each flush makes a table that has to be merged later, so under load it must be worth more.
+/// Under load, a flush needs more garbage, because each flush makes a table that must be merged.
 constexpr std::uint64_t kGarbageFlushedUnderLoad = 4u << 20;
 constexpr Micros kGarbageFlushEvery = std::chrono::seconds{10};
-/// Under load, the manager rests so many times as long as a step took.
+/// Under load, the pause after a step is this many times as long as the step took.
 constexpr int kGarbageRestFactor = 2;
 
 }  // namespace

@@ -1,6 +1,6 @@
-// Has the space of deleted and expired records returned in the background. It flushes deletions
-// that would otherwise linger in memory, and paces the engine's compactions so that writes keep
-// most of the disk and the processor. Only the event loop uses it.
+// Reclaims the space of deleted and expired records in the background. It flushes deletions that
+// would otherwise linger in memory, and paces the engine's compactions so that writes keep most of
+// the disk and the processor. Only the event loop uses this class.
 #pragma once
 
 #include <cstdint>
@@ -32,7 +32,7 @@ class GarbageManager {
   NodeStorage& storage_;
   std::uint64_t written_bytes_ = 0, flushes_ = 0;
   Micros written_at_{0}, flushed_at_{0};
-  bool busy_ = false;  // with a step, or with the rest after it
+  bool busy_ = false;  // a step is running, or the pause after it
 };
 
 }  // namespace cairn::kv

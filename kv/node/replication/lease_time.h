@@ -17,7 +17,8 @@ namespace cairn::kv {
 
 class LeaseTime {
  public:
-  /// The replica must serve, so that `engine` has applied all entries of earlier leaders.
+  /// Returns the group's lease time. The replica must serve, so that `engine` has applied all
+  /// entries of earlier leaders.
   [[nodiscard]] std::uint64_t now_ms(const Replica& leader, const Engine& engine, Micros now) {
     const raft::GroupId group = leader.group();
     Start& start = starts_[group];
@@ -30,7 +31,7 @@ class LeaseTime {
   }
 
  private:
-  /// That is 500 ppm, the most by which NTP speeds a clock up.
+  /// Lease time runs slow by one part in this many: 500 ppm, the most that NTP speeds a clock up.
   static constexpr std::uint64_t kSlowerByOneIn = 2000;
 
   struct Start {

@@ -6,13 +6,13 @@
 namespace cairn::kv {
 namespace {
 
-/// Says whether the leader's entry at `index`, which is of `term`, cannot be the committed one.
+/// Says whether the leader's entry at `index`, which is of `term`, cannot be the committed entry.
 bool contradicts_commit(const Replica& replica, const wal::Wal& log, raft::Index index,
                         raft::Term term) {
   const raft::Core& core = replica.core();
   if (index == 0 || index > core.commit()) return false;
   if (const std::optional<raft::Term> own = core.term_at(index)) return *own != term;
-  // The entry has left the log, but terms never fall along it.
+  // The entry has been trimmed. Terms never fall along a log, so compare with a later entry's term.
   std::optional<raft::Term> newest = core.term_at(core.commit());
   if (!newest) newest = log.term_at(replica.group(), core.commit());
   return newest && term > *newest;
@@ -37,7 +37,7 @@ LogMismatch find_log_mismatch(const Replica& replica, const wal::Wal& log,
   if (message.term < core.term() || core.config().voters.empty()) return LogMismatch::kNone;
   bool differs = false;
   if (const auto* beat = std::get_if<raft::Heartbeat>(&message.body)) {
-    // Its commit index is at most what this replica has acknowledged in the leader's term.
+    // A heartbeat's commit index is at most what this replica acknowledged in the leader's term.
     if (beat->commit > replica.last() || (beat->commit > 0 && message.term > core.term()))
       return LogMismatch::kLostEntries;
   } else if (const auto* append = std::get_if<raft::AppendRequest>(&message.body)) {

@@ -11,11 +11,12 @@ namespace cairn::kv {
 enum class LogMismatch {
   kNone,
   kLostEntries,       // The replica lacks what it has acknowledged.
-  kDifferentEntries,  // The leader has another entry where the replica has a committed one.
+  kDifferentEntries,  // The leader's log differs from the replica's at a committed entry.
 };
 
-/// No message that is late or repeated shows a mismatch: each rule rests on what a replica makes
-/// durable before it acknowledges, and on entries that every later leader must have.
+/// Checks the message against the replica's log. A late or repeated message never shows a mismatch:
+/// each rule rests on what a replica makes durable before it acknowledges, and on entries that
+/// every later leader must have.
 [[nodiscard]] LogMismatch find_log_mismatch(const Replica& replica, const wal::Wal& log,
                                             const raft::Message& message);
 

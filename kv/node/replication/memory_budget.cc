@@ -6,9 +6,9 @@
 namespace cairn::kv {
 namespace {
 
-/// The database keeps about so much beside a key and its value.
+/// The database keeps about this many extra bytes with every item.
 constexpr std::uint64_t kMemoryBytesPerItem = 64;
-/// A store that stays overfull rests so many times as long as its last compaction took.
+/// A store that stays overfull waits this many times as long as its last compaction took.
 constexpr int kOverfullRestFactor = 10;
 constexpr Micros kOverfullRestMin = std::chrono::seconds{1};
 
@@ -39,8 +39,9 @@ std::uint64_t MemoryBudget::file_bytes() const {
   return space.total - space.free;
 }
 
-/// Writers leave dead values behind while a compaction runs. The next one frees them, and they are
-/// hardly more than the live ones, so they are no reason to refuse a write.
+/// Says whether the files exceed the size, not counting dead values. Writers leave dead values
+/// behind while a compaction runs. The next compaction frees them, and they are hardly more than
+/// the live values, so they are no reason to refuse a write.
 bool MemoryBudget::exceeds_size() const {
   const ValueFileMetrics values = storage_.engine().metrics().value_files;
   return file_bytes() >= runtime_.options().storage_bytes_max + (values.bytes - values.live_bytes);
@@ -57,7 +58,7 @@ std::uint64_t MemoryBudget::live_bytes() const {
   return bytes;
 }
 
-/// Flushes wait for its steps, and writers for those, so it cannot be outrun.
+/// Writers cannot outrun this compaction: they wait for flushes, and flushes wait for its steps.
 void MemoryBudget::compact() {
   if (compaction_.under_way()) return;
   logged_at_compaction_ = logged_at_look_;

@@ -1,5 +1,5 @@
-// Keeps a lone store in memory within Options::storage_bytes_max. Its files have no hard end, so
-// nothing is kept free. The store is full when its keys and values take half of the size, or when
+// Keeps a lone store in memory within Options::storage_bytes_max. Its files have no hard limit, so
+// no space is reserved. The store is full when its keys and values take half of the size, or when
 // its files, not counting dead values, exceed the size just after a compaction.
 #pragma once
 
@@ -14,7 +14,7 @@
 
 namespace cairn::kv {
 
-/// It does nothing for other stores.
+/// This class does nothing for other stores.
 class MemoryBudget {
  public:
   MemoryBudget(const Lifecycle& life, NodeRuntime& runtime, DiskGuard& disk, NodeStorage& storage,
@@ -27,8 +27,8 @@ class MemoryBudget {
         upkeep_(upkeep),
         compaction_(compaction) {}
 
-  /// Writers can fill a small store between two ticks, so it also looks after each write buffer's
-  /// worth of the log.
+  /// Calls look() after each write buffer's worth of the log, because writers can fill a small
+  /// store between two ticks.
   void entries_applied();
   void look();
 
@@ -48,7 +48,7 @@ class MemoryBudget {
 
   std::uint64_t logged_at_look_ = 0, logged_at_compaction_ = 0;  // bytes of the log so far
   bool is_overfull_ = false;  // The files have exceeded the size since the last compaction.
-  Micros next_attempt_{0};    // at getting them below it
+  Micros next_attempt_{0};    // at compacting the files to below the size
 };
 
 }  // namespace cairn::kv

@@ -12,15 +12,15 @@ namespace cairn::kv {
 namespace {
 
 constexpr Micros kRateToldEvery = std::chrono::milliseconds{50};
-/// A peer that freezes or is cut off must not hold the writers back for longer.
+/// A peer's limit expires after this long, so a frozen or cut-off peer cannot hold writers back.
 constexpr Micros kRateHoldsFor = std::chrono::seconds{1};
-/// A node is stuck while it would need so long for one write buffer. A single burst can cause that,
-/// so only its duration tells of a disk that crawls.
+/// A node is stuck while its rate would take this many seconds to fill one write buffer. A single
+/// burst can cause that, so only staying stuck shows a very slow disk.
 constexpr std::uint64_t kStuckBufferSeconds = 200;
 constexpr Micros kStuckLeaderGivesWayAfter = std::chrono::seconds{10};
-/// A leader that is still stuck then is no longer waited for, or it would stop all partitions.
+/// Others stop waiting for a leader that has been stuck this long, or it would stop all partitions.
 constexpr Micros kStuckLeaderAwaitedFor = std::chrono::seconds{20};
-/// A node that was outrun reads for itself again once it has had no limit for so long.
+/// A node that was outrun serves its own reads again once it has had no limit for this long.
 constexpr Micros kRecoveredAfter = std::chrono::milliseconds{500};
 constexpr double kWritesAveragedOverSeconds = 0.2;
 
@@ -51,7 +51,7 @@ void MergeMonitor::tick() {
     measure_writes(now);
     tell(leaders, now);
   }
-  // Merges rest only while nobody is near the limit. On a full disk they free the space.
+  // Merges run without pauses near the limit, and on a full disk, where they free space.
   const bool near_limit = own_rate_ && 2 * written_per_second_ >= static_cast<double>(*own_rate_);
   storage_.engine().database().flusher().hurry(near_limit || disk_.low());
   const bool has_recovered = now - told_at_ > kRecoveredAfter && storage_.apply().idle();
@@ -86,7 +86,8 @@ void MergeMonitor::measure_writes(Micros now) {
                         (kWritesAveragedOverSeconds + seconds);
 }
 
-/// A report that is lost is not repeated: the next one follows, or the last one expires.
+/// Sends this node's rate to the leaders. A lost report is not repeated: the next report follows,
+/// or the last report expires.
 void MergeMonitor::tell(const std::set<NodeNumber>& leaders, Micros now) {
   if (own_rate_ && told_limit_ && now - told_at_ < kRateToldEvery) return;
   told_at_ = now;
@@ -115,7 +116,7 @@ std::optional<WriteLimit> MergeMonitor::limit_of(const Replica& leader) const {
   if (own_rate_) need({*own_rate_, runtime_.self()});
   if (peers_.empty()) return lowest;
   const std::vector<raft::NodeId>& voters = leader.core().config().voters;
-  std::size_t missing = voters.size() / 2 + 1;  // to a majority, of nodes without a limit
+  std::size_t missing = voters.size() / 2 + 1;  // voters that a majority still needs
   std::vector<WriteLimit> limited;
   for (const raft::NodeId voter : voters) {
     const NodeNumber node = node_of(voter);

@@ -1,6 +1,6 @@
 // Knows how fast the databases of this node and of its followers can take writes. A node whose
-// merges are behind tells the leaders of its replicas, and a leader goes by the nodes that it
-// needs.
+// merges are behind tells the leaders of its replicas, and a leader keeps to the limits of the
+// nodes that it needs.
 #pragma once
 
 #include <cstdint>
@@ -22,7 +22,7 @@ namespace cairn::kv {
 
 /// The body of RequestKind::kWriteRate.
 struct WriteRateReport {
-  std::optional<std::uint64_t> bytes_per_second{};  // for each leader; none: there is no limit
+  std::optional<std::uint64_t> bytes_per_second{};  // for each leader; empty for no limit
   bool leads = false;                               // The sender leads a partition.
   friend void plain_fields(auto& f, OfType<WriteRateReport> auto& x) {
     f(x.bytes_per_second, x.leads);
@@ -31,7 +31,7 @@ struct WriteRateReport {
 
 struct WriteLimit {
   std::uint64_t bytes_per_second = 0;
-  NodeNumber node = 0;  // whose merges set it
+  NodeNumber node = 0;  // the node whose merges set the limit
 };
 
 class MergeMonitor {
@@ -47,24 +47,24 @@ class MergeMonitor {
         router_(router),
         pace_(write_buffer_bytes(runtime.options())) {}
 
-  /// Call it every few hundredths of a second while anything is written.
+  /// Updates the rates. Call this every few hundredths of a second while anything is written.
   void tick();
   [[nodiscard]] bool waited_for() const { return false; }  // Writes wait in the pacer.
   /// Notes a write that is about to be proposed. Writers can fill a small buffer between two ticks.
   void count(std::uint64_t bytes);
   void heard(NodeNumber from, const WriteRateReport& report);
 
-  /// Returns the limit for all writes of this node, as a group that it leads has to keep it. The
-  /// group needs this node and a majority. It also needs each member that leads another partition,
-  /// since a blocked apply thread would stop that one.
+  /// Returns the limit on this node's total writes that a group led here has to keep: the lowest
+  /// among the nodes that the group needs. Those are this node, a majority, and each member that
+  /// leads another partition, since a blocked apply thread would stop that partition.
   [[nodiscard]] std::optional<WriteLimit> limit_of(const Replica& leader) const;
   /// Returns what each leader may write to this node a second, or nothing if there is no limit.
   [[nodiscard]] std::optional<std::uint64_t> own_rate() const { return own_rate_; }
   [[nodiscard]] std::uint64_t backlog_bytes() const { return backlog_bytes_; }
   /// Says whether other nodes write faster than the replicas here can apply.
   [[nodiscard]] bool is_outrun() const { return outrun_; }
-  /// Says whether this node has long stopped the writes of partitions that others lead. They wait
-  /// for it only because it leads too, so it should give its own up.
+  /// Says whether this node has long been stopping the writes of partitions that others lead. They
+  /// wait for it only because it is a leader too, so it should give up its leaderships.
   [[nodiscard]] bool holds_others_up() const;
 
  private:
@@ -93,7 +93,7 @@ class MergeMonitor {
   std::uint64_t backlog_bytes_ = 0, written_bytes_ = 0, counted_since_tick_ = 0;
   double written_per_second_ = 0;
   Micros measured_at_{0}, told_at_{0};
-  std::optional<Micros> stuck_since_;  // It has taken next to no writes since.
+  std::optional<Micros> stuck_since_;  // since when the node has taken next to no writes
   bool told_limit_ = false, outrun_ = false;
 };
 

@@ -24,7 +24,7 @@ std::vector<raft::Entry> raft_entries(std::vector<wal::LogEntry> stored) {
 
 void RaftDriver::process_ready() {
   if (life_.ended()) return;
-  pump_scheduled_ = true;  // what becomes dirty meanwhile is a further pass, not a further task
+  pump_scheduled_ = true;  // replicas that become dirty now get another pass, not another task
   const Micros interval = round_interval(round_trips_.to_quorum(), storage_.fastest_sync());
   const bool paced = interval.count() != 0;
   release_writes(interval);
@@ -40,7 +40,7 @@ void RaftDriver::process_ready() {
   if (proposal_batcher_.looks_again()) await_writers();
   if (paced && proposal_batcher_.holds_back()) await_next_round(interval);
   std::move(persists.begin(), persists.end(), std::back_inserter(written_));
-  // Leaders whose batches leave by the clock are not in step, so none is waited for.
+  // With pacing, wait for no other leader: batches that leave by the clock are not in step.
   if (paced || log_batcher_.complete(written_.size()))
     commit_written();
   else if (log_batcher_.begins_to_wait())
@@ -66,7 +66,8 @@ void RaftDriver::await_next_round(Micros interval) {
     runtime_.set_timer(*delay, [this] { process_ready(); });
 }
 
-/// A follower's question goes to the leader, which then asks a quorum.
+/// A follower's read index takes a trip to the leader, which then asks a quorum, so the longer of
+/// the two round trips counts.
 Micros RaftDriver::read_interval(const Replica& replica) const {
   Micros trip = round_trips_.to_quorum();
   if (!replica.leads())
@@ -86,7 +87,7 @@ void RaftDriver::schedule_ready() {
 }
 
 void RaftDriver::commit_written() {
-  if (life_.withdrawn()) written_.clear();  // it promises nothing any more
+  if (life_.withdrawn()) written_.clear();  // a withdrawn node acknowledges nothing
   if (written_.empty() || life_.ended()) return;
   log_batcher_.left();
   auto persists = std::make_shared<std::vector<PersistUnderWay>>(std::exchange(written_, {}));

@@ -1,5 +1,5 @@
-// A turn carries out what the Raft cores of all replicas ask for, with one commit of the log and
-// one frame per peer for all of them.
+// Drives the Raft cores. In each turn of the event loop it carries out what the cores of all
+// replicas ask for, with one commit of the log and one frame per peer for all of them.
 #pragma once
 
 #include <cstddef>
@@ -44,14 +44,14 @@ class RaftDriver final : public ReplicaHost {
         gossip_(gossip) {}
   void set_groups(std::size_t count) { is_dirty_.resize(count); }
 
-  /// Takes a turn now.
+  /// Carries out now what the cores ask for.
   void process_ready();
-  /// Takes a turn after the tasks that are queued on the event loop.
+  /// Runs process_ready() after the tasks that are queued on the event loop.
   void schedule_ready();
   /// Makes what the replicas have written durable, and then tells them.
   void commit_written();
-  /// Notes that a peer's entries will be written in the coming turn, so that others can share the
-  /// sync.
+  /// Notes that a peer's entries will be written in the next turn of the loop, so that other writes
+  /// can share the sync.
   void peer_appends(NodeNumber peer) {
     proposal_batcher_.goes_along();
     log_batcher_.joins(peer);
@@ -94,7 +94,7 @@ class RaftDriver final : public ReplicaHost {
   bool takes_plain_batches(raft::GroupId group) const override {
     return storage_.has_engine() && storage_.engine().takes_plain_batches(group);
   }
-  /// One of the groups holds the metadata.
+  /// Two groups are a single partition, because one group holds the metadata.
   bool has_several_partitions() const override { return is_dirty_.size() > 2; }
   RevisionClock* shared_revisions() override { return &shared_revisions_; }
   std::uint64_t date_ms() const override { return runtime_.cluster_clock().confirmed_date_ms(); }
@@ -103,13 +103,15 @@ class RaftDriver final : public ReplicaHost {
     return runtime_.cluster_clock().newest_revision();
   }
 
-  /// Decides whether the gathered writes leave in this turn. `interval` is their round_interval().
+  /// Decides whether the gathered writes leave in this turn of the loop. `interval` is their
+  /// round_interval().
   void release_writes(Micros interval);
   void await_next_round(Micros interval);
   /// Waits a moment for the next writes of the clients that were just answered. It uses a timer,
   /// because a busy loop would take the processor from them.
   void await_writers();
-  /// Waits about half a round for the entries of other leaders. A later one is out of step.
+  /// Waits about half a round for the entries of other leaders. A leader that takes longer is out
+  /// of step.
   void await_peers();
   void log_committed(std::vector<PersistUnderWay> persists);
 
@@ -129,7 +131,7 @@ class RaftDriver final : public ReplicaHost {
   ProposalBatcher proposal_batcher_;
   RoundPace write_pace_;
   LogWriteBatcher log_batcher_;
-  std::vector<Replica*> dirty_;           // those with work for the next turn
+  std::vector<Replica*> dirty_;           // replicas with work for the next process_ready()
   std::vector<char> is_dirty_;            // by group
   std::vector<PersistUnderWay> written_;  // added to the log, not committed yet
   bool pump_scheduled_ = false;

@@ -18,17 +18,18 @@ namespace {
 constexpr std::uint64_t kEntriesKeptWhenLow = 100;
 constexpr std::uint64_t kLogBytesKeptWhenLow = 64u << 10;
 constexpr std::uint64_t kCompactionStepBytes = 32u << 20;
-/// With the two that a log always keeps, these are the segments that one flush lets go.
+/// Extra spare segments for a busy log. With the two that a log always keeps, they match the
+/// segments that one flush frees.
 constexpr unsigned kExtraSpares = 2;
-/// Any follower that is heard may pin so many times `log_bytes_kept`.
+/// Any follower that is heard may hold the log at up to this many times `log_bytes_kept`.
 constexpr std::uint64_t kPinnedLogFactor = 4;
 /// The log's index takes this much memory for each entry.
 constexpr std::uint64_t kIndexBytesPerEntry = 24;
 constexpr Micros kStragglesAfter = std::chrono::seconds{5};
-/// At most so much of the log is applied again after a crash.
+/// At most this much of the log is applied again after a crash.
 constexpr std::uint64_t kUnflushedBytesMax = 128ull << 20;
-/// A node without a network has no follower to keep a log for. It keeps a short one all the same,
-/// since a damaged database is rebuilt from a log that is whole.
+/// The most log that an idle node without a network keeps. It has no follower that needs the log,
+/// but a damaged database can be rebuilt from a log that was never trimmed.
 constexpr std::uint64_t kIdleLogBytesMax = 16ull << 20;
 
 FlushTurns::Amount most_unflushed(const Options& options) {
@@ -36,7 +37,7 @@ FlushTurns::Amount most_unflushed(const Options& options) {
 }
 
 /// Returns the index after which an active follower needs the log, if it can be served from there.
-/// One that has just installed a snapshot is probed before its match says so.
+/// A follower that has just installed a snapshot is being probed, and its match is still old.
 std::optional<raft::Index> served_from(const raft::PeerStatus& peer, raft::Index start) {
   if (!peer.recently_active) return std::nullopt;
   if (peer.match >= start) return peer.match;
@@ -44,7 +45,8 @@ std::optional<raft::Index> served_from(const raft::PeerStatus& peer, raft::Index
   return std::nullopt;
 }
 
-/// Grows by the bytes that the collection of value files frees. Only differences have a meaning.
+/// Returns a counter that grows by the bytes that the collection of value files frees. Only
+/// differences have a meaning.
 std::uint64_t collected_value_bytes(const Engine& engine) {
   const ValueFileMetrics values = engine.metrics().value_files;
   return values.written_bytes - values.relocated_bytes - values.bytes - values.retired_bytes;
@@ -89,11 +91,12 @@ void Upkeep::trim_and_flush() {
   const bool has_room = disk_monitor_.space() && DiskGuard::ample(*disk_monitor_.space());
   const bool busy = !flush_turns_.is_calm(runtime_.now());
   storage_.wal().keep_extra_spares(has_room && busy ? kExtraSpares : 0);
-  // Shrinking also lets go of dead segments, for which a full disk would wait in vain.
-  // It needs at most the room of a segment, and may make the room that a merge lacks.
+  // Shrinking also releases dead segments, which a full disk would otherwise never get back. It
+  // needs at most the room of one segment, and may free the room that a merge lacks.
   const bool lets_shrink = disk_.lets_merge() || disk_.lets_start();
   if (disk_.low() ? lets_shrink : has_room && !busy) storage_.wal().shrink();
-  // Deleted keys free their room only in a merge, which LevelDB would put off until the next write.
+  // Force a merge on a full disk. Deleted keys free their room only in a merge, which LevelDB would
+  // put off until the next write.
   if (disk_.low() && disk_.lets_merge())
     storage_.apply().post([engine = storage_.shared_engine()] { engine->reclaim(); });
 }
@@ -113,11 +116,11 @@ Compaction::Needs Upkeep::compaction_needs() {
     if (!disk_.low() || disk_.lets_merge()) return std::nullopt;
     return Error(Errc::kDiskFull, "the disk is too full to merge tables: free some space first");
   };
-  // The flush already removes dead value files, and those belong to the size before the pass.
+  // Count what the flush frees in the size before the pass: it already removes dead value files.
   const auto collected_before = std::make_shared<std::uint64_t>();
   needs.flush = [this, collected_before](std::function<void(bool)> done) {
     *collected_before = collected_value_bytes(storage_.engine());
-    // Batches that were answered may still be on their way to the engine.
+    // Wait for the apply thread first: answered batches may still be on their way to the engine.
     storage_.on_engine([](Engine&) {},
                        [this, done = std::move(done)] { storage_.flush_engine(done); });
   };
@@ -160,8 +163,8 @@ void Upkeep::remove_old_states() {
 
 bool Upkeep::flush_is_due(const EngineMetrics& metrics) {
   const Micros now = runtime_.now();
-  // The engine flushes a full buffer by itself, but the log is cut only behind a flush that was
-  // asked for. Where room may run out, that one must be recent.
+  // The engine flushes a full buffer by itself, but the log is trimmed only after a flush that this
+  // node asked for. So ask for flushes regularly where room may run out.
   const bool is_tight = disk_monitor_.space() && !DiskGuard::ample(*disk_monitor_.space());
   const bool log_waits = is_tight && metrics.written_bytes - written_at_flush_ >
                                          write_buffer_bytes(runtime_.options());
@@ -180,7 +183,7 @@ void Upkeep::trim(Replica& replica) {
   const std::uint64_t entries = status.last - storage_.wal().start(replica.group());
   const std::uint64_t bytes = storage_.wal().live_bytes(replica.group());
   follow_followers(replica, status, bytes / std::max<std::uint64_t>(entries, 1));
-  // A full disk takes no entries that would push the large ones out, which have filled it.
+  // Keep few bytes on a full disk: no new entries come to push out the large ones that filled it.
   const std::uint64_t share = fitted_bytes(options, options.log_bytes_kept,
                                            16 * static_cast<unsigned>(replicas_.all().size()));
   const std::uint64_t bytes_kept = disk_.low() ? std::min(share, kLogBytesKeptWhenLow) : share;
@@ -192,7 +195,7 @@ void Upkeep::trim(Replica& replica) {
   const raft::Index to = spare_followers(replica.group(), status, applied - keep,
                                          bytes > kPinnedLogFactor * options.log_bytes_kept,
                                          has_room_for_log(entries, bytes));
-  // A tenth of slack: small, frequent cuts would only make work.
+  // Allow a tenth of slack, to avoid small and frequent trims.
   if (to > status.start + keep / 10)
     if (const auto term = storage_.wal().term_at(replica.group(), to)) replica.compacted(to, *term);
   trim_on_disk(replica);
@@ -215,15 +218,15 @@ void Upkeep::follow_followers(const Replica& replica, const raft::Status& status
   }
 }
 
-/// The margin lets the log be cut before writes are refused, although the line rises until the next
-/// flush. Free space that is not known is none.
+/// Leaves a margin, so that the log is trimmed before writes are refused, although the disk guard's
+/// line rises until the next flush. Unknown free space counts as none.
 bool Upkeep::has_room_for_log(std::uint64_t entries, std::uint64_t bytes) const {
   const Options& options = runtime_.options();
   return disk_monitor_.space() && disk_.lets_grow(bytes / 4 + disk_.line()) &&
          entries * kIndexBytesPerEntry <= options.memory_bytes;
 }
 
-/// Without its entries a follower would get snapshot after snapshot (hazard Z11).
+/// A follower whose entries were trimmed would get snapshot after snapshot (hazard Z11).
 raft::Index Upkeep::spare_followers(raft::GroupId group, const raft::Status& status, raft::Index to,
                                     bool is_long, bool has_room) {
   raft::Index spared = to;
@@ -259,7 +262,7 @@ void Upkeep::trim_on_disk(Replica& replica) {
   if (on_disk < to && disk_.low()) storage_.start_flush();
   to = std::min(to, on_disk);
   if (to <= storage_.wal().start(group)) return;
-  // The log keeps its first configuration. A cut is durable only with the next checkpoint, and
+  // The log keeps its first configuration. A trim is durable only with the next checkpoint, and
   // until then a lost database is rebuilt from that configuration and the whole log.
   if (const auto term = storage_.wal().term_at(group, to)) storage_.wal().trim(group, to, *term);
 }

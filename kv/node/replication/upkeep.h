@@ -1,4 +1,4 @@
-// Keeps the disk tidy: cuts the log, flushes the engine, and removes replaced data.
+// Keeps the disk tidy: trims the log, flushes the engine, and removes replaced data.
 #pragma once
 
 #include <cstdint>
@@ -30,11 +30,11 @@ class Upkeep {
          NodeStorage& storage, DiskMonitor& disk_monitor, const ReplicaSet& replicas,
          SnapshotOutbox& outbox);
 
-  /// Whether the storage can be worked on. A failure that it finds is dealt with.
+  /// Says whether the storage can be worked on, and handles any failure that it finds.
   [[nodiscard]] bool storage_is_sound();
   void trim_and_flush();
   void trim_logs();
-  /// Cuts all that is flushed from the log of a node whose database has failed for lack of room.
+  /// Trims all that is flushed from the log of a node whose database has failed for lack of room.
   /// That node applies no deletes, so it would otherwise wait for room that it holds itself.
   void drop_flushed_log();
   /// Supplies the steps of a compaction on demand.
@@ -47,7 +47,7 @@ class Upkeep {
     raft::GroupId group = 0;
     raft::NodeId member = raft::kNobody;
     CatchUp::Rates rates;
-    bool lacks_room = false;  // The log that it needs had to be cut.
+    bool lacks_room = false;  // The entries that it needs had to be trimmed.
   };
   [[nodiscard]] std::vector<Straggler> stragglers() const;
 
@@ -64,13 +64,13 @@ class Upkeep {
   /// Says whether a log that is already long may go on growing.
   [[nodiscard]] bool has_room_for_log(std::uint64_t entries, std::uint64_t bytes) const;
   /// Returns the highest index up to `to` that no follower needs any more. A long log is kept only
-  /// for those who advance, and while there is room.
+  /// for followers that advance, and while there is room.
   [[nodiscard]] raft::Index spare_followers(raft::GroupId group, const raft::Status& status,
                                             raft::Index to, bool is_long, bool has_room);
   [[nodiscard]] bool flush_is_due(const EngineMetrics& metrics);
-  /// Cuts the core's log down to what followers may still ask for.
+  /// Trims the core's log to what followers may still ask for.
   void trim(Replica& replica);
-  /// Cuts the log on disk, which must also keep whatever the engine has not flushed.
+  /// Trims the log on disk, which must also keep whatever the engine has not flushed.
   void trim_on_disk(Replica& replica);
 
   const Lifecycle& life_;
@@ -83,7 +83,7 @@ class Upkeep {
   SnapshotOutbox& outbox_;
 
   FlushTurns flush_turns_;
-  std::uint64_t written_at_flush_ = 0;            // by the engine, when a flush was last due
+  std::uint64_t written_at_flush_ = 0;  // the engine's written bytes when a flush was last due
   std::map<raft::GroupId, Followers> followers_;  // of the groups that are led here
   GarbageManager garbage_{life_, runtime_, disk_, storage_};
   bool maintenance_under_way_ = false;

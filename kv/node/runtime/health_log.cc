@@ -15,9 +15,9 @@ using std::chrono::microseconds;
 using std::chrono::milliseconds;
 
 constexpr microseconds kLinkHold = milliseconds{500};
-/// Nodes that are started together do not all listen at once.
+/// A new peer has this long to connect, since nodes that start together do not all listen at once.
 constexpr microseconds kFirstContact = std::chrono::seconds{3};
-/// Longer than an election takes: a new leader is no lost majority.
+/// This is longer than an election, so that a change of leader is not logged as a lost majority.
 constexpr microseconds kLeaderlessHold = milliseconds{1500};
 constexpr microseconds kLeadsHold = milliseconds{500};
 constexpr microseconds kClockHold = std::chrono::seconds{3};
@@ -25,7 +25,7 @@ constexpr milliseconds kClockOff{1000};
 constexpr milliseconds kClockFine{800};
 constexpr std::size_t kRangesTold = 8;
 
-/// Those that are down, for a sentence about what they are missed for.
+/// Lists the peers that are down, with their addresses.
 std::string unreachable(const std::vector<HealthFacts::Peer>& peers) {
   std::string all;
   for (const HealthFacts::Peer& peer : peers)
@@ -35,7 +35,8 @@ std::string unreachable(const std::vector<HealthFacts::Peer>& peers) {
   return all;
 }
 
-/// Such a node may well be running, so nobody should be advised to give it up.
+/// Says whether the peer's name is not resolved. Such a node may well be running, so the log must
+/// not advise giving it up.
 bool lacks_address(const HealthFacts::Peer& peer) {
   return peer.trouble == net::kUnresolved.sentence || peer.trouble == net::kLookupPending.sentence;
 }
@@ -63,7 +64,7 @@ std::string group_list(const std::vector<raft::GroupId>& groups, const Partition
   for (const raft::GroupId group : groups) {
     if (group == kMetadataGroup) continue;
     const std::uint32_t partition = map.partition_of_group(group);
-    // One that has just left the map keeps its number.
+    // A partition that has just left the map keeps its number.
     numbers.push_back(partition != kNoPartition ? partition : partition_in(group));
   }
   std::sort(numbers.begin(), numbers.end());

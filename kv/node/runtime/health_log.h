@@ -1,6 +1,6 @@
-// Says in the log what changes for the people who run a cluster: one line when a peer is gone or
-// back, when a majority is lost or found, when leaders move, when a clock is off. It compares what
-// is with what it said last, so nothing is said twice and what flaps is said seldom.
+// Logs the changes that matter to operators: one line when a peer is gone or back, when a majority
+// is lost or found, when leaders move, or when a clock is off. It compares the present state with
+// what it last logged, so nothing is logged twice, and a state that flaps is logged seldom.
 #pragma once
 
 #include <chrono>
@@ -25,7 +25,7 @@ struct HealthFacts {
     NodeNumber node = 0;
     std::string address;
     bool up = false;
-    std::string trouble;  // why not
+    std::string trouble;  // why the peer is not up
   };
   std::vector<Peer> peers;
   std::vector<raft::GroupId> leads;       // groups led here, sorted
@@ -34,12 +34,12 @@ struct HealthFacts {
   bool founded = true;  // this node belongs to a cluster
 };
 
-/// "partitions 0-3, 7 and the metadata group". Long lists are cut short.
+/// Formats groups like "partitions 0-3, 7 and the metadata group". Long lists are cut short.
 [[nodiscard]] std::string group_list(const std::vector<raft::GroupId>& groups,
                                      const PartitionMap& map);
 /// Names the peers that are not connected: "node 3 (db3:9001): connection refused, node 4 ...".
 [[nodiscard]] std::string unreached_text(const std::vector<PeerStatus>& peers);
-/// "3 s", "2 min", "5 h"
+/// Formats a time span like "3.0 s", "2 min" or "5 h".
 [[nodiscard]] std::string span_text(std::chrono::microseconds span);
 
 class HealthLog {
@@ -48,13 +48,13 @@ class HealthLog {
 
   HealthLog(const PartitionMap& map, std::function<void(LogLine)> write);
 
-  /// A few times a second.
+  /// Logs what has changed. Call this a few times a second.
   void look(const HealthFacts& facts, Micros now);
 
  private:
   enum class Link { kUnknown, kUp, kDown };
   struct Peer {
-    Micros met{0};  // looked at first
+    Micros met{0};  // when the peer was first seen
     Steady<Link> link;
   };
   void look_at_peers(const HealthFacts& facts, Micros now);

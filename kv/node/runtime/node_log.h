@@ -1,5 +1,5 @@
-// A node's lines on their way to the program's log: they say whose they are, and a sentence that
-// comes again and again cannot fill the log.
+// Passes a node's log lines to the program's log. It adds the node's id, and suppresses repeats so
+// that one message cannot fill the log.
 #pragma once
 
 #include <chrono>
@@ -13,13 +13,14 @@
 
 namespace cairn::kv {
 
-/// Event loop, or before it runs.
+/// Use it only on the event loop, or before the loop runs.
 class NodeLog {
  public:
   NodeLog(std::function<void(const LogLine&)> take, std::uint64_t node, const net::Clock& clock);
 
-  /// The same text is left out for ten seconds, then for twice as long while it keeps coming, up to
-  /// ten minutes; the next one that is written says how often it came.
+  /// Writes a line. Repeats of a text are left out for ten seconds, and for twice as long each time
+  /// while they keep coming, up to ten minutes. The next line that is written counts those left
+  /// out.
   void write(LogLine line);
 
  private:
@@ -29,7 +30,7 @@ class NodeLog {
     Micros rest{0};
     std::uint64_t left_out = 0;
   };
-  /// Whether the line is due; adds to it what was left out.
+  /// Says whether the line is to be written, and if so appends the number of repeats left out.
   [[nodiscard]] bool is_due(std::string& text);
   void forget_old(Micros now);
 

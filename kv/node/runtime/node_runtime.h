@@ -27,7 +27,7 @@ class NodeRuntime final : public Runtime {
   [[nodiscard]] Micros running_for() const { return now() - started_at_; }
   [[nodiscard]] const NodeSeams& seams() const { return seams_; }
   [[nodiscard]] const Options& options() const { return options_; }
-  /// `edit` changes only fields that no other thread reads.
+  /// Changes the options. `edit` may change only fields that no other thread reads.
   void edit_options(const std::function<void(Options&)>& edit) { edit(options_); }
   [[nodiscard]] NodeNumber self() const { return options_.node_id == 0 ? 1 : options_.node_id; }
   /// Returns the address at which etcd's clients reach this node, or "" if it serves none.

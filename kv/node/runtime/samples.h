@@ -54,7 +54,7 @@ class Samples {
   std::vector<Sample>& list_;
 };
 
-/// The family's _bucket, _sum and _count.
+/// Adds a histogram's _bucket, _sum and _count samples.
 inline void add_histogram(const char* family, const char* help, const Durations& durations,
                           const Labels& labels, Samples& out) {
   std::uint64_t total = 0;

@@ -1,6 +1,6 @@
-// Reports changes of a value that may flap. A new value counts once it has stayed for a while, and
-// for longer each time that the last one was short-lived: however fast the value changes, the
-// reports stay few, and the last of them is true.
+// Reports changes of a value that may flap. A new value counts once it has lasted for a hold time,
+// which doubles after each short-lived value. So however fast the value changes, the reports stay
+// few, and the last report is true.
 #pragma once
 
 #include <algorithm>
@@ -15,11 +15,11 @@ class Steady {
  public:
   using Micros = std::chrono::microseconds;
 
-  /// `hold`: how long a value has to stay at least.
+  /// `hold` is the least time for which a new value has to last.
   Steady(T first, Micros hold) : value_(std::move(first)), least_(hold), hold_(hold) {}
 
-  /// `seen` is the value at `now`. An answer means that it is reported from here on, and says for
-  /// how long the one before it was true.
+  /// Notes that the value is `seen` at `now`. If that now counts as the new value, this returns how
+  /// long the previous value lasted.
   [[nodiscard]] std::optional<Micros> look(const T& seen, Micros now) {
     if (!since_) since_ = now;
     if (seen == value_) {
@@ -44,7 +44,7 @@ class Steady {
   static constexpr Micros kHoldMax = std::chrono::minutes{1};
 
   T value_;
-  std::optional<Micros> since_;  // of the value; none: not looked at yet
+  std::optional<Micros> since_;  // when the value began; empty before the first look
   std::optional<T> next_;
   Micros next_since_{0};
   const Micros least_;

@@ -4,7 +4,7 @@ namespace cairn::kv {
 
 void Ticker::wake_after(std::uint64_t idle) {
   if (ticks_.awake()) return;
-  // The plan counts only once its timer is set, which may find no memory.
+  // Plan on a copy, and keep it only once the timer is set, which may fail for lack of memory.
   auto planned = ticks_;
   if (const auto delay = planned.plan(idle, runtime_.now()))
     runtime_.set_timer(*delay, [this, timer = planned.timer()] {

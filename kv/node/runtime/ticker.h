@@ -23,13 +23,13 @@ class Ticker {
   explicit Ticker(NodeRuntime& runtime) : runtime_(runtime) {}
   void attach(Sleeper& sleeper) { sleeper_ = &sleeper; }
 
-  /// Wakes the node for the tick after the next `idle` ones, if not earlier.
+  /// Wakes the node for the tick that follows the next `idle` ticks, if not earlier.
   void wake_after(std::uint64_t idle);
   /// Shortens the sleep if what has just happened needs an earlier tick.
   void reconsider() {
     if (ticks_.asleep() && sleeper_ != nullptr) wake_after(sleeper_->idle_ticks());
   }
-  /// Turns a request's timeout into a deadline, and wakes the node to look after it.
+  /// Turns a request's timeout into a deadline, and wakes the node so that it checks the deadline.
   [[nodiscard]] Micros deadline_of(const Timeout& timeout);
 
   /// Counts the ticks since the start, including those that were slept through.

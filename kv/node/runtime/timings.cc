@@ -24,7 +24,8 @@ std::string detail_of(const PhaseSpan& span) {
   return detail;
 }
 
-/// A request without spans got nowhere: it waited for a leader, a lock or an event, or was refused.
+/// A request without spans gets one phase, "wait": it waited for a leader, a lock or an event, or
+/// was refused.
 Timing timing_of(const PhaseSpans& spans, Micros took, bool waits) {
   Timing timing{.total = took};
   if (spans.all().empty()) timing.phases.push_back({"wait", took});
@@ -33,7 +34,7 @@ Timing timing_of(const PhaseSpans& spans, Micros took, bool waits) {
   return timing;
 }
 
-/// Leaves out the spans in which a request may have waited on purpose, here or on another node.
+/// Sums the spans, except those in which a request may have waited on purpose on any node.
 Micros working_time(const PhaseSpans& spans) {
   Micros time{0};
   for (const PhaseSpan& span : spans.all())
@@ -56,7 +57,7 @@ const char* kind_of(const Command& command) {
 }
 
 Timed timed_request(const Request& request) {
-  // An admin call takes as long as its job does, which says nothing about the node's speed.
+  // An admin call counts as waiting: it takes as long as its job does, whatever the node's speed.
   return {.kind = name_of(request),
           .explain = asks_to_explain(request),
           .waits = wait_of(request).count() > 0 || subject_of(request) != Subject::kData};

@@ -1,5 +1,5 @@
-// Says where the time of a request went: to its caller if it asked, and to a ring of the latest
-// slow requests. Neither holds a key or a value. Only the event loop uses it.
+// Reports where the time of a request went: to its caller if the caller asked, and to a ring of the
+// latest slow requests. Neither report holds a key or a value. Only the event loop uses this class.
 #pragma once
 
 #include <chrono>
@@ -25,19 +25,19 @@
 
 namespace cairn::kv {
 
-/// A request as it is timed.
+/// Describes a request that is being timed.
 struct Timed {
   const char* kind = "";
   bool explain = false;
-  raft::GroupId group = 0;  // 0 takes the partition of the request's last step
+  raft::GroupId group = 0;  // if 0, the partition of the request's last step is reported
   bool waits = false;       // for a lock or for events, which does not make it slow
   TraceId trace_id{};
 };
 
-/// Returns what the slow requests call a command of the native protocol.
+/// Returns the name under which slow requests list a command of the native protocol.
 [[nodiscard]] const char* kind_of(const Command& command);
 [[nodiscard]] Timed timed_request(const Request& request);
-/// In a request that `waits` on purpose, the queue is called "wait".
+/// Returns a phase's name. In a request that `waits` on purpose, the queue is called "wait".
 [[nodiscard]] const char* phase_name(PhaseSpan::Kind kind, bool waits);
 
 class Timings {
@@ -57,7 +57,7 @@ class Timings {
         if (TimingPtr timing = conclude(what, begun, took, failure_in(result)))
           attach(std::move(timing), result);
       const TraceContext::Scope hidden(&runtime_.trace(),
-                                       nullptr);  // from requests that begin in there
+                                       nullptr);  // from new requests in `inner`
       inner(std::move(result));
     };
   }

@@ -20,7 +20,8 @@ class SpanTree {
   SpanTree(const PartitionMap& map, std::function<std::uint64_t()> new_id)
       : map_(map), new_id_(std::move(new_id)) {}
 
-  /// `caller` stands for the caller's span, and lasts as long as the request did.
+  /// Returns the trace's spans. `caller` stands for the caller's span, and lasts as long as the
+  /// request did.
   std::vector<TraceSpan> of(const RequestTrace& trace, const TraceSpan& caller) && {
     const TracedStep& whole = trace.whole;
     const bool is_simple =
@@ -76,7 +77,7 @@ class SpanTree {
     Time at = parent.begun;
     for (std::size_t i = 0; i < phases.size();) {
       const PhaseSpan& phase = phases[i++];
-      // The phases that name a node behind a forward are those that the peer has told.
+      // The phases that follow a forward and name a node are those that the peer has reported.
       const std::size_t first = i;
       const bool forwards = phase.kind == PhaseSpan::Kind::kForward;
       Micros there{0};
@@ -95,7 +96,7 @@ class SpanTree {
     }
   }
 
-  /// The way there and the way back are taken to be equally long.
+  /// Adds the peer's span in the middle of `forward`: both directions are taken to be equally long.
   void add_peer(const TraceSpan& forward, Phases phases, Micros took, bool waits) {
     TraceSpan span = child(forward, "serve", forward.begun + (forward.duration - took) / 2, took);
     span.kind = TraceSpan::Kind::kServer;
@@ -125,7 +126,8 @@ std::uint64_t Tracer::draw() {
   return std::max<std::uint64_t>(n ^ (n >> 31), 1);
 }
 
-/// An I/O thread that has drawn a request itself marks it as sampled, without any ids.
+/// Decides whether to sample a request. If an I/O thread has already chosen the request, `parent`
+/// is marked as sampled but has no ids.
 bool Tracer::chooses(const TraceParent& parent) {
   if (!parent.empty() || parent.sampled) return parent.sampled;
   return static_cast<double>(draw() >> 11) * 0x1p-53 < runtime_.options().tracing.sample;

@@ -1,6 +1,6 @@
 // Chooses the requests that are sampled, and gives their spans to TracingOptions::on_spans. The
 // node that takes a request makes all its spans, because replies bring the phases of peers back.
-// Only the event loop uses it.
+// Only the event loop uses this class.
 #pragma once
 
 #include <cstdint>
@@ -20,12 +20,14 @@ class Tracer {
  public:
   Tracer(NodeRuntime& runtime, const PartitionMap& map);
 
-  /// Returns null unless the request is sampled. If it begins a trace, `parent` gets its id.
+  /// Returns the request's trace, or null if it is not sampled. If the request begins a new trace,
+  /// `parent` gets that trace's id.
   [[nodiscard]] std::shared_ptr<RequestTrace> sample(const Timed& what, TraceParent& parent) {
     return is_on_ && chooses(parent) ? begin(what, parent) : nullptr;
   }
-  /// Ends `trace`, which may be null, when `done` is called. Steps that begin while the result
-  /// lives belong to it. Call this after Timings has wrapped `done`, since that hides the phases.
+  /// Wraps `done` so that it ends `trace`, which may be null. Steps that begin while the returned
+  /// object lives belong to the trace. Call this after Timings has wrapped `done`, since that
+  /// wrapper hides the phases.
   template <class T>
   [[nodiscard]] TraceContext::Working follow(std::shared_ptr<RequestTrace> trace,
                                              Callback<T>& done) {
