@@ -9,8 +9,8 @@
 
 namespace cairn::kv {
 
-/// Another node is better if it leads with a lease, or if this one would never be told how far to
-/// read, or would take long to get there.
+/// Prefers another node if that node leads and a lease read is wanted, or if the local replica
+/// would get no read index, or would take long to reach it.
 bool Reads::reads_here(raft::GroupId group, const Freshness& fresh) const {
   const Replica* here = replicas_.find(group);
   if (here == nullptr || !here->may_show()) return false;
@@ -34,7 +34,8 @@ bool Reads::may_ask_again(const PartitionRead& read, const Error& error) const {
   return error.code == Errc::kNoLeader || lost_replica(read.group, error);
 }
 
-/// A linearizable read has seen every handover that the map knows, so a check afterwards is enough.
+/// This is checked after the read, which is enough: a linearizable read has seen every handover
+/// that the map knows.
 bool Reads::has_other_epoch(const PartitionRead& read) const {
   return read.epoch != 0 && read.epoch != epoch_of(data_.shared_engine()->ownership(read.group));
 }

@@ -20,7 +20,8 @@ class BatchTimings {
 
   [[nodiscard]] bool empty() const { return batches_.empty(); }
 
-  /// The entries from `first` to `last` left the queue at `taken`, and are in the core's log now.
+  /// Notes that the entries from `first` to `last` left the queue at `taken`, and are now in the
+  /// core's log.
   void proposed(raft::Index first, raft::Index last, raft::Term term, Time taken, Time now);
   void persisting(const raft::Persist& persist);
   void persisted(raft::PersistToken token, Time now);
@@ -44,10 +45,10 @@ class BatchTimings {
     Time taken{0}, proposed{0};
     std::optional<raft::PersistToken> token{};
     std::optional<Time> logged{}, committed{};
-    std::array<Ack, 6> acks{};  // the quickest ones
+    std::array<Ack, 6> acks{};  // the earliest acknowledgements
   };
 
-  std::deque<TimedBatch> batches_;  // indexes rise
+  std::deque<TimedBatch> batches_;  // ordered by index
 };
 
 }  // namespace cairn::kv

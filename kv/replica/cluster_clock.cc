@@ -11,12 +11,12 @@ using std::chrono::milliseconds;
 using Micros = ClusterClock::Micros;
 
 constexpr Micros kHeardFor = std::chrono::seconds{10};
-/// A peer's clock is known only to the time that a message takes. So the own clock counts while it
-/// is as near as this, and a smaller step is followed at once.
+/// This node's own clock is used while it is this near to the date, and a smaller step is followed
+/// at once. A peer's clock is only known to within the time that a message takes.
 constexpr Micros kNear = milliseconds{250};
 constexpr Micros kAgreement = std::chrono::seconds{1};
 constexpr std::size_t kAgreed = SIZE_MAX;
-/// A later date has no revision.
+/// The last date that a revision can express.
 constexpr std::uint64_t kLastDateMs = kRevisionEpochMs + (std::uint64_t{1} << 40);
 
 }  // namespace
@@ -78,7 +78,8 @@ std::optional<Micros> ClusterClock::agreed_within(const Range& range) const {
   return std::nullopt;
 }
 
-/// Between two clocks that disagree, the data decides: it was stamped at an agreed date.
+/// Of two clocks that disagree, picks the one nearer to the newest revision, which was stamped at
+/// an agreed date.
 Micros ClusterClock::first_guess(const Range& range) const {
   const Micros stamped =
       milliseconds(kRevisionEpochMs + (newest_ >> kRevisionCounterBits)) - clock_.monotonic();
@@ -97,7 +98,7 @@ void ClusterClock::adjust(std::size_t members) {
   const auto or_own = [own](Micros ahead) { return abs(ahead - own) <= kNear ? own : ahead; };
   const Micros nearest = std::clamp(present, range.low, range.high);
 
-  // Clocks that were heard before, and now agree far away, have made a step like any other.
+  // If clocks that were heard before now agree on a distant date, that is a step to wait out.
   const bool agree = hears_majority_ && range.high - range.low <= kAgreement &&
                      (heard > weight_ || abs(nearest - present) <= kStepLasts / 2);
   const std::optional<Micros> vouched = agreed_within(range);
@@ -108,7 +109,7 @@ void ClusterClock::adjust(std::size_t members) {
     const Micros guess = first_guess({clocks[(heard - 1) / 2], clocks[heard / 2]});
     return ahead_.store(or_own(agree ? nearest : vouched.value_or(guess)), kRelaxed);
   }
-  // Fewer clocks than have set the date, and no majority, cannot change it.
+  // The date stays unless a majority is heard, or as many clocks as have set it.
   move_towards(or_own(hears_majority_ || heard >= weight_ ? nearest : present), own);
 }
 
@@ -116,7 +117,8 @@ void ClusterClock::move_towards(Micros ahead, Micros own) {
   const Micros now = clock_.monotonic(), size = abs(ahead - ahead_.load(kRelaxed));
   if (!step_ || abs(ahead - step_->ahead) > size / 2) step_ = {ahead, now};
   step_->ahead = ahead;
-  // A peer has waited the step out already, or this machine was frozen and its clock then set.
+  // Follow the step at once if a peer has already waited it out, or if this machine was frozen and
+  // its clock then set.
   const bool confirmed = ahead == own && size > 2 * kAgreement && agreed_within({own, own});
   if (size > kNear && !confirmed && now - step_->since < kStepLasts) return;
   ahead_.store(ahead, kRelaxed);

@@ -1,11 +1,12 @@
 // The date as the cluster knows it, and the newest revision that this node has heard of.
 //
-// A node reads dates from here and from no wall clock (decision 0022). The date runs on
-// the monotonic clock. It follows the wall clocks of a majority of the members, and only once they
-// have kept a step for kStepLasts. So neither a minority nor a brief step changes it.
+// A node reads dates from here and from no wall clock (decision 0022). The date runs on the
+// monotonic clock. It follows the wall clocks of a majority of the members, and follows a step of
+// those clocks only once the step has lasted for kStepLasts. So neither a minority nor a brief step
+// changes it.
 //
-// A date is no measure of time. How long ago something was is for the monotonic clock to say, or
-// for a group's log time (kv/engine/core/timeline.h).
+// Do not use dates to measure elapsed time. Use the monotonic clock, or a group's log time
+// (kv/engine/core/timeline.h).
 #pragma once
 
 #include <algorithm>
@@ -23,7 +24,7 @@
 
 namespace cairn::kv {
 
-/// Only the event loop uses it, but for date_ms() and token_date_ms().
+/// Only the event loop uses this class, except for date_ms() and token_date_ms().
 class ClusterClock {
  public:
   using Micros = std::chrono::microseconds;
@@ -34,22 +35,25 @@ class ClusterClock {
 
   /// Returns milliseconds since 1970 UTC.
   [[nodiscard]] std::uint64_t date_ms() const { return to_ms(ahead_.load(kRelaxed)); }
-  /// Returns an earlier date than date_ms() while the clocks are going back to it.
+  /// Returns date_ms(), or the earlier date to which the clocks have stepped back while that step
+  /// is being waited out.
   [[nodiscard]] std::uint64_t earliest_date_ms() const;
-  /// Says whether a majority is heard, and no step is waited out.
+  /// Says whether a majority is heard, and no step of the clocks is being waited out.
   [[nodiscard]] bool is_settled() const { return hears_majority_ && !step_; }
 
   /// Says whether a peer's clock has been heard, or the node is its cluster's only member.
   [[nodiscard]] bool is_confirmed() const { return weight_ > 1; }
-  /// Returns the date for what other nodes will see, or 0 while it rests on the own clock alone.
+  /// Returns the date to use in what other nodes will see, or 0 while it rests on this node's clock
+  /// alone.
   [[nodiscard]] std::uint64_t confirmed_date_ms() const { return is_confirmed() ? date_ms() : 0; }
 
   /// Returns the date by which tokens expire.
   [[nodiscard]] std::uint64_t token_date_ms() const;
-  /// From now on that date is at least `fixed_ms`, and `running_ms` plus the time that has passed.
+  /// From now on token_date_ms() is at least `fixed_ms`, and at least `running_ms` plus the time
+  /// that has passed since this call.
   void set_token_floor(std::uint64_t running_ms, std::uint64_t fixed_ms);
 
-  /// Returns what this node's own wall clock shows. It is for telling the peers.
+  /// Returns this node's own wall clock, which it reports to its peers.
   [[nodiscard]] std::uint64_t own_vote_ms() const { return clock_.wall_ms(); }
   /// Returns the date if a majority has agreed on it, and else 0.
   [[nodiscard]] std::uint64_t agreed_date_ms() const;
@@ -57,12 +61,13 @@ class ClusterClock {
   void heard_agreed(raft::NodeId peer, std::uint64_t date_ms);
   /// Sets the date by what was heard. `members` is 0 while this node belongs to no cluster.
   void adjust(std::size_t members);
-  /// Returns the own clock minus the median of all that are heard, the own one included. With one
-  /// peer it is minus that one's, and with none minus the date.
+  /// Returns our clock minus the median of all clocks that are heard, ours included. With one peer,
+  /// returns our clock minus the peer's, and with none our clock minus the cluster's date.
   [[nodiscard]] std::chrono::milliseconds offset() const;
 
-  /// Every entry that this node stamps or forwards is stamped above it. So a write's revision is
-  /// above all that the node has shown before, in whichever partition.
+  /// Returns the newest revision that this node has heard of. Every entry that the node stamps or
+  /// forwards gets a higher revision, so a write's revision is above all that the node has shown
+  /// before, in any partition.
   [[nodiscard]] Revision newest_revision() const { return newest_; }
   void saw(Revision revision) {
     if (revision < kRevisionsEnd) newest_ = std::max(newest_, revision);
@@ -72,7 +77,7 @@ class ClusterClock {
   static constexpr auto kRelaxed = std::memory_order_relaxed;
   static constexpr Revision kRevisionsEnd = Revision{1} << 53;
 
-  // A clock is kept as its lead over the monotonic one.
+  // A clock's reading, kept as its lead over the monotonic clock.
   struct Reading {
     Micros ahead{0};
     Micros at{0};
@@ -82,7 +87,7 @@ class ClusterClock {
     Micros ahead{0};
     Micros since{0};
   };
-  /// Whatever a majority holds, one of its clocks is between these two.
+  /// A range of clock leads such that every majority has a clock within it.
   struct Range {
     Micros low{0}, high{0};
   };
@@ -100,7 +105,7 @@ class ClusterClock {
   std::atomic<Micros> token_ahead_{Micros{0}};
   std::atomic<std::uint64_t> token_floor_ms_{0};  // 0: tokens go by the date alone
   Readings votes_, agreed_;
-  /// So many clocks were heard at once, or it is kAgreed. More of them overrule the date at once.
+  /// How many clocks the date rests on, or kAgreed. Hearing more clocks resets the date at once.
   std::size_t weight_ = 0;
   bool hears_majority_ = false;
   std::optional<Step> step_;

@@ -52,7 +52,7 @@ class PartitionVisit : public std::enable_shared_from_this<PartitionVisit> {
     }
   }
 
-  /// Steps may end before they return. A loop follows them, so that the stack does not grow.
+  /// Starts steps in a loop, not by recursion, since a step may call back before it returns.
   void start_steps() {
     if (std::exchange(starting_, true)) return;
     const auto self = shared_from_this();
@@ -60,7 +60,7 @@ class PartitionVisit : public std::enable_shared_from_this<PartitionVisit> {
            running_ < how_.running_max) {
       const std::size_t first = next_;
       const std::size_t count = std::min(groups_.size() - first, how_.running_max - running_);
-      // The whole batch counts as running, so no new attempt begins before its last step has.
+      // Count the whole batch as running, so that no new attempt begins before all its steps have.
       running_ += count;
       next_ += count;
       for (std::size_t i = first; i < first + count; ++i)

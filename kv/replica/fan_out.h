@@ -1,5 +1,5 @@
-// Takes one asynchronous step in each of several partitions, and answers once for all of them.
-// Only the event loop uses it.
+// Takes one asynchronous step in each of several partitions, and answers once for all of them. Only
+// the event loop uses these functions.
 #pragma once
 
 #include <cstddef>
@@ -20,10 +20,10 @@ template <class T>
 using PartitionStep = std::function<void(std::size_t index, raft::GroupId, Callback<T>)>;
 
 struct FanOut {
-  /// Whether a failure is reported only after the steps under way have ended.
+  /// Whether a failure is reported only after the running steps have ended.
   bool awaits_all = false;
   std::size_t running_max = 256;
-  /// A caller whose selection is fixed allows one attempt, and begins again by itself.
+  /// A caller with a fixed selection sets this to 1, and retries by itself.
   unsigned attempts_max = 8;
 };
 
@@ -38,7 +38,8 @@ struct FanOut {
 void visit_partitions(const PartitionMap& map, SelectGroups select, PartitionStep<void> step,
                       Callback<void> done, const FanOut& how = {});
 
-/// Does the same, and gives the results of the last attempt in the order of its selection.
+/// Like visit_partitions(), but returns the results of the last attempt in the order of its
+/// selection.
 template <class T>
 void gather_partitions(const PartitionMap& map, SelectGroups select, PartitionStep<T> step,
                        Callback<std::vector<T>> done, const FanOut& how = {}) {

@@ -35,7 +35,7 @@ struct Freshness {
 };
 
 [[nodiscard]] inline Freshness freshness_of(const ReadOptions& options) {
-  // The state at a revision never changes, so every replica that has reached it says the same.
+  // The state at a revision never changes, so any replica that has reached it may answer.
   if (options.revision != 0)
     return {.eventual = true,
             .min_revision = options.revision,

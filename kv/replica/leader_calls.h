@@ -25,7 +25,7 @@ class LeaderCalls {
     std::string body;
     bool any_replica = false;  // a follower's answer will do
     Micros deadline{0};
-    /// A further node is asked after so long without an answer. Without it, attempts never overlap.
+    /// Another node is asked after this long without an answer. If unset, attempts never overlap.
     std::optional<Micros> overlap_after{};
     Callback<RpcReply> done;
 
@@ -39,7 +39,7 @@ class LeaderCalls {
     [[nodiscard]] bool awaits(NodeNumber node) const {
       return std::ranges::count(awaited, node) != 0;
     }
-    /// Only the first result counts.
+    /// Ends the call. Only the first result counts.
     void end(Result<RpcReply>&& result) {
       if (const auto tell = std::exchange(done, nullptr)) tell(std::move(result));
     }
@@ -47,15 +47,15 @@ class LeaderCalls {
   using CallPtr = std::shared_ptr<Call>;
 
   virtual ~LeaderCalls() = default;
-  /// Ends the calls that are past their deadline, and repeats those that have rested long enough.
+  /// Ends the calls that are past their deadline, and repeats those whose pause is over.
   void tick();
   void end_all(const Error& error);
-  /// A call counts until the tick after its end.
+  /// Returns the number of calls. An ended call is counted until the next tick.
   [[nodiscard]] std::size_t size() const { return calls_.size(); }
   [[nodiscard]] bool waited_for() const { return !calls_.empty(); }
 
  protected:
-  /// The least time between two attempts while another is under way.
+  /// The least time between two attempts while another is in flight.
   static constexpr Micros kOverlapPause = std::chrono::milliseconds{250};
 
   LeaderCalls(const Runtime& runtime, Micros retry_after)
@@ -67,13 +67,13 @@ class LeaderCalls {
   [[nodiscard]] bool explains_timeout(const Call& call, const Error& refusal) const;
 
  private:
-  /// Chooses whom the next attempt asks; nobody postpones it.
+  /// Chooses the node for the next attempt. kNobody postpones the attempt.
   [[nodiscard]] virtual NodeNumber target(const Call& call) const = 0;
   /// Makes one attempt, and calls attempt_ended() when it is over.
   virtual void send(const CallPtr& call, NodeNumber to) = 0;
   /// Says whether the next attempt should begin before its time.
   [[nodiscard]] virtual bool has_better_target(const Call& /*call*/) const { return false; }
-  /// Says whether the call should end with kNoLeader, so that its caller turns to the replica here.
+  /// Says whether the call should end with kNoLeader, so that its caller uses the local replica.
   [[nodiscard]] virtual bool belongs_here(const Call& /*call*/) const { return false; }
   [[nodiscard]] virtual Error overdue(const Call& call) const = 0;
   /// Says what the caller is told if the call is abandoned for the reason `why`.

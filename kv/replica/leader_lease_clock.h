@@ -24,7 +24,7 @@ class LeaderLeaseClock {
     const std::chrono::milliseconds wall(static_cast<std::int64_t>(clock_.wall_ms()));
     const std::chrono::microseconds monotonic = clock_.monotonic();
     const std::chrono::microseconds lead = wall - monotonic;
-    // Drift is not a step: the widest bound on it lets the wall clock gain a quarter.
+    // Drift is not a step, so allow the most that it can be: a quarter of the elapsed time.
     const std::chrono::microseconds drift = (monotonic - std::exchange(read_at_, monotonic)) / 4;
     if (wall_lead_ && lead - *wall_lead_ > kJitter + drift) steps_ += lead - *wall_lead_;
     wall_lead_ = lead;
@@ -32,7 +32,7 @@ class LeaderLeaseClock {
   }
 
  private:
-  /// The two clocks are read one after the other, and the wall clock in whole milliseconds.
+  /// Tolerated noise: the clocks are read one after the other, and the wall clock in milliseconds.
   static constexpr std::chrono::milliseconds kJitter{2};
 
   const net::Clock& clock_;

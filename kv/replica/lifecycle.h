@@ -3,7 +3,7 @@
 //   phase:  joining -> running -> stopping -> stopped
 //   fault:  none <-> log full -> faulted or awaiting room -> failed
 //
-// Parts ask it what they may do and tell it what went wrong. Its observer takes the consequences.
+// Parts ask the Lifecycle what they may do, and tell it what went wrong. Its observer acts on that.
 #pragma once
 
 #include <algorithm>
@@ -66,19 +66,19 @@ class Lifecycle {
   [[nodiscard]] bool stopped() const { return phase_ == Phase::kStopped; }
   [[nodiscard]] bool stop_requested() const { return phase_ >= Phase::kStopping; }
   [[nodiscard]] bool failed() const { return fault_ == Fault::kFailed; }
-  /// The node promises nothing any more.
+  /// Says whether the node is fenced: it writes, votes and acknowledges nothing any more.
   [[nodiscard]] bool withdrawn() const { return fault_ >= Fault::kFaulted; }
   [[nodiscard]] bool lacks_room() const {
     return fault_ == Fault::kLogFull || fault_ == Fault::kAwaitingRoom;
   }
-  /// The node takes part in its groups.
+  /// Says whether the node takes part in its groups.
   [[nodiscard]] bool works() const { return running() && !withdrawn(); }
   [[nodiscard]] bool serves_reads() const { return running() && !failed(); }
-  /// No callback may touch the replicas any more.
+  /// Says whether the node has failed or stopped. No callback may touch the replicas then.
   [[nodiscard]] bool ended() const { return failed() || stopped(); }
-  /// It is empty unless the node has been faulted.
+  /// Returns why the node was faulted, or an empty string.
   [[nodiscard]] const std::string& fault_reason() const { return fault_reason_; }
-  /// It is empty unless the node is suspended.
+  /// Returns why the node is suspended, or an empty string.
   [[nodiscard]] const std::string& suspension() const { return suspension_; }
 
  private:

@@ -28,7 +28,7 @@ std::optional<std::uint64_t> hex_number(std::string_view text) {
   return number;
 }
 
-/// Cuts what stands before the separator off the text, or all of it if there is none.
+/// Removes and returns the text up to the separator, or all of it if there is no separator.
 std::string_view take_until(char separator, std::string_view& text) {
   const std::string_view field = text.substr(0, text.find(separator));
   text.remove_prefix(std::min(field.size() + 1, text.size()));

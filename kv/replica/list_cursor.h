@@ -19,15 +19,15 @@
 namespace cairn::kv {
 
 struct ListMoment {
-  std::uint64_t list = 0;  // names its pins; 0 if it has none
-  /// A list of the past is read at this revision. Any other has everything up to it.
+  std::uint64_t list = 0;  // the id of the list's pins; 0 if it has none
+  /// A list of the past is read at this revision. Any other list has every change up to it.
   Revision revision = 0;
   bool past = false;
   /// The node that has the pin of each partition that is read, or the one node that has all.
   std::vector<raft::NodeId> holders{};
   bool cut = false;  // its pins show all partitions at exactly `revision`
-  /// Its pins are of the first `partitions`, or else of `tag_group`. With neither, they are of the
-  /// groups that the founding map gives.
+  /// Which groups are pinned: the first `partitions` partitions, or else `tag_group`. If both are
+  /// 0, the groups follow from the founding map.
   std::uint32_t partitions = 0;
   raft::GroupId tag_group = 0;
   friend bool operator==(const ListMoment&, const ListMoment&) = default;
@@ -38,9 +38,10 @@ struct ListCursor {
   std::string_view position{};  // the plain cursor, not yet checked
 };
 
-/// A moment with more holders than a cursor can name loses its pins.
+/// Encodes a cursor. If the moment has more holders than a cursor can name, its pins are left out.
 [[nodiscard]] std::string encode_list_cursor(const ListMoment& moment, std::string_view position);
-/// Takes any other text for a plain cursor, without a moment. Returns nullopt if it is malformed.
+/// Decodes a cursor, or returns nullopt if it is malformed. Text without the leading 2 is taken as
+/// a plain cursor, without a moment.
 [[nodiscard]] std::optional<ListCursor> decode_list_cursor(std::string_view text);
 
 }  // namespace cairn::kv

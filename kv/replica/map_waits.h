@@ -29,12 +29,12 @@ class MapWaits {
     look_soon();
   }
 
-  /// Likewise, for a caller that has no deadline and goes by the present map.
+  /// Like the function above, with the present map's epoch and no deadline.
   void wait(std::function<void(bool)> done) {
     wait(routes_.epoch(), Micros::max(), std::move(done));
   }
 
-  /// Makes the attempt, and again after each wait() for as long as it ends in keys_moved().
+  /// Runs `attempt`, and repeats it after each wait() for as long as it fails with keys_moved().
   template <class T>
   void repeat(Micros deadline, std::function<void(Callback<T>)> attempt, Callback<T> done) {
     attempt([=, this, epoch = routes_.epoch(), done = std::move(done)](Result<T> result) {
@@ -45,8 +45,8 @@ class MapWaits {
     });
   }
 
-  /// Says whether a request that begins now may be refused so. That lasts beyond the last handover,
-  /// because replicas that answer weaker reads may be behind the map.
+  /// Says whether a request that begins now may fail with keys_moved(). This stays true for a while
+  /// after the last handover, because replicas that answer weaker reads may be behind the map.
   [[nodiscard]] bool keys_may_move() {
     if (routes_.epoch() == settled_epoch_) return routes_.resharding();
     if (std::exchange(seen_epoch_, routes_.epoch()) != routes_.epoch()) seen_at_ = runtime_.now();

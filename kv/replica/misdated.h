@@ -1,4 +1,4 @@
-// Refuses a read by time where the revisions do not tell when they were made.
+// Refuses a read by time if the revisions of that time are misdated, because a clock was wrong.
 #pragma once
 
 #include <cstdint>
@@ -20,7 +20,8 @@ namespace cairn::kv {
   constexpr std::uint64_t kAheadMs = 2000;
   const Revision newest = engine.revision(group);
   const GroupTime time = engine.maintenance(group).time;
-  // Until an entry has told the timeline of the date, nobody knows since when revisions are ahead.
+  // Refuse any time while revisions are ahead of the date and no entry has noted that in the
+  // timeline, since nobody knows yet when that began.
   const bool is_unnoted =
       newest > revision_at(date_ms + kAheadMs) &&
       (newest > time.misdated_until || time.date > revision_at(date_ms + kAheadMs));
@@ -31,7 +32,7 @@ namespace cairn::kv {
                "clock was wrong: name a revision, or an earlier time");
 }
 
-/// Has `done` judge after the read, when the replica has come as far as the revision.
+/// Wraps `done` so that the check runs after the read, when the replica has reached the revision.
 template <class T>
 void refuse_if_misdated(const LocalData& data, const Runtime& runtime, raft::GroupId group,
                         Revision revision, Callback<T>& done) {

@@ -17,7 +17,8 @@ class PartitionsView {
   [[nodiscard]] virtual Result<ScanResult> scan(const ScanOptions& options) const = 0;
 
   [[nodiscard]] virtual std::size_t partitions() const = 0;
-  /// Reads one partition's items in `part` of the range `whole`. A page may have more and no items.
+  /// Reads one partition's items in `part` of the range `whole`. A page may be empty and still have
+  /// `more` set.
   [[nodiscard]] virtual Result<EngineView::Page> page(std::size_t partition,
                                                       const ScanOptions& whole,
                                                       const EngineView::Range& part) const = 0;

@@ -18,8 +18,8 @@ class BufferBudget {
     for (const EngineView::Buffer& buffer : present.buffers()) paid_.insert(buffer.id);
   }
 
-  /// Returns false, and counts nothing, if the view's buffers do not fit. The first ones always do,
-  /// so that one list keeps its moment under any load.
+  /// Returns false, and counts nothing, if the view's buffers do not fit. The first buffers always
+  /// fit, so that one list keeps its moment under any load.
   bool take(const EngineView& view) {
     const auto buffers = view.buffers();
     std::size_t more = 0;
@@ -46,7 +46,8 @@ bool Pins::keep(std::uint64_t list, raft::GroupId group, Moment moment) {
   if (replica == nullptr) return false;
   const Key key{list, group};
   if (const auto known = by_key_.find(key); known != by_key_.end()) {
-    // The first page was asked for twice, and either answer may be the one that was used.
+    // The first page was asked for twice, and the client may have used either answer. So the pin
+    // stays valid only if both views are the same.
     std::shared_ptr<const EngineView>& first = known->second->moment.view;
     if (first && first->applied(group) != moment.view->applied(group)) first = nullptr;
     return first != nullptr;
@@ -90,7 +91,7 @@ std::shared_ptr<const EngineView> Pins::view_at(raft::GroupId group, Revision re
   for (const Queue* queue : {&active_, &spare_}) {
     const auto pin = std::ranges::find_if(*queue, shows);
     if (pin == queue->end()) continue;
-    // Keys that are handed over may have changed at their new owner.
+    // Refuse during or after a handover: the keys may have changed at their new owner.
     const OwnershipPtr now = data_.shared_engine()->ownership(group);
     if ((now && now->frozen()) || epoch_of(now) != pin->moment.view->epoch(group)) return nullptr;
     return resume(pin->key.first, group).value_or(Moment()).view;

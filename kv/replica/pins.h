@@ -1,6 +1,6 @@
-// The moments that lists are read at, page after page (hazard Q7). A pin is the view that the first
-// page of a list read one partition from. Nobody is owed one: a list whose pin is gone goes on at a
-// new moment. Only the event loop uses it.
+// The pins that let a list read all its pages at one moment (hazard Q7). A pin keeps the view from
+// which a list's first page read one partition. Pins may be dropped at any time: a list whose pin
+// is gone goes on at a new moment. Only the event loop uses this class.
 #pragma once
 
 #include <chrono>
@@ -19,40 +19,40 @@ namespace cairn::kv {
 
 class Pins {
  public:
-  /// A pin goes when it has not been used for so long. That is a minute, and time for the way.
+  /// A pin is dropped after this long without use: a minute, plus time for the request to arrive.
   static constexpr Micros kLife = std::chrono::seconds{65};
-  /// Lists that have been continued have this many pins, and all others as many again, so neither
-  /// kind evicts the pins of the other.
+  /// The limit on pins, counted separately for lists that have been continued and for all others,
+  /// so that neither kind evicts the pins of the other.
   static constexpr std::size_t kMost = 4096;
 
   struct Moment {
     std::shared_ptr<const EngineView> view;
-    /// It has every write that was answered before this time of Replica::clock().
+    /// The view has every write that was answered before this time of Replica::clock().
     std::optional<Micros> as_of;
-    /// It has every change of the list's range up to here, which is at most the view's revision.
+    /// The view has every change of the list's range up to this revision, which is at most its own.
     Revision settled = UINT64_MAX;
-    bool has_all_keys = false;  // It is a list of the present, and of all keys.
+    bool has_all_keys = false;  // The list is of the present, and of all keys.
   };
 
   Pins(const Runtime& runtime, const LocalReplicas& replicas, const LocalData& data,
        std::size_t bytes_max)
       : runtime_(runtime), replicas_(replicas), data_(data), bytes_max_(bytes_max) {}
 
-  /// Returns false if the list's next page will not find this very moment.
+  /// Pins a moment. Returns false if the list's next page will not find exactly this moment.
   [[nodiscard]] bool keep(std::uint64_t list, raft::GroupId group, Moment moment);
-  /// Returns nullopt if the pin is gone.
+  /// Returns the pinned moment for a list's next page, or nullopt if the pin is gone.
   [[nodiscard]] std::optional<Moment> resume(std::uint64_t list, raft::GroupId group);
-  /// Does the same for the second round of a first page, which does not continue the list.
+  /// Like resume(), but does not continue the list. It serves a first page's second round.
   [[nodiscard]] std::optional<Moment> find(std::uint64_t list, raft::GroupId group) const;
   /// Returns the view of a list of all keys that shows the group at this revision, or null. So a
   /// revision can be read without history for as long as such a list is pinned.
   [[nodiscard]] std::shared_ptr<const EngineView> view_at(raft::GroupId group, Revision revision);
-  /// Puts another view in the place of `old`. Returns false if the pin no longer has that.
+  /// Replaces the pin's view. Returns false if the pin no longer has the view `old`.
   [[nodiscard]] bool replace(std::uint64_t list, raft::GroupId group,
                              const std::weak_ptr<const EngineView>& old,
                              std::shared_ptr<const EngineView> view);
-  /// The list has reached its end. If it had several pages, its pins stay among those that go
-  /// first, because the last page may be asked for again.
+  /// Notes that the list has reached its end. If it had several pages, its pins stay, as the first
+  /// to be evicted, because the last page may be asked for again.
   void finish(std::uint64_t list);
 
   /// Drops the pins that are too old, belong to a state that was replaced, or hold too much memory.
@@ -77,7 +77,7 @@ class Pins {
     raft::Index installed = 0;  // Replica::installed() when it was taken
     Micros used{0};
     bool continued = false;
-    bool active = false;  // which list it is in
+    bool active = false;  // whether it is in active_ or in spare_
   };
   using Queue = std::list<Pin>;  // the most recently used come first
 

@@ -19,7 +19,8 @@ void ReadBudget::refuse(const Waiting& read) {
   read.begin(overloaded("other large reads take this node's memory: try again, or ask for less"));
 }
 
-/// A read may end before it returns. A loop follows those, so that the stack does not grow.
+/// Starts the waiting reads that fit. It loops instead of recursing, since a read may end before
+/// its call returns.
 void ReadBudget::admit() {
   if (std::exchange(admitting_, true)) return;
   while (!queue_.empty() && fits(queue_.front().bytes)) {

@@ -1,5 +1,6 @@
 // Bounds the memory of answers that are being read. A read reserves the most that it may take
-// before it begins, and waits in order of arrival until that is free. Only the event loop uses it.
+// before it begins, and waits in order of arrival until that is free. Only the event loop uses this
+// class.
 #pragma once
 
 #include <cstddef>
@@ -14,17 +15,17 @@ namespace cairn::kv {
 
 class ReadBudget {
  public:
-  /// A read that is known to take no more need not wait behind large ones.
+  /// A read that is known to need at most this much does not wait behind large reads.
   static constexpr std::size_t kSmallBytes = 256u << 10;
 
   ReadBudget(const Runtime& runtime, std::size_t capacity)
       : runtime_(runtime), capacity_(capacity) {}
 
-  /// Says whether such a read would begin at once. One that is alone always does.
+  /// Says whether a read of this size would begin at once. A read that is alone always does.
   [[nodiscard]] bool has_room(std::size_t bytes) const { return queue_.empty() && fits(bytes); }
 
   /// Calls `read(Callback<T>)` once the bytes are reserved; its answer frees them. `done` gets
-  /// kOverloaded if that is not before the deadline, or if too many wait.
+  /// kOverloaded if they are not reserved before the deadline, or if too many reads wait.
   template <class T, class Read>
   void run(std::size_t bytes, Micros deadline, Read read, Callback<T> done) {
     auto begin = [this, bytes, read = std::move(read),
@@ -41,7 +42,7 @@ class ReadBudget {
     begin(Result<void>());
   }
 
-  /// Does the same, but a small read begins at once.
+  /// Like run(), but a small read begins at once.
   template <class T, class Read>
   void run_if_large(std::size_t bytes, Micros deadline, Read read, Callback<T> done) {
     if (bytes <= kSmallBytes) return read(std::move(done));

@@ -38,8 +38,8 @@ namespace cairn::kv {
   return error;
 }
 
-/// The cluster is well, and the read itself took too long. Error::retry_after_ms tells this timeout
-/// from one for want of a quorum.
+/// The error for a read that took too long in a healthy cluster. Error::retry_after_ms
+/// distinguishes it from a timeout for lack of a quorum.
 [[nodiscard]] inline Error read_too_slow() {
   return try_again(Errc::kTimeout,
                    "the partition was not read in time: allow more, ask for less, or count by a "

@@ -22,8 +22,9 @@ void ReadPermit::update(const Facts& facts, const std::function<Micros()>& repli
   facts_ = facts;
 }
 
-// The replica's clock is read last, so the instant comes out early, which is the safe side both for
-// the end of a leader lease and for an age. Each of its two words is a valid bound by itself.
+// Converts a time of the replica's clock to both clocks. The replica's clock is read last, so the
+// instant comes out early, which is safe both for the end of a leader lease and for an age. Each of
+// the instant's two words is a valid bound by itself.
 void ReadPermit::set(Instant& instant, std::optional<Micros> time,
                      const std::function<Micros()>& replica_clock) const {
   if (!time) {

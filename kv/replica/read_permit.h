@@ -20,8 +20,8 @@ class ReadPermit {
  public:
   using Micros = std::chrono::microseconds;
 
-  /// The switch that sends the group's reads back to the loop. Blocks are counted, and any thread
-  /// may set one. A read that overlaps block() is discarded and made again on the loop, so it never
+  /// Sends the group's reads back to the loop until unblock(). Blocks are counted, and any thread
+  /// may set one. A read that overlaps block() is discarded and repeated on the loop, so it never
   /// returns anything that was written after block() returned.
   void block() noexcept { state_.fetch_add(kOneBlock + kOneChange); }
   void unblock() noexcept { state_.fetch_sub(kOneBlock); }
@@ -37,7 +37,7 @@ class ReadPermit {
     bool lacks_answered = false;  // A write was answered and is not applied yet.
     bool operator==(const Facts&) const = default;
   };
-  /// Until this is called the permit grants nothing. `alone`: the node has no network.
+  /// Until this is called the permit grants nothing. `alone` says that the node has no network.
   void enable(const net::Clock& clock, std::uint32_t drift_ppm, bool alone);
   [[nodiscard]] bool enabled() const { return clock_ != nullptr; }
   [[nodiscard]] bool alone() const { return alone_; }
@@ -82,7 +82,7 @@ class ReadPermit {
   bool alone_ = false;
   Facts facts_;  // event loop only
 
-  /// The low bits count the blocks that stand, and the high bits all that were ever set. A replica
+  /// The low bits count the blocks in force, and the high bits all that were ever set. A replica
   /// that is not readable holds one block.
   std::atomic<std::uint64_t> state_{kOneBlock};
   std::atomic<bool> sole_voter_{false}, lacks_answered_{false};

@@ -11,8 +11,8 @@
 
 namespace cairn::kv {
 
-/// A group's last handover, as far as a map knows. Groups that all answer with these epochs have
-/// each key exactly once among them.
+/// A group's last handover, as far as a map knows. If all groups answer with these epochs, they
+/// have each key exactly once among them.
 struct LastHandover {
   std::uint32_t epoch = PartitionMap::kFoundingEpoch;
   Revision revision = 0;
@@ -25,14 +25,16 @@ struct LastHandover {
   return {map.partitions()[partition].epoch, map.partitions()[partition].changed_at};
 }
 
-/// Not even an eventual read may use a replica from before the handover, which lacks the keys.
+/// Raises `min_revision` to the handover's revision. Not even an eventual read may use a replica
+/// from before the handover, which lacks the keys.
 [[nodiscard]] inline Freshness fresh_since(const LastHandover& handover, Freshness fresh) {
   if (fresh.revision == 0) fresh.min_revision = std::max(fresh.min_revision, handover.revision);
   return fresh;
 }
 
-/// Returns the groups that have keys, or that may have had some at a revision other than 0. They
-/// are those of the first partitions, because partitions join and are emptied at the end.
+/// Returns the groups that have keys now, or with a `revision` other than 0, that may have had keys
+/// then. These are always the first partitions, because partitions join and are emptied at the end
+/// of the map.
 [[nodiscard]] inline std::vector<raft::GroupId> groups_with_keys(const PartitionMap& map,
                                                                  Revision revision) {
   const auto had_none = [revision](const PartitionMap::Partition& one) {

@@ -29,8 +29,8 @@ void ReadTurns::run_step(std::uint64_t id, bool in_turn) {
       });
 }
 
-/// Every second turn goes to the oldest read, so that under overload some reads end in time. The
-/// others go round, so that a read of a few steps need not wait for all older ones to end.
+/// Every second step goes to the oldest read, so that under overload some reads end in time. The
+/// other steps go round robin, so that a short read need not wait for all older reads to end.
 void ReadTurns::next_turn() {
   if (turn_taken_) return;
   const auto waits = [](const auto& read) { return read.second.waits; };

@@ -1,6 +1,6 @@
-// Lets long reads take turns with short ones on the read executor. A long read runs in bounded
-// steps, and only one further step of all long reads is queued there at a time. So a short read
-// waits for one step, however many long ones are under way. Only the event loop uses it.
+// A fair queue for long reads on the read executor. A long read runs in bounded steps, and of all
+// long reads only one further step is queued there at a time. So a short read waits for one step,
+// however many long reads are running. Only the event loop uses this class.
 #pragma once
 
 #include <cstdint>
@@ -16,7 +16,7 @@ class ReadTurns {
   explicit ReadTurns(Runtime& runtime) : runtime_(runtime) {}
 
   /// Calls `step` on the read executor until it returns true, and then `done` on the event loop.
-  /// The first step does not wait for a turn.
+  /// The first step bypasses the fair queue.
   void run(std::function<bool()> step, std::function<void()> done);
   /// Drops all reads without calling them any more.
   void clear() { reads_.clear(); }
@@ -25,7 +25,7 @@ class ReadTurns {
   [[nodiscard]] std::uint64_t turns() const { return turns_; }
 
  private:
-  /// What is queued on the event loop may outlive the node, so it names a read by its id.
+  /// A running read. Queued tasks may outlive the node, so they refer to a read by its id.
   struct Read {
     std::function<bool()> step;
     std::function<void()> done;
@@ -38,7 +38,7 @@ class ReadTurns {
   Runtime& runtime_;
   std::map<std::uint64_t, Read> reads_;
   std::uint64_t last_id_ = 0, turns_ = 0;
-  std::uint64_t rotated_to_ = 0;  // the id of the read that had the last turn in the rotation
+  std::uint64_t rotated_to_ = 0;  // the id of the read that the round robin served last
   bool turn_taken_ = false;
 };
 

@@ -16,12 +16,13 @@ namespace cairn::kv {
 namespace {
 
 constexpr Micros kReadRetryAfter = std::chrono::milliseconds{20};
-/// Only a get is sure to be cheap, so any other request may have a longer timeout of its attempts.
+/// The longest wait before a get is also sent to another node. Only a get is sure to be cheap, so
+/// other requests may wait longer.
 constexpr Micros kGetAttemptTimeoutMax = std::chrono::seconds{1};
 constexpr Micros kFinishListWithin = std::chrono::seconds{1};
 constexpr std::size_t kRemotesMax = 65'536;
 
-/// Says whether a refusal speaks of the node that gave it, so that another may do better.
+/// Says whether a refusal concerns only the node that gave it, so that another node may do better.
 bool concerns_the_node(const Error& refusal) {
   const Errc code = refusal.code;
   return (code >= Errc::kNoLeader && code <= Errc::kFenced && !is_moved(refusal)) ||
@@ -53,8 +54,9 @@ std::optional<Reply> decode_relayed_reply(std::string_view bytes) {
   return reply ? std::optional(std::move(*reply)) : std::nullopt;
 }
 
-/// A peer of an earlier release does not say how it served a read. It knows neither `max_age`, for
-/// which it asks a quorum, nor `revision`, for which its answer is of no use.
+/// Wraps `done` to check the reply's type, and to handle peers of earlier releases. Such a peer
+/// does not say how it served a read. It asks a quorum instead of honouring `max_age`, and ignores
+/// `revision`, which makes its answer useless.
 template <class T>
 Callback<RpcReply> RemoteReads::expecting(const Freshness& fresh, Callback<T> done) {
   return [fresh, done = std::move(done)](Result<RpcReply> reply) {
@@ -136,7 +138,7 @@ void RemoteReads::begin(const PartitionRead& read, RequestKind kind, std::string
   if (size() >= kRemotesMax) return done(overloaded("too many requests wait for other nodes"));
   Micros quarter = (read.deadline - runtime_.now() - read.wait) / 4;
   if (kind == RequestKind::kRead) quarter = std::min(quarter, kGetAttemptTimeoutMax);
-  // A revision that only a list has pinned can be read at the leader, which that list has asked.
+  // Read the past at the leader: a revision may be readable only through a list's pin there.
   const bool any_replica = read.fresh.eventual && read.fresh.revision == 0;
   start(std::make_shared<Call>(Call{.group = read.group,
                                     .kind = kind,
@@ -199,7 +201,7 @@ Error RemoteReads::overdue(const Call& call) const {
   if (call.kind != RequestKind::kRead && call.kind != RequestKind::kScan)
     return leaders_.naming(call.group, no_leader("no replica of the partition answered in time"));
   if (leader == raft::kNobody) return leaders_.naming(call.group, no_leader());
-  // The first node that was asked is alive, and has been reading all the time.
+  // A scan was merely slow if the first node that was asked is alive and still reading.
   const bool slow = call.kind == RequestKind::kScan && call.awaits(call.first_asked);
   return leaders_.naming(call.group, slow ? read_too_slow() : error_of(ReadIndexResult::kTimeout));
 }

@@ -1,5 +1,5 @@
 // Requests about a partition that another node answers. They change nothing, so they are repeated
-// after any loss, and several nodes may have one at once. Only the event loop uses it.
+// after any loss, and may be at several nodes at once. Only the event loop uses these classes.
 #pragma once
 
 #include <cstdint>
@@ -21,9 +21,9 @@ struct PartitionRead {
   raft::GroupId group = 0;
   Micros deadline{0};
   Freshness fresh{};
-  /// Unless it is 0, the read fails with keys_moved() if the group's last handover has another.
+  /// If not 0, the read fails with keys_moved() unless the group's last handover has this epoch.
   std::uint32_t epoch = 0;
-  /// How long the replica may hold the request on purpose. It is a part of the deadline.
+  /// How long the replica may hold the request on purpose. The deadline includes this time.
   Micros wait{0};
 };
 
@@ -50,7 +50,7 @@ template <class Asked, class T = typename Asked::Reply>
   return {RequestKind::kRelayed, encode_relayed(group, std::move(asked)), decode};
 }
 
-/// A request for which a replica keeps something. Its answer is the node that does.
+/// A request that makes a replica keep something. Its answer is the node that keeps it.
 struct PeerTask {
   RequestKind kind = RequestKind::kRelayed;
   std::string body;
@@ -75,16 +75,16 @@ class RemoteReads final : public LeaderCalls {
   void ask(const PartitionRead& read, Asked asked, Callback<T> done) {
     ask(read, relayed_query(read.group, std::move(asked)), std::move(done));
   }
-  /// Asks this node, once. A loss is kNoLeader.
+  /// Asks only `node`, once. A lost request fails with kNoLeader.
   template <class T>
   void ask_node(NodeNumber node, Micros deadline, PeerQuery<T> query, Callback<T> done) {
     relay_to(node, deadline, query.kind, std::move(query.body), decoding(query, std::move(done)));
   }
 
-  /// Asks the node that has the pin, once. A page that does not come is a pin that is gone.
+  /// Asks the node that has the pin, once. If no page comes, the pin counts as gone.
   void pinned_page(NodeNumber holder, const ScanRequest& request, Micros deadline,
                    Callback<PageReply> done);
-  /// Tells the node that a list has ended. If the word is lost, its pins expire.
+  /// Tells the node that a list has ended. If the message is lost, its pins expire.
   void finish_list(NodeNumber holder, std::uint64_t list);
 
  private:

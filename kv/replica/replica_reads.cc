@@ -9,11 +9,11 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::size_t kReadsMax = 65'536;  // in all states
-// Questions for a read index under way: the core joins them to rounds. More reads share the next
-// one. Each turn may add one, for a whole round trip.
+// The most requests for a read index in flight; the core joins them into rounds. Further reads
+// share the next request. Each turn of the loop may add a request, for a whole round trip.
 constexpr std::size_t kRoundsMax = 4096;
-/// After a read has had to wait for an early answer, none is given for so long. Else all reads
-/// beside a bulk load would wait.
+/// After a read has had to wait for a write that was answered before it was applied, no write is
+/// answered early for this long. Otherwise all reads beside a bulk load would wait.
 constexpr Micros kLateAnswersFor = std::chrono::milliseconds{250};
 
 }  // namespace
@@ -40,7 +40,7 @@ void Replica::confirm_again() {
   if (reads_ == 0 && !resigned_) await_read_index(host_.now() + kTimeout, [](ReadIndexResult) {});
 }
 
-/// A lease begins at what was told last before its round went out.
+/// Tells the core the time. A lease counts from the last time told before its round was sent.
 void Replica::tell_clock() {
   if (leases_) core_.clock(static_cast<std::uint64_t>(host_.leader_lease_now().count()));
 }
@@ -59,7 +59,7 @@ void Replica::await_applied(raft::Index index, Micros deadline, ReadIndexDone do
     ++reads_;
     const Micros now = host_.now();
     reads_waiting_.emplace(index, Round{0, {{deadline, std::move(done)}}, std::nullopt, now, now});
-    host_.mark_dirty(*this);  // what it waits for may be gathering
+    host_.mark_dirty(*this);  // the entries that it waits for may be gathering
   }
 }
 
@@ -75,12 +75,12 @@ void Replica::update_read_permit() {
                        members.voters.front() == core_.leader() && core_.config_index() <= applied_;
     if (const auto end = core_.lease_end_us()) facts.lease_end = Micros(*end);
   }
-  // A sole voter's state has no age, and passing each confirmation on would read four clocks.
+  // A sole voter skips this: its state has no age, and each update would read four clocks.
   if (!facts.sole_voter) facts.confirmed_at = confirmed_at_;
   if (facts != read_permit_->facts()) read_permit_->update(facts, [this] { return clock(); });
 }
 
-/// Readiness means that a read index was once reached: one is asked for though no reader waits.
+/// A replica is ready once it has reached a read index, so this asks for one even if no read waits.
 void Replica::seek_readiness() {
   constexpr Micros kRound = std::chrono::seconds{1};
   if (caught_up_ && !far_behind_) return;
@@ -133,7 +133,7 @@ void Replica::read_state(std::uint64_t request, raft::Index index) {
 void Replica::read_failed(std::uint64_t request) {
   for (auto round = rounds_.begin(); round != rounds_.end(); ++round) {
     if (round->request != request) continue;
-    // Nothing was promised: they wait for the next round, under a new id.
+    // Nothing was promised to these reads, so they wait for the next round, under a new id.
     std::move(round->waiters.begin(), round->waiters.end(), std::back_inserter(reads_gathered_));
     rounds_.erase(round);
     return;

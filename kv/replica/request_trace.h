@@ -1,6 +1,6 @@
 // The steps that a sampled request takes in partitions. Its RequestTrace is on the TraceContext
 // while the request begins and while one of its steps calls back, so the parts in between need not
-// know of it. Only the event loop uses it.
+// know of the trace. Only the event loop uses these types.
 #pragma once
 
 #include <cstddef>
@@ -38,7 +38,7 @@ struct TracedStep {
   std::optional<Errc> failure{};
   PhaseSpans phases{};
 
-  /// Takes the phases of the step that is calling back.
+  /// Ends the step, and takes its phases from the TraceContext.
   void end(Runtime& runtime, std::optional<Errc> outcome) {
     ended = runtime.now();
     failure = outcome;
@@ -49,7 +49,7 @@ struct TracedStep {
 struct RequestTrace {
   static constexpr std::size_t kStepsMax = 128;
 
-  TraceParent parent{};  // Its span is 0 if this node began the trace.
+  TraceParent parent{};  // The parent's span is 0 if this node began the trace.
   TracedStep whole{};
   bool waits = false;  // for a lock or for events
   std::vector<TracedStep> steps{};

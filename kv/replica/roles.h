@@ -48,10 +48,10 @@ class Runtime {
   TraceContext trace_;
 };
 
-/// What a stream to a peer should suit.
+/// The facts about a link to which a stream to that peer adapts.
 struct LinkFacts {
   Micros round_trip{0};     // 0: not known
-  bool compresses = false;  // This node may compress, and the peer reads that.
+  bool compresses = false;  // This node may compress, and the peer can decompress.
 };
 
 /// Requests and streams to other nodes.
@@ -85,12 +85,13 @@ class Leaders {
   virtual ~Leaders() = default;
   /// Returns the best guess, which may be this node or nobody.
   [[nodiscard]] virtual NodeNumber leader_of(raft::GroupId group) const = 0;
-  /// Names a peer to ask when no leader is known; each attempt gets another one.
+  /// Names a peer to ask when no leader is known; each attempt gets another peer.
   [[nodiscard]] virtual NodeNumber any_member(raft::GroupId group, unsigned attempt) const = 0;
   /// Notes that `node` does not lead the group and points to `leader`, which may be nobody.
   virtual void redirected(raft::GroupId group, NodeNumber node, NodeNumber leader) = 0;
-  /// Whether the replica here is no longer wanted, and its group may go on without it: it hears no
-  /// leader, or a wanted member leads. Or whether it cannot apply as fast as its group writes.
+  /// Says whether the group may go on without the local replica. Either the replica is no longer
+  /// wanted, and hears no leader or a wanted member leads; or it cannot apply as fast as its group
+  /// writes.
   [[nodiscard]] virtual bool left_behind(raft::GroupId group) const = 0;
   /// Returns "partition 3", or nothing if there is no other partition to tell it from.
   [[nodiscard]] virtual std::string name_of(raft::GroupId /*group*/) const { return {}; }
@@ -136,7 +137,7 @@ class LocalData {
   /// Returns the log's oldest segment with a number above `after`, or null.
   [[nodiscard]] virtual std::unique_ptr<wal::SegmentCheck> log_segment(
       std::uint64_t after) const = 0;
-  /// Whether the disk can hold so many more bytes of a snapshot of the group.
+  /// Whether the disk can hold this many more bytes of a snapshot of the group.
   [[nodiscard]] virtual bool has_room(raft::GroupId group, std::uint64_t bytes) = 0;
 };
 

@@ -1,6 +1,6 @@
-// When the next round of writes or reads may leave, although earlier ones are under way. Between
-// near nodes it pays to wait for their answers, because larger rounds cost less. On a long link
-// that would add up to a whole round trip to each request. Pure.
+// Decides when the next round of writes or reads may leave while earlier rounds are in flight.
+// Between near nodes it pays to wait for their answers, because larger rounds cost less. On a long
+// link, waiting would add up to a whole round trip to each request. Pure.
 #pragma once
 
 #include <algorithm>
@@ -9,7 +9,7 @@
 
 namespace cairn::kv {
 
-/// A shorter round trip is mostly the time that the two nodes take to answer.
+/// A link counts as long from this round trip on. A shorter trip is mostly the nodes' own work.
 inline constexpr std::chrono::microseconds kLongRoundTrip = std::chrono::milliseconds{1};
 
 /// Returns the time between two rounds that each need a sync of this length, or 0 if a round should
@@ -28,7 +28,8 @@ class RoundPace {
 
   [[nodiscard]] bool is_due(Time now, Time interval) const { return now >= left_at_ + interval; }
   void left(Time now) { left_at_ = now; }
-  /// Returns the delay of a timer for the next round, unless one is set that rings by then.
+  /// Returns the delay of a timer for the next round, or nullopt if a timer that fires by then is
+  /// already set.
   [[nodiscard]] std::optional<Time> timer(Time now, Time interval) {
     const Time due = std::max(left_at_ + interval, now + Time{1});
     if (rings_at_ > now && rings_at_ <= due) return std::nullopt;

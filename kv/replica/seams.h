@@ -35,54 +35,55 @@ struct DiskSpace {
   std::uint64_t total = 0;  // of the file system
 };
 
-/// What a node does about data of its own that it does not rely on any more.
+/// What a node does about its own data when it no longer trusts them.
 enum class Distrust {
-  kSetsAside,   // they are damaged: it comes back as a new member
-  kRebuilds,    // its database is damaged, and made again from the log
-  kServesNone,  // they are damaged, and the others are too few to give them back
-  kDisowned,    // they were rolled back: as kSetsAside, once the others have a majority
+  kSetsAside,   // the data are damaged: the node returns as a new member
+  kRebuilds,    // the database is damaged, and is rebuilt from the log
+  kServesNone,  // the data are damaged, and too few other nodes are left to restore them
+  kDisowned,    // the data were rolled back: as kSetsAside, once the others have a majority
   kReplaced,    // the cluster record names another directory in its place: as kSetsAside
-  kSuperseded,  // its cluster was recovered without it, as another one: as kSetsAside
+  kSuperseded,  // the cluster was recovered without this node: as kSetsAside
 };
 
-/// What the simulator's oracles see of a node's inner life. Called on the event loop; changes
-/// nothing and calls nobody back.
+/// Lets the simulator's oracles observe a node. Its functions are called on the event loop, and
+/// must neither change the node nor call it back.
 class NodeWitness {
  public:
   virtual ~NodeWitness() = default;
-  /// Handed to the apply stage.
+  /// These entries are committed, and are being handed to the apply stage.
   virtual void committed(raft::GroupId group, std::span<const raft::Entry> entries) = 0;
   virtual void applied(std::span<const ApplyResult> results) = 0;
-  /// A snapshot is this node's state, durably.
+  /// A snapshot has been installed durably.
   virtual void installed(raft::GroupId group, const raft::SnapshotMeta& meta) = 0;
-  /// Before anything is done about it. Inside open() too.
+  /// Is called before the node acts on its distrust, which may be inside open().
   virtual void distrusts(Distrust what, const std::string& why) = 0;
 };
 
-/// The world as a node sees it. All outlive the node. In kvd each executor is a thread, `loop` the
-/// event loop; in the simulator each is a queue of events at later virtual times.
+/// The world as a node sees it. All of these objects outlive the node. In kvd each executor is a
+/// thread, and `loop` is the event loop; in the simulator each is a queue of events at later
+/// virtual times.
 struct NodeSeams {
   wal::FileSystem* files = nullptr;
   net::Clock* clock = nullptr;
-  net::Transport* transport = nullptr;  // null: a node alone
+  net::Transport* transport = nullptr;  // null for a node without a network
   wal::Executor* loop = nullptr;
   wal::Executor* log = nullptr;    // WAL writes and reads, identity files
   wal::Executor* apply = nullptr;  // the engine's writer
   wal::Executor* read = nullptr;   // scans
-  /// What nobody waits for: looks for rot, reads snapshots and backups, makes room for the log.
-  /// Null: on `read`.
+  /// Runs work that nobody waits for: scrubbing, reading snapshots and backups, and making room for
+  /// the log. If it is null, `read` does that.
   wal::Executor* scrub = nullptr;
   wal::Executor* background = nullptr;  // LevelDB's compactions; null: inline on `apply`
-  /// Of the data directory's file system; called on `log`. Empty: the disk is never full before a
-  /// write says so.
+  /// Measures the data directory's file system, and is called on `log`. If it is empty, the disk
+  /// counts as full only when a write fails.
   std::function<std::optional<DiskSpace>()> disk_space;
   std::function<std::uint64_t()>
       random;  // for ids, nonces and election jitter; open() and the event loop only
-  /// Asks the host, on the event loop, to stop this node in order and to open it again over the
-  /// same directory: its data are to be moved aside (open() does that), and it comes back as a new
-  /// member. Null: it stays as it is, refused by its peers.
+  /// Asks the host, on the event loop, to stop this node in order and to open it again on the same
+  /// directory. open() then moves its data aside, if they were marked for that, and it returns as a
+  /// new member. If this is null, the node stays as it is, refused by its peers.
   std::function<void()> reopen;
-  NodeWitness* witness = nullptr;  // null but in the simulator
+  NodeWitness* witness = nullptr;  // null except in the simulator
   /// Waits for the steps of a compaction on demand. If it is null, `scrub` does that.
   wal::Executor* compact = nullptr;
   /// Tells the host, on the event loop, that keep-alives will only be gathered for this long, so it
@@ -93,7 +94,8 @@ struct NodeSeams {
   bool keeps_last_policy = false;
   /// Where the node offers reads to other threads. It is null in the simulator, which has none.
   DirectReads* direct_reads = nullptr;
-  /// Options::compress applies. Not in the simulator, whose traces must not depend on Snappy.
+  /// Whether Options::compress applies. It does not in the simulator, whose traces must not depend
+  /// on Snappy.
   bool may_compress = false;
   /// A node with peers applies a lone write on its loop, if that reads no table (apply_stage.h).
   bool member_applies_on_loop = false;
@@ -102,15 +104,15 @@ struct NodeSeams {
       std::make_shared<std::atomic<LogLine::Level>>(LogLine::Level::kInfo);
   /// Adds the host's own warnings to the node's status. It may be empty.
   std::function<void(std::vector<NodeWarning>&)> add_warnings;
-  /// A handover copies about so much by one entry.
+  /// A handover copies about this many bytes in one log entry.
   std::size_t handover_chunk_bytes = 256U << 10;
   /// A transaction that needs much of other partitions gets it in pages of this size.
   std::size_t commit_page_bytes = kCommitPageBytes;
-  /// With Storage::kBackgroundSync it is `files`, and otherwise null.
+  /// The same object as `files` with Storage::kBackgroundSync, and otherwise null.
   wal::DeferredSyncs* deferred_syncs = nullptr;
-  /// So many file descriptors may be used for the database's tables.
+  /// The most file descriptors that the database's tables may use.
   std::size_t table_descriptors = 512;
-  MergeTimer* merge_timer = nullptr;  // null but in the simulator
+  MergeTimer* merge_timer = nullptr;  // null except in the simulator
 };
 
 }  // namespace cairn::kv

@@ -1,7 +1,7 @@
 // How the phases of a request reach the code that answers it, without passing through the parts in
 // between. Whoever ends a step (a proposal, a read, a request to a peer) puts its spans on the
 // trace while it calls back. Answers travel up inside that call, so the outermost callback finds
-// them. Nothing is allocated. Only the event loop uses it.
+// them. Nothing is allocated. Only the event loop uses these classes.
 #pragma once
 
 #include <array>
@@ -35,12 +35,12 @@ struct PhaseSpan {
   };
   Kind kind = Kind::kQueue;
   bool unfinished = false;  // the request ended first
-  ReadPath path{};          // kRead
-  std::uint32_t node = 0;   // where it was spent, or who acknowledged; 0 is this node
+  ReadPath path{};          // set for kRead
+  std::uint32_t node = 0;   // the node that spent the time or acknowledged; 0 is this node
   std::chrono::microseconds took{0};
 
-  /// The log and the acknowledgements lie within the commit, and the decision covers the spans
-  /// behind it. All other spans follow each other.
+  /// Says whether the span overlaps others. The log and the acknowledgements lie within the commit,
+  /// and the decision covers the spans after it. All other spans follow each other.
   [[nodiscard]] bool overlaps() const {
     return kind == Kind::kLog || kind == Kind::kAck || kind == Kind::kDecide;
   }
@@ -54,7 +54,7 @@ class PhaseSpans {
   std::chrono::microseconds begun{0};  // on this node's monotonic clock
   raft::GroupId group = 0;             // 0 if no partition is known
 
-  /// Leaves out what does not fit.
+  /// Appends a span, or drops it if there are kMost already.
   void add(const PhaseSpan& span) {
     if (size_ < kMost) spans_[size_++] = span;
   }
@@ -69,7 +69,7 @@ struct RequestTrace;
 
 class TraceContext {
  public:
-  /// Shows `spans`, or none, for as long as it lives. `trace` may be null.
+  /// Makes `spans` the trace's spans while this object lives. Both pointers may be null.
   class Scope {
    public:
     Scope(TraceContext* trace, const PhaseSpans* spans)
@@ -85,8 +85,8 @@ class TraceContext {
     const PhaseSpans* const outer_;
   };
 
-  /// Says for as long as it lives which sampled request is at work (request_trace.h), or that none
-  /// is.
+  /// Makes `request`, which may be null, the current sampled request (request_trace.h) while this
+  /// object lives.
   class Working {
    public:
     Working(TraceContext& context, std::shared_ptr<RequestTrace> request)
@@ -105,8 +105,9 @@ class TraceContext {
   [[nodiscard]] const std::shared_ptr<RequestTrace>& sampled() const { return sampled_; }
   /// Returns the spans of the step that is being answered, or null.
   [[nodiscard]] const PhaseSpans* spans() const { return spans_; }
-  /// Returns the spans of a request that arrived at `arrived`, with the time before them as the
-  /// first. There are none if the step is older than the request, and so another one's.
+  /// Returns the spans of a request that arrived at `arrived`, preceded by a span for its time in
+  /// the queue. Returns none if the current step began before the request, and so belongs to
+  /// another request.
   [[nodiscard]] PhaseSpans since(std::chrono::microseconds arrived) const;
 
  private:
@@ -114,8 +115,8 @@ class TraceContext {
   std::shared_ptr<RequestTrace> sampled_;
 };
 
-/// Returns the spans of a request to `peer`: those that the peer told, and the rest as forwarding.
-/// `there` is null if no reply came.
+/// Returns the spans of a request to `peer`: those that the peer reported, and the rest as
+/// forwarding. `there` is null if no reply came.
 [[nodiscard]] PhaseSpans forwarded_spans(raft::NodeId peer, std::chrono::microseconds sent,
                                          std::chrono::microseconds now, const PhaseSpans* there);
 

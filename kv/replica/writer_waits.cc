@@ -27,7 +27,8 @@ bool WriterWaits::is_over(raft::GroupId group, const Wait& wait,
   if (!writer || writer->prepared > wait.upto) return true;
   if (runtime_.now() < wait.deadline) {
     replica->apply_promptly();
-    // An idle follower would hear that the Finish is committed only with the next heartbeat.
+    // Ask the leader: an idle follower would hear of the Finish's commit only with the next
+    // heartbeat.
     if (!replica->leads() && replica->core().commit() < replica->core().last_index())
       replica->confirm_again();
     return false;
@@ -38,7 +39,7 @@ bool WriterWaits::is_over(raft::GroupId group, const Wait& wait,
 
 void WriterWaits::await(raft::GroupId group, KeyRange range, Revision upto, Micros deadline,
                         Done done) {
-  // A node that has forwarded the read must hear the reason before its own deadline.
+  // Give up early, so that a node that forwarded the read hears the reason before its own deadline.
   deadline -= std::clamp((deadline - runtime_.now()) / 8, Micros{0}, kRefusalAheadMax);
   Wait wait{std::move(range), upto, deadline, std::move(done)};
   if (std::optional<Error> error; is_over(group, wait, error)) return wait.done(std::move(error));

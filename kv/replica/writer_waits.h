@@ -20,10 +20,10 @@ class WriterWaits {
               const LocalData& data)
       : runtime_(runtime), leaders_(leaders), replicas_(replicas), data_(data) {}
 
-  /// Calls `done` once no transaction that was prepared up to the revision `upto` may still write
-  /// in the range, which may be at once. Later ones do not count, so no reader starves.
+  /// Calls `done`, perhaps at once, when no transaction that was prepared up to the revision `upto`
+  /// may still write in the range. Later transactions do not count, so no reader starves.
   void await(raft::GroupId group, KeyRange range, Revision upto, Micros deadline, Done done);
-  /// Entries of the group have been applied.
+  /// Checks the group's waits again. Call this after entries of the group have been applied.
   void look(raft::GroupId group);
   void tick();
   void end_all(const Error& error);
