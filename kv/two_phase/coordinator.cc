@@ -14,17 +14,18 @@ using namespace std::chrono_literals;
 constexpr std::uint32_t kFirstTimeoutMs = 1000;
 constexpr std::uint32_t kFirstPagedTimeoutMs = 4000;
 constexpr std::uint32_t kLongestTimeoutMs = 16'000;
-/// The deciding partition keeps a page no longer.
+/// The deciding partition keeps a staged page for at most this long.
 constexpr std::chrono::milliseconds kLongestPagedTimeout = 60s;
 constexpr Coordinator::Time kFirstAttemptPause = 500us;
 constexpr Coordinator::Time kLongestAttemptPause = 20ms;
 constexpr Coordinator::Time kStalledAttemptPause = 200ms;
-/// A later attempt could not learn its own outcome in time.
+/// No attempt begins this close to the deadline, since it could not learn its outcome in time.
 constexpr Coordinator::Time kLastAttemptBefore = 50ms;
-/// The decision's record holds no more than its command, and must fit a block of a backup.
+/// The largest Decide. A decision's record is no larger than its command, and must fit a block of a
+/// backup.
 constexpr std::size_t kDecideBytesMax = kCommandBytesMax - (1u << 20);
 
-/// Says whether a refusal is one of the transaction itself, which a new attempt would meet too.
+/// Says whether a refusal concerns the transaction itself, so that a new attempt would meet it too.
 bool is_verdict(const Answer& answer) {
   return answer.error == Errc::kStaleToken || answer.error == Errc::kTooLarge;
 }
@@ -143,7 +144,7 @@ Coordinator::Actions Coordinator::answered(raft::GroupId group, Result<Answer> a
   else
     prepared(group, std::move(answer));
   if (attempt_.doomed()) {
-    // The locks go at once, since the entries that are still under way may take long.
+    // Release the locks at once, since the entries that are still in flight may take long.
     release_all(actions);
     attempt_.locked.clear();
   } else if (!attempt_.decide.refusal) {
@@ -215,7 +216,8 @@ void Coordinator::staged(const Result<Answer>& answer, Actions& actions) {
   actions.emplace_back(End{*failure});
 }
 
-/// Another partition may make the room, and items that do not fit one entry can come in pages.
+/// A full quota is retried with the quota pooled, since another partition may have room. Items that
+/// do not fit one entry are retried in pages.
 bool Coordinator::revise_terms(std::optional<Errc> refusal) {
   const AttemptTerms& tried = attempt_.decide.terms;
   if (refusal == Errc::kQuotaExceeded && !tried.pools_quotas)
@@ -262,11 +264,12 @@ void Coordinator::decided(Result<Answer>&& answer, Time now, Actions& actions) {
     attempt_.next = shares_.begin();
     return ask_participants(actions);
   }
-  // A session gives the answer of an earlier request without saying so, but that is an older one.
+  // A session replays an earlier request's answer without marking it, but its revision is too low.
   const bool is_earlier = answer->replayed || answer->revision < attempt_.decide.stamp.at_least;
   if (answer->error || is_earlier) release_all(actions);
   if (conflict) return try_again(*conflict, now, actions);
-  // Of the Decide's refusals only this one is not kept for repeats, and so is not final.
+  // Retry after kQuotaExceeded: it is the only refusal of a Decide that is not kept for repeats,
+  // and so is not final.
   if (answer->error == Errc::kQuotaExceeded && revise_terms(answer->error))
     actions.emplace_back(Pause());
   else
@@ -278,7 +281,8 @@ void Coordinator::release_all(Actions& actions) const {
     actions.emplace_back(Release{group, {.outcomes = {{.nonce = attempt_.decide.id.nonce}}}});
 }
 
-/// A paged attempt may be slow by its size alone, so the next one gets all the time that is left.
+/// Returns the next attempt's timeout, which is normally doubled. A paged attempt may be slow by
+/// its size alone, so the next attempt gets all the time that is left.
 std::uint32_t Coordinator::timeout_after_abort(Time now) const {
   if (!terms_.paged) return std::min(2 * timeout_ms_, kLongestTimeoutMs);
   const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline_ - now);

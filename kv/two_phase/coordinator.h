@@ -1,8 +1,8 @@
 // Takes one command across its partitions by two-phase commit. It is a pure state machine: events
 // come in by its functions, and it answers each with the actions that its host must carry out.
 //
-// It keeps nothing that must survive it. If it dies, each participant asks the deciding partition
-// after a while, and that partition's leader delivers the decision to all.
+// The coordinator holds no state that must survive it. If it dies, each participant asks the
+// deciding partition after a while, and that partition's leader delivers the decision to all.
 #pragma once
 
 #include <chrono>
@@ -30,7 +30,7 @@ class Coordinator {
  public:
   using Time = std::chrono::microseconds;
 
-  /// So many Prepares or Gathers of one transaction are under way at most.
+  /// The most Prepares or Gathers that one transaction has in flight.
   static constexpr std::size_t kAskingMax = 64;
 
   /// The host takes the command through the group's log, and reports the result to answered().
@@ -52,7 +52,7 @@ class Coordinator {
   struct End {
     Result<Answer> answer;
   };
-  /// Other transactions were in its way until its time was over. Nothing was done.
+  /// Conflicts with other transactions lasted until the deadline. The transaction had no effect.
   struct GiveUp {
     Conflict conflict;
   };
@@ -62,12 +62,13 @@ class Coordinator {
   Coordinator(Command command, const PartitionMap& map, Time deadline, std::uint64_t seed,
               std::size_t page_bytes);
 
-  /// `present` is a revision of about this time. It ranks the transaction among others.
+  /// Starts an attempt. `present` is a revision of about this time, and ranks the transaction among
+  /// others.
   [[nodiscard]] Actions begin_attempt(Revision present);
   [[nodiscard]] Actions answered(raft::GroupId group, Result<Answer> answer, Time now);
 
   [[nodiscard]] raft::GroupId decider() const { return decider_; }
-  /// Returns the groups that take part, and the deciding one last.
+  /// Returns the groups that take part, with the deciding group last.
   [[nodiscard]] std::vector<raft::GroupId> groups() const;
   [[nodiscard]] unsigned attempts() const { return attempts_; }
 
@@ -78,7 +79,7 @@ class Coordinator {
   void gathered(PageInProgress& page, const Result<Answer>& answer);
   void send_stage(Gathered page, Actions& actions);
   void staged(const Result<Answer>& answer, Actions& actions);
-  /// Returns false if no other terms could avoid this refusal.
+  /// Changes the next attempt's terms to avoid this refusal. Returns false if no other terms could.
   bool revise_terms(std::optional<Errc> refusal);
   void send_decide(Actions& actions);
   void decided(Result<Answer>&& answer, Time now, Actions& actions);
@@ -93,7 +94,7 @@ class Coordinator {
   const std::size_t page_bytes_;
   const std::vector<UseHome> homes_;
   raft::Random random_;
-  std::map<raft::GroupId, Prepare> shares_;  // of all groups but the deciding one
+  std::map<raft::GroupId, Prepare> shares_;  // of all groups but the decider
   std::vector<LeaseId> own_leases_;          // of the deciding group's share
 
   unsigned attempts_ = 0;
@@ -110,8 +111,8 @@ class Coordinator {
     std::optional<PageInProgress> page{};  // while participants are asked for it
     bool staging = false;
     std::size_t staged_bytes = 0;
-    std::vector<raft::GroupId> locked{};  // the groups that may hold its locks or pages
-    // Each of these ends it before its Decide.
+    std::vector<raft::GroupId> locked{};  // the groups that may hold the attempt's locks or pages
+    // Each of these three ends the attempt before its Decide.
     std::optional<Error> failure{};
     std::optional<Conflict> conflict{};
     bool terms_revised = false;

@@ -10,9 +10,9 @@
 namespace cairn::kv {
 namespace {
 
-/// The keys and bounds that the reads of one page name. Every answer repeats them.
+/// The most bytes of keys and bounds in the reads of one page. Every answer repeats them.
 constexpr std::size_t kReadBoundsBytesMax = 512u << 10;
-/// However many participants there are, each may answer with this fraction of a page.
+/// However many participants there are, each may answer with 1/128 of a page.
 constexpr std::size_t kSmallestShareOfPage = 128;
 
 }  // namespace
@@ -40,7 +40,7 @@ PageInProgress::PageInProgress(const Command& command, std::span<const UseHome> 
 
 std::optional<Gather> PageInProgress::gather_at(raft::GroupId group,
                                                 std::size_t participants) const {
-  // Items are never spread evenly, so each may give twice its share.
+  // Items are never spread evenly, so each participant may send twice its share.
   const std::size_t share = bytes_max_ / std::min((participants + 1) / 2, kSmallestShareOfPage);
   Gather gather{.bytes_max = static_cast<std::uint32_t>(share)};
   for (std::size_t i = 0; i < reads_.size(); ++i)

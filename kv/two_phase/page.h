@@ -17,7 +17,8 @@ class PageInProgress {
   PageInProgress(const Command& command, std::span<const UseHome> homes, raft::GroupId decider,
                  const MissingItems& missing, std::size_t bytes_max);
 
-  /// Returns nullopt if the page needs nothing of that one of the `participants`.
+  /// Returns the Gather for `group`, or nullopt if the page needs nothing from it. `participants`
+  /// is the number of groups that share the page.
   [[nodiscard]] std::optional<Gather> gather_at(raft::GroupId group,
                                                 std::size_t participants) const;
   void add(Gathered&& answer) { merge_gathered(std::move(answer), reads_, answers_); }

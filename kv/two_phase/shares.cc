@@ -30,7 +30,7 @@ void add_to_share(const KeyUse& use, Prepare& share) {
     share.leases.push_back(use.lease);
 }
 
-/// Returns ranges that contain the keys, and whose bounds have at most so many bytes.
+/// Returns ranges that contain the keys, and whose bounds have at most `bytes` bytes.
 std::vector<KeyRange> shortened(const KeySet& keys, std::size_t bytes) {
   std::vector<KeyRange> ranges;
   for (const auto& [start, end] : keys.ranges())
@@ -39,7 +39,7 @@ std::vector<KeyRange> shortened(const KeySet& keys, std::size_t bytes) {
   return KeySet(std::move(ranges)).ranges();
 }
 
-/// Sorts the reads, and makes one of those that ask for the same key or range.
+/// Sorts the reads, and merges those that ask for the same key or range.
 void join_equal_reads(std::vector<WantedRead>& reads) {
   std::ranges::sort(reads, {}, name_of_read);
   std::vector<WantedRead> joined;

@@ -41,7 +41,7 @@ void shorten_locks(Prepare& share);
 using ReadName = std::tuple<bool, std::string_view, std::string_view>;
 [[nodiscard]] ReadName name_of_read(const WantedRead& read);
 [[nodiscard]] WantedRead wanted_read(const KeyUse& use);
-/// Makes a read ask for all that another one of the same name does.
+/// Widens `read` so that it also covers `other`, which has the same name.
 void widen_read(WantedRead& read, const WantedRead& other);
 
 /// Adds a participant's answer to those of the others. Of each range it keeps only as many items as
