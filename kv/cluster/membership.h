@@ -23,11 +23,11 @@ class Membership {
     member_ = mine ? me->member() : member_id(self_, generation);
     removed_ = !mine;
   }
-  /// Returns false if the place was lost before.
+  /// Marks this node as removed. Returns false if it was removed already.
   bool lose_place() { return !std::exchange(removed_, true); }
 
   [[nodiscard]] NodeNumber self() const { return self_; }
-  /// Its epoch is 0 until this node belongs to a cluster.
+  /// Returns the cluster record, whose epoch is 0 until this node belongs to a cluster.
   [[nodiscard]] const ClusterRecord& record() const { return record_; }
   /// The member that this node is, or was, in every group.
   [[nodiscard]] raft::NodeId member() const { return member_; }
@@ -36,7 +36,8 @@ class Membership {
   /// Whether the record wants a replica of the group on this node.
   [[nodiscard]] bool wants(raft::GroupId group) const { return record_.wants(group, member_); }
 
-  /// Returns nobody for a node that is unknown, or whose directory has not been met yet.
+  /// Returns the node's member id, or kNobody if the node is unknown or its directory has not been
+  /// met yet.
   [[nodiscard]] raft::NodeId member_of(NodeNumber node) const {
     const ClusterNode* known = record_.node(node);
     return known == nullptr || known->incarnation == 0 ? raft::kNobody : known->member();

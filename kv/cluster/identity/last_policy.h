@@ -19,7 +19,7 @@ struct LastPolicy {
 /// Returns nullopt if there is no such file.
 [[nodiscard]] Result<std::optional<LastPolicy>> read_last_policy(wal::FileSystem& files,
                                                                  const std::string& dir);
-/// It is durable when this returns.
+/// The file is durable when this returns.
 [[nodiscard]] Result<void> write_last_policy(wal::FileSystem& files, const std::string& dir,
                                              const LastPolicy& last);
 

@@ -1,5 +1,5 @@
-// Small files in the data directory by which one start of a node tells the next something. Older
-// releases ignore them, so they need no feature level. kv/FORMAT.md has their contents.
+// Small files in the data directory in which a node leaves notes for its next start. Older releases
+// ignore them, so they need no feature level. kv/FORMAT.md has their contents.
 #pragma once
 
 #include <optional>
@@ -22,10 +22,10 @@ enum class Marker {
 /// Returns nullopt if there is none. Errors: kCorrupt, kNewerFormat and kIo.
 [[nodiscard]] Result<std::optional<std::string>> read_marker(wal::FileSystem& files,
                                                              const std::string& dir, Marker marker);
-/// These three are durable when they return.
+/// The changes of these three functions are durable when they return.
 [[nodiscard]] Result<void> write_marker(wal::FileSystem& files, const std::string& dir,
                                         Marker marker, std::string_view text);
-/// It needs no free space. Reading `to` afterwards gives kCorrupt.
+/// Renaming needs no free space. Reading `to` afterwards gives kCorrupt.
 [[nodiscard]] Result<void> rename_marker(wal::FileSystem& files, const std::string& dir,
                                          Marker from, Marker to);
 [[nodiscard]] Result<void> remove_marker(wal::FileSystem& files, const std::string& dir,

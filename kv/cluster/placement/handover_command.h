@@ -15,7 +15,7 @@ namespace cairn::kv {
 
 /// How far a group is with its latest handover.
 enum class HandoverPhase : std::uint8_t {
-  kIdle,       // no attempt is under way here
+  kIdle,       // no attempt is running here
   kGiving,     // the giver serves the keys while they are copied
   kDraining,   // it also refuses to prepare further transactions on them
   kFrozen,     // it no longer serves them, and does not know yet whether the receiver does
@@ -32,7 +32,7 @@ struct CopiedRecord {
   friend void plain_fields(auto& f, OfType<CopiedRecord> auto& x) { f(x.space, x.key, x.value); }
 };
 
-/// What a table tells of its state when the giver freezes, in the table's own byte form.
+/// A table's summary of its state when the giver freezes, in the table's own byte form.
 struct TableSummary {
   std::uint8_t table = 0;
   std::string bytes{};
@@ -53,24 +53,24 @@ struct HandoverCommand {
   };
 
   Kind kind = Kind::kCleanUp;
-  Revision at_least = 0;    // for the entry's own revision
-  std::uint32_t epoch = 0;  // of the map that the handover leads to, which names it
+  Revision at_least = 0;    // a lower bound for the entry's own revision
+  std::uint32_t epoch = 0;  // names the handover: the epoch of the map that it leads to
   Revision attempt = 0;
-  /// kOffer, kExpect and kCancel have these three. `owned` is what the map gives the group, which
-  /// it needs before its first handover.
+  /// Only kOffer, kExpect and kCancel use these three fields. `owned` is the group's share of the
+  /// map, which the group needs before its first handover.
   raft::GroupId peer = 0;
   HashedKeys moving{};
   HashRanges owned{};
-  /// kCopy and kAccept have these. The chunks of an attempt are numbered from 0.
+  /// Only kCopy and kAccept use these fields. The chunks of an attempt are numbered from 0.
   std::uint64_t chunk = 0;
-  std::uint64_t giver_lease_ms = 0;  // the giver's lease time had reached this when they were read
+  std::uint64_t giver_lease_ms = 0;  // the giver had reached this lease time at the read
   std::vector<CopiedRecord> records{};
   std::vector<TableSummary> summaries{};  // kAccept
   Revision accepted = 0;                  // kRelease
 };
 
-/// What each command answers in Answer::record. One that a later attempt has superseded is refused
-/// with kRevisionMismatch instead.
+/// The answer to each command, in Answer::record. A command that a later attempt has superseded is
+/// refused with kRevisionMismatch instead.
 struct HandoverStatus {
   HandoverPhase phase = HandoverPhase::kIdle;
   Revision accepted = 0;  // kDone
@@ -88,8 +88,8 @@ struct HandoverStatus {
 [[nodiscard]] Command handover_table_command(const HandoverCommand& command);
 /// Returns nullopt unless `command` is a well-formed command of the handover table.
 [[nodiscard]] std::optional<HandoverCommand> handover_command_of(const Command& command);
-/// Says whether it is any of them but kCopy. A full disk or a busy log must not refuse those,
-/// because keys stay frozen until they are applied.
+/// Says whether this is a handover command other than kCopy. A full disk or a busy log must not
+/// refuse those, because keys stay frozen until they are applied.
 [[nodiscard]] bool steers_handover(const Command& command);
 
 }  // namespace cairn::kv

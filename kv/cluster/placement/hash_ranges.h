@@ -11,7 +11,7 @@
 
 namespace cairn::kv {
 
-/// Both ends belong to the interval. It never wraps around the end of the circle.
+/// An interval that includes both its ends, and never wraps around the end of the circle.
 struct HashInterval {
   std::uint64_t first = 0;
   std::uint64_t last = 0;
@@ -24,10 +24,10 @@ using HashRanges = std::vector<HashInterval>;
 
 [[nodiscard]] bool is_ordered(const HashRanges& ranges);
 [[nodiscard]] bool has_position(const HashRanges& ranges, std::uint64_t position);
-/// Intervals that touch become one.
+/// Returns the union. Intervals that touch are merged.
 [[nodiscard]] HashRanges joined(HashRanges a, const HashRanges& b);
 [[nodiscard]] HashRanges without(const HashRanges& a, const HashRanges& b);
-/// Returns the part of the circle that they cover, from 0 to 1.
+/// Returns the part of the circle that the intervals cover, from 0 to 1.
 [[nodiscard]] double share_of(const HashRanges& ranges);
 
 struct HashedKeys {
@@ -38,7 +38,8 @@ struct HashedKeys {
     return has_position(ranges, hash_bytes(hashed_part(key), hash));
   }
   [[nodiscard]] bool is_everything() const { return ranges == HashRanges{{0, UINT64_MAX}}; }
-  /// A range has one position if it is one key or lies within a {tag}, and otherwise may have any.
+  /// A range counts as one position if it is one key or lies within a {tag}. Any other range may
+  /// have keys anywhere on the circle.
   [[nodiscard]] bool contains_all(const KeyRange& keys) const;
   [[nodiscard]] bool contains_any(const KeyRange& keys) const;
   [[nodiscard]] bool valid() const { return hash.id == kHashXxh3 && is_ordered(ranges); }

@@ -13,9 +13,9 @@ namespace {
 using std::chrono::milliseconds;
 using Voters = std::vector<raft::NodeId>;
 
-/// With replacement off, a node that was vacated earlier must be up for so long.
+/// With replacement off, a vacated node must be up for this long before it is trusted again.
 constexpr milliseconds kSteadyWhileOff = std::chrono::seconds{10};
-/// After so many times `replace_after`, a step no longer waits for nodes that flap or never came.
+/// After this many times `replace_after`, a step no longer waits for nodes that flap or never came.
 constexpr int kPutOffFactorMax = 2;
 /// A cluster with more data was upgraded or restored, and nobody expects its replicas to move.
 constexpr std::uint64_t kNewClusterBytesMax = 64ull << 20;
@@ -41,7 +41,7 @@ void set_vacated(ClusterRecord& record, NodeNumber id, bool vacated) {
   std::ranges::find(record.nodes, id, &ClusterNode::id)->vacated = vacated;
 }
 
-/// What the planner and its steps ask of the facts.
+/// Answers the planner's questions about the facts.
 class Outlook {
  public:
   Outlook(const ClusterRecord& record, const HealingFacts& facts) : now(record), facts(facts) {}
@@ -54,13 +54,14 @@ class Outlook {
     const auto up = std::ranges::count_if(voters, [this](auto m) { return health(m).up; });
     return up - (std::ssize(voters) / 2 + 1);
   }
-  /// A blocked group has a leader, and other voters than those that are wanted.
+  /// A blocked group always counts as having a majority: it has a leader, and its actual voters are
+  /// not the wanted voters.
   [[nodiscard]] bool has_majority(std::size_t group) const {
     const GroupHealth::State state = facts.groups[group].state;
     return state == GroupHealth::State::kBlocked ||
            (state != GroupHealth::State::kLeaderless && spare(now.groups[group].voters) >= 0);
   }
-  /// Returns how much longer other nodes may put off the step that concerns this one.
+  /// Returns how much longer other nodes may put off the step that concerns `node`.
   [[nodiscard]] milliseconds may_wait(NodeNumber node) const {
     return std::max(kPutOffFactorMax * facts.replace_after - health(node).for_time,
                     milliseconds{0});
@@ -79,7 +80,8 @@ class Outlook {
   const HealingFacts& facts;
 };
 
-/// Gives replicas of one node to the least loaded members that may take them, and moves no other.
+/// Gives replicas of one node to the least loaded members that may take them, and moves no other
+/// replica.
 class Replacement {
  public:
   enum class Scope { kAllReplicas, kStuckReplicas };
@@ -103,7 +105,7 @@ class Replacement {
   }
 
   [[nodiscard]] bool moves_any() const { return moves_any_; }
-  /// Says why some replica stays, or nothing.
+  /// Returns why some replica could not be moved, or an empty string.
   [[nodiscard]] const std::string& obstacle() const { return obstacle_; }
   [[nodiscard]] ClusterRecord record() && { return std::move(next_); }
 
@@ -123,7 +125,8 @@ class Replacement {
     moves_any_ = true;
   }
 
-  /// An idle group goes where its serving partition has gone, so that both fail only together.
+  /// Gives an idle group the voters of its serving partition, so that both fail only together.
+  /// Returns false if that does not apply.
   bool follow_serving(std::size_t group, Voters& voters) const {
     const std::size_t busy = next_.busy_partitions();
     if (group <= std::max<std::size_t>(busy, next_.partition_map().serving())) return false;
@@ -162,8 +165,8 @@ class Replacement {
     return true;
   }
 
-  /// The lowest goes first. Nodes at which moves were stuck come last and take turns, and before
-  /// them come those that have failed lately.
+  /// Ranks a node as a taker, the lowest first. Nodes at which moves were stuck come last, the most
+  /// recently stuck at the very end. Just before them come nodes that have failed recently.
   [[nodiscard]] std::tuple<milliseconds, bool, std::size_t> rank_of(NodeNumber node) {
     const NodeHealth& health = outlook_.health(node);
     return {-health.stuck_ago.value_or(milliseconds::max()),
@@ -182,8 +185,9 @@ class Replacement {
     }));
   }
 
-  /// The metadata group is wider than a partition, and a dead voter only raises its majority.
-  /// Four voters in three zones do not survive the loss of each zone, so one more goes then.
+  /// Lets the metadata group go on without the dead voter, if enough voters remain. The group is
+  /// wider than a partition, and a dead voter only raises its majority. Four voters in three zones
+  /// do not survive the loss of every zone, so in that case one more voter is dropped.
   bool shrink(Voters& voters) const {
     const std::vector<PlacementNode> left = members_among(voters);
     if (!suffice_for_metadata(left, members_, next_.replicas)) return false;
@@ -203,7 +207,8 @@ class Replacement {
     return found;
   }
 
-  /// A group changes its voters only when its learners have caught up too.
+  /// Drops learners that are down, because a group changes its voters only when its learners have
+  /// caught up too.
   void drop_dead_learners() {
     for (ClusterNode& node : next_.nodes) {
       if (!node.learner || outlook_.health(node.id).up) continue;
@@ -212,13 +217,14 @@ class Replacement {
     }
   }
 
-  /// What keeps a partition in place matters more than what keeps the metadata group.
+  /// Notes an obstacle. The last one is kept, since a partition's obstacle matters more than that
+  /// of the metadata group, which comes first.
   void stays(const char* why) { obstacle_ = why; }
 
   const Outlook& outlook_;
   const ClusterNode& down_;
   ClusterRecord next_;
-  std::vector<PlacementNode> members_;  // that vote, whether they are up or not
+  std::vector<PlacementNode> members_;  // the voting nodes, up or not
   std::map<NodeNumber, std::size_t> held_, led_;
   std::map<NodeNumber, std::uint64_t> taken_;  // bytes
   bool moves_any_ = false;
@@ -253,7 +259,8 @@ class Planner {
       plan_.prospects.push_back(consider_replacing(node));
   }
 
-  /// The move has had its time already, and nothing is lost by giving it up.
+  /// Plans the node's stuck moves again, at once: they have had their time already, and nothing is
+  /// lost by giving them up.
   void consider_stuck(const ClusterNode& node) {
     if (facts_.replace_after.count() == 0 || !facts_.level_reached ||
         std::ranges::count(facts_.groups, node.id, &GroupHealth::stuck) == 0)
@@ -287,7 +294,7 @@ class Planner {
     return prospect;
   }
 
-  /// Adds what else the step has to wait for.
+  /// Says whether the step may begin now, and otherwise adds to `prospect` what it has to wait for.
   bool may_begin(Prospect& prospect) const {
     for (const ClusterNode& other : now_.nodes) {
       const std::optional<milliseconds> ago = outlook_.health(other.id).failed_ago;
@@ -305,7 +312,8 @@ class Planner {
     return prospect.due_in.count() == 0 && prospect.reason.empty();
   }
 
-  /// A change that waits for a dead member would otherwise hold up that one's replacement for ever.
+  /// Says whether a change of members must finish first. A blocked change does not count, or a
+  /// change that waits for a dead member would hold up that member's replacement for ever.
   [[nodiscard]] bool members_change() const {
     const bool is_stuck = any_group_is(GroupHealth::State::kBlocked);
     return std::ranges::any_of(now_.nodes, [&](const ClusterNode& node) {
@@ -328,7 +336,8 @@ class Planner {
         now_.groups, [&](const WantedGroup& group) { return has(group.voters, node.member()); });
   }
 
-  /// A group stays as it is if its even place needs a node that is down, or is less safe.
+  /// Returns the record that gives a returned node its share back, or nullopt if a disk lacks room.
+  /// A group stays as it is if its even placement needs a node that is down, or is less safe.
   [[nodiscard]] std::optional<ClusterRecord> with_share_back(const ClusterNode& node) const {
     ClusterRecord next = successor_of(now_);
     set_vacated(next, node.id, false);

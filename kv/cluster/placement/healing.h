@@ -16,7 +16,7 @@ namespace cairn::kv {
 
 struct NodeHealth {
   bool up = true;
-  std::chrono::milliseconds for_time{0};  // It has been up, or down, without a break for so long.
+  std::chrono::milliseconds for_time{0};  // how long it has been up, or down, without a break
   std::optional<std::chrono::milliseconds> failed_ago{};  // when it last went down
   std::optional<std::uint64_t> room{};                    // on its disk, for copies
   std::optional<std::chrono::milliseconds> stuck_ago{};   // when a move to it last did not advance
@@ -26,18 +26,18 @@ struct GroupHealth {
   enum class State : std::uint8_t {
     kLeaderless,
     kMoving,   // on its way to the members that the record wants
-    kBlocked,  // likewise, but one of those who are to join it is down or stuck
+    kBlocked,  // moving, but a node that is to join it is down or stuck
     kAtRest,
   };
   State state = State::kAtRest;
   std::uint64_t bytes = 0;
-  NodeNumber stuck = 0;  // It is to join the group, and has long not advanced.
+  NodeNumber stuck = 0;  // a node that is to join the group and has long not advanced, or 0
 };
 
-/// What one node sees. It has an entry for each node and each group of the record.
+/// The cluster as one node sees it, with an entry for each node and each group of the record.
 struct HealingFacts {
   std::chrono::milliseconds replace_after{0};  // 0: off
-  bool level_reached = true;                   // kHealingLevel
+  bool level_reached = true;                   // whether kHealingLevel is in force
   std::map<NodeNumber, NodeHealth> nodes{};
   std::vector<GroupHealth> groups{};
 };
@@ -54,20 +54,20 @@ struct Prospect {
   };
   NodeNumber node = 0;
   State state = State::kOff;
-  std::string reason{};  // why nothing happens yet, if time is not all that it waits for
+  std::string reason{};  // what it waits for besides time, if anything
   std::chrono::milliseconds due_in{0};
 };
 
 struct HealingPlan {
   std::vector<Prospect> prospects{};
-  std::optional<ClusterRecord> next{};  // It concerns one node.
+  std::optional<ClusterRecord> next{};  // Each such record concerns one node.
   NodeNumber passed_over = 0;           // the stuck node whose moves `next` plans again, or 0
 };
 [[nodiscard]] HealingPlan plan_healing(const ClusterRecord& now, const HealingFacts& facts);
 
-/// Returns the record that evens a new cluster out, or that takes idle groups to the nodes of the
-/// serving ones. Returns nullopt if neither is needed, or if `bytes` of data make it no new
-/// cluster.
+/// Returns the record that evens out a new cluster's replicas, or that moves idle groups to the
+/// nodes of the serving groups. Returns nullopt if neither is needed. A cluster with too many
+/// `bytes` of data does not count as new.
 [[nodiscard]] std::optional<ClusterRecord> with_even_placement(const ClusterRecord& now,
                                                                std::uint64_t bytes);
 

@@ -9,14 +9,15 @@
 namespace cairn::kv {
 namespace {
 
-/// It counts in steps of 2^16 positions, so that the whole circle and differences fit.
+/// A width on the circle, in steps of 2^16 positions, so that the whole circle and differences fit.
 using Width = std::int64_t;
 constexpr unsigned kWidthShift = 16;
 constexpr Width kCircleWidth = Width{1} << (64 - kWidthShift);
-/// No cut leaves less than a grain, which is this part of an equal share. That bounds the map.
+/// A grain is an equal share divided by this. No cut leaves less than a grain, which bounds the
+/// number of intervals in the map.
 constexpr std::uint32_t kGrainsInShare = 16;
 static_assert(std::size_t{kGrainsInShare} * kPartitionsMax <= PartitionMap::kIntervalsMax);
-/// The map is tidied while it has so many more intervals than the circle has grains.
+/// The map is tidied while its intervals outnumber the circle's grains by more than this.
 constexpr std::size_t kSpareIntervals = 64;
 
 /// Both ends are rounded alike, so the widths of the parts add up to that of the whole.
@@ -46,7 +47,8 @@ class MovePlanner {
       for (const HashInterval& interval : map.partitions()[p].intervals) add(p, interval);
   }
 
-  /// A move between partitions that stay is smaller than their difference, so the moves end.
+  /// Returns the next move, if any. A move between partitions that stay is smaller than their
+  /// difference, so the sequence of moves ends.
   [[nodiscard]] std::optional<Move> next() const {
     if (owned_.size() > count_) return emptying(static_cast<std::uint32_t>(owned_.size() - 1));
     const std::uint32_t from = staying_.rbegin()->second, to = staying_.begin()->second;
@@ -84,7 +86,7 @@ class MovePlanner {
                                                                         : kNoPartition;
   }
 
-  /// Returns the owners below and above.
+  /// Returns the owners of the positions just below and just above the interval.
   [[nodiscard]] std::array<std::uint32_t, 2> neighbours(const HashInterval& interval) const {
     return {interval.first == 0 ? kNoPartition : owner_at(interval.first - 1),
             interval.last == UINT64_MAX ? kNoPartition : owner_at(interval.last + 1)};
@@ -95,7 +97,8 @@ class MovePlanner {
     return below == partition || above == partition;
   }
 
-  /// A neighbour with room is the best receiver, because the intervals then join.
+  /// Returns the next move that empties `from`. A neighbour with room is the preferred receiver,
+  /// because the intervals then join.
   [[nodiscard]] Move emptying(std::uint32_t from) const {
     std::uint32_t to = staying_.begin()->second;
     for (const HashInterval& interval : owned_[from])
@@ -105,8 +108,8 @@ class MovePlanner {
     return {from, to, joined({owned_[from].begin(), owned_[from].end()}, {})};
   }
 
-  /// Moves `wanted`, to within a grain. Intervals that touch the receiver go first, then the narrow
-  /// ones, and at most one is cut.
+  /// Returns a move of the width `wanted`, to within a grain. Intervals that touch the receiver go
+  /// first, then the narrow intervals, and at most one is cut.
   [[nodiscard]] Move part_of(std::uint32_t from, std::uint32_t to, Width wanted) const {
     HashRanges taken;
     Width left = std::max(wanted, grain_);

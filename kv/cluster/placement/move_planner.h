@@ -10,12 +10,12 @@
 
 namespace cairn::kv {
 
-/// Returns the handover that brings the map closer to `count` equal partitions, or nullopt if it is
-/// there. The receiver is a partition of the map, or the next one.
+/// Returns the handover that brings the map closer to `count` equal partitions, or nullopt if it
+/// has them. The receiver is a partition of the map, or the next new partition.
 [[nodiscard]] std::optional<Move> next_move(const PartitionMap& map, std::uint32_t count);
 /// Returns all the moves that next_move() would give one by one.
 [[nodiscard]] std::vector<Move> all_moves(const PartitionMap& map, std::uint32_t count);
-/// Returns what the partitions own beyond their due, in a unit of which the circle has 2^48.
+/// Returns how much the partitions own beyond their fair shares. The whole circle counts as 2^48.
 [[nodiscard]] std::uint64_t surplus_of(const PartitionMap& map, std::uint32_t count);
 
 }  // namespace cairn::kv

@@ -33,14 +33,14 @@ class PartitionMap {
     /// A partition that has given all its keys away stays in the map for a while, because it is
     /// still the home of leases and keeps the past of those keys.
     HashRanges intervals{};
-    /// These two are the epoch and the revision of its last handover.
+    /// The epoch and the revision of the partition's last handover.
     std::uint32_t epoch = kFoundingEpoch;
     Revision changed_at = 0;
-    Revision joined_at = 0;  // It had no keys before this revision.
+    Revision joined_at = 0;  // The partition had no keys before this revision.
     friend bool operator==(const Partition&, const Partition&) = default;
   };
 
-  /// The map of a node that has no cluster yet. It puts every key in partition 0 and in kNoGroup.
+  /// The map of a node that has no cluster yet. It maps every key to partition 0 and to kNoGroup.
   PartitionMap() : PartitionMap(founding(0, {})) {}
   /// Returns the map that a cluster begins with: equal intervals in the order of the partitions,
   /// and group p + 1 for partition p. Stored data depends on it, so it never changes.
@@ -55,9 +55,9 @@ class PartitionMap {
   [[nodiscard]] const HashParams& hash() const { return data_->hash; }
   [[nodiscard]] std::span<const Partition> partitions() const { return data_->partitions; }
   [[nodiscard]] std::uint32_t size() const { return data_->size; }
-  /// Returns the number of partitions that have keys. They are the first ones.
+  /// Returns the number of partitions that have keys. These always come first in the map.
   [[nodiscard]] std::uint32_t serving() const { return data_->serving; }
-  /// Before this revision some keys were in partitions that have left the map.
+  /// Returns the revision before which some keys were in partitions that have left the map.
   [[nodiscard]] Revision complete_from() const { return data_->complete_from; }
   /// Returns the groups of all partitions, in the order of the partitions.
   [[nodiscard]] std::vector<raft::GroupId> groups() const;
@@ -76,7 +76,7 @@ class PartitionMap {
   friend bool operator==(const PartitionMap& a, const PartitionMap& b);
 
  private:
-  /// An interval with its owner. It begins where the one before it ends.
+  /// An interval with its owner. It begins where the previous arc ends.
   struct Arc {
     std::uint64_t last = 0;
     std::uint32_t partition = 0;

@@ -5,7 +5,7 @@
 namespace cairn::kv {
 namespace {
 
-/// Groups are founded only this far ahead, so a request that is withdrawn leaves few idle ones.
+/// At most this many groups are founded ahead, so a withdrawn request leaves few idle groups.
 constexpr std::uint32_t kGroupsAhead = 32;
 
 std::vector<PartitionMap::Partition> partitions_of(const PartitionMap& map) {
@@ -28,7 +28,8 @@ bool found_groups(ClusterRecord& record, std::uint32_t partitions, const NodeIsU
   return true;
 }
 
-/// Changes of members go first: they end only while the record stands still.
+/// Begins the next move or ends the change, and returns false if neither is possible now. No move
+/// begins during a change of members, which ends only while the record is unchanged.
 bool take_next_step(ClusterRecord& record, const NodeIsUp& is_up) {
   Resharding& state = record.resharding;
   if (state.wanted == 0 || state.move) return false;
@@ -73,7 +74,7 @@ Result<ClusterRecord> with_partitions(const ClusterRecord& now, std::uint32_t co
   next.resharding.wanted = count;
   next.resharding.moves_done = 0;
   next.resharding.surplus = surplus_of(map, count);
-  // Replicas move most cheaply before their partitions get more keys.
+  // Place the replicas now: they move most cheaply before their partitions get more keys.
   if (count < next.groups.size() || map.serving() + 1 < next.groups.size()) place_groups(next);
   if (next.resharding.move) next.resharding.move->cancelled = true;
   return next;

@@ -1,5 +1,5 @@
 // Says whether all keys of a prefix or a range live in one partition. If they do, it is the
-// partition that the prefix, or the start of the range, has as a key.
+// partition to which the prefix, or the start of the range, maps as a key.
 #pragma once
 
 #include <cstddef>

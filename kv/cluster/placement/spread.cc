@@ -23,7 +23,8 @@ std::size_t zone_limit(const std::vector<std::uint32_t>& zones, std::size_t widt
   }
 }
 
-/// Nodes are named by their place in the list, and the first of a row is its leader.
+/// Spreads replicas and leaders over the nodes. A node is named by its index in the list, and the
+/// first node of a row is its leader.
 class Spreader {
  public:
   using Row = std::vector<std::size_t>;
@@ -48,7 +49,8 @@ class Spreader {
     }
   }
 
-  /// Nodes above the average give first, so that hardly any node both gives and takes.
+  /// Evens out the replicas. Nodes above the average give first, so that hardly any node both gives
+  /// and takes.
   void even_replicas(std::span<Row> rows) {
     const std::size_t average = rows.size() * width_ / held_.size();
     for (const std::size_t kept : {average + 1, average, std::size_t{0}}) {
@@ -57,7 +59,7 @@ class Spreader {
     }
   }
 
-  /// The last rows are the newest, so they give way first.
+  /// Evens out the leaders. The last rows are the newest, so their leaders change first.
   void even_leaders(std::span<Row> rows) {
     for (const Row& row : rows) ++led_[row.front()];
     for (bool moved = true; std::exchange(moved, false);) {
@@ -100,7 +102,8 @@ class Spreader {
     }
   }
 
-  /// Moves a replica from a node that holds more than `kept` to one that holds at least two fewer.
+  /// Moves a replica from a node that holds more than `kept` to a node that holds at least two
+  /// fewer.
   bool move_replica(Row& row, std::size_t kept) {
     Row givers(row.rbegin(), row.rend());
     std::ranges::stable_sort(givers, [this](auto a, auto b) { return held_[a] > held_[b]; });
@@ -125,7 +128,8 @@ class Spreader {
     std::iter_swap(row.begin(), std::ranges::find(row, node));
   }
 
-  /// Relieves `start` of one row, by the shortest chain to a node that leads at least two fewer.
+  /// Takes one leadership from `start`, along the shortest chain of rows that ends at a node which
+  /// leads at least two fewer.
   bool pass_lead_on(std::span<Row> rows, std::size_t start) {
     if (std::ranges::min(led_) + 1 >= led_[start]) return false;
     std::vector<std::vector<Row*>> rows_of(led_.size());

@@ -19,12 +19,13 @@ namespace cairn::kv {
 /// none does, it returns `most`.
 [[nodiscard]] std::size_t safest_width(const std::vector<PlacementNode>& nodes, std::size_t most);
 
-/// Returns how many of `width` replicas the fullest zone has to hold. There are that many nodes.
+/// Returns how many of `width` replicas the fullest zone has to hold. `width` is capped at the
+/// number of nodes.
 [[nodiscard]] std::size_t replicas_per_zone(const std::vector<PlacementNode>& nodes,
                                             std::size_t width);
 
 /// Says whether a metadata group on `some` of `all` nodes is as wide as a partition, and survives
-/// the loss of a node or a zone if one on all of them does.
+/// the loss of a node or a zone if a group on all nodes would.
 [[nodiscard]] bool suffice_for_metadata(const std::vector<PlacementNode>& some,
                                         const std::vector<PlacementNode>& all,
                                         std::size_t replicas);

@@ -1,6 +1,6 @@
-// Which part of the hash circle a step of a prefix delete has worked on. It stands in the step's
-// Answer::record, so a repeat learns how things were the first time. A step that went by the
-// founding map has none.
+// Which part of the hash circle a step of a prefix delete has worked on. It is stored in the step's
+// Answer::record, so a repeat sees the scope of the first attempt. A step under the founding map
+// stores none.
 #pragma once
 
 #include <cstdint>
@@ -13,7 +13,7 @@ namespace cairn::kv {
 struct StepScope {
   std::uint32_t map_epoch = PartitionMap::kFoundingEpoch;
   std::uint32_t group_epoch = PartitionMap::kFoundingEpoch;
-  /// The number of positions that the group owned, modulo 2^64, unless they were its founding ones.
+  /// How many positions the group owned, modulo 2^64. Empty if it owned its founding share.
   std::optional<std::uint64_t> positions{};
 
   friend void plain_fields(auto& f, OfType<StepScope> auto& x) {
