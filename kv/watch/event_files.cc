@@ -16,9 +16,10 @@ namespace {
 constexpr std::string_view kEventFilePrefix = "events-";
 constexpr std::size_t kEventFileDigits = 16;
 constexpr std::uint32_t kRunMagic = 0x31564543;  // "CEV1"
-/// Each entry of such a run ends with the size at which its block is stored.
+/// In a run with this magic, each list entry ends with its block's stored size.
 constexpr std::uint32_t kCompressedRunMagic = 0x32564543;  // "CEV2"
-/// Each entry of such a run has that size too, and then what its block says of late changes.
+/// In a run with this magic, each list entry has the stored size, then `late_from` and
+/// `undecided_from`.
 constexpr std::uint32_t kLateRunMagic = 0x33564543;    // "CEV3"
 constexpr std::uint32_t kWholeFileMagic = 0x31534543;  // "CES1"
 constexpr std::size_t kRunHeadBytes = 16;
@@ -105,7 +106,7 @@ void EventFiles::load_file(std::uint64_t number, bool is_newest, std::vector<Fou
   }
   if (is_newest) {
     // The last run may be torn, or in the page cache alone. Unless it is whole and durable now, it
-    // is left out, and its entries tell their changes again when they are replayed.
+    // is left out, and the Raft entries report their changes again when they are replayed.
     const bool whole = std::all_of(last_run.begin(), last_run.end(), [&](const Found& block) {
       return read_checked_block(file, block.place, block.head.size).has_value();
     });
@@ -241,7 +242,7 @@ wal::Result<std::vector<BlockPlace>> EventFiles::append(std::span<const Outgoing
 }
 
 wal::Result<void> EventFiles::write_run(std::span<const std::string_view> pieces) {
-  // Few events are ever read from a file, and all of them would push the tables out of the cache.
+  // Bypass the page cache: few events are ever read back, and they would push the tables out of it.
   if (auto written = newest_->write_uncached(list_.back().bytes, pieces); !written) return written;
   return newest_->sync();
 }

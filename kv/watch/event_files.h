@@ -1,8 +1,8 @@
 // The files of the event log (kv/FORMAT.md). A file is a series of runs. A run is a list of blocks
-// followed by their bytes, and is synced before the next one begins, so only the last one can be
-// torn and a start reads little more than the lists.
+// followed by their bytes, and is synced before the next run begins. So only the last run can be
+// torn, and a start reads little more than the lists.
 //
-// One thread at a time may use it, except for read().
+// Only one thread at a time may use EventFiles, except for read().
 #pragma once
 
 #include <cstdint>
@@ -20,21 +20,21 @@
 
 namespace cairn::kv {
 
-/// A block holds all changes of one group behind revision `after` and up to `upto`.
+/// A block holds all changes of one group above revision `after` and up to `upto`.
 struct BlockHead {
   raft::GroupId group = 0;
   std::uint32_t size = 0;
   Revision after = 0;
   Revision upto = 0;
-  Revision floor = 0;  // the group's changes up to here must not be used, in whatever block
+  Revision floor = 0;  // the group's changes up to here must not be used, in any block
   /// The lowest revision of its late changes (ChangeView::late_at), or 0 if it has none.
   Revision late_from = 0;
-  /// The late changes of later blocks have revisions above this one. If it is 0, above `upto`.
+  /// The late changes of later blocks are above this revision, or if it is 0, above `upto`.
   Revision undecided_from = 0;
 };
 
 struct BlockPlace {
-  std::uint64_t file = 0;  // 0: it is in no file
+  std::uint64_t file = 0;  // 0 if the block is in no file
   std::uint64_t offset = 0;
   std::uint64_t hash = 0;         // of the bytes as they are stored
   std::uint32_t stored_size = 0;  // less than the block's size if it is compressed
@@ -62,19 +62,20 @@ class EventFiles {
   [[nodiscard]] wal::Result<std::vector<BlockPlace>> append(std::span<const Outgoing> blocks,
                                                             std::uint64_t wall_ms,
                                                             bool compress = false);
-  /// The next run begins a new file.
+  /// Closes the newest file, so that the next run begins a new file.
   void close_newest() { newest_.reset(); }
   void remove_oldest();
 
-  /// The small files beside the runs.
+  /// The names of the small files that load_whole() and save_whole() take.
   static constexpr const char* kSummaries = "/summary";
   static constexpr const char* kFormerReplicas = "/former-replicas";
   /// Returns what save_whole() was given last, or nothing if that is missing or damaged.
   [[nodiscard]] std::string load_whole(const char* name) const;
-  /// Replaces the file at once, and syncs.
+  /// Replaces the file atomically, and syncs it.
   [[nodiscard]] wal::Result<void> save_whole(const char* name, std::string_view bytes);
 
-  /// Any thread may call this. Bytes that do not match their hash are errc::bad_message.
+  /// Reads a block. Any thread may call this. Fails with errc::bad_message if the bytes do not
+  /// match their hash.
   [[nodiscard]] wal::Result<std::string> read(const BlockPlace& place, std::uint32_t size) const;
 
   [[nodiscard]] bool empty() const { return list_.empty(); }

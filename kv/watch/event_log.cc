@@ -12,23 +12,23 @@
 namespace cairn::kv {
 namespace {
 
-/// The log is dropped file by file, so each is this part of it.
+/// The log is split into about this many files, because it is dropped file by file.
 constexpr std::uint64_t kEventFiles = 16;
 constexpr std::uint64_t kEventBlockBytesMin = 256;
 constexpr std::uint64_t kEventBlockBytesMax = 64u << 10;
-/// Short syncs keep the disk free for those of the write-ahead log.
+/// Runs are small, so that their syncs leave the disk free for those of the write-ahead log.
 constexpr std::uint64_t kEventRunBytes = 1u << 20;
 constexpr std::uint64_t kEventRunsAtOnce = 4;
-/// Beyond this the background has fallen behind, and the engine's writer waits for the disk.
+/// With more unwritten bytes than this, the engine's writer waits for the disk.
 constexpr std::uint64_t kUnwrittenEventBytesMax = 64u << 20;
 constexpr std::size_t kBytesBetweenMarks = 1024;
 constexpr std::size_t kUnsettledBytesKept = 128u << 10;
-/// An open block is sealed after this part of the window, so that its changes expire too.
+/// An open block is sealed this many times per window, so that its changes expire too.
 constexpr int kSealsPerWindow = 8;
-/// Expired blocks wait for this part of the window, so that the summaries are seldom written.
+/// Expired blocks are summarised at most this many times per window, to keep such writes rare.
 constexpr int kSummariesPerWindow = 16;
 
-/// In `lowest`, 0 stands for none.
+/// Lowers `lowest` to `revision`. A `lowest` of 0 stands for none.
 void lower_to(Revision& lowest, Revision revision) {
   if (lowest == 0 || revision < lowest) lowest = revision;
 }
@@ -63,10 +63,10 @@ EventLog::EventLog(wal::FileSystem& files, std::string directory, std::uint64_t 
     GroupEvents& events = events_of(found.head.group);
     BlockHead& next = events.open.head;
     next.floor = std::max(next.floor, found.head.floor);
-    if (found.head.after < next.upto) continue;  // a write that seemed to fail left it twice
+    if (found.head.after < next.upto) continue;  // a duplicate, from a write that seemed to fail
     next.after = next.upto = found.head.upto;
     next.undecided_from = found.head.undecided_from;
-    // Its age counts from now, since the date may be wrong at a start.
+    // The block's age counts from now, since the date may be wrong at a start.
     blocks_.push_back({found.head, found.place, nullptr, {}, now.monotonic});
     events.sealed.push_back(&blocks_.back());
   }
@@ -146,7 +146,7 @@ void EventLog::add(GroupEvents& events, std::string_view changes, Revision upto,
   if (late_from != 0) lower_to(open.head.late_from, late_from);
   const std::size_t size = open.head.size + changes.size();
   if (open.bytes == nullptr || size > open.bytes->capacity()) {
-    // Readers may still look at the old bytes, so those must not move.
+    // Grow into a new string: readers may still use the old bytes, so those must not move.
     const std::size_t usual = events.sealed.empty() ? 0 : events.sealed.back()->head.size;
     auto grown = std::make_shared<std::string>();
     grown->reserve(std::max(size, std::min(block_bytes_, 4 * std::max(size, usual))));
@@ -305,7 +305,7 @@ bool EventLog::note_watched(raft::GroupId group, const KeyRange& range) {
   return true;
 }
 
-/// Adds the blocks whose numbers are below `before`. One that cannot be read leaves a gap.
+/// Adds the blocks with numbers below `before` to the summaries. An unreadable block leaves a gap.
 void EventLog::summarise(std::uint64_t before) {
   std::unique_lock lock(mutex_);
   std::vector<Slice> slices;
@@ -339,7 +339,7 @@ void EventLog::summarise(std::uint64_t before) {
   summaries_.swap(published);
   first_unsummarised_ = next;
   if (failed) ++metrics_.failures;
-  lock.unlock();  // The old summaries are freed without it.
+  lock.unlock();  // The old summaries are freed outside the lock.
 }
 
 void EventLog::drop_expired() {
@@ -363,7 +363,8 @@ void EventLog::drop_oldest() {
   first_unwritten_ = std::max(first_unwritten_, first_);
 }
 
-/// The newest block stays whatever its size, so that a watcher which keeps up needs no file.
+/// Frees written blocks beyond the memory limit. The newest block stays whatever its size, so that
+/// a watcher which keeps up needs no file.
 void EventLog::evict() {
   while (metrics_.memory_bytes > limits_.memory_bytes && first_in_memory_ < first_unwritten_ &&
          first_in_memory_ + 1 < end()) {
@@ -436,7 +437,7 @@ bool EventLog::write_run(std::uint64_t before) {
   }
   const std::uint64_t wall_ms = wall_ms_;
   const bool has_room = room_ > 0 && unwritten_bytes_ <= room_;  // else newer runs would replace it
-  // A file that has begun to expire gets no more, or a slow writer would keep it for ever.
+  // Do not append to a file that has begun to expire, or a slow writer would keep it for ever.
   const bool expiring = dropped_from_ == files_.newest();
   lock.unlock();
 

@@ -1,15 +1,15 @@
-// The changes that this node has applied lately, by group and revision.
+// The changes that this node has applied recently, by group and revision.
 //
 // A group's changes gather in its open block. Full blocks are sealed, written to files in the
 // background, and dropped when they are too old or too many. Nothing has to reach a file before the
-// database flushes, because until then a restart applies the entries again and tells their changes
-// again. A change is a committed fact, so what a file holds never has to be taken back.
+// database flushes, because until then a restart applies the entries again and reports their
+// changes again. A change is a committed fact, so what a file holds never has to be taken back.
 //
 // Each block names the revisions that it covers. So whatever is missing, because of a snapshot, a
 // failed write or damage, shows as a gap, and no failure here stops the node.
 //
-// If it keeps summaries, a block enters its group's summary before it is dropped, and that is
-// durable before the block's file is removed.
+// If the log keeps summaries, a block enters its group's summary before it is dropped, and the
+// summary is durable before the block's file is removed.
 //
 // The engine's writer adds, and any thread may read. The lock is never held while a file is used,
 // and readers hold it only to find a block: the bytes that they are given do not change.
@@ -44,17 +44,17 @@ class EventLog final : public ChangeSink {
     std::chrono::microseconds window{0};
     std::uint64_t file_bytes = 0;    // of all files together
     std::uint64_t memory_bytes = 0;  // of sealed blocks
-    bool keeps_summaries = false;    // It never changes.
+    bool keeps_summaries = false;    // must not change after construction
   };
   struct Time {
     std::chrono::microseconds monotonic{0};
     std::uint64_t wall_ms = 0;
   };
-  /// A block, or the end of one. It may begin with changes that the reader has seen.
+  /// A block, or its tail. It may begin with changes that the reader has already seen.
   struct Slice {
     BlockHead head;
     BlockPlace place;
-    std::shared_ptr<const std::string> owner;  // null: it has to be loaded
+    std::shared_ptr<const std::string> owner;  // null until load() has read the bytes
     std::string_view bytes;
   };
   struct Metrics {
@@ -80,24 +80,26 @@ class EventLog final : public ChangeSink {
   /// Returns the lowest position from which the log has no gap up to `head`.
   [[nodiscard]] Revision oldest(raft::GroupId group, Revision head) const;
 
-  /// Returns how far the group's summary shows that the range had no such event behind `position`.
+  /// Returns the revision up to which the group's summary shows that the range had no such event
+  /// after `position`.
   [[nodiscard]] Revision quiet_upto(raft::GroupId group, const KeyRange& range,
                                     std::optional<Event::Kind> only, Revision position) const;
-  /// Keeps the summary exact for this range. Returns false if it was told so a short while ago.
+  /// Keeps the summary exact for this range. Returns false if the range was noted recently, or
+  /// cannot be noted.
   bool note_watched(raft::GroupId group, const KeyRange& range);
 
-  /// Notes that the group's replica leaves, or with nullopt that its events are of no more use.
-  /// That is durable before the database forgets the group.
+  /// Notes that the group's replica is leaving this node, or with nullopt that its events are of no
+  /// more use. The note is durable before the database forgets the group.
   void note_former_replica(raft::GroupId group, std::optional<FormerReplica> replica);
   [[nodiscard]] std::optional<FormerReplica> former_replica(raft::GroupId group) const;
 
   /// From now on the changes of these keys carry the item that they replace.
   void note_previous_of(raft::GroupId group, std::vector<KeyRange> ranges);
-  /// What the group has told so far may be wrong, and is never used again.
+  /// Marks the group's changes so far as possibly wrong, so that they are never used again.
   void distrust(raft::GroupId group);
   /// Blocks that are written from now on may be compressed.
   void start_compressing() { compresses_ = true; }
-  /// The next maintain() follows them.
+  /// Sets new limits, which the next maintain() enforces.
   void set_limits(const Limits& limits) {
     const std::lock_guard lock(mutex_);
     limits_ = limits;
@@ -115,7 +117,7 @@ class EventLog final : public ChangeSink {
   [[nodiscard]] Metrics metrics() const;
 
  private:
-  /// The changes behind `position` begin at `offset` or later.
+  /// An index entry of a block: the changes after `position` begin at `offset` or later.
   struct Mark {
     Revision position = 0;
     std::size_t offset = 0;
@@ -123,9 +125,9 @@ class EventLog final : public ChangeSink {
   struct Block {
     BlockHead head;
     BlockPlace place;
-    std::shared_ptr<std::string> bytes;  // null: it is not in memory
+    std::shared_ptr<std::string> bytes;  // null if the block is not in memory
     std::vector<Mark> marks;
-    /// When maintain() first saw it as it is: sealed, or open and not empty.
+    /// When maintain() first saw the block in its present state: sealed, or open and not empty.
     std::optional<std::chrono::microseconds> since;
 
     [[nodiscard]] bool readable() const { return bytes != nullptr || place.file != 0; }
@@ -135,7 +137,7 @@ class EventLog final : public ChangeSink {
     Revision late_from = 0;
   };
   struct GroupEvents {
-    std::deque<Block*> sealed;  // revisions rise
+    std::deque<Block*> sealed;  // ordered by revision
     Block open;                 // its `upto` is the newest revision that the log knows
     std::vector<KeyRange> previous_wanted;
   };
@@ -179,7 +181,7 @@ class EventLog final : public ChangeSink {
   std::uint64_t unwritten_bytes_ = 0;
   std::uint64_t room_ = 0;
   std::uint64_t wall_ms_ = 0;
-  std::uint64_t oldest_file_ = 0;   // 0: there is none
+  std::uint64_t oldest_file_ = 0;   // 0 if there is none
   std::uint64_t dropped_from_ = 0;  // the file of the block that was dropped last
   bool short_of_files_ = false;     // nothing is written before the next maintain()
   Metrics metrics_;

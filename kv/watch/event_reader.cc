@@ -14,7 +14,7 @@
 namespace cairn::kv {
 namespace {
 
-/// What an event counts for beside its key and its values.
+/// The bytes that an event counts for besides its key and its values.
 constexpr std::size_t kEventOverheadBytes = 128;
 
 /// Builds one EventsRead. Its functions return false once the read has ended.
@@ -79,7 +79,7 @@ class EventGatherer {
     return true;
   }
 
-  /// No further change up to this revision matches.
+  /// Notes that all matching changes up to this revision have been added.
   void reached(Revision revision) { read_.upto = std::max(read_.upto, revision); }
   [[nodiscard]] Revision upto() const { return read_.upto; }
 
@@ -129,7 +129,8 @@ class EventGatherer {
     return whole;
   }
 
-  /// A read that may use files always gets somewhere, whatever it takes.
+  /// Says whether the read has used up its effort. A read that may use files goes on until it has
+  /// made some progress, whatever that takes.
   [[nodiscard]] bool spent() const {
     return looked_at_ > effort_.bytes && (read_.upto > position_ || !effort_.may_use_files);
   }
@@ -183,8 +184,8 @@ class EventGatherer {
                   lease_in_word(change.previous_lease),
                   ttl_in_word(change.previous_lease)};
     }
-    // A batch may write a key repeatedly. The search then ends at the change itself, which it knows
-    // by its address, so it must look at the very same bytes.
+    // A batch may write a key repeatedly. The search then ends at the change itself, which it
+    // recognises by its address, so it must use the same copy of the bytes.
     const bool same_revision = change.replaced == change.revision;
     if (same_revision && !current_) {
       stop(End::kEffort);
@@ -229,7 +230,7 @@ class EventGatherer {
   const Revision position_;
   const ReadEffort effort_;
   std::size_t looked_at_ = 0;
-  std::optional<EventLog::Slice> current_;  // whose changes are being added
+  std::optional<EventLog::Slice> current_;  // the slice whose changes are being added
   EventLog::Slice loaded_;                  // the block that was read from a file last
   EventsRead read_;
 };

@@ -35,48 +35,48 @@ struct EventsRead {
     kHead,             // everything is read
     kFull,             // the events have reached the filter's bytes
     kEffort,           // going on takes more work than was allowed, or a file
-    kGap,              // the log lacks the changes behind `upto`
+    kGap,              // the log lacks the changes after `upto`
     kPreviousUnknown,  // the log lacks an item that a change at `stuck_at` has replaced
     kShortage,         // a file cannot be opened just now
   };
 
-  /// All that match up to `upto`, and never a part of a revision. They have no cursors yet.
+  /// All matching events up to `upto`, never only part of a revision. They have no cursors yet.
   std::vector<Event> events{};
   std::size_t bytes = 0;
   Revision upto = 0;
   End end = End::kHead;
   Revision stuck_at = 0;
-  bool asked_history = false;  // for the item of kPreviousUnknown
+  bool asked_history = false;  // whether history was searched for kPreviousUnknown's item
 };
 
 /// How much a read may do before it returns.
 struct ReadEffort {
-  std::size_t bytes = 0;  // of changes that it looks at
+  std::size_t bytes = 0;  // of changes to look at
   bool may_use_files = false;
   const EngineView* history = nullptr;  // has the replaced items that the log lacks
 };
 
 /// How far a group has come, for one range of keys.
 struct ReadBounds {
-  Revision head = 0;  // what is applied
+  Revision head = 0;  // the applied revision
   /// Every change up to here is applied. An undecided transaction may still write above it.
   Revision settled = head;
   bool has_writer = false;  // there is such a transaction
   bool keys_leave = false;  // what follows `settled` may be in another group
 };
 
-/// Returns what an event counts for in a batch.
+/// Returns how many bytes an event counts for in a batch.
 [[nodiscard]] std::size_t bytes_of_event(const Event& event);
 /// Leaves only the last event of each key.
 void keep_latest(std::vector<Event>& events);
 
-/// Reads the events behind `position` and up to what is settled, in the order of their revisions.
-/// Any thread may call it.
+/// Reads the events after `position` and up to `bounds.settled`, in the order of their revisions.
+/// Any thread may call this.
 [[nodiscard]] EventsRead read_events(EventLog& log, const EventFilter& filter, Revision position,
                                      const ReadBounds& bounds, const ReadEffort& effort);
 
-/// Does the same for a caller that has found the matching `changes` itself, none of which is late.
-/// It uses no file.
+/// Like read_events(), for a caller that has found the matching `changes` itself, none of which is
+/// late. It reads no file.
 [[nodiscard]] EventsRead events_from(EventLog& log, const EventFilter& filter,
                                      std::span<const ChangeView> changes, Revision position,
                                      Revision head, std::size_t effort_bytes);

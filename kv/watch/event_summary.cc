@@ -62,7 +62,8 @@ std::size_t EventSummary::forget_oldest_watches() {
   return bytes;
 }
 
-/// The bounds go first whose neighbours share the longest prefix, so different prefixes stay apart.
+/// Bounds whose neighbours share the longest prefix are removed first, so that different prefixes
+/// stay apart.
 void EventSummary::shrink() {
   const std::size_t bytes_max = forget_oldest_watches() + kOtherBytesMax;
   if (bytes_ <= bytes_max) return;

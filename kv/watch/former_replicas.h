@@ -28,7 +28,7 @@ using FormerReplicas = std::map<raft::GroupId, FormerReplica>;
   return bytes;
 }
 
-/// Returns none if the bytes are damaged.
+/// Returns an empty map if the bytes are damaged.
 [[nodiscard]] inline FormerReplicas decode_former_replicas(std::string_view bytes) {
   FormerReplicas replicas;
   ByteReader in(bytes);

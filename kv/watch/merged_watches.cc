@@ -15,15 +15,16 @@ namespace {
 
 constexpr Micros kLaneWait = std::chrono::seconds{10};
 constexpr Micros kUnusedFeedKept = std::chrono::seconds{2};
-/// What all lanes of a feed read at once, and the least that one of them does.
+/// The bytes that all lanes of a feed read at once, and the least that one lane reads.
 constexpr std::size_t kFeedReadBytes = 1u << 20;
 constexpr std::size_t kLaneReadBytesMin = 4u << 10;
-/// A watcher that is further behind the others gets a feed of its own.
+/// A feed keeps this many bytes of merged events. A watcher that is further behind the others gets
+/// a feed of its own.
 constexpr std::size_t kMergedBytesKept = 256u << 10;
 constexpr std::size_t kLanesPerWatcherMax = 32;
-/// Beyond so many feeds, one that nobody waits for goes at the next tick.
+/// If more unused feeds than this hold events, all unused feeds are dropped at the next tick.
 constexpr std::size_t kFeedsKeptUnused = 256;
-/// Counting what the feeds hold takes a pass over all of them, so it follows so many new bytes.
+/// Recount the feeds' memory after this many new bytes, because a count visits every feed.
 constexpr std::size_t kCountedEveryBytes = 4u << 20;
 constexpr std::size_t kHeldBytesMin = 16u << 20;
 
@@ -40,7 +41,8 @@ void MergedWatches::begin(const PollPtr& poll) {
   locate(poll);
 }
 
-/// Replicas keep replaced items from their first such poll on, so "now" must come after those.
+/// Polls each partition once before "now" is fixed, because a replica keeps replaced items only
+/// from its first poll that asks for them.
 void MergedWatches::note_previous(const PollPtr& poll) {
   const auto ask = [this, poll](std::size_t, raft::GroupId group, Callback<void> asked) {
     const auto first = std::make_shared<Poll>();
@@ -58,7 +60,7 @@ void MergedWatches::note_previous(const PollPtr& poll) {
       [this, poll](const Result<void>& all) { all ? locate(poll) : host_.end(poll, all.error()); });
 }
 
-/// A failure ends the poll.
+/// Closes the revision everywhere, and calls `done` with it. A failure ends the poll instead.
 void MergedWatches::close_everywhere(const PollPtr& poll, std::optional<Revision> wanted,
                                      Micros deadline, const std::function<void(Revision)>& done) {
   if (poll->ended()) return;
@@ -83,7 +85,7 @@ MergedWatches::FeedPtr MergedWatches::feed_at(const Poll& poll) const {
   const EventFilter& filter = poll.filter;
   const auto [first, last] =
       feeds_.equal_range({filter.range.start, filter.range.end, filter.only, filter.previous});
-  FeedPtr best;  // All watchers prefer the same one, so that the others fall out of use.
+  FeedPtr best;  // All watchers pick the same feed, so that the others fall out of use.
   for (auto at = first; at != last; ++at) {
     const Feed& feed = *at->second;
     if (feed.base <= *poll.position && *poll.position <= feed.horizon) best = at->second;
@@ -119,7 +121,8 @@ void MergedWatches::join(const PollPtr& poll) {
   if (!feed->alarm || poll->wait_until < *feed->alarm) set_alarm(feed);
 }
 
-/// Lanes and watchers may call back at once. A loop follows them, so that the stack does not grow.
+/// Merges the lanes and serves the waiters. It loops instead of recursing, since lanes and watchers
+/// may call back at once.
 void MergedWatches::advance(const FeedPtr& feed) {
   feed->must_advance = true;
   if (std::exchange(feed->advancing, true)) return;
@@ -169,7 +172,8 @@ void MergedWatches::follow_map(const FeedPtr& feed) {
   }
 }
 
-/// Keys of one partition need the feed only up to that partition's last handover.
+/// Moves a poll whose keys are now in one partition to that partition, once the poll has passed the
+/// partition's last handover. Returns true if it did.
 bool MergedWatches::leaves_feed(Feed& feed, const PollPtr& poll) {
   const raft::GroupId owner = group_of_range(routes_.map(), poll->filter.range);
   if (owner == kAllPartitions) return false;
@@ -180,7 +184,8 @@ bool MergedWatches::leaves_feed(Feed& feed, const PollPtr& poll) {
   return true;
 }
 
-/// Within one revision the events are in the order of the lanes, on every node.
+/// Merges the lanes' events up to the horizon. Within one revision the events are in the order of
+/// the lanes, so every node gives the same order.
 void MergedWatches::merge(Feed& feed) {
   const Revision horizon = std::ranges::min_element(feed.lanes, {}, &Lane::reached)->reached();
   if (horizon <= feed.horizon) return;
@@ -221,7 +226,7 @@ bool MergedWatches::serve(const FeedPtr& feed, const PollPtr& poll) {
     if (now < poll->wait_until) return false;
     if (!poll->confirmed) confirm(feed, poll);
     if (poll->ended()) return true;
-    // The horizon may be held back by an undecided transaction, or the lanes may be far behind.
+    // Wait until answer_by() at most: an undecided transaction or slow lanes may hold the horizon.
     if (!poll->awaited || (*poll->awaited > feed->horizon && now < poll->answer_by())) return false;
   }
   const bool more =
@@ -232,8 +237,9 @@ bool MergedWatches::serve(const FeedPtr& feed, const PollPtr& poll) {
   return true;
 }
 
-/// An answer without events has a quorum's word from every partition. It also moves the watcher's
-/// position past the changes of other keys, whose events will not be kept for ever.
+/// Closes the present revision everywhere, so that a quorum of every partition confirms an answer
+/// without events. This also moves the watcher's position past the changes of other keys, whose
+/// events will not be kept for ever.
 void MergedWatches::confirm(const FeedPtr& feed, const PollPtr& poll) {
   poll->confirmed = true;
   close_everywhere(poll, std::nullopt, runtime_.now() + poll->timeout,
@@ -276,7 +282,7 @@ void MergedWatches::poll_lane(const FeedPtr& feed, std::size_t index, bool catch
   const auto poll = std::make_shared<Poll>();
   poll->filter = feed->filter;
   poll->filter.group = lane.group;
-  // What the waiting poll has passed is not read again, since it may be gone by now.
+  // Skip what the waiting poll has passed, since those events may be gone by now.
   poll->position = std::max(lane.position, lane.waiting ? host_.passed_by(*lane.waiting) : 0);
   poll->moved = *poll->position > lane.position;
   poll->terms = {.epoch = lane.epoch, .ends_at_progress = catches_up};
@@ -295,7 +301,7 @@ void MergedWatches::poll_lane(const FeedPtr& feed, std::size_t index, bool catch
       return fail(owner, batch.error());
     if (batch) {
       for (Event& event : batch->events) {
-        event.cursor.clear();  // A peer has given it one for its partition.
+        event.cursor.clear();  // A peer's cursor is for its partition only.
         uncounted_bytes_ += bytes_of_event(event);
         if (revision_of_event(event) > own.position) own.events.push_back(std::move(event));
       }

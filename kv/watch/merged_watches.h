@@ -30,7 +30,7 @@ namespace cairn::kv {
 /// What merged polls need of the polls of single partitions. Watches implements it.
 class PollHost {
  public:
-  /// Begins a poll of one partition that is no watcher's own.
+  /// Begins a poll of one partition for a lane, not for a watcher.
   virtual void begin_lane_poll(const PollPtr& poll) = 0;
   /// Returns the revision up to which a waiting poll is known to have no events.
   [[nodiscard]] virtual Revision passed_by(const Poll& poll) const = 0;
@@ -46,8 +46,8 @@ class PollHost {
 
 class MergedWatches {
  public:
-  /// Both are those of kv/service/revisions/closed_revisions.h. The second waits for keys that are
-  /// moving.
+  /// These are ClosedRevisions::close() and close_everywhere()
+  /// (kv/service/revisions/closed_revisions.h). The second waits for keys that are moving.
   using Close = std::function<void(raft::GroupId, Revision, Micros deadline, Callback<void>)>;
   using CloseEverywhere =
       std::function<void(std::optional<Revision>, Micros deadline, Callback<Revision>)>;
@@ -64,17 +64,17 @@ class MergedWatches {
   void begin(const PollPtr& poll);
   /// Drops the feeds that nobody uses.
   void tick();
-  /// The host ends the polls.
+  /// Drops all feeds. Their polls are left for the host to end.
   void clear();
 
  private:
   struct Lane {
     raft::GroupId group = 0;
-    Revision position = 0;     // it has heard of all events up to here
-    std::deque<Event> events;  // those above the horizon
+    Revision position = 0;     // the lane has received all events up to here
+    std::deque<Event> events;  // the events above the horizon
     PollPtr waiting;           // a poll that ends at the next event
     PollPtr catching_up;       // a poll that ends at any progress
-    Revision closed = 0;       // it has asked for this revision to be closed
+    Revision closed = 0;       // the revision that the lane has asked to be closed
     std::uint32_t epoch = 0;   // of the partition's last handover
     Revision ends_at = 0;      // from here on the partition has none of the keys
 
@@ -90,7 +90,7 @@ class MergedWatches {
     Revision base = 0, horizon = 0;
     std::deque<Event> merged;
     std::size_t merged_bytes = 0;
-    Revision wanted = 0;  // a watcher whose wait is over is to be told of everything up to here
+    Revision wanted = 0;  // the revision up to which watchers whose wait is over must be served
     std::vector<PollPtr> waiters;
     std::optional<Micros> alarm;
     Micros used{0};

@@ -78,7 +78,7 @@ Result<void> prepare_poll(const WatchOptions& watch, const Routes& routes, std::
     poll.begun_inside = cursor->position + 1;
     poll.told = *cursor->told;
   }
-  // If the keys have moved since, their next events are still where the cursor was given.
+  // If the keys have moved since, their next events are still in the cursor's partition.
   const raft::GroupId earlier = routes.map().group_of_partition(cursor->partition);
   if (keys_decide && last_handover(routes.map(), earlier).revision > cursor->position)
     poll.filter.group = earlier;
@@ -102,7 +102,7 @@ WatchOptions options_of(const Poll& poll, const Routes& routes, std::uint64_t cl
                      .only = filter.only,
                      .latest = filter.latest,
                      .bytes_max = filter.bytes_max};
-  // As `after`, a position of 0 would mean the oldest events that happen to be kept.
+  // Send position 0 as a cursor: as `after`, it would mean the oldest events that are still kept.
   if (poll.position == Revision{0} && !poll.from_oldest)
     watch.cursor = encode_watch_cursor({cluster, routes.map().partition_of_group(filter.group), 0});
   return watch;

@@ -30,14 +30,14 @@ inline constexpr raft::GroupId kAllPartitions = kNoGroup - 1;
 /// Returns the group that has all keys of the range, or kAllPartitions.
 [[nodiscard]] raft::GroupId group_of_range(const PartitionMap& map, const KeyRange& range);
 
-/// What a poll of one group asks beyond its EventsRequest. A peer is told of it too.
+/// What a poll of one group asks beyond its EventsRequest. These terms are also sent to a peer.
 struct PollTerms {
-  /// That of the group's last handover in the asker's map.
+  /// The epoch of the group's last handover in the asker's map.
   std::uint32_t epoch = PartitionMap::kFoundingEpoch;
-  /// The asker merges the events with those of other groups. So this one need not own all keys, but
-  /// must have had no later handover.
+  /// The asker merges the events with those of other groups. So this group need not own all keys,
+  /// but must have had no handover after `epoch`.
   bool is_merged = false;
-  /// It ends as soon as its position has moved, with or without events.
+  /// The poll ends as soon as its position has moved, with or without events.
   bool ends_at_progress = false;
 
   friend bool operator==(const PollTerms&, const PollTerms&) = default;
@@ -58,69 +58,71 @@ using PollPtr = std::shared_ptr<Poll>;
 struct Poll : std::enable_shared_from_this<Poll> {
   std::uint64_t id = 0;
   EventFilter filter;
-  /// The events up to here are not wanted, or there are none. Empty until "now" is known.
+  /// The poll wants the events after this revision. Empty until "now" is known.
   std::optional<Revision> position;
-  /// Its cursor stood inside this revision, behind the event `told`. 0 if it stood between two.
+  /// The revision inside which the poll's cursor stood, after the event `told`. 0 if the cursor
+  /// stood between two revisions.
   Revision begun_inside = 0;
   EventName told{};
   bool cursor_per_event = false;
-  /// It asks for the oldest events, so its position moves past those that are gone.
+  /// The poll asks for the oldest events, so its position moves past those that are gone.
   bool from_oldest = false;
-  /// Its position is known not to lie in the future.
+  /// The position is known not to lie in the future.
   bool is_located = false;
-  /// It follows one partition for a feed of merged_watches.h, and is no watcher's own.
+  /// The poll follows one partition for a feed of merged_watches.h, and belongs to no watcher.
   bool is_lane = false;
   PollTerms terms;
   std::uint32_t map_epoch = 0;  // of the map that chose its group
-  /// A handover keeps it from reading up to the newest revision.
+  /// A handover keeps the poll from reading up to the newest revision.
   bool keys_leave = false;
-  /// An undecided transaction keeps it from reading up to the newest revision.
+  /// An undecided transaction keeps the poll from reading up to the newest revision.
   bool held_back = false;
-  /// In one partition: it begins when the transactions that were prepared up to here are decided.
-  /// In several: it ends once it has reached this revision.
+  /// A poll of one partition begins when the transactions that were prepared up to this revision
+  /// are decided. A poll of several ends once it has reached this revision.
   std::optional<Revision> awaited;
-  /// A peer asks, so no other node is asked in turn.
+  /// The poll came from a peer, so it is not passed on to another node.
   bool for_peer = false;
   /// A quorum has confirmed this node's replica since the poll began or last waited.
   bool confirmed = false;
-  /// It has got further since it began.
+  /// The position has advanced since the poll began.
   bool moved = false;
   Micros began{0};
   Micros wait_until{0};
   Micros timeout{0};
-  /// Since when it has been looking in vain for a replica that can answer.
+  /// Since when the poll has been looking in vain for a replica that can answer.
   std::optional<Micros> troubled_since;
-  /// The position behind which it has asked every replica for the events.
+  /// The position from which the poll has already asked every replica for the events.
   std::optional<Revision> searched_from;
   Callback<EventBatch> done;  // empty once it has ended
-  /// If it is set, it is offered the batches of a parked poll; see EventsRequest::take.
+  /// If set, this is offered the batches of a parked poll; see EventsRequest::take.
   std::function<bool(const EventBatch&)> take;
   std::optional<std::stop_callback<std::function<void()>>> on_stop;
   /// See EventsRequest::hurry.
   std::optional<std::stop_callback<std::function<void()>>> on_hurry;
   bool hurried = false;
 
-  /// Where it is filed while it waits for a change.
+  /// Where the poll is filed while it waits for a change.
   struct Parking {
-    std::optional<RangeIndex<Poll*>::Place> by_range;  // empty if any progress concerns it
+    std::optional<RangeIndex<Poll*>::Place> by_range;  // empty if any progress wakes it
     std::multimap<Micros, Poll*>::iterator by_time;
   };
   std::optional<Parking> parking;
-  /// The changes that wake it, between their discovery and its answer.
+  /// The changes that wake the poll, from their discovery until it is answered.
   std::vector<ChangeView> waking;
 
   [[nodiscard]] bool ended() const { return !done; }
-  /// A poll that is still reading answers with what it has well before its caller gives up.
+  /// Returns when a poll that is still reading must answer with what it has, which is well before
+  /// its caller gives up.
   [[nodiscard]] Micros answer_by() const { return wait_until + timeout / 4; }
 };
 
 /// Checks a request, and fills in the poll's filter and position. Without `group`, the keys decide
-/// which partition is watched. Keys of several are refused unless `may_span`.
+/// which partition is watched. Keys of several partitions are refused unless `may_span`.
 [[nodiscard]] Result<void> prepare_poll(const WatchOptions& watch, const Routes& routes,
                                         std::uint64_t cluster, std::optional<raft::GroupId> group,
                                         Poll& poll, bool may_span = false);
 
-/// Returns kCompacted. A watch can begin behind `oldest`.
+/// Makes a kCompacted error. `oldest` is the lowest revision after which a watch can begin.
 [[nodiscard]] Error events_gone(std::string detail, Revision oldest);
 
 /// Returns the options that make another node go on where the poll stands.

@@ -18,8 +18,8 @@ class PreviousRanges {
   struct Entry {
     KeyRange range;
     Micros asked_at{0};
-    Micros announce_at{0};  // when the other replicas are to be told of it again
-    bool in_force = false;  // the engine's writer has heard of it
+    Micros announce_at{0};  // when to tell the other replicas of the range again
+    bool in_force = false;  // the engine's writer knows the range
   };
 
   /// Returns the entry that covers `range`, which may be new. It is valid until the next call.
@@ -29,7 +29,7 @@ class PreviousRanges {
              (e.range.end.empty() || (!range.end.empty() && range.end <= e.range.end));
     });
     if (entry == entries_.end()) {
-      // Each put looks through the list, so a long one gives way to the range of all keys.
+      // Each put looks through the list, so a full list is replaced by the range of all keys.
       const bool full = entries_.size() == kRangesMax;
       if (full) entries_.clear();
       entry = entries_.insert(entries_.end(), Entry{.range = full ? KeyRange() : range});

@@ -74,8 +74,8 @@ class RangeIndex {
     }
   };
 
-  /// Most keys match no stem, which a flat table tells without visiting an element. It is never
-  /// iterated, so its order cannot reach a simulated run.
+  /// A flat table, because most keys match no stem, which it tells without visiting an element. It
+  /// is never iterated, so its order cannot affect a simulated run.
   boost::unordered_flat_map<std::string, std::list<T>, StemHash, std::equal_to<>> buckets_;
   std::map<std::size_t, std::size_t> stems_of_length_;
 };

@@ -7,7 +7,7 @@
 namespace cairn::kv {
 namespace {
 
-/// Frozen keys count as owned.
+/// Returns the keys that the group owned at `position`. Frozen keys count as owned.
 EngineResult<HashedKeys> keys_held_at(const Ownership& ownership, Revision position) {
   return ownership.owned_at(ownership.frozen() ? std::min(position, ownership.handover.frozen_at)
                                                : position);

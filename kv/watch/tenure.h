@@ -1,5 +1,5 @@
 // Says for which revisions a group's event log has the events of some keys. Events stay in the
-// group where they happened, so that follows from the group's handovers.
+// group where they happened, so the answer follows from the group's handovers.
 #pragma once
 
 #include <cstdint>
@@ -13,8 +13,8 @@ struct Ownership;
 
 inline constexpr Revision kOpenEnded = UINT64_MAX;
 
-/// Returns the revision up to which no other group has events of these keys behind `position`. It
-/// is kOpenEnded if the group has served all of them since then, and still does.
+/// Returns the revision up to which no other group has events of these keys after `position`. It is
+/// kOpenEnded if the group has served all of them since then, and still does.
 [[nodiscard]] Revision owns_all_until(const Ownership& ownership, const KeyRange& keys,
                                       Revision position);
 

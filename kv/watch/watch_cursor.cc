@@ -16,7 +16,7 @@ namespace {
 constexpr std::uint8_t kWatchCursorForm = 1;
 constexpr std::size_t kWatchCursorTextMax = 2048;
 constexpr std::size_t kWatchCursorCheckBytes = 4;
-/// An EventName stands in the place of this partition, which nodes of earlier releases pass over.
+/// An entry with this partition number holds an EventName. Nodes of earlier releases skip it.
 constexpr std::uint32_t kEventNameEntry = UINT32_MAX;
 
 std::uint32_t watch_cursor_check(std::string_view bytes) {

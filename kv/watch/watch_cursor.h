@@ -14,7 +14,7 @@
 
 namespace cairn::kv {
 
-/// Names an event among those of its revision, whichever others a filter leaves out.
+/// Identifies an event within its revision, regardless of which other events a filter leaves out.
 struct EventName {
   std::uint32_t key_hash = 0;
   std::uint32_t occurrence = 0;  // counts the revision's events with this hash, from 1
@@ -24,8 +24,8 @@ struct EventName {
 struct WatchCursor {
   std::uint64_t cluster = 0;
   std::uint32_t partition = 0;  // where the keys were; only a hint, since they may move
-  Revision position = 0;        // the events up to here have been told
-  /// The events of the revision `position + 1` have been told up to this one.
+  Revision position = 0;        // the watcher has received the events up to here
+  /// The last event of the revision `position + 1` that the watcher has received, if any.
   std::optional<EventName> told{};
 };
 

@@ -13,7 +13,7 @@ namespace {
 
 using ReadEnd = EventsRead::End;
 
-/// One step on the read executor, which scans and slow gets share.
+/// The most bytes that one step reads on the read executor, which scans and slow gets share.
 constexpr std::size_t kSlowReadBytes = 4u << 20;
 constexpr std::chrono::milliseconds kPollWaitMax = std::chrono::hours{24};
 constexpr Micros kPollRetryAfter = std::chrono::milliseconds{50};
@@ -88,7 +88,7 @@ ReadBounds Watches::bounds_of(const Poll& poll, Revision head) const {
   return {head, std::min(decided, limit), writer.has_value(), limit != kOpenEnded};
 }
 
-/// Takes the poll's next step, whatever its last one was.
+/// Takes the poll's next step, whatever its last step was.
 void Watches::advance(const PollPtr& poll) {
   if (poll->ended() || poll->filter.group == kAllPartitions) return;
   if (poll->filter.previous && !previous_is_noted(poll)) return;
@@ -118,14 +118,14 @@ void Watches::advance(const PollPtr& poll) {
                              {kQuickReadBytes, false}));
 }
 
-/// Fixes "now", or makes sure that a position above `head` is of the future. Returns false if the
-/// poll goes on later or has ended.
+/// Sets a missing position to "now", or checks whether a position above `head` really lies in the
+/// future. Returns false if the poll goes on later or has ended.
 bool Watches::find_position(const PollPtr& poll, Revision head) {
   if (!poll->confirmed) {
     confirm(poll);
     return false;
   }
-  // A transaction that was answered already may have a revision above the head.
+  // Wait for prepared transactions: one that was answered already may be above the head.
   if (!poll->awaited) poll->awaited = head;
   if (const ReadBounds now = bounds_of(*poll, head);
       now.has_writer && now.settled <= *poll->awaited) {
@@ -155,8 +155,9 @@ bool Watches::find_position(const PollPtr& poll, Revision head) {
   return true;
 }
 
-/// A list of a cluster at rest may have a revision that is older than the events that are kept. But
-/// nothing has changed since then, so no event is missing.
+/// Moves the poll across a gap in the event log if the partition has not changed since the poll's
+/// position, so that no event is missing. A list of an idle cluster may have a revision that is
+/// older than the events that are kept.
 bool Watches::skips_quiet_time(Poll& poll) const {
   const raft::GroupId group = poll.filter.group;
   if (!has_siblings(group)) return false;
@@ -183,7 +184,7 @@ bool Watches::skips_summarised_time(Poll& poll) const {
   return true;
 }
 
-/// The watch may resume at any replica, so all their summaries must know of it.
+/// Notes the watched range in the summaries of all replicas, since the watch may resume at any.
 void Watches::note_watched(const Poll& poll) {
   const EventFilter& filter = poll.filter;
   if (needs_.log == nullptr || filter.group == kAllPartitions ||
@@ -197,7 +198,7 @@ void Watches::note_watched_elsewhere(raft::GroupId group, const std::vector<KeyR
   for (const KeyRange& range : ranges) (void)needs_.log->note_watched(group, range);
 }
 
-/// Has this node, and the others where the watch may resume, keep the items that changes replace.
+/// Makes this node, and the others where the watch may resume, keep the items that changes replace.
 /// Returns false if the poll goes on later.
 bool Watches::previous_is_noted(const PollPtr& poll) {
   const raft::GroupId group = poll->filter.group;
@@ -210,7 +211,7 @@ bool Watches::previous_is_noted(const PollPtr& poll) {
     tell_replicas(*poll, watch);
   }
   if (entry.in_force || needs_.log == nullptr) return true;
-  // Entries that are being applied just now may have missed it, so "now" must come after them.
+  // Wait for the apply thread before "now" is fixed: entries being applied may miss the new range.
   needs_.log->note_previous_of(group, wanted.ranges());
   needs_.data.on_engine([](Engine&) {},
                         [this, poll, group] {
@@ -313,7 +314,7 @@ void Watches::lacks_events(const PollPtr& poll, const EventsRead& read) {
   if (read.end == ReadEnd::kGap && reads_here(poll->filter.group) &&
       (skips_summarised_time(*poll) || skips_foreign_time(*poll) || skips_quiet_time(*poll)))
     return advance(poll);
-  // The asker goes on from here, with a replica that has what this one lacks.
+  // Report the progress, so that the peer goes on with a replica that has the missing events.
   if (poll->for_peer && poll->moved) return answer(poll, {}, true);
   if (!poll->confirmed) return confirm(poll);
   const raft::GroupId group = poll->filter.group;
@@ -331,7 +332,7 @@ Micros Watches::trouble_ends_by(Poll& poll, Micros timeout) const {
   return std::min(*poll.troubled_since + timeout, poll.wait_until + poll.timeout);
 }
 
-/// Has the poll try again soon, unless it has been trying for `timeout`.
+/// Schedules another attempt. Returns false if the poll has been trying for `timeout`.
 bool Watches::retries(const PollPtr& poll, Micros timeout) {
   const Micros limit = trouble_ends_by(*poll, timeout);
   if (needs_.runtime.now() + kPollRetryAfter >= limit || !needs_.life.works()) return false;
@@ -351,7 +352,8 @@ std::string Watches::cursor_at(const Poll& poll, Revision position,
                               told});
 }
 
-/// Gives cursors to the events of one revision. Returns how many of them were told before.
+/// Gives cursors to the events of one revision. Returns how many of them the watcher has already
+/// received.
 std::size_t Watches::mark_revision(const Poll& poll, std::span<Event> events) const {
   const Revision revision = events.front().item.mod_revision;
   events.back().cursor = cursor_at(poll, revision);
@@ -360,13 +362,13 @@ std::size_t Watches::mark_revision(const Poll& poll, std::span<Event> events) co
   const std::vector<EventName> names = names_of_events(events);
   for (std::size_t i = 0; poll.cursor_per_event && i + 1 < events.size(); ++i)
     events[i].cursor = cursor_at(poll, revision - 1, names[i]);
-  // With `latest` the event may be missing now. Repeating some is better than losing any.
+  // With `latest`, the last received event may be missing now. Then repeat all, to lose none.
   const auto last_told = resumes ? std::ranges::find(names, poll.told) : names.end();
   return last_told == names.end() ? 0 : static_cast<std::size_t>(last_told - names.begin()) + 1;
 }
 
 EventBatch Watches::batch_of(const Poll& poll, std::vector<Event> events, Revision upto) const {
-  std::size_t told = 0;  // Only the first revision can have any.
+  std::size_t told = 0;  // events already received; only the first revision can have any
   for (std::size_t first = 0, i = 0; i < events.size(); ++i) {
     if (i + 1 < events.size() && events[i + 1].item.mod_revision == events[i].item.mod_revision)
       continue;

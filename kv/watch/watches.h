@@ -1,5 +1,5 @@
 // Answers EventsRequest, a long poll by position. A node keeps nothing of a watcher between two
-// polls, so a slow one costs no memory and any node can answer its next poll.
+// polls, so a slow watcher costs no memory and any node can answer its next poll.
 //
 // A poll takes one of three ways. Behind the newest revision, it reads the event log: at once if
 // that is quick, else on the read executor, one poll at a time. At the newest revision, it is
@@ -7,13 +7,13 @@
 // A parked poll whose caller takes each batch as it comes stays parked, which saves most of the
 // work.
 //
-// MergedWatches answers a poll whose keys are in several partitions, with polls of single ones.
-// A poll whose keys move reads their old group up to the handover, and goes on in the new one.
-// A node whose replica has moved away still gives the events that it applied.
+// MergedWatches answers a poll whose keys are in several partitions, by polling each of them. A
+// poll whose keys move reads their old group up to the handover, and goes on in the new group. A
+// node whose replica has moved away still gives the events that it applied.
 //
 // An answer without events is given only after a quorum has confirmed the replica, so a watcher is
-// never told that nothing happened by a node that is cut off. Only a poll that is hurried does
-// without. Event loop only.
+// never told that nothing happened by a node that is cut off. Only a hurried poll skips that
+// confirmation. Event loop only.
 #pragma once
 
 #include <chrono>
@@ -60,7 +60,7 @@ class Watches final : private PollHost {
     MapWaits& map_waits;
     const Leaders& leaders;
     Reads& reads;
-    /// It is null until the node has its data.
+    /// Null until the node has opened its data.
     const std::shared_ptr<EventLog>& log;
     /// Wraps a task so that any thread may call it. It then runs on the event loop, if the node
     /// still exists.
@@ -82,8 +82,8 @@ class Watches final : private PollHost {
   /// Answers a client of this node, or with `peers_group`, a peer that asks about that group.
   void poll(const EventsRequest& request, Callback<EventBatch> done,
             std::optional<raft::GroupId> peers_group = {}, const PollTerms& terms = {});
-  /// Wakes the polls that the changes of these entries match. After a large batch its writers come
-  /// first: the polls are woken at the next lull(), or after a few milliseconds.
+  /// Wakes the polls that the changes of these entries match. After a large batch the writers are
+  /// served first: the polls are woken at the next lull(), or after a few milliseconds.
   void applied(std::span<const ApplyResult> results);
   /// Says that the node has begun to write its log, so that the event loop has time to spare.
   void lull();
@@ -108,9 +108,9 @@ class Watches final : private PollHost {
   struct Partition {
     RangeIndex<Poll*> parked;
     std::map<std::uint64_t, Poll*> awaiting_progress;  // by id; these are parked too
-    /// No change up to here matches a parked poll behind its position.
+    /// The changes up to this revision have been matched against all parked polls.
     Revision offered = 0;
-    /// The parked polls know of the handover with this epoch and this revision of a freeze.
+    /// The last handover that the parked polls have seen: its epoch, and its freeze's revision.
     std::pair<std::uint32_t, Revision> offered_handover;
     /// When the last read index that succeeded was asked for.
     Micros confirmed_at{0};
@@ -122,8 +122,8 @@ class Watches final : private PollHost {
   };
   struct Search {
     raft::GroupId group = 0;
-    std::vector<NodeNumber> nodes;  // yet to be asked, the last one first
-    Error refusal;                  // of all kCompacted, the one with the oldest revision
+    std::vector<NodeNumber> nodes;  // still to be asked, from the back
+    Error refusal;                  // the kCompacted refusal with the oldest revision
     bool incomplete = false;        // A node that should have a replica gave no answer.
   };
   struct Matches {
@@ -210,12 +210,12 @@ class Watches final : private PollHost {
   const Needs needs_;
   MergedWatches merged_;
   std::map<std::uint64_t, PollPtr> polls_;  // by id
-  std::size_t lane_polls_ = 0;              // among them
+  std::size_t lane_polls_ = 0;              // how many of polls_ are lane polls
   std::uint64_t last_id_ = 0;
   std::map<raft::GroupId, Partition> partitions_;
   std::multimap<Micros, Poll*> wake_times_;  // of the parked polls
   std::optional<Micros> alarm_;
-  std::set<raft::GroupId> postponed_;  // whose newest changes wait for a lull
+  std::set<raft::GroupId> postponed_;  // groups whose newest changes wait for a lull
   Micros postponed_since_{0};
   bool awaits_lull_ = false;  // a timer is set
   std::deque<PollPtr> slow_reads_;

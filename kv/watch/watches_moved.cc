@@ -41,14 +41,15 @@ Revision Watches::limit_of(const Poll& poll, Revision head) const {
   const Revision position = poll.position.value_or(head);
   if (!poll.terms.is_merged) return owns_all_until(*ownership, poll.filter.range, position);
   if (ownership->epoch <= poll.terms.epoch) return kOpenEnded;
-  // Only of a parked poll is it certain that its asker knows the handovers up to its position.
+  // Only for a parked poll is it certain that the asker knows the handovers up to its position.
   if (!poll.parking) return 0;
   const auto next =
       std::ranges::upper_bound(ownership->changes, position, {}, &Ownership::Change::revision);
   return next != ownership->changes.end() ? next->revision : ownership->handover.frozen_at;
 }
 
-/// A gap in the event log hides nothing from a time when the group had none of the keys.
+/// Moves the poll across the time in which the group had none of its keys. A gap in the event log
+/// hides nothing there.
 bool Watches::skips_foreign_time(Poll& poll) const {
   const Revision settled = bounds_of(poll, head_of(poll.filter.group)).settled;
   const OwnershipPtr ownership = needs_.data.shared_engine()->ownership(poll.filter.group);
@@ -61,10 +62,10 @@ bool Watches::skips_foreign_time(Poll& poll) const {
   return true;
 }
 
-/// Goes on with a poll that gets no further in its group.
+/// Handles a poll that can get no further in its group, because its keys have moved.
 void Watches::follow_keys(const PollPtr& poll) {
   if (poll->ended()) return;
-  // The asker must not read again what it has passed, since that may be gone by then.
+  // Report the progress first, so the asker does not read again what may be gone by then.
   if ((poll->for_peer || poll->is_lane) && poll->moved) return answer(poll, {}, true);
   if (poll->for_peer) return end(poll, keys_moved());
   const PartitionMap& map = needs_.routes.map();
@@ -90,7 +91,7 @@ void Watches::fail(const PollPtr& poll, Error error) {
   is_moved(error) ? follow_keys(poll) : end(poll, std::move(error));
 }
 
-/// A handover makes no event that would wake the parked polls.
+/// Wakes the parked polls after a handover or a freeze, since those make no event.
 void Watches::offer_handover(raft::GroupId group) {
   const OwnershipPtr ownership = needs_.data.shared_engine()->ownership(group);
   if (!ownership) return;
@@ -102,14 +103,15 @@ void Watches::offer_handover(raft::GroupId group) {
 void Watches::replica_leaves(raft::GroupId group) {
   if (needs_.log == nullptr) return;
   if (!needs_.replicas.find(group)->may_show()) return needs_.log->note_former_replica(group, {});
-  const Revision head = head_of(group);  // The ownership must be at least as new.
+  const Revision head = head_of(group);  // Read it first: the ownership must be at least as new.
   const OwnershipPtr ownership = needs_.data.shared_engine()->ownership(group);
   needs_.log->note_former_replica(
       group, FormerReplica{head, ownership ? encode_ownership(*ownership) : std::string()});
 }
 
-/// Returns how far a replica that has left this node had the poll's events, if that is any further.
-/// The new replicas began with a snapshot, so they lack the events before it.
+/// Returns how far a replica that has left this node has the poll's events, or nullopt if that is
+/// not beyond the poll's position. The new replicas began with a snapshot, so they lack the earlier
+/// events.
 std::optional<ReadBounds> Watches::former_bounds_of(const Poll& poll) const {
   const raft::GroupId group = poll.filter.group;
   if (needs_.log == nullptr || !poll.position || reads_here(group)) return std::nullopt;
@@ -132,14 +134,15 @@ std::optional<ReadBounds> Watches::former_bounds_of(const Poll& poll) const {
   return ReadBounds{.head = kOpenEnded, .settled = limit};
 }
 
-/// The events are past ones, so they need no quorum, and a present replica says what follows them.
+/// Answers with the events of a former replica. They are past events, so they need no quorum, and a
+/// present replica gives what follows them.
 void Watches::was_read_as_former(const PollPtr& poll, EventsRead read) {
   if (read.upto <= *poll->position) return pass_on(poll);
   EventBatch batch{.events = std::move(read.events), .revision = read.upto, .more = true};
   peer_answered(poll, std::move(batch));
 }
 
-/// Leaves the poll to other nodes, since this one has no replica that may answer it.
+/// Leaves the poll to other nodes, since this node has no replica that may answer it.
 void Watches::pass_on(const PollPtr& poll) {
   const bool has_progress = poll->terms.ends_at_progress && poll->moved;
   if (!poll->for_peer && !has_progress) return ask_peer(poll);

@@ -10,18 +10,19 @@
 namespace cairn::kv {
 namespace {
 
-/// The event loop makes so many events, of so many bytes, for one batch of entries. Beyond that the
-/// polls get theirs from the read executor, so that many watchers of the same keys do not hold up
-/// writes.
+/// For one batch of entries, the event loop makes at most this many events, of this many bytes.
+/// Beyond that the polls get their events from the read executor, so that many watchers of the same
+/// keys do not hold up writes.
 constexpr std::size_t kOfferedChangesMax = 4096;
 constexpr std::size_t kOfferedBytesMax = 1u << 20;
-/// After a batch of so many entries the next one is likely to be on its way. Sending events now
-/// would hold that up, whereas the event loop has little to do while it is being synced.
+/// After a batch of this many entries, events are postponed, because the next batch is probably on
+/// its way. Sending events now would delay that batch, whereas the event loop has little to do
+/// while it is being synced.
 constexpr std::size_t kBusyBatchEntries = 8;
 constexpr Micros kLullWaitMax = std::chrono::milliseconds{4};
-/// Polls whose waits end within this time of a read index share it.
+/// A read index confirms all polls whose waits end within this time after it.
 constexpr Micros kConfirmationLasts = std::chrono::seconds{1};
-/// A replica with parked polls is confirmed this often, even if it believes in a leader.
+/// A replica with parked polls is confirmed this often, even if it knows a leader.
 constexpr Micros kProbeEvery = std::chrono::seconds{5};
 constexpr Micros kFirstCommitWait = std::chrono::milliseconds{3};
 constexpr Micros kLastCommitWait = std::chrono::milliseconds{12};
@@ -101,7 +102,8 @@ void Watches::unpark(Poll& poll) {
   partition.parked.remove(stem_of(poll.filter.range), *parking.by_range);
 }
 
-/// A poll that is reading ends when it reaches the head. One that waits at a peer asks anew.
+/// Makes a poll end soon. A poll that is reading ends when it reaches the head, and a poll that
+/// waits at a peer asks again.
 void Watches::hurry(std::uint64_t id) {
   const auto found = polls_.find(id);
   if (found == polls_.end()) return;
@@ -152,7 +154,8 @@ void Watches::await_lull(Micros delay) {
   });
 }
 
-/// The entries must leave for the peers first, and they do so at the end of this task's turn.
+/// The events are offered in a later task, because the entries must leave for the peers first,
+/// which they do at the end of this turn of the loop.
 void Watches::lull() {
   if (!postponed_.empty()) needs_.from_any_thread([this] { offer_postponed(); })();
   for (const auto& [group, partition] : partitions_) {
@@ -206,7 +209,7 @@ void Watches::offer_changes(raft::GroupId group) {
   if (matches.count <= kOfferedChangesMax)
     std::erase_if(matches.polls,
                   [&](const PollPtr& poll) { return hand_over(*poll, head, bytes); });
-  // The others are all taken out first, because an answer may bring the next poll at once.
+  // Unpark all the others before any is answered, since an answer may bring the next poll at once.
   for (const PollPtr& poll : matches.polls)
     if (poll->parking) unpark(*poll);
   known->second.offered = head;
@@ -229,7 +232,8 @@ void Watches::offer_changes(raft::GroupId group) {
   }
 }
 
-/// Offers a parked poll's events to its caller. Returns true if they are taken and it waits on.
+/// Offers a parked poll's events to its caller. Returns true if the caller takes them, and the poll
+/// stays parked.
 bool Watches::hand_over(Poll& poll, Revision head, std::size_t& bytes) {
   if (!poll.take || poll.ended() || bytes > kOfferedBytesMax || !is_in_order(poll, head))
     return false;
@@ -246,7 +250,8 @@ bool Watches::hand_over(Poll& poll, Revision head, std::size_t& bytes) {
   return true;
 }
 
-/// Returns false unless all changes since the last offer are in memory.
+/// Finds the parked polls that the changes since the last offer match. Returns false unless all
+/// those changes are in memory.
 bool Watches::find_matches(raft::GroupId group, Revision head, Matches& matches) {
   const Partition& partition = partitions_[group];
   ChangeView change;

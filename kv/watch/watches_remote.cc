@@ -1,4 +1,4 @@
-// How polls get their events from other nodes, because this one has no replica or its event log
+// How polls get their events from other nodes, because this node has no replica or its event log
 // lacks them.
 #include <algorithm>
 #include <chrono>
@@ -34,15 +34,16 @@ PeerQuery<EventBatch> Watches::query_of(const Poll& poll, Micros wait) const {
       .wait = std::chrono::ceil<std::chrono::milliseconds>(wait),
       .timeout = poll.timeout / 2};
   PeerQuery<EventBatch> query = relayed_query(poll.filter.group, request);
-  // Other terms than the usual ones arise only from feature level 5 on.
+  // Only feature level 5 and above have other terms than the defaults, so older peers get none.
   if (poll.terms == PollTerms()) return query;
   std::string terms;
   append_sized(terms, encode_peer_message(poll.terms));
   return {RequestKind::kPoll, terms + query.body, query.decode};
 }
 
-/// "Now" is fixed by an answer of its own, so that it stays fixed if the peer fails. A poll in
-/// trouble needs such an answer too, to learn that the trouble is over. Any other waits at a peer.
+/// Passes the poll to a peer. A poll without a position first asks without waiting, so that "now"
+/// stays fixed if the peer fails. So does a poll in trouble, to learn that the trouble is over. Any
+/// other poll waits at the peer.
 void Watches::ask_peer(const PollPtr& poll) {
   ++counters_.relayed;
   const raft::GroupId group = poll->filter.group;
@@ -68,7 +69,8 @@ void Watches::ask_peer(const PollPtr& poll) {
   remote.ask_node(node, now + wait + poll->timeout / 2, query_of(*poll, wait), std::move(answered));
 }
 
-/// Replicas keep different events, and so do the nodes that have had one.
+/// Asks the other nodes one by one for the missing events. Replicas keep different events, and so
+/// do nodes that once had a replica.
 void Watches::search_peers(const PollPtr& poll, Error refusal) {
   ++counters_.relayed;
   std::vector<NodeNumber> nodes;
