@@ -27,7 +27,7 @@ namespace {
 /// A pipe or a socket that takes nothing for this long has failed.
 constexpr int kSinkTimeoutMs = 500;
 
-/// What all sinks have: a path, and a descriptor that is opened again after a failure.
+/// The base of all sinks: a path, and a descriptor that is opened again after a failure.
 class SinkAtPath : public AuditSink {
  public:
   explicit SinkAtPath(std::string path) : path_(std::move(path)) {}
@@ -41,7 +41,7 @@ class SinkAtPath : public AuditSink {
     std::string unsynced = sync();
     return open() ? unsynced : failure();
   }
-  /// Says what errno means.
+  /// Returns the path with the text of errno.
   [[nodiscard]] std::string failure() const {
     const int error = errno;
     return path_ + ": " + std::generic_category().message(error);
@@ -80,8 +80,8 @@ class SinkAtPath : public AuditSink {
   int descriptor_ = -1;
 };
 
-/// It looks at its path before each write, so it follows a file that was moved, removed or
-/// truncated without being told.
+/// A sink that appends to a file. It checks its path before each write, so it follows a file that
+/// was moved, removed or truncated without being told.
 class AuditFile final : public SinkAtPath {
  public:
   AuditFile(std::string path, const AuditOptions& options)
@@ -117,7 +117,8 @@ class AuditFile final : public SinkAtPath {
   [[nodiscard]] bool is_regular() const { return S_ISREG(file_.st_mode); }
   [[nodiscard]] bool flush() const { return !is_regular() || port::sync_data(descriptor()) == 0; }
 
-  /// A link such as /dev/stdout is never renamed, whatever it leads to.
+  /// Says whether the file may be rotated. A link such as /dev/stdout is never renamed, whatever it
+  /// leads to.
   [[nodiscard]] bool rotates() const {
     struct stat named {};
     return bytes_max_ > 0 && ::lstat(path().c_str(), &named) == 0 && S_ISREG(named.st_mode);
@@ -133,7 +134,7 @@ class AuditFile final : public SinkAtPath {
     return flush() && open();
   }
 
-  /// A crash may have left half a line, which must not spoil the next.
+  /// Ends half a line that a crash may have left, so that it does not spoil the next line.
   bool end_torn_line() {
     if (!may_end_in_a_line_ || !is_regular() || size() == 0) {
       may_end_in_a_line_ = false;
@@ -173,7 +174,8 @@ class AuditFile final : public SinkAtPath {
     return lines.substr(0, (end != std::string_view::npos ? end : lines.find('\n')) + 1);
   }
 
-  /// A line that fits only in part is taken back, since the rest might go to another file.
+  /// Appends the lines. A line that was written only in part is truncated away, since its rest
+  /// might go to another file.
   Written append(std::string_view lines) {
     std::size_t done = 0;
     while (done < lines.size()) {
@@ -197,9 +199,9 @@ class AuditFile final : public SinkAtPath {
   bool may_end_in_a_line_ = false;
 };
 
-/// Writes to stdout or stderr as the process got it. Opening it by name would fail for a socket,
-/// which journald gives, and for a pipe of another user. Others share the stream, so it must stay
-/// blocking, and each write holds whole lines that a pipe takes in one piece.
+/// Writes to stdout or stderr as the process got it. Opening the stream by name would fail for a
+/// socket, which journald gives, and for a pipe of another user. Others share the stream, so it
+/// must stay blocking, and each write holds whole lines that a pipe takes in one piece.
 class AuditStream final : public SinkAtPath {
  public:
   AuditStream(std::string name, int stream) : SinkAtPath(std::move(name)), stream_(stream) {}
@@ -244,7 +246,7 @@ class AuditStream final : public SinkAtPath {
 };
 
 /// Returns the descriptor if `log` names stdout or stderr, also through links. A regular file that
-/// one of them was redirected to counts only under the stream's own name.
+/// such a stream was redirected to counts only under the stream's own name.
 std::optional<int> standard_stream_of(const std::string& log) {
   if (log == "-" || log == "/dev/stdout") return STDOUT_FILENO;
   if (log == "/dev/stderr") return STDERR_FILENO;
@@ -258,8 +260,8 @@ std::optional<int> standard_stream_of(const std::string& log) {
   return std::nullopt;
 }
 
-/// Cuts each text of a line to `most` characters. One that is cut gets its length in NAME_bytes,
-/// as in AuditFields::text(). No text of a line has a quote.
+/// Cuts each string of a JSON line to `most` characters. A string that is cut gets its length in
+/// NAME_bytes, as in AuditFields::text(). No string of a line contains a quote.
 std::string with_texts_cut(std::string_view line, std::size_t most) {
   constexpr std::string_view kOpening = "\":\"";
   std::string out;
@@ -280,8 +282,8 @@ std::string with_texts_cut(std::string_view line, std::size_t most) {
   return out.append(line.substr(copied));
 }
 
-/// It sends the messages itself, because syslog(3) reports no failure and its settings belong to
-/// the embedding program.
+/// A sink for syslog. It sends the messages itself, because syslog(3) reports no failure and its
+/// settings belong to the embedding program.
 class AuditSyslog final : public SinkAtPath {
  public:
   using SinkAtPath::SinkAtPath;
@@ -321,7 +323,8 @@ class AuditSyslog final : public SinkAtPath {
     return false;
   }
 
-  /// A daemon would cut a longer message anywhere, and so lose its result and spoil its JSON.
+  /// Builds the message, and shortens its strings if it is too long. A daemon would cut a long
+  /// message anywhere, which would lose its result and spoil its JSON.
   void compose(std::string_view line) {
     constexpr std::size_t kStep = 256;
     message_.assign(head_).append(line);
@@ -331,14 +334,15 @@ class AuditSyslog final : public SinkAtPath {
     message_ += '\n';
   }
 
-  /// A daemon that was restarted has a new socket, which is no failure.
+  /// Sends the message, and reconnects once if that fails: a restarted daemon has a new socket.
   bool send() {
     if (descriptor() >= 0 && send_rest()) return true;
     if (descriptor() >= 0 && errno == ETIMEDOUT) return false;
     return open() && send_rest();
   }
 
-  /// Only a stream needs the line end. It may take a part, and gets the rest at the next try.
+  /// Sends what is left of the message. Only a stream socket needs the line end. It may take a
+  /// part, and then gets the rest at the next try.
   bool send_rest() {
     const std::string_view whole(message_.data(), message_.size() - (is_stream_ ? 0 : 1));
     while (sent_ < whole.size()) {
@@ -387,7 +391,7 @@ std::string doubt_about_audit_file(const std::string& log) {
 
 Result<std::unique_ptr<AuditSink>> open_audit_sink(const AuditOptions& options) {
   const std::optional<std::string> socket = syslog_socket_of(options.log);
-  // The program may change its directory later.
+  // Make the path absolute, since the program may change its directory later.
   std::error_code unknown;
   const std::string path = std::filesystem::absolute(socket.value_or(options.log), unknown);
   if (unknown)

@@ -15,7 +15,8 @@ namespace cairn::kv {
 /// Returns the path of syslog's socket if AuditOptions::log names syslog.
 [[nodiscard]] std::optional<std::string> syslog_socket_of(std::string_view log);
 
-/// Returns a warning if AuditOptions::log names a file by a word that most likely means none.
+/// Returns a warning if AuditOptions::log names a file that was most likely not meant, such as
+/// "stdout", "off" or /dev/null. Otherwise returns an empty string.
 [[nodiscard]] std::string doubt_about_audit_file(const std::string& log);
 
 /// Opens the sink that the options name, so that a wrong path shows at the start. The error is

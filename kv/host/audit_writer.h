@@ -24,7 +24,7 @@ class AuditWriter {
   AuditWriter(const AuditWriter&) = delete;
   AuditWriter& operator=(const AuditWriter&) = delete;
 
-  /// Does nothing unless the options ask for an audit log. The error is kConfiguration.
+  /// Opens the audit log if the options ask for one. Fails with kConfiguration.
   [[nodiscard]] Result<void> open(const Options& options, net::AsioLoop& loop,
                                   std::string thread_name, wal::ThreadExecutor::OnBroken broken);
   /// Opens the sink again, and logs how that went. `options` are those of open().

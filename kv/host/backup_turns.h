@@ -1,6 +1,6 @@
 // A store's BackupLedger (kv/service/settings/backup_ledger.h), for the thread that writes
-// scheduled backups. These calls wait for the loop. They are no requests, so they leave no audit
-// lines.
+// scheduled backups. These calls wait for the loop. They do not count as requests, so they leave no
+// audit lines.
 #pragma once
 
 #include <chrono>
@@ -15,7 +15,8 @@ void report_backup_schedule(const Store& store, std::chrono::milliseconds every,
                             std::uint64_t failures, const std::string& failure);
 [[nodiscard]] BackupStatus backup_status_of(const Store& store);
 [[nodiscard]] bool last_backup_is_older(const Store& store, std::chrono::milliseconds than);
-/// Returns how long ago a date was by the cluster's clock. It is negative for one of the future.
+/// Returns how long ago a date was by the cluster's clock. The result is negative for a future
+/// date.
 [[nodiscard]] std::chrono::milliseconds time_since(const Store& store, std::uint64_t date_ms);
 [[nodiscard]] Result<void> replace_backup_status(const Store& store, const BackupStatus& next);
 

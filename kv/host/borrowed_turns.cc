@@ -8,8 +8,9 @@
 
 namespace cairn::kv {
 
-/// A program's thread must not run TLS, and does not block the signal that a write beyond the limit
-/// of a file's size raises.
+/// Borrowing needs a store without a peer or client port, because a program's thread must not run
+/// TLS. It also needs an unlimited file size, because such a thread does not block the signal of
+/// that limit.
 bool callers_may_borrow(const Options& options) {
   rlimit file_size{};
   return options.peer.empty() && options.client.empty() &&
@@ -18,8 +19,9 @@ bool callers_may_borrow(const Options& options) {
 
 void Host::run_plain_write(wal::Task task) {
   if (!callers_borrow_) return loop_.post(std::move(task));
-  // A turn without a sync is soon over. A caller that came back just before its end would leave
-  // this write to the loop's thread, and for the same reason every later one.
+  // Yield to a busy loop, whose turn is soon over if it has no sync. Otherwise a caller that came
+  // back just before the turn's end would leave this write, and every later write, to the loop's
+  // thread.
   if (options_.storage != Storage::kDurable && loop_.is_busy()) std::this_thread::yield();
   loop_.dispatch(std::move(task));
 }

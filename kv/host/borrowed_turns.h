@@ -1,5 +1,5 @@
-// What a host needs so that other threads can borrow its loop's turn (net/asio_loop.h). The rules
-// are in README.md.
+// What a host needs so that other threads can borrow the event loop's turn, which means running its
+// tasks themselves (net/asio_loop.h). The rules are in README.md.
 #pragma once
 
 #include <functional>
@@ -14,7 +14,7 @@ namespace cairn::kv {
 /// Says whether the program's threads may run this store's tasks.
 [[nodiscard]] bool callers_may_borrow(const Options& options);
 
-/// Returns a function that leaves its calls to the loop's own thread while the turn is borrowed.
+/// Wraps a function so that calls made in a borrowed turn are deferred to the loop's own thread.
 template <class... Arguments>
 [[nodiscard]] std::function<void(Arguments...)> deferred_if_borrowed(
     std::function<void(Arguments...)> function) {

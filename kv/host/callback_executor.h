@@ -1,8 +1,9 @@
 // Hands the embedding program's callbacks to Options::callback_executor.
 //
-// A callback is handed over if the program asked for it from one of its own threads. What a plain
-// call waits for is not, because the executor may be that very caller. Nor are the callbacks of
-// calls that are made on the loop, such as the HTTP server's and the renewals of a lock.
+// A callback is handed over if the program asked for it from one of its own threads. The callback
+// that a plain call waits for is not, because the executor may be that very caller. Nor are the
+// callbacks of calls that are made on the loop, such as the HTTP server's and the renewals of a
+// lock.
 #pragma once
 
 #include <atomic>
@@ -15,7 +16,7 @@
 
 namespace cairn::kv {
 
-/// While one lives, the calls that this thread begins keep their callbacks on the loop.
+/// While a PlainCallScope lives, calls that this thread begins keep their callbacks on the loop.
 class PlainCallScope {
  public:
   explicit PlainCallScope(bool active = true) noexcept : before_(std::exchange(current, active)) {}
@@ -30,15 +31,16 @@ class PlainCallScope {
   const bool before_;
 };
 
-/// Any thread may use it. Its tasks own it, since they may outlive the store.
+/// Any thread may use this class. Its tasks share its ownership, since they may outlive the store.
 class CallbackExecutor : public std::enable_shared_from_this<CallbackExecutor> {
  public:
   explicit CallbackExecutor(const Options& options)
       : post_(options.callback_executor), log_(options.log) {}
 
-  /// Runs the task here if the executor throws, and after close(). What the task throws is logged.
+  /// Posts the task to the executor, or runs it on this thread if the executor throws or after
+  /// close(). What the task throws is logged.
   void post(std::function<void()> task);
-  /// The store has ended, so the program's executor and log may be gone from now on.
+  /// Notes that the store has ended, so the program's executor and log may be gone from now on.
   void close() { closed_ = true; }
 
   template <class T>

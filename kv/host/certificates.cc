@@ -14,10 +14,11 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::chrono::seconds kCertificateLook{1};
-/// Revocation lists are short-lived, so the notice of certificates would never end for them.
+/// Revocation lists get a shorter notice than certificates. They are short-lived, so with the
+/// longer notice the warning would never end.
 constexpr std::chrono::days kListExpiryNotice{7};
 constexpr std::chrono::hours kExpiryWarningEvery{24};
-/// Anybody can make a handshake fail, so these lines must not fill the log.
+/// Failed handshakes are logged at most this often, because anybody can cause them.
 constexpr std::chrono::seconds kFailureLineEvery{10};
 
 std::string answer_to_plain_http() {
@@ -78,7 +79,8 @@ std::vector<NodeWarning> missing_list_warnings(const net::TlsFiles& files,
   return all;
 }
 
-/// The file does not show every authority that needs a list, but a refused handshake does.
+/// Says whether a handshake has failed for lack of a revocation list since the last reload. The CA
+/// file alone does not show every authority that needs a list.
 bool has_refused_for_want_of_list(const net::TlsStatus& status) {
   const auto count_in = [](const auto& failures) -> std::uint64_t {
     const auto found = failures.find("tls_revocations_unknown");
@@ -101,7 +103,7 @@ Result<void> Certificates::open(const Options& options, net::AsioLoop& loop) {
                                  .accepts_plain = options.peer_tls_mode != TlsMode::kRequire,
                                  .dials_plain = options.peer_tls_mode == TlsMode::kAllow});
   if (!for_peers) return for_peers.error();
-  // A renewal that is not good enough for the peers is not shown to clients either.
+  // If both ports share a certificate, a renewal that is unfit for peers is refused for both.
   const bool shared = peer_files.given() && peer_files.cert == options.client_tls.cert;
   auto for_clients = load_context("client_tls", options.client_tls,
                                   {.role = net::TlsRole::kServer,

@@ -1,5 +1,5 @@
-// The TLS contexts of a node: one for its peers, one for its clients. It follows
-// their files, and tells the operator of certificates that end soon and of handshakes that fail.
+// The TLS contexts of a node: one for its peers, one for its clients. It reloads their files when
+// they change, and tells the operator of certificates that expire soon and of handshakes that fail.
 #pragma once
 
 #include <array>
@@ -19,8 +19,8 @@ namespace cairn::kv {
 
 class Certificates {
  public:
-  /// Reads the files that the options name, and follows them while the loop runs. The error is
-  /// kConfiguration. The loop must stop before this object goes.
+  /// Reads the files that the options name, and watches them while the loop runs. Fails with
+  /// kConfiguration. The loop must stop before this object is destroyed.
   [[nodiscard]] Result<void> open(const Options& options, net::AsioLoop& loop);
 
   /// These are null where there is no TLS.
@@ -37,13 +37,13 @@ class Certificates {
   struct Side {
     const char* name = "";
     std::shared_ptr<net::TlsContext> context{};
-    net::TlsStatus told{};  // as the log knows it
+    net::TlsStatus told{};  // as last logged
     std::chrono::microseconds next_warning{0};
     std::chrono::microseconds next_failures{0};
   };
 
   void schedule_look(std::chrono::microseconds delay);
-  /// Runs aside from the loop, since it reads files.
+  /// Reloads the files and logs what is new. This runs off the loop, since it reads files.
   void look(Side& side, bool asked) const;
   void tell_failures(Side& side, const net::TlsStatus& status) const;
   void say(LogLine::Level level, const Side& side, const std::string& text,

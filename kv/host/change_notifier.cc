@@ -10,7 +10,8 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::chrono::milliseconds kChangeLookEvery{25};
-/// A look takes longer with more partitions, and should stay near a hundredth of the loop's time.
+/// Each partition lengthens the interval by this much, so that the checks stay near a hundredth of
+/// the loop's time.
 constexpr std::chrono::microseconds kChangeLookPerPartition{200};
 
 }  // namespace
@@ -49,7 +50,7 @@ void ChangeNotifier::look() {
   if (!change.readiness_changed && !change.leaders_changed && !change.members_changed) return;
   told_ = change;
   *calling_ = true;
-  // The flag falls with the task, whether that returns, throws or is dropped.
+  // `call` clears the flag when the task is destroyed, whether it returned, threw or was dropped.
   const std::shared_ptr<void> call(nullptr, [calling = calling_](void*) { *calling = false; });
   host_.call_out([&] {
     host_.hand_over(

@@ -18,7 +18,7 @@ class ChangeNotifier {
   explicit ChangeNotifier(Host& host) : host_(host) {}
 
   void start();
-  /// Makes one call if anything has changed, unless the call before has not returned yet.
+  /// Calls on_change if anything has changed, unless the previous call has not returned yet.
   void look();
 
  private:

@@ -1,5 +1,6 @@
 // Keeps calls of other threads from waking the loop while the node would only let them wait. A
-// wake-up costs more than ten keep-alives, and they cost less when they are handled in a row.
+// wake-up costs more than ten keep-alives, and keep-alives cost less when they are handled in a
+// row.
 #pragma once
 
 #include <chrono>
@@ -19,8 +20,8 @@ class HeldCalls {
 
   explicit HeldCalls(net::AsioLoop& loop) : loop_(loop) {}
 
-  /// What is posted in this time runs at its end, before a timer that is set later for the same
-  /// time. Loop thread only.
+  /// Holds the tasks that are posted during `time`, and runs them at its end, before any timer that
+  /// is set later for the same moment. Loop thread only.
   void hold_for(std::chrono::microseconds time) {
     auto held = std::make_shared<Tasks>();
     loop_.call_after(time, [this, held] {
@@ -36,7 +37,7 @@ class HeldCalls {
 
   /// Posts the task to the loop at once, unless calls are being held and there is room. Any thread.
   void post(wal::Task task) {
-    std::shared_ptr<Tasks> held;  // If this is the last owner, the tasks go after the lock.
+    std::shared_ptr<Tasks> held;  // Declared first, so that the tasks are freed outside the lock.
     {
       const std::lock_guard lock(mutex_);
       held = held_.lock();
@@ -50,7 +51,7 @@ class HeldCalls {
 
   net::AsioLoop& loop_;
   std::mutex mutex_;
-  /// The timer owns them, so a loop that stops drops them like its other tasks.
+  /// The timer owns the held tasks, so a loop that stops drops them like its other tasks.
   std::weak_ptr<Tasks> held_;
 };
 

@@ -12,8 +12,9 @@
 
 namespace cairn::kv {
 
-/// The node cannot wait to hear whether a batch is taken, so it goes on as if it were. A batch that
-/// is then not taken becomes the answer, as it would have on the loop, and the request is stopped.
+/// Passes a watch's batches to the I/O thread. The node cannot wait to hear whether a batch is
+/// taken, so it goes on as if it were. A batch that is then not taken becomes the answer, as it
+/// would have on the loop, and the request is stopped.
 class IoThread::EventRelay : public std::enable_shared_from_this<EventRelay> {
  public:
   using Take = std::function<bool(const EventBatch&)>;
@@ -41,7 +42,7 @@ class IoThread::EventRelay : public std::enable_shared_from_this<EventRelay> {
     return true;
   }
 
-  /// Runs at home. What comes after the first answer is dropped.
+  /// Runs on the I/O thread. Answers after the first are dropped.
   void end(Result<Reply> answer) {
     take_.at_home() = nullptr;
     if (const auto done = std::exchange(done_.at_home(), nullptr)) done(std::move(answer));
@@ -121,8 +122,9 @@ void IoThread::hand_over_requests() {
   });
 }
 
-/// A turn of the node's loop takes about as much from each thread as it would read from sockets of
-/// its own. So peers do not wait behind clients, nor one thread's clients behind another's.
+/// Runs a bounded share of this thread's requests: in one turn, about as much as the node's loop
+/// would read from sockets of its own. So peers do not wait behind clients, nor one thread's
+/// clients behind another's.
 void IoThread::serve_arrived() {
   constexpr std::size_t kBytesPerTurn = 512u << 10, kBytesOfARequest = kBytesPerTurn / 256;
   while (!arrived_.empty() && work_of_turn_ < kBytesPerTurn) {
@@ -169,7 +171,7 @@ void IoThread::end_nodes_turn() {
   work_of_turn_ = 0;
   if (!arrived_.empty()) host_.loop().post([this] { serve_arrived(); });
   if (answers_.empty()) return;
-  // What a callback throws ends no node, just as on the loop.
+  // An exception from a callback does not end the node, just as on the loop.
   loop_.post([&host = host_, batch = std::exchange(answers_, {})]() mutable {
     for (wal::Task& task : batch) host.call_out(std::exchange(task, nullptr));
   });

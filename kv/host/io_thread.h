@@ -1,8 +1,9 @@
-// A thread that serves clients' connections beside the node's loop. The two exchange batches: what
-// one has for the other leaves when its turn has ended, in order.
+// A thread that serves clients' connections beside the node's loop. The two loops exchange batches:
+// what one has for the other is sent, in order, at the end of its turn.
 //
-// Only values travel. A callback may hold a connection, so it runs and is destroyed at home, on the
-// I/O thread that made it. An I/O thread may wait for the node's loop, which never waits for one.
+// Only values travel between the threads. A callback may hold a connection, so it runs and is
+// destroyed at home, on the I/O thread that made it. An I/O thread may wait for the node's loop,
+// but that loop never waits for an I/O thread.
 #pragma once
 
 #include <time.h>
@@ -32,12 +33,12 @@ namespace cairn::kv {
 class Host;
 
 /// Bounds the large answers that the node has read, and the I/O threads have yet to encode. Any
-/// thread may use it.
+/// thread may use this class.
 class TravellingAnswers {
  public:
   explicit TravellingAnswers(std::size_t bytes_max) : bytes_max_(bytes_max) {}
 
-  /// Counts the answer until leave(), or refuses it. The last one admitted may pass the bound.
+  /// Counts the answer until leave(), or refuses it. The last answer admitted may exceed the bound.
   [[nodiscard]] bool admit(std::size_t bytes) {
     if (bytes < kLarge || bytes_.fetch_add(bytes) < bytes_max_) return true;
     leave(bytes);
@@ -57,7 +58,8 @@ class TravellingAnswers {
   std::atomic<std::uint64_t> refused_{0};
 };
 
-/// What was read can be read again, so such an answer gives way to kOverloaded if there is no room.
+/// kIfRoom replaces a large answer by kOverloaded if there is no room for it. It is for reads,
+/// which can be repeated.
 enum class Answering : std::uint8_t { kAlways, kIfRoom };
 
 class IoThread {
@@ -70,35 +72,36 @@ class IoThread {
 
   [[nodiscard]] net::AsioLoop& loop() { return loop_; }
   [[nodiscard]] std::chrono::nanoseconds processor_time() const;
-  /// Has the task run on this thread. One from the node's loop waits for end_nodes_turn().
+  /// Has the task run on this thread. A task from the node's loop waits for end_nodes_turn().
   void send_home(wal::Task task);
-  /// Call it after the node's loop has stopped.
+  /// Ends the thread. Call this after the node's loop has stopped.
   void stop();
 
   // --- the node's loop
 
-  /// Hands over the answers of the turn that has ended.
+  /// Hands over the answers of the node loop's turn that has just ended.
   void end_nodes_turn();
 
   // --- this thread
 
   /// Has the node's loop run the task. `bytes` are 0, or what admit() has just taken.
   void ask(wal::Task task, std::size_t bytes = 0);
-  /// Counts a call with so many bytes of keys and values among those that wait for the node's loop,
-  /// or refuses it.
+  /// Counts a call with `bytes` of keys and values among those that wait for the node's loop, or
+  /// refuses it.
   [[nodiscard]] std::optional<Error> admit(std::size_t bytes);
-  /// Returns a callback for the node's loop, whose one call has `done` called on this thread.
+  /// Returns a callback for the node's loop, to be called once, that has `done` run on this thread.
   template <class T>
   [[nodiscard]] Callback<T> bring_back(Callback<T> done, Answering kind = Answering::kAlways);
-  /// Changes the two so that the request's `take` runs on this thread. `done` still has to go
-  /// through bring_back().
+  /// Rewires `request` and `done` so that the request's `take` runs on this thread. `done` still
+  /// has to go through bring_back().
   void relay_events(EventsRequest& request, Callback<Reply>& done);
   [[nodiscard]] ThreadGets& gets() { return gets_; }
   [[nodiscard]] const NodeSummary& node() {
     board_.copy_to(summary_);
     return summary_;
   }
-  /// Its revision is as new as any that a read on any thread has seen.
+  /// Returns the first partition's summary, with a revision as new as any that a read on any thread
+  /// has seen.
   [[nodiscard]] PartitionSummary first_partition();
 
  private:
@@ -121,7 +124,7 @@ class IoThread {
   TravellingAnswers& travelling_;
   mutable std::mutex clock_mutex_;
   std::optional<port::ThreadClock> processor_clock_;  // only while the thread lives
-  /// It is held while the thread ends, so that no other destroys a callback beside it.
+  /// Held while the thread ends, so that no other thread destroys a callback at the same time.
   std::recursive_mutex ending_;
 
   // Only the node's loop uses these.
@@ -137,7 +140,7 @@ class IoThread {
   net::AsioLoop loop_;
 };
 
-/// A function that only its I/O thread may call. Whoever drops it, it is destroyed there.
+/// A function that only its I/O thread may call. It is destroyed on that thread, whoever drops it.
 template <class Function>
 class IoThread::HomeBound {
  public:

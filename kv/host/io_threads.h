@@ -19,10 +19,10 @@ class IoThreads {
   explicit IoThreads(Host& host);
   ~IoThreads();
 
-  /// Returns so many threads, and starts those that are missing. Any thread may call it. They may
-  /// be used by a task that is posted to the node's loop afterwards.
+  /// Returns `count` threads, and starts those that are missing. Any thread may call this. A task
+  /// that is posted to the node's loop afterwards may use the threads.
   [[nodiscard]] Result<std::vector<IoThread*>> start(std::size_t count);
-  /// Call it after the node's loop has stopped.
+  /// Ends the threads. Call this after the node's loop has stopped.
   void stop();
   /// Only the node's loop may call it.
   void add_metrics(std::vector<Sample>& out) const;

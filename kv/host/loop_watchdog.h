@@ -1,8 +1,9 @@
-// Logs and counts a loop that is held, while it is still held.
+// Detects that the event loop is blocked, and logs and counts that while it is still blocked.
 //
-// Its thread sleeps until the loop runs a callback of the program. For as long as callbacks keep
-// coming it posts a probe to the loop every 50 ms, and notices a probe that waits. It counts its
-// own turns and not the time, so a process that was paused as a whole raises no alarm.
+// The watchdog's thread sleeps until the loop runs a callback of the program. For as long as
+// callbacks keep coming it posts a probe to the loop every 50 ms, and notices a probe that waits.
+// It counts its own wake-ups and not the time, so a process that was paused as a whole raises no
+// alarm.
 #pragma once
 
 #include <atomic>
@@ -24,7 +25,8 @@ namespace cairn::kv {
 
 class LoopWatchdog {
  public:
-  /// Both outlive it, and the loop must have stopped before it is destroyed.
+  /// `loop` and `options` must outlive the watchdog, and the loop must have stopped before the
+  /// watchdog is destroyed.
   LoopWatchdog(net::AsioLoop& loop, const Options& options) : loop_(loop), options_(options) {}
   ~LoopWatchdog() { stop(); }
   LoopWatchdog(const LoopWatchdog&) = delete;
@@ -32,8 +34,8 @@ class LoopWatchdog {
 
   void start(const std::string& thread_name);
   void stop();
-  /// Ends the watching, and hands over its thread, which runs `last` and ends. A close runs there,
-  /// since the system may refuse a new thread.
+  /// Stops watching, and hands over the watchdog's thread, which runs `last` and ends. A store
+  /// closes on that thread, since the system may refuse a new thread.
   [[nodiscard]] port::Thread retire_to(std::function<void()> last);
 
   /// The loop calls these around its outermost callback of the program.
@@ -59,7 +61,7 @@ class LoopWatchdog {
   std::atomic<bool> called_{false};  // A callback has begun since the last probe was posted.
   std::atomic<bool> probe_waits_{false};
   std::atomic<std::uint64_t> holds_{0}, held_ms_{0};
-  std::optional<std::chrono::microseconds> logged_at_;  // its own thread only
+  std::optional<std::chrono::microseconds> logged_at_;  // only the watchdog's thread uses it
 
   std::mutex mutex_;  // guards the fields below
   std::condition_variable changed_;

@@ -33,7 +33,7 @@ void add_process_metrics(std::vector<Sample>& out) {
     out.push_back({name, {}, value, type, help});
   };
   static const double kStarted =
-      port::process_start_time();  // a clock that is set later does not move it
+      port::process_start_time();  // read once, so setting the clock does not move it
   add("process_cpu_seconds_total", "user and system time of this process", Type::kCounter,
       processor_seconds());
   add("process_start_time_seconds", "when this process began, in seconds since 1970", Type::kGauge,

@@ -11,10 +11,10 @@
 
 namespace cairn::kv {
 
-/// How many more files this process may open; where that cannot be told, enough.
+/// Returns how many more files this process may open, or SIZE_MAX if that is unknown.
 [[nodiscard]] std::size_t files_left();
 
-/// Returns how many of so many file descriptors a node may use for its tables and value files.
+/// Returns how many of these file descriptors a node may use for its tables and value files.
 [[nodiscard]] constexpr std::size_t table_descriptors_of(std::size_t descriptors) {
   return std::max<std::size_t>(descriptors / 8, 512);
 }

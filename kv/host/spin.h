@@ -7,8 +7,8 @@
 
 namespace cairn::kv {
 
-/// Returns when the flag is set, or after 100 µs. A thread that has spun in vain leaves it out ever
-/// more often, since it may be keeping the processor from the thread that it waits for.
+/// Spins until the flag is set, for 100 µs at most. A thread that has spun in vain skips the spin
+/// more and more often, since it may be keeping the processor from the thread that it waits for.
 inline void spin_briefly_until(const std::atomic<bool>& flag) {
   constexpr std::chrono::microseconds kSpinMax{100};
   constexpr unsigned kSkippedMax = 255;

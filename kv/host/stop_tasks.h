@@ -1,5 +1,5 @@
-// What a Store or a Client finishes before it stops, such as giving back its locks. It stands
-// behind Driver::before_stop().
+// What a Store or a Client finishes before it stops, such as giving back its locks. It implements
+// Driver::before_stop().
 #pragma once
 
 #include <chrono>
@@ -14,13 +14,14 @@
 
 namespace cairn::kv {
 
-/// Any thread may use it. It must be owned by a shared pointer.
+/// Any thread may use this class. It must be owned by a shared pointer.
 class StopTasks : public std::enable_shared_from_this<StopTasks> {
  public:
-  /// Without a quorum no task can finish, and a stop must not wait for one.
+  /// The longest wait for the tasks. Without a quorum none can finish, and a stop must not hang.
   static constexpr std::chrono::milliseconds kWaitMax{500};
 
-  /// The task counts as unfinished until the handle is dropped. It runs here if the stop has begun.
+  /// Adds a task, which counts as unfinished until the returned handle is dropped. If the stop has
+  /// begun, the task runs at once.
   [[nodiscard]] std::shared_ptr<void> add(std::function<void()> task) {
     std::unique_lock lock(mutex_);
     if (deadline_) {

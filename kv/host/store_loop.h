@@ -32,7 +32,7 @@ void note_refusal(const Store& store, RefusedAt limit, std::size_t most);
 /// See IoThreads::start(). They live as long as the store.
 [[nodiscard]] Result<std::vector<IoThread*>> io_threads_of(const Store& store, std::size_t count);
 
-// On another thread than the loop's, these five wait for the loop.
+// Called from any thread but the loop's, these five functions wait for the loop.
 
 /// Runs a callback of the program, unless the store has stopped.
 void run_on_loop(const Store& store, const std::function<void()>& callback);
@@ -52,7 +52,7 @@ void run_on_loop(const Store& store, const std::function<void()>& callback);
 /// Calls `done` once this node has applied a write that it made in the first partition, or has
 /// given up on that. Only the loop's thread may call it.
 void catch_up(const Store& store, Revision written, Timeout timeout, std::function<void()> done);
-/// Returns a handle for the same caller.
+/// Returns a handle for the same caller, whose calls have these terms.
 [[nodiscard]] Store on_terms(const Store& store, CallTerms terms);
 
 }  // namespace cairn::kv

@@ -8,7 +8,8 @@
 namespace cairn::kv {
 namespace {
 
-// A turn compares the leaders of so many partitions, and the address of one. They are only hints.
+// After each turn of the loop, only this many partitions' leaders are compared, and one leader's
+// address. That is enough, because they are only hints.
 constexpr std::uint32_t kLeadersPerLook = 64;
 
 std::shared_ptr<const LeaderTable> leader_table_of(const Node& node) {

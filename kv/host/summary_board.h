@@ -17,7 +17,7 @@ namespace cairn::kv {
 
 class Node;
 
-/// It never changes once it is published.
+/// A table never changes once it is published.
 struct LeaderTable {
   PartitionMap map;
   std::vector<LeaderHint> by_partition;

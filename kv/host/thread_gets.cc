@@ -16,13 +16,15 @@ namespace {
 
 using std::chrono::milliseconds;
 
-/// Gets that take longer on average wait for the disk, and would hold up the other connections.
+/// If gets take longer than this on average, they go to the node's loop: they are waiting for the
+/// disk, and would hold up the thread's other connections.
 constexpr std::chrono::nanoseconds kThreadGetMax = std::chrono::microseconds{200};
-/// Further ones wait on the loop, which has the node's bound.
+/// Further gets go to the node's loop, which has its own bound.
 constexpr std::size_t kWaitingGetsMax = 4096;
 
-/// A get waits for its batch for at most a quarter of its time. The rest is left for the loop,
-/// which may turn to a peer, and which says why a get fails. Similar timeouts share a batch.
+/// Returns how long a get waits for its batch: at most a quarter of its time, rounded so that
+/// similar timeouts share a batch. The rest is left for the loop, which may ask a peer, and which
+/// says why a get fails.
 milliseconds batch_timeout_of(milliseconds timeout) {
   const auto quarter = static_cast<std::uint64_t>(timeout.count() / 4);
   return milliseconds(std::bit_floor(std::max<std::uint64_t>(quarter, 1)));
@@ -53,7 +55,7 @@ void ThreadGets::get(const std::shared_ptr<ThreadCaller>& caller, std::string&& 
                      ReadOptions&& options, Callback<ReadResult>&& done) {
   Get get{caller, std::move(key), std::move(options), std::move(done)};
   if (cost_ > kThreadGetMax) {
-    cost_ -= cost_ / 64;  // The thread gets another chance.
+    cost_ -= cost_ / 64;  // decays, so that the thread tries again
     return leave_to_loop(std::move(get));
   }
   const Store::Impl& store = StoreAccess::impl(caller->store);
@@ -67,7 +69,8 @@ void ThreadGets::get(const std::shared_ptr<ThreadCaller>& caller, std::string&& 
   plan->needs_read_index ? gather(std::move(get)) : read(get);
 }
 
-/// Only the loop makes spans, but it would never see the gets among which it has to choose.
+/// Decides whether to trace a get. Only the loop makes spans, but it never sees the gets that this
+/// thread answers, so it cannot choose among them.
 bool ThreadGets::draws_sample(const ThreadCaller& caller) {
   const TracingOptions& tracing = host_.options().tracing;
   if (!tracing.on_spans || !StoreAccess::caller(caller.store).trace.empty()) return false;
@@ -113,7 +116,7 @@ void ThreadGets::read(Get& get) {
     return host_.direct_reads().get(get.plan, get.key, get.options,
                                     StoreAccess::caller(get.caller->store), get.caller->known);
   });
-  // One slow read says little, because the thread may just have lost the processor.
+  // Cap each sample: one slow read may only mean that the thread lost the processor.
   cost_ += (std::min(std::chrono::steady_clock::now() - begun, 4 * kThreadGetMax) - cost_) / 8;
   result ? std::exchange(get.done, nullptr)(std::move(*result)) : leave_to_loop(std::move(get));
 }

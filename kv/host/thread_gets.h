@@ -1,6 +1,7 @@
 // The gets of one I/O thread, which reads them itself (kv/service/read/direct_reads.h). The
-// linearizable ones of a turn first wait together for one read index of their partition. Whatever
-// is unusual goes to the node's loop like any other call. Only that I/O thread uses it.
+// linearizable gets of one turn of its loop first wait together for one read index per partition.
+// Anything unusual goes to the node's loop like any other call. Only that I/O thread uses this
+// class.
 #pragma once
 
 #include <chrono>
@@ -19,7 +20,7 @@ class Host;
 class IoThread;
 struct Principal;
 
-/// Somebody for whom an I/O thread calls the store.
+/// A caller on whose behalf an I/O thread calls the store.
 struct ThreadCaller {
   Store store;                               // Any thread may use it.
   std::shared_ptr<const Principal> known{};  // Only the I/O thread uses it.
@@ -33,7 +34,7 @@ class ThreadGets {
   /// `done` runs on this thread, perhaps inside the call.
   void get(const std::shared_ptr<ThreadCaller>& caller, std::string&& key, ReadOptions&& options,
            Callback<ReadResult>&& done);
-  /// Call it at the end of each turn.
+  /// Asks for the read indexes of the gathered gets. Call this at the end of each turn of the loop.
   void ask_for_read_indexes();
 
  private:
@@ -49,7 +50,7 @@ class ThreadGets {
   IoThread& thread_;
   std::vector<Batch> gathered_;
   std::size_t waiting_ = 0;           // gets that are gathered, or wait for their read index
-  std::chrono::nanoseconds cost_{0};  // of the latest reads, on average
+  std::chrono::nanoseconds cost_{0};  // the moving average of a read's time
   std::uint64_t random_;
 };
 

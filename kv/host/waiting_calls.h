@@ -1,5 +1,5 @@
-// Bounds the memory of the calls that wait for the event loop. The node bounds those that it has
-// begun, but a program can make calls faster than the loop gets to them.
+// Bounds the memory of the calls that wait for the event loop. The node bounds the calls that it
+// has begun, but a program can make calls faster than the loop gets to them.
 #pragma once
 
 #include <algorithm>
@@ -9,13 +9,13 @@
 
 namespace cairn::kv {
 
-/// Any thread may use it. `bytes` are those of a call's keys and values.
+/// Any thread may use this class. `bytes` is the size of a call's keys and values.
 class WaitingCalls {
  public:
   explicit WaitingCalls(std::uint64_t memory_bytes)
       : bytes_max_(std::max(memory_bytes / 4, kBytesMaxAtLeast)) {}
 
-  /// Counts the call until leave(), or refuses it. The last one admitted may pass the bound.
+  /// Counts the call until leave(), or refuses it. The last call admitted may exceed the bound.
   [[nodiscard]] bool admit(std::size_t bytes) {
     if (bytes_.fetch_add(bytes + kBytesOfACall, std::memory_order_relaxed) < bytes_max_)
       return true;
