@@ -10,7 +10,7 @@
 
 namespace cairn::kv::door {
 
-/// Counts the intervals that a client must be told. It computes those of a founding map itself.
+/// Counts the intervals to send to a client, which computes those of a founding map itself.
 [[nodiscard]] inline std::size_t intervals_to_tell(const PartitionMap& map) {
   if (map.epoch() <= PartitionMap::kFoundingEpoch) return 0;
   std::size_t count = 0;
@@ -31,7 +31,8 @@ inline void fill_intervals(const PartitionMap& map, wire::Ownership::Builder to)
   }
 }
 
-/// `map` comes with the right hash and the right number of partitions.
+/// Reads the intervals into `map`, which must already have the right hash and number of partitions.
+/// Returns false if they are not valid.
 [[nodiscard]] inline bool read_intervals(wire::Ownership::Reader from, PartitionMap& map) {
   const auto intervals = from.getIntervals();
   if (intervals.size() > PartitionMap::kIntervalsMax) return false;

@@ -10,11 +10,12 @@
 
 namespace cairn::kv::door {
 
-/// A client of an earlier version routes by the founding map, and discards any other.
+/// Clients below this protocol version route by the founding map, and discard any other map.
 inline constexpr std::uint16_t kReshardingProtocol = 4;
 
-/// Returns the map for such a client. Each founding partition has the leader and the replicas of
-/// the present owner of its first keys, and the node that it asks there forwards the others.
+/// Returns the map for a client below kReshardingProtocol. Each founding partition gets the leader
+/// and the replicas of the present owner of its first keys. The node that the client asks forwards
+/// requests for the other keys.
 [[nodiscard]] ClusterMap as_founded(const ClusterMap& map);
 
 /// Both return 0 for a request that has no partition of its own.
