@@ -7,7 +7,7 @@ namespace cairn::net {
 namespace {
 
 constexpr std::chrono::microseconds kRoundMin = std::chrono::milliseconds{5};
-// A round over more connections is made in parts. Thousands at once would hold up requests.
+// A round checks about this many connections per tick. Thousands at once would hold up requests.
 constexpr std::size_t kConnectionsPerTick = 256;
 
 ConnectionLimits::Timeout timeout_of(HostedConnection::Phase phase, const ConnectionLimits& l) {
@@ -46,7 +46,7 @@ std::chrono::microseconds round_of(const ConnectionLimits& l) {
 
 HostedConnection::HostedConnection(std::shared_ptr<ConnectionHost> host)
     : host_(std::move(host)), account_(host_->bytes_.data()) {
-  // A drain whose time came while nobody was here is not meant for this one.
+  // Cancel a drain that fell due while there was no connection: it is not meant for this one.
   if (host_->all_.empty() && made_ >= host_->drain_at_) host_->drain_at_ = Time::max();
   host_->all_.push_back(*this);
   host_->newcomers_.push_back(*this);
@@ -117,7 +117,7 @@ void ConnectionHost::schedule_tick() {
 
 void ConnectionHost::tick(std::size_t parts) {
   tick_scheduled_ = false;
-  schedule_tick();  // This comes first, because a connection may throw.
+  schedule_tick();  // first, because a connection may throw
   if (all_.empty()) return;
   const Time moment = now();
   if (on_round_ && (parts == 1 || moment >= next_round_)) {

@@ -2,8 +2,8 @@
 // them and their memory, enforces their deadlines, and drains them. The host never sees a request,
 // so a connection may carry one at a time, a pipeline, or many streams.
 //
-// A ServerPort (net/server_port.h) makes it. It belongs to its loop's thread, but any thread may
-// read its numbers. Its connections keep it alive.
+// A ServerPort (net/server_port.h) creates the host. It belongs to its loop's thread, but any
+// thread may read its counts. Its connections keep it alive.
 #pragma once
 
 #include <array>
@@ -27,8 +27,9 @@ class ConnectionHost;
 /// The bytes that all hosts of a port hold, in each budget. Any thread may use it.
 using SharedBudgets = std::array<std::atomic<std::size_t>, 2>;
 
-/// One host's part of a budget. It tells the others only of whole steps, so that small requests
-/// write to no memory that threads share. Each host may therefore hold up to a step unseen.
+/// One host's part of a budget. It adds only whole multiples of kStep to the shared count, so that
+/// small requests write to no memory that threads share. Each host may therefore hold up to a step
+/// unseen.
 class ByteAccount {
  public:
   explicit ByteAccount(std::atomic<std::size_t>& shared) : shared_(shared) {}
@@ -50,8 +51,8 @@ class ByteAccount {
   std::size_t told_ = 0;
 };
 
-/// The part of a server's connection that the host works with. It counts from its construction
-/// until leave_host() or its destruction. The host does not own it.
+/// The part of a server's connection that the host works with. The connection is counted from its
+/// construction until leave_host() or its destruction. The host does not own it.
 class HostedConnection {
  public:
   using Time = std::chrono::steady_clock::time_point;
@@ -59,33 +60,36 @@ class HostedConnection {
   /// What a connection waits for. ConnectionLimits has a timeout for each phase but kBusy.
   enum class Phase : std::uint8_t {
     kHandshake,    // TLS, and the protocol's own hello
-    kOverLimit,    // the request that it will refuse
-    kIdle,         // the next request, with nothing under way
+    kOverLimit,    // a request, in order to refuse it
+    kIdle,         // the next request, with none in flight
     kRequestHead,  // the rest of a request's head
     kRequestBody,  // the rest of its body
     kClosing,      // the client's close, after the last bytes were sent
-    kBusy,         // the server, or an open stream, which may be silent for ever
+    kBusy,         // the server, or an open stream; may last for ever
   };
   struct Status {
     Phase phase = Phase::kBusy;
     Time since{};  // The phase's timeout counts from here.
-    /// The client must have taken what is being sent by then.
+    /// The client must have taken the pending output by this time.
     Time write_deadline = Time::max();
   };
   enum class AbortCause : std::uint8_t { kEvicted, kWriteTimeout, kShutdown };
-  /// Streams of events have their own budget, so that slow readers cost no other request.
+  /// Streams of events have their own budget, so that slow readers cannot make other requests fail.
   enum class Budget : std::uint8_t { kRequests, kStreams };
 
   HostedConnection(const HostedConnection&) = delete;
   HostedConnection& operator=(const HostedConnection&) = delete;
 
-  /// Says whether the client has got through the handshake. Until then a new one may evict it.
+  /// Says whether the client has got through the handshake. Until then a new connection may evict
+  /// it.
   [[nodiscard]] virtual bool established() const = 0;
-  /// The host calls this once in each round. It must not close the connection.
+  /// Reports the connection's status. The host calls this once in each round of deadline checks. It
+  /// must not close the connection.
   [[nodiscard]] virtual Status poll(Time now) = 0;
   /// The phase has lasted too long. The connection closes, or says why and moves to another phase.
   virtual void on_timeout(Phase phase) = 0;
-  /// Takes no new request, and closes when those under way are answered. It may come repeatedly.
+  /// Takes no new request, and closes once the running requests are answered. May be called
+  /// repeatedly.
   virtual void drain() = 0;
   /// Closes at once, which includes leave_host().
   virtual void abort(AbortCause cause) = 0;
@@ -97,9 +101,10 @@ class HostedConnection {
   [[nodiscard]] const ConnectionHost& host() const { return *host_; }
   /// States how many bytes the connection holds now. It does nothing after leave_host().
   void charge(std::size_t bytes);
-  /// Moves what is charged, and what will be, to another budget.
+  /// Moves the connection's present and future charges to another budget.
   void use_budget(Budget budget);
-  /// A long-lived connection does not count against connections_max. The server bounds them.
+  /// A long-lived connection does not count against connections_max. The server must bound such
+  /// connections itself.
   void set_long_lived(bool long_lived);
   /// Gives back the connection's place and its bytes. A second call does nothing.
   void leave_host();
@@ -113,7 +118,7 @@ class HostedConnection {
   Hook in_all_;
   Hook in_newcomers_;
   const Time made_ = std::chrono::steady_clock::now();
-  ByteAccount* account_;  // null once it has left
+  ByteAccount* account_;  // null after leave_host()
   std::size_t charged_ = 0;
   bool long_lived_ = false;
 };
@@ -131,9 +136,10 @@ struct ConnectionLimits {
   Timeout request_head_timeout{};
   Timeout request_body_timeout{};
   Timeout closing_timeout{};
-  /// From shut_down() until the remaining connections are aborted.
+  /// The time from shut_down() until the remaining connections are aborted.
   Timeout shutdown_timeout{};
-  /// The longest time between two rounds. It is at most a quarter of the shortest timeout.
+  /// The longest time between two rounds of deadline checks. The host shortens it to a quarter of
+  /// the shortest timeout.
   std::chrono::microseconds round_max = std::chrono::milliseconds{250};
 };
 
@@ -147,17 +153,16 @@ class ConnectionHost : public std::enable_shared_from_this<ConnectionHost> {
 
   [[nodiscard]] AsioLoop& loop() const { return loop_; }
   void before_rounds(std::function<void()> task) { on_round_ = std::move(task); }
-  /// Returns when the oldest connection was made that is not established, if there is one.
+  /// Returns when the oldest connection that is not yet established was made, if there is one.
   [[nodiscard]] std::optional<Time> oldest_newcomer();
   void evict_oldest_newcomer();
 
-  /// Drains the connections that are open after this time. Without a time it withdraws an earlier
-  /// call.
+  /// Drains the connections that are open after `delay`. With nullopt it cancels an earlier call.
   void drain_after(std::optional<std::chrono::milliseconds> delay);
-  /// Drains all. `done` is called when none is left, perhaps inside this call.
+  /// Drains all connections. `done` is called when none is left, perhaps inside this call.
   void shut_down(std::function<void()> done);
   [[nodiscard]] bool is_shutting_down() const { return shutting_down_; }
-  /// `visit` may close connections.
+  /// Visits all connections. `visit` may close connections.
   void for_each(const std::function<void(HostedConnection&)>& visit) {
     visit_next(connections(), visit);
   }
@@ -168,7 +173,7 @@ class ConnectionHost : public std::enable_shared_from_this<ConnectionHost> {
   /// Counts the connections that are not long-lived.
   [[nodiscard]] std::size_t places_taken() const { return places_taken_.value(); }
   [[nodiscard]] std::size_t bytes() const { return bytes_[0].own() + bytes_[1].own(); }
-  /// It speaks of all hosts of the port. Only this one's thread may ask.
+  /// Says whether the port's hosts together exceed the budget. Only this host's thread may ask.
   [[nodiscard]] bool over_budget(Budget budget = Budget::kRequests) const {
     return bytes_[static_cast<std::size_t>(budget)].of_all_hosts() > limits_.bytes_max;
   }
@@ -195,7 +200,8 @@ class ConnectionHost : public std::enable_shared_from_this<ConnectionHost> {
   std::function<void()> on_round_;
   std::function<void()> on_shut_down_;
   List<&HostedConnection::in_all_> all_;
-  /// Oldest first. Those that are established by now leave it when an eviction passes them.
+  /// The connections that may not be established yet, oldest first. Established connections are
+  /// removed lazily, when an eviction passes them.
   List<&HostedConnection::in_newcomers_> newcomers_;
   Tally count_;
   Tally places_taken_;

@@ -46,8 +46,8 @@ std::size_t FrameReader::capacity_needed() const {
   if (capacity_ == 0) return kFirstCapacity;
   if (capacity_ < usual_capacity_) return end_ == capacity_ ? usual_capacity_ : capacity_;
   if (unread == 0) return usual_capacity_;
-  // A peer may announce a large frame only after its hello, and gets the room at once. Anybody can
-  // be a client, so its buffer grows with the bytes that really come.
+  // A peer's buffer grows at once, since a peer may announce a large frame only after its hello.
+  // Anybody can be a client, so a client's buffer grows only with the bytes that really arrive.
   if (door_ == FrameDoor::kPeer && awaited_ > capacity_) return awaited_ + usual_capacity_;
   if (unread < capacity_) return capacity_;
   return std::min(2 * capacity_, std::max(awaited_, capacity_) + kFirstCapacity);
@@ -70,7 +70,7 @@ std::span<char> FrameReader::space() {
     std::memmove(buffer_.get(), buffer_.get() + begin_, end_ - begin_);
   }
   end_ -= std::exchange(begin_, 0);
-  // What is read beyond the awaited frame may have to be moved, so there is not much of it.
+  // Read little beyond the awaited frame, since those bytes may have to be moved.
   const std::size_t limit = std::min(capacity_, std::max(awaited_, end_) + usual_capacity_);
   return {buffer_.get() + end_, limit - end_};
 }

@@ -45,7 +45,7 @@ class FrameReader {
   const std::size_t usual_capacity_;
   std::size_t frame_bytes_max_;
   std::unique_ptr<char[]> buffer_;
-  std::unique_ptr<char[]> usual_buffer_;  // It waits here while a larger one is in use.
+  std::unique_ptr<char[]> usual_buffer_;  // parked here while a larger buffer is in use
   std::size_t capacity_ = 0;
   std::size_t begin_ = 0;
   std::size_t end_ = 0;

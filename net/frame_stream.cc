@@ -46,7 +46,7 @@ void FrameStream::deliver_and_read_on() {
   try {
     deliver();
     if (state_ == State::kClosed) return;
-    // Closing on unread bytes would reset the connection, and our last frames could be lost.
+    // Read on: closing with unread bytes would reset the connection and could lose our last frames.
     if (state_ == State::kClosing) reader_.discard();
     stream_.receive(reader_.space());
   } catch (...) {

@@ -1,6 +1,6 @@
 // Frames over a Stream: a connection between two peers, or either end of a client's connection.
-// What is queued in one turn of the loop leaves in one write. It belongs to the loop's thread, is
-// made by std::make_shared, and must be closed before its owner goes.
+// What is queued in one turn of the loop leaves in one write. A FrameStream belongs to the loop's
+// thread, is made by std::make_shared, and must be closed before its owner is destroyed.
 #pragma once
 
 #include <cstddef>
@@ -16,8 +16,9 @@ namespace cairn::net {
 
 class FrameStream final : private Stream::Owner, public std::enable_shared_from_this<FrameStream> {
  public:
-  /// No function is called from inside a call to the stream, or after close(). What one throws is
-  /// reported to the loop's owner, and the frames behind it are still delivered.
+  /// The stream's callbacks. None is called from inside a call to the stream, or after close().
+  /// What a callback throws is reported to the loop's owner, and the following frames are still
+  /// delivered.
   class Owner {
    public:
     /// A dial has succeeded.
@@ -60,7 +61,7 @@ class FrameStream final : private Stream::Owner, public std::enable_shared_from_
   [[nodiscard]] std::size_t unsent() const {
     return stream_.unsent() + waiting_bytes_ + tail_.size();
   }
-  /// These count from the start. They stand still while the other side does.
+  /// These count bytes from the start. They do not grow while the other side is stalled.
   [[nodiscard]] std::uint64_t bytes_sent() const { return stream_.bytes_sent(); }
   [[nodiscard]] std::uint64_t bytes_read() const { return bytes_read_; }
 
@@ -91,12 +92,12 @@ class FrameStream final : private Stream::Owner, public std::enable_shared_from_
   FrameReader reader_;
   std::uint64_t bytes_read_ = 0;
 
-  // The output leaves in this order.
+  // The output leaves in the order of these three fields.
   std::vector<std::string> sending_;
   std::vector<std::string> waiting_;
   std::string tail_;
   std::size_t waiting_bytes_ = 0;
-  std::string spare_;  // It is empty, and keeps its memory for the next tail.
+  std::string spare_;  // empty; keeps its memory for the next tail
 };
 
 }  // namespace cairn::net

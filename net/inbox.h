@@ -1,4 +1,5 @@
-// A loop's queue of tasks, and who has the turn to run them (net/asio_loop.h).
+// An event loop's queue of tasks. It also tracks whose turn it is to run them: the loop's own
+// thread, or a thread that borrows the turn (net/asio_loop.h).
 #pragma once
 
 #include <atomic>
@@ -12,8 +13,9 @@
 namespace cairn::net {
 
 /// Tasks come from any thread and are taken out in batches, so one wake-up serves all that came
-/// meanwhile. At most one thread has the duty to see them run. Whoever gets it from push(), claim()
-/// or close() must have take() called, or must borrow the turn. No task runs under the lock.
+/// meanwhile. At most one thread has the duty to see them run. Whoever gets that duty from push(),
+/// claim() or close() must have take() called, or must borrow the turn. No task runs under the
+/// lock.
 class Inbox {
  public:
   /// Returns true if the caller gets the duty. Only a `lendable` task may run in a borrowed turn.
@@ -29,13 +31,13 @@ class Inbox {
     const std::lock_guard lock(mutex_);
     return !closed_ && get_duty();
   }
-  /// Nothing more comes in. Returns true if the caller gets the duty for what is still there.
+  /// Refuses all further tasks. Returns true if the caller gets the duty for those still queued.
   [[nodiscard]] bool close() {
     const std::lock_guard lock(mutex_);
     closed_ = true;
     return get_duty();
   }
-  /// The loop could not be woken, so the next push tries again.
+  /// Gives the duty up because the loop could not be woken, so that the next push tries again.
   void give_up_duty() {
     const std::lock_guard lock(mutex_);
     duty_taken_.store(false, std::memory_order_relaxed);
@@ -48,7 +50,8 @@ class Inbox {
     returned_.wait(lock, [this] { return !borrowed_; });
   }
   void end_own_turn() { own_turn_.store(false, std::memory_order_release); }
-  /// Ends the duty, in the loop's own turn. Returns true if nothing more can come.
+  /// Takes the queued tasks and ends the duty, in the loop's own turn. Returns true if the inbox is
+  /// closed.
   [[nodiscard]] bool take(std::vector<wal::Task>& out) {
     const std::lock_guard lock(mutex_);
     duty_taken_.store(false, std::memory_order_relaxed);
@@ -58,9 +61,10 @@ class Inbox {
   }
 
   enum class Borrowed { kTasks, kAllDone, kWakeLoop };
-  /// Only the thread with the duty may call it. With kTasks that thread has the turn, `out` holds
-  /// the tasks, and it must call again. Otherwise it has the turn no longer. `may_borrow` is asked
-  /// when no other turn can come in between, so it sees all that earlier turns have done.
+  /// Tries to borrow the turn, or to keep it. Only the thread with the duty may call this. With
+  /// kTasks that thread has the turn, `out` holds the tasks, and it must call again. Otherwise it
+  /// does not have the turn. `may_borrow` is called when no other turn can come in between, so it
+  /// sees all that earlier turns have done.
   template <class Predicate>
   [[nodiscard]] Borrowed borrow(std::vector<wal::Task>& out, Predicate may_borrow) {
     const std::lock_guard lock(mutex_);
@@ -89,7 +93,7 @@ class Inbox {
   bool all_lendable_ = true;
   bool borrowed_ = false;
   bool closed_ = false;
-  std::atomic<bool> duty_taken_{false};  // It changes only under the lock.
+  std::atomic<bool> duty_taken_{false};  // changes only under the lock
   std::atomic<bool> own_turn_{true};     // The loop's own thread has the turn, or waits for it.
 };
 

@@ -1,5 +1,5 @@
 // IP addresses and networks as values. It is all in this header, so that code which only validates
-// one links no network code.
+// an address links no network code.
 #pragma once
 
 #include <arpa/inet.h>

@@ -12,11 +12,11 @@ struct LookupFailure {
 };
 
 inline constexpr LookupFailure kUnresolved{"unresolved", "its name does not resolve"};
-/// The look-up goes on, and the next dial joins it.
+/// The look-up is still running, and the next dial joins it.
 inline constexpr LookupFailure kLookupPending{
     "lookup_pending", "the look-up of its name is slow: no name server has answered yet"};
 
-/// Returns nothing for another reason than these two.
+/// Returns the sentence for one of these two reasons, or nothing for any other.
 [[nodiscard]] inline std::optional<std::string_view> lookup_explanation(std::string_view reason) {
   for (const LookupFailure& failure : {kUnresolved, kLookupPending})
     if (reason == failure.reason) return failure.sentence;

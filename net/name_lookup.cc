@@ -53,8 +53,8 @@ LookupResult ask_resolver(const std::string& host) noexcept {
 
 class NameTable {
  public:
-  /// A table is never destroyed, because its threads may outlive main(). A forked child leaves its
-  /// parent's alone, whose mutex may be held for ever.
+  /// Returns the process's table. It is never destroyed, because its threads may outlive main(). A
+  /// forked child makes a new table, because the mutex of its parent's may be held for ever.
   static NameTable& of_this_process() {
     static std::atomic<NameTable*> current{nullptr};
     NameTable* table = current;
@@ -172,7 +172,7 @@ boost::system::result<std::vector<SocketAddress>> look_up(const HostPort& name,
   return std::move(result.addresses);
 }
 
-/// "localhost" means 127.0.0.1 to most clients, whatever stands first in /etc/hosts.
+/// Prefers IPv4: "localhost" means 127.0.0.1 to most clients, whatever comes first in /etc/hosts.
 SocketAddress listen_address(const std::vector<SocketAddress>& addresses) {
   const auto ipv4 = std::ranges::find(addresses, AF_INET, &SocketAddress::family);
   return ipv4 != addresses.end() ? *ipv4 : addresses.front();

@@ -15,19 +15,19 @@
 
 namespace cairn::net {
 
-/// A caller that has waited so long for a look-up goes on with the last good addresses.
+/// A caller that has waited this long for a look-up goes on with the last good addresses.
 inline constexpr std::chrono::milliseconds kLastAddressesAfter{250};
-/// An address that has not answered for so long no longer keeps the next one waiting (RFC 8305).
+/// A dial also tries the next address once an address has not answered for this long (RFC 8305).
 inline constexpr std::chrono::milliseconds kNextAddressAfter{250};
 
 struct LookupResult {
-  std::vector<SocketAddress> addresses;  // After a failure these are the last good ones, if any.
-  boost::system::error_code error;       // It is of lookup_category().
+  std::vector<SocketAddress> addresses;  // After a failure: the last good addresses, if any.
+  boost::system::error_code error;       // of lookup_category()
 };
 
 /// Starts a look-up, or joins the one that runs for this host. `done` is called at most once, on
 /// any thread and perhaps inside this call, unless the handle has been dropped. The look-up goes on
-/// without it, so that a later caller finds the addresses.
+/// without the handle, so that a later caller finds the addresses.
 [[nodiscard]] std::shared_ptr<void> begin_lookup(const HostPort& name,
                                                  std::function<void(LookupResult)> done);
 /// Returns a literal address, or what the last successful look-up of the name found. Never blocks.
@@ -35,7 +35,7 @@ struct LookupResult {
 /// Returns at least one address, and blocks for `timeout` at most. Errors are of lookup_category().
 [[nodiscard]] boost::system::result<std::vector<SocketAddress>> look_up(
     const HostPort& name, std::chrono::milliseconds timeout);
-/// Chooses the one to listen on among the addresses of a name, of which there is at least one.
+/// Chooses the address to listen on among the addresses of a name, which must not be empty.
 [[nodiscard]] SocketAddress listen_address(const std::vector<SocketAddress>& addresses);
 
 }  // namespace cairn::net

@@ -8,10 +8,10 @@
 namespace cairn::net {
 namespace {
 
-// Larger batches save little, and all their clients would wait until the last one is served.
+// Batches are small: larger ones save little, and all their clients would wait for the last.
 constexpr std::size_t kCallsPerBatch = 8;
-// A turn reads no further batch of clients after this many calls or bytes. The others keep their
-// place for the next turn.
+// A turn reads no further batch of clients after this many calls or bytes. The other clients keep
+// their place for the next turn.
 constexpr std::size_t kClientReadsPerTurn = 128;
 constexpr std::size_t kClientBytesPerTurn = 256u << 10;
 
@@ -30,7 +30,7 @@ bool Poller::add(int socket, std::shared_ptr<Watcher> watcher) {
   const auto index = static_cast<std::size_t>(socket);
   if (index >= watchers_.size()) watchers_.resize(index + 1);
   is_prioritised_.resize(watchers_.size());
-  // Destructors call remove(), so it must find its memory ready.
+  // Reserve for remove(), which destructors call and which therefore must not allocate.
   removed_.reserve(removed_.size() + watchers_.capacity());
   if (!readiness_.add(socket)) return false;
   watchers_[index] = std::move(watcher);
@@ -48,7 +48,7 @@ bool Poller::is_prioritised(int socket) const {
 
 void Poller::remove(int socket) noexcept {
   readiness_.remove(socket);
-  // The descriptor's number may soon belong to another socket.
+  // Cancel the socket's calls, since the descriptor's number may soon belong to another socket.
   for (Queue* queue : {&receives_, &sends_})
     for (SocketCall& call : queue->calls)
       if (call.socket == socket) call = SocketCall();
@@ -74,7 +74,8 @@ void Poller::notify_at_turn_end(int socket) {
   ensure_turn();
 }
 
-/// An edge is reported only once, so a watcher that throws must not cost the others theirs.
+/// Calls a socket's watcher, and catches what it throws. An edge is reported only once, so one
+/// watcher's exception must not cost the other watchers their events.
 template <class Tell>
 void Poller::tell(int socket, Tell what) {
   if (socket < 0) return;
@@ -88,13 +89,13 @@ void Poller::tell(int socket, Tell what) {
 }
 
 void Poller::dispatch_events() {
-  // Initialising it for each turn would add 3 % to the instructions of a lone get.
+  // The array is reused: initialising it each turn would add 3 % to the instructions of a lone get.
   thread_local std::array<port::Readiness::Event, port::Readiness::kEventsMax> events;
   const std::size_t count = readiness_.take(events);
   // A watcher must know that its write fell short before it hears that there is room again.
   report_results(sends_);
   if (count == events.size()) {
-    // Their events may be far back in the kernel's queue, so they try their luck.
+    // Try the prioritised sockets anyway: their events may be far back in the kernel's queue.
     for (const int socket : std::vector(prioritised_))
       tell(socket, [](Watcher& watcher) { watcher.on_ready({.read = true, .write = true}); });
   }
@@ -148,7 +149,7 @@ void Poller::do_work() {
   }
 }
 
-/// What the turn's tasks and timers have for peers leaves before any client is read.
+/// Sends what the turn's tasks and timers have for peers, before any client is read.
 void Poller::send_to_peers() {
   bool any = false;
   for (std::size_t i = 0, end = to_notify_.size(); i < end; ++i) {

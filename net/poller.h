@@ -1,11 +1,11 @@
-// All sockets of one loop: the system says which have become ready, and their reads and
-// writes are made in batches (net/socket_calls.h), because system calls are most of what a request
-// costs. Stream and Listener are its users. It belongs to the loop's turn.
+// All sockets of one loop: the system says which have become ready, and their reads and writes are
+// made in batches (net/socket_calls.h), because system calls are most of what a request costs.
+// Stream and Listener are its users. Only the thread that has the loop's turn may use it.
 //
 // A turn is one piece of the loop's work: a batch of tasks, of timers or of socket events. The
-// reads and writes that a turn asks for are made at its end. Peers' come first, and clients' reads
-// are bounded in each turn, so a peer's wait does not grow with the number of clients that have
-// sent.
+// reads and writes that a turn asks for are made at its end. Peers' calls come first, and clients'
+// reads are bounded in each turn, so a peer's wait does not grow with the number of clients that
+// have sent.
 #pragma once
 
 #include <cstddef>
@@ -45,8 +45,9 @@ class Poller {
   /// Keeps `watcher` alive until the end of the turn in which it is removed. Returns false if the
   /// kernel refuses.
   [[nodiscard]] bool add(int socket, std::shared_ptr<Watcher> watcher);
-  /// Has the socket served first in every turn, even while more are ready than one turn takes.
-  /// This is for the few connections to peers, whose heartbeats must not wait behind clients.
+  /// Has the socket served first in every turn, even while more sockets are ready than one turn
+  /// serves. This is for the few connections to peers, whose heartbeats must not wait behind
+  /// clients.
   void prioritise(int socket);
   /// Says that the socket has nothing more to read, or no more room. Without this call, on_ready()
   /// need not come again for that direction.
@@ -58,9 +59,9 @@ class Poller {
   /// Asks for one on_turn_end(), just before this turn's writes are made.
   void notify_at_turn_end(int socket);
 
-  /// Has `task` run when each turn has ended, in place of an earlier one.
+  /// Has `task` run after each turn. It replaces any task that was set before.
   void after_each_turn(std::function<void()> task) { after_turn_ = std::move(task); }
-  /// Sees to it that a turn ends soon.
+  /// Makes sure that a turn ends soon, by asking for one if none is running.
   void ensure_turn() {
     if (!in_turn_) request_turn_();
   }
@@ -72,7 +73,8 @@ class Poller {
   void begin_turn() { in_turn_ = true; }
   void dispatch_events();
   void end_turn();
-  /// Makes the turn's calls only if all are writes to peers. Otherwise it asks for another turn.
+  /// Ends a borrowed turn. It makes the turn's socket calls only if all are writes to peers, and
+  /// otherwise asks for another turn.
   void end_borrowed_turn();
 
  private:
@@ -105,7 +107,7 @@ class Poller {
   std::vector<int> prioritised_;
   std::vector<bool> is_prioritised_;                // indexed by descriptor
   std::vector<std::shared_ptr<Watcher>> watchers_;  // indexed by descriptor
-  std::vector<std::shared_ptr<Watcher>> removed_;   // They may still be on the stack.
+  std::vector<std::shared_ptr<Watcher>> removed_;   // These watchers may still be on the stack.
   std::function<void()> after_turn_;
   bool in_turn_ = false;
 };

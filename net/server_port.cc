@@ -6,7 +6,7 @@
 namespace cairn::net {
 namespace {
 
-// Connections over the limit that are told so at the same time.
+// The most connections over the limit that are being told so at one time.
 constexpr std::size_t kRefusalsMax = 64;
 
 }  // namespace
@@ -15,7 +15,7 @@ constexpr std::size_t kRefusalsMax = 64;
 struct ServerPort::Eviction {
   Socket waiting;
   std::size_t answers_missing = 0;
-  std::optional<std::pair<ConnectionHost::Time, std::size_t>> oldest{};  // and its host
+  std::optional<std::pair<ConnectionHost::Time, std::size_t>> oldest{};  // time and host
 };
 
 ServerPort::ServerPort(const std::vector<AsioLoop*>& loops, const ConnectionLimits& limits)
@@ -52,7 +52,8 @@ void ServerPort::start(Accepted accepted, OnRound on_round) {
   run_at(0, [this] { listener_.start([this](Socket socket) { admit(std::move(socket)); }); });
 }
 
-/// A connection that its host is just taking may count twice, but none is left out.
+/// Counts the places of all hosts. A connection that its host is just taking may count twice, but
+/// none is left out.
 std::size_t ServerPort::places_taken() const {
   std::size_t sum = 0;
   for (const Share& share : shares_) {
@@ -62,8 +63,9 @@ std::size_t ServerPort::places_taken() const {
   return sum;
 }
 
-/// Neither strangers nor handshakes that stall may keep anybody out (hazard H3). While the hosts
-/// look for one of those, further clients wait in the socket's queue.
+/// Admits a connection. At the limit it evicts one that is not established, because neither
+/// strangers nor stalled handshakes may keep anybody out (hazard H3). While the hosts look for such
+/// a connection, further clients wait in the socket's queue.
 void ServerPort::admit(Socket socket) {
   if (places_taken() < connections_max_) return deal(std::move(socket), Admission::kServe);
   const auto eviction = std::make_shared<Eviction>(Eviction{std::move(socket), shares_.size()});
@@ -76,7 +78,8 @@ void ServerPort::admit(Socket socket) {
   }
 }
 
-/// Each host has taken all that it was dealt before it answers, so the count is exact afterwards.
+/// Asks each host for its oldest newcomer. A host has taken all that it was dealt before it
+/// answers, so the count is exact afterwards.
 void ServerPort::find_oldest_newcomer(const std::shared_ptr<Eviction>& eviction) {
   for (std::size_t i = 0; i < shares_.size(); ++i) {
     run_at(i, [this, i, eviction] {
@@ -108,7 +111,7 @@ void ServerPort::end_eviction(Socket socket) {
   deal(std::move(socket), is_told ? Admission::kRefuse : Admission::kDrop);
 }
 
-/// The host with the fewest connections gets it, and among equals they take turns.
+/// Gives the socket to the host with the fewest connections, round robin among equals.
 void ServerPort::deal(Socket socket, Admission admission) {
   std::size_t chosen = 0, fewest = SIZE_MAX;
   for (std::size_t step = 1; step <= shares_.size(); ++step) {
@@ -139,14 +142,15 @@ void ServerPort::drain_after(std::optional<std::chrono::milliseconds> delay) {
     run_at(i, [this, i, delay] { host(i)->drain_after(delay); });
 }
 
-/// The hosts hear of it from the thread that accepts, and so behind their last connections.
+/// The hosts are told from the thread that accepts, and so only after their last connections.
 void ServerPort::shut_down(std::function<void()> done) {
   if (shutting_down_.exchange(true)) return;
   const auto hosts_left = std::make_shared<std::atomic<std::size_t>>(shares_.size());
   const auto emptied = [hosts_left, done = std::move(done)] {
     if (--*hosts_left == 0 && done) done();
   };
-  // Another thread is told only after the turn, so that it gets that turn's last requests first.
+  // A caller on another thread is told only after the loop's turn, so that it gets that turn's last
+  // requests first.
   const bool tells_at_once = host(0)->loop().on_loop_thread();
   run_at(0, [this, emptied, tells_at_once] {
     stop_accepting();

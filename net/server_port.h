@@ -2,8 +2,8 @@
 // ConnectionHosts, of which there is one for each loop that serves. The limits hold for all of
 // them together.
 //
-// It is made by std::make_shared. Any thread may call it, unless a function says otherwise. What a
-// call does to a host happens inside the call on that host's thread, and else soon.
+// A port is made by std::make_shared. Any thread may call it, unless a function says otherwise. A
+// call takes effect on a host at once if it is made on that host's thread, and otherwise soon.
 #pragma once
 
 #include <atomic>
@@ -27,8 +27,8 @@ class ServerPort : public std::enable_shared_from_this<ServerPort> {
  public:
   enum class Admission : std::uint8_t {
     kServe,
-    kRefuse,  // The server makes a connection that says that there are too many, and closes.
-    kDrop,    // Too many are being refused already. The server only counts it.
+    kRefuse,  // The server tells the client that there are too many connections, and closes.
+    kDrop,    // Too many are being refused already, so the server only counts the connection.
   };
   /// These two run on the thread of the host whose index they get.
   using Accepted = std::function<void(std::size_t host, Socket, Admission)>;
@@ -49,8 +49,8 @@ class ServerPort : public std::enable_shared_from_this<ServerPort> {
 
   /// See ConnectionHost::drain_after(). The port goes on accepting.
   void drain_after(std::optional<std::chrono::milliseconds> delay);
-  /// Accepts no more and drains all. `done` is called when none is left, on the thread of one of
-  /// the hosts and perhaps inside this call. A second call does nothing.
+  /// Stops accepting, and drains all connections. `done` is called when none is left, on the thread
+  /// of one of the hosts and perhaps inside this call. A second call does nothing.
   void shut_down(std::function<void()> done = {});
   [[nodiscard]] bool is_shutting_down() const { return shutting_down_; }
 
@@ -63,8 +63,8 @@ class ServerPort : public std::enable_shared_from_this<ServerPort> {
  private:
   struct Share {
     std::shared_ptr<ConnectionHost> host;
-    std::uint64_t dealt = 0;  // by the thread that accepts
-    Tally taken{};            // by the host's thread
+    std::uint64_t dealt = 0;  // counted by the thread that accepts
+    Tally taken{};            // counted by the host's thread
 
     [[nodiscard]] std::size_t arriving() const { return dealt - taken.value(); }
   };
@@ -82,7 +82,7 @@ class ServerPort : public std::enable_shared_from_this<ServerPort> {
   const std::size_t connections_max_;
   std::deque<Share> shares_;
   Listener listener_;
-  Accepted accepted_;  // It is set before the first connection, and then stays as it is.
+  Accepted accepted_;  // set before the first connection, and then constant
   std::size_t last_dealt_to_ = 0;
   std::atomic<bool> shutting_down_{false};
 };

@@ -56,15 +56,16 @@ class Socket {
   Socket& operator=(Socket&& other) noexcept;
   ~Socket() { close(); }
 
-  /// Fails as listen() would, but lets no connection in.
+  /// Binds without listening: it fails as listen() would, but lets no connection in.
   [[nodiscard]] static boost::system::result<Socket> bind(const SocketAddress& address);
-  /// The connections that it accepts break when they are quiet and the other machine has gone.
+  /// Listens on the address. An accepted connection breaks if it is quiet and the other machine has
+  /// gone.
   [[nodiscard]] static boost::system::result<Socket> listen(const SocketAddress& address);
   /// Takes the next connection of a listening socket, or fails with operation_would_block.
   [[nodiscard]] boost::system::result<Socket> accept() const;
   /// Begins to connect. The socket becomes writable when connect_outcome() is known.
   [[nodiscard]] static boost::system::result<Socket> connect(const SocketAddress& address);
-  /// Returns nothing while the attempt is still under way.
+  /// Returns the result of connect(), or nothing while the attempt is still running.
   [[nodiscard]] std::optional<boost::system::error_code> connect_outcome() const;
 
   [[nodiscard]] bool is_open() const { return descriptor_ >= 0; }

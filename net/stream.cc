@@ -17,7 +17,8 @@ namespace cairn::net {
 namespace {
 
 constexpr std::size_t kPiecesPerCall = 64;
-/// A dial then ends, so that its owner can say why, and the next dial has its whole time.
+/// A dial fails after waiting this long for a look-up, so that its owner can say why, and the next
+/// dial has its whole time.
 constexpr std::chrono::milliseconds kLookupWaitMax{1000};
 constexpr std::chrono::seconds kPeerCheckEvery{5};
 
@@ -30,7 +31,7 @@ const char* dial_failure(const boost::system::error_code& error) {
 }  // namespace
 
 struct Stream::Dial {
-  AsioLoop::Lookup lookup;  // It is null once there are addresses.
+  AsioLoop::Lookup lookup;  // null once there are addresses
   bool lookup_failed = false;
   std::vector<SocketAddress> addresses;
   std::size_t tried = 0;
@@ -139,8 +140,8 @@ void Stream::end_dial() noexcept {
   dial_.reset();
 }
 
-/// An event does not say which attempt it is about. What a loser's event has made of `readable_`
-/// costs one read in vain.
+/// Checks all attempts, since an event does not say which attempt it is about. If a losing
+/// attempt's event has set `readable_`, that costs only one read in vain.
 void Stream::finish_connect() {
   for (Socket& attempt : dial_->attempts) {
     const auto outcome = attempt.connect_outcome();
@@ -170,7 +171,7 @@ void Stream::announce_connected() {
   owner_.on_connected();
 }
 
-/// The byte stays in the socket, for whoever reads next.
+/// Peeks at the first byte to decide between TLS and plain. The byte stays in the socket.
 void Stream::choose_by_first_byte() {
   char first = 0;
   const ssize_t got = ::recv(socket_.descriptor(), &first, 1, MSG_PEEK | MSG_DONTWAIT);

@@ -28,7 +28,7 @@ class TlsSession;
 
 class Stream final : private Poller::Watcher {
  public:
-  /// No function is called from inside a call to the stream, or after close().
+  /// The stream's callbacks. None is called from inside a call to the stream, or after close().
   class Owner {
    public:
     /// A dial has succeeded, its TLS handshake included.
@@ -59,15 +59,17 @@ class Stream final : private Poller::Watcher {
              std::shared_ptr<TlsContext> tls = {});
   /// See TlsSession::accept_http2(). Call it before adopt().
   void accept_http2() { accepts_http2_ = true; }
-  /// Starts by connecting to "host:port". The addresses of a name are tried in overlap, and its
-  /// last good ones while its look-up is slow or fails. Without any, the dial waits for a second.
+  /// Starts by connecting to "host:port". The addresses of a name are tried with overlapping
+  /// attempts. While its look-up is slow or fails, its last good addresses are used. Without those,
+  /// the dial waits up to a second for the look-up.
   void dial(const std::string& address, const std::shared_ptr<void>& holder,
             std::shared_ptr<TlsContext> tls = {});
   /// Says whether the dial waits for a look-up, or has addresses that it has not tried yet.
   [[nodiscard]] bool is_finding_address() const;
-  /// Tells of the other end's certificate. It is null without TLS, and during the handshake.
+  /// Returns the session, which knows the other end's certificate. Returns null without TLS, and
+  /// during the handshake.
   [[nodiscard]] const TlsSession* tls() const;
-  /// It is true also while an accepted connection has not shown yet whether it speaks TLS.
+  /// Also true while an accepted connection has not yet shown whether it speaks TLS.
   [[nodiscard]] bool uses_tls() const { return tls_ != nullptr; }
   [[nodiscard]] bool connected() const { return state_ == State::kConnected; }
   /// Gives access to the options of a connected stream's socket.
@@ -92,8 +94,8 @@ class Stream final : private Poller::Watcher {
   /// Returns the bytes that the kernel has taken since the start.
   [[nodiscard]] std::uint64_t bytes_sent() const;
 
-  /// Keep-alive probes watch only a quiet connection. A server calls this regularly, so that the
-  /// stream also fails when bytes are sent to a machine that has gone.
+  /// Fails the stream if the other machine has stopped acknowledging what is sent to it. A server
+  /// calls this regularly, because keep-alive probes watch only a quiet connection.
   void check_peer(std::chrono::steady_clock::time_point now);
 
   /// Says that nothing more will be sent; reading goes on. Returns false if the connection is gone.
@@ -146,17 +148,17 @@ class Stream final : private Poller::Watcher {
   bool may_be_plain_ = false;          // The first byte has not come yet.
   std::shared_ptr<void> plain_count_;  // See TlsContext::count_plain_connection().
 
-  std::span<char> space_;           // It is empty while no receive() is under way.
+  std::span<char> space_;           // empty unless a receive() is pending
   bool receive_submitted_ = false;  // The poller has the call.
   bool readable_ = false;           // Bytes may be waiting.
-  bool end_seen_ = false;           // The input ends behind them.
+  bool end_seen_ = false;           // The input ends after those bytes.
 
   std::span<std::string> pieces_;
   std::size_t offset_ = 0;   // bytes of the first piece that have been sent
   std::size_t offered_ = 0;  // bytes in the last call
   std::size_t unsent_ = 0;
   std::uint64_t bytes_sent_ = 0;
-  std::unique_ptr<Gather> gather_;  // The first send() of several pieces makes it.
+  std::unique_ptr<Gather> gather_;  // made by the first send() of several pieces
   bool awaits_room_ = false;
   bool awaits_turn_end_ = false;
   bool owner_awaits_turn_end_ = false;

@@ -25,7 +25,8 @@ constexpr const char* kTls12Ciphers = "ECDHE+AESGCM:ECDHE+CHACHA20";
 constexpr const char* kTls13Ciphers =
     "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256";
 
-/// An OpenSSL context while it is made. Its functions return what is wrong, or nothing.
+/// An OpenSSL context under construction. Its functions that return a string return what is wrong,
+/// or an empty string.
 struct ContextDraft {
   std::shared_ptr<SSL_CTX> context{SSL_CTX_new(TLS_method()), SSL_CTX_free};
   std::shared_ptr<TlsTrust> trust;  // null without a CA file
@@ -57,8 +58,9 @@ struct ContextDraft {
     SSL_CTX_set_alpn_select_cb(c, TlsSession::on_protocols, nullptr);
   }
 
-  /// An expired certificate of the chain is left out, since the other end may have another way to
-  /// an authority. There is none if no valid certificate has signed this end's own.
+  /// Drops expired certificates from the chain, since the other end may have another path to an
+  /// authority. Returns false if there can be none: this end's own certificate has expired, or all
+  /// that signed it have.
   bool drop_expired_from_chain() {
     const Certificate own = chain.front();
     const auto is_issuer = [&own](const Certificate& one) { return has_signed(one, own); };
@@ -99,7 +101,7 @@ struct ContextDraft {
     PemFile::Contents read = ca.contents();
     if (!read.error.empty()) return read.error;
     trust = std::make_shared<TlsTrust>(std::move(read));
-    // The context refers to the trust, so whoever keeps the one keeps the other.
+    // The context refers to the trust, so make the context keep the trust alive.
     SSL_CTX* const plain = context.get();
     context = std::shared_ptr<SSL_CTX>(plain, [owner = context, kept = trust](SSL_CTX*) {});
     return trust->install(plain) ? "" : ca.says("has a certificate that OpenSSL does not take");
@@ -202,8 +204,8 @@ bool TlsContext::reload() {
   ERR_clear_error();
   const std::lock_guard lock(mutex_);
   read_again_at_ = draft.begins() > now ? draft.begins() : WallTime::max();
-  // A renewal must not make things worse. A CA file that changes alone is always taken, since it
-  // may withdraw trust.
+  // Refuse a new certificate with a new flaw. A CA file that changes alone is always taken, since
+  // it may withdraw trust.
   if (!flaw.empty() && current_ && own_digest != own_digest_ && flaw != status_.flaw) wrong = flaw;
   status_.reload_error = wrong;
   if (!wrong.empty()) return true;
@@ -246,7 +248,7 @@ ssl_st* TlsContext::new_connection(const std::string& address, std::shared_ptr<s
   SSL* const ssl = SSL_new(current_.get());
   const auto ticket = tickets_.find(address);
   if (ssl == nullptr || ticket == tickets_.end()) return ssl;
-  // A connection that ends abruptly spoils its session, so each gets a copy.
+  // Each connection gets a copy of the ticket, because an abrupt end spoils its session.
   SSL_SESSION* const copy = SSL_SESSION_dup(ticket->second.get());
   SSL_set_session(ssl, copy);
   SSL_SESSION_free(copy);

@@ -25,12 +25,13 @@ namespace cairn::net {
 
 /// Paths of PEM files.
 struct TlsFiles {
-  std::string cert{};  // this end's certificate, followed by intermediate ones
+  std::string cert{};  // this end's certificate, followed by its intermediates
   std::string key{};
   std::string ca{};  // the authorities that are trusted, and their revocation lists
 };
 
-/// Names the file that cannot be used, and says what is wrong with it. It never quotes the file.
+/// The error of loading TLS files. It names the file and what is wrong with it, and never quotes
+/// the file.
 struct TlsLoadError {
   std::string message;
 };
@@ -51,10 +52,10 @@ enum class TlsRole {
 };
 
 struct TlsStatus {
-  /// When the first of this end's own certificates, or of the authorities that it trusts, ends.
+  /// When the first of this end's own certificates, or of the authorities that it trusts, expires.
   std::optional<std::chrono::system_clock::time_point> expires{};
   std::uint64_t reloads = 0;
-  /// Why the files as they are now cannot be used; the earlier ones are still in force then.
+  /// Why the present files cannot be used, in which case the earlier files are still in force.
   std::string reload_error{};
   std::uint64_t full_handshakes = 0, resumed_handshakes = 0;
   std::map<std::string, std::uint64_t> failures{};  // by the words of net/tls_failures.h
@@ -65,7 +66,7 @@ struct TlsStatus {
   std::string first_to_expire{};
   /// Why the other end is likely to refuse the certificate that is in force.
   std::string flaw{};
-  /// Accepted without TLS: since the start, and those that are still open.
+  /// The connections accepted without TLS: all since the start, and those that are still open.
   std::uint64_t plain_connections = 0, open_plain_connections = 0;
   /// The authorities whose certificates are all refused, because only others have a revocation
   /// list.
@@ -99,8 +100,8 @@ class TlsContext {
       Settings settings);
 
   /// Reads the files again, and uses them for new connections if they have changed and fit together
-  /// (hazard A13). A new certificate with a flaw is not used. Connections that exist go on. Returns
-  /// whether status() has news about that.
+  /// (hazard A13). A new certificate with a flaw is not used. Existing connections go on. Returns
+  /// true if status() has news of the reload.
   bool reload();
   [[nodiscard]] TlsStatus status() const;
   /// Says whether this end's own certificate is valid for the host.
@@ -112,14 +113,16 @@ class TlsContext {
  private:
   friend class TlsSession;
   explicit TlsContext(Settings settings) : settings_(std::move(settings)) {}
-  /// Offers the last ticket of `address` unless that is empty. The caller keeps `rules` for as long
-  /// as the connection, since its handshake refers to them.
+  /// Makes an OpenSSL connection, which offers the last ticket of `address` unless that is empty.
+  /// The caller must keep `rules` for as long as the connection, since its handshake refers to
+  /// them.
   [[nodiscard]] ssl_st* new_connection(const std::string& address,
                                        std::shared_ptr<ssl_ctx_st>& rules);
   void keep_ticket(const std::string& address, ssl_session_st* ticket);
   void count_handshake(bool resumed);
   void count_failure(const char* reason);
-  /// A bounded number of a server's connections keep OpenSSL's buffers between records.
+  /// Says whether one more connection may keep OpenSSL's buffers between records. Only a bounded
+  /// number of a server's connections may.
   [[nodiscard]] bool lend_buffers();
   void return_buffers();
 

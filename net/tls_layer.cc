@@ -9,7 +9,7 @@ namespace {
 
 constexpr std::size_t kTlsInputMin = 1024;
 constexpr std::size_t kTlsInputMax = 64u << 10;
-/// So much is encrypted at a time, which bounds both the copy and the time that the loop spends.
+/// The most that is encrypted at a time, which bounds both the copy and the time on the loop.
 constexpr std::size_t kTlsWriteMax = 128u << 10;
 constexpr std::size_t kTlsOutputKept = 16u << 10;
 
@@ -45,8 +45,9 @@ void TlsLayer::step_aside() {
     stream_.socket_.end_output();
 }
 
-/// Anybody can make a server compute, so that must not delay Raft's timers (hazard O4). Peers
-/// must not wait behind the handshakes of clients.
+/// Runs a handshake step off the loop. Anybody can make a server compute handshakes, and that must
+/// not delay Raft's timers (hazard O4). Peers have their own lane, so they do not wait behind
+/// clients.
 void TlsLayer::handshake_aside() {
   aside_ = true;
   const bool of_peer = context_->settings().role == TlsRole::kPeer;
@@ -74,8 +75,9 @@ void TlsLayer::after_handshake_step() {
   stream_.announce_connected();
 }
 
-/// The alert tells the other end why. It could be lost if the socket closed on unread bytes, so an
-/// accepted connection waits for that end to close; its owner bounds the time.
+/// Ends a failed connection with an alert that tells the other end why. The alert could be lost if
+/// the socket closed with unread bytes, so an accepted connection waits for the other end to close;
+/// its owner bounds the time.
 void TlsLayer::give_up() {
   failure_ = shared_->session->failure();
   ending_ = true;
@@ -92,7 +94,7 @@ void TlsLayer::receive(std::span<char> space) {
   const TlsSession& session = *shared_->session;
   if (!session.has_input() && !session.has_decrypted() && !session.input_ended() && !wire_ended_)
     return read_wire();
-  // The owner is never called from inside its own call.
+  // Deliver at the end of the turn, since the owner is never called from inside its own call.
   if (!std::exchange(delivery_due_, true)) stream_.request_turn_end();
 }
 
@@ -137,7 +139,7 @@ void TlsLayer::deliver() {
   TlsSession& session = *shared_->session;
   const std::size_t bytes = session.read(space_);
   if (session.failure() != nullptr) return give_up();
-  // Reading may call for an answer. Whoever asks for those and takes none is cut off.
+  // A record may call for a TLS reply. Cut off an end that provokes replies and does not read them.
   if (session.output().size() > kTlsWriteMax) return stream_.fail("tls_broken");
   if (!session.output().empty()) write_wire();
   if (bytes == 0 && !session.input_ended() && !wire_ended_) return read_wire();
@@ -179,7 +181,7 @@ void TlsLayer::write_wire() {
   if (ending_ && (ready_ || failure_ != nullptr)) stream_.socket_.end_output();
 }
 
-/// The owner's bytes count as sent while their records leave, the last of them with the last byte.
+/// The owner's bytes count as sent as their records leave, and all of them only with the last byte.
 void TlsLayer::on_sent() {
   const bool for_owner = plain_in_flight_ > 0;
   const std::size_t sent = plain_in_flight_ - std::min(plain_in_flight_, stream_.unsent_);

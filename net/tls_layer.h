@@ -23,10 +23,10 @@ class TlsLayer {
   /// `address` is the one that was dialled, or empty for an accepted connection.
   TlsLayer(Stream& stream, std::shared_ptr<TlsContext> context, std::string address);
 
-  /// The socket is connected.
+  /// Starts TLS once the socket is connected.
   void begin();
-  /// The other end speaks no TLS, and nothing has been read yet. Gives the stream what its owner
-  /// has asked for so far.
+  /// Hands the owner's pending calls back to the stream, because the other end speaks no TLS.
+  /// Nothing has been read yet.
   void step_aside();
   /// Returns null until the handshake is done.
   [[nodiscard]] const TlsSession* session() const { return ready_ ? &*shared_->session : nullptr; }
@@ -48,9 +48,9 @@ class TlsLayer {
   void on_turn_end();
 
  private:
-  /// A step of the handshake on another thread keeps this alive, whatever becomes of the stream.
+  /// The state that a handshake step on another thread keeps alive, whatever becomes of the stream.
   struct Shared {
-    std::optional<TlsSession> session;  // An accepted connection gets it with its first record.
+    std::optional<TlsSession> session;  // for an accepted connection, made at its first record
     std::vector<char> input;
   };
 
@@ -70,17 +70,17 @@ class TlsLayer {
   bool aside_ = false;  // another thread has the session
   const char* failure_ = nullptr;
 
-  std::span<char> space_;        // the owner's, while its receive() is under way
-  std::size_t hello_bytes_ = 0;  // of a first record that has come only in part
+  std::span<char> space_;        // the owner's buffer, while its receive() is pending
+  std::size_t hello_bytes_ = 0;  // the bytes so far of an incomplete first record
   bool reading_ = false;
   bool input_filled_ = false;
   bool wire_ended_ = false;
   bool delivery_due_ = false;
 
-  std::span<std::string> pieces_;  // the owner's, from the first that is not all encrypted
+  std::span<std::string> pieces_;  // the owner's pieces, from the first not fully encrypted
   std::size_t offset_ = 0;
   std::string records_;              // on their way to the kernel
-  std::size_t plain_in_flight_ = 0;  // the owner's bytes in those that do not count as sent yet
+  std::size_t plain_in_flight_ = 0;  // the owner's bytes in records_ that do not count as sent yet
   std::size_t unsent_ = 0;
   std::uint64_t bytes_sent_ = 0;
   bool ending_ = false;

@@ -10,11 +10,11 @@
 namespace cairn::net {
 namespace {
 
-/// A host counts only among the alternative names. The common name is a user's (hazard A6).
+/// A host name counts only among the alternative names. The common name names a user (hazard A6).
 constexpr unsigned kHostRules =
     X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS;
 
-/// Neither the zone of an IPv6 address nor the dot that ends a full name tells hosts apart.
+/// Strips the zone of an IPv6 address and the final dot of a name, which do not tell hosts apart.
 std::string bare_host(const std::string& host) {
   std::string bare = host.substr(0, host.find('%'));
   if (bare.ends_with('.')) bare.pop_back();
@@ -30,7 +30,7 @@ bool expect_host(SSL* ssl, const std::string& host) {
   if (X509_VERIFY_PARAM_set1_ip_asc(rules, bare.c_str()) == 1) return true;
   X509_VERIFY_PARAM_set_hostflags(rules, kHostRules);
   if (X509_VERIFY_PARAM_set1_host(rules, bare.data(), bare.size()) != 1) return false;
-  // Where OpenSSL refuses this spelling, the other one stands alone.
+  // Also accept the name with a final dot. If OpenSSL refuses that spelling, the bare name remains.
   X509_VERIFY_PARAM_add1_host(rules, dotted.data(), dotted.size());
   return SSL_set_tlsext_host_name(ssl, bare.c_str()) == 1;
 }

@@ -25,8 +25,8 @@ int no_passphrase(char* /*buffer*/, int /*size*/, int /*writing*/, void* /*data*
   return -1;
 }
 
-/// Files that were joined may each begin with a byte order mark. OpenSSL knows only the first, and
-/// would pass over the block behind any other.
+/// Blanks byte order marks, with which each of several joined files may begin. OpenSSL handles only
+/// the first, and would skip the block after any other.
 void blank_byte_order_marks(std::string& text) {
   constexpr std::string_view kMarkedBegin = "\xEF\xBB\xBF-----BEGIN";
   for (std::size_t at = 0; (at = text.find(kMarkedBegin, at)) != std::string::npos;)
@@ -39,7 +39,7 @@ WallTime wall_time_of(const ASN1_TIME* time) {
   std::tm parts{};
   ASN1_TIME_to_tm(time, &parts);
   using std::chrono::seconds;
-  // timegm() would count the leap seconds of a TZ such as right/UTC.
+  // Avoid timegm(), which would count the leap seconds of a TZ such as right/UTC.
   const std::chrono::sys_days day =
       std::chrono::year{parts.tm_year + 1900} / (parts.tm_mon + 1) / parts.tm_mday;
   const seconds since_1970 =
@@ -76,7 +76,7 @@ void PemFile::read() {
   const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen(path_.c_str(), "re"),
                                                              std::fclose);
   std::array<char, 8192> piece{};
-  // Neither a buffer of stdio nor a string that grows may leave a copy of a key behind.
+  // Read unbuffered and reserve ahead, so that no buffer or reallocation leaves a key behind.
   if (file) std::setvbuf(file.get(), nullptr, _IONBF, 0);
   text_.reserve(4 * piece.size());
   while (file && text_.size() <= kPemBytesMax) {

@@ -42,7 +42,7 @@ class PemFile {
   /// Says why the file could not be read, or is empty.
   [[nodiscard]] const std::string& error() const { return error_; }
   [[nodiscard]] std::string says(const std::string& what) const { return path_ + " " + what; }
-  /// It changes whenever the bytes or the error do.
+  /// Returns a digest that changes whenever the bytes or the error do.
   [[nodiscard]] std::string digest() const;
 
   [[nodiscard]] Contents contents() const;

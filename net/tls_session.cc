@@ -77,7 +77,7 @@ const char* reason_of_error(int error) {
 
 constexpr std::size_t kRecordHeaderBytes = 5;
 
-/// Says whether a connection's first bytes are an HTTP method, or the beginning of a longer one.
+/// Says whether a connection's first bytes are an HTTP method, or the beginning of a longer method.
 /// OpenSSL itself knows only four methods.
 bool opens_like_http(std::string_view opening) {
   const std::size_t end = opening.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ");
@@ -180,7 +180,7 @@ void TlsSession::handshake() {
   ERR_clear_error();
   const int result = SSL_do_handshake(ssl_);
   if (result != 1) return judge(result);
-  // A resumed session does not check the certificate again, and that may have ended since.
+  // Check the expiry here: a resumed session does not verify the certificate again.
   const X509* const shown = SSL_get0_peer_certificate(ssl_);
   if (shown != nullptr && ASN1_TIME_cmp_time_t(X509_get0_notAfter(shown), std::time(nullptr)) < 0)
     return fail("tls_expired");
@@ -188,7 +188,8 @@ void TlsSession::handshake() {
   context_->count_handshake(SSL_session_reused(ssl_) == 1);
 }
 
-/// Otherwise a server allocates and frees 16 KiB for each record that it reads or writes.
+/// Lets a busy connection keep its buffers. Otherwise a server allocates and frees 16 KiB for each
+/// record that it reads or writes.
 void TlsSession::keep_buffers_if_busy() {
   constexpr unsigned kReadsOfBusyConnection = 64;
   if (keeps_buffers_ || ++reads_ % kReadsOfBusyConnection != 0) return;
@@ -198,7 +199,7 @@ void TlsSession::keep_buffers_if_busy() {
 
 std::size_t TlsSession::read(std::span<char> space) {
   keep_buffers_if_busy();
-  // Other code on this thread may have left errors, which would be taken for this connection's.
+  // Clear errors that other code on this thread left, or they would count as this connection's.
   if (ERR_peek_error() != 0) ERR_clear_error();
   std::size_t filled = 0;
   while (filled < space.size() && !input_ended_ && failure_ == nullptr &&

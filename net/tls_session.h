@@ -24,9 +24,11 @@ class TlsSession {
   TlsSession(const TlsSession&) = delete;
   TlsSession& operator=(const TlsSession&) = delete;
 
-  /// A client offers HTTP/2 alone, without which a gRPC server hangs up. Call it first.
+  /// Makes a client offer HTTP/2 alone, without which a gRPC server hangs up. Call this before the
+  /// handshake.
   void ask_for_http2();
-  /// A server agrees to HTTP/2 with clients that do not offer HTTP/1.1. Call it first.
+  /// Makes a server agree to HTTP/2 with clients that do not offer HTTP/1.1. Call this before the
+  /// handshake.
   void accept_http2() { accepts_http2_ = true; }
 
   /// Takes bytes from the wire. They must stay until has_input() is false.
@@ -38,8 +40,8 @@ class TlsSession {
   /// Takes the handshake as far as the input allows. This may compute for a millisecond.
   void handshake();
   [[nodiscard]] bool established() const { return established_; }
-  /// Decrypts into `space` and returns how much. Less than all of it means that the input is used
-  /// up, or that the connection has ended or failed.
+  /// Decrypts into `space` and returns the number of bytes. If that does not fill `space`, the
+  /// input is used up, or the connection has ended or failed.
   [[nodiscard]] std::size_t read(std::span<char> space);
   /// Says whether read() has bytes left over from a record that did not fit.
   [[nodiscard]] bool has_decrypted() const;
@@ -47,16 +49,19 @@ class TlsSession {
   void write(std::string_view bytes);
   /// Tells the other end that nothing more will be written.
   void end_output();
-  /// Says whether the other end has done that.
+  /// Says whether the other end has ended its output.
   [[nodiscard]] bool input_ended() const { return input_ended_; }
   /// Returns null, or a word of net/tls_failures.h. output() may then hold a last alert.
   [[nodiscard]] const char* failure() const { return failure_; }
 
-  // These speak of the certificate that the other end showed, once the session is established.
+  // These functions concern the certificate that the other end showed, once the session is
+  // established.
 
-  /// Says whether it names this host and, since several nodes may share one, no other node's id.
+  /// Says whether the certificate names this host and, since several nodes may share a host, no
+  /// other node's id.
   [[nodiscard]] bool peer_speaks_for(std::uint64_t node, const std::string& host) const;
-  /// Returns its subject's one common name; empty if there is no certificate, or no such name.
+  /// Returns the subject's common name, or an empty string unless there is a certificate with
+  /// exactly one.
   [[nodiscard]] std::string peer_common_name() const;
 
   /// OpenSSL calls this with each ticket that a client gets.
@@ -69,7 +74,7 @@ class TlsSession {
   static int on_wire_read(bio_st* wire, char* bytes, int size);
   static int on_wire_write(bio_st* wire, const char* bytes, int size);
   void keep_buffers_if_busy();
-  /// Notes what it means that a call of OpenSSL gave this result.
+  /// Interprets the result of an OpenSSL call, and notes an end of input or a failure.
   void judge(int result);
   void fail(const char* reason);
 

@@ -1,7 +1,8 @@
 // Whom a CA file trusts, and whom its revocation lists shut out. Private to net/tls_*.
 //
-// Any certificate of the file may end a chain, as with curl. But where the file also has its
-// issuer the chain goes on to that one, so that a root can revoke an intermediate authority.
+// Any certificate of the file may end a chain, as with curl. But if the file also has that
+// certificate's issuer, the chain goes on to the issuer, so that a root can revoke an intermediate
+// authority.
 #pragma once
 
 #include <openssl/ssl.h>
@@ -21,14 +22,15 @@ class TlsTrust {
   TlsTrust& operator=(const TlsTrust&) = delete;
   ~TlsTrust() = default;
 
-  /// Makes the context verify by this file. This object must outlive all handshakes of it.
+  /// Makes the context verify by this file. This object must outlive all the context's handshakes.
   [[nodiscard]] bool install(SSL_CTX* context);
   /// Says whether an authority of the file stands behind the first certificate of `chain`. It does
   /// not look at revocations.
   [[nodiscard]] bool vouches_for(const std::vector<Certificate>& chain) const;
 
   [[nodiscard]] const std::vector<Certificate>& certificates() const { return file_.certificates; }
-  /// Returns when the first authority ends. One that was renewed with its name and key counts once.
+  /// Returns when the first authority expires. An authority that was renewed with the same name and
+  /// key counts with its latest expiry.
   [[nodiscard]] WallTime first_end() const;
   /// Returns when the first authority's newest revocation list runs out, if any does.
   [[nodiscard]] std::optional<WallTime> first_list_end() const;
