@@ -8,8 +8,9 @@
 namespace cairn::kv {
 namespace {
 
-/// A generation is taken apart only after the flip away from it was published, so what was read is
-/// whole if the flip is not seen afterwards. The same holds of given keys and the epoch.
+/// Returns the group's current generation. A generation is removed only after the switch to the
+/// next was published, so a read is whole if the generation is unchanged afterwards. The same holds
+/// for handed-over keys and the epoch.
 std::uint64_t published_generation(const Group& group) {
   return group.published.generation.load(std::memory_order_acquire);
 }

@@ -1,8 +1,8 @@
 // The partition's copy of users, roles and tokens. Its revision is the lowest auth revision that
 // the partition accepts: a command that was allowed by older rights takes no effect (hazard A5).
 //
-// It stands behind the sessions, so that the repeat of a command that did take effect still gets
-// its answer, and before all other tables, so that a refused command learns nothing from them.
+// The table comes after the sessions, so that the repeat of a command that took effect still gets
+// its answer. It comes before all other tables, so that a refused command learns nothing from them.
 #include "kv/engine/access/access_table.h"
 
 #include <cstddef>
@@ -27,8 +27,8 @@ namespace {
 
 static_assert(Space{kPolicyTable} == Space::kPolicy);
 
-/// The records of keys that have left a lease, which one check passes over before it gives up and
-/// refuses. Replicas must agree on it, so it changes only with a feature level.
+/// One check skips at most this many records of keys that have left a lease, and then refuses.
+/// Replicas must agree on the number, so it changes only with a feature level.
 constexpr std::size_t kDetachedKeysPassedMax = 10'000;
 
 bool is_revocation_by_user(const Command& command) {
@@ -49,7 +49,8 @@ EngineResult<bool> is_still_attached(const Applying& entry, const Cursor& cursor
   return meta->mod_revision == decode_revision(cursor.value());
 }
 
-/// Looks only into the gaps between the ranges of `keys`, however many keys the lease has.
+/// Says whether all keys of the lease are in `keys`. It looks only into the gaps between the ranges
+/// of `keys`, however many keys the lease has.
 EngineResult<bool> lease_stays_within(const Applying& entry, LeaseId lease, const KeySet& keys) {
   Cursor cursor(entry.database, entry.group.prefix(Space::kLeaseKey) + numbered_key(lease), nullptr,
                 false);
@@ -79,7 +80,8 @@ class AccessTable final : public Table {
   }
 
   EngineResult<std::string> summary(Applying& entry) override;
-  /// The receiver may have been outside the map of whoever last changed the rights.
+  /// Adopts the giver's rights, because the last change of rights may have been sent by a map that
+  /// lacked the receiver.
   EngineResult<void> inherit(Applying& entry, std::string_view summary) override {
     if (std::optional<PolicyChange> whole = decode_policy_change(summary))
       change(entry, std::move(*whole));
@@ -89,10 +91,11 @@ class AccessTable final : public Table {
  private:
   Answer change(Applying& entry, PolicyChange&& change);
   void remove(const std::string& key, Changes& changes);
-  /// It is published before the batch is written, so no reader sees data that are newer than it.
+  /// Publishes the floor before the batch is written, so no reader sees data newer than the floor.
   void set_floor(std::uint64_t revision);
   Answer refused_at_floor(Errc code) const;
-  /// Keys can join a lease until the entry that revokes it, so only that entry can judge them.
+  /// Checks the user's rights on a lease's keys. Only the entry that revokes the lease can do that,
+  /// because keys can join the lease until then.
   EngineResult<Answer> revoke_if_allowed(Applying& entry) const;
   EngineResult<KeySet> writable_by(const Applying& entry, std::uint64_t principal) const;
 
@@ -138,7 +141,7 @@ Answer AccessTable::refused_at_floor(Errc code) const {
 
 EngineResult<Answer> AccessTable::apply(Applying& entry) {
   const Command& command = entry.command;
-  // While everybody may do everything, it does not matter by which rights a command was judged.
+  // While access control is off, a command that was checked against older rights is still valid.
   const bool open_to_all = !enabled_ && group_.record.level >= kEarlyUsersLevel;
   if (command.auth_revision != 0 && command.auth_revision < floor_ && !open_to_all) {
     entry.may_repeat = true;
@@ -179,7 +182,7 @@ void AccessTable::remove(const std::string& key, Changes& changes) {
 EngineResult<Answer> AccessTable::revoke_if_allowed(Applying& entry) const {
   const std::optional<LeaseCommand> command = decode_lease_command(entry.command.record);
   if (!command) return refused_with(Errc::kBadRequest);
-  // Others can put keys on a lease, and must not keep its granter from revoking it that way.
+  // The granter may always revoke, or other users could prevent that by attaching their keys.
   const auto lease = TimedRecords(entry).read<LeaseRecord>(numbered_key(command->id));
   if (!lease) return lease.error();
   if (lease->granted_by == entry.command.principal) return entry.pass_on();

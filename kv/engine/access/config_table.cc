@@ -81,7 +81,7 @@ TableType config_table() {
           .make = make_table<ConfigTable>,
           .accepts = accepts_config,
           .hash = hash_whole_record,
-          // A restored cluster has no backup yet.
+          // The backup status can be left out: a restored cluster has no backup yet.
           .dispensable = [](const TableRecord& record) { return record.key == kBackupStatusKey; }};
 }
 

@@ -21,34 +21,35 @@ struct ChangeView {
   LeaseId lease = 0;  // of the item that was put
   bool removed = false;
   bool expired = false;
-  /// The rest of the item at `replaced` is known only if somebody had asked for it.
+  /// The previous value and lease (those at `replaced`) are set only if they were asked for.
   bool has_previous = false;
   std::string_view previous_value{};
   LeaseId previous_lease = 0;
-  /// A transaction that another partition has decided writes late: in an entry with this revision,
-  /// which is above its own. It is 0 for every other change.
+  /// The revision of the entry that made a late write, or 0 for every other change. A transaction
+  /// that another partition has decided writes late: in an entry above its own revision.
   Revision late_at = 0;
 
   /// Returns the revision of the entry that made the change. These rise along a group's log.
   [[nodiscard]] Revision position() const { return late_at != 0 ? late_at : revision; }
 };
 
-/// The engine's writer makes all calls but the last.
+/// Receives the changes. The apply thread makes all calls except make_durable().
 class ChangeSink {
  public:
   virtual ~ChangeSink() = default;
 
-  /// Says whether it is worth a read of the database to tell what a change of this key replaces.
+  /// Says whether a change of this key should carry the item that it replaces, which may cost a
+  /// read of the database.
   [[nodiscard]] virtual bool wants_previous(raft::GroupId group, std::string_view key) = 0;
   virtual void changed(raft::GroupId group, const ChangeView& change) = 0;
-  /// The changes since the last call are all that the group's entries did behind revision `after`
-  /// and up to `upto`. It is called before any of them can be read or flushed. After a crash the
-  /// same revisions may be told again, and a snapshot skips revisions. `undecided_from` is the
-  /// revision of the oldest transaction that is still prepared, or 0.
+  /// Reports that the changes since the last call are all the group's changes after revision
+  /// `after` and up to `upto`. It is called before any of them can be read or flushed. After a
+  /// crash the same revisions may be reported again, and a snapshot skips revisions.
+  /// `undecided_from` is the revision of the oldest transaction that is still prepared, or 0.
   virtual void settled(raft::GroupId group, Revision after, Revision upto,
                        Revision undecided_from) = 0;
-  /// The database is about to flush, after which its entries are never applied again. What was
-  /// settled so far has to be durable by then. It is called in the background.
+  /// Makes all settled changes durable. It is called in the background before the database flushes,
+  /// because flushed entries are never applied again.
   virtual void make_durable() = 0;
 };
 

@@ -16,12 +16,12 @@ class CutPoint {
   explicit CutPoint(Revision revision) : revision_(revision) {}
 
   [[nodiscard]] Revision revision() const { return revision_; }
-  /// The apply thread calls this before it writes anything of a later entry.
+  /// Keeps the state at the cut. The apply thread calls this before it writes a later entry.
   void pass(Moment moment) {
     const std::lock_guard lock(mutex_);
     if (!moment_) moment_ = std::move(moment);
   }
-  /// Returns null until then.
+  /// Returns null until pass() has been called.
   [[nodiscard]] Moment moment() const {
     const std::lock_guard lock(mutex_);
     return moment_;

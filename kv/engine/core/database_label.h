@@ -1,4 +1,4 @@
-// The record that says whose a database is and which builds can read it.
+// The record that names the cluster and node of a database, and which builds can read it.
 //
 // Its format is the highest feature level that a group in the database has reached. The format is
 // raised before any record of that level is written, so an older build refuses to open the

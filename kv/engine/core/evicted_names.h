@@ -1,5 +1,5 @@
 // A Bloom filter of the keys that exist but have no entry in the metadata table. It spares most new
-// keys the look-up in LevelDB. Nothing ever leaves it, so a full one only costs those look-ups.
+// keys the look-up in LevelDB. Names are never removed; a full filter only costs those look-ups.
 #pragma once
 
 #include <cstddef>
@@ -16,20 +16,20 @@ class EvictedNames {
  public:
   explicit EvictedNames(std::size_t bytes_max) : word_count_(bytes_max / sizeof(std::uint64_t)) {}
 
-  /// The first name allocates the filter. Its pages are zeroed only as they are touched, because
-  /// all members would otherwise pause at the same entry.
+  /// The first name allocates the filter. calloc() zeroes its pages only as they are touched;
+  /// zeroing them at once would pause all members at the same entry.
   void add(const Hash128& name) noexcept {
     if (is_empty_ && word_count_ != 0)
       words_.reset(static_cast<std::uint64_t*>(std::calloc(word_count_, sizeof(std::uint64_t))));
     is_empty_ = false;
     if (words_) word_of(name) |= bits_of(name);
   }
-  /// Without memory for the filter, any name may be among those that were added.
+  /// Returns true for every name if add() could not allocate the filter.
   [[nodiscard]] bool may_contain(const Hash128& name) const noexcept {
     if (!words_) return !is_empty_;
     return (word_of(name) & bits_of(name)) == bits_of(name);
   }
-  /// With so many names, about one in seven other names seems to be there.
+  /// Returns the number of names at which about one look-up in seven is a false positive.
   [[nodiscard]] std::size_t capacity() const noexcept { return word_count_ * kNamesPerWord; }
   [[nodiscard]] std::size_t bytes() const noexcept {
     return words_ ? word_count_ * sizeof(std::uint64_t) : 0;

@@ -135,11 +135,13 @@ void Group::publish_time() {
 
 void Group::publish() {
   publish_time();
-  published.ownership.set(ownership);  // Whoever sees the revision of a freeze must see the freeze.
-  // Whoever sees the revision at which keys came must read the generation that has them.
+  // Before the revision, so that whoever sees the revision of a freeze also sees the freeze.
+  published.ownership.set(ownership);
+  // The generation also precedes the revision: whoever sees the revision at which keys arrived must
+  // read the generation that has them.
   published.generation.store(record.generation, std::memory_order_release);
   late_in_batch.clear();
-  // Below that level a command is refused for the epoch of its map.
+  // Below kReshardingLevel even a plain batch can be refused, for the epoch of its map.
   published.takes_plain_batches.store(record.level >= kReshardingLevel && quota_check == nullptr &&
                                           !ownership && undecided.prepared().empty(),
                                       std::memory_order_release);

@@ -10,7 +10,7 @@ namespace {
 
 constexpr std::size_t kChangedKeysMax = 500'000;
 constexpr std::size_t kChangedBytesPerChunk = 2U << 20;
-/// Bounds the time of a step that finds few of the moving keys.
+/// A chunk scans at most this much, which bounds its time if few of the keys are moving.
 constexpr std::size_t kScannedBytesPerChunk = 8U << 20;
 
 void add_to_chunk(std::string_view key, std::optional<std::string> value,
@@ -77,7 +77,8 @@ EngineResult<HandoverSource::Chunk> HandoverSource::next(std::size_t bytes) {
   return chunk;
 }
 
-/// The receiver has another log time. It takes the date of the attempt for the giver's present.
+/// Shifts the log times in the chunk's records, because the receiver has another log time. The
+/// giver's present becomes the date of the attempt, which the receiver knows too.
 EngineResult<void> HandoverSource::retime(const Moment& moment, const GroupRecord& head,
                                           Chunk& chunk) const {
   if (!head.timeline.begun()) return {};
@@ -93,7 +94,7 @@ EngineResult<void> HandoverSource::retime(const Moment& moment, const GroupRecor
   return {};
 }
 
-/// It goes round the keys, so that those which change all the time do not keep others waiting.
+/// Adds changed records to the chunk, in round-robin order so that busy keys do not starve others.
 EngineResult<void> HandoverSource::read_changed(const Moment& moment, Chunk& chunk) {
   if (scan_from_) to_read_.erase(to_read_.lower_bound(*scan_from_), to_read_.end());
   while (!to_read_.empty() && chunk.bytes < kChangedBytesPerChunk) {

@@ -1,5 +1,5 @@
-// Reads what a giver copies to a receiver: every record that its table says is needed there, and
-// then again each one that has changed. So the last copy of a record is the newest.
+// Reads the records that a handover copies from the giver to the receiver: each record that its
+// table says is needed there, and again whenever it changes. So a record's last copy is the newest.
 //
 // The changed keys are kept in memory, so a new leader begins the copy again.
 #pragma once
@@ -22,10 +22,10 @@ class HandoverSource {
   struct Chunk {
     std::vector<CopiedRecord> records;
     std::size_t bytes = 0;
-    bool may_rest = false;  // Clients write, and the copy keeps up with them.
+    bool may_rest = false;  // Clients are writing, and the copy keeps up with them.
     bool scanned_all = false;
-    Revision revision = 0;  // of the group when they were read
-    /// With this one the chunks have everything that was applied before it was asked for.
+    Revision revision = 0;  // the group's revision when the records were read
+    /// This chunk and the earlier ones have everything that was applied before this call of next().
     bool caught_up = false;
   };
 
@@ -38,12 +38,12 @@ class HandoverSource {
         prefix_(generation_prefix(group, generation)),
         moving_(std::move(moving)) {}
 
-  /// The apply thread calls it with each batch, once the database has that.
+  /// Notes the keys that a batch changes. The apply thread calls it after writing each batch.
   void note(const leveldb::WriteBatch& batch);
 
-  /// Returns about `bytes` of records that are new to it, and a bounded part of the changed ones.
-  /// It fails with kSuperseded after a snapshot, or if too many changes have gathered. One thread
-  /// at a time may call it, while the engine lives.
+  /// Returns about `bytes` of records that were not copied yet, and a bounded part of the changed
+  /// records. Fails with kSuperseded after a snapshot, or if too many changes have piled up. One
+  /// thread at a time may call it, while the engine lives.
   [[nodiscard]] EngineResult<Chunk> next(std::size_t bytes);
 
  private:
@@ -61,7 +61,7 @@ class HandoverSource {
   std::optional<std::string> scan_from_{std::in_place};  // empty once the scan is over
   std::set<std::string, std::less<>> to_read_;
   std::string read_last_;
-  bool scan_is_due_ = false;  // Changes have filled the last chunk.
+  bool scan_is_due_ = false;  // Changes filled the last chunk, so the next chunk scans.
 
   std::mutex mutex_;
   std::set<std::string, std::less<>> changed_;

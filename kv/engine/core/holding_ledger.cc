@@ -61,7 +61,8 @@ std::optional<HoldingBound> HoldingLedger::obstacle(std::uint64_t principal, Hol
                                                     std::uint64_t wanted, std::uint64_t used,
                                                     std::uint64_t room) const {
   if (!active_ || wanted == 0) return std::nullopt;
-  // The program, the nodes, and everybody while access control is off are no user.
+  // Principal 0 has no account or limit. It stands for the program, the nodes, and everybody while
+  // access control is off.
   const auto account = principal != 0 ? accounts_.find(principal) : accounts_.end();
   const std::uint64_t own = account != accounts_.end() ? account->second.amounts[kind] : 0;
   const std::uint64_t own_max = principal != 0 ? head_.limits.per_user[kind] : 0;
@@ -76,7 +77,7 @@ Answer HoldingLedger::refuse(HoldingKind kind, HoldingBound bound) {
   ++refused_[kind][static_cast<std::size_t>(bound)];
   changed_ = true;
   Answer answer = no_room_answer(kind, bound);
-  if (!active_) answer.member.clear();  // Below level 5 it must be the answer of earlier releases.
+  if (!active_) answer.member.clear();  // Below level 5, answer exactly as earlier releases do.
   return answer;
 }
 
@@ -123,8 +124,8 @@ void HoldingLedger::set_head(HoldingsHead head) {
   hash_head();
 }
 
-/// A restore that ends locks has the accounts counted again by rewriting the head, so accounts
-/// never stand without one.
+/// The head record is stored whenever an account is, because a restore that ends locks rewrites the
+/// head to have the accounts counted again.
 bool HoldingLedger::has_head_record() const {
   return stored_accounts_ != 0 || head_ != HoldingsHead();
 }

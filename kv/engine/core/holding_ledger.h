@@ -32,7 +32,7 @@ class HoldingLedger {
   [[nodiscard]] bool active() const { return active_; }
   /// Notes that the record with this key now holds `after` instead of `before`.
   void change(Space space, std::string_view key, const Holding& before, const Holding& after);
-  /// `kind` is one of those that are not stored.
+  /// Changes the count of a kind whose counts are not stored.
   void add_in_memory(std::uint64_t principal, HoldingKind kind, std::int64_t amount);
   void set_first_expiry(std::uint64_t log_time_ms);
 
@@ -44,29 +44,29 @@ class HoldingLedger {
   [[nodiscard]] std::optional<HoldingBound> obstacle(std::uint64_t principal, HoldingKind kind,
                                                      std::uint64_t wanted, std::uint64_t used,
                                                      std::uint64_t room) const;
-  /// Counts a refusal and returns its answer, which no session or idempotency key may keep.
+  /// Counts a refusal and returns its answer, which must not be kept for repeats.
   [[nodiscard]] Answer refuse(HoldingKind kind, HoldingBound bound);
 
   // --- for the table of holdings, and the group
   /// Forgets everything, before the tables of a generation are loaded.
   void reset();
-  /// Takes a stored record over, and returns false if it is malformed.
+  /// Loads a stored record, and returns false if it is malformed.
   [[nodiscard]] bool load(std::string_view key, std::string_view value);
   void activate();
   [[nodiscard]] const HoldingsHead& head() const { return head_; }
   void set_head(HoldingsHead head);
-  /// Counts a record that is older than the table.
+  /// Counts a record that was written before the group had the table of holdings.
   void add(const Holding& holding) { move(holding, true); }
   void save(const std::string& prefix, Changes& changes);
   void publish();
 
-  /// Any thread may call it. It tells the state of the last publish().
+  /// Returns the state as of the last publish(). Any thread may call it.
   [[nodiscard]] HoldingsReport report(bool by_principal) const;
 
  private:
   struct Account {
     HoldingAmounts amounts{};
-    std::uint64_t word = 0;  // in the state hash; 0 while it has no record
+    std::uint64_t word = 0;  // its word in the state hash; 0 while it has no record
   };
 
   [[nodiscard]] HoldingAmounts room() const;

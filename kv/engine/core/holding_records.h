@@ -26,7 +26,7 @@ struct Holding {
   friend bool operator==(const Holding&, const Holding&) = default;
 };
 
-/// `key` is that of the idempotency record, which begins with its principal.
+/// `key` is the idempotency record's key, which begins with the principal.
 [[nodiscard]] Holding idempotency_holding(std::string_view key, std::size_t record_bytes);
 [[nodiscard]] Holding lease_holding(std::uint64_t principal);
 /// A lock that is not `claimed` is only remembered as a fence, and counts only by its bytes.
@@ -38,7 +38,7 @@ struct Holding {
 inline constexpr std::string_view kHoldingsHeadKey = "h";
 struct HoldingsHead {
   HoldingLimits limits{};
-  /// The space and key of the first record that the accounts do not cover; empty once they all do.
+  /// The space and key of the first record that is not counted yet; empty once all are counted.
   std::string uncounted{};
 
   [[nodiscard]] bool covers(Space space, std::string_view key) const {
@@ -51,8 +51,8 @@ struct HoldingsHead {
 [[nodiscard]] std::optional<HoldingsHead> decode_holdings_head(std::string_view bytes);
 
 [[nodiscard]] std::string holding_account_key(std::uint64_t principal);
-/// Leaves out what sessions hold. Returns nothing at all if the rest is 0: such an account has no
-/// record.
+/// Leaves out what sessions hold. Returns an empty string if the rest is 0, since such an account
+/// has no record.
 [[nodiscard]] std::string encode_holding_account(const HoldingAmounts& amounts);
 [[nodiscard]] std::optional<Holding> decode_holding_account(std::string_view key,
                                                             std::string_view value);

@@ -16,11 +16,11 @@ using HoldingRefusals =
 struct HoldingsReport {
   HoldingLimits limits{};
   HoldingAmounts total{};
-  /// The room that all share. That of idempotency keys comes with each command, and is 0 here.
+  /// The capacity that all users share; 0 for idempotency keys, whose limit is in each command.
   HoldingAmounts room{};
   std::map<std::uint64_t, HoldingAmounts> by_principal{};  // only if it was asked for
-  bool counting = false;              // Records that are older than the table are not all counted.
-  std::uint64_t first_expiry_ms = 0;  // No idempotency record expires earlier; 0 if there is none.
+  bool counting = false;  // Records from before the table existed are still being counted.
+  std::uint64_t first_expiry_ms = 0;  // the earliest expiry of an idempotency record, or 0
   HoldingRefusals refused{};          // since the engine was opened
 };
 

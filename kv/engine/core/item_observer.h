@@ -15,9 +15,9 @@ struct ItemUpdate {
   Revision revision = 0;
   MetadataTable::Entry before;
   MetadataTable::Entry after;
-  /// The record of the item that was there, if there was one and Group::needs_replaced is set.
+  /// The previous record of the item, if the item existed and Group::needs_replaced is set.
   std::string_view replaced{};
-  /// A handover copies the item here or cleans it up. The group does not own the key.
+  /// Set if a handover copies the item here or cleans it up. The group does not own the key.
   bool transferred = false;
 };
 

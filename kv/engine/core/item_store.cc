@@ -29,7 +29,7 @@ MetadataTable::Name ItemStore::name_of(const Group& group, std::string_view key)
   const std::size_t end = std::min(expected_keys_.size(), first_expected_ + kExpectedMax);
   for (std::size_t i = first_expected_; i < end; ++i) {
     if (expected_keys_[i] != key) continue;
-    // A large batch uses its keys in order.
+    // A large batch uses its keys in order, so the next search begins here.
     if (expected_keys_.size() > kExpectedMax) first_expected_ = i;
     return expected_names_[i];
   }
@@ -60,7 +60,7 @@ EngineResult<MetadataTable::Entry*> ItemStore::look_up(Group& group, std::string
     entry = &table_.add(name);
     *entry = *prior;
   }
-  // A replay needs no read for a key beyond the greatest either.
+  // Note only what a replay would have to read. It needs no read for a key beyond the greatest.
   if (entry->present() ? entry->mod_revision <= group.noted_upto
                        : !group.greatest_key || key <= *group.greatest_key)
     priors_.note(finder, *entry);
@@ -142,7 +142,8 @@ void ItemStore::tell_sink(Group& group, ChangeView change, const MetadataTable::
   change.version = (present ? before.version : 0) + (change.removed ? 0 : 1);
   if (!group.late_in_batch.empty() && change.revision < group.record.last_revision)
     change.late_at = group.record.last_revision;
-  // The database lacks what this batch has written, but the sink was just told of that.
+  // Read the previous item only if the database has it. If this batch wrote it, the sink was just
+  // told of that write.
   const bool stored =
       present && before.mod_revision <= group.published.revision.load(std::memory_order_relaxed) &&
       std::ranges::count(group.late_in_batch, before.mod_revision) == 0;
@@ -247,7 +248,8 @@ void ItemStore::transfer(Group& group, std::string_view key, std::string_view re
   table_.set_unwritten(entry);
 }
 
-/// The deletion tells the flush that a value in a file may have died.
+/// Overwrites a record. If the old value may be in a value file, the key is deleted first, because
+/// the flush learns of dead values only from deletions.
 void ItemStore::replace_record(std::string_view full_key, const MetadataTable::Entry& before,
                                std::string_view record) {
   if (before.present() && database_.value_files().may_hold(before.value_size))
@@ -270,7 +272,8 @@ void ItemStore::tell(Group& group, ItemUpdate update, std::string_view record) {
   record.empty() ? recent_.forget(name) : recent_.keep(name, update.after.word, record);
 }
 
-/// What this batch has put is among the recent records, so the database has whatever is not.
+/// Returns the record that an update replaces. All puts of this batch are among the recent records,
+/// so any other record is in the database.
 std::string_view ItemStore::replaced_record(Group& group, const ItemUpdate& update,
                                             const MetadataTable::Name& name) {
   if (const std::string* const recent = recent_.find(name, update.before.word)) return *recent;

@@ -48,8 +48,8 @@ class ItemStore {
     report_ = report;
   }
 
-  /// Tells the names of keys that the next entry is likely to use, so that none is hashed twice.
-  /// Both must stay valid until the next call.
+  /// Gives the keys that the next entry is likely to use, with their hashed names, so that no key
+  /// is hashed twice. Both spans must stay valid until the next call.
   void expect(std::span<const std::string_view> keys, std::span<const MetadataTable::Name> names) {
     expected_keys_ = keys;
     first_expected_ = 0;
@@ -72,7 +72,8 @@ class ItemStore {
   /// Reads an item that is present and that this batch has not changed.
   EngineResult<Item> read_item(Group& group, std::string_view key);
 
-  /// `entry` is what look_up() returned for the key. `lifetime` is a lifetime word.
+  /// `entry` is what look_up() returned for the key. `lifetime` is the lease or ttl, as
+  /// lifetime_word() encodes it.
   void put(Group& group, Revision revision, std::string_view key, std::string_view value,
            MetadataTable::Entry& entry, std::uint64_t lifetime = 0);
   /// Removes an item that is present.
@@ -83,7 +84,7 @@ class ItemStore {
   /// empty. For clients that is no change, so it makes no event.
   void transfer(Group& group, std::string_view key, std::string_view record,
                 MetadataTable::Entry& entry);
-  /// Every change is told to `sink` from now on.
+  /// Reports every change to `sink` from now on.
   void set_sink(ChangeSink* sink) { sink_ = sink; }
   [[nodiscard]] ChangeSink* sink() const { return sink_; }
   [[nodiscard]] Vacated& vacated() { return vacated_; }
@@ -95,13 +96,13 @@ class ItemStore {
   [[nodiscard]] std::size_t recent_records_bytes() const { return recent_.bytes(); }
 
  private:
-  /// Comparing more keys would take longer than hashing one.
+  /// name_of() compares at most this many expected keys; more would take longer than hashing.
   static constexpr std::size_t kExpectedMax = 4;
 
   MetadataTable::Name name_of(const Group& group, std::string_view key);
-  /// Completes the change from the key's metadata before it, and tells the sink.
+  /// Fills in `change` from the key's previous metadata, and passes it to the sink.
   void tell_sink(Group& group, ChangeView change, const MetadataTable::Entry& before);
-  /// Is for a key that the metadata table lacks.
+  /// Says whether a key that the metadata table lacks is known to be absent without a read.
   [[nodiscard]] bool is_surely_absent(const Group& group, std::string_view key);
   EngineResult<MetadataTable::Entry> read_metadata(Group& group, std::string_view key);
   EngineResult<MetadataTable::Entry> metadata_of(std::string_view key,
@@ -124,7 +125,7 @@ class ItemStore {
   RecentRecords recent_;
   boost::system::error_code failure_;
   Vacated vacated_;
-  PriorLog::Finder finder_;  // names the next look-up of the entry that is being applied
+  PriorLog::Finder finder_;  // identifies the current entry's next look-up
   std::vector<ItemChange>* report_ = nullptr;
   ChangeSink* sink_ = nullptr;
   std::span<const std::string_view> expected_keys_;

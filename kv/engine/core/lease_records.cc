@@ -7,7 +7,7 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::uint8_t kTimedForm = 1;
-constexpr std::uint8_t kOwnedForm = 2;  // The owner follows the life.
+constexpr std::uint8_t kOwnedForm = 2;  // The owner follows the deadline and the timer.
 
 std::string begin_timed(const TimedRecord& record, std::uint64_t owner = 0) {
   std::string out;

@@ -1,5 +1,5 @@
 // The records of leases, of keys with a ttl, and of locks, with their bytes (kv/FORMAT.md). All
-// times in them are lease time, which only the stamps of a group's entries move.
+// times in them are lease time, which advances only with the stamps of a group's entries.
 #pragma once
 
 #include <algorithm>
@@ -17,17 +17,17 @@
 
 namespace cairn::kv {
 
-/// A life is counted from the stamp of its entry, but its owner counts from the answer. Every life
-/// is longer by this much, so that it does not seem to end early.
+/// Every lifetime is longer by this much, so that it does not seem to end early: the group counts
+/// from the stamp of the entry, but the client counts from the answer.
 inline constexpr std::uint64_t kLifeGraceMs = 250;
 
-/// What every record with a life has, and exactly one timer for. A renewal moves the deadline and
-/// leaves the timer, which is set again when it rings: so a renewal writes one record, not three.
+/// The base of every record that expires. Each has exactly one timer. A renewal moves only the
+/// deadline, and the timer is set again when it fires. So a renewal writes one record, not three.
 struct TimedRecord {
   std::uint64_t deadline_ms = 0;
   std::uint64_t timer_ms = 0;
   std::uint64_t word = 0;    // what the stored bytes add to the state hash; 0 if there are none
-  Holding stored_holding{};  // what they add to their user's holdings
+  Holding stored_holding{};  // what the stored bytes add to their user's holdings
 
   [[nodiscard]] bool stored() const { return word != 0; }
   [[nodiscard]] std::uint64_t remaining_ms(std::uint64_t now_ms) const {
@@ -43,21 +43,21 @@ struct LeaseRecord : TimedRecord {
   LeaseState state = LeaseState::kUnbound;
   std::uint64_t ttl_ms = 0;
   std::uint32_t partition = 0;
-  /// The revision that made the branch. One that is made again after its end has another.
+  /// The revision that created the branch. It tells a branch from an earlier one of the same lease.
   Revision branch = 0;
-  /// Counts its records in Space::kLeaseKey, of which some may be stale.
+  /// The number of the lease's records in Space::kLeaseKey, of which some may be stale.
   std::uint64_t keys = 0;
   std::uint64_t keys_after_sweep = 0;
-  std::string walk_from;  // where a sweep or the removal of its keys goes on
-  /// The user who granted it, in its home from feature level 5 on. 0 is nobody.
+  std::string walk_from;  // where a sweep or the removal of the lease's keys resumes
+  /// The user who granted the lease, or 0. Only the home has it, from feature level 5 on.
   std::uint64_t granted_by = 0;
-  /// Of a branch: it has no life of its own. Its deadline only says when to ask its home again.
+  /// Set in a branch that lives as long as its home. Its deadline only says when to ask the home.
   bool follows_home = false;
-  /// Of a home: the partitions with such branches. It stays until all of them have ended.
+  /// Set in a home: the partitions whose branches follow it. The home stays until all have ended.
   std::vector<std::uint32_t> branches;
 
   [[nodiscard]] bool ended() const { return state >= LeaseState::kRevoked; }
-  /// A lease that outlives many of its keys must not gather their records without end.
+  /// Says whether stale key records should be removed, so that they do not pile up without bound.
   [[nodiscard]] bool needs_sweep() const {
     return keys > 2 * keys_after_sweep + 1000 || !walk_from.empty();
   }
@@ -67,12 +67,12 @@ struct LeaseRecord : TimedRecord {
   [[nodiscard]] LeaseStatus status(LeaseId id, std::uint64_t now_ms) const;
 };
 
-/// The life of a key that was put with a ttl. It is stale once the key has another mod revision.
+/// The expiry of a key that was put with a ttl. It is stale once the key has another mod revision.
 struct KeyLifeRecord : TimedRecord {
   static constexpr Space kSpace = Space::kKeyLife;
   Revision mod_revision = 0;
 
-  /// Its key is bounded by quotas instead.
+  /// Counts for nothing, because quotas bound the key instead.
   [[nodiscard]] static Holding holding(std::string_view /*key*/) { return {}; }
   /// Returns the rest of the ttl of an item that still exists, which is never 0.
   [[nodiscard]] std::chrono::milliseconds left_of(std::chrono::milliseconds ttl,
@@ -82,8 +82,8 @@ struct KeyLifeRecord : TimedRecord {
   }
 };
 
-/// A lock. While nobody holds it, and in other partitions than its own, the record only remembers
-/// the newest token for a while: it is the fence.
+/// A lock. While nobody holds it, and in partitions other than its own, the record is only a fence:
+/// it remembers the newest token for a while.
 struct LockRecord : TimedRecord {
   static constexpr Space kSpace = Space::kLock;
   Revision token = 0;
@@ -125,7 +125,7 @@ struct WaiterRecord : TimedRecord {
 [[nodiscard]] std::string encode_revision(Revision revision);
 [[nodiscard]] std::optional<Revision> decode_revision(std::string_view bytes);
 
-/// A timer is all key: when it rings, and for which record.
+/// A timer has no value. Its key says when it fires, and for which record.
 struct Timer {
   std::uint64_t at_ms = 0;
   Space space{};

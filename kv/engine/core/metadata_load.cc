@@ -15,7 +15,7 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::size_t kLoadStepBytes = 512u << 10;
-/// The reading pauses while so many items wait for the apply thread.
+/// Reading pauses while this many items wait for the apply thread.
 constexpr std::size_t kLoadedItemsMax = 65'536;
 
 struct LoadedItem {
@@ -25,7 +25,7 @@ struct LoadedItem {
 
 }  // namespace
 
-/// A queued step owns it, and may outlive the load and the database.
+/// The reader's state. A queued step shares it, and may outlive the load and the database.
 struct MetadataLoad::Reading : std::enable_shared_from_this<Reading> {
   Reading(const Database& from, const MetadataTable& into, raft::GroupId id, std::uint64_t number,
           wal::Executor* executor)
@@ -45,12 +45,12 @@ struct MetadataLoad::Reading : std::enable_shared_from_this<Reading> {
         self->step();
         self->start_step();
       } catch (const std::bad_alloc&) {
-        self->end(State::kGivenUp);  // The load only saves time.
+        self->end(State::kGivenUp);  // Giving up is safe: the load only saves time.
       }
     });
   }
 
-  /// What cannot be read is left to the write or the scrub that meets it.
+  /// Reads the next items. A read error is left for the write or the scrub that meets it to report.
   void step() {
     std::vector<LoadedItem> items;
     Cursor cursor(database, space_prefix(group, generation, Space::kCurrent), nullptr, false,
@@ -112,7 +112,7 @@ MetadataLoad::State MetadataLoad::advance(std::size_t items_max) {
     loaded.clear();
     return State::kGivenUp;
   }
-  // The look-ups wait for memory side by side.
+  // Prefetch all entries, so that their cache misses overlap.
   std::vector<MetadataTable::Name> names;
   names.reserve(count);
   for (std::size_t i = 0; i < count; ++i) table_.fetch_bucket(names.emplace_back(loaded[i].name));

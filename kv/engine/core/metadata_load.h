@@ -1,7 +1,7 @@
 // Loads the metadata of a group's items into the table, so that writes after a start soon stop
 // reading it key by key. Another thread reads the records, and the apply thread adds the keys that
-// the table lacks. That is sound while the table has evicted nothing, because then it has every key
-// that was changed after its record was read. All further keys go to its filter of evicted names.
+// the table lacks. That is safe until the table first evicts, because until then it has every key
+// that changed after its record was read. Later keys go to the table's filter of evicted names.
 #pragma once
 
 #include <cstddef>
@@ -15,19 +15,19 @@
 
 namespace cairn::kv {
 
-/// Only the apply thread uses it. Items that are written without the table must end it.
+/// Only the apply thread uses it. End the load if items are written without the metadata table.
 class MetadataLoad {
  public:
   /// Without a `reader`, advance() reads by itself.
   MetadataLoad(const Database& database, MetadataTable& table, raft::GroupId group,
                std::uint64_t generation, wal::Executor* reader);
-  /// Waits for a step that is being read. Queued ones do nothing.
+  /// Waits for a read step that is running. Steps that are still queued do nothing.
   ~MetadataLoad();
   MetadataLoad(const MetadataLoad&) = delete;
   MetadataLoad& operator=(const MetadataLoad&) = delete;
 
   enum class State { kLoading, kComplete, kGivenUp };
-  /// Adds at most so many of the items that have been read. Call it only between two batches.
+  /// Adds up to `items_max` of the items that have been read. Call it only between two batches.
   [[nodiscard]] State advance(std::size_t items_max);
 
  private:

@@ -75,7 +75,8 @@ bool is_misrouted(const Command& command, const Ownership& ownership) {
   if (!command.decide.empty() || command.kind == CommandKind::kRemovePrefix ||
       concerns_all_partitions(command))
     return outdated;
-  // These name no key, but leave a record that must be where the repeat or the session's writes go.
+  // These commands name no key, but leave a record that must be in the group that gets the repeat
+  // or the session's writes.
   if (command.kind == CommandKind::kOpenSession ||
       (!command.idempotency_key.empty() && lease_kind_of(command) == LeaseCommand::Kind::kGrant))
     return outdated;

@@ -33,7 +33,7 @@ struct Ownership {
     HashedKeys keys{};
     HandoverPhase phase = HandoverPhase::kIdle;
     Revision frozen_at = 0;
-    std::uint32_t epoch_before = 0;  // the group's, to which it returns if it resumes
+    std::uint32_t epoch_before = 0;  // the group's epoch, restored if the group resumes
     Revision accepted = 0;
   };
   /// From this revision on the group owns these ranges, or no longer does.
@@ -43,15 +43,15 @@ struct Ownership {
     HashRanges ranges{};
   };
 
-  /// It lacks frozen keys, and copies that are not accepted.
+  /// The keys that the group serves now: neither frozen keys nor copies that are not accepted.
   HashedKeys owned{};
-  /// That of the last handover which changed `owned`. A map is right about this group if its
+  /// The epoch of the last handover that changed `owned`. A map is right about this group if its
   /// partition has the same epoch.
   std::uint32_t epoch = PartitionMap::kFoundingEpoch;
   Handover handover{};  // the latest
-  /// Some records are of keys that it neither owns nor hands over.
+  /// The group still stores records of keys that it neither owns nor hands over.
   bool has_leftovers = false;
-  std::vector<Change> changes{};  // all above `known_from`, oldest first
+  std::vector<Change> changes{};  // the changes after `known_from`, oldest first
   Revision known_from = 0;
 
   [[nodiscard]] bool frozen() const { return handover.phase == HandoverPhase::kFrozen; }
@@ -78,15 +78,15 @@ using OwnershipPtr = std::shared_ptr<const Ownership>;
 
 [[nodiscard]] std::string encode_ownership(const Ownership& ownership);
 [[nodiscard]] std::optional<Ownership> decode_ownership(std::string_view bytes);
-/// Returns null if the group has none. `head` is the group's record at that moment.
+/// Returns null if the group has no Ownership. `head` is the group's record at `moment`.
 [[nodiscard]] EngineResult<OwnershipPtr> read_ownership(const Database& database,
                                                         const Moment& moment, raft::GroupId group,
                                                         const GroupRecord& head);
 
-/// Says whether a map that is outdated for this group has routed the command.
+/// Says whether the command was routed by a map that is outdated for this group.
 [[nodiscard]] bool is_misrouted(const Command& command, const Ownership& ownership);
 
-/// Shows a group's ownership to any thread. It costs one load while there is none.
+/// Shows a group's ownership to any thread. Without an Ownership, a read costs one atomic load.
 class PublishedOwnership {
  public:
   /// Only the apply thread calls it.
@@ -102,7 +102,7 @@ class PublishedOwnership {
     const std::lock_guard lock(mutex_);
     return value_;
   }
-  /// It takes no lock, so readers on many threads do not slow each other down.
+  /// Takes no lock, so that readers on many threads do not slow each other down.
   [[nodiscard]] std::uint32_t epoch() const { return epoch_.load(std::memory_order_acquire); }
 
  private:

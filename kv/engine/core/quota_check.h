@@ -29,7 +29,7 @@ struct IntendedWrite {
   return writes;
 }
 
-/// Group::quota_check points to one while the group has quotas.
+/// Group::quota_check points to an implementation while the group has quotas.
 class QuotaCheck {
  public:
   /// Returns the refusal of a command whose writes, taken together, would grow a prefix beyond its

@@ -72,7 +72,7 @@ void RecentRecords::trim() {
   published_bytes_.store(bytes_, std::memory_order_relaxed);
 }
 
-/// The last slot moves into the gap.
+/// Removes a record, and moves the last slot into its place.
 void RecentRecords::evict(std::size_t place) {
   bytes_ -= bytes_of(slots_[place]);
   places_.erase(slots_[place].name);

@@ -1,9 +1,9 @@
 // The records of items that were written lately, so that history can keep what a put replaces
 // without reading the database. It is filled only for groups that keep history.
 //
-// Like the metadata table it is a cache that never decides anything, and it evicts only in trim():
-// until a batch is written, nothing else has the records in it. A record is found only together
-// with its word in the state hash, so one that has grown stale is never returned.
+// Like the metadata table, this cache never affects a result. It evicts only in trim(), because it
+// has the only copy of a batch's records until the batch is written. A record is found only
+// together with its word in the state hash, so a stale record is never returned.
 #pragma once
 
 #include <atomic>
@@ -19,22 +19,22 @@
 
 namespace cairn::kv {
 
-/// Only the apply thread uses it, but for bytes().
+/// Only the apply thread uses it, except for bytes().
 class RecentRecords {
  public:
   using Name = MetadataTable::Name;
 
   explicit RecentRecords(std::size_t bytes_max) : bytes_max_(bytes_max) {}
 
-  /// Returns the key's record if the one with this word is here, or else null. It is valid until
-  /// the next change.
+  /// Returns the key's record if it is cached with this word, or else null. The pointer is valid
+  /// until the next change.
   [[nodiscard]] const std::string* find(const Name& name, std::uint64_t word) const;
-  /// Asks the processor for the records of these keys, so that the waits for memory overlap.
+  /// Prefetches the records of these keys, so that their cache misses overlap.
   void fetch(std::span<const Name> names) const;
   void keep(const Name& name, std::uint64_t word, std::string_view record);
   void forget(const Name& name);
-  /// Evicts down to the bound, and everything once it has long been unused. Call it when a batch
-  /// has been written.
+  /// Evicts down to the bound, or everything if the cache has long been unused. Call it when a
+  /// batch has been written.
   void trim();
 
   [[nodiscard]] std::size_t bytes() const { return published_bytes_; }
@@ -45,7 +45,7 @@ class RecentRecords {
     std::uint64_t word = 0;
     std::string record;
   };
-  /// Names are keyed hashes already.
+  /// Uses half of a name as its hash, since names are keyed hashes already.
   struct LowHalf {
     using is_avalanching = void;
     std::size_t operator()(const Name& name) const noexcept { return name.low; }

@@ -1,4 +1,4 @@
-// The list of replicated tables. It takes each question about a record to the table that owns it.
+// The list of replicated tables. It passes each question about a record to the record's table.
 #pragma once
 
 #include <string_view>
@@ -8,7 +8,7 @@
 
 namespace cairn::kv {
 
-/// Keys begin with their space here, as in a snapshot.
+/// All keys given to these functions begin with their space, as in a snapshot.
 class Schema {
  public:
   /// Commands pass the tables in this order. Throws std::logic_error if two tables claim one space
@@ -23,9 +23,9 @@ class Schema {
                              std::string_view value) const;
   /// Says whether a group at `level` has the table that this key belongs to.
   [[nodiscard]] bool has_table_for(FeatureLevel level, std::string_view key) const;
-  /// Adds the record to a hash. One that no table owns changes the hash too.
+  /// Adds the record to a hash, even if no table owns the record.
   void hash(std::string_view key, std::string_view value, StateHash& hash) const;
-  /// Adds the record to the count of its table, if it is one that the table counts.
+  /// Adds the record to its table's count, if the table counts such records.
   void count(std::string_view key, TableCounts& counts) const;
   /// Says whether a handover of these keys copies the record.
   [[nodiscard]] bool copies(std::string_view key, std::string_view value,
@@ -41,7 +41,7 @@ class Schema {
 
  private:
   std::vector<TableType> tables_;
-  std::vector<Space> copied_;  // of all tables, rising
+  std::vector<Space> copied_;  // the copied spaces of all tables, in ascending order
 };
 
 }  // namespace cairn::kv

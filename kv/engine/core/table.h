@@ -74,7 +74,8 @@ class Table {
  public:
   virtual ~Table() = default;
 
-  /// Reads what it keeps in memory, at a start or after a snapshot. `count` is the last count().
+  /// Loads what the table keeps in memory, at a start or after a snapshot. `count` is the result of
+  /// the last count().
   virtual EngineResult<void> load(const Database& database, std::uint32_t count) = 0;
   /// Runs once, after load(), in the entry that raises the group to the table's level. The database
   /// holds all earlier entries.
@@ -85,8 +86,8 @@ class Table {
   virtual void expire(Applying& /*entry*/) {}
   /// Returns the number of records in its first space, if its type is `counted`.
   [[nodiscard]] virtual std::uint32_t count() const { return 0; }
-  /// Writes what has changed in memory only. Runs at the end of every batch, and snapshots are
-  /// taken between batches: this is all that a table does to be written into a snapshot.
+  /// Writes the changes that exist only in memory. Runs at the end of every batch. Snapshots are
+  /// taken between batches, so a table needs nothing more to be included in them.
   virtual void save(Changes& /*changes*/) {}
 
   /// Says whether the next entry needs the database to hold all earlier ones, for a cursor perhaps.
@@ -96,15 +97,15 @@ class Table {
   }
   virtual EngineResult<void> prepare(const Database& /*database*/) { return {}; }
 
-  // The steps of a handover call the following, and Group::ownership says which keys it is about.
-  // The database holds all earlier entries then.
+  // The steps of a handover call the following hooks, while the database holds all earlier entries.
+  // Group::ownership says which keys are moving.
 
-  /// At the giver: returns a sentence if it must not go on to kGiving or kFrozen yet.
+  /// At the giver: returns why the handover must not enter kGiving or kFrozen yet, or "" if it may.
   virtual EngineResult<std::string> obstacle_to(Applying& /*entry*/, HandoverPhase /*wanted*/) {
     return std::string();
   }
-  /// At the receiver: stores one of TableType::copied, which may come again with a newer value. The
-  /// value is well formed, but the key of a removed record is unchecked.
+  /// At the receiver: stores a copied record (TableType::copied), which may come again with a newer
+  /// value. The value is well formed, but the key of a removed record is unchecked.
   virtual EngineResult<void> take_copy(Applying& /*entry*/, const CopiedRecord& /*record*/,
                                        std::uint64_t /*giver_lease_ms*/) {
     return {};
@@ -114,11 +115,12 @@ class Table {
   virtual EngineResult<void> inherit(Applying& /*entry*/, std::string_view /*summary*/) {
     return {};
   }
-  /// At both: the handover has just left the phase `before`.
+  /// At giver and receiver: the handover has just left the phase `before`.
   virtual EngineResult<void> phase_changed(Applying& /*entry*/, HandoverPhase /*before*/) {
     return {};
   }
-  /// At both: gets each record of TableType::copied as it was before this entry.
+  /// At giver and receiver: gets each record of TableType::copied as it was before this entry, and
+  /// removes the record if it is a leftover.
   virtual EngineResult<void> drop_if_leftover(Applying& /*entry*/, const TableRecord& /*record*/) {
     return {};
   }
@@ -131,13 +133,13 @@ struct TableRecord {
   std::string_view value;
 };
 
-/// What is known of a table without a group. Its functions may be called on any thread.
+/// The properties of a table that depend on no group. Its functions may be called on any thread.
 struct TableType {
   Space first_space{};  // also the table's address in a command of kind kTable
   Space last_space{};
   /// A group below this level does not have the table.
   FeatureLevel since = kFirstLevel;
-  /// The group's head keeps Table::count(), and a snapshot must have so many records.
+  /// The group's head keeps Table::count(), and a snapshot must have exactly that many records.
   bool counted = true;
   std::unique_ptr<Table> (*make)(Group& group) = nullptr;
   /// Says whether a record from a snapshot or a backup is well formed. The bytes are hostile.
@@ -148,8 +150,8 @@ struct TableType {
   /// record that was removed is shown with an empty value. All other records stay with the giver.
   std::vector<Space> copied{};
   bool (*copies)(const TableRecord& record, const HashedKeys& moving) = nullptr;
-  /// Says whether a backup may leave the record out, in order to be of a level below `since`. If it
-  /// is null, no record may be left out.
+  /// Says whether a backup may leave the record out, so that the backup's level can be below
+  /// `since`. If this is null, no record may be left out.
   bool (*dispensable)(const TableRecord& record) = nullptr;
   /// Records of the first space whose keys begin with `later_keys` need the level `later_since`.
   std::string_view later_keys{};

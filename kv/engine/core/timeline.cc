@@ -23,7 +23,7 @@ constexpr std::uint64_t minus(std::uint64_t a, std::uint64_t b) {
   return a - std::min(a, b);
 }
 
-/// By so much, good clocks and lease time may drift apart within this time.
+/// Returns how far a good clock and lease time may drift apart within `ms`.
 constexpr std::uint64_t tolerance_ms(std::uint64_t ms) {
   return 1000 + ms / 1000;
 }
@@ -63,7 +63,8 @@ void Timeline::judge_date(const Step& step) {
   const std::uint64_t date = ms_of(step.date), expected = ms_of(date_) + elapsed;
   if (date_ != 0 && date + tolerance_ms(elapsed) < expected)
     doubt(first_misdated(step, expected - date), step.before.revision);
-  // Between two terms lease time stands still, so a later date is no sign of a jump there.
+  // Compare dates only within a term: between terms lease time stands still, so a later date is no
+  // sign of a jump.
   const bool is_comparable =
       (step.term == term_ && step.before.lease_ms != 0) || misdated_.contains(step.before.revision);
   if (date_ != 0 && is_comparable && date > expected + tolerance_ms(elapsed))
@@ -73,7 +74,7 @@ void Timeline::judge_date(const Step& step) {
   term_ = step.term;
 }
 
-/// The date has gone back, so earlier entries were dated ahead. Returns since when.
+/// Returns the first revision that was dated too late, given that the date has just gone back.
 Revision Timeline::first_misdated(const Step& step, std::uint64_t back_ms) const {
   const std::uint64_t now = time_at(step.after.lease_ms);
   const auto is_ahead = [&](Revision revision, const Mark& at) {
@@ -118,7 +119,7 @@ Revision Timeline::revision_ago(std::uint64_t ms, const Position& now) const {
     if (age >= ms) return std::min(last, mark->revision + span_of(minus(age - ms, mark->slack_ms)));
     last = mark->before;
   }
-  // A window does not reach further back because the group had no entry before its first mark.
+  // If the group had no entry before its first mark, count back from that mark.
   if (last == 0 && begun()) last = marks_.front().revision;
   return minus(last, span_of(ms - age));
 }

@@ -1,4 +1,4 @@
-// A group's log time, by which its windows end, and when its recent revisions were made.
+// A group's log time, which ends its retention windows, and when its recent revisions were made.
 //
 // Log time is lease time (kv/node/replication/lease_time.h) plus a constant, so no wall clock moves
 // it. Revisions keep pace with it while the clocks are right. A mark notes where they did not.
@@ -16,10 +16,10 @@
 
 namespace cairn::kv {
 
-/// Below it, a revision's date stands for log time.
+/// Below this level, the date in a revision serves as log time.
 inline constexpr FeatureLevel kTimelineLevel = kSixthLevel;
 
-/// The revisions from `from` to `until` do not tell when they were made. It is empty if both are 0.
+/// A range of revisions whose dates do not tell when they were made; empty if both ends are 0.
 struct Misdated {
   Revision from = 0;
   Revision until = 0;
@@ -38,16 +38,16 @@ class Timeline {
   };
   struct Step {
     Position before, after;
-    Revision date = 0;  // of the leader's clock; 0 if it has none
+    Revision date = 0;  // by the leader's clock; 0 if the entry has no date
     raft::Term term = 0;
     Revision last_change = 0;
-    std::uint64_t window_ms = 0;  // of the history
+    std::uint64_t window_ms = 0;  // the window of the history
   };
 
   [[nodiscard]] bool begun() const { return !marks_.empty(); }
   void pass(const Step& step);
 
-  // The rest is for a timeline that has begun.
+  // The functions below require a timeline that has begun.
 
   [[nodiscard]] std::uint64_t time_at(std::uint64_t lease_ms) const { return lease_ms + lead_ms_; }
   /// Returns a revision up to which every entry was made at least `ms` before `now`.
@@ -61,12 +61,13 @@ class Timeline {
   [[nodiscard]] bool read_from(ByteReader& in);
 
  private:
-  /// Up to the next mark, revisions and log time advance alike, or log time by `slack_ms` more.
+  /// Pins a revision to a log time. Up to the next mark both advance alike, except that log time
+  /// may gain up to `slack_ms`.
   struct Mark {
     Revision revision = 0;
     std::uint64_t time_ms = 0;
     std::uint64_t slack_ms = 0;
-    Revision before = 0;  // of the entry before it
+    Revision before = 0;  // the revision of the previous entry
 
     [[nodiscard]] std::uint64_t expected_time_of(Revision later) const;
   };
@@ -76,8 +77,8 @@ class Timeline {
   void doubt(Revision from, Revision until);
   void merge_shortest();
 
-  std::uint64_t lead_ms_ = 0;  // over lease time, modulo 2^64
-  Revision date_ = 0;          // These two are the last entry's.
+  std::uint64_t lead_ms_ = 0;  // log time minus lease time, modulo 2^64
+  Revision date_ = 0;          // the date and term of the last entry
   raft::Term term_ = 0;
   Misdated misdated_;
   std::vector<Mark> marks_;

@@ -14,15 +14,15 @@ namespace cairn::kv {
 
 class Timers {
  public:
-  // The apply thread.
+  // Only the apply thread uses the following.
   std::uint32_t count = 0;
-  /// No timer is set for an earlier lease time. It is 0 after a start, until one has been read.
+  /// No timer is set for an earlier lease time. It is 0 after a start, until a timer has been read.
   std::uint64_t earliest_ms = 0;
 
   /// Notes that a lock has another holder, or none.
   void lock_changed(std::string_view name) { changed_ |= std::uint64_t{1} << bucket_of(name); }
   void all_locks_changed() { changed_ = ~std::uint64_t{0}; }
-  /// Shows all of it to other threads, once the batch is written.
+  /// Shows the timers' state to other threads. Call it once the batch is written.
   void publish(std::uint64_t now_ms) {
     shown_now_ms_.store(now_ms, std::memory_order_relaxed);
     shown_count_.store(count, std::memory_order_relaxed);
@@ -31,7 +31,7 @@ class Timers {
       if ((changed_ & 1) != 0) shown_changes_[bucket].fetch_add(1, std::memory_order_release);
   }
 
-  // Any thread.
+  // Any thread may use the following.
   struct Shown {
     std::uint64_t now_ms = 0;  // the lease time that is applied
     std::uint32_t count = 0;
@@ -42,7 +42,7 @@ class Timers {
             shown_count_.load(std::memory_order_relaxed),
             shown_earliest_ms_.load(std::memory_order_relaxed)};
   }
-  /// Returns a number that changes whenever the lock's holder does. Several locks share it.
+  /// Returns a counter that changes whenever the lock's holder does. Several locks share a counter.
   [[nodiscard]] std::uint32_t changes_of(std::string_view name) const {
     return shown_changes_[bucket_of(name)].load(std::memory_order_acquire);
   }

@@ -1,8 +1,9 @@
 // The transactions across partitions that a group has not finished with: those that are prepared
-// here, and the decisions that some participant may not have heard. The commit table keeps it up.
+// here, and the decisions that some participant may not have heard. The commit table maintains
+// them.
 //
-// The apply thread changes it, and any thread may ask. A reader names the revision of the state
-// that it reads, so it gets the locks of that very state, however far the apply thread has gone on.
+// The apply thread changes them, and any thread may ask. A reader names the revision of the state
+// that it reads, and gets the locks of that state, however far the apply thread has gone on.
 #pragma once
 
 #include <atomic>
@@ -37,12 +38,12 @@ struct PreparedTxn {
   std::uint32_t timeout_ms = 0;
   Footprint locks{};
   std::vector<ReservedGrowth> growth{};
-  std::vector<LeaseId> leases{};  // their records stay for as long as it is prepared
+  std::vector<LeaseId> leases{};  // Their records are kept while the transaction is prepared.
 };
 
 /// A transaction that may yet write a key, at some revision above `prepared`.
 struct PendingWriter {
-  /// It stands for an unknown writer, if the locks of the state in question are no longer known.
+  /// Stands for an unknown writer, if the locks of the state in question are no longer known.
   static constexpr Revision kUnknown = 1;
 
   Revision prepared = kUnknown;
@@ -56,7 +57,7 @@ class UndecidedTxns {
 
   // Any thread may call these.
 
-  /// Returns the first transaction that was undecided at the revision `at` and may write there.
+  /// Returns the first transaction that was undecided at revision `at` and may write the keys.
   [[nodiscard]] std::optional<PendingWriter> writer_of(std::string_view key, Revision at) const {
     return is_quiet(at) ? std::nullopt : find_writer(range_of_key(key), at);
   }
@@ -81,13 +82,13 @@ class UndecidedTxns {
   [[nodiscard]] bool locks(std::string_view key) const;
   [[nodiscard]] bool keeps_lease(LeaseId lease) const;
 
-  /// Takes the place of all that it holds, at a start or after a snapshot.
+  /// Replaces all contents, at a start or after a snapshot.
   void load(Prepared prepared, Decisions decisions, Revision at);
   void add(std::shared_ptr<const PreparedTxn> txn);
   void finish(Revision prepared, Revision at);
   void add(std::shared_ptr<const Decision> decision);
   void forget(Revision decided);
-  /// The entries up to this revision have been applied. It comes before anybody can read them.
+  /// Notes that the entries up to this revision are applied. Call it before anybody can read them.
   void reached(Revision revision) { known_upto_ = revision; }
 
  private:
@@ -105,10 +106,10 @@ class UndecidedTxns {
   std::atomic<Revision> quiet_since_{0};  // nothing was prepared in any state from here on
   std::atomic<bool> any_{false};
 
-  mutable std::mutex mutex_;  // The apply thread takes it only to change what follows.
+  mutable std::mutex mutex_;  // The apply thread takes it only to change the fields below.
   Prepared prepared_;
   Decisions decisions_;
-  std::deque<Finished> finished_;  // the latest ones, for readers of a slightly older state
+  std::deque<Finished> finished_;  // the latest, for readers of a slightly older state
   Revision known_from_ = 0;
 };
 

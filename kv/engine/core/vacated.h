@@ -1,8 +1,9 @@
-// A few of the keys that were deleted lately, spread over all of them. The room of a deleted item
-// comes back only when LevelDB merges the table that says so with the older one that holds the
-// item, and it merges what was written: on a full disk nothing is, so it is led to these places.
+// A sample of the keys that were deleted lately, which tells where to compact on a full disk. A
+// deleted item's space is freed only when LevelDB merges the table that has the deletion with the
+// older table that has the item. LevelDB merges only where data is written, and on a full disk
+// nothing is written.
 //
-// Apply thread.
+// Only the apply thread uses it.
 #pragma once
 
 #include <cstddef>
@@ -21,7 +22,7 @@ class Vacated {
     places_.emplace_back(key);
   }
 
-  /// One place after another, round and round; null: nothing was deleted.
+  /// Returns the sampled keys in round-robin order, or null if nothing was deleted.
   [[nodiscard]] const std::string* next() {
     if (places_.empty()) return nullptr;
     turn_ = (turn_ + 1) % places_.size();
@@ -31,7 +32,7 @@ class Vacated {
  private:
   static constexpr std::size_t kPlacesMax = 64;
 
-  /// Every second one stays, and from now on half as many are taken.
+  /// Drops every second key, and halves the sampling rate.
   void thin_out() {
     for (std::size_t i = 0; i < kPlacesMax / 2; ++i) places_[i] = std::move(places_[2 * i + 1]);
     places_.resize(kPlacesMax / 2);

@@ -1,8 +1,8 @@
 // The table of handovers: what the group owns, and how far it is with giving or receiving keys.
 //
-// The receiver's kAccept is the one decision. A giver that is frozen resumes only after the
-// receiver has shut that attempt out, and deletes only after it has heard of the decision. So at
-// most one group serves a key, and at least one stores it.
+// The receiver's kAccept is the commit point. A frozen giver resumes only after the receiver has
+// ruled the attempt out, and deletes only after it has heard of the kAccept. So at most one group
+// serves a key, and at least one stores it.
 #include <algorithm>
 #include <utility>
 
@@ -20,7 +20,8 @@ constexpr std::size_t kChangedIntervalsKept = 16'384;
 
 constexpr std::string_view kHandoverProgressKey = "p";
 
-/// It changes with every step, so it stands apart from the Ownership, which readers share.
+/// How far copying and clean-up have come. This changes with every step, so it is kept apart from
+/// the Ownership, which readers share.
 struct HandoverProgress {
   std::uint64_t next_chunk = 0;
   std::string clean_from{};
@@ -48,8 +49,8 @@ class HandoverTable final : public Table {
   EngineResult<Answer> apply(Applying& entry) override;
   [[nodiscard]] std::uint32_t count() const override { return group_.ownership ? 2 : 0; }
 
-  /// Each step is a batch of its own. So it may use cursors, later entries find its items in the
-  /// database, and readers learn of a freeze before any of the keys is deleted.
+  /// Each step is a batch of its own. So a step may use cursors, later entries find its items in
+  /// the database, and readers learn of a freeze before any of the keys is deleted.
   bool reads_database(const Command* next, ItemStore& /*items*/) const override {
     return step_in_batch_ || (next != nullptr && is_handover_command(*next));
   }
@@ -62,7 +63,7 @@ class HandoverTable final : public Table {
   [[nodiscard]] const Ownership::Handover& handover() const { return group_.ownership->handover; }
   [[nodiscard]] bool is_superseded(const HandoverCommand& command) const;
   [[nodiscard]] bool has_valid_records(const HandoverCommand& command) const;
-  /// Changes the ownership, and tells the tables if the phase is another one afterwards.
+  /// Changes the ownership, and tells the tables if that has changed the phase.
   template <class Edit>
   EngineResult<void> edit(Applying& entry, Edit change);
   EngineResult<void> take_step(Applying& entry, const HandoverCommand& command,
@@ -214,7 +215,8 @@ EngineResult<void> HandoverTable::expect(Applying& entry, Revision attempt) {
     if (auto done = abandon(entry, Phase::kIdle); !done) return done;
   return edit(entry, [attempt](Ownership& state) {
     state.handover.attempt = attempt;
-    // A leftover would come back to life if the giver has deleted its key since.
+    // Receive only once all leftovers are gone: a leftover would come back to life if the giver has
+    // deleted its key since.
     if (!state.has_leftovers) state.handover.phase = Phase::kReceiving;
   });
 }

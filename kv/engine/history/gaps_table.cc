@@ -14,7 +14,7 @@
 namespace cairn::kv {
 namespace {
 
-/// An open gap would contain every revision to come.
+/// Decodes gaps and refuses an open one, which would contain every future revision.
 std::optional<RevisionGaps> closed_gaps_in(std::string_view bytes) {
   std::optional<RevisionGaps> gaps = decode_gaps(bytes);
   const auto is_open = [](const RevisionGap& gap) { return gap.until == 0; };
@@ -43,7 +43,7 @@ class GapTable final : public Table {
     toggle_word();
     stored_.empty() ? entry.changes.remove(key_) : entry.changes.put(key_, stored_);
     publish();
-    // A list is read at the cluster's last change, which must not be a revision that was lost.
+    // Count this as a change: lists are read at the last change, which must not be a lost revision.
     group_.record.last_change = group_.record.last_revision;
     return entry.applied();
   }

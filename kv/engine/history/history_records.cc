@@ -19,7 +19,7 @@ constexpr char kZeroInKey = '\xff';
 /// The flags of an old item that was handed over, which always has an index entry.
 constexpr char kHandedOverFlags = '\3';
 constexpr std::size_t kBlockHeadBytes = sizeof(std::uint64_t);
-/// An old item has a revision and the size of its key before that key.
+/// An old item begins with a revision and the size of its key.
 constexpr std::size_t kOldItemHeadBytes = sizeof(Revision) + sizeof(std::uint16_t);
 
 }  // namespace

@@ -1,9 +1,9 @@
 // The byte forms of a group's history (kv/FORMAT.md).
 //
 // History is an undo log. Each put or removal that replaces an item keeps the old record under the
-// next sequence number. So the item of a key at revision R is the first one that was replaced after
-// R, or else the present one, provided that it was written at or before R. Creating a key needs no
-// record.
+// next sequence number. So the item of a key at revision R is the first item that was replaced
+// after R, or else the present item, provided that it was written at or before R. Creating a key
+// needs no record.
 //
 // From level 4 on, old items are appended to blocks, which are ordered by revision. An item's mod
 // revision is the one that replaced its predecessor, so a reader can follow a key back through the
@@ -25,16 +25,16 @@ namespace cairn::kv {
 /// The settings and the extent of a group's history. A group that never had any has no such record.
 struct HistoryHead {
   HistorySettings settings{};
-  bool chosen = false;  // by a request, so that the nodes' options no longer count
+  bool chosen = false;  // Set by a request, which overrides the nodes' options.
   /// Every item that was replaced after this revision is kept.
   Revision floor = 0;
   std::uint64_t bytes = 0;  // of the old items' records in Space::kOldItem
-  /// The old items have the sequence numbers from `first` up to, and without, `next`.
+  /// The old items have the sequence numbers in [first, next).
   std::uint64_t first = 1;
   std::uint64_t next = 1;
-  Revision first_replaced = 0;  // when the first one was replaced
-  /// A client has given up the past before this revision. What the revision itself replaced is
-  /// still kept, for a watch that begins with it.
+  Revision first_replaced = 0;  // when the first old item was replaced
+  /// A client has compacted the history before this revision. What the revision itself replaced is
+  /// still kept, for a watch that begins there.
   Revision compacted = 0;
   bool serves_etcd = false;
 
@@ -47,19 +47,20 @@ struct HistoryHead {
   [[nodiscard]] Revision oldest(const GroupRecord& group) const;
 };
 
-/// The head stands where the old item with this number would.
+/// The head is stored under the key of this sequence number, which no old item has.
 inline constexpr std::uint64_t kHistoryHeadSequence = 0;
 
 void append_history_head(std::string& out, const HistoryHead& head);
 [[nodiscard]] std::optional<HistoryHead> decode_history_head(std::string_view bytes);
 
-/// A part of a block, or a whole value in Space::kOldItem whose key is the sequence number.
+/// An item that was replaced. It is stored in a block, or alone under its sequence number in
+/// Space::kOldItem.
 struct OldItem {
   Revision replaced = 0;
   std::string_view key;
   std::string_view record;  // as it stood in Space::kCurrent
-  /// It was cleaned up after a handover. It only keeps the room that it had, so it does not count
-  /// in HistoryHead::bytes, where it would push out what clients have replaced.
+  /// The item was cleaned up after a handover. It takes no more space than before, so it does not
+  /// count in HistoryHead::bytes, where it would push out what clients have replaced.
   bool handed_over = false;
 };
 void append_old_item(std::string& out, const OldItem& item);
@@ -67,20 +68,20 @@ void append_old_item(std::string& out, const OldItem& item);
 
 inline constexpr FeatureLevel kHistoryBlocksLevel = kAccessLevel;
 
-/// The keys of blocks begin with this, so they follow those of single old items.
+/// The keys of blocks begin with this prefix, so they sort after the keys of single old items.
 inline constexpr std::string_view kBlockKeyPrefix = "\xff";
-/// The block that still grows is the last one.
+/// The key of the block that still grows, which sorts last.
 inline constexpr std::string_view kOpenBlockKey = "\xff\xff";
 
-/// Appends the key of a full block whose last old item has this revision and number. A seek for the
-/// key that any other old item would give finds that item's block.
+/// Appends the key of a full block whose last old item has this revision and number. Seeking to
+/// such a key for any old item finds the item's block.
 void append_block_key(std::string& out, Revision replaced, std::uint64_t sequence);
 /// Adds an old item to a block, which may be empty. Returns the size of the item without its frame.
 std::size_t append_to_block(std::string& block, std::uint64_t sequence, const OldItem& item,
                             bool indexed);
 /// Returns the number of a block's first old item, or 0 if the block is empty.
 [[nodiscard]] std::uint64_t first_in_block(std::string_view block);
-/// Removes the old items before the one with this number. The block is empty if none is left.
+/// Removes the old items with numbers below `first`. The block is empty if none is left.
 void cut_block(std::string& block, std::uint64_t first);
 
 /// Walks the old items of one record of Space::kOldItem, whether that is a block or a single item.
@@ -89,13 +90,13 @@ class OldItemReader {
  public:
   OldItemReader(std::string_view key, std::string_view value);
 
-  /// Goes to the first old item, and then to each next one. Returns false at the end or at damage.
+  /// Moves to the next old item, beginning with the first. Returns false at the end or at damage.
   [[nodiscard]] bool next();
   [[nodiscard]] bool damaged() const { return damaged_; }
   [[nodiscard]] bool in_block() const { return in_block_; }
   [[nodiscard]] std::uint64_t sequence() const { return sequence_; }
   [[nodiscard]] const OldItem& item() const { return item_; }
-  /// Returns what append_old_item() made of the item.
+  /// Returns the item's bytes as append_old_item() wrote them.
   [[nodiscard]] std::string_view stored() const { return stored_; }
   [[nodiscard]] bool indexed() const { return indexed_; }
 
@@ -117,7 +118,7 @@ struct OldItemPlace {
   Revision replaced = 0;
   std::uint64_t sequence = 0;
 };
-/// Appends what all index keys of `key` begin with. These prefixes are ordered as the keys are, and
+/// Appends the common prefix of all index keys of `key`. These prefixes sort as the keys do, and
 /// none begins with another.
 void append_index_prefix(std::string& out, std::string_view key);
 void append_index_key(std::string& out, std::string_view key, Revision replaced,

@@ -27,19 +27,20 @@ static_assert(Space{kHistoryTable} == Space::kOldItem);
 
 // Replicas must agree on these constants, so they change only with a feature level.
 
-/// Bounds what one entry removes: the longer step is for a history that is over its bytes.
+/// These bound what one entry removes. The long step is for a history above its limit in bytes.
 constexpr std::size_t kExpiryStep = 1024;
 constexpr std::size_t kLongExpiryStep = 16 * kExpiryStep;
 constexpr std::uint64_t kExpiryStepBytes = 32u << 20;
-/// A step reads the database and so ends a batch. To make that rare, clients' entries take one only
-/// when it is overdue by this much, and it frees up to this many bytes more than it must.
+/// An expiry step reads the database and so ends a batch. To make steps rare, a client's entry runs
+/// one only when it is kExpirySlackMs overdue, and a step frees up to kSpareBytesMax extra.
 constexpr std::uint64_t kExpirySlackMs = 1000;
 constexpr std::uint64_t kSpareBytesMax = 256u << 10;
-/// An entry is one batch in memory. If it replaces more than this, history begins again after it.
+/// If one entry replaces more than this, history begins again after the entry, because an entry's
+/// writes must fit one batch in memory.
 constexpr std::uint64_t kKeptPerEntryBytesMax = 64u << 20;
-/// A block is full with the old item that takes it to this size, like a block of LevelDB's tables.
+/// A block is closed once it reaches this size, like a block of LevelDB's tables.
 constexpr std::size_t kHistoryBlockBytes = 4096;
-/// Every so many versions of a key have an index entry, which bounds the steps of a reader.
+/// One in this many versions of a key has an index entry, which bounds the steps of a reader.
 constexpr std::uint64_t kIndexedVersions = 16;
 /// While the cluster serves etcd clients, only a request makes the window shorter than this.
 constexpr std::chrono::milliseconds kEtcdWindowMin = std::chrono::minutes{10};
@@ -61,8 +62,8 @@ std::uint64_t word_in_block(const OldItemReader& reader) {
                        StateHash::word_of_record(StateHash::key_hash(item.key), item.record));
 }
 
-/// Tells the clean-up of a key that was given away from the changes of copies, which nobody has
-/// seen. A group receives nothing until it has cleaned up.
+/// Says whether a transferred item may be one that the group gave away, rather than a copy that no
+/// client has seen. The last change tells, since a group receives nothing until it has cleaned up.
 bool may_have_been_given(const Ownership& ownership, std::string_view key) {
   return !ownership.changes.empty() && !ownership.changes.back().gained &&
          !ownership.in_transit(key);
@@ -101,7 +102,8 @@ class HistoryTable final : public Table, public ItemObserver {
     append_history_head(head, head_);
     return head;
   }
-  /// A group with keys is in the map, and so has got every change of the settings itself.
+  /// Adopts the giver's settings if this group owns no keys. A group with keys is in the map, and
+  /// so has got every change of the settings itself.
   EngineResult<void> inherit(Applying& /*entry*/, std::string_view summary) override {
     const std::optional<HistoryHead> given = decode_history_head(summary);
     if (!given || !group_.ownership->owned.ranges.empty()) return {};
@@ -138,14 +140,15 @@ class HistoryTable final : public Table, public ItemObserver {
   const std::string items_prefix_;
   const std::string index_prefix_;
   HistoryHead head_;
-  std::uint64_t word_ = 0;  // of the head; 0 while the group has no such record
+  std::uint64_t word_ = 0;  // the head's word in the state hash; 0 without a head record
   bool unsaved_ = false;
-  /// The block that still grows. It is written once a batch, so no block depends on the batches.
+  /// The block that still grows. It is written once per batch, and only its size closes it, so
+  /// blocks do not depend on how entries are batched.
   std::string open_;
   bool open_unsaved_ = false;
   /// The database holds everything up to this applied index, because reads_database() asked.
   std::optional<raft::Index> settled_at_;
-  /// What was kept of the entry that follows the applied index `kept_after_`.
+  /// `kept_bytes_` counts the old items kept for the entry after the applied index `kept_after_`.
   raft::Index kept_after_ = 0;
   std::uint64_t kept_bytes_ = 0;
   std::string key_, value_;  // scratch
@@ -165,7 +168,7 @@ EngineResult<void> HistoryTable::load(const Database& database, std::uint32_t /*
   return {};
 }
 
-/// Says whether the first old item, if there is one, has not been needed for so long.
+/// Says whether the first old item, if there is one, has been due for removal for `for_ms`.
 bool HistoryTable::is_due(std::uint64_t for_ms) const {
   if (is_urgent()) return group_.record.last_revision > for_ms << kRevisionCounterBits;
   return head_.first_replaced <= head_.window_start(group_.record, for_ms);
@@ -183,7 +186,8 @@ EngineResult<Answer> HistoryTable::apply(Applying& entry) {
   return entry.pass_on();
 }
 
-/// A compaction to a revision that the window has passed succeeds, since its sender cannot know.
+/// Returns why the command is refused, if it is. A compaction to a revision that has left the
+/// window succeeds, since its sender cannot know that.
 std::optional<Answer> HistoryTable::refusal(const HistoryCommand& command, Revision now) const {
   using Kind = HistoryCommand::Kind;
   if (command.kind == Kind::kChange && head_.serves_etcd && command.settings.window.count() == 0)
@@ -226,7 +230,7 @@ EngineResult<Answer> HistoryTable::obey(Applying& entry) {
   return answer;
 }
 
-/// What could not be read under the old settings does not come back under the new ones.
+/// Changes the settings. Revisions that the old settings made unreadable stay unreadable.
 void HistoryTable::configure(const HistorySettings& settings) {
   const Revision readable = head_.oldest(group_.record);
   head_.settings = settings;
@@ -239,13 +243,14 @@ void HistoryTable::item_changed(const ItemUpdate& update, Changes& changes) {
   if (!head_.on() || !update.before.present()) return;
   if (update.transferred && !may_have_been_given(*group_.ownership, update.key)) return;
   const bool in_block = group_.record.level >= kHistoryBlocksLevel;
-  // A reader needs an index entry to find a key that is gone, and to skip most of a long history.
-  // So does one who looks for a late write, which is not where its revision would be.
+  // A landmark gets an index entry. A reader needs that to find a key that is gone, to skip most of
+  // a long history, and to find a late write, which is not stored at its own revision.
   const bool late = !group_.late_in_batch.empty() && update.revision < group_.record.last_revision;
   const Revision position = late ? group_.record.last_revision : update.revision;
   const bool landmark =
       late || !update.after.present() || update.before.version % kIndexedVersions == 0;
-  // Nobody can see an item that its own entry replaces. It is kept only to lead to its predecessor.
+  // Nobody can see an item that its own entry replaces, so it is kept only as a landmark that leads
+  // to its predecessor.
   if (update.before.mod_revision >= update.revision && !(in_block && landmark)) return;
   if (kept_after_ != group_.record.applied) {
     kept_after_ = group_.record.applied;
@@ -259,7 +264,8 @@ void HistoryTable::item_changed(const ItemUpdate& update, Changes& changes) {
   const OldItem item{position, update.key, update.replaced, update.transferred};
   if (head_.empty()) head_.first_replaced = item.replaced;
   const std::uint64_t sequence = head_.next++;
-  // Without an index entry a reader searches what the entry replaced, so that must be little.
+  // Once an entry has replaced a block's worth, index every old item: without an index entry a
+  // reader searches all that the log entry replaced.
   const bool indexed = !in_block || landmark || kept_bytes_ > kHistoryBlockBytes;
   if (in_block) {
     keep_in_block(item, sequence, indexed, update.before.word, changes);
@@ -311,7 +317,7 @@ EngineResult<void> HistoryTable::expire_some(Applying& entry) {
   // The cursor lacks only what other tables have replaced in this very entry.
   bool stopped = false;
   while (!stopped && cursor.valid() && !head_.empty()) {
-    // If that has filled the open block, the next step finds the block under its new key.
+    // If those items have filled the open block, stop. The next step finds it under its new key.
     const bool moved = cursor.key() == kOpenBlockKey && first_in_block(open_) != head_.first;
     const std::uint64_t first = head_.first;
     OldItemReader reader(cursor.key(), cursor.value());
@@ -331,7 +337,7 @@ EngineResult<void> HistoryTable::expire_some(Applying& entry) {
   return cursor.status();
 }
 
-/// The record that holds the old item is left to cut_record().
+/// Takes the first old item out of the history. cut_record() removes it from its record later.
 void HistoryTable::remove_first(const OldItemReader& reader, Changes& changes) {
   const OldItem& item = reader.item();
   const std::uint64_t sequence = head_.first++;
@@ -350,7 +356,7 @@ void HistoryTable::remove_first(const OldItemReader& reader, Changes& changes) {
   toggle(Space::kOldItemIndex, key_, value_);
 }
 
-/// Takes the old items that were removed out of their record. A block keeps its key meanwhile.
+/// Takes the removed old items out of their record. A block keeps its key while it shrinks.
 void HistoryTable::cut_record(const Cursor& record, bool whole, Changes& changes) {
   if (record.key() == kOpenBlockKey) {
     open_unsaved_ = true;
@@ -377,7 +383,8 @@ std::string_view HistoryTable::index_key(const OldItem& item, std::uint64_t sequ
 }
 
 void HistoryTable::toggle(Space space, std::string_view full_key, std::string_view value) {
-  const std::string_view key = full_key.substr(items_prefix_.size());  // both are equally long
+  // Both prefixes are equally long.
+  const std::string_view key = full_key.substr(items_prefix_.size());
   group_.hash.toggle_other(StateHash::record_word(space, key, value));
 }
 
@@ -388,7 +395,8 @@ std::uint64_t HistoryTable::head_word() {
   return StateHash::record_word(Space::kOldItem, key, value_);
 }
 
-/// The hash follows every entry, whereas the record is written once a batch.
+/// Updates the state hash for a new head. The hash changes with every entry, whereas the record is
+/// written once per batch.
 void HistoryTable::head_changed() {
   const std::uint64_t word = head_word();
   group_.hash.toggle_other(word_ ^ word);
@@ -458,7 +466,8 @@ bool is_history_block(const TableRecord& record) {
 }
 
 void hash_history(const TableRecord& record, StateHash& hash) {
-  // Expiry does not read an index entry, so the revision of a late write cannot be in its word.
+  // Hash an index entry without the revision of a late write, because expiry must compute the word
+  // without reading the entry.
   if (record.space == Space::kOldItemIndex)
     return hash_whole_record({record.space, record.key, record.value.substr(0, sizeof(Revision))},
                              hash);
@@ -479,7 +488,7 @@ TableType history_table() {
   return {.first_space = Space::kOldItem,
           .last_space = Space::kOldItemIndex,
           .since = kCoordinationLevel,
-          .counted = false,  // its own head says how many there are, which may be over 2^32
+          .counted = false,  // The history's head has the count, which may exceed 2^32.
           .make = make_table<HistoryTable>,
           .accepts = accepts_history,
           .hash = hash_history,

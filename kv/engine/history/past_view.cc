@@ -16,7 +16,7 @@ std::string index_prefix_of(std::string_view key) {
   return prefix;
 }
 
-/// An error_code converts to bool, so a result of bool must be told that it gets an error.
+/// Wraps an error explicitly, because an error_code would otherwise convert to the result's bool.
 EngineResult<bool> cannot_advance(const boost::system::error_code& error) {
   return {boost::system::in_place_error, error};
 }
@@ -63,7 +63,7 @@ EngineResult<HistoryState> read_history_state(const Database& database, raft::Gr
   state.serves_etcd = head.serves_etcd;
   state.revision = record->last_revision;
   state.ttls_unknown_until = record->ttls_unknown_until;
-  // A group in which no item has ever changed could be read at any revision.
+  // Report the floor if no item has ever changed, although any revision could be read then.
   if (head.on()) state.oldest = record->last_change != 0 ? head.oldest(*record) : head.floor;
   const EngineResult<OwnershipPtr> ownership = read_ownership(database, moment, group, *record);
   if (!ownership) return ownership.error();
@@ -102,7 +102,7 @@ EngineResult<std::optional<OldItems::Link>> OldItems::find(std::string_view key,
   append_index_key(first_after, key, revision_ + 1, 0);
   std::optional<OldItemPlace> place;
   Revision written = 0;
-  // The entry of a late write is passed over if that write had happened by the revision.
+  // Skip the index entry of a late write if that write had happened by the revision.
   for (index_.seek(first_after);; index_.next()) {
     if (auto done = index_.status(); !done) return done.error();
     place = index_.valid() ? decode_index_key(index_.key()) : std::nullopt;
@@ -201,7 +201,7 @@ EngineResult<void> PastCursor::leave_key() {
 EngineResult<void> PastCursor::seek_index(std::string_view bound) {
   range_.reverse ? index_.seek_below(bound) : index_.seek(bound);
   indexed_.reset();
-  // After a failed read the cursor may be valid, at a later key.
+  // Check the status first: after a failed read the cursor may be valid, at a later key.
   if (auto done = index_.status(); !done || !index_.valid()) return done;
   std::optional<OldItemPlace> place = decode_index_key(index_.key());
   if (!place) return database_.corrupt();

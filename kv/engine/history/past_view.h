@@ -15,13 +15,13 @@
 
 namespace cairn::kv {
 
-/// Returns nullopt if the group never had history. `prefix` is that of its Space::kOldItem.
+/// Returns nullopt if the group never had history. `prefix` is the prefix of its Space::kOldItem.
 [[nodiscard]] EngineResult<std::optional<HistoryHead>> read_history_head(const Database& database,
                                                                          const Moment& moment,
                                                                          const std::string& prefix);
 
-/// Returns from where on a group can answer whose history begins at `kept_from`. It needs none for
-/// a time in which it had no keys.
+/// Returns the oldest revision that a group can read if its history begins at `kept_from`. A group
+/// needs no history for a time in which it owned no keys.
 [[nodiscard]] Revision oldest_answerable(Revision kept_from, const OwnershipPtr& ownership);
 
 /// Returns the settings and the extent of one group's history as they are now.
@@ -35,12 +35,13 @@ void seek_old_item(Cursor& cursor, Revision replaced, std::uint64_t sequence);
 /// Finds the records that keys had at one revision, which must not be below HistoryHead::oldest().
 class OldItems {
  public:
-  /// Names an old item of a key. Without a number it is the first that this revision replaced.
+  /// Names an old item of a key. Without a sequence number, it is the first old item that was
+  /// replaced at that revision.
   struct Link {
     Revision replaced = 0;
     std::optional<std::uint64_t> sequence{};
   };
-  /// The revisions of an item that was written after the revision that is read.
+  /// The revisions of an item that is newer than the revision being read.
   struct Later {
     Revision create_revision = 0;
     Revision mod_revision = 0;
@@ -53,14 +54,14 @@ class OldItems {
   /// that the key has now, if it has one.
   [[nodiscard]] EngineResult<std::optional<Link>> find(std::string_view key,
                                                        const std::optional<Later>& present);
-  /// Does the same if the index has nothing of the key between the revision and this item. The key
-  /// was not removed in that time, so it had an item then unless it was created later.
+  /// Does what find() does, given that the index has no entry for the key between the revision and
+  /// `item`. The key was not removed in that time, so it existed then unless it was created later.
   [[nodiscard]] std::optional<Link> before(const Later& item) const;
   /// Follows the key back from what find() returned, and returns the record that it had then.
   [[nodiscard]] EngineResult<std::string> read(std::string_view key, Link link);
 
  private:
-  /// Returns the record of that old item, valid until the next call.
+  /// Returns the record of the linked old item, valid until the next call.
   EngineResult<std::string_view> record_at(std::string_view key, const Link& link);
 
   const Database& database_;
@@ -70,18 +71,19 @@ class OldItems {
 };
 
 /// Walks the keys of a range that are present or in the index, in the direction of the range. Every
-/// removal has an index entry, so these are all that can have had an item.
+/// removal has an index entry, so no other key can have had an item.
 class PastCursor {
  public:
   PastCursor(const Database& database, const Moment& moment, raft::GroupId group,
              std::uint64_t generation, const EngineView::Range& range);
 
-  /// Goes to the first key, and then to each next one. Returns false at the end of the range.
+  /// Moves to the next key, beginning with the first. Returns false at the end of the range.
   [[nodiscard]] EngineResult<bool> advance();
   [[nodiscard]] const std::string& key() const { return key_; }
   /// Says whether the key had an item at the range's revision.
   [[nodiscard]] bool existed() const { return unchanged_ || link_.has_value(); }
-  /// Returns the record of that item, valid until the next call. With `keys_only` it may be placed.
+  /// Returns the record of that item, valid until the next call. With `keys_only` it may hold the
+  /// value's place in a value file instead of the value.
   [[nodiscard]] EngineResult<std::string_view> record();
 
  private:
@@ -96,7 +98,7 @@ class PastCursor {
   OldItems old_items_;
   std::optional<std::string> indexed_;  // the next key in the index
   std::string key_;                     // empty before the first
-  bool unchanged_ = false;              // the item under `items_` is the one of then
+  bool unchanged_ = false;              // the item under `items_` is unchanged since the revision
   std::optional<OldItems::Link> link_;
   std::string old_record_;
 };

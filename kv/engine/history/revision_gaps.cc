@@ -81,7 +81,8 @@ std::optional<Command> gap_task_of(const Database& database, const Group& group,
                                    const RevisionGaps& local) {
   Command command;
   command.kind = CommandKind::kEmpty;
-  // Until an idle partition has had a command, its gap would grow into the new cluster's own time.
+  // An empty command closes an open gap, which in an idle partition would otherwise grow to cover
+  // the new cluster's own revisions.
   if (std::any_of(local.begin(), local.end(), is_open_gap)) return command;
   const Group::Published& now = group.published;
   const bool has_history = now.history_window_ms > 0;
@@ -91,7 +92,8 @@ std::optional<Command> gap_task_of(const Database& database, const Group& group,
   if (!shared) return std::nullopt;
   RevisionGaps wanted = merge_gaps(*shared, local);
   if (!has_history) {
-    // Nothing before the last change can be read. Such gaps go, so backups can have a lower level.
+    // Drop the gaps before the last change, where nothing can be read, so that backups can have a
+    // lower level.
     const EngineResult<GroupRecord> record = read_group(database, nullptr, group.id);
     if (!record) return std::nullopt;
     std::erase_if(wanted, [&](const RevisionGap& gap) { return gap.until <= record->last_change; });
@@ -126,7 +128,7 @@ EngineResult<void> LocalGaps::open(Database& database, raft::GroupId group,
   return {};
 }
 
-/// The gap's end is in the batch of the command that closes it, so a crash keeps both or neither.
+/// Writes the gap's end in the batch of the closing command, so a crash keeps both or neither.
 void LocalGaps::close(raft::GroupId group, Revision last, Revision next, Changes& changes) {
   RevisionGaps gaps = of(group);
   bool closed = false;

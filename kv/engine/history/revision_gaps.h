@@ -3,9 +3,9 @@
 // its own.
 //
 // Restore and recovery note a gap in each directory that they make, outside the replicated state,
-// so it needs no feature level. The first command that follows closes it, alike on every replica.
-// From level 5 on, a partition also keeps its gaps in a table (gaps_table.cc), which snapshots and
-// backups carry. Without history it does so only until its first change after a gap.
+// so a gap needs no feature level. The next command closes the gap, alike on every replica. From
+// level 5 on, a partition also keeps its gaps in a table (gaps_table.cc), which snapshots and
+// backups carry. Without history, the table keeps a gap only until the first change after it.
 #pragma once
 
 #include <atomic>
@@ -33,8 +33,8 @@ struct RevisionGap {
   /// The revision of that command, or 0 while the gap is open.
   Revision until = 0;
 
-  /// `last` is the partition's present revision. If a snapshot has moved that past an open gap, its
-  /// end was not seen here.
+  /// Says whether `revision` is in the gap. `last` is the partition's present revision. If a
+  /// snapshot has moved `last` past an open gap, this node has not seen the gap's end.
   [[nodiscard]] bool contains(Revision revision, Revision last) const {
     if (revision <= known || revision == resumed) return false;
     if (until != 0) return revision < until;
@@ -46,8 +46,8 @@ using RevisionGaps = std::vector<RevisionGap>;
 
 [[nodiscard]] std::string encode_gaps(const RevisionGaps& gaps);
 [[nodiscard]] std::optional<RevisionGaps> decode_gaps(std::string_view bytes);
-/// Returns the gaps of both lists, in order and each once. If they are too many, the oldest become
-/// one, which also covers the revisions between them.
+/// Returns the gaps of both lists, in order and each once. If there are too many, the oldest are
+/// merged into one gap, which also covers the revisions between them.
 [[nodiscard]] RevisionGaps merge_gaps(RevisionGaps gaps, const RevisionGaps& more);
 
 /// The table has one record, and none while it has no gaps.
@@ -69,7 +69,8 @@ class LocalGaps {
   [[nodiscard]] EngineResult<void> load(const Database& database);
   [[nodiscard]] EngineResult<void> open(Database& database, raft::GroupId group,
                                         const RevisionGap& gap);
-  /// Runs before each command, which moves the group's revision from `last` to `next`.
+  /// Closes the group's open gaps. Runs before each command, which moves the group's revision from
+  /// `last` to `next`.
   void pass(raft::GroupId group, Revision last, Revision next, Changes& changes) {
     if (any_open_) close(group, last, next, changes);
   }
@@ -83,7 +84,7 @@ class LocalGaps {
   void keep(raft::GroupId group, RevisionGaps gaps);
 
   bool any_open_ = false;         // only the apply thread uses it
-  std::atomic<bool> any_{false};  // most nodes have no gaps, and their readers take no lock
+  std::atomic<bool> any_{false};  // spares readers the lock; most nodes have no gaps
   mutable std::mutex mutex_;      // guards gaps_
   std::map<raft::GroupId, RevisionGaps> gaps_;
 };

@@ -30,7 +30,7 @@ class Items final : public Table {
  public:
   explicit Items(Group& group) : group_(group) {}
 
-  /// Items are read when a command asks for them.
+  /// Loads nothing: items are read when a command asks for them.
   EngineResult<void> load(const Database& /*database*/, std::uint32_t /*count*/) override {
     return {};
   }
@@ -236,7 +236,7 @@ EngineResult<Answer> Items::set_cluster(Applying& entry) {
   if (!next) return refused_with(Errc::kBadRequest);
   EngineResult<MetadataTable::Entry*> known = entry.items.look_up(group_, kClusterKey);
   if (!known) return known.error();
-  std::uint64_t epoch = 1;  // as founded
+  std::uint64_t epoch = 1;  // the epoch of a new cluster
   if ((*known)->present()) {
     const EngineResult<Item> item = entry.items.read_item(group_, kClusterKey);
     if (!item) return item.error();
@@ -272,7 +272,7 @@ void hash_item(const TableRecord& record, StateHash& hash) {
 TableType items_table() {
   return {.first_space = Space::kCurrent,
           .last_space = Space::kCurrent,
-          .counted = false,  // the head has never held their number
+          .counted = false,  // The group's head has never held the number of items.
           .make = make_table<Items>,
           .accepts = accepts_item,
           .hash = hash_item,

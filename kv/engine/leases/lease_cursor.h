@@ -12,12 +12,12 @@
 
 namespace cairn::kv {
 
-/// It sees the database as it was at its first use, and serves one log entry.
+/// The cursor sees the database as it was at its first use, and serves one log entry.
 class LeaseCursor {
  public:
   LeaseCursor(Applying& entry, Space space) : entry_(entry), space_(space) {}
 
-  /// Says whether the lease of `key` was granted just after the one that was asked for last.
+  /// Says whether the lease of `key` was granted shortly after the lease that was last looked up.
   [[nodiscard]] bool is_near(std::string_view key) const {
     const LeaseId id = id_in(key);
     return id > last_ && id - last_ <= kNear;
@@ -27,7 +27,7 @@ class LeaseCursor {
     last_ = id_in(key);
     placed_ = false;
   }
-  /// Moves to the first record from `key` on. The caller may step on up to the next lease's.
+  /// Moves to the first record from `key` on. The caller may step up to the next lease's records.
   Cursor& seek(std::string_view key) {
     if (!cursor_)
       cursor_.emplace(entry_.database, entry_.group.prefix(space_), nullptr, false,
@@ -39,7 +39,8 @@ class LeaseCursor {
   }
 
  private:
-  /// A step passes the tombstones of the leases in between, so there must be few of those.
+  /// The greatest distance of ids that counts as near. It is small because a step passes the
+  /// tombstones of all leases in between.
   static constexpr LeaseId kNear = LeaseId{64} << kLeaseHomeBits;
   static constexpr int kStepsMax = 4;
 
@@ -55,7 +56,7 @@ class LeaseCursor {
   const Space space_;
   std::optional<Cursor> cursor_;
   LeaseId last_ = 0;
-  bool placed_ = false;  // the cursor has passed no record of a lease after `last_`
+  bool placed_ = false;  // the cursor has not passed any lease after `last_`
 };
 
 }  // namespace cairn::kv

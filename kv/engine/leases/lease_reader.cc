@@ -82,7 +82,7 @@ EngineResult<void> list_attached(const FrozenGroup& group, LeaseId id, std::size
   return cursor.status();
 }
 
-/// Returns the bytes that it has read.
+/// Adds the lock's first waiters to `state`, and returns the number of bytes read.
 EngineResult<std::size_t> list_waiters(const FrozenGroup& group, const LockRecord& lock,
                                        LockState& state) {
   constexpr std::size_t kWaitersMax = 8, kValueBytesMax = 256;
@@ -97,9 +97,9 @@ EngineResult<std::size_t> list_waiters(const FrozenGroup& group, const LockRecor
   return bytes;
 }
 
-/// Walks the records of a space that begin with `prefix` and follow `after`, and gives `take` those
-/// that `wants`. Returns the last key that it looked at if it has stopped at one of its bounds.
-/// `take` returns the further bytes that it has read.
+/// Walks the records of a space that begin with `prefix` and follow `after`, and passes those that
+/// `wants` accepts to `take`, which returns the further bytes that it has read. If a bound stops
+/// the walk, returns the last key that was looked at.
 template <class Record, class Wants, class Take>
 EngineResult<std::optional<std::string>> walk_records(const FrozenGroup& group,
                                                       const std::string& prefix,
@@ -117,7 +117,7 @@ EngineResult<std::optional<std::string>> walk_records(const FrozenGroup& group,
     if (!decode_record(cursor.value(), record)) return group.database.corrupt();
     record.word = StateHash::record_word(Record::kSpace, cursor.key(), cursor.value());
     if (wants(cursor.key(), record)) {
-      // The cursor of a full page must not give away a record that the caller may not see.
+      // End a full page at the last record taken, so its cursor reveals no record that is hidden.
       if (limit-- == 0) return last_taken ? last_taken : last;
       const EngineResult<std::size_t> further = take(cursor.key(), record);
       if (!further) return further.error();

@@ -33,8 +33,8 @@ class LeaseReader {
   /// Fails with kMoved unless the group owns the name.
   [[nodiscard]] boost::system::result<LeaseReport> lock(raft::GroupId group,
                                                         std::string_view name) const;
-  /// These return the group's part of a list. Its `next` is the last key that was looked at, if
-  /// there are more: a lock's name, or a lease's id as numbered_key() writes it.
+  /// These return the group's part of a list. If there is more, `next` is the last key that was
+  /// looked at: a lock's name, or a lease's id as numbered_key() writes it.
   [[nodiscard]] boost::system::result<LeaseList> list(raft::GroupId group,
                                                       const LeaseListRequest& asked) const;
   [[nodiscard]] boost::system::result<LockList> list(raft::GroupId group,

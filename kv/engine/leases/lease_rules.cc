@@ -13,18 +13,18 @@
 namespace cairn::kv {
 namespace {
 
-/// A branch that is not confirmed outlives its home's ttl by this much, so that it is still there
-/// for the next keep-alive if the node that made it dies.
+/// An unconfirmed branch outlives its home's ttl by this much, so that it is still there for the
+/// next keep-alive if the node that made it dies.
 constexpr std::uint64_t kPreparedLongerMs = 60'000;
 /// Removing a large value counts as more work, since history and watches copy it.
 constexpr std::size_t kValueBytesPerWork = 16u << 10;
-/// What a prepared transaction keeps from ending is looked at again after this time.
+/// An expiry that a prepared transaction holds up is tried again after this time.
 constexpr std::uint64_t kPostponedMs = 50;
-/// A home that has ended tells its leader again after this time that its branches are to end.
+/// An ended home reminds its leader at this interval that its branches must be ended.
 constexpr std::uint64_t kBranchesAgainMs = 1000;
-/// A branch has its leader ask the home this often, in case a recovery has parted the two.
+/// A branch has its leader check on the home this often, in case a recovery has separated them.
 constexpr std::uint64_t kAskHomeEveryMs = 300'000;
-/// A receiver remembers for so long how a lease has ended, for its keys that are still on the way.
+/// A receiver remembers for this long how a lease has ended, for the lease's keys still in transit.
 constexpr std::uint64_t kEndRememberedMs = 10'000;
 constexpr std::uint64_t kCopiesPassedMax = 250'000;
 
@@ -92,12 +92,12 @@ EngineResult<Answer> LeaseRules::revoke(const LeaseCommand& command) {
   if (!lease) return lease.error();
   const bool goes_on = command.continues_revocation();
   if (!goes_on && (!lease->stored() || lease->ended())) return refused_with(Errc::kLeaseNotFound);
-  // The lease that was being revoked is gone, and a client has chosen its id for a new one.
+  // Stop if the lease that was being revoked is gone, and a client has reused its id.
   if (goes_on && lease->state == LeaseState::kHere && !lease->is_branch() &&
       entry_.group.record.level >= kChosenLeaseIdLevel)
     return answer_with(command.id, LeaseRecord());
   if (!lease->stored()) return removal_answer(command.id, *lease, false, false);
-  // The branch ends first, so that a revocation that is cut short can be repeated.
+  // End the branch before the home, so that a revocation that is cut short can be repeated.
   if (!goes_on && lease->state == LeaseState::kElsewhere) {
     Answer answer = answer_with(command.id, *lease);
     answer.set_by_granter(lease->granted_by != 0 && lease->granted_by == entry_.command.principal);
@@ -270,7 +270,7 @@ EngineResult<void> LeaseRules::step(std::string_view id, LeaseRecord& lease) {
   if (lease.keys != 0)
     if (auto done = walk_keys(id, lease); !done) return done;
   if (!lease.walk_from.empty()) {
-    records_.write(id, lease, records_.now_ms());  // behind the timers that are due already
+    records_.write(id, lease, records_.now_ms());  // queues behind the timers that are due
   } else if (lease.ended() && awaits_transactions(id, lease)) {
     const std::uint64_t now_ms = records_.now_ms();
     records_.write(id, lease,
@@ -278,7 +278,7 @@ EngineResult<void> LeaseRules::step(std::string_view id, LeaseRecord& lease) {
   } else if (lease.ended() && !lease.branches.empty()) {
     records_.write(id, lease, records_.now_ms() + kBranchesAgainMs);
   } else if (lease.ended() && records_.receiving() && lease.deadline_ms > records_.now_ms()) {
-    lease.granted_by = 0;  // Its user holds it no longer.
+    lease.granted_by = 0;  // The lease no longer counts for its user.
     lease.deadline_ms = std::min(lease.deadline_ms, records_.now_ms() + kEndRememberedMs);
     records_.write(id, lease, lease.deadline_ms);
   } else if (lease.ended()) {
@@ -315,7 +315,7 @@ EngineResult<void> LeaseRules::walk_keys(std::string_view id, LeaseRecord& lease
                           lease.state == LeaseState::kExpired);
     }
     records_.replace_revision(Space::kLeaseKey, cursor.key(), *attached, 0);
-    // One step more could lead the cursor over the tombstones of many other leases.
+    // Stop at the last key: a further step could pass the tombstones of many other leases.
     if (--lease.keys == 0) break;
   }
   return cursor.status();

@@ -1,5 +1,5 @@
-// What the commands about leases do, and what happens when the timer of a lease or a key rings.
-// An object serves one log entry.
+// What the commands about leases do, and what happens when the timer of a lease or a key fires. An
+// object serves one log entry.
 #pragma once
 
 #include <cstddef>
@@ -15,8 +15,8 @@
 
 namespace cairn::kv {
 
-/// One entry removes about so many keys of a lease, or rings so many timers, and leaves the rest to
-/// the next one. Replicas must agree on it.
+/// One entry removes about this many keys of a lease, or fires this many timers, and leaves the
+/// rest to the next entry. Replicas must agree on the number.
 inline constexpr std::size_t kLeaseStepWork = 1000;
 
 class LeaseRules {
@@ -34,7 +34,7 @@ class LeaseRules {
 
   /// Reads a lease that this entry has not written. The database must hold all earlier entries.
   [[nodiscard]] EngineResult<LeaseRecord> read_due(std::string_view key);
-  /// The record's timer is due. The database must hold all earlier entries.
+  /// Handles a record whose timer is due. The database must hold all earlier entries.
   EngineResult<void> ring(std::string_view key, LeaseRecord& lease);
   EngineResult<void> ring(std::string_view key, KeyLifeRecord& life);
   /// Returns the work done on keys so far, in the units of kLeaseStepWork.
@@ -46,18 +46,20 @@ class LeaseRules {
   [[nodiscard]] Answer answer_with(LeaseId id, const LeaseRecord& lease) const;
   /// Takes the next step in removing the keys of a lease that has ended.
   EngineResult<Answer> remove_keys(LeaseId id, LeaseRecord& lease);
-  /// A removal goes on until its sender's map shows where this group's keys have gone.
+  /// Answers a step of a removal. The removal continues until its sender's map shows where this
+  /// group's keys have gone.
   [[nodiscard]] Answer removal_answer(LeaseId id, const LeaseRecord& lease, bool more,
                                       bool waits) const;
-  /// Says whether all keys of the lease here are copies, whose removal is still up to the giver.
+  /// Says whether all the lease's keys in this group are copies, which only the giver may remove.
   [[nodiscard]] bool has_only_copies(std::string_view id, const LeaseRecord& lease) const;
   void end_lease(LeaseRecord& lease, LeaseState how) const;
   /// Says whether a lock keeps the key from being removed now.
   [[nodiscard]] bool must_postpone(std::string_view key);
   [[nodiscard]] bool awaits_transactions(std::string_view id, const LeaseRecord& lease) const;
-  /// Visits some keys of the lease and stores it, or removes it if it has ended and none is left.
+  /// Visits some keys of the lease. Then stores the lease, or removes it if it has ended and has no
+  /// keys left.
   EngineResult<void> step(std::string_view id, LeaseRecord& lease);
-  /// Drops the records of keys that have left the lease, and removes all keys of one that ended.
+  /// Drops the records of keys that have left the lease, and removes the keys of an ended lease.
   EngineResult<void> walk_keys(std::string_view id, LeaseRecord& lease);
 
   Applying& entry_;
@@ -66,7 +68,7 @@ class LeaseRules {
   LeaseCursor keys_{entry_, Space::kLeaseKey};
   std::size_t work_ = 0;
   bool met_transit_ = false;
-  std::string postponed_;            // the last key that a lock has kept
+  std::string postponed_;            // the last key whose removal a lock has postponed
   std::vector<LeaseStatus> spread_;  // the leases for tick_answer()
 };
 

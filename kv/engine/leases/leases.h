@@ -1,8 +1,8 @@
-// How a put gives its key a life: that of a lease, or one of its own.
+// How a put makes its key expire: with a lease, or by a ttl of its own.
 //
-// The lease, or the key's own timer, notes the revision of the put, and at its end removes the key
-// only if that is still the key's mod revision (hazard K7). So a plain put and a delete take a key
-// off its lease without reading or writing anything more.
+// The lease, or the key's own timer, notes the revision of the put. On expiry it removes the key
+// only if that revision is still the key's mod revision (hazard K7). So a plain put and a delete
+// take a key off its lease without reading or writing anything more.
 #pragma once
 
 #include <chrono>
@@ -32,7 +32,7 @@ struct KeyLifetime {
 /// anything.
 [[nodiscard]] EngineResult<std::optional<Errc>> check_lease(Applying& entry, LeaseId lease);
 
-/// Makes the key, which this entry puts, end with its lifetime.
+/// Ties a key that this entry puts to its lease or ttl.
 [[nodiscard]] EngineResult<void> attach_key(Applying& entry, std::string_view key,
                                             const KeyLifetime& lifetime);
 
@@ -41,7 +41,7 @@ struct KeyLifetime {
   return entry.group.record.level >= kItemTtlLevel;
 }
 
-/// Replaces the ttl of a stored item, if it has one, by what is left of it.
+/// Replaces the ttl of a stored item, if it has one, by the time that remains.
 [[nodiscard]] EngineResult<void> count_down_ttl(Applying& entry, Item& item);
 
 /// Puts an item. `known` is what ItemStore::look_up() returned, and check_lease() has passed.

@@ -1,9 +1,9 @@
 // The table of leases, of keys with a ttl, and of locks with their fences. All its records live in
 // the database, so a start reads none of them.
 //
-// Nothing ends but by a tick, and a tick names nothing: it ends what is due by the lease time of
-// its own place in the log. So a deposed leader's tick either never commits, or sees every renewal
-// that was answered before it (hazard K3).
+// Only a tick ends anything, and a tick names no records: it ends whatever is due at the lease time
+// of its own entry. So a deposed leader's tick either never commits, or sees every renewal that was
+// answered before it (hazard K3).
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
@@ -75,7 +75,7 @@ class LeaseTable final : public Table {
   EngineResult<Answer> tick(Applying& entry);
 
   Timers& timers_;
-  /// The key of an overdue timer below which all have rung. No timer is ever set for the past.
+  /// All timers with keys below this one have fired. That stays true: no timer is set for the past.
   std::string rung_below_;
 };
 
@@ -146,7 +146,7 @@ EngineResult<Answer> LeaseTable::carry_out(Applying& entry, const LeaseCommand& 
   return refused_with(Errc::kBadRequest);
 }
 
-/// A timer whose record is gone was removed by an earlier part of the same tick.
+/// Fires a record's timer, unless an earlier part of the same tick has removed or reset it.
 template <class Record, class Rules>
 EngineResult<void> ring_record(const Timer& timer, EngineResult<Record> record, Rules& rules) {
   if (!record) return record.error();
@@ -168,7 +168,7 @@ EngineResult<Answer> LeaseTable::tick(Applying& entry) {
   TimedRecords records(entry);
   const std::uint64_t now_ms = records.now_ms();
   if (timers_.count == 0 || timers_.earliest_ms > now_ms) return records.answer_with({});
-  // Seeking past the timers that have rung spares a walk over their tombstones.
+  // Seeking past the timers that have fired spares a walk over their tombstones.
   Cursor cursor(entry.database, entry.group.prefix(Space::kTimer), nullptr, false,
                 Cursor::Begin::kNowhere);
   cursor.seek(std::max(numbered_key(timers_.earliest_ms), rung_below_));

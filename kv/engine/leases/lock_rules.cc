@@ -9,7 +9,7 @@
 namespace cairn::kv {
 namespace {
 
-/// Takes note of a further attempt at the request behind `known`. False: it is another request.
+/// Says whether `asked` is a further attempt at the request behind `known`, and if so notes that.
 bool repeats(const Claim& asked, Claim& known) {
   if (asked.value != known.value || asked.ttl_ms != known.ttl_ms) return false;
   known.retried = known.retried || asked.attempt != known.attempt;
@@ -67,7 +67,7 @@ EngineResult<Answer> LockRules::leave(const LeaseCommand& command) {
   auto lock = records_.read<LockRecord>(command.name);
   if (!lock) return lock.error();
   if (lock->holder && lock->holder->ticket == claim.ticket) {
-    // Another attempt may have been told of the grant, and its caller relies on it.
+    // Take the lock back only if no other attempt may have been told of the grant and rely on it.
     const bool only_attempt = lock->holder->attempt == claim.attempt && !lock->holder->retried;
     if (command.gives_back() && only_attempt) {
       if (auto done = hand_over(command.name, *lock); !done) return done.error();
@@ -149,7 +149,7 @@ EngineResult<void> LockRules::ring(std::string_view key, WaiterRecord& waiter) {
   }
   const std::string_view name = key.substr(sizeof(waiter.claim.ticket));
   if (records_.in_transit(name)) {
-    // Its node cannot renew the place now.
+    // Extend the waiter's place in the queue, since its node cannot renew it during a handover.
     waiter.deadline_ms = records_.now_ms() + std::min(waiter.claim.ttl_ms, kPlaceLifeMs);
     records_.write(key, waiter, waiter.deadline_ms);
     return {};
@@ -174,7 +174,7 @@ EngineResult<void> LockRules::hand_over(std::string_view name, LockRecord& lock)
     lock.queue.erase(lock.queue.begin());
     auto waiter = records_.read<WaiterRecord>(key);
     if (!waiter) return waiter.error();
-    // Its timer may not have rung yet, so its life is looked at here (hazard K2).
+    // Check the waiter's deadline, since its timer may not have fired yet (hazard K2).
     const bool alive = waiter->deadline_ms > records_.now_ms();
     records_.remove(key, *waiter);
     if (!alive) continue;

@@ -1,4 +1,4 @@
-// What the commands about locks do, what happens when their timers ring, and which tokens a fence
+// What the commands about locks do, what happens when their timers fire, and which tokens a fence
 // lets pass. An object serves one log entry.
 #pragma once
 
@@ -18,17 +18,17 @@ class LockRules {
 
   EngineResult<Answer> acquire(const LeaseCommand& command);
   EngineResult<Answer> leave(const LeaseCommand& command);
-  /// Renews or releases.
+  /// Renews or releases a lock for its holder.
   EngineResult<Answer> as_holder(const LeaseCommand& command);
   EngineResult<Answer> hear_of_token(const LeaseCommand& command);
   /// Returns the refusal of a command with this fence, if any. Only the newest token that the
   /// partition knows passes, so a command cannot raise a fence with a token that it made up.
   EngineResult<std::optional<Answer>> check(const Fence& fence);
 
-  /// Leaves only the token of a lock that another group has.
+  /// Reduces the record of a lock that another group owns to its token.
   void keep_as_fence(std::string_view name, LockRecord& lock);
 
-  /// The record's timer is due.
+  /// Handles a record whose timer is due.
   EngineResult<void> ring(std::string_view name, LockRecord& lock);
   EngineResult<void> ring(std::string_view key, WaiterRecord& waiter);
 

@@ -16,7 +16,7 @@ std::string_view subject_of_timed(Space space, std::string_view key) {
   return numbered ? key.substr(std::min(key.size(), sizeof(std::uint64_t))) : key;
 }
 
-/// Unlike has_outdated_map(), it leaves out a handover that is still undecided here.
+/// Does what has_outdated_map() does, but ignores a handover that is still undecided here.
 bool lacks_finished_handover(const Applying& entry) {
   const Ownership& state = *entry.group.ownership;
   return entry.command.epoch != 0 &&
@@ -53,11 +53,11 @@ bool needs_newer_map(const Applying& entry, const LeaseCommand& command) {
       if (command.id != 0)
         return outdated || !state.owned.is_everything() ||
                (phase != HandoverPhase::kIdle && phase < HandoverPhase::kDone);
-      // A repeat would look for the first answer where the newest map puts it.
+      // A keyed grant needs the newest map, by which a repeat would look for the first answer.
       return state.owned.ranges.empty() || (outdated && !entry.command.idempotency_key.empty());
     case Kind::kRevoke:
     case Kind::kMayRevoke:
-      // The user's rights must be checked on all keys, and the home must be the right one.
+      // A revocation needs the newest map to check a user's rights on all keys, or find the home.
       return outdated && !command.continues_revocation() &&
              (entry.command.principal != 0 ||
               partition_group(home_of(command.id)) != entry.group.id);
@@ -85,7 +85,7 @@ EngineResult<void> MovingRecords::drop_if_leftover(const TableRecord& record) {
   return store({static_cast<std::uint8_t>(record.space), std::string(record.key)});
 }
 
-/// The giver's time was read before this entry was stamped, so the deadline cannot come early.
+/// The deadline cannot come early, because the giver's time was read before this entry's stamp.
 template <class Record>
 EngineResult<Record> MovingRecords::converted(std::string_view bytes, const Record& own) const {
   Record record;
@@ -135,7 +135,7 @@ EngineResult<void> MovingRecords::store_lease_key(const CopiedRecord& copy) {
   const std::string id = copy.key.substr(0, sizeof(LeaseId));
   auto lease = records_.read<LeaseRecord>(id);
   if (!lease) return lease.error();
-  // A living lease gets its branch before any of its keys is sent, so this one has ended.
+  // A live lease gets its branch before any of its keys is sent, so a lease without one has ended.
   if (!lease->alive() && !lease->ended()) {
     lease->state = LeaseState::kExpired;
     lease->branch = entry_.revision;
@@ -150,8 +150,8 @@ EngineResult<void> MovingRecords::store_lease_key(const CopiedRecord& copy) {
   return {};
 }
 
-/// The record is also the fence of this group's own keys, so its token must never fall. If that is
-/// ahead of a lock that is moving here, a newer copy of the lock is on its way.
+/// Stores a copied lock, but never lowers the token: the record also fences this group's own keys.
+/// If the token is ahead of a lock that is moving here, a newer copy of the lock is on its way.
 EngineResult<void> MovingRecords::store_lock(const CopiedRecord& copy) {
   auto own = records_.read<LockRecord>(copy.key);
   if (!own) return own.error();
@@ -163,7 +163,7 @@ EngineResult<void> MovingRecords::store_lock(const CopiedRecord& copy) {
   if (!lock) return lock.error();
   const bool moves = records_.in_transit(copy.key);
   if (lock->token < own->token || (own->holder && !moves)) return {};
-  // This group's own keys may have been written under a newer token that it has forgotten.
+  // The copy may be stale: this group's keys may have been written under a newer, forgotten token.
   const bool may_be_stale = !own->stored() && lock->token < entry_.group.record.forgotten_token;
   if (may_be_stale && !(moves && lock->holder)) return {};
   if (!moves) lock->owner = own->owner;
@@ -182,7 +182,7 @@ EngineResult<void> MovingRecords::forget_tokens_below(Revision forgotten) {
   own = std::max(own, forgotten);
   Cursor cursor(entry_.database, entry_.group.prefix(Space::kLock), nullptr, false);
   for (; cursor.valid(); cursor.next()) {
-    // The cursor lacks this entry's copies, which can only have raised a token.
+    // Read again before removing: the cursor lacks this entry's copies, which may raise the token.
     auto lock = records_.decode<LockRecord>(cursor.key(), cursor.value());
     if (lock && lock->token < forgotten) lock = records_.read<LockRecord>(cursor.key());
     if (!lock) return lock.error();

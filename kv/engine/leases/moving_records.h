@@ -10,7 +10,8 @@
 
 namespace cairn::kv {
 
-/// A fence may guard any key, so the receiver needs the token of every lock.
+/// Says whether a handover copies the record. The receiver needs the token of every lock, because a
+/// fence may guard any key.
 [[nodiscard]] bool receiver_needs_timed(const TableRecord& record, const HashedKeys& moving);
 
 /// Says whether the command could get a wrong answer about a lease or a lock, because of the map
@@ -28,10 +29,11 @@ class MovingRecords {
 
   EngineResult<void> take(const CopiedRecord& copy);
   EngineResult<void> drop_if_leftover(const TableRecord& record);
-  /// The giver has forgotten the token `forgotten`, so a lower one may be stale for its keys. A
-  /// fence that goes here is made again at its next use, if the lock's partition confirms it.
+  /// Removes the fences with tokens below `forgotten`: the giver has forgotten that token, so lower
+  /// ones may be stale for its keys. A removed fence is made again at its next use, if the lock's
+  /// partition confirms the token.
   EngineResult<void> forget_tokens_below(Revision forgotten);
-  /// Returns a lease of this group that would be lost if ids had to name homes, or 0.
+  /// Returns a lease of this group whose id does not name the group as its home, or 0.
   [[nodiscard]] EngineResult<LeaseId> find_chosen_id() const;
 
  private:

@@ -26,7 +26,7 @@ class TimedRecords {
   explicit TimedRecords(Applying& entry) : entry_(entry), group_(entry.group) {}
 
   [[nodiscard]] std::uint64_t now_ms() const { return group_.record.lease_elapsed; }
-  /// Returns the deadline of a life that begins with this entry.
+  /// Returns the deadline of a ttl that begins with this entry.
   [[nodiscard]] std::uint64_t deadline_after(std::uint64_t ttl_ms) const {
     return now_ms() + ttl_ms + kLifeGraceMs;
   }
@@ -38,22 +38,22 @@ class TimedRecords {
     return group_.ownership && group_.ownership->in_transit(key);
   }
   [[nodiscard]] bool receiving() const { return group_.ownership && group_.ownership->receiving(); }
-  /// Returns when to look again at something in transit that is due.
+  /// Returns when to look again at a record that is due but in transit.
   [[nodiscard]] std::uint64_t after_transit(std::uint64_t due_ms) const;
 
-  /// Returns the refusal for want of room, which is not kept for repeats.
+  /// Returns the refusal for a full partition, which is not kept for repeats.
   [[nodiscard]] Answer no_room() const;
-  /// Does the same if the command's user may not hold `wanted` instead of `replaced`.
+  /// Returns such a refusal if the command's user may not hold `wanted` instead of `replaced`.
   [[nodiscard]] std::optional<Answer> refusal_to_hold(const Holding& wanted,
                                                       const Holding& replaced = {}) const;
-  /// Returns the user whom new records name, which is nobody below feature level 5.
+  /// Returns the user to record as the owner of new records: nobody (0) below feature level 5.
   [[nodiscard]] std::uint64_t owner() const {
     return group_.record.level >= kHoldingsLevel ? entry_.command.principal : 0;
   }
   /// Returns the answer of a command that took effect.
   [[nodiscard]] Answer answer_with(LeaseReport report) const;
 
-  /// Returns a blank record that is not stored() if there is none.
+  /// Returns the record under `key`, or a blank record that is not stored().
   template <class Record>
   [[nodiscard]] EngineResult<Record> read(std::string_view key) const {
     const auto bytes = entry_.read_record(full_key(Record::kSpace, key));
@@ -71,7 +71,7 @@ class TimedRecords {
     return record;
   }
 
-  /// Stores a record that read() returned. Its timer rings at its deadline, or earlier.
+  /// Stores a record that read() returned. Its timer fires at its deadline, or earlier.
   template <class Record>
   void write(std::string_view key, Record& record) {
     const bool in_time = record.stored() && record.timer_ms <= record.deadline_ms;
@@ -101,12 +101,12 @@ class TimedRecords {
     entry_.changes.remove_record(full_key(Record::kSpace, key));
   }
 
-  /// These are for records that hold one revision and have no timer. 0 stands for no record.
+  /// These read and write records that hold one revision and have no timer. 0 stands for no record.
   [[nodiscard]] EngineResult<Revision> read_revision(Space space, std::string_view key) const;
   void replace_revision(Space space, std::string_view key, Revision before, Revision after);
 
  private:
-  /// Replicas must agree on it, so it changes only with a feature level.
+  /// The most timers in a partition. Replicas must agree, so it changes only with a feature level.
   static constexpr std::uint32_t kTimersMax = 100'000'000;
 
   [[nodiscard]] std::string full_key(Space space, std::string_view key) const;

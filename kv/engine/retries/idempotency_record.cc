@@ -13,11 +13,11 @@ constexpr std::uint8_t kMergedIdempotencyForm = 2;
 struct RepeatRoute {
   enum class To : std::uint8_t {
     kSameGroup,  // a step of a prefix delete
-    kOwner,      // of the position
-    kAnyGroup,   // an attempt at a transaction: the next one may begin with another key
+    kOwner,      // the owner of `position`
+    kAnyGroup,   // an attempt at a transaction, whose next attempt may begin with another key
   };
   To to = To::kSameGroup;
-  /// It is that of the default hash, since a group does not know the seed before a handover.
+  /// A position in the default hash, since a group does not know the seed before a handover.
   std::uint64_t position = 0;
   friend void plain_fields(auto& f, OfType<RepeatRoute> auto& x) { f(x.to, x.position); }
 };
@@ -70,7 +70,7 @@ std::string take_repeat_route(Answer& kept) {
 
 bool repeat_may_follow(const TableRecord& record, const HashedKeys& moving) {
   const std::optional<IdempotencyRecord> kept = decode_idempotency(record.value);
-  if (!kept) return false;  // It was removed, and its copy expires by itself.
+  if (!kept) return false;  // The record was removed; its copy expires by itself.
   auto answer = decode_answer(kept->answer);
   if (!answer) return false;
   const auto route = from_plain_form<RepeatRoute>(take_repeat_route(*answer));

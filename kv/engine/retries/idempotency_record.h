@@ -15,22 +15,22 @@ struct IdempotencyRecord {
   std::uint64_t expiry_ms = 0;
   std::string answer;
   raft::GroupId origin = 0;  // the group that executed the request, or 0 for this one
-  /// The principal and the idempotency key, unless the record stands under them.
+  /// The principal and the idempotency key; empty if they are the record's own key.
   std::string chain{};
 };
 
 [[nodiscard]] std::string encode_idempotency(const IdempotencyRecord& record);
 [[nodiscard]] std::optional<IdempotencyRecord> decode_idempotency(std::string_view bytes);
 
-/// Returns a note of where the repeats of a command go. It is empty if the command does not tell.
+/// Returns the route that repeats of the command take, or "" if the command does not tell.
 [[nodiscard]] std::string repeat_route_of(const Command& command);
-/// The note stands in a field that the answer does not use. So the record keeps the form of feature
-/// level 1, and does not raise the level of a backup.
+/// Encodes an answer with the route in a field that the answer does not use. So the record keeps
+/// the form of feature level 1, and does not raise the level of a backup.
 [[nodiscard]] std::string encode_with_route(Answer& answer, std::string route);
-/// Takes the note out of a kept answer.
+/// Takes the route out of a kept answer.
 std::string take_repeat_route(Answer& kept);
 
-/// Says whether a repeat of the record's request may follow these keys.
+/// Says whether a repeat of the record's request may be routed to the new owner of these keys.
 [[nodiscard]] bool repeat_may_follow(const TableRecord& record, const HashedKeys& moving);
 
 }  // namespace cairn::kv

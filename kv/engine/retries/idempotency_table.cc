@@ -3,7 +3,7 @@
 // Only the beginning of the index is in memory, whatever the table's size.
 //
 // Several groups may have used one key for different requests. A handover keeps all their records
-// in a chain, in which each further record stands under a hash of the place of the one before.
+// in a chain, in which each further record's key is a hash of the key of the record before.
 #include "kv/engine/retries/idempotency_table.h"
 
 #include <algorithm>
@@ -24,12 +24,12 @@
 namespace cairn::kv {
 namespace {
 
-/// An entry adds at most one record, so expiry keeps up.
+/// An entry removes up to this many expired records. It adds at most one, so expiry keeps up.
 constexpr std::size_t kExpiredPerEntryMax = 4;
 constexpr std::size_t kInMemoryMax = 256;
-/// A command to the table of holdings removes so many records, and goes on beyond the first
-/// kExpiredPerEntryMax only below so many bytes. Replicas must agree on both. A refill reads as
-/// much.
+/// A command to the table of holdings removes up to kSweptMax records. Beyond the first
+/// kExpiredPerEntryMax it stops at kSweptBytesMax. Replicas must agree on both. A refill of the
+/// in-memory index reads as much.
 constexpr std::size_t kSweptMax = 128;
 constexpr std::size_t kSweptBytesMax = 4u << 20;
 constexpr std::size_t kExpiryBytes = 8;
@@ -70,8 +70,8 @@ void append_extensions(std::string& form, const Command& command) {
   append_le(form, command.fence->token);
 }
 
-/// Hashes what makes two requests the same. All attempts of a transaction are the same request,
-/// and so are all revisions that are offered as the one of a revocation.
+/// Hashes what makes two requests the same. All attempts of a transaction count as one request, and
+/// so do the kDropBranches of a revocation, whichever revision they carry.
 Hash128 request_hash(const Command& command) {
   if (command.txn.attempt) return hash128("attempt");
   if (lease_kind_of(command) == LeaseCommand::Kind::kDropBranches) return hash128("revoked");
@@ -111,8 +111,8 @@ struct RecordChain {
     IdempotencyRecord record;
   };
   std::vector<Link> links{};
-  std::string free_suffix{};  // where a further one goes
-  bool replaces = false;      // An expired record stood there.
+  std::string free_suffix{};  // the key for a further record
+  bool replaces = false;      // An expired record had that key.
 };
 
 std::string next_in_chain(std::string_view suffix) {
@@ -123,7 +123,8 @@ std::string next_in_chain(std::string_view suffix) {
   return next;
 }
 
-/// Returns nullopt if the command is no repeat. Each group takes its own step of a prefix delete.
+/// Returns the answer for a repeat, or nullopt if the command is no repeat. Another group's step of
+/// a prefix delete does not count, since each group takes its own step.
 EngineResult<std::optional<Answer>> first_answer(const RecordChain& chain, const Hash128& request,
                                                  const Applying& entry) {
   std::optional<Answer> found;
@@ -140,7 +141,7 @@ EngineResult<std::optional<Answer>> first_answer(const RecordChain& chain, const
   return found;
 }
 
-/// Says whether an entry that has removed so much may remove another expired record.
+/// Says whether an entry that has removed `records` and `bytes` may remove another expired record.
 bool may_expire_more(bool sweeps, std::size_t records, std::size_t bytes) {
   return records < kExpiredPerEntryMax || (sweeps && records < kSweptMax && bytes < kSweptBytesMax);
 }
@@ -159,7 +160,8 @@ class IdempotencyTable final : public Table {
   std::uint32_t count() const override { return count_; }
   void save(Changes& changes) override;
 
-  /// How many records expire must not depend on what is in memory, so prepare() refills in time.
+  /// Asks for prepare() to refill the in-memory index in time, because the number of records that
+  /// expire must not depend on what is in memory.
   bool reads_database(const Command* next, ItemStore& items) const override;
   EngineResult<void> prepare(const Database& database) override;
   EngineResult<void> take_copy(Applying& entry, const CopiedRecord& copy,
@@ -193,9 +195,9 @@ class IdempotencyTable final : public Table {
   const std::string index_prefix_;
   std::uint32_t count_ = 0;
   std::map<std::string, Indexed> next_to_expire_;  // the lowest entries of the index
-  bool expiry_cut_short_ = false;                  // in the entry that is being applied
+  bool expiry_cut_short_ = false;                  // the current entry's expiry hit its bound
   bool whole_index_ = true;                        // all entries are in `next_to_expire_`
-  std::string refill_from_;  // no entry is below it, which spares a walk over removed ones
+  std::string refill_from_;  // Refills seek here, past the tombstones; no entry is below.
 };
 
 EngineResult<void> IdempotencyTable::load(const Database& database, std::uint32_t count) {
@@ -287,7 +289,7 @@ std::optional<std::pair<HoldingKind, HoldingBound>> IdempotencyTable::obstacle(
   if (const auto bound =
           holdings_.obstacle(command.principal, kHeldIdempotencyKeys, 1, count_, keys_max))
     return std::pair(kHeldIdempotencyKeys, *bound);
-  // The answer's size is not known yet, so the last one may pass the bound.
+  // Ask for one byte, since the answer's size is not known yet. The last answer may pass the bound.
   if (const auto bound = holdings_.obstacle(command.principal, kHeldAnswerBytes, 1))
     return std::pair(kHeldAnswerBytes, *bound);
   return std::nullopt;
@@ -302,14 +304,16 @@ EngineResult<Answer> IdempotencyTable::apply_keyed(Applying& entry) {
   if (!first) return first.error();
   if (*first) return std::move(**first);
   if (const auto full = chain->replaces ? std::nullopt : obstacle(command)) {
-    // What ends a lease or a lock must go. A repeat then finds it gone, and is told so.
+    // Ending a lease or a lock must succeed, so upkeep runs without a record. A repeat is then told
+    // that the lease or lock is gone.
     if (holdings_.active() && is_lease_upkeep(command)) return entry.pass_on();
     entry.may_repeat = true;
     return holdings_.refuse(full->first, full->second);
   }
   EngineResult<Answer> answer = entry.pass_on();
   if (!answer || entry.may_repeat || answer->wrong_epoch) return answer;
-  if (command.txn.attempt && !txn_succeeded(*answer)) return answer;  // the next one may differ
+  // A failed attempt is not kept, since the next attempt may differ.
+  if (command.txn.attempt && !txn_succeeded(*answer)) return answer;
   std::string kept = entry.group.record.level >= kReshardingLevel
                          ? encode_with_route(*answer, repeat_route_of(command))
                          : encode_answer(*answer);
@@ -337,7 +341,8 @@ EngineResult<RecordChain> IdempotencyTable::read_chain(std::string suffix, Apply
   return chain;
 }
 
-/// No record may expire before one that is found through it.
+/// Adds a record to a chain, and extends the earlier records so that none expires before a record
+/// that is found through it.
 void IdempotencyTable::append(RecordChain& chain, IdempotencyRecord record, Applying& entry) {
   for (auto& [suffix, earlier] : chain.links) {
     if (earlier.expiry_ms >= record.expiry_ms) continue;
@@ -349,11 +354,13 @@ void IdempotencyTable::append(RecordChain& chain, IdempotencyRecord record, Appl
   add(chain.free_suffix, record, entry.changes);
 }
 
-/// A record stays true wherever it is, so a copy counts at once and outlives a failed attempt.
+/// Stores a copy as a normal record, which counts at once and outlives a failed handover. That is
+/// safe because a record is true in any group.
 EngineResult<void> IdempotencyTable::take_copy(Applying& entry, const CopiedRecord& copy,
                                                std::uint64_t /*giver_lease_ms*/) {
   const Ownership::Handover& handover = entry.group.ownership->handover;
-  const std::uint64_t giver_ms = handover.attempt >> kRevisionCounterBits;  // or later
+  // The giver's log time is this or later.
+  const std::uint64_t giver_ms = handover.attempt >> kRevisionCounterBits;
   std::optional<IdempotencyRecord> record = decode_idempotency(copy.value.value_or(""));
   if (!record || record->expiry_ms <= giver_ms) return {};
   // Without a timeline, log time may be about to catch up with the giver's.

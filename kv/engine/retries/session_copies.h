@@ -1,5 +1,5 @@
-// A giver's sessions at the receiver of a handover. Their records come in any order and keep
-// changing, so they stand apart from the receiver's own until it accepts.
+// The giver's sessions at the receiver of a handover. Their records arrive in any order and keep
+// changing, so they are kept apart from the receiver's sessions until the receiver accepts.
 #pragma once
 
 #include <cstdint>
@@ -20,7 +20,7 @@ class SessionCopies {
   };
   using ByClient = std::map<std::uint64_t, Session>;
 
-  /// `prefix` is that of the group's Space::kSessionAnswer.
+  /// `prefix` is the prefix of the group's Space::kSessionAnswer.
   SessionCopies(std::string prefix, StateHash& hash) : prefix_(std::move(prefix)), hash_(hash) {}
 
   void load(std::string_view key, std::string_view value);

@@ -19,8 +19,8 @@ struct SessionRecord {
   std::uint64_t principal = 0;
   std::uint64_t active_ms = 0;
   std::uint64_t acknowledged = 0;
-  /// For these keys the session counts as expired. Their owner did not have it at a handover, and
-  /// so may have forgotten which of its commands were executed.
+  /// For these keys the session counts as expired. Their owner lacked the session at a handover,
+  /// and so may have forgotten which of its commands were executed.
   HashRanges excluded{};
 };
 

@@ -20,7 +20,7 @@
 namespace cairn::kv {
 namespace {
 
-/// An entry opens at most one session, so expiry keeps up.
+/// An entry expires up to this many sessions. It opens at most one, so expiry keeps up.
 constexpr int kExpiredSessionsPerEntryMax = 2;
 
 class Sessions final : public Table {
@@ -69,7 +69,7 @@ class Sessions final : public Table {
   };
   struct Session {
     SessionRecord head;
-    std::uint64_t word = 0;       // that the head has added
+    std::uint64_t word = 0;       // the head's word in the state hash
     std::vector<Stored> answers;  // sequences rise, all above head.acknowledged
   };
   using Map = std::map<std::uint64_t, Session>;
@@ -118,12 +118,13 @@ auto after(Answers& answers, std::uint64_t sequence) {
                           [](std::uint64_t s, const auto& stored) { return s < stored.sequence; });
 }
 
-/// Passes a command on unless an outdated placement routed it. The check stands behind the
-/// session's because a repeat must get its stored answer in any epoch.
+/// Passes a command on unless an outdated map routed it. This check follows the session's check,
+/// because a repeat must get its stored answer in any epoch.
 EngineResult<Answer> in_epoch(Applying& entry) {
   const OwnershipPtr& ownership = entry.group.ownership;
   if (!ownership) {
-    // Below level 5 there is only one map. From then on any map is right about such a group.
+    // Below level 5 the epochs must match. From then on any map is right about a group that has had
+    // no handover.
     const GroupRecord& head = entry.group.record;
     const std::uint32_t epoch = entry.command.epoch;
     if (head.level >= kReshardingLevel || epoch == 0 || epoch == head.epoch) return entry.pass_on();
@@ -133,8 +134,8 @@ EngineResult<Answer> in_epoch(Applying& entry) {
   EngineResult<Answer> answer =
       is_misrouted(entry.command, *ownership) ? moved_answer() : entry.pass_on();
   if (!answer || !answer->wrong_epoch) return answer;
-  // A node repeats the command under a new number, so a late copy of this one must fail too, even
-  // if the keys have come back. A client keeps its number.
+  // A node's session keeps the refusal: the node repeats the command under a new number, so a late
+  // copy of the old number must fail even if the keys have come back. A client reuses its number.
   answer->set_kept_by_session(entry.command.node_session);
   entry.may_repeat = !entry.command.node_session;
   return answer;
@@ -144,7 +145,8 @@ bool is_misrouted_here(const Applying& entry) {
   return entry.group.ownership && is_misrouted(entry.command, *entry.group.ownership);
 }
 
-/// A client must not give its session up because a group lacks it that lacks the key too.
+/// Answers a command whose session is unknown here. A misrouted client is told that the key has
+/// moved instead, so that it does not give up its session.
 Answer without_session(const Applying& entry) {
   if (!entry.command.node_session && is_misrouted_here(entry)) return moved_answer();
   Answer unknown = refused_with(Errc::kBadRequest);
@@ -218,7 +220,8 @@ EngineResult<Answer> Sessions::apply_numbered(Applying& entry) {
       return refused_with(Errc::kOverloaded);
   }
   if (excludes(entry.command)) return without_session(entry);
-  // A node's session carries the writes of all users, and is acknowledged promptly.
+  // Only users' sessions are limited. A node's session carries the writes of all users, and is
+  // acknowledged promptly.
   if (owner != 0 && !is_lease_upkeep(entry.command))
     if (const auto bound = holdings_.obstacle(owner, kHeldSessionBytes, 1))
       return holdings_.refuse(kHeldSessionBytes, *bound);
@@ -227,7 +230,8 @@ EngineResult<Answer> Sessions::apply_numbered(Applying& entry) {
   return answer;
 }
 
-/// A node sends each of its numbers to one group only, so no other can have executed it.
+/// Says whether the session counts as expired for the command's key. A node's session never does: a
+/// node sends each number to one group only, so no other group can have executed it.
 bool Sessions::excludes(const Command& command) const {
   if (!ownership_ || command.node_session) return false;
   const HashRanges& excluded = sessions_.at(command.session.client).head.excluded;
@@ -293,8 +297,8 @@ bool Sessions::remove_oldest(std::uint64_t now_ms, std::uint64_t idle_ms, Change
   return true;
 }
 
-/// Programs that crash leave their sessions behind, so idle ones yield. A user who is at a bound of
-/// its own can only replace its own.
+/// Evicts an idle session if needed, since programs that crash leave theirs behind. A user at a
+/// per-user bound can only replace that user's own sessions.
 std::optional<HoldingBound> Sessions::make_room(std::uint64_t principal, std::uint64_t now_ms,
                                                 Changes& changes) {
   const std::optional<HoldingBound> bound = holdings_.obstacle(principal, kHeldSessions, 1);
@@ -302,7 +306,8 @@ std::optional<HoldingBound> Sessions::make_room(std::uint64_t principal, std::ui
     if (sessions_.size() < options_.sessions_max ||
         remove_oldest(now_ms, options_.session_yields_ms, changes))
       return std::nullopt;
-    // A merge may fill the table with sessions that their clients now have to replace.
+    // Sessions with excluded keys do not count: a merge may fill the table with them, and their
+    // clients have to replace them.
     const auto is_whole = [](const auto& one) { return one.second.head.excluded.empty(); };
     if (ownership_ &&
         std::cmp_less(std::ranges::count_if(sessions_, is_whole), options_.sessions_max))
@@ -328,7 +333,8 @@ std::optional<Answer> Sessions::open(std::uint64_t client, std::uint64_t princip
   }
   if (at != sessions_.end()) {
     if (at->second.head.principal != principal) return refused_with(Errc::kBadRequest);
-    at->second.head.excluded.clear();  // A client that still opens it has numbered nothing.
+    // A client that still opens its session has sent no command in it.
+    at->second.head.excluded.clear();
     touch(at, now_ms);
     head_changed(at);
     return std::nullopt;

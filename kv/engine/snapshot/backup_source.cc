@@ -25,8 +25,8 @@
 namespace cairn::kv {
 namespace {
 
-/// The level is in every chunk and under the digest, so each chunk is written again. It lacks
-/// the records of the tables above that level.
+/// A snapshot at a lower feature level, without the records of the tables above that level. Each
+/// chunk is encoded again, because the level is in every chunk and under the digest.
 class LoweredSnapshot final : public SnapshotSource {
  public:
   LoweredSnapshot(std::unique_ptr<SnapshotSource> snapshot, const Schema& schema,
@@ -91,12 +91,12 @@ class LoweredSnapshot final : public SnapshotSource {
   std::optional<StateDigest> digest_;  // empty before the first chunk
 };
 
-/// An older version would take the ttl of an item for the id of a lease.
+/// Says whether the answer holds an item with a ttl, which an older version reads as a lease id.
 bool has_item_with_ttl(const Answer& answer) {
   const auto has_ttl = [](const Item& item) { return item.ttl.count() != 0; };
   if (answer.previous && has_ttl(*answer.previous)) return true;
   if (answer.error || answer.record.empty()) return false;
-  // An answer does not name its command, so the record may be another table's and not decode.
+  // Try to decode a transaction's result. An answer does not name its command, so this can fail.
   const Result<TxnResult> txn = txn_result_of(answer);
   return txn && std::any_of(txn->results.begin(), txn->results.end(), [&](const TxnOpResult& one) {
            return (one.item && has_ttl(*one.item)) ||
@@ -218,13 +218,14 @@ EngineResult<std::unique_ptr<SnapshotSource>> take_backup_source(const Database&
                                                                  std::uint64_t cluster,
                                                                  raft::GroupId group,
                                                                  const CutPoint* cut) {
-  // The present is taken first: it is not beyond a cut point that has no moment afterwards.
+  // Take the present moment first: if the cut has no moment afterwards, the present is not beyond
+  // the cut.
   Moment moment = database.moment();
   if (Moment passed = cut != nullptr ? cut->moment() : nullptr) moment = std::move(passed);
   const EngineResult<GroupRecord> record = read_group(database, moment, group);
   if (!record) return record.error();
   if (cut != nullptr && record->last_revision > cut->revision()) return EngineError::kSuperseded;
-  // Only a cut keeps the partitions of a backup in agreement about who owns a key.
+  // A group that owns only some keys needs a cut, so that a backup agrees on who owns a key.
   const EngineResult<OwnershipPtr> ownership = read_ownership(database, moment, group, *record);
   if (!ownership) return ownership.error();
   if (cut == nullptr && *ownership && !(*ownership)->owned.is_everything())

@@ -1,5 +1,5 @@
 // A backup is written at the lowest feature level that its records need, so that older versions
-// read it for as long as they can. A restored cluster rises again by itself.
+// read it for as long as they can. A restored cluster raises its level by itself.
 #pragma once
 
 #include <cstdint>

@@ -16,8 +16,8 @@ namespace cairn::kv {
 [[nodiscard]] std::string encode_prepared(const PreparedTxn& txn);
 [[nodiscard]] std::optional<PreparedTxn> decode_prepared(std::string_view bytes);
 
-/// The key of an attempt that was aborted. Its value is the revision of the Abort. The record with
-/// the id of all zeros holds the highest `begun` of those that were dropped.
+/// Returns the key of an aborted attempt, whose value is the revision of the Abort. The record with
+/// the all-zero id holds the highest `begun` of the aborted attempts that were dropped.
 [[nodiscard]] std::string aborted_key(const TxnId& id);
 [[nodiscard]] std::optional<TxnId> parse_aborted_key(std::string_view key);
 

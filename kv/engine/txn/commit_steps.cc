@@ -28,7 +28,7 @@ Answer answer_with(const Gathered& gathered, Applying& entry) {
   return answer;
 }
 
-/// Reserves for the larger put of each key. A put that shrinks an item frees nothing yet.
+/// Reserves quota for the largest put of each key. A put that shrinks an item frees nothing yet.
 EngineResult<std::optional<Answer>> reserve_growth(Applying& entry, const Prepare& prepare,
                                                    PreparedTxn& txn) {
   std::map<std::string_view, std::size_t> largest;
@@ -54,7 +54,8 @@ Answer refused_at(Errc code, std::string member) {
   return refusal;
 }
 
-/// A paged attempt goes on with more items, and any other begins again as a paged one.
+/// Answers a Decide that lacks items. A paged attempt is asked for them; any other attempt begins
+/// again as a paged one.
 Answer ask_for(const MissingItems& missing, const Decide& decide, Applying& entry) {
   if (!decide.terms.paged)
     return again_on({.paged = true, .pools_quotas = decide.terms.pools_quotas}, entry);
@@ -116,7 +117,7 @@ EngineResult<std::optional<Answer>> batch_mismatch(const Command& batch, RemoteK
   return std::optional<Answer>();
 }
 
-/// The operations of this partition go on to the table of items as a batch of their own.
+/// Decides a batch. This partition's operations go to the table of items as a batch of their own.
 EngineResult<Answer> decide_batch(Applying& entry, const Decide& decide, RemoteKeys& remote) {
   const std::size_t members = entry.command.operations.size() + entry.command.requirements.size();
   for (std::size_t position = 0; position < members; ++position) remote.begin_member(position);
@@ -156,8 +157,9 @@ EngineResult<Answer> decide_batch(Applying& entry, const Decide& decide, RemoteK
   return answer;
 }
 
-/// The cursor sees every key that must go: the Gather of the prefix has ended its batch, and the
-/// keys have been locked since. Newer keys may have come by a handover, and stay.
+/// Removes the keys below the prefix that are older than the transaction. The cursor sees them all:
+/// the Gather of the prefix ended its batch, and the keys have been locked since. Newer keys may
+/// have come by a handover, and stay.
 EngineResult<void> remove_older_keys(Applying& late, const std::string& prefix) {
   const KeyRange range = range_of_prefix(prefix);
   Cursor cursor(late.database, late.group.current_prefix, nullptr, true, Cursor::Begin::kNowhere);

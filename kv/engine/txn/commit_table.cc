@@ -2,8 +2,9 @@
 // decisions that were made here, the attempts that were aborted here, and the pages that were
 // staged here. All are in memory too.
 //
-// It stands behind the tables that answer repeats and check rights and fences, and before the
-// items. So no write gets past a lock, and a repeat gets its first answer without waiting for one.
+// The table comes after those that answer repeats and check rights and fences, and before the
+// items. So no write gets past a lock, and a repeat gets its first answer without waiting for a
+// lock.
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
@@ -35,7 +36,7 @@ static_assert(Space{kCommitTable} == Space::kPrepared);
 constexpr std::size_t kPreparedMax = 4096;
 constexpr std::size_t kPreparedRecordBytesMax = kCommandBytesMax - (1u << 20);
 constexpr std::size_t kDecisionsMax = 65'536;
-constexpr std::size_t kUnfinishedBytesMax = 128u << 20;  // of both kinds of records
+constexpr std::size_t kUnfinishedBytesMax = 128u << 20;  // of prepared transactions and decisions
 constexpr std::size_t kAbortedMax = 4096;
 constexpr std::uint64_t kAttemptsKeptMs = 60'000;
 
@@ -56,7 +57,7 @@ class CommitTable final : public Table {
         prepare != nullptr ? prepare->reads : std::get<Gather>(*command).reads, group_, items);
   }
 
-  /// No undecided transaction ever has to move.
+  /// Holds up a freeze while a moving key is locked, so no undecided transaction ever has to move.
   EngineResult<std::string> obstacle_to(Applying& /*entry*/, HandoverPhase wanted) override {
     if (wanted != HandoverPhase::kFrozen) return std::string();
     for (const auto& [revision, txn] : undecided_.prepared())
@@ -102,7 +103,7 @@ class CommitTable final : public Table {
   std::map<std::uint64_t, Revision> prepared_by_nonce_;
   std::set<TxnId> decided_;
   std::map<TxnId, Revision> aborted_;  // with the revision of the Abort
-  /// No attempt that began up to here may be decided, because its Abort may have been dropped.
+  /// No attempt that began up to this revision may be decided: its Abort may have been dropped.
   Revision aborted_upto_ = 0;
 };
 
@@ -168,7 +169,7 @@ std::optional<Answer> CommitTable::conflict(Applying& entry, const Footprint& fo
 }
 
 EngineResult<Answer> CommitTable::carry_out(Applying& entry, const Prepare& prepare) {
-  // Its session has answered any repeat of a Prepare that still holds.
+  // Refuse a known nonce. The session has already answered any true repeat of a live Prepare.
   if (prepared_by_nonce_.contains(prepare.id.nonce)) return no_room_for_now(entry);
   PreparedTxn txn{prepare.id,      prepare.priority,   entry.revision,
                   prepare.decider, prepare.timeout_ms, footprint_of(prepare)};
@@ -202,7 +203,8 @@ EngineResult<Answer> CommitTable::decide(Applying& entry) {
   EngineResult<Answer> answer = apply_decide(entry, *decide, pages_of(decide->id.nonce), decision);
   if (!answer || answer->error) return answer;
   drop_pages(decide->id.nonce, entry.changes);
-  // Whoever looks for the cluster's last change must find this one, wherever its keys are.
+  // Count the decision as a change here, so that a search for the cluster's last change finds it
+  // wherever its keys are.
   if (!decision.removed_prefixes.empty() ||
       std::ranges::any_of(decision.outcomes, [](const auto& one) { return !one.writes.empty(); }))
     group_.record.last_change = group_.record.last_revision;
@@ -212,7 +214,7 @@ EngineResult<Answer> CommitTable::decide(Applying& entry) {
   return answer;
 }
 
-/// An outcome that comes again finds no Prepare with its revision, and so does nothing.
+/// A repeated outcome finds no Prepare with its revision, and so does nothing.
 EngineResult<Answer> CommitTable::carry_out(Applying& entry, const Finish& finish) {
   if (entry.revision < finish.at_least) return no_room_for_now(entry);
   for (const Outcome& outcome : finish.outcomes) {
@@ -260,7 +262,7 @@ std::vector<const Gathered*> CommitTable::pages_of(std::uint64_t nonce) const {
   return pages;
 }
 
-/// That is always safe, because a Decide asks again for what it lacks.
+/// Drops an attempt's staged pages. That is always safe: a Decide asks again for what it lacks.
 void CommitTable::drop_pages(std::uint64_t nonce, Changes& changes) {
   std::erase_if(staged_, [&](const auto& one) {
     if (one.second.nonce == nonce) erase(Space::kAttempt, revision_key(one.first), changes);
@@ -268,7 +270,7 @@ void CommitTable::drop_pages(std::uint64_t nonce, Changes& changes) {
   });
 }
 
-/// An entry adds at most one page or aborted attempt, so dropping one of each keeps up.
+/// Drops old pages and attempts. An entry adds one at most, so dropping one of each keeps up.
 void CommitTable::expire(Applying& entry) {
   if (staged_.empty() && aborted_.empty()) return;
   const Revision old = group_.record.revision_ago(kAttemptsKeptMs);
@@ -328,7 +330,7 @@ TableType commit_table() {
           .make = make_table<CommitTable>,
           .accepts = accepts_commit_record,
           .hash = hash_whole_record,
-          // No coordinator of the old cluster reaches the one that is restored.
+          // Attempts can be left out: no coordinator of the old cluster reaches the new cluster.
           .dispensable = [](const TableRecord& record) { return record.space == Space::kAttempt; }};
 }
 

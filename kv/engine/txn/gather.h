@@ -1,4 +1,4 @@
-// Reads what a participant tells a coordinator of its items.
+// Reads the items that a participant sends to a coordinator.
 #pragma once
 
 #include <cstddef>
@@ -13,8 +13,8 @@ namespace cairn::kv {
 [[nodiscard]] bool gather_reads_batch(std::span<const WantedRead> reads, const Group& group,
                                       ItemStore& items);
 
-/// Reads in the given order until `bytes_max` is reached, but at least one item. The single keys
-/// after that are left out, and the ranges say from where they are unknown.
+/// Reads in the given order until `bytes_max` is reached, but at least one item. Single keys beyond
+/// that point are left out, and each range says from which key on it was not read.
 [[nodiscard]] EngineResult<Gathered> gather_items(Applying& entry,
                                                   std::span<const WantedRead> reads,
                                                   std::size_t bytes_max);

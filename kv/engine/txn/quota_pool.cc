@@ -21,7 +21,7 @@ struct VolumeChange {
 using VolumeChanges = std::map<std::string_view, VolumeChange>;
 
 struct PooledQuota {
-  QuotaRecord record{};  // of the deciding partition if it is `held_here`
+  QuotaRecord record{};  // the deciding partition's record if `held_here`
   bool held_here = false;
   Revision highest_ballot = 0;
 };
@@ -110,13 +110,15 @@ EngineResult<std::optional<Answer>> pool_quotas(Applying& entry, const Decide& d
       entry.may_repeat = true;
       return std::optional(quota_exceeded_answer(bound, prefix, record.limit));
     }
-    // Any other quota is that of a tag, and so wholly its participant's, or is not in force.
+    // A quota that is not held here is either a tag's, which lies wholly in one participant, or not
+    // in force.
     if (!quota.held_here) continue;
     if (bound_passed(record.used, growth, record.share) != nullptr)
       terms.claim = shortfall_answer({prefix, growth});
     if (change.remote) forfeits.push_back({prefix, quota.highest_ballot + 1});
   }
-  // It must not wait here, because a round would count what its own Prepares have reserved.
+  // With a claim the attempt begins again instead of waiting, because a round that shares out the
+  // quota would count what the attempt's own Prepares have reserved.
   if (terms.claim) return std::optional(again_on(std::move(terms), entry));
   for (const ForfeitedShare& share : forfeits) {
     entry.group.quota_check->forfeit(share);

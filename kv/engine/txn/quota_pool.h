@@ -1,6 +1,6 @@
-// Checks the quotas for all partitions of a transaction at once, in the entry that decides it. What
-// the whole adds must fit the deciding partition's share. kv/limits/README.md says why the sum then
-// stays within the limit.
+// Checks the quotas for all partitions of a transaction at once, in the entry that decides it. The
+// transaction's total growth must fit the deciding partition's share. kv/limits/README.md says why
+// the sum then stays within the limit.
 #pragma once
 
 #include <optional>
@@ -15,7 +15,8 @@ namespace cairn::kv {
 /// Answers a Decide without effect, so that its coordinator begins again on these terms.
 [[nodiscard]] Answer again_on(AttemptTerms terms, Applying& entry);
 
-/// Answers a Decide that has a claim: with the shortfall until the share is large enough.
+/// Answers a Decide that claims quota: with the shortfall while the share is too small, and then
+/// with again_on().
 [[nodiscard]] Answer answer_claim(Applying& entry, AttemptTerms terms);
 
 /// Returns the refusal of the writes of all partitions. If there is none, the partitions forfeit

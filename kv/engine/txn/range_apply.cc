@@ -15,7 +15,8 @@ namespace {
 
 static_assert(Space{kItemsTable} == Space::kCurrent);
 
-/// All replicas must decide alike, so the gaps that only this node has noted do not count.
+/// Checks that the entry may read at `revision`. Gaps that only this node has noted do not count,
+/// because all replicas must decide alike.
 EngineResult<void> check_readable_in_entry(const Applying& entry, Revision revision) {
   const Group& group = entry.group;
   if (revision >= entry.revision) return EngineError::kNotReached;
@@ -65,7 +66,7 @@ EngineResult<Answer> apply_range_txn(Applying& entry) {
                                               range_txn_visits_max(entry.group.record.level));
   if (!plan) return plan.error();
   EngineResult<Answer> answer = apply_plan(entry, items, std::move(*plan));
-  // A nested write has no place in the outermost branch to be named by.
+  // Name no member: the write may be nested, and so have no position in the outermost branch.
   if (answer && answer->error == Errc::kLeaseNotFound) answer->member.clear();
   return answer;
 }

@@ -11,8 +11,7 @@
 namespace cairn::kv {
 namespace {
 
-/// After a refusal or an error of a source nothing more is read, and plan() reports what stopped
-/// it.
+/// Plans one RangeTxn. After a refusal or a read error it stops, and plan() reports the cause.
 class RangePlanner {
  public:
   RangePlanner(Revision revision, TxnSource& source, const PastWalk& past, std::size_t visits_max)
@@ -79,7 +78,7 @@ class RangePlanner {
     if (!selection.finish(result.items, result.more)) refuse(Errc::kTooLarge);
   }
 
-  /// Nothing else in the transaction writes the key, so it is as the source has it.
+  /// Plans a put. Nothing else in the transaction writes the key, so the source has its state.
   void put(const RangeOp& op, RangeOpResult& result) {
     const auto stamps = source_.stamps(op.keys.key);
     if (!stamps) return fail(stamps.error());
@@ -102,7 +101,7 @@ class RangePlanner {
     add_write(write);
   }
 
-  /// A key of the span that is written already was removed by an earlier operation.
+  /// Plans a removal. Skips keys that the plan writes already: an earlier operation removed them.
   void remove(const RangeOp& op, RangeOpResult& result) {
     std::size_t bytes = answer_bytes_;
     walk(op.keys, 0, [&](Item&& item) {
@@ -150,7 +149,7 @@ class RangePlanner {
     if (!walked) fail(walked.error());
   }
 
-  /// These two count against the limits, and return false beyond them.
+  /// These two count work against the limits, and return false once a limit is passed.
   bool count_read(const Item& item) {
     read_bytes_ += item.key.size() + item.value.size();
     if (read_bytes_ > kTxnReadBytesMax) refuse(Errc::kTooLarge);
@@ -174,7 +173,7 @@ class RangePlanner {
   const PastWalk& past_;
   const std::size_t visits_max_;
   TxnPlan plan_;
-  std::map<std::string_view, std::size_t> written_;  // places in the plan
+  std::map<std::string_view, std::size_t> written_;  // each written key's place in the plan
   std::optional<Errc> refusal_;
   boost::system::error_code failure_;
   std::size_t visits_ = 0;

@@ -11,11 +11,12 @@
 namespace cairn::kv {
 
 /// Walks a range as it was at a revision, or fails with EngineError::kCompacted or kNotReached. It
-/// may report a key that it has looked at in vain as an item of version 0, which bounds its work.
+/// may report a key that did not exist then as an item of version 0, so that the visitor can bound
+/// the work.
 using PastWalk = std::function<boost::system::result<void>(const KeyRange&, Revision,
                                                            const TxnSource::Visitor&)>;
 
-/// The transaction must have passed check_range_txn(). An error is a source's.
+/// The transaction must have passed check_range_txn(). Errors come only from `source` or `past`.
 [[nodiscard]] boost::system::result<TxnPlan> plan_range_txn(const RangeTxn& txn, Revision revision,
                                                             TxnSource& source, const PastWalk& past,
                                                             std::size_t visits_max);

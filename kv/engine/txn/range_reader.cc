@@ -10,7 +10,7 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::uint64_t kRangeStepKeys = 10'000;
-/// A condition or an operation counts as so many keys besides its own.
+/// Each condition or operation costs as much as this many keys, on top of the keys that it visits.
 constexpr std::uint64_t kKeysPerSeek = 100;
 
 Error range_not_read(const boost::system::error_code& code, const EngineView& view,
@@ -123,7 +123,7 @@ RangeTxnReader::RangeTxnReader(raft::GroupId group, RangeTxn&& txn)
       levels_{{&txn_, &result_}} {}
 
 std::optional<Result<void>> RangeTxnReader::step(const EngineView& view) {
-  // A view names revision 0 also if it cannot read its revision, and a get then says why.
+  // Revision 0 may mean that the view cannot read its revision. A get then returns the error.
   if (view.revision(group_) == 0)
     if (const auto got = view.get(group_, {}); !got)
       return range_not_read(got.error(), view, group_);

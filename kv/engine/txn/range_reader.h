@@ -1,5 +1,5 @@
-// Answers a RangeRead, or a RangeTxn that only reads, from one view. The steps are bounded, and any
-// thread may take one.
+// Answers a RangeRead, or a RangeTxn that only reads, from one view. The work is done in bounded
+// steps, on any thread.
 #pragma once
 
 #include <cstddef>
@@ -14,7 +14,7 @@
 
 namespace cairn::kv {
 
-/// How many keys a range had at a revision, which never changes.
+/// The number of keys that a range had at a revision. That number never changes.
 struct CountedRange {
   KeyRange range{};
   Revision revision = 0;
@@ -25,8 +25,8 @@ inline constexpr std::size_t kRangePageBytes = 8u << 20;
 
 class RangeReader {
  public:
-  /// `wider` is of the query's revision, contains the span and shares one of its ends. With it only
-  /// the keys between the other two ends are counted.
+  /// `wider` is a range already counted at the query's revision, which contains the span and shares
+  /// one of its ends. If it is given, only the keys between the other two ends are counted.
   RangeReader(raft::GroupId group, const RangeRead& asked, std::optional<CountedRange> wider,
               std::size_t page_bytes = kRangePageBytes);
 
@@ -34,7 +34,7 @@ class RangeReader {
   [[nodiscard]] std::optional<Result<void>> step(const EngineView& view);
 
   [[nodiscard]] RangePage& page() { return page_; }
-  /// Returns what lies behind the page, if a list in the order of keys can go on there.
+  /// Returns the counted range after the page, if a list in key order can continue there.
   [[nodiscard]] std::optional<CountedRange> rest() const;
 
  private:
@@ -67,7 +67,7 @@ class RangeTxnReader {
   [[nodiscard]] RangeTxnResult take_result();
 
  private:
-  /// A transaction that has begun: the outermost, or one that is nested in the level before.
+  /// A transaction that has begun: the outermost, or one that is nested in the previous level.
   struct Level {
     const RangeOp* txn = nullptr;
     RangeOpResult* result = nullptr;
@@ -84,9 +84,9 @@ class RangeTxnReader {
   RangeOpResult result_{.succeeded = true};
   Revision revision_ = 0;
   std::vector<Level> levels_;
-  std::optional<KeyRange> uncompared_;  // the rest of a condition that holds so far
+  std::optional<KeyRange> uncompared_;  // what is left to check of the current condition
   std::optional<RangeReader> reader_;
-  std::uint64_t visited_ = 0;  // keys, in this step
+  std::uint64_t visited_ = 0;  // keys visited in this step
   std::size_t answer_bytes_ = 0;
 };
 

@@ -9,23 +9,23 @@
 
 namespace cairn::kv {
 
-/// Returns at least the size of the item in an encoded answer.
+/// Returns an upper bound of the item's size in an encoded answer.
 [[nodiscard]] inline std::size_t answer_bytes_of(const Item& item) {
   constexpr std::size_t kNumbersBytesMax = 64;
   return item.key.size() + item.value.size() + kNumbersBytesMax;
 }
 
-/// Returns 0 for the key and the value.
+/// Returns a numeric field of the item, or 0 if `field` is the key or the value.
 [[nodiscard]] std::int64_t number_of_field(const Item& item, ItemField field);
 [[nodiscard]] bool passes_filters(const Item& item, const RangeQuery& query);
-/// An item of version 0 stands for a span without items.
+/// Says whether the condition holds of the item. An item of version 0 stands for an empty span.
 [[nodiscard]] bool holds_of_one(const RangeCondition& condition, const Item& item);
 
 class RangeSelection {
  public:
   explicit RangeSelection(const RangeQuery& query) : query_(query) {}
 
-  /// Items may come in any order. Returns false once the best so far are too large for an answer.
+  /// Items come in any order. Returns false once the selected items are too large for an answer.
   [[nodiscard]] bool offer(Item&& item);
   /// Moves the items out, in the order of the query. Returns false if they are too large.
   [[nodiscard]] bool finish(std::vector<Item>& items, bool& more);

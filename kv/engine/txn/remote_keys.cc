@@ -24,7 +24,8 @@ void add_page(const Gathered& page, std::vector<const RemoteItem*>& items,
   }
 }
 
-/// No result depends on the bytes that were left out, but they count as read.
+/// Pads a truncated value to its full size. No result depends on the bytes that were left out, but
+/// they count as read.
 Item at_full_size(const RemoteItem& remote) {
   Item item = remote.item;
   item.value.resize(std::min<std::size_t>(remote.value_bytes, kCommandValueBytesMax));

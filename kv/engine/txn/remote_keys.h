@@ -1,6 +1,6 @@
 // The keys of other partitions, as the entry that decides a transaction sees them. Their items come
-// with the command or were staged before it, and stay as they are because they are locked there.
-// What the transaction writes to them is set aside for its decision.
+// with the command or were staged before it, and cannot change because their partitions have locked
+// them. What the transaction writes to them is set aside for its decision.
 #pragma once
 
 #include <cstddef>
@@ -17,7 +17,7 @@
 
 namespace cairn::kv {
 
-/// A read of an item that has not come fails, and missing() then says which one it is.
+/// Reading an item that has not arrived fails, and missing() then names the item.
 class RemoteKeys final : public TxnSource {
  public:
   /// `own` has the items of the deciding partition.
@@ -36,9 +36,9 @@ class RemoteKeys final : public TxnSource {
   [[nodiscard]] bool has_ended(const RemoteItem& of, LeaseId lease) const;
 
   void add_write(const RemoteItem& of, Operation write);
-  /// Adds it to the outcomes that write below its prefix.
+  /// Adds the share to the outcomes that write below its prefix.
   void add_forfeit(const ForfeitedShare& share);
-  /// Names the prefix in place of the removals below it, whose keys may not fit one record.
+  /// Records the prefix instead of the single removals below it, whose keys may not fit one record.
   void remove_by_prefix(const std::string& prefix);
   [[nodiscard]] Decision take_decision() { return std::move(decision_); }
 
@@ -46,7 +46,7 @@ class RemoteKeys final : public TxnSource {
   using Items = std::vector<const RemoteItem*>;
 
   struct Member {
-    std::optional<std::string_view> key{};  // unless it uses a range
+    std::optional<std::string_view> key{};  // unset if the member uses a range
     std::uint32_t read_bytes = 0;
     bool is_own = false;
   };
@@ -54,7 +54,7 @@ class RemoteKeys final : public TxnSource {
   [[nodiscard]] Items::const_iterator first_from(std::string_view key) const;
   /// Returns the first key of the range from which items may be missing.
   [[nodiscard]] std::optional<std::string> unknown_in(const KeyRange& range) const;
-  /// Notes that the item is missing unless it has as much of its value as the member needs.
+  /// Notes the item as missing unless enough of its value has arrived for the current member.
   bool require_value(const RemoteItem& remote);
   void miss(std::string_view key);
 
@@ -62,7 +62,7 @@ class RemoteKeys final : public TxnSource {
   TxnSource& own_;
   std::vector<Member> members_;
   std::uint32_t position_ = 0;
-  Items items_;   // in key order; where a key has come twice, the one with more of its value
+  Items items_;   // in key order; of two copies, the one with the longer value
   KeySet whole_;  // `items_` has all items of other partitions in these ranges
   std::optional<MissingItems> missing_;
   Decision decision_;

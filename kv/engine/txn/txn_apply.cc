@@ -96,7 +96,8 @@ bool txn_reads_batch(const TxnBody& txn, const Group& group, ItemStore& items) {
   const bool then_reads = std::ranges::any_of(txn.then, operation_reads);
   const bool else_reads = std::ranges::any_of(txn.otherwise, operation_reads);
   if (then_reads == else_reads) return then_reads;
-  // The usual `else` reads the keys of the conditions. It must not end a batch unless it is taken.
+  // Only one branch reads the batch, typically an `else` that gets the keys of the conditions. End
+  // the batch only if that branch may be taken.
   return foresee(txn, group, items).value_or(then_reads) == then_reads;
 }
 

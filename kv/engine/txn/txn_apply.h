@@ -28,8 +28,8 @@ class AppliedItems final : public TxnSource {
  public:
   explicit AppliedItems(Applying& entry) : entry_(entry) {}
 
-  /// A transaction usually names a key in a condition and again in a write, so the first few keys
-  /// are remembered. They are copied, because a caller's key may not live as long as this object.
+  /// Looks a key up and remembers the first few, because a transaction usually names a key in a
+  /// condition and again in a write. The keys are copied, since they may not outlive this object.
   EngineResult<MetadataTable::Entry*> look_up(std::string_view key);
   EngineResult<KeyStamps> stamps(std::string_view key) override;
   EngineResult<std::optional<Item>> item(std::string_view key) override;

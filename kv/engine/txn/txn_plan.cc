@@ -41,8 +41,8 @@ bool holds_of_number(const Compare& compare, std::int64_t number) {
   return satisfies(number <=> static_cast<std::int64_t>(compare.number), compare.relation);
 }
 
-/// After a refusal or an error of the source, every step here returns at once with some value, and
-/// plan() reports what stopped it.
+/// Plans one transaction. After a refusal or a read error, every step returns at once with an
+/// arbitrary value, and plan() reports the cause.
 class TxnPlanner {
  public:
   TxnPlanner(Revision revision, TxnSource& source) : revision_(revision), source_(source) {}
@@ -66,7 +66,7 @@ class TxnPlanner {
   KeyStamps stamps(std::string_view key);
   std::optional<Item> stored_item(std::string_view key);
   void walk(const KeyRange& range, const TxnSource::Visitor& visit);
-  /// These two count against the limits, and return false beyond them.
+  /// These two count work against the limits, and return false once a limit is passed.
   bool count_read(const Item& item);
   bool count_visit();
   /// Maps the keys that the branch has written so far to their places in the plan.
@@ -85,7 +85,7 @@ class TxnPlanner {
   std::size_t visits_ = 0;
   std::size_t read_bytes_ = 0;
   std::map<std::string_view, std::size_t> written_;
-  std::size_t indexed_ = 0;  // so many writes are in `written_`, which only reads need
+  std::size_t indexed_ = 0;  // the number of writes in `written_`, which only reads need
 };
 
 boost::system::result<TxnPlan> TxnPlanner::plan(const TxnBody& txn) {
@@ -170,7 +170,8 @@ bool TxnPlanner::holds_in(const KeyRange& range, const Compare& compare) {
   return all;
 }
 
-/// A branch writes each key at most once, so a write finds its key as the source has it.
+/// Plans one operation. A branch writes each key at most once, so the source has a written key's
+/// present state.
 TxnOpResult TxnPlanner::carry_out(const TxnOp& op) {
   TxnOpResult result{.kind = op.kind};
   switch (op.kind) {

@@ -41,7 +41,8 @@ class TxnSource {
   using Visitor = std::function<bool(Item&&)>;
 
   virtual ~TxnSource() = default;
-  /// The next calls are for this member. The conditions count first, then `then`, then `otherwise`.
+  /// Announces the member that the next calls are for. Positions count the conditions first, then
+  /// `then`, then `otherwise`.
   virtual void begin_member(std::size_t /*position*/) {}
   virtual boost::system::result<KeyStamps> stamps(std::string_view key) = 0;
   virtual boost::system::result<std::optional<Item>> item(std::string_view key) = 0;
@@ -62,14 +63,14 @@ struct PlannedWrite {
   bool keeps_lifetime = false;
 };
 
-/// It points into the transaction's body.
+/// A transaction's answer and writes. The views point into the transaction's body.
 struct TxnPlan {
   Answer answer;
   std::vector<PlannedWrite> writes;      // in order; none if the answer is a refusal
   std::forward_list<std::string> texts;  // the keys and sums that the body does not hold
 };
 
-/// `revision` is the one that the writes get and the answer names. An error is the source's.
+/// `revision` is what the writes get and the answer names. Errors come only from `source`.
 [[nodiscard]] boost::system::result<TxnPlan> plan_txn(const TxnBody& txn, Revision revision,
                                                       TxnSource& source);
 

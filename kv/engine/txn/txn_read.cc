@@ -62,8 +62,8 @@ Result<TxnResult> read_txn_at(const EngineView& view, raft::GroupId group, const
     if (error == EngineError::kMoved) return keys_moved();
     return Error(Errc::kIo, "the engine could not read: " + error.message());
   };
-  // A view names revision 0 also if it cannot read its revision. A get fails then, and once one has
-  // succeeded the revision is known.
+  // Revision 0 may mean that the view cannot read its revision. A get then fails; once a get has
+  // succeeded, the revision is known.
   if (view.revision(group) == 0)
     if (const auto probed = view.get(group, {}); !probed) return unread(probed.error());
   ViewedItems items(view, group);

@@ -9,8 +9,8 @@
 
 namespace cairn::kv {
 
-/// The result is the one that applying the transaction to this state would give, except that it
-/// names the view's revision. It may be called on any thread.
+/// Returns what applying the transaction to this state would give, except that the result names the
+/// view's revision. Any thread may call it.
 [[nodiscard]] Result<TxnResult> read_txn_at(const EngineView& view, raft::GroupId group,
                                             const TxnBody& txn);
 

@@ -1,7 +1,7 @@
 // The table of holdings: the stored form of the group's HoldingLedger.
 //
-// Records that are older than the table are counted in key order, a step an entry, as the table of
-// usage does. Meanwhile the accounts cover the records below the point reached.
+// Records from before the table existed are counted in key order, one step per entry, as in the
+// table of usage. Meanwhile the accounts cover the records below the point reached.
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
@@ -17,7 +17,7 @@
 namespace cairn::kv {
 namespace {
 
-/// Bounds one step of counting. Replicas must agree on it.
+/// These bound one step of counting. Replicas must agree on them.
 constexpr std::size_t kHoldingStepRecords = 4096;
 constexpr std::size_t kHoldingStepBytes = 4u << 20;
 
@@ -59,8 +59,8 @@ class HoldingsTable final : public Table {
   }
 
  private:
-  /// Counts from `head.uncounted` on, and makes `head` the ledger's. The database holds all earlier
-  /// entries, and `expired` the idempotency records that this one has removed.
+  /// Counts from `head.uncounted` on, and stores `head` in the ledger. The database holds all
+  /// earlier entries, and `expired` has the idempotency records that the current entry has removed.
   EngineResult<void> count_step(const Database& database, const Changes& expired,
                                 HoldingsHead head);
 
@@ -103,8 +103,9 @@ bool accepts_holdings(const TableRecord& record) {
              : decode_holding_account(record.key, record.value).has_value();
 }
 
-/// A restored group counts its records when it rises. But a lock that names its user needs level 5,
-/// and the accounts tell of such locks only once they cover all records.
+/// Says whether a backup may leave the record out. Most may go, since a restored group counts again
+/// when its level rises. But a lock that names its user needs level 5, so accounts with locks stay,
+/// and so does the head until the accounts cover all records.
 bool is_dispensable_holding(const TableRecord& record) {
   if (record.key == kHoldingsHeadKey)
     return decode_holdings_head(record.value).value_or(HoldingsHead()).uncounted.empty();

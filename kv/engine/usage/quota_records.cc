@@ -28,7 +28,7 @@ EngineResult<void> count_items(const Database& database, const Group& group,
   return cursor.status();
 }
 
-/// The keys take as much of the share along as they use, so the shares still add up to the limit.
+/// The leaving keys take along as much share as they use, so the shares still add up to the limit.
 void follow_phase(QuotaRecord& record, HandoverPhase before, HandoverPhase now) {
   if (!record.leaving) return;
   QuotaRecord::Leaving& leaving = *record.leaving;

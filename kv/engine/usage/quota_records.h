@@ -1,5 +1,5 @@
-// How the record of one quota follows its items: when they are counted, and when they are handed
-// over. It counts only the keys that its group owns.
+// How the record of one quota is updated when its items are counted or handed over. The record
+// counts only the keys that its group owns.
 #pragma once
 
 #include <optional>
@@ -14,17 +14,18 @@ namespace cairn::kv {
 /// Bounds what one entry counts. Replicas must agree on it.
 inline constexpr Volume kQuotaCountStep{10'000, 4U << 20};
 
-/// Counts the items from `uncounted` on into `sum`, as far as `visited` stays within one step.
-/// `keys` may be null, which stands for all. The database must hold all changes of items.
+/// Adds the items from `uncounted` on to `sum`, until `visited` reaches the bound of one step. Null
+/// `keys` stands for all keys. The database must hold all changes of items.
 EngineResult<void> count_items(const Database& database, const Group& group,
                                const std::string& prefix, const HashedKeys* keys,
                                std::optional<std::string>& uncounted, Volume& sum, Volume& visited);
 
-/// The giver's record follows its handover. While that is frozen, `leaving` is no part of `used`.
+/// Updates the giver's record for a new phase of its handover. While the handover is frozen,
+/// `leaving` is not part of `used`.
 void follow_phase(QuotaRecord& record, HandoverPhase before, HandoverPhase now);
 
 /// Adds to the receiver's record the keys and the share that the giver has frozen. `given` is null
-/// if the giver has not heard of the quota, so the next round must count again.
+/// if the giver has not heard of the quota, in which case the next round must count again.
 void add_given(QuotaRecord& record, const QuotaRecord* given, bool becomes_home);
 
 }  // namespace cairn::kv

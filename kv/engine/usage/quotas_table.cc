@@ -2,7 +2,7 @@
 // what is used here. All records are in memory and follow every change of an item. A group without
 // quotas is neither observed nor checked.
 //
-// Items that are older than a quota are counted in key order, a step an entry. Meanwhile `used`
+// Items from before a quota existed are counted in key order, one step per entry. Meanwhile `used`
 // covers the keys below the point reached.
 #include <algorithm>
 #include <atomic>
@@ -63,11 +63,11 @@ class QuotaTable final : public Table, public ItemObserver, public QuotaCheck {
   struct Held {
     std::string prefix;
     QuotaRecord record;
-    Held* outer = nullptr;   // the quota with the longest prefix that this one begins with
+    Held* outer = nullptr;   // the innermost quota that encloses this prefix
     std::uint64_t word = 0;  // in the state hash
     bool unsaved = false;
   };
-  /// What the keys of a command's writes below one prefix amount to.
+  /// The volume of a command's written keys below one quota's prefix, before and after the command.
   struct Effect {
     const Held* quota = nullptr;
     Volume before{}, after{};
@@ -121,7 +121,8 @@ EngineResult<void> QuotaTable::load(const Database& database, std::uint32_t coun
   return {};
 }
 
-/// Every prefix of a key is also a prefix of the last quota that sorts before the key.
+/// Returns the quota with the longest prefix of `key`, or null. Any such prefix is also a prefix of
+/// the last quota that sorts before the key, so the search goes outwards from there.
 QuotaTable::Held* QuotaTable::innermost(std::string_view key) {
   const auto after = quotas_.upper_bound(key);
   Held* quota = after == quotas_.begin() ? nullptr : &std::prev(after)->second;
@@ -183,7 +184,7 @@ EngineResult<std::vector<QuotaTable::Effect>> QuotaTable::effects_of(
     const Volume before = volume_of(key, **known);
     const Volume after = write.removes ? Volume() : Volume{1, key.size() + write.value_bytes};
     for (const Held* quota = innermost(key); quota != nullptr; quota = quota->outer) {
-      // The keys come in order, so a quota that has been met is near the end.
+      // Search backwards: the keys come in order, so a quota that was seen before is near the end.
       const auto met = std::find_if(effects.rbegin(), effects.rend(),
                                     [quota](const Effect& one) { return one.quota == quota; });
       Effect& effect = met != effects.rend() ? *met : effects.emplace_back(Effect{quota});
@@ -211,7 +212,7 @@ EngineResult<std::optional<Answer>> QuotaTable::refusal(Applying& entry,
     if (!refused && bound_passed(record.used, effect.growth(), record.share) != nullptr)
       refused = shortfall_answer({effect.quota->prefix, effect.growth()});
   }
-  // The same command, with the same idempotency key, may succeed once there is room.
+  // Do not keep a refusal: the same command and idempotency key may succeed once there is room.
   if (refused) entry.may_repeat = true;
   return refused;
 }
@@ -298,7 +299,8 @@ EngineResult<void> QuotaTable::update(Applying& entry, const QuotaCommand& comma
   return {};
 }
 
-/// The database holds all earlier entries, and this one changes no item.
+/// Counts more of the quota's items. The database holds all earlier entries, and the current entry
+/// changes no item.
 EngineResult<void> QuotaTable::count_some(const Database& database, Held& quota, Volume& visited) {
   return count_items(database, group_, quota.prefix,
                      group_.ownership ? &group_.ownership->owned : nullptr, quota.record.uncounted,
@@ -321,7 +323,8 @@ void QuotaTable::drop(Held& quota, Changes& changes) {
   relink();
 }
 
-/// The hash follows every entry, whereas the record is written once a batch.
+/// Updates the state hash for a changed quota. The hash changes with every entry, whereas the
+/// record is written once per batch.
 void QuotaTable::changed(Held& quota) {
   const std::uint64_t word = word_of(quota);
   group_.hash.toggle_other(std::exchange(quota.word, word) ^ word);
@@ -358,7 +361,7 @@ void QuotaTable::publish() {
 
 // --- handovers ---------------------------------------------------------------------------------
 
-/// Each attempt at a freeze counts some more of the keys that are to leave.
+/// Holds up a freeze until the leaving keys are counted. Each attempt counts some more.
 EngineResult<std::string> QuotaTable::obstacle_to(Applying& entry, HandoverPhase wanted) {
   const HashedKeys& moving = group_.ownership->handover.keys;
   Volume visited;
@@ -403,7 +406,8 @@ EngineResult<std::string> QuotaTable::summary(Applying& /*entry*/) {
   return encode_quota_records(given);
 }
 
-/// A quota exists if its home has it. What a group without keys remembers may be long out of date.
+/// Merges in the giver's quotas. A quota exists if its home has it. A group without keys drops its
+/// own records first, since they may be long out of date.
 EngineResult<void> QuotaTable::inherit(Applying& entry, std::string_view summary) {
   const QuotaRecords given = decode_quota_records(summary).value_or(QuotaRecords());
   const HashedKeys &owned = group_.ownership->owned, &moving = group_.ownership->handover.keys;

@@ -21,8 +21,8 @@ inline constexpr std::uint32_t kUsageCountersPerDepthMax = 8192;
 struct UsageCounter {
   std::uint64_t keys = 0;
   std::uint64_t bytes = 0;  // of keys and values
-  /// Of `keys`, those below a longer prefix that has no counter: since there was no room for one,
-  /// or since that prefix is too long or too deep ever to have one.
+  /// These count the `keys` that lie below a longer prefix without a counter: `overflowed` if there
+  /// was no room for the counter, and `out_of_reach` if the prefix is too long or too deep.
   std::uint64_t overflowed = 0;
   std::uint64_t out_of_reach = 0;
 };
@@ -32,13 +32,13 @@ void store_usage_counter(const UsageCounter& counter, char* out);
 [[nodiscard]] std::optional<UsageCounter> decode_usage_counter(std::string_view bytes);
 
 [[nodiscard]] std::size_t depth_of_prefix(std::string_view prefix);
-/// Says whether a prefix is one that may have a counter.
+/// Says whether the prefix may have a counter.
 [[nodiscard]] bool is_countable(std::string_view prefix);
 /// Returns the key of a countable prefix: its depth, then the prefix.
 [[nodiscard]] std::string usage_key(std::string_view prefix);
 
-/// The key of the record that exists while items that are older than the counters are being
-/// counted. Its value is the first item key that the counters do not cover yet.
+/// The key of a record that exists while the items from before the table are being counted. Its
+/// value is the first item key that the counters do not cover yet.
 inline constexpr std::string_view kUsageProgressKey = "\xff";
 
 }  // namespace cairn::kv

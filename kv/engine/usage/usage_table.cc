@@ -1,11 +1,11 @@
 // The table of usage: counters of keys and bytes by prefix, which follow every change of an item.
-// All of them are in memory, so a put reads nothing, and one that keeps the size changes nothing.
+// All of them are in memory, so a put reads nothing, and a put that keeps the size changes nothing.
 //
-// A counter is exact because it is made only for a prefix that has no keys yet. That is known as
-// long as no key of the parent has overflowed, that is, found no free counter for its prefix. A
-// counter is removed with its last key.
+// A counter is exact because it is made only for a prefix that has no keys yet. That is certain
+// while no key of the parent has overflowed (found no free counter for its prefix). A counter is
+// removed with its last key.
 //
-// Items that are older than the table are counted in key order, a step an entry. Meanwhile the
+// Items from before the table existed are counted in key order, one step per entry. Meanwhile the
 // counters cover the keys below the point reached.
 #include <algorithm>
 #include <array>
@@ -32,7 +32,7 @@ namespace {
 
 static_assert(Space{kUsageTable} == Space::kUsage);
 
-/// Bounds one step of counting. Replicas must agree on it.
+/// These bound one step of counting. Replicas must agree on them.
 constexpr std::size_t kCountStepKeys = 10'000;
 constexpr std::size_t kCountStepBytes = 4u << 20;
 
@@ -61,7 +61,7 @@ class UsageTable final : public Table, public ItemObserver {
     std::string key;  // in the table's space
     UsageCounter counter;
     std::uint32_t children = 0;
-    std::uint64_t word = 0;  // in the state hash; 0 while it has no keys
+    std::uint64_t word = 0;  // its word in the state hash; 0 while it has no keys
     bool unhashed = false, unsaved = false;
 
     std::string_view prefix() const { return std::string_view(key).substr(1); }
@@ -193,7 +193,8 @@ void UsageTable::count_child(Node& parent, bool present) {
   at_depth = present ? at_depth + 1 : at_depth - 1;
 }
 
-/// The hash follows every entry, whereas the record is written once a batch.
+/// Marks a counter as changed. The state hash is updated after every entry, whereas the record is
+/// written once per batch.
 void UsageTable::changed(Node& node) {
   if (node.counter.keys == 0) node.counter = {};
   if (!std::exchange(node.unhashed, true)) unhashed_.push_back(&node);
@@ -216,7 +217,8 @@ std::uint64_t UsageTable::word_of(const Node& node) {
   return StateHash::record_word(Space::kUsage, node.key, {bytes, sizeof bytes});
 }
 
-/// The database holds all earlier entries, and this one changes no item.
+/// Counts one step of items. The database holds all earlier entries, and the current entry changes
+/// no item.
 EngineResult<void> UsageTable::count_from(const Database& database, const std::string& first) {
   Cursor cursor(database, group_.current_prefix, nullptr, false, Cursor::Begin::kNowhere);
   cursor.leave_values_in_files();
@@ -272,7 +274,7 @@ TableType usage_table() {
           .make = make_table<UsageTable>,
           .accepts = accepts_usage,
           .hash = hash_whole_record,
-          // A restored group counts its items when it rises.
+          // A restored group counts its items again when its level rises.
           .dispensable = [](const TableRecord&) { return true; }};
 }
 

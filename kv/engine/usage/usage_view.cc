@@ -16,17 +16,17 @@
 namespace cairn::kv {
 namespace {
 
-/// Bounds the items that are read for the children alone, when the total is known.
+/// These bound the items that are read only to list the children, when the total is known.
 constexpr std::uint64_t kListingKeysMax = 250'000;
 constexpr std::uint64_t kListingBytesMax = 128u << 20;
 /// Bounds the prefixes in one group's answer, which may travel in one frame.
 constexpr std::size_t kListedBytesMax = 1u << 20;
-/// Bounds one step of a walk over the items. A leap over a child counts as several keys.
+/// These bound one step of a walk over the items. Skipping a child counts as several keys.
 constexpr std::uint64_t kUsageStepKeys = 10'000;
 constexpr std::uint64_t kUsageStepBytes = 4u << 20;
 constexpr std::uint64_t kKeysPerLeap = 16;
 
-/// Takes one step.
+/// Takes one step of a usage query.
 class UsageWalk {
  public:
   UsageWalk(const Database& database, Moment moment, raft::GroupId group, const GroupRecord& record,
@@ -61,8 +61,8 @@ class UsageWalk {
   const UsageRequest& asked_;
   const std::string items_prefix_;
   const std::string counters_prefix_;
-  bool has_counters_;        // and they cover all items
-  OwnershipPtr only_owned_;  // set if the group stores items of others, which the counters include
+  bool has_counters_;        // counters exist and cover all items
+  OwnershipPtr only_owned_;  // set if the counters include items that the group does not own
   bool total_known_ = false;
   EngineView::UsageProgress& so_far_;
   Usage& usage_;
@@ -119,7 +119,7 @@ EngineResult<void> UsageWalk::list_counters(Cursor& counters) {
   return counters.status();
 }
 
-/// Reads the items in order, but leaps over each child that has a counter.
+/// Reads the items in order, but skips each child that has a counter.
 EngineResult<void> UsageWalk::walk_items(Cursor* counters, std::uint64_t keys_max) {
   Cursor items(database_, items_prefix_ + asked_.prefix, moment_, false, Cursor::Begin::kNowhere);
   const std::string from = std::exchange(so_far_.next, std::nullopt).value_or("");
