@@ -10,7 +10,7 @@ namespace cairn::kv {
 struct CompactionStep {
   std::optional<std::string> next;  // where the next step begins; none after the last step
   std::uint64_t bytes_before = 0;   // size of all tables and value files before the step
-  std::uint64_t bytes_after = 0;    // and after it
+  std::uint64_t bytes_after = 0;    // their size after the step
 };
 
 }  // namespace cairn::kv

@@ -44,7 +44,7 @@ std::optional<std::string> compress_block(std::string_view bytes) {
 }
 
 std::optional<std::string> uncompress_block(std::string_view bytes, std::size_t size_max) {
-  // Three bytes of Snappy stand for at most 64, so a larger claim must not be allocated.
+  // Three bytes of Snappy expand to at most 64. Refuse a larger claim before allocating for it.
   constexpr std::size_t kExpansionMax = 22;
   std::size_t size = 0;
   if (snappy_uncompressed_length(bytes.data(), bytes.size(), &size) != SNAPPY_OK ||
@@ -62,7 +62,8 @@ std::optional<std::string> refuse_leveldb_without_snappy() try {
   return "the LevelDB in this program was built without Snappy, and would take compressed tables "
          "for damaged ones: link one that has it";
 } catch (const std::bad_alloc&) {
-  return std::nullopt;  // What follows reports that, and the next call looks again.
+  // Later calls report the lack of memory, and the next call of this function checks again.
+  return std::nullopt;
 }
 
 }  // namespace cairn::kv

@@ -15,7 +15,7 @@
 namespace cairn::kv {
 namespace {
 
-/// Longer than any key of the database.
+/// Bounds the search for a range's end. It is longer than any key of the database.
 constexpr std::size_t kRangeEndBytesMax = 8u << 10;
 
 std::uint64_t table_bytes_between(leveldb::DB& db, leveldb::Slice from, leveldb::Slice to) {
@@ -58,8 +58,8 @@ std::string unescaped_key(std::string_view text) {
   return key;
 }
 
-/// Reads them from LevelDB's listing, whose lines look like `7:1234['first' @ 5 : 1 .. 'last' ...`.
-/// A key that imitates this syntax is misread, so the result is only a hint.
+/// Reads each table's first key from LevelDB's listing, whose lines look like `7:1234['first' @ 5 :
+/// 1 .. 'last' ...`. A key that imitates this syntax is misread, so the result is only a hint.
 std::set<std::string> first_keys_of_tables(leveldb::DB& db) {
   std::string listing;
   db.GetProperty("leveldb.sstables", &listing);
@@ -74,9 +74,9 @@ std::set<std::string> first_keys_of_tables(leveldb::DB& db) {
   return keys;
 }
 
-/// LevelDB rewrites a table of the bottom level only if a newer one overlaps it, so the values that
-/// it once kept for a snapshot would stay. This writes the first key of each table in the range
-/// again, unchanged, and so it does `keys`. Nobody else may write meanwhile.
+/// Writes `keys` and the first key of each table in the range again, unchanged. LevelDB rewrites a
+/// bottom-level table only if a newer table overlaps it, so values that were once kept for a
+/// snapshot would otherwise stay. Nobody else may write meanwhile.
 leveldb::Status touch_tables(leveldb::DB& db, leveldb::Slice begin, leveldb::Slice end,
                              std::set<std::string> keys) {
   leveldb::ReadOptions options;
@@ -99,7 +99,7 @@ leveldb::Status compact_range(leveldb::DB& db, leveldb::Slice begin, leveldb::Sl
   if (auto touched = touch_tables(db, begin, end, std::move(touched_keys)); !touched.ok())
     return touched;
   db.CompactRange(&begin, &end);
-  leveldb::WriteBatch nothing;  // LevelDB reports a failed compaction to the next writer.
+  leveldb::WriteBatch nothing;  // An empty write fetches the error of a failed compaction.
   return db.Write(leveldb::WriteOptions(), &nothing);
 }
 
@@ -117,7 +117,7 @@ bool Database::between_flushes(const std::function<void()>& work) {
     work();
     return leveldb::Status::OK();
   };
-  // Without an executor, every flush has ended by the time that the call which began it returns.
+  // Without an executor no flush can be running, since each ends within the call that began it.
   return (env_->has_executor() ? flusher_.between_rounds(run) : run()).ok();
 }
 
@@ -145,7 +145,7 @@ std::uint64_t Database::stored_bytes() const {
   return table_bytes_between(*db_, "", slice(kPastAllKeys)) + values.bytes + values.retired_bytes;
 }
 
-/// Value files go first, because their collection leaves old places in the tables.
+/// Collects value files first, because that leaves outdated places in the tables.
 EngineResult<CompactionStep> Database::compact(const std::string& from, std::uint64_t bytes) {
   if (failed() || !env_->has_executor()) return EngineError::kFailed;
   lasting_.drop_parked();

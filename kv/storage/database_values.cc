@@ -9,8 +9,8 @@
 
 namespace cairn::kv {
 
-/// A read without a moment is cheaper, but a flush may remove the file before it gets there. So it
-/// is repeated with a moment, and only that one can find damage.
+/// Reads a value from its file. A read without a moment is cheaper, but a flush may remove the file
+/// first. So a failed read is repeated with a moment, and only then is a failure damage.
 EngineResult<bool> Database::load_value(std::string_view key, std::string* record,
                                         const Moment& moment) const {
   const leveldb::Status status = values_.reader().load(*record, ValueReader::Reading::kAlone);
@@ -19,7 +19,8 @@ EngineResult<bool> Database::load_value(std::string_view key, std::string* recor
   return get(key, record, this->moment());
 }
 
-/// Without space for copies nobody calls collect_values(), but a view may end and free some.
+/// While copies are not allowed, this also removes the files that ended views have freed, because
+/// nobody calls collect_values() then.
 void Database::allow_value_copies(bool allowed) {
   values_.allow_copies(allowed);
   if (allowed) return;

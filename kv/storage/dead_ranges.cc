@@ -14,7 +14,7 @@ namespace {
 using DeletedRuns = std::vector<DeletedRun>;
 
 constexpr std::size_t kDeletedRunsMax = 256;
-/// A run that is filled with keys again is forgotten instead of being cut into ever more pieces.
+/// A run that puts have split more often is forgotten, instead of being cut into ever more pieces.
 constexpr unsigned kRunSplitsMax = 8;
 
 class PutVisitor final : public LevelDbBase<leveldb::WriteBatch::Handler> {
@@ -36,7 +36,7 @@ auto first_run_ending_after(Runs& runs, std::string_view key) {
   });
 }
 
-/// Forgets the run that has been cut most often, and among those the oldest.
+/// If there are too many runs, forgets the run split most often, and among those the oldest.
 void limit_runs(DeletedRuns& runs) {
   if (runs.size() <= kDeletedRunsMax) return;
   runs.erase(std::min_element(runs.begin(), runs.end(), [](const auto& a, const auto& b) {
@@ -44,7 +44,7 @@ void limit_runs(DeletedRuns& runs) {
   }));
 }
 
-/// One of the runs contains `key`.
+/// Splits the run that contains `key`. There must be such a run.
 void split_run_at(DeletedRuns& runs, std::string_view key) {
   auto place = first_run_ending_after(runs, key);
   DeletedRun lower = std::move(*place);
@@ -149,7 +149,7 @@ std::weak_ptr<const std::uint64_t> DeadRangeIndex::begin_era(std::uint64_t batch
   auto changed = std::make_shared<DeadRanges>(*current_);
   std::weak_ptr<const std::uint64_t> ended =
       std::exchange(changed->era, std::make_shared<const std::uint64_t>(batches));
-  // A run's marks lay in the two tables of the write buffer, so two flushes take them all away.
+  // Forget a run after two flushes: its deletions were in the write buffer's two tables.
   ++flushes_;
   std::erase_if(changed->runs, [this](const auto& run) { return run.flushes + 2 <= flushes_; });
   current_ = std::move(changed);

@@ -1,7 +1,7 @@
 // Ranges that are known to hold only deleted keys, so that a cursor can jump over them. Without
-// them, a queue's first item would be found only after a walk over all the items before it.
+// them, a queue's first item would be found only after a walk over all the deleted items before it.
 //
-// They are a cache: they change what a read costs, and never what it finds.
+// The ranges are only a cache: they change what a read costs, never what it finds.
 #pragma once
 
 #include <leveldb/write_batch.h>
@@ -18,8 +18,9 @@
 
 namespace cairn::kv {
 
-/// LevelDB has no live key strictly between `below` and `above`, apart from those that the table
-/// on its way from the write buffer overrides. An empty key leaves that side open.
+/// A range in which LevelDB has no live key: strictly between `below` and `above`, where an empty
+/// key leaves that side open. Keys that the flushing table of the write buffer overrides do not
+/// count.
 struct TableGap {
   std::string below, above;
 
@@ -30,19 +31,19 @@ using TableGaps = std::vector<TableGap>;  // sorted and disjoint
 /// Returns gaps that cover the keys of both lists.
 [[nodiscard]] TableGaps union_of_gaps(TableGaps gaps, const TableGaps& more);
 
-/// Neither the write buffer nor LevelDB has a live key in `keys`, whose end is never open.
+/// A range in which neither the write buffer nor LevelDB has a live key. Its end is never open.
 struct DeletedRun {
   KeyRange keys;
-  std::uint64_t flushes = 0;  // that had ended when it was found
-  unsigned splits = 0;        // how often a put has cut it since
+  std::uint64_t flushes = 0;  // the number of finished flushes when the run was found
+  unsigned splits = 0;        // how often a put has split the run since
 };
 
-/// What is known of one moment of the database. It never changes.
+/// The dead ranges of one moment of the database. The object never changes.
 struct DeadRanges {
   TableGaps gaps;
   std::vector<DeletedRun> runs;  // sorted and disjoint
-  /// All moments between the same two flushes share it. It holds the number of batches that LevelDB
-  /// had then, and LevelDB keeps what was deleted later for as long as it has an owner.
+  /// Shared by all moments between the same two flushes. It holds the number of batches that
+  /// LevelDB had then. While the era has an owner, LevelDB keeps what later batches deleted.
   std::shared_ptr<const std::uint64_t> era = std::make_shared<const std::uint64_t>(0);
 
   /// Returns null if no run contains the key.
@@ -55,7 +56,7 @@ class DeadRangeIndex {
  public:
   [[nodiscard]] std::shared_ptr<const DeadRanges> current() const;
 
-  /// Lives while a batch is written. It cuts the runs at the batch's puts before those are visible.
+  /// Guards the write of a batch. It splits the runs at the batch's puts before those are visible.
   class Writing {
    public:
     Writing(DeadRangeIndex& index, const leveldb::WriteBatch& batch);
@@ -83,7 +84,7 @@ class DeadRangeIndex {
   mutable std::mutex mutex_;
   std::shared_ptr<const DeadRanges> current_ = std::make_shared<const DeadRanges>();
   const leveldb::WriteBatch* writing_ = nullptr;
-  std::optional<KeyRange> claim_;  // a put into it moves its end down
+  std::optional<KeyRange> claim_;  // a put into the claim moves its end down
   std::uint64_t flushes_ = 0;
 };
 

@@ -10,7 +10,7 @@
 namespace cairn::kv {
 namespace {
 
-/// It is more than the longest keys of all gaps take.
+/// The largest file that is read. It has room for the longest keys of all gaps.
 constexpr std::uint64_t kGapHintBytesMax = 16u << 20;
 
 }  // namespace

@@ -18,7 +18,7 @@ class GapHints {
   GapHints(wal::FileSystem& files, const std::string& directory)
       : files_(files), path_(directory + "/deleted-ranges") {}
 
-  /// Returns nothing if there is no whole file.
+  /// Returns nothing if the file is missing or damaged.
   [[nodiscard]] std::optional<std::set<std::string>> load();
   /// Writes the file, unless it has these keys already.
   void save(const std::set<std::string>& keys);

@@ -11,17 +11,18 @@
 namespace cairn::kv {
 namespace {
 
-/// A gap is remembered if it has so many deleted keys in the write buffer, or bytes in the tables.
+/// A gap is remembered if it has at least this many deleted keys in the write buffer, or this many
+/// bytes in the tables.
 constexpr std::uint64_t kGapMarksMin = 128;
 constexpr std::uint64_t kGapBytesMin = 16u << 10;
 constexpr std::uint64_t kMarkBytes = 32;
 constexpr std::size_t kTableGapsMax = 256;
-/// Puts may cut a gap in pieces, and a piece without a probe is forgotten.
+/// A gap has several probes, because puts may split it, and a piece without a probe is forgotten.
 constexpr std::size_t kProbesPerGap = 4;
 constexpr std::size_t kReportedGapsMax = 64;
 constexpr std::uint64_t kGarbageBytesMin = 4u << 20;
 constexpr std::uint64_t kGarbageBytesMinWhileCalm = 256u << 10;
-/// Without hints, a start looks for gaps in about so many places, which are at least so far apart.
+/// Without hints, a start looks for gaps in about this many places, at least this far apart.
 constexpr std::uint64_t kTableSamples = 64;
 constexpr std::uint64_t kTableSampleBytesMin = 256u << 10;
 constexpr std::uint64_t kSampledTableBytesMin = 1u << 20;
@@ -106,7 +107,7 @@ TableGaps GarbageCollector::survey(const std::set<std::string>& fresh, bool with
   return union_of_gaps(std::move(gaps), {});
 }
 
-/// The hints are missing if an earlier version wrote the tables, and may be after a power cut.
+/// Samples the tables if there are no hints, as after an upgrade or perhaps a power cut.
 void GarbageCollector::find_gaps_at_start() {
   std::optional<std::set<std::string>> probes = hints_.load();
   if (!probes) {
@@ -135,8 +136,8 @@ std::set<std::string> GarbageCollector::take_reported() {
   return std::exchange(reported_, {});
 }
 
-/// While the records move, readers see them in the write buffer, so the gaps from before the move
-/// and those from after it both hold.
+/// Publishes the gaps from before the move together with those from after it. Both hold during the
+/// move, since readers see the moving records in the write buffer.
 void GarbageCollector::before_move(std::uint64_t batches) {
   const WriteBuffer::Table moving = database_.moment()->buffer.moving;
   const std::set<std::string> fresh = probes_in_runs(*moving);
@@ -184,7 +185,7 @@ void GarbageCollector::count(std::uint64_t blocks, std::uint64_t marks) {
   if (marks != 0) marks_passed_.fetch_add(marks, std::memory_order_relaxed);
 }
 
-/// A compaction keeps whatever a moment can still read, so it waits for the older moments to end.
+/// Allows only garbage that no moment can still read, since a compaction would keep anything else.
 GarbageMap::Terms GarbageCollector::terms(bool calm) const {
   const std::uint64_t bytes_min = calm ? kGarbageBytesMinWhileCalm : kGarbageBytesMin;
   const std::lock_guard lock(mutex_);

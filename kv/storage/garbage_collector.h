@@ -1,9 +1,10 @@
-// Keeps deleted keys from costing anything for long. Each flush finds the gaps that it leaves in
-// LevelDB, so that cursors jump over them; steps in the background compact them away.
+// Keeps deleted keys from costing time and space for long. A gap is a key range in LevelDB without
+// live keys. Each flush finds the gaps that it leaves, so that cursors jump over them, and steps in
+// the background compact them away.
 //
-// A gap is remembered by a few keys within it, and is found again from those at every flush. That
-// takes a few searches, since the cursors use the gaps of the flush before. Those keys are
-// also saved, so that a start finds the gaps before anything is applied.
+// A gap is remembered by a few keys within it, its probes, and is found again from those at every
+// flush. That takes only a few searches, since the cursors use the gaps of the previous flush. The
+// probes are also saved, so that a start finds the gaps before anything is applied.
 #pragma once
 
 #include <atomic>
@@ -33,7 +34,7 @@ class GarbageCollector {
 
   [[nodiscard]] DeadRangeIndex& dead_ranges() { return index_; }
   [[nodiscard]] RunFinder& runs() { return runs_; }
-  /// Call it once, before the first write. It walks over the deleted keys of each gap.
+  /// Finds the known gaps again, walking their deleted keys. Call it once, before the first write.
   void find_gaps_at_start();
 
   // --- apply thread
@@ -58,15 +59,16 @@ class GarbageCollector {
   void saw_gap(const std::string& key);
   void count(std::uint64_t blocks, std::uint64_t marks);
 
-  /// While nobody writes, `calm` is set, and smaller amounts are worth the work.
+  /// Says whether step() may have work. `calm` means that nobody writes, so that less garbage is
+  /// worth a step.
   [[nodiscard]] bool has_work(bool calm) const;
   /// Takes one bounded step and waits for it. Returns false if nothing was left to do. It must not
-  /// run on the background executor, nor beside Database::compact().
+  /// run on the background executor, nor concurrently with Database::compact().
   [[nodiscard]] bool step(bool calm);
   [[nodiscard]] GarbageMetrics metrics() const;
 
  private:
-  /// Finds the gaps around `probes_` and `fresh`. It must not run beside a move or another survey.
+  /// Finds the gaps around `probes_` and `fresh`. It must not overlap a move or another survey.
   [[nodiscard]] TableGaps survey(const std::set<std::string>& fresh, bool with_moving,
                                  std::uint64_t batches);
   [[nodiscard]] GarbageMap::Terms terms(bool calm) const;
@@ -86,7 +88,7 @@ class GarbageCollector {
 
   mutable std::mutex mutex_;
   std::set<std::string> reported_;                       // keys in gaps that cursors ran into
-  std::deque<std::weak_ptr<const std::uint64_t>> eras_;  // that have ended, oldest first
+  std::deque<std::weak_ptr<const std::uint64_t>> eras_;  // the eras that have ended, oldest first
 };
 
 }  // namespace cairn::kv

@@ -10,11 +10,11 @@ namespace {
 
 constexpr std::size_t kGarbageSamplesMax = 4096;
 constexpr std::size_t kDeadRangesMax = 256;
-/// Flushes wait while a range is compacted, so it is kept short.
+/// The size of a range that is compacted in one step. It is small because flushes wait meanwhile.
 constexpr std::uint64_t kGarbageStepBytes = 16u << 20;
-/// A range is compacted if at least one byte in so many is garbage, which bounds the extra writes.
+/// A range is compacted if at least one byte in this many is garbage, which bounds extra writes.
 constexpr std::uint64_t kGarbageShare = 4;
-/// Garbage is noted by its size before compression, so the tables may hold that much less of it.
+/// Garbage is noted by its uncompressed size, which may be this many times its size in the tables.
 constexpr std::uint64_t kCompressionMax = 16;
 
 }  // namespace
@@ -30,7 +30,7 @@ void GarbageMap::add_sample(std::string_view key, std::uint64_t batch) {
   if (samples_.size() > kGarbageSamplesMax) thin_out();
 }
 
-/// Merges neighbours that are light together, so that the samples keep similar weights.
+/// Merges neighbouring samples whose sum is small, so that the samples keep similar weights.
 void GarbageMap::thin_out() {
   const std::uint64_t light = 4 * bytes_ / samples_.size();
   for (auto sample = samples_.begin(); sample != samples_.end(); ++sample) {
@@ -133,7 +133,7 @@ std::optional<KeyRange> GarbageMap::take_samples(const Terms& terms, const Table
     const std::uint64_t stored = tables.bytes_in(keys);
     if (garbage < terms.bytes_min || garbage * kGarbageShare < stored) continue;
     if (stored * kCompressionMax >= terms.bytes_min) return keys;
-    forget_samples(keys, terms.batch);  // It never reached the tables, or has left them.
+    forget_samples(keys, terms.batch);  // The garbage never reached the tables, or has left them.
   }
   return std::nullopt;
 }

@@ -29,13 +29,13 @@ class GarbageMap {
   /// Notes that the tables have all batches up to this one.
   void flushed(std::uint64_t batch);
 
-  /// What may be compacted now.
+  /// Limits on what may be compacted now.
   struct Terms {
     std::uint64_t batch = 0;      // no reader can still see what this batch and earlier ones delete
     std::uint64_t bytes_min = 0;  // less garbage than this is not worth a compaction
     friend bool operator==(const Terms&, const Terms&) = default;
   };
-  /// Tells the bytes of tables in a range, and where a range of about so many bytes ends.
+  /// Measures the tables: the bytes in a range, and where a range of about `bytes` ends.
   struct Tables {
     std::function<std::uint64_t(const KeyRange&)> bytes_in;
     std::function<std::optional<std::string>(const std::string& start, std::uint64_t bytes)> end_of;
@@ -50,7 +50,7 @@ class GarbageMap {
   [[nodiscard]] std::uint64_t noted_bytes() const { return noted_bytes_; }
 
  private:
-  /// One deleted key stands for this much garbage around it.
+  /// One deleted key is sampled for this much garbage.
   static constexpr std::uint64_t kSampleBytes = 64u << 10;
 
   struct Sample {

@@ -1,5 +1,5 @@
-// A Bloom filter of the keys in one table of the write buffer. It lets a get of any other key pass
-// the buffer without its lock, and so without writing to memory that other readers use.
+// A Bloom filter of the keys in one table of the write buffer. It lets a get of any other key skip
+// the buffer without taking its lock, and so without writing to memory that other readers use.
 #pragma once
 
 #include <array>
@@ -16,7 +16,7 @@ class KeyFilter {
     set(summary_[hash % kSummaryWords], bits_of(hash));
     set(words_[hash % kWords], bits_of(hash));
   }
-  /// A reader that finds a key gone also sees what this thread did before.
+  /// A reader that sees the cleared filter also sees what this thread did before clearing it.
   void clear() noexcept {
     for (Word& word : summary_) word.store(0, std::memory_order_release);
     for (Word& word : words_) word.store(0, std::memory_order_release);
@@ -27,9 +27,10 @@ class KeyFilter {
   }
 
  private:
-  /// With 100,000 keys in the table, about a tenth of all other keys seem to be there.
+  /// With 100,000 keys in the table, this size gives about 10% false positives.
   static constexpr std::size_t kWords = 8192;
-  /// The same filter in one cache line. While few keys are written, it spares readers a cache miss.
+  /// The summary is the same filter in one cache line. While few keys are written, it spares
+  /// readers a cache miss.
   static constexpr std::size_t kSummaryWords = 8;
   using Word = std::atomic<std::uint64_t>;
 
@@ -39,7 +40,7 @@ class KeyFilter {
   static bool has(const Word& word, std::uint64_t bits) noexcept {
     return (word.load(std::memory_order_acquire) & bits) == bits;
   }
-  /// A word that has the bits is not written, so that it stays in the readers' caches.
+  /// Writes the word only if it lacks the bits, so that it stays in the readers' caches.
   static void set(Word& word, std::uint64_t bits) noexcept {
     const std::uint64_t before = word.load(std::memory_order_relaxed);
     if ((before & bits) != bits) word.store(before | bits, std::memory_order_release);

@@ -21,12 +21,12 @@ struct KeyVersion {
   const Memtable::Value* value = nullptr;
 };
 
-/// Returns for each of the rising `moments` the versions that it is the first to see.
+/// Returns, for each of the ascending `moments`, the versions that no earlier moment sees.
 std::vector<std::vector<KeyVersion>> versions_by_moment(
     const Memtable& table, const std::vector<Memtable::Sequence>& moments) {
   std::vector<std::vector<KeyVersion>> versions(moments.size());
   for (const Memtable::Entry& entry : table) {
-    std::size_t taken = moments.size();  // This moment and the later ones see a newer version.
+    std::size_t taken = moments.size();  // the first moment that sees a newer version
     for (const Memtable::Value* value = entry.newest; value != nullptr; value = value->older) {
       const auto first = static_cast<std::size_t>(
           std::ranges::lower_bound(moments, value->sequence) - moments.begin());
@@ -51,7 +51,8 @@ leveldb::Status write_versions(std::span<const KeyVersion> versions, leveldb::DB
   return db.Write(leveldb::WriteOptions(), &batch);
 }
 
-/// The gaps of `before` do not hold for the newer tables, but compactions still wait for its era.
+/// Returns `before` as a snapshot of LevelDB alone. Its gaps are dropped, since they do not hold
+/// for the newer tables. Its era is kept, so that compactions still wait for it.
 Moment in_tables_alone(const FrozenDatabase& before, leveldb::DB& db, ValueFiles::Pin values) {
   auto frozen = std::make_unique<FrozenDatabase>();
   frozen->buffer.at = before.buffer.at;
@@ -73,7 +74,7 @@ Moment LastingMoment::get() const {
 }
 
 void LastingMoment::replace(Moment same_keys) {
-  ParkedCursor dropped;  // without the lock
+  ParkedCursor dropped;  // destroyed after the lock is released
   const std::lock_guard lock(mutex_);
   frozen_.swap(same_keys);
   std::swap(parked_, dropped);
@@ -90,7 +91,7 @@ ParkedCursor LastingMoment::take_parked() const {
   return std::exchange(parked_, {});
 }
 
-/// The lock makes a flush find every moment that was taken before its table was sealed.
+/// Calls `freeze` under the lock, so a flush finds every moment taken before its table was sealed.
 std::shared_ptr<const LastingMoment> LastingMoments::add(const std::function<Moment()>& freeze) {
   const std::lock_guard lock(mutex_);
   auto moment = std::make_shared<LastingMoment>(freeze());
@@ -123,7 +124,7 @@ std::vector<std::shared_ptr<LastingMoment>> LastingMoments::take_within(const Me
   return within;
 }
 
-/// Other readers do not see LevelDB's states in between, because the table overrides these keys.
+/// Other readers do not see LevelDB's intermediate states, because the buffer overrides these keys.
 leveldb::Status LastingMoments::move_ahead(WriteBuffer& buffer, leveldb::DB& db,
                                            ValueMover& values) {
   const auto moments = take_within(buffer.moving());

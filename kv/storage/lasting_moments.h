@@ -1,6 +1,7 @@
-// A moment keeps the tables of the write buffer that it was taken of, so a program that kept many
-// snapshots would keep as many buffers. A lasting moment gives them up when they are flushed:
-// LevelDB gets their records in the order of these moments, and takes a snapshot at each.
+// Moments that do not keep the write buffer in memory. A plain moment keeps the buffer's tables, so
+// a program with many snapshots would keep as many buffers. A lasting moment gives the tables up at
+// their flush: LevelDB gets the records in the order of these moments, and takes a snapshot at
+// each.
 #pragma once
 
 #include <leveldb/db.h>
@@ -19,10 +20,10 @@ namespace cairn::kv {
 class Cursor;
 struct FrozenDatabase;
 
-/// A cursor that a page has left at the first key >= `from`.
+/// A cursor that is kept between two pages. It stands at the first key >= `from`.
 struct ParkedCursor {
   std::shared_ptr<Cursor> cursor;
-  std::string from;  // with the cursor's prefix
+  std::string from;  // includes the cursor's prefix
   bool fills_cache = false;
 };
 
@@ -33,11 +34,11 @@ class LastingMoment {
 
   explicit LastingMoment(Frozen frozen) : frozen_(std::move(frozen)) {}
 
-  /// Each result shows the same keys. Keep it for one read only.
+  /// Returns a moment to use for one read only. Every result shows the same keys.
   [[nodiscard]] Frozen get() const;
   void replace(Frozen same_keys);
-  /// Keeps one cursor for the next page. It holds write buffers and table files, so none is kept
-  /// beyond replace().
+  /// Keeps one cursor for the next page. replace() drops the cursor, because it holds write buffers
+  /// and table files.
   void park(ParkedCursor parked) const;
   [[nodiscard]] ParkedCursor take_parked() const;
 
@@ -50,14 +51,15 @@ class LastingMoment {
 
 class LastingMoments {
  public:
-  /// Any thread. `freeze` takes a moment of the present.
+  /// Adds the moment of the present that `freeze` takes. Any thread may call it.
   [[nodiscard]] std::shared_ptr<const LastingMoment> add(
       const std::function<LastingMoment::Frozen()>& freeze);
-  /// Background, before the buffer's table moves to `db`: moves those of its records that lasting
-  /// moments see, and bases these moments on `db` alone.
+  /// Moves the records that lasting moments see to `db`, and bases these moments on `db` alone. The
+  /// background calls it before the rest of the buffer's table moves.
   [[nodiscard]] leveldb::Status move_ahead(WriteBuffer& buffer, leveldb::DB& db,
                                            ValueMover& values);
-  /// Any thread. Ends the parked cursors, which would keep the tables that a compaction replaces.
+  /// Ends the parked cursors, which would keep the tables that a compaction replaces. Any thread
+  /// may call it.
   void drop_parked();
 
  private:

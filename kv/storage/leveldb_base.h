@@ -20,7 +20,8 @@ class LevelDbBase : public Interface {
   ~LevelDbBase() override;
 
  private:
-  /// Nobody calls it. Even without RTTI, a compiler emits the type information of what is thrown.
+  /// Never called. It throws, because even without RTTI a compiler emits the type information of
+  /// what is thrown.
   static void emit_type_information();
 };
 

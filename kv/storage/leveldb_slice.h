@@ -1,4 +1,4 @@
-// LevelDB's view of bytes and the standard library's, one as the other.
+// Conversions between leveldb::Slice and std::string_view.
 #pragma once
 
 #include <leveldb/slice.h>

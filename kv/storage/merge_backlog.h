@@ -1,8 +1,8 @@
-// How far LevelDB's merges are behind the writes, and what the writes will run into.
+// How far LevelDB's merges are behind the writes, and what will stall the writes.
 //
-// A flush waits for the merge that is running, and level 0 takes no table beyond its twelfth.
-// LevelDB merges the level that is furthest above its target first, so level 0 may also wait for
-// the levels below it. The apply thread blocks once three buffers' worth has gathered meanwhile.
+// A flush waits for the merge that is running, and level 0 holds at most twelve tables. LevelDB
+// merges the level that is furthest above its target first, so level 0 may also wait for the levels
+// below it. The apply thread blocks once three buffers' worth has piled up meanwhile.
 #pragma once
 
 #include <array>
@@ -13,7 +13,7 @@
 
 namespace cairn::kv {
 
-/// LevelDB makes whoever rotates its memtable wait when level 0 has this many tables.
+/// With this many tables in level 0, LevelDB blocks whoever rotates its memtable.
 inline constexpr std::uint64_t kLevel0StopFiles = 12;
 
 struct TableLevels {
@@ -27,27 +27,27 @@ struct TableLevels {
 /// sizes. It is 0 while no merge is overdue.
 [[nodiscard]] std::uint64_t pending_merge_bytes(const TableLevels& levels);
 
-/// Other work that flushes have to wait for adds to both of the first two fields.
+/// The first two fields also count any other work that flushes have to wait for.
 struct MergeBacklog {
-  std::uint64_t pending_bytes = 0;  // that the background has yet to write
-  std::uint64_t written_bytes = 0;  // that it has written since the database was opened
+  std::uint64_t pending_bytes = 0;  // bytes that the background has yet to write
+  std::uint64_t written_bytes = 0;  // that the background has written since the database was opened
   std::uint64_t level0_files = 0;
-  /// What the write buffer has taken while the one before it is not flushed; otherwise 0.
+  /// The bytes in the write buffer while the previous buffer is not flushed yet; otherwise 0.
   std::uint64_t waiting_bytes = 0;
-  /// The merge of level 0 needs so much free space. It alone has no bound on its size.
+  /// The free space that the merge of level 0 needs. No other merge is unbounded in size.
   std::uint64_t level0_merge_bytes = 0;
 };
 
 /// Gives flushes and merges a duration in the simulator, where they run on their callers' thread.
-/// Each runs at once when its turn has come, and the next one waits until its time is over.
+/// Each is carried out in an instant, and the next waits until that duration has passed.
 class MergeTimer {
  public:
   virtual ~MergeTimer() = default;
-  /// Is told MergeBacklog::written_bytes after each piece of work.
+  /// Receives MergeBacklog::written_bytes after each piece of work.
   virtual void count(std::uint64_t written_bytes) = 0;
   [[nodiscard]] virtual bool is_busy() const = 0;
   [[nodiscard]] virtual wal::Executor::Activity activity() const = 0;
-  /// The apply thread has to wait for all work so far.
+  /// Makes the apply thread wait for all work so far.
   virtual void block_writer() = 0;
 };
 

@@ -7,7 +7,7 @@
 
 namespace cairn::kv {
 
-/// Fetches the start of so many bytes; the processor foresees the rest. Any address may be given.
+/// Prefetches the start of `bytes`; the processor predicts the rest. Any address may be given.
 inline void fetch_memory(const void* begin, std::size_t bytes = 1) noexcept {
   constexpr std::size_t kLineBytes = 64, kFetchedBytesMax = 1024;
   const std::size_t offset = reinterpret_cast<std::uintptr_t>(begin) % kLineBytes;
@@ -15,7 +15,8 @@ inline void fetch_memory(const void* begin, std::size_t bytes = 1) noexcept {
       (offset + std::min(bytes, kFetchedBytesMax) + kLineBytes - 1) / kLineBytes;
   for (std::size_t line = 0; line < lines; ++line) {
     __builtin_prefetch(static_cast<const char*>(begin) + line * kLineBytes);
-    // gcc takes a function that only prefetches for one without effect, and removes its calls.
+    // Without this, gcc considers a function that only prefetches to have no effect, and removes
+    // its calls.
     asm volatile("");
   }
 }

@@ -9,12 +9,12 @@
 namespace cairn::kv {
 namespace {
 
-/// A bucket and its part of the ring. Its eight slots are enough for records of 128 bytes.
+/// The memory of a bucket and its part of the ring. Eight slots suffice for records of 128 bytes.
 constexpr std::size_t kBytesPerBucket = 1024 + 64;
-/// A full shard takes one in so many records. What is read often gets in all the same, and reading
-/// more than fits costs little.
+/// A full shard admits one in this many records. Records that are read often still get in, and
+/// reading more than fits costs little.
 constexpr std::uint32_t kOffersPerRecordWhenFull = 8;
-/// No record may push out more than this part of a ring.
+/// A record may take at most 1 / kRecordsPerRingMin of a ring.
 constexpr std::size_t kRecordsPerRingMin = 8;
 constexpr std::uint64_t kPositionMask = (std::uint64_t{1} << 52) - 1;
 

@@ -1,5 +1,5 @@
-// Records that gets have read from LevelDB, so that the next get of such a key skips its search and
-// its mutex. It mirrors only LevelDB: whoever reads asks the write buffer first. Any thread.
+// A cache of records that gets have read from LevelDB, so that the next get of such a key skips
+// LevelDB's search and mutex. Readers must ask the write buffer first. Any thread may use it.
 #pragma once
 
 #include <array>
@@ -17,16 +17,17 @@ class RecordCache {
  public:
   using Era = std::uint64_t;
 
-  /// It takes no memory before the first record, and never more than `bytes_max`.
+  /// The cache takes no memory before the first record, and never more than `bytes_max`.
   explicit RecordCache(std::size_t bytes_max);
 
-  /// A reader takes the era before it asks the write buffer, and gives it to keep().
+  /// Returns the current era, which each flush ends. A reader takes it before asking the write
+  /// buffer, and gives it to keep().
   [[nodiscard]] Era era() const { return era_; }
   [[nodiscard]] bool find(std::string_view key, std::string* value);
-  /// Does nothing if the era has ended, since LevelDB may have a newer record by now.
+  /// Caches a record, unless the era has ended: LevelDB may have a newer record by then.
   void keep(std::string_view key, std::string_view value, Era read_in) noexcept;
 
-  /// Before records move to LevelDB, the era is ended and each of their keys is forgotten.
+  /// Before records move to LevelDB, call end_era(), and then forget() for each of their keys.
   void end_era() { ++era_; }
   void forget(std::string_view key) noexcept;
 
@@ -54,7 +55,7 @@ class RecordCache {
   [[nodiscard]] bool has_room(Shard& shard) const noexcept;
 
   const std::size_t buckets_;     // of each shard
-  const std::size_t ring_bytes_;  // likewise
+  const std::size_t ring_bytes_;  // of each shard
   std::atomic<Era> era_{0};
   std::array<Shard, kShards> shards_;
 };

@@ -37,13 +37,14 @@ void ReopenableDb::try_reopen() {
     opened = nullptr;
   }
   second_.reset(opened);
-  // The first thing that LevelDB makes is a log, whose number is above those of all its tables.
+  // Without a new log, the failed open has changed no file: LevelDB first creates a log, whose
+  // number is above those of all its tables.
   if (!second_ && env_.newest_log() == log_before) return env_.keep_tables_below(0);
   make_read_only(*first_);
   if (!second_) return;
   env_.keep_tables_below(env_.newest_log());
   reopened_ = true;
-  // Closing waits for work that is scheduled on this thread, so it must come after that work.
+  // Close the first instance in a posted task: closing waits for work queued on this thread.
   env_.post([old = first_]() mutable { old.reset(); });
   const std::lock_guard lock(mutex_);
   first_.reset();
@@ -87,7 +88,7 @@ leveldb::Status ReopenableDb::Get(const leveldb::ReadOptions& options, const lev
 }
 
 leveldb::Iterator* ReopenableDb::NewIterator(const leveldb::ReadOptions& options) {
-  // Only a snapshot keeps an instance open for longer than a call.
+  // An iterator needs a snapshot, since only that keeps an instance open for longer than a call.
   if (options.snapshot == nullptr)
     return leveldb::NewErrorIterator(leveldb::Status::NotSupported("an iterator needs a snapshot"));
   leveldb::ReadOptions own = options;

@@ -2,9 +2,9 @@
 // fixes its compression when it is opened, but a node may only begin to compress when its cluster
 // reaches the feature level for that.
 //
-// The second instance is opened beside the first. The first then changes nothing any more, and
-// serves the snapshots and iterators that it has given out until the last of them ends. So readers
-// neither wait for the reopening nor put it off, and they go on if it fails.
+// The second instance is opened beside the first. The first then becomes read-only, and serves the
+// snapshots and iterators that it has given out until the last of them ends. So readers neither
+// wait for the reopening nor delay it, and they go on if it fails.
 #pragma once
 
 #include <leveldb/db.h>
@@ -28,9 +28,10 @@ class ReopenableDb final : public LevelDbBase<leveldb::DB> {
   /// Both instances use `env`.
   ReopenableDb(LevelDbEnv& env, std::unique_ptr<leveldb::DB> db, Opener open_again);
 
-  /// It must run where LevelDB's background work runs, while the memtable is empty and nobody
-  /// writes. It does nothing once it has succeeded. After a failure that has changed no file, all
-  /// goes on as before and it may be tried again. After any other, writes fail and reads go on.
+  /// Opens the second instance, unless that has succeeded before. Call it where LevelDB's
+  /// background work runs, while the memtable is empty and nobody writes. After a failure that has
+  /// changed no file, the database works as before and the call may be repeated. After any other
+  /// failure, writes fail and reads go on.
   void try_reopen();
 
   leveldb::Status Put(const leveldb::WriteOptions& options, const leveldb::Slice& key,
@@ -47,19 +48,20 @@ class ReopenableDb final : public LevelDbBase<leveldb::DB> {
   void CompactRange(const leveldb::Slice* begin, const leveldb::Slice* end) override;
 
  private:
-  /// It owns the first instance. The second outlives its users, so they share no counter.
+  /// Owns only the first instance. The second outlives its users, so they need no reference count.
   using Instance = std::shared_ptr<leveldb::DB>;
   struct InstanceSnapshot;
 
   [[nodiscard]] Instance current() const;
-  /// Returns the instance that has the options' snapshot, and gives them its own form of that.
+  /// Returns the instance that has the options' snapshot, and puts that instance's own snapshot
+  /// into the options.
   [[nodiscard]] Instance instance_for(leveldb::ReadOptions& options) const;
 
   LevelDbEnv& env_;
   const Opener open_again_;
   std::unique_ptr<leveldb::DB> second_;
-  std::atomic<bool> reopened_{false};  // `second_` is set before it
-  mutable std::mutex mutex_;           // guards the end of `first_`
+  std::atomic<bool> reopened_{false};  // set after `second_`
+  mutable std::mutex mutex_;           // guards the reset of `first_`
   Instance first_;
 };
 

@@ -1,4 +1,4 @@
-// A table whose reads let the background rest, as its writes do.
+// A table file whose reads call LevelDbEnv::rest(), as the writes of a table do.
 #pragma once
 
 #include <atomic>
@@ -11,8 +11,8 @@
 
 namespace cairn::kv {
 
-/// A merge of deleted keys writes next to nothing, so its reads have to show that it advances. The
-/// reads that open a table may hold LevelDB's mutex, and are too few to rest.
+/// A merge of deleted keys writes almost nothing, so its reads have to show that it advances. The
+/// reads that open a table may hold LevelDB's mutex, but are too few to reach a rest.
 class RestingTable final : public LevelDbBase<leveldb::RandomAccessFile> {
  public:
   RestingTable(std::unique_ptr<leveldb::RandomAccessFile> table, const LevelDbEnv& env)
@@ -21,7 +21,7 @@ class RestingTable final : public LevelDbBase<leveldb::RandomAccessFile> {
   leveldb::Status Read(std::uint64_t offset, std::size_t n, leveldb::Slice* result,
                        char* scratch) const noexcept override {
     constexpr std::uint64_t kReadsPerRest = 64;
-    if (++reads_ % kReadsPerRest == 0) env_.rest();  // Other threads than the background go on.
+    if (++reads_ % kReadsPerRest == 0) env_.rest();  // Only the background thread pauses.
     return table_->Read(offset, n, result, scratch);
   }
 

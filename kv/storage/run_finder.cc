@@ -10,9 +10,9 @@
 namespace cairn::kv {
 namespace {
 
-/// A cursor steps over so many deleted keys in a fraction of a millisecond.
+/// One in this many deletes is a probe. A cursor steps over as many in a fraction of a millisecond.
 constexpr std::uint64_t kDeletesPerProbe = 512;
-/// One probe finds a whole run, so a finder that lags needs no more than one for each.
+/// Bounds the waiting probes. One probe finds a whole run, so a finder that lags may drop some.
 constexpr std::size_t kRunProbesMax = 1024;
 
 }  // namespace
@@ -72,11 +72,11 @@ void RunFinder::search() {
     for (const std::string& probe : probes) search_around(probe);
     if (!last.empty()) search_around(last);
   } catch (const std::bad_alloc&) {
-    return;  // A run that stays unknown costs only time.
+    return;  // Giving up is safe: an unknown run costs only time.
   }
 }
 
-/// The walk upwards passes the whole run, and so joins the pieces of it that were known.
+/// Walks down to the run's start and then up through the whole run, which joins its known pieces.
 void RunFinder::search_around(const std::string& probe) const {
   const Moment moment = database_.moment();
   if (database_.failed() || moment->dead->run_around(probe) != nullptr) return;

@@ -2,7 +2,8 @@
 // first cursor to meet such a run would have to step over all of it, and that cursor may be a
 // transaction's, which holds up the apply thread.
 //
-// It walks over the deleted keys around a few of them. Its cursors report the runs as any other do.
+// The finder walks around a sample of the deleted keys, its probes. Its cursors report the runs as
+// any cursor does.
 #pragma once
 
 #include <cstdint>
@@ -25,7 +26,7 @@ class RunFinder {
 
   /// Call it before the first write. Without an executor nothing is searched.
   void run_on(wal::Executor& executor);
-  /// Waits for a search that is under way on the executor. Those that are queued do nothing.
+  /// Waits for a search that is running on the executor. Queued searches then do nothing.
   void close();
 
   // --- apply thread
@@ -34,12 +35,13 @@ class RunFinder {
   void batch_written();
 
   // --- any thread
-  /// The last few deletes of a burst start no search, so somebody must ask from time to time.
+  /// Says whether there is anything to search. Poll this, because the last few deletes of a burst
+  /// start no search.
   [[nodiscard]] bool has_probes() const;
   void search();
 
  private:
-  /// A queued search owns it, and may outlive the finder.
+  /// Lets a queued search reach the finder. The search shares the link, and may outlive the finder.
   struct Link {
     std::mutex mutex;
     RunFinder* finder = nullptr;
@@ -50,7 +52,7 @@ class RunFinder {
   const Database& database_;
   wal::Executor* executor_ = nullptr;
   std::shared_ptr<Link> link_;
-  // Apply thread.
+  // Only the apply thread uses these three.
   std::uint64_t deletes_ = 0;
   std::vector<std::string> batch_probes_;
   std::string batch_last_;

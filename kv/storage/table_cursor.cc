@@ -8,8 +8,8 @@
 namespace cairn::kv {
 namespace {
 
-/// A search reads a few blocks of each level and of each table in level 0, which is fewer than
-/// this.
+/// A move that reads this many blocks has passed a gap. A plain search reads fewer: a few blocks of
+/// each level and of each table in level 0.
 constexpr std::uint64_t kUnknownGapBlocks = 64;
 
 thread_local std::uint64_t blocks_read_by_thread = 0;
@@ -58,8 +58,8 @@ bool TableCursor::measure(bool up, Move move) {
   return true;
 }
 
-/// A reader of the past seeks once for each key, and must not pass the same gap each time. Finding
-/// the gap's other end costs one more pass, so a cursor that seeks only once is spared that.
+/// A reader of the past seeks once for each key, and must not pass the same gap each time. A gap is
+/// learned only from the second long seek on, because finding its other end costs one more pass.
 void TableCursor::learn_gap(bool up) {
   if (!std::exchange(has_sought_far_, true) || !iterator_->status().ok()) return;
   const std::string here(valid_ ? key() : std::string_view());
@@ -134,8 +134,8 @@ const TableGap* TableCursor::gap_below(std::string_view bound) const {
   return gap.above.empty() || (!bound.empty() && bound <= gap.above) ? &gap : nullptr;
 }
 
-/// During a flush the key at a gap's end may not have reached LevelDB yet. The search then goes on
-/// by itself, which is right and at worst slow.
+/// During a flush the key at a gap's end may not have reached LevelDB yet. The seek then continues
+/// to the next key, which is correct and at worst slow.
 bool TableCursor::jump_up(const TableGap& gap) {
   if (gap.above.empty()) return false;
   iterator_->Seek(gap.above);

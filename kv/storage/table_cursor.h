@@ -1,7 +1,7 @@
-// LevelDB's iterator passes deleted keys inside one call, however many there are and wherever the
-// caller's range ends. This cursor jumps over the gaps that are known, and notices unknown ones by
-// the number of blocks that a call has read. What LevelDB got after the iterator's snapshot is such
-// a gap too, and only this cursor has it.
+// A cursor over LevelDB that jumps over known gaps. LevelDB's iterator passes deleted keys inside
+// one call, however many there are and wherever the caller's range ends. The cursor notices an
+// unknown gap by the number of blocks that a call has read. Keys that LevelDB got after the
+// iterator's snapshot form such a gap too, but only for this cursor.
 #pragma once
 
 #include <leveldb/cache.h>
@@ -23,7 +23,7 @@ namespace cairn::kv {
 /// Sorts after every key of the database.
 inline constexpr std::string_view kPastAllKeys = "\xff\xff";
 
-/// Wraps LevelDB's block cache, which is asked for every block, so that cursors can count them.
+/// Wraps LevelDB's block cache, which is asked for every block, so that cursors can count blocks.
 [[nodiscard]] std::unique_ptr<leveldb::Cache> counting_blocks(
     std::unique_ptr<leveldb::Cache> cache);
 
@@ -59,7 +59,7 @@ class TableCursor {
   void step_back_from_seek();
   template <class Move>
   bool measure(bool up, Move move);
-  /// Follows a seek that has passed a long gap.
+  /// Adds the long gap that a seek has just passed to `own_gaps_`.
   void learn_gap(bool up);
 
   const std::unique_ptr<leveldb::Iterator> iterator_;

@@ -57,7 +57,7 @@ std::size_t table_file_bytes(std::size_t write_buffer_bytes) {
 /// smallest values they take twice as much.
 int open_tables_within(std::size_t memory_bytes, std::size_t descriptors,
                        std::size_t write_buffer_bytes) {
-  constexpr std::size_t kOpenTablesMin = 512, kOpenTablesMax = 50'000;  // LevelDB takes no more.
+  constexpr std::size_t kOpenTablesMin = 512, kOpenTablesMax = 50'000;  // LevelDB's maximum
   const std::size_t tables = memory_bytes / (table_file_bytes(write_buffer_bytes) / 100);
   return static_cast<int>(
       std::min(std::clamp(tables, kOpenTablesMin, kOpenTablesMax), descriptors));

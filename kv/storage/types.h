@@ -27,33 +27,33 @@ struct EngineOptions {
   std::size_t metadata_table_bytes = 32u << 20;  // 0: none, every lookup reads LevelDB
   std::uint32_t sessions_max = 4096;             // per group; replicated limits, same on all nodes
   std::uint32_t session_answers_max = 1024;      // per session, unacknowledged
-  std::uint64_t session_idle_ms = 600'000;       // by log time, then expired
+  std::uint64_t session_idle_ms = 600'000;       // a session expires after this much idle log time
   std::uint64_t session_yields_ms = 30'000;      // likewise, then it makes room where all are taken
   int open_files_max = 512;
-  /// A database of another cluster becomes this one's: its node goes on there (kvctl recover).
+  /// Adopts a database of another cluster, whose node moves to this cluster (kvctl recover).
   bool takes_over = false;
   /// Databases, entries and snapshots above this level are refused, as an older build does.
   FeatureLevel feature_level = kNewestLevel;
-  /// It applies to the tables that are written. Tables of both kinds are always read.
+  /// Applies to newly written tables. Both compressed and plain tables can always be read.
   TableCompression compression = TableCompression::kOff;
   MergeTimer* merge_timer = nullptr;  // only without a background executor
   /// From kValueFilesLevel on, a flush writes values of at least this size to value files. With 0
   /// it writes none, but those that exist are still read and collected.
   std::size_t value_file_threshold = 0;
-  int open_value_files_max = 256;  // besides `open_files_max`; it is rounded up to a multiple of 16
-  /// The database opens although value files are missing or cut short, and collects none.
+  int open_value_files_max = 256;  // on top of `open_files_max`; rounded up to a multiple of 16
+  /// Opens the database even if value files are missing or cut short, and collects no value files.
   bool salvages = false;
 };
 
 /// LevelDB's merges cut their output into tables of this size.
 [[nodiscard]] std::size_t table_file_bytes(std::size_t write_buffer_bytes);
-/// Returns how many tables may be open if their indexes and filters get `memory_bytes`, and their
-/// files `descriptors`.
+/// Returns how many tables may be open, given `memory_bytes` for their indexes and filters, and
+/// `descriptors` for their files.
 [[nodiscard]] int open_tables_within(std::size_t memory_bytes, std::size_t descriptors,
                                      std::size_t write_buffer_bytes);
 
 enum class EngineError {
-  kCorrupt = 1,  // quarantine and re-seed
+  kCorrupt = 1,  // the node quarantines its data and is re-seeded
   kNewerFormat,
   kForeign,         // another cluster or node
   kFailed,          // an earlier I/O error; close and reopen
@@ -72,20 +72,21 @@ boost::system::error_code make_error_code(EngineError e) noexcept;
 enum class FlushPace { kAtOnce, kSteady };
 
 struct GarbageMetrics {
-  std::uint64_t bytes = 0;            // of deleted records that no compaction has been asked for
-  std::uint64_t unflushed_bytes = 0;  // of those, whose deletion is still in the write buffer
+  std::uint64_t bytes = 0;  // of deleted records that no compaction has been asked for
+  /// The part of `bytes` whose deletion is still in the write buffer.
+  std::uint64_t unflushed_bytes = 0;
   std::uint64_t compactions = 0;
   std::uint64_t blocks_read = 0;    // by cursors
   std::uint64_t marks_passed = 0;   // deleted keys of the write buffer that cursors stepped over
-  std::uint64_t deleted_bytes = 0;  // of all records that were deleted since it was opened
+  std::uint64_t deleted_bytes = 0;  // of all records deleted since the database was opened
 };
 
 struct ValueFileMetrics {
   std::uint64_t files = 0, bytes = 0, live_bytes = 0;
   std::uint64_t retired_bytes = 0;  // of collected files that a view still keeps on the disk
-  // The rest counts since the database was opened.
+  // These are counted since the database was opened.
   std::uint64_t written_bytes = 0;
-  std::uint64_t relocated_bytes = 0;  // of those, what was copied from collected files
+  std::uint64_t relocated_bytes = 0;  // the written bytes that were copied from collected files
   std::uint64_t reads = 0;            // calls to the file system, for gets and scans
   std::uint64_t miscounts = 0;        // how often a file's count of live bytes has proved wrong
 };

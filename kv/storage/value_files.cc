@@ -14,12 +14,14 @@ namespace {
 using namespace std::string_view_literals;
 
 constexpr std::string_view kValueFileKeys = "\0Vf"sv, kValueGenerationKeys = "\0Vg"sv;
-/// It sorts last, so a walk over the list never runs into the deleted keys that may follow.
+/// This key sorts last in the list, so a walk over the list never runs into the deleted keys that
+/// may follow.
 constexpr std::string_view kNextValueFileKey = "\0Vn"sv;
 
-/// Files below this share of a write buffer are joined once there are so many of them.
+/// A file below this fraction of a write buffer is small. Small files are joined once there are
+/// kSmallValueFilesMax of them.
 constexpr std::uint64_t kSmallValueFileShare = 16, kSmallValueFilesMax = 32;
-/// A flush looks through at most so many times the bytes that it may copy.
+/// A flush looks through at most this many times the bytes that it may copy.
 constexpr std::uint64_t kCollectedPerCopied = 4;
 
 std::string value_file_key(std::uint64_t file) {
@@ -43,7 +45,8 @@ leveldb::ReadOptions checked_reads(const leveldb::Snapshot* snapshot) {
   leveldb::ReadOptions options;
   options.verify_checksums = true;
   options.snapshot = snapshot;
-  options.fill_cache = snapshot == nullptr;  // Only the scrub has one, and it reads everything.
+  // Only the scrub has a snapshot, and it reads everything.
+  options.fill_cache = snapshot == nullptr;
   return options;
 }
 
@@ -142,7 +145,8 @@ ValueFiles::Pin ValueFiles::pin() const {
   return pin_;
 }
 
-/// A snapshot sees all that the moves before its pin have done, and may see a part of the next one.
+/// A dropped file stays while a pinned snapshot may point into it. A snapshot sees all the moves
+/// before its pin, and perhaps a part of the next move.
 bool ValueFiles::is_removable(const ValueFile& file, std::uint64_t flushes) const {
   if (file.dropped_in > flushes) return false;
   return std::ranges::none_of(older_pins_, [&file](const auto& weak) {
@@ -167,7 +171,7 @@ void ValueFiles::remove_dropped(std::uint64_t flushes) {
   }
   for (const std::uint64_t number : removable) {
     const leveldb::Status status = env_.RemoveFile(reader_.path_of(number));
-    env_.rest();  // It also shows that the background advances.
+    env_.rest();  // This also shows that the background advances.
     if (!status.ok() && !status.IsNotFound()) continue;
     reader_.forget(number);
     const std::lock_guard lock(mutex_);
@@ -286,8 +290,8 @@ void ValueFiles::end_move() {
 
 // --- collection
 
-/// At half, a byte is copied for each byte that is freed, and the files take at most twice the
-/// space of their live values.
+/// Returns the files worth collecting: usually those that are half dead. At that share, one byte is
+/// copied for each byte freed, and the files take at most twice the space of their live values.
 std::vector<const ValueFiles::Files::value_type*> ValueFiles::due(Effort effort) const {
   if (salvages_) return {};
   const auto is_small = [this](const Files::value_type& one) {
@@ -307,7 +311,7 @@ std::vector<const ValueFiles::Files::value_type*> ValueFiles::due(Effort effort)
   return found;
 }
 
-/// Without space for copies no further flush may come, so all dead files go at once.
+/// Without space for copies, all dead files are chosen at once, since no further flush may come.
 std::map<std::uint64_t, std::uint64_t> ValueFiles::choose(std::uint64_t moved_bytes) {
   const std::lock_guard lock(mutex_);
   const std::optional<Effort> requested = std::exchange(requested_, std::nullopt);

@@ -1,7 +1,7 @@
-// Which value files the database consists of, how much of each is live, and when one may go.
+// The list of value files: how much of each is live, and when a file may be removed.
 //
-// LevelDB holds this list. A flush changes it in the same batches as the places that it describes,
-// so every snapshot of LevelDB and every state after a crash has a list that fits its places.
+// The list is stored in LevelDB. A flush changes it in the same batches as the places of the
+// values, so the list and the places agree in every snapshot of LevelDB and after every crash.
 //
 // The counts of live bytes only say which files are worth collecting. A wrong count wastes space or
 // work, but loses no value, because each entry is looked up before its file is dropped.
@@ -32,10 +32,10 @@ namespace cairn::kv {
 
 struct ValueFile {
   std::uint64_t bytes = 0, live_bytes = 0;
-  std::uint64_t threshold = 0;  // None of its values is smaller.
-  // The rest is not recorded. Flushes are counted from 1 since the database was opened.
+  std::uint64_t threshold = 0;  // No value in the file is smaller.
+  // These are not stored. Flushes are numbered from 1 since the database was opened.
   std::uint64_t created_in = 0, dropped_in = 0;
-  bool must_go = false;  // It is collected however little of it is dead.
+  bool must_go = false;  // The file is collected however little of it is dead.
 };
 
 struct RecordedValueFiles {
@@ -56,7 +56,7 @@ class ValueFiles {
   ValueFiles(wal::FileSystem& files, std::string directory, LevelDbEnv& env,
              const EngineOptions& options);
 
-  /// Reads the list, and checks that its files are there. It comes before any other call.
+  /// Reads the list, and checks that its files exist. Call it before any other function.
   [[nodiscard]] leveldb::Status open(leveldb::DB& db);
   /// Removes the files that a crash has left. The database must have proved sound by then.
   void remove_unrecorded();
@@ -64,38 +64,39 @@ class ValueFiles {
   /// Says whether a value of that size can be in a file, now or after the next flush.
   [[nodiscard]] bool may_hold(std::size_t value_bytes) const { return value_bytes >= smallest_; }
 
-  /// Keeps every file that a snapshot of LevelDB can point into. It must be taken before the
-  /// snapshot, and no flush may begin between the two.
+  /// A pin keeps every file that a snapshot of LevelDB can point into. Take the pin before the
+  /// snapshot; no flush may begin between the two.
   using Pin = std::shared_ptr<const std::uint64_t>;
   [[nodiscard]] Pin pin() const;
-  /// The first `flushes` flushes are durable.
+  /// These look for and remove dropped files, given that the first `flushes` flushes are durable.
   [[nodiscard]] bool has_removable(std::uint64_t flushes) const;
   void remove_dropped(std::uint64_t flushes);
-  /// Leaves the same to the background.
+  /// Runs remove_dropped() in the background.
   void post_removal(std::uint64_t flushes);
 
   // --- the flush, while it moves records
   [[nodiscard]] bool empty() const { return empty_; }
-  /// `threshold` is 0 for a file that takes over the values of others.
+  /// Adds a file and returns its number. `threshold` is 0 if it takes values from collected files.
   [[nodiscard]] std::uint64_t create(std::uint64_t threshold);
   void count_added(std::string_view key, const ValuePlace& place);
   void count_dead(std::string_view key, const ValuePlace& place);
   /// Returns the sizes of the files to collect now, in proportion to what the flush has moved.
   [[nodiscard]] std::map<std::uint64_t, std::uint64_t> choose(std::uint64_t moved_bytes);
-  /// No record of LevelDB points into the file any more.
+  /// Takes a file off the list, once no record of LevelDB points into it.
   void drop(std::uint64_t file);
   /// Adds the changes of the list since the last call.
   void record_changes(leveldb::WriteBatch& batch);
   void end_move();
 
   // --- collection
-  /// Until that is allowed, a flush drops only the files from which nothing has to be copied.
+  /// Until copies are allowed, a flush drops only the files from which nothing has to be copied.
   void allow_copies(bool allowed) { copies_allowed_ = allowed; }
-  /// While nobody writes, `calm` is set, and less garbage is worth the work.
+  /// Says whether a file is worth collecting. `calm` means that nobody writes, so that less garbage
+  /// is worth the work.
   [[nodiscard]] bool has_garbage(bool calm) const;
-  /// Has the next flush collect what has_garbage() has found.
+  /// Asks the next flush to collect what has_garbage() has found.
   void request_collection(bool calm);
-  /// Has every file collected that has any garbage now.
+  /// Marks every file that has any garbage now for collection.
   void mark_all_garbage();
   [[nodiscard]] bool has_marked() const;
   /// Returns what the next flush will have to copy, as far as that is known.
@@ -103,8 +104,9 @@ class ValueFiles {
     return copies_allowed_ ? pending_.load() : 0;
   }
 
-  /// Checks every byte of a file, and its count against the places in `snapshot`, whose files must
-  /// be pinned. A wrong count is no fault: the file is collected, which ends the error.
+  /// Checks every byte of a file, and its count of live bytes against the places in `snapshot`,
+  /// whose files must be pinned. A wrong count is no fault: the file is collected, which removes
+  /// the error.
   [[nodiscard]] std::optional<FileFault> check(leveldb::DB& db, const leveldb::Snapshot* snapshot,
                                                std::uint64_t file);
   [[nodiscard]] std::vector<std::string> names() const;
@@ -126,11 +128,11 @@ class ValueFiles {
   const std::uint64_t buffer_bytes_;
   const bool salvages_;
   ValueReader reader_;
-  std::uint64_t smallest_;  // It does not change after open().
+  std::uint64_t smallest_;  // constant after open()
   std::atomic<bool> empty_{true}, copies_allowed_{false}, removal_posted_{false};
   std::atomic<std::uint64_t> pending_{0};
 
-  mutable std::mutex mutex_;  // It is innermost, and never held during I/O.
+  mutable std::mutex mutex_;  // the innermost lock; never held during I/O
   RecordedValueFiles recorded_;
   std::set<std::uint64_t> changed_files_;
   std::set<std::string, std::less<>> changed_generations_;

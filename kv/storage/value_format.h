@@ -36,13 +36,13 @@ inline constexpr std::size_t kPlacedRecordBytes = 8 + 8 + 4 + kItemTrailerBytes;
 
 struct ValuePlace {
   std::uint64_t file = 0, offset = 0;
-  std::uint32_t bytes = 0;  // fewer than the value has, if it is compressed
+  std::uint32_t bytes = 0;  // fewer than the value's size if the value is compressed
   friend bool operator==(const ValuePlace&, const ValuePlace&) = default;
 };
 
-/// Says whether `record` is a whole item's, with a value that matches its trailer.
+/// Says whether `record` is a whole item whose value matches its trailer.
 [[nodiscard]] bool is_sound_item(std::string_view record);
-/// `record` is the item's present record, whole or placed.
+/// Returns the record that points to `place`. `record` is the item's present one, whole or placed.
 [[nodiscard]] std::string placed_record(const ValuePlace& place, std::string_view record);
 [[nodiscard]] ValuePlace place_in(std::string_view placed);
 [[nodiscard]] std::size_t value_size_in(std::string_view placed);
@@ -59,7 +59,7 @@ struct FiledValue {
   ValuePlace place;
   std::string_view bytes;
 };
-/// Returns the entry for a file that has `file_bytes` so far.
+/// Returns the entry to append to a file whose size is `file_bytes`.
 [[nodiscard]] FiledValue filed_value(std::uint64_t file, std::uint64_t file_bytes,
                                      std::string_view key, std::string_view bytes);
 /// Returns what stands before and after the value's bytes.
@@ -68,8 +68,8 @@ struct FiledValue {
 /// Returns how much of its file an entry takes.
 [[nodiscard]] std::uint64_t entry_bytes(std::string_view key, const ValuePlace& place);
 
-/// Turns what was read at the place of `placed`, checksum included, into the item's whole record.
-/// Returns false if it is damaged.
+/// Turns `read`, the bytes and checksum at the place of `placed`, into the item's whole record.
+/// Returns false if the bytes are damaged.
 [[nodiscard]] bool make_whole_record(std::string_view placed, std::string& read);
 
 /// Checks the first `bytes` of a file, and shows each entry to `visit` until that returns false.

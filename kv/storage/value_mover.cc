@@ -44,7 +44,8 @@ leveldb::Status ValueMover::write_taken() {
   return reported(commit());
 }
 
-/// A value that does not match its trailer stays in the tables, where the scrub will find it.
+/// Writes one record. A value that does not match its trailer stays in the tables, where the scrub
+/// will find it.
 leveldb::Status ValueMover::write(const Memtable::Entry& entry, const Memtable::Value& value) {
   const std::string_view key = entry.key(), record = value.bytes();
   if (entry.was_removed)
@@ -94,7 +95,7 @@ leveldb::Status ValueMover::commit_if_full() {
   return status;
 }
 
-/// Readers may follow a place as soon as LevelDB has it.
+/// Flushes the file before the batch, since readers may follow a place as soon as LevelDB has it.
 leveldb::Status ValueMover::commit() {
   if (file_)
     if (auto status = file_->Flush(); !status.ok()) return status;
@@ -104,13 +105,14 @@ leveldb::Status ValueMover::commit() {
   return status;
 }
 
-/// The file's name is synced before the manifest's next edit, as that of a table is.
+/// The file's directory entry is synced before the manifest's next edit, like that of a table.
 leveldb::Status ValueMover::close_file() {
   const std::unique_ptr<leveldb::WritableFile> file = std::move(file_);
   return file ? file->Sync() : leveldb::Status();
 }
 
-/// Values that have outlived their file get a file of their own, since they will probably last.
+/// Closes the file before collecting, so that surviving values, which will probably last, get a
+/// file of their own.
 leveldb::Status ValueMover::finish(std::size_t moved_bytes) {
   if (auto status = write_taken(); !status.ok()) return status;
   if (auto status = close_file(); !status.ok()) return reported(status);
@@ -122,7 +124,8 @@ leveldb::Status ValueMover::finish(std::size_t moved_bytes) {
   return {};
 }
 
-/// The file is dropped only if each of its bytes has passed its check, so no key can be overlooked.
+/// Copies a file's live values and drops the file, but only if each of its bytes has passed its
+/// check, so that no key can be overlooked.
 leveldb::Status ValueMover::collect(std::uint64_t number, std::uint64_t bytes) {
   std::unique_ptr<wal::File> file;
   leveldb::Status status = files_.reader().open(number, &file);

@@ -1,7 +1,7 @@
 // The part of a flush that concerns value files. It writes large values to a new file and gives
 // LevelDB their places, counts the values that have died, and collects files that are mostly dead.
 //
-// A flush is LevelDB's only writer, so a place that it looks up stays true until it changes it.
+// A flush is LevelDB's only writer, so a place that the flush has looked up cannot change under it.
 // A value is in its file before LevelDB has its place, and the file is synced before the table that
 // holds this place is begun. The log covers everything until then.
 #pragma once
@@ -28,24 +28,25 @@
 
 namespace cairn::kv {
 
-/// It runs where LevelDB's work runs. After a failure it must not be used again.
+/// Runs on the thread of LevelDB's background work. After a failure it must not be used again.
 class ValueMover {
  public:
   using Failed = std::function<void(const leveldb::Status&)>;
   ValueMover(ValueFiles& files, LevelDbEnv& env, const EngineOptions& options, Failed failed);
 
-  /// Flushes may write files if they hold this batch. Any thread may call it.
+  /// Lets flushes that hold this batch or later ones write value files. Any thread may call it.
   void allow_from(std::uint64_t batch) { allowed_from_ = std::min(allowed_from_.load(), batch); }
 
   /// Begins the flush that holds the first `batches` batches.
   void begin(leveldb::DB& db, std::uint64_t batches);
-  /// Returns true if the record concerns value files. Then write_taken() gives it to LevelDB, and
-  /// the caller must not. Between two of those calls, keys must either rise or fall.
+  /// Takes the record and returns true if it concerns value files. Then write_taken() gives it to
+  /// LevelDB, and the caller must not. Between two calls of write_taken(), keys must all rise or
+  /// all fall.
   [[nodiscard]] bool take(const Memtable::Entry& entry, const Memtable::Value& value);
   [[nodiscard]] leveldb::Status write_taken();
-  /// Follows the last record of a flush that has moved `moved_bytes`. It collects in proportion to
-  /// these, so that writers cannot make garbage faster than it goes. A flush that somebody waits
-  /// for gives 0, and leaves the collection to a later one.
+  /// Ends a flush, and collects files in proportion to its `moved_bytes`, so that writers cannot
+  /// make garbage faster than it is removed. A flush that somebody waits for passes 0, and leaves
+  /// the collection to a later flush.
   [[nodiscard]] leveldb::Status finish(std::size_t moved_bytes);
   [[nodiscard]] ValueFiles::Pin pin() const { return files_.pin(); }
 
@@ -77,7 +78,7 @@ class ValueMover {
   bool separates_ = false, collects_ = false;
   std::vector<Taken> taken_;
   leveldb::WriteBatch batch_;
-  std::unique_ptr<leveldb::WritableFile> file_;  // null: none is open
+  std::unique_ptr<leveldb::WritableFile> file_;  // null while no file is open
   std::uint64_t file_number_ = 0, file_bytes_ = 0;
   std::string record_;
 };

@@ -9,17 +9,17 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::size_t kValueWindowBytesMax = 64u << 10;
-/// These two bound what one thread keeps.
+/// These two bound the windows that one thread keeps.
 constexpr std::size_t kValueWindowsBytesMax = 2u << 20;
 constexpr std::size_t kValueWindowsMax = 4096;
 
-/// The part of a file that a thread has read last. It has the bytes only if it has read ahead.
+/// The part of a file that a thread has read last. `bytes` is set only if the thread read ahead.
 struct ValueWindow {
   std::uint64_t begin = 0, end = 0;
   std::unique_ptr<char[]> bytes;
 };
 
-/// They belong to a thread and not to a cursor, because a scan takes a new cursor for each page.
+/// The windows belong to a thread and not a cursor, since a scan takes a new cursor for each page.
 struct ValueWindows {
   std::uint64_t version = 0;
   std::size_t bytes = 0;
@@ -76,7 +76,7 @@ leveldb::Status ValueReader::read(std::uint64_t file, std::uint64_t offset, char
     std::unique_ptr<wal::File> opened;
     if (auto status = open(file, &opened); !status.ok()) return status;
     handle = open_files_->Insert(open_file_key(file), opened.release(), 1, close_cached_file);
-    // A file that was removed meanwhile would keep its space for as long as it is open.
+    // Do not cache a file that may have been removed meanwhile: an open file keeps its space.
     if (version != version_) open_files_->Erase(open_file_key(file));
   }
   const auto got =
@@ -91,7 +91,7 @@ leveldb::Status ValueReader::read(std::uint64_t file, std::uint64_t offset, char
   return {};
 }
 
-/// A window grows for as long as the reads of its file follow each other, upwards or downwards.
+/// Reads through a window, which grows while the reads of its file follow each other up or down.
 leveldb::Status ValueReader::read_ahead(const ValuePlace& place, char* out, std::size_t* bytes) {
   ValueWindows& all = value_windows;
   if (all.version != version_ || all.bytes > kValueWindowsBytesMax ||

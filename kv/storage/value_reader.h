@@ -1,4 +1,4 @@
-// Reads values from their files, of which a bounded number is kept open. Any thread may use it.
+// Reads values from their files, and keeps a bounded number of files open. Any thread may use it.
 #pragma once
 
 #include <leveldb/cache.h>
@@ -21,10 +21,10 @@ class ValueReader {
   ValueReader(wal::FileSystem& files, std::string directory, DiskHealth& health,
               std::size_t open_files_max);
 
-  /// kAhead is for scans: the neighbours of a key in its flush are its neighbours in the file.
+  /// kAhead reads ahead, for scans: the keys of one flush lie in order in its file.
   enum class Reading { kAlone, kAhead };
-  /// Replaces a placed record by the whole one, which is checked. Only a moment keeps the file from
-  /// being removed, so without one a Corruption is no proof of damage.
+  /// Replaces a placed record by the whole record, and checks the value. Only a moment keeps the
+  /// file from being removed, so without a moment a Corruption is no proof of damage.
   [[nodiscard]] leveldb::Status load(std::string& record, Reading reading);
 
   [[nodiscard]] std::string path_of(std::uint64_t file) const;
@@ -35,7 +35,7 @@ class ValueReader {
   [[nodiscard]] std::uint64_t reads() const { return reads_; }
 
  private:
-  /// Reads up to `*bytes`, and sets that to how many there were.
+  /// Reads up to `*bytes`, and sets `*bytes` to the number read.
   leveldb::Status read(std::uint64_t file, std::uint64_t offset, char* out, std::size_t* bytes);
   leveldb::Status read_ahead(const ValuePlace& place, char* out, std::size_t* bytes);
 
@@ -43,7 +43,8 @@ class ValueReader {
   const std::string directory_;
   DiskHealth& health_;
   const std::unique_ptr<leveldb::Cache> open_files_;
-  /// No other reader has this number, and it changes with each removal of a file.
+  /// Tells threads when to drop their windows. It is unique among readers, and changes with each
+  /// removal of a file.
   std::atomic<std::uint64_t> version_;
   std::atomic<std::uint64_t> reads_{0};
 };
