@@ -1,6 +1,6 @@
-// A disk on which the log may put its syncs off. Everything else that is written follows from the
-// log, so it must never be durable before it: each change outside the log's directory, and each
-// change of a name, first waits for the sync that is owed. Any thread may use it.
+// A disk on which the log may defer its syncs. All other data derives from the log, so it must
+// never be durable before the log. Each change outside the log's directory, and each change of a
+// name, therefore first waits for the deferred sync. Any thread may use it.
 #pragma once
 
 #include <functional>
@@ -20,11 +20,12 @@ class DeferredSyncs final : public FileSystem {
   DeferredSyncs(std::shared_ptr<FileSystem> below, std::string log_directory)
       : below_(std::move(below)), log_directory_(std::move(log_directory) + "/") {}
 
-  /// `sync` replaces the one that was owed, and must cover it. The error is that of an earlier one.
+  /// Defers `sync`, which replaces the previous deferred sync and must cover it. Returns the error
+  /// of an earlier sync, if one has failed.
   [[nodiscard]] Result<void> defer(Sync sync) noexcept;
-  /// Returns when all that was deferred is durable. After a failure every call fails alike.
+  /// Returns when all that was deferred is durable. After a failure every call returns that error.
   [[nodiscard]] Result<void> sync() noexcept;
-  /// For a log that is about to be recovered from its files.
+  /// Clears a failure, for a log that is about to be recovered from its files.
   void forget_failure() noexcept;
 
   Result<std::unique_ptr<File>> open(const std::string& path, OpenMode mode) noexcept override;

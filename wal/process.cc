@@ -17,8 +17,8 @@ namespace {
 
 constexpr std::size_t kDescriptors = 65'536;
 
-// Which file or socket a descriptor is: 0 for none of ours. One that was closed since, and whose
-// number is another's now, is told by that.
+// The identity of the file or socket behind each registered descriptor, or 0. It reveals a
+// descriptor that has been closed and whose number has been reused.
 std::array<std::atomic<std::uint64_t>, kDescriptors> files_of_ours;
 std::atomic<std::size_t> descriptors_end{0};
 std::atomic<std::uint32_t> forks{0};
@@ -29,7 +29,7 @@ std::uint64_t file_behind(int descriptor) noexcept {
   return (static_cast<std::uint64_t>(st.st_ino) << 16 ^ static_cast<std::uint64_t>(st.st_dev)) | 1;
 }
 
-/// Here nothing may be called that takes a lock.
+/// Runs in the child after a fork, so it must call nothing that takes a lock.
 void in_child() {
   ++forks;
   const std::size_t end = descriptors_end.exchange(0);
@@ -42,7 +42,7 @@ void in_child() {
 
 void watch_forks() noexcept {
   static const int watched = ::pthread_atfork(nullptr, nullptr, in_child);
-  (void)watched;  // no memory: a child is as it would be without us
+  (void)watched;  // This fails only without memory; children then keep their descriptors.
 }
 
 }  // namespace

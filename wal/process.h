@@ -1,5 +1,5 @@
-// What a library's threads, files and sockets owe the process that they live in: signals reach the
-// program, not us; a forked child has our memory but none of our threads, and must not harm what
+// Helpers that keep the library from disturbing its process. Signals must reach the program's
+// threads, not ours. A forked child has our memory but none of our threads, and must not harm what
 // its parent goes on using.
 #pragma once
 
@@ -10,8 +10,8 @@
 
 namespace cairn::wal {
 
-/// While it lives, this thread blocks signals, and so do threads that it starts, for good. Those by
-/// which the system reports a fault of the thread itself, and a profiler's, are left alone.
+/// Blocks signals in this thread while the object lives. Threads that are started meanwhile keep
+/// them blocked. Signals for a fault of the thread itself, and a profiler's, are not blocked.
 class BlockedSignals {
  public:
   BlockedSignals() noexcept;
@@ -23,23 +23,24 @@ class BlockedSignals {
   sigset_t before_;
 };
 
-/// Remembers the process that made it.
+/// Remembers the process that constructed the object.
 class MadeHere {
  public:
   MadeHere() noexcept;
-  /// This is a forked child of that process: threads are missing, locks may be held for ever.
+  /// Says whether this is a forked child of that process, where threads are missing and locks may
+  /// be held for ever.
   [[nodiscard]] bool elsewhere() const noexcept;
 
  private:
   std::uint32_t process_;
 };
 
-/// Keeps a parent's object that cannot be destroyed in this child.
+/// Leaks an object of the parent that a forked child cannot destroy.
 void keep_for_good(std::shared_ptr<const void> object);
 
-/// Forked children close their copy of this file or socket: else a lock that the parent gives back,
-/// or a port that it closes, would stay taken. (Started programs inherit nothing: close-on-exec.)
-/// Nobody has to say when the descriptor is closed. Those above 65,535 are not looked after.
+/// Makes forked children close their copy of this file or socket. Otherwise a lock or a port that
+/// the parent releases would stay taken. (Close-on-exec covers started programs.) The descriptor
+/// may be closed without notice. Descriptors above 65,535 are ignored.
 void close_in_children(int descriptor) noexcept;
 
 }  // namespace cairn::wal

@@ -9,13 +9,13 @@ namespace cairn::port {
 
 /// Makes a file's bytes and its size survive a loss of power.
 [[nodiscard]] int sync_data(int file) noexcept;
-/// Does the same with all of a file's or a directory's metadata.
+/// Does what sync_data() does, and covers all metadata of the file or directory.
 [[nodiscard]] int sync_all(int file) noexcept;
 /// Syncs the whole file system that holds the file.
 [[nodiscard]] int sync_file_system(int file) noexcept;
 
-/// Makes writes of whole, aligned pages go past the page cache, or through it again. It fails where
-/// the system or the file system cannot do that.
+/// Switches whether writes of whole, aligned pages bypass the page cache. Fails where the system or
+/// the file system cannot do that.
 [[nodiscard]] int bypass_cache(int file, bool bypass) noexcept;
 /// Gives the first `size` bytes their disk space without writing them, or fails with ENOTSUP.
 [[nodiscard]] int allocate(int file, std::int64_t size) noexcept;

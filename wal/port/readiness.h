@@ -1,7 +1,7 @@
 // Says which of many sockets have become ready. It belongs to one thread.
 //
-// A socket is reported once for each direction, and need not be again until its user has found
-// nothing more to read, or no more room, and has said so with await().
+// A socket is reported once for each direction. It need not be reported again until its user has
+// found nothing more to read, or no more room to write, and has called await().
 #pragma once
 
 #include <cstddef>
@@ -14,7 +14,7 @@ namespace cairn::port {
 struct Ready {
   bool read = false;
   bool write = false;
-  bool end = false;  // The input ends behind the bytes that are waiting.
+  bool end = false;  // The input ends after the bytes that are waiting.
 };
 
 class Readiness {

@@ -28,7 +28,7 @@ class SocketRing {
  public:
   static constexpr unsigned kCallsMax = 128;
 
-  /// Returns null if the system has none, or a sandbox forbids it.
+  /// Returns null if the system has no such call, or a sandbox forbids it.
   [[nodiscard]] static std::unique_ptr<SocketRing> make();
   virtual ~SocketRing() = default;
 

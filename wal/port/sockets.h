@@ -1,5 +1,5 @@
-// Making sockets. None blocks, none is inherited by a started program, and a send to a closed one
-// with MSG_NOSIGNAL raises no signal.
+// Functions that make sockets. The sockets are non-blocking and close-on-exec, and a send with
+// MSG_NOSIGNAL raises no signal if the connection is closed.
 #pragma once
 
 #include <chrono>
@@ -18,8 +18,8 @@ void set_dead_peer_timeout(int socket, std::chrono::milliseconds timeout) noexce
 /// The connections of a listening socket inherit this.
 void set_keep_alive_timeout(int socket, std::chrono::seconds timeout) noexcept;
 /// Says whether the other machine has ignored all that was sent to it for `timeout`. A program that
-/// only reads nothing does not count, as its machine still answers. Where the system does not tell,
-/// the answer is false.
+/// merely stops reading does not count, as its machine still answers. Returns false where the
+/// system cannot tell.
 [[nodiscard]] bool is_peer_silent(int socket, std::chrono::seconds timeout) noexcept;
 
 }  // namespace cairn::port

@@ -15,14 +15,14 @@ namespace cairn::port {
   return std::chrono::seconds(now.tv_sec) + std::chrono::nanoseconds(now.tv_nsec);
 }
 
-/// Never goes back, and runs on while the machine sleeps, so that no lease outlasts a sleep.
+/// A clock that never goes back and runs on while the machine sleeps, so no lease outlasts a sleep.
 #ifdef __APPLE__
 inline constexpr clockid_t kBootClock = CLOCK_MONOTONIC_RAW;
 #else
 inline constexpr clockid_t kBootClock = CLOCK_BOOTTIME;
 #endif
 
-/// Is a wall clock that is cheap to read, and may be some milliseconds behind.
+/// A wall clock that is cheap to read, and may be some milliseconds behind.
 #ifdef CLOCK_REALTIME_COARSE
 inline constexpr clockid_t kCoarseWallClock = CLOCK_REALTIME_COARSE;
 #else
@@ -34,7 +34,7 @@ inline constexpr clockid_t kCoarseWallClock = CLOCK_REALTIME;
 
 /// Asks for huge pages. `begin` must be aligned to a page.
 void prefer_huge_pages(void* begin, std::size_t bytes) noexcept;
-/// Returns the heap's free memory to the system. The heap is the program's, so no library calls it.
+/// Returns the heap's free memory to the system. Only programs call this, since they own the heap.
 void trim_heap() noexcept;
 /// Leaves the memory out of any core file that is made in spite of RLIMIT_CORE, as by a debugger.
 void leave_memory_out_of_core_files();
@@ -47,7 +47,7 @@ void leave_memory_out_of_core_files();
 /// Raises the limit of open files as far as the system allows, and returns it.
 std::size_t raise_file_limit() noexcept;
 [[nodiscard]] std::optional<std::uint64_t> resident_bytes();
-/// Returns when this process began, in seconds since 1970 as the clock shows them now, or 0.
+/// Returns when this process began, in seconds since 1970 by the present wall clock, or 0.
 [[nodiscard]] double process_start_time();
 
 }  // namespace cairn::port

@@ -46,7 +46,8 @@ void set_keep_alive_timeout(int socket, std::chrono::seconds timeout) noexcept {
   set(SOL_SOCKET, SO_KEEPALIVE, 1);
 }
 
-// TCP_USER_TIMEOUT cannot do this, because it also breaks a connection whose window stays closed.
+// Reads TCP_INFO instead of setting TCP_USER_TIMEOUT, which also breaks a connection whose window
+// stays closed.
 bool is_peer_silent([[maybe_unused]] int socket,
                     [[maybe_unused]] std::chrono::seconds timeout) noexcept {
 #ifdef __linux__

@@ -1,4 +1,4 @@
-// Threads, and what systems let them do in different ways.
+// Threads, and the operations on them that differ between systems.
 #pragma once
 
 #include <pthread.h>
@@ -14,8 +14,8 @@
 
 namespace cairn::port {
 
-/// Is like std::thread, but has a name, blocks signals as BlockedSignals does, and has a stack that
-/// is enough for a program's callbacks: musl's default is 128 KiB, and that of macOS 512 KiB.
+/// Like std::thread, but has a name, blocks signals as BlockedSignals does, and has enough stack
+/// for a program's callbacks: the default is 128 KiB with musl, and 512 KiB on macOS.
 class Thread {
  public:
   Thread() = default;
@@ -35,10 +35,11 @@ class Thread {
 };
 
 void name_this_thread(const char* name) noexcept;
-/// Makes this thread alone yield the processor to those that somebody waits for, if the system can.
+/// Lowers the priority of this thread only, if the system can, in favour of threads that somebody
+/// waits for.
 void lower_priority_of_this_thread() noexcept;
 
-/// The processor time of a thread. Any thread may read it, but only while that one lives.
+/// The processor time of a thread. Any thread may read it, while the measured thread lives.
 class ThreadClock {
  public:
   [[nodiscard]] static std::optional<ThreadClock> of_this_thread() noexcept;
@@ -49,8 +50,8 @@ class ThreadClock {
   std::int64_t id_;
 };
 
-/// Lets one thread wait until another has posted. The waiter may destroy it as soon as it wakes,
-/// which std::binary_semaphore does not allow.
+/// Lets one thread wait until another has posted. The waiter may destroy the semaphore as soon as
+/// it wakes, which std::binary_semaphore does not allow.
 class Semaphore {
  public:
   Semaphore() noexcept;

@@ -32,7 +32,7 @@ int allocate(int file, std::int64_t size) noexcept {
   return ::fallocate(file, 0, 0, size);
 }
 
-/// Only btrfs has the choice. Other file systems write in place anyway, or always elsewhere.
+/// Only btrfs has such a flag. Other file systems always write in place, or never.
 void write_in_place(int file) noexcept {
   struct statfs kind {};
   if (::fstatfs(file, &kind) != 0 || kind.f_type != BTRFS_SUPER_MAGIC) return;
@@ -42,7 +42,8 @@ void write_in_place(int file) noexcept {
   (void)::ioctl(file, FS_IOC_SETFLAGS, &flags);
 }
 
-/// A write lease is granted only then. It could bring a signal, so it is given back at once.
+/// Linux grants a write lease only to a file's sole user. The lease could bring a signal, so it is
+/// given back at once.
 bool is_open_only_here(int file) noexcept {
   if (::fcntl(file, F_SETLEASE, F_WRLCK) != 0) return false;
   (void)::fcntl(file, F_SETLEASE, F_UNLCK);
@@ -60,7 +61,7 @@ int open_pipe(std::array<int, 2>& ends) noexcept {
   return ::pipe2(ends.data(), O_CLOEXEC);
 }
 
-/// Linux sends the signal to the thread that writes.
+/// Nothing to do: Linux sends SIGPIPE to the writing thread, which blocks it.
 void suppress_sigpipe(int /*file*/) noexcept {}
 
 }  // namespace cairn::port

@@ -13,15 +13,15 @@
 namespace cairn::port {
 namespace {
 
-/// A hierarchy of groups where it is mounted, and this process's group in it.
+/// A mounted hierarchy of control groups, and this process's group in it.
 struct Hierarchy {
   std::string mount;  // where its files are found
-  std::string top;    // the group that the mount shows: in a container often not the root
+  std::string top;    // the group at the mount point; in a container often not the root
   std::string group;
   bool version2 = false;
 };
 
-/// mountinfo writes a blank as \040, and so on.
+/// Decodes the octal escapes of mountinfo, such as \040 for a space.
 std::string unescaped(std::string_view text) {
   const auto octal = [](char c) { return c >= '0' && c <= '7'; };
   std::string out;
@@ -42,7 +42,7 @@ bool contains(const std::string& list, std::string_view word) {
   return (',' + list + ',').find(',' + std::string(word) + ',') != std::string::npos;
 }
 
-/// The group of this process: of version 2 without controllers, else of that controller.
+/// Returns this process's control group: in version 2 the only one, else that of `controller`.
 std::optional<std::string> own_group(const std::string& root, bool version2,
                                      std::string_view controller) {
   std::ifstream file(root + "/proc/self/cgroup");
@@ -77,8 +77,8 @@ std::vector<Hierarchy> hierarchies(const std::string& root, std::string_view con
   return found;
 }
 
-/// The group's path below the mount, "" for what the mount itself shows. A group that it does not
-/// show has no other name here.
+/// Returns the group's path below the mount, or "" if the group is the mount's top or is not
+/// visible in the mount.
 std::string path_below_mount(const Hierarchy& h) {
   std::string below = h.group;
   if (h.top != "/") {
@@ -95,7 +95,7 @@ Limit lower(Limit a, Limit b) {
   return a && b ? std::min(a, b) : std::max(a, b);
 }
 
-/// Returns the number that is this word of the file. "max" and -1 are none.
+/// Returns the word at `position` of the file as a number, or nothing for "max" and -1.
 Limit number_in(const std::string& path, int position = 0) {
   std::ifstream file(path);
   std::string word;
@@ -105,7 +105,7 @@ Limit number_in(const std::string& path, int position = 0) {
   return file && error == std::errc{} && *end == '\0' ? Limit(number) : std::nullopt;
 }
 
-/// Returns the least that `read` finds in the directories of this process's group and those above.
+/// Returns the lowest limit that `read` finds for this process's group and the groups above it.
 Limit least_limit(const std::string& root, std::string_view controller,
                   Limit (*read)(const std::string& directory, bool version2)) {
   Limit least;

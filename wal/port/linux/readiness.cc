@@ -1,4 +1,4 @@
-// An edge-triggered epoll set, which reports each new edge unasked and forgets a closed socket.
+// An edge-triggered epoll set. It reports new edges without await(), and forgets closed sockets.
 #include "wal/port/readiness.h"
 
 #include <sys/epoll.h>

@@ -105,7 +105,7 @@ class Ring final : public SocketRing {
     tail.store(next, std::memory_order_release);
   }
 
-  /// How many have ended.
+  /// Collects the results of finished calls, and returns their number.
   std::size_t hear(std::span<SocketCall> calls) {
     const auto* const results = told_.at<io_uring_cqe>(places_.cq_off.cqes);
     const std::atomic_ref head(*told_.at<unsigned>(places_.cq_off.head));

@@ -54,7 +54,8 @@ char** environment() noexcept {
 }
 
 std::optional<std::size_t> open_files() {
-  // Since Linux 6.2 the directory's size is their number. Listing them would hold up the loop.
+  // Since Linux 6.2 the directory's size is the number of descriptors. Listing it would hold up the
+  // event loop.
   struct stat directory {};
   if (::stat("/proc/self/fd", &directory) == 0 && directory.st_size > 0)
     return static_cast<std::size_t>(directory.st_size);
@@ -63,7 +64,7 @@ std::optional<std::size_t> open_files() {
   std::size_t open = 0;
   while (const dirent* const entry = ::readdir(all)) open += entry->d_name[0] == '.' ? 0 : 1;
   ::closedir(all);
-  return open - std::min<std::size_t>(open, 1);  // One of them reads the directory.
+  return open - std::min<std::size_t>(open, 1);  // One descriptor was the listing's own.
 }
 
 std::size_t raise_file_limit() noexcept {
@@ -76,7 +77,8 @@ std::size_t raise_file_limit() noexcept {
 std::optional<std::uint64_t> resident_bytes() {
   std::uint64_t all_pages = 0, resident_pages = 0;
   std::ifstream file("/proc/self/statm");
-  file.imbue(std::locale::classic());  // Another may take a blank for a separator of thousands.
+  // Another locale may take a space for a separator of thousands.
+  file.imbue(std::locale::classic());
   if (!(file >> all_pages >> resident_pages)) return std::nullopt;
   return resident_pages * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
 }
@@ -88,7 +90,7 @@ double process_start_time() {
   if (name_end == std::string::npos) return 0;
   std::istringstream fields(text.substr(name_end + 1));
   std::string field;
-  constexpr int kStartTime = 20;  // counted from behind the name
+  constexpr int kStartTime = 20;  // counted from after the name
   for (int i = 0; i < kStartTime; ++i) fields >> field;
   const std::chrono::duration<double> boot = read_clock(CLOCK_REALTIME) - read_clock(kBootClock);
   const auto ticks_a_second = static_cast<double>(::sysconf(_SC_CLK_TCK));

@@ -14,7 +14,7 @@ void name_this_thread(const char* name) noexcept {
   ::pthread_setname_np(::pthread_self(), name);
 }
 
-/// Against POSIX, Linux keeps a nice value for each thread.
+/// Unlike POSIX, Linux keeps a nice value for each thread.
 void lower_priority_of_this_thread() noexcept {
   constexpr int kBackgroundNice = 10;
   (void)::setpriority(PRIO_PROCESS, 0, kBackgroundNice);
@@ -30,7 +30,7 @@ std::chrono::nanoseconds ThreadClock::now() const noexcept {
   return read_clock(static_cast<clockid_t>(id_));
 }
 
-/// With a semaphore, the woken thread finds no lock that its waker still holds.
+/// Uses a POSIX semaphore, so the woken thread does not run into a lock that its waker still holds.
 struct Semaphore::State {
   sem_t posts;
 };
@@ -53,7 +53,7 @@ void Semaphore::post() noexcept {
 }
 
 void Semaphore::wait() noexcept {
-  while (::sem_wait(&state().posts) != 0) {  // A signal has come.
+  while (::sem_wait(&state().posts) != 0) {  // A signal has interrupted the wait.
   }
 }
 

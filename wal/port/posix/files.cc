@@ -13,8 +13,8 @@ int sync_data(int file) noexcept {
 
 int sync_all(int file) noexcept {
 #ifdef __APPLE__
-  // fsync() leaves the bytes in the drive's cache there. It must do for a file system that cannot
-  // flush that cache, but a flush that has failed stays an error.
+  // On macOS fsync() leaves the bytes in the drive's cache. Fall back to it only if the file system
+  // does not support F_FULLFSYNC; a flush that has failed stays an error.
   if (::fcntl(file, F_FULLFSYNC) == 0) return 0;
   if (errno != ENOTSUP && errno != ENOTTY && errno != EINVAL) return -1;
 #endif

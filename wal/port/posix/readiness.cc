@@ -55,7 +55,7 @@ short bits_of(Ready directions) {
 
 struct Readiness::State {
   void run();
-  /// `out` has the capacity for them, so that this never allocates.
+  /// Lists the awaited sockets in `out`, whose capacity suffices, so that this never allocates.
   void list_awaited(std::vector<pollfd>& out) const;
   /// Returns once the thread has left poll(), in which it uses its list and holds the sockets open.
   void interrupt_and_wait(std::unique_lock<std::mutex>& lock);
@@ -67,7 +67,7 @@ struct Readiness::State {
   std::vector<short> awaited;  // indexed by descriptor
   std::vector<pollfd> waiting_list = std::vector<pollfd>(1);
   std::vector<pollfd> taking_list;
-  std::size_t first = 0;  // The lists begin here, so that every socket gets its turn.
+  std::size_t first = 0;  // The lists begin here, so that no socket is starved.
   bool polling = false;
   bool paused = false;
   bool stopping = false;
@@ -110,7 +110,7 @@ void Readiness::State::interrupt_and_wait(std::unique_lock<std::mutex>& lock) {
 
 Readiness::Readiness() : state_(std::make_unique<State>()) {
 #ifdef BOOST_ASIO_DISABLE_EPOLL
-  // Asio then waits for this descriptor with select().
+  // Without epoll, Asio waits for this descriptor with select().
   if (descriptor() >= FD_SETSIZE) throw std::system_error(EMFILE, std::system_category(), "select");
 #endif
   state_->thread = Thread("cairn-poll", [state = state_.get()] { state->run(); });

@@ -9,7 +9,8 @@
 namespace cairn::port {
 namespace {
 
-/// A program that another thread starts just before this call does inherit the socket.
+/// Makes the socket non-blocking and close-on-exec. That is not atomic: a program that another
+/// thread starts just before this call inherits the socket.
 int with_our_flags(int socket) noexcept {
   if (socket < 0) return socket;
   (void)::fcntl(socket, F_SETFD, FD_CLOEXEC);

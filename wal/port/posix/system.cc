@@ -17,7 +17,7 @@
 namespace cairn::port {
 namespace {
 
-// POSIX does not say when a process began, so the time of loading this code stands for that.
+// POSIX does not say when a process began, so the time of loading this code is used instead.
 const std::chrono::nanoseconds kLoadedAt = read_clock(kBootClock);
 
 }  // namespace
@@ -44,7 +44,7 @@ char** environment() noexcept {
 #endif
 }
 
-/// poll() marks each number that is no descriptor. Those above 65,535 are not counted.
+/// Counts with poll(), which marks each number that is no descriptor. It stops at 65,535.
 std::optional<std::size_t> open_files() {
   rlimit limit{};
   if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return std::nullopt;
@@ -65,7 +65,7 @@ std::size_t raise_file_limit() noexcept {
   if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return SIZE_MAX;
   rlimit highest{limit.rlim_max, limit.rlim_max};
 #ifdef __APPLE__
-  // The hard limit is usually infinite there, but no more than OPEN_MAX is granted or polled.
+  // On macOS the hard limit is usually infinite, but no more than OPEN_MAX is granted or polled.
   highest.rlim_cur = std::min<rlim_t>(OPEN_MAX, limit.rlim_max);
 #endif
   return ::setrlimit(RLIMIT_NOFILE, &highest) == 0 ? highest.rlim_cur : limit.rlim_cur;

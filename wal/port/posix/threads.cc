@@ -20,7 +20,8 @@ void name_this_thread(const char* name) noexcept {
   ::pthread_setname_np(name);
 }
 
-/// The background class would also throttle the disk, and let compactions starve.
+/// Uses the utility class: the background class would also throttle the disk and starve
+/// compactions.
 void lower_priority_of_this_thread() noexcept {
   ::pthread_set_qos_class_self_np(QOS_CLASS_UTILITY, 0);
 }
@@ -44,7 +45,7 @@ void name_this_thread(const char* name) noexcept {
   ::pthread_setname_np(::pthread_self(), name);
 }
 
-/// POSIX has a nice value only for the whole process.
+/// Does nothing, because POSIX has a nice value only for the whole process.
 void lower_priority_of_this_thread() noexcept {}
 
 std::optional<ThreadClock> ThreadClock::of_this_thread() noexcept {
@@ -59,7 +60,7 @@ std::chrono::nanoseconds ThreadClock::now() const noexcept {
 
 #endif
 
-/// sem_init() compiles on macOS, but always fails there.
+/// Uses a condition variable, because sem_init() compiles on macOS but always fails there.
 struct Semaphore::State {
   std::mutex mutex;
   std::condition_variable changed;
@@ -79,7 +80,7 @@ Semaphore::State& Semaphore::state() noexcept {
   return *std::launder(reinterpret_cast<State*>(storage_.data()));
 }
 
-/// It notifies under the lock, since the waiter destroys the condition variable once it has that.
+/// Notifies under the lock, because the waiter may destroy the semaphore once it has the lock.
 void Semaphore::post() noexcept {
   const std::lock_guard lock(state().mutex);
   state().posted = true;
