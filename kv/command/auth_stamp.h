@@ -1,4 +1,4 @@
-// How a command carries its AuthStamp, and how a partition says that it is too old (hazard A5).
+// How a command carries its AuthStamp, and how a partition refuses an outdated stamp (hazard A5).
 #pragma once
 
 #include <cstdint>
@@ -8,8 +8,8 @@
 
 namespace cairn::kv {
 
-/// The auth revision of a client's command while there has never been a policy. It is below that of
-/// every policy, so a node that has not heard of the first one gets no command past it.
+/// The auth revision of a client's command while there has never been a policy. It is below the
+/// revision of every policy, so a node that has not heard of the first policy cannot bypass it.
 inline constexpr std::uint64_t kNoPolicyYet = 1;
 
 /// Overwrites whatever the command's sender has put in these fields.

@@ -17,13 +17,13 @@ namespace cairn::kv {
   return !bounds.start.empty() || !bounds.end.empty();
 }
 
-/// Says whether a command may carry them.
+/// Says whether the bounds are short enough for a command.
 [[nodiscard]] bool bounds_fit(const auto& bounds) {
   return std::max(bounds.start.size(), bounds.end.size()) <= kTxnEndBytesMax;
 }
 
-/// A bound outside of the prefix was most likely meant as the rest of a key. Taken as it is, it
-/// would select all keys of the prefix or none.
+/// Refuses bounds that are too long or outside the prefix. The latter were most likely meant as the
+/// rest of a key, and would select all keys of the prefix or none.
 [[nodiscard]] std::optional<Error> check_bounds(std::string_view prefix, const auto& bounds) {
   if (!bounds_fit(bounds))
     return Error(Errc::kKeyTooLarge,

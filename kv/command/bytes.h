@@ -20,7 +20,7 @@ inline void append_le(std::string& out, T value) {
   out.append(bytes, sizeof(T));
 }
 
-/// Appends several fields with one call of the string.
+/// Appends several fields with a single append to the string.
 template <std::unsigned_integral... T>
 requires(sizeof...(T) > 1) inline void append_le(std::string& out, T... values) {
   char bytes[(sizeof(T) + ...)];
@@ -45,8 +45,8 @@ inline void append_sized(std::string& out, std::string_view bytes) {
   out.append(bytes);
 }
 
-/// A form of many small fields is written twice by the same template: to a ByteCounter, and then to
-/// a ByteStorer that has so much room. Appending to a string would be a call for each field.
+/// A byte form of many small fields is written twice by the same template: to a ByteCounter for its
+/// size, and then to a ByteStorer of that size. Appending to a string would cost a call per field.
 struct ByteCounter {
   std::size_t size = 0;
 
@@ -102,8 +102,8 @@ class ByteReader {
     return take(le<Length>());
   }
 
-  /// Returns `stated` if so many items of at least `item_bytes` each can still follow, else fails.
-  /// Call it before a count sizes an allocation.
+  /// Returns `stated` if that many items of at least `item_bytes` each can still follow, and
+  /// otherwise fails. Call it before a count sizes an allocation.
   std::size_t count(std::size_t stated, std::size_t item_bytes) {
     if (stated <= bytes_.size() / item_bytes) return stated;
     fail();

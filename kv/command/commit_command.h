@@ -32,7 +32,7 @@ namespace cairn::kv {
 /// The table's address in a command of kind kTable.
 inline constexpr std::uint8_t kCommitTable = 8;
 
-/// Names one attempt at a transaction. `begun` is a revision of about that time.
+/// Names one attempt at a transaction. `begun` is a revision from about when the attempt began.
 struct TxnId {
   Revision begun = 0;
   std::uint64_t nonce = 0;
@@ -41,10 +41,10 @@ struct TxnId {
 
 inline constexpr std::uint32_t kWholeValue = UINT32_MAX;
 
-/// The items of one page. An answer has room for this and for the bounds of the page's ranges.
+/// The size of a page's items. An answer has room for this and the bounds of the page's ranges.
 inline constexpr std::size_t kCommitPageBytes = 8u << 20;
-/// The pages that a partition keeps. That is twice what one transaction may read, because a page
-/// also holds items that turn out not to be needed.
+/// The bytes of staged pages that a partition keeps. This is twice what one transaction may read,
+/// because a page also holds items that prove unneeded.
 inline constexpr std::size_t kStagedBytesMax = 128u << 20;
 
 /// What a participant must tell of a key, or of the first `limit` keys of a range.
@@ -62,28 +62,29 @@ struct PossiblePut {
 
 struct Prepare {
   TxnId id{};
-  /// The id of the first attempt. Of two transactions that conflict, the lower one waits.
+  /// The id of the first attempt. Of two transactions that conflict, the lower id waits.
   TxnId priority{};
   raft::GroupId decider = 0;
-  /// If it is undecided for so long, the participant has it aborted.
+  /// The participant has the attempt aborted if it stays undecided for this long.
   std::uint32_t timeout_ms = 0;
-  /// It is the attempt's only Prepare, so it holds no lock while it waits for one.
+  /// This is the attempt's only Prepare, so the attempt holds no lock while it waits for one.
   bool alone = false;
-  std::vector<WantedRead> reads{};  // every key that it names, also those that it only writes
+  std::vector<WantedRead> reads{};  // every key that is named, even if only written
   std::vector<KeyRange> written{};
   std::vector<PossiblePut> puts{};
   std::vector<LeaseId> leases{};
   bool pools_quotas = false;  // see AttemptTerms
-  bool only_locks = false;    // it answers with no items
+  bool only_locks = false;    // the answer has no items
 };
 
 /// An item of another partition. Its version is 0 if the key is absent.
 struct RemoteItem {
   raft::GroupId group = 0;
   Item item{};
-  std::uint32_t value_bytes = 0;  // of the whole value, of which `item` has what was wanted
+  /// The whole value's size; `item` has only the part that was wanted.
+  std::uint32_t value_bytes = 0;
 
-  /// Returns the most that its byte form takes.
+  /// Returns an upper bound of the encoded size.
   [[nodiscard]] std::size_t encoded_bytes() const {
     constexpr std::size_t kNumberBytes = 60;
     return item.key.size() + item.value.size() + kNumberBytes;
@@ -93,7 +94,7 @@ struct RemoteItem {
 struct RemoteRange {
   KeyRange range{};
   std::vector<RemoteItem> items{};  // in key order
-  /// `items` has all items of the range below this key. Without it, it has all.
+  /// `items` is complete below this key, or for the whole range if the key is unset.
   std::optional<std::string> unknown_from{};
 };
 
@@ -122,22 +123,24 @@ struct Participant {
   Revision prepared = 0;  // the revision of its Prepare
 };
 
-/// Decisions take odd revisions, and each partition other ones. In a cluster of several partitions
-/// all other entries take even ones. So a decision's revision is nobody else's in any partition.
+/// Asks the leader for a certain kind of revision. Decisions take odd revisions, and each partition
+/// takes different ones. In a cluster of several partitions all other entries take even revisions.
+/// So no other entry in any partition has a decision's revision.
 struct StampRequest {
   Revision at_least = 0;
   std::uint32_t modulus = 0;  // a power of two; 0 unless the entry is a decision
   std::uint32_t remainder = 0;
 };
 
-/// How an attempt departs from the usual way, after an earlier one has met a limit that the
-/// transaction as a whole may keep.
+/// How an attempt differs from the usual protocol, after an earlier attempt has hit a limit that
+/// the transaction as a whole may not exceed.
 struct AttemptTerms {
   /// The Prepares only lock, and each Decide asks for the next page of items until it has enough.
   bool paged = false;
   /// The deciding partition checks the quotas for all, so a removal anywhere makes room.
   bool pools_quotas = false;
-  /// The answer of a shortfall. The attempt locks nothing and only waits for that much of a share.
+  /// A shortfall_answer(). If it is set, the attempt locks nothing and only waits until the
+  /// deciding partition's share of the quota is large enough.
   std::optional<Answer> claim{};
 };
 
@@ -148,8 +151,8 @@ struct Decide {
   TxnId priority{};
   std::vector<Participant> participants{};
   Gathered gathered{};
-  /// A participant's refusal of the whole. It passes the deciding partition, so that the repeat of
-  /// a request that took effect still gets its first answer.
+  /// A participant's refusal of the transaction. It goes through the deciding partition, so that
+  /// the repeat of a request that took effect still gets its first answer.
   std::optional<Answer> refusal{};
   AttemptTerms terms{};
   /// The positions of the command's key uses that need no other partition, in ascending order.
@@ -169,7 +172,7 @@ struct Outcome {
   Revision decided = 0;   // the revision of its writes; 0 if it was aborted
   std::vector<Operation> writes{};
   std::vector<ForfeitedShare> forfeits{};
-  /// The keys below these that were last written before the decision are removed too.
+  /// The keys below these prefixes are removed too, if they were last written before the decision.
   std::vector<std::string> removed_prefixes{};
 };
 
@@ -179,7 +182,7 @@ struct Decision {
   Revision revision = 0;
   std::vector<raft::GroupId> groups{};
   std::vector<Outcome> outcomes{};  // one for each group
-  /// These belong to every outcome. A paged attempt names them in place of their keys.
+  /// These prefixes belong to every outcome. A paged attempt names them instead of their keys.
   std::vector<std::string> removed_prefixes{};
 
   /// Returns what a Finish must carry to `groups[index]`.
@@ -190,26 +193,27 @@ struct Decision {
   }
 };
 
-/// Without outcomes and decisions to forget, it only closes the revision `at_least`.
+/// Carries outcomes to a participant, or has decisions forgotten. With neither, it only closes the
+/// revision `at_least`.
 struct Finish {
   Revision at_least = 0;
   std::vector<Outcome> outcomes{};
   std::vector<Revision> forget{};
 };
 
-/// Its answer has Answer::more if the transaction was decided before, and so is not aborted.
+/// Aborts an attempt, unless it was decided before: then the answer has Answer::more.
 struct Abort {
   TxnId id{};
 };
 
-/// It reads in the given order until `bytes_max` is reached, but at least one item. It needs no
-/// check of the locks, because an attempt that has lost them cannot be decided.
+/// Reads items in the given order until `bytes_max` is reached, but at least one. The locks need no
+/// check, because an attempt that has lost them cannot be decided.
 struct Gather {
   std::vector<WantedRead> reads{};
   std::uint32_t bytes_max = 0;
 };
 
-/// The page is kept until its attempt ends, and for a minute at most.
+/// Stores a page at the deciding partition until its attempt ends, and for a minute at most.
 struct Stage {
   std::uint64_t nonce = 0;
   Gathered page{};
@@ -225,16 +229,16 @@ using CommitCommand = std::variant<Prepare, Finish, Abort, Gather, Stage>;
 }
 [[nodiscard]] bool is_prepare(const Command& command);
 [[nodiscard]] bool is_gather(const Command& command);
-/// Says whether the command only ends what was prepared. A full disk or a busy log must not refuse
-/// it, because a Prepare has promised that.
+/// Says whether the command only ends prepared transactions. A full disk or a busy log must not
+/// refuse such a command, because a Prepare has promised that it can finish.
 [[nodiscard]] bool ends_transactions(const Command& command);
-/// Says whether a coordinator has sent the command, which must then hear of any conflict.
+/// Says whether a coordinator has sent the command. A coordinator must be told of any conflict.
 [[nodiscard]] inline bool is_step_of_commit(const Command& command) {
   return is_commit_command(command) || !command.decide.empty();
 }
 /// Reads the StampRequest that begins both Command::decide and the record of a commit command.
 [[nodiscard]] StampRequest stamp_request_in(std::string_view bytes);
-/// Returns what an encoded command asks of its stamp.
+/// Returns the StampRequest of an encoded command.
 [[nodiscard]] StampRequest stamp_request_of(std::string_view encoded_command);
 
 [[nodiscard]] std::string encode_decide(const Decide& decide);
@@ -246,10 +250,10 @@ using CommitCommand = std::variant<Prepare, Finish, Abort, Gather, Stage>;
 [[nodiscard]] std::string encode_stage(const Stage& stage);
 [[nodiscard]] std::optional<Stage> decode_stage(std::string_view bytes);
 
-/// Where a Decide has come to the end of the items that it was given.
+/// The point at which a Decide ran out of the items that it was given.
 struct MissingItems {
   std::uint32_t use = 0;  // the position among the command's key uses
-  std::string from{};     // the first key that is missing of that use
+  std::string from{};     // the first missing key of that use
 };
 
 /// Why a command met the locks of an undecided transaction, lost its own, or lacks items. Such an
@@ -264,8 +268,8 @@ struct Conflict {
   Revision prepared = 0;
   TxnId priority{};
   raft::GroupId decider = 0;
-  std::optional<AttemptTerms> terms{};  // with kAborted: those that the next attempt needs
-  /// With kAborted: the attempt is still alive, and may be decided once it has staged these.
+  std::optional<AttemptTerms> terms{};  // with kAborted: what the next attempt must use
+  /// With kAborted: the attempt is still alive, and may be decided once it has staged these items.
   std::optional<MissingItems> missing{};
 };
 [[nodiscard]] Answer conflict_answer(const Conflict& conflict);

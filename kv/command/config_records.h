@@ -18,7 +18,7 @@ inline constexpr std::uint8_t kConfigTable = 28;
 inline constexpr std::uint64_t kConfigVersionsKept = 100;
 inline constexpr std::size_t kConfigRecordBytesMax = 16u << 10;
 
-/// The present records share a prefix, so they can be read without the earlier versions.
+/// The current records share a prefix, so they can be read without the earlier versions.
 inline constexpr std::string_view kPresentConfigPrefix = "p";
 inline constexpr std::string_view kBackupStatusKey = "pb", kPresentConfigKey = "ps";
 [[nodiscard]] std::string earlier_config_key(std::uint64_t version);
@@ -28,7 +28,8 @@ inline constexpr std::string_view kBackupStatusKey = "pb", kPresentConfigKey = "
                                                              std::string_view value,
                                                              ConfigState& state);
 
-/// These replace the record of the version before, and are otherwise answered kRevisionMismatch.
+/// These commands replace the record of the previous version. If another version is stored, they
+/// are answered with kRevisionMismatch.
 [[nodiscard]] Command config_command(const ConfigVersion& next);
 [[nodiscard]] Command config_command(const BackupStatus& next);
 

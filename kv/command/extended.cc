@@ -74,7 +74,7 @@ bool read_extensions(Extended::Reader in, kv::Command& command) {
     command.operations[i].lease = lifetimes[i].getLease();
     command.operations[i].ttl_ms = lifetimes[i].getTtlMs();
   }
-  return is_extended(command);  // one value has one byte form
+  return is_extended(command);  // Refuse an empty wrapper: each value has one byte form.
 }
 
 std::size_t decide_words(const kv::Command& command) {

@@ -1,5 +1,5 @@
-// The byte form of a command's fence, requirements, leases and times to live. They stand in a
-// struct around the body, so that commands without them stay as short as they are. For command.cc.
+// The byte form of a command's fence, requirements, leases and ttls. They are in a struct that
+// wraps the body, so that commands without them get no longer. Only command.cc uses this.
 #pragma once
 
 #include <cstddef>
@@ -15,10 +15,10 @@ namespace cairn::kv::wire {
 /// Returns the place for the body.
 [[nodiscard]] Command::Body::Builder write_extensions(const kv::Command& command,
                                                       Extended::Builder out);
-/// The command's operations have been read before.
+/// The command's operations must have been read already.
 [[nodiscard]] bool read_extensions(Extended::Reader in, kv::Command& command);
 
-/// These do the same for Command::decide, which stands around all that.
+/// These do the same for Command::decide, which wraps the extensions and the body.
 [[nodiscard]] std::size_t decide_words(const kv::Command& command);
 [[nodiscard]] Command::Body::Builder write_decide(const kv::Command& command, Decide::Builder out);
 [[nodiscard]] Command::Body::Reader read_decide(Decide::Reader in, kv::Command& command);

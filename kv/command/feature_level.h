@@ -1,6 +1,6 @@
 // Feature levels number what a log entry may say and what applying it does. A group begins at level
-// 1 and rises by a log entry once every member offers more (kv/node/peers/feature_levels.h). What a
-// released level means never changes.
+// 1 and rises by a log entry once every member supports a higher level
+// (kv/node/peers/feature_levels.h). What a released level means never changes.
 #pragma once
 
 #include <cstdint>

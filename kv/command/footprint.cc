@@ -12,7 +12,7 @@ namespace {
 
 using KeyUseVisitor = std::function<void(const KeyUse&)>;
 
-/// A walk that gets to one key more than this is refused.
+/// The limit that stands for a whole range: a walk that goes beyond kTxnVisitsMax keys is refused.
 constexpr std::uint32_t kWholeRange = kTxnVisitsMax + 1;
 constexpr std::size_t kLongestSumBytes = 20;
 
@@ -20,7 +20,8 @@ std::uint32_t keys_needed(std::uint64_t wanted) {
   return static_cast<std::uint32_t>(std::min<std::uint64_t>(wanted, kTxnVisitsMax) + 1);
 }
 
-/// One byte more than the operand has settles any comparison with it.
+/// Returns how much of a value a condition reads. One byte more than the operand settles a
+/// comparison.
 std::uint32_t value_bytes_needed(const Compare& compare) {
   if (compare.field == Compare::Field::kValue)
     return static_cast<std::uint32_t>(compare.value.size() + 1);
@@ -40,7 +41,7 @@ void visit_condition(const Compare& compare, const KeyUseVisitor& visit) {
 
 void visit_branch(const std::vector<TxnOp>& operations, TxnPart part, const KeyUseVisitor& visit) {
   using Kind = TxnOp::Kind;
-  std::uint64_t hidden = 0;  // A list passes over the keys that the branch has removed before.
+  std::uint64_t hidden = 0;  // keys that the branch has removed, which a list must skip
   for (const TxnOp& op : operations) {
     const bool reads = only_reads(op) || op.kind == Kind::kAdd || op.return_previous;
     KeyUse use{.key = op.key,

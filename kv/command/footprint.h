@@ -1,5 +1,5 @@
 // The keys that a command may read or write, whichever branch it takes. They decide which
-// partitions it needs, what it locks there, and which locks are in its way.
+// partitions the command needs, what it locks there, and which locks block it.
 #pragma once
 
 #include <cstdint>
@@ -19,14 +19,14 @@ enum class TxnPart : std::uint8_t { kConditions, kThen, kOtherwise };
 /// One condition, requirement or operation. Its views are valid during the visit.
 struct KeyUse {
   std::string_view key{};
-  const KeyRange* range = nullptr;  // if it is set, `key` is not used
-  std::uint32_t limit = 0;          // the keys of the range that the outcome can depend on
-  std::uint32_t read_bytes = 0;     // likewise the bytes at the beginning of each value
+  const KeyRange* range = nullptr;  // if set, `key` is unused
+  std::uint32_t limit = 0;          // how many keys of the range the outcome can depend on
+  std::uint32_t read_bytes = 0;     // how many leading bytes of each value it can depend on
   bool writes = false;
   bool puts = false;
   std::size_t value_bytes = 0;
   LeaseId lease = 0;
-  TxnPart part = TxnPart::kConditions;  // a batch has only this one
+  TxnPart part = TxnPart::kConditions;  // always kConditions in a batch
 };
 
 /// Returns the key whose partition answers a write or a transaction, and so keeps the answer for
@@ -41,7 +41,7 @@ struct Footprint {
   KeySet all{};
   KeySet written{};
 
-  /// Says whether one of the two writes a key that the other one uses.
+  /// Says whether either footprint writes a key that the other uses.
   [[nodiscard]] bool conflicts_with(const Footprint& other) const {
     return written.overlaps(other.all) || all.overlaps(other.written);
   }

@@ -19,11 +19,11 @@ inline constexpr std::chrono::milliseconds kHistoryWindowMax = std::chrono::hour
 struct HistoryCommand {
   enum class Kind : std::uint8_t {
     kExpire = 1,   // removes some of what is due
-    kChange = 2,   // somebody has chosen `settings`
-    kSuggest = 3,  // `settings` are a node's options, and hold unless somebody has chosen others
-    kClose = 4,    // the leader stamps it, and so all that follows, with `revision` or more
+    kChange = 2,   // a request has chosen `settings`
+    kSuggest = 3,  // `settings` are a node's options, and hold unless a request has chosen others
+    kClose = 4,    // this entry and all later ones get `revision` or more
     // These need feature level 5.
-    kCompact = 5,   // gives up the past before `revision`
+    kCompact = 5,   // drops the history before `revision`
     kMarkEtcd = 6,  // the cluster serves etcd clients; `settings` replace a window below 10 min
     kUnmarkEtcd = 7,
   };
@@ -36,7 +36,7 @@ struct HistoryCommand {
 /// Returns nullopt unless `command` is a well-formed command of the history table.
 [[nodiscard]] std::optional<HistoryCommand> history_command_of(const Command& command);
 
-/// Builds the command that counts some more of the items that are older than the counters.
+/// Builds the command that counts some more of the items from before the counters existed.
 [[nodiscard]] Command count_usage_command();
 
 }  // namespace cairn::kv

@@ -1,5 +1,5 @@
-// This file declares what users make a partition keep besides items, the bounds on it, and the
-// command that maintains the table which counts it (kv/FORMAT.md, docs/limits.md).
+// Holdings are what users make a partition keep besides items. This file has their kinds, their
+// bounds, and the command of the table that counts them (kv/FORMAT.md, docs/limits.md).
 #pragma once
 
 #include <array>
@@ -32,11 +32,11 @@ enum HoldingKind : std::uint8_t {
 };
 
 struct HoldingInfo {
-  const char* name;   // of the field, and in metrics and refusals
+  const char* name;   // the field's name, also used in metrics and refusals
   const char* words;  // in sentences and in a node's status
   std::uint64_t Holdings::*field;
   bool counts_bytes;
-  const char* advice;  // what makes room
+  const char* advice;  // how to make room
 };
 inline constexpr std::array kHoldingKinds{
     HoldingInfo{"idempotency_keys", "idempotency keys", &Holdings::idempotency_keys, false,
@@ -55,13 +55,13 @@ inline constexpr std::array kHoldingKinds{
 };
 using HoldingAmounts = std::array<std::uint64_t, kHoldingKinds.size()>;
 
-/// The leases, and the locks, of a partition. Replicas must agree on it.
+/// The most leases, and the most locks, in a partition. Replicas must agree on it.
 inline constexpr std::uint64_t kHeldRecordsMax = 10'000'000;
 
-/// What stands in the way of a request.
+/// The bound that refuses a request.
 enum class HoldingBound : std::uint8_t {
-  kPartition,  // the room that all share
-  kShare,      // the rest of that room is kept for other users
+  kPartition,  // the capacity that all users share
+  kShare,      // the rest of that capacity is kept for other users
   kUser,       // LimitOptions::held_per_user
 };
 inline constexpr std::array kHoldingBoundNames{"partition", "share", "user"};
@@ -75,16 +75,16 @@ struct HoldingLimits {
 };
 [[nodiscard]] HoldingLimits holding_limits_of(const LimitOptions& options);
 /// Returns the limits that a leader wants for a partition. The default of `answer_bytes_max` is
-/// above that of the format, and takes its place only once a quarter of that is used. So a small
-/// partition needs no entry for it, at its start or after an election.
+/// above the format's default, and replaces it only once a quarter of the format's default is used.
+/// So a small partition needs no log entry for its limits, at its start or after an election.
 [[nodiscard]] HoldingLimits wanted_holding_limits(const LimitOptions& options,
                                                   const HoldingLimits& in_force,
                                                   const HoldingAmounts& held);
 void append_holding_limits(std::string& out, const HoldingLimits& limits);
 [[nodiscard]] HoldingLimits read_holding_limits(ByteReader& in);
 
-/// Sets the limits, removes expired idempotency records, and counts records that are older than the
-/// table. Each takes one step, and Answer::more asks for the next.
+/// Builds the command that sets the limits, removes expired idempotency records, and counts records
+/// from before the table existed. It takes one step of each, and Answer::more asks for the next.
 [[nodiscard]] Command holdings_command(const HoldingLimits& limits);
 
 /// Returns kOverloaded with the names of the kind and the bound as its member.

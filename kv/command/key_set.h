@@ -1,4 +1,4 @@
-// A set of keys as ranges, for the question which keys a user has a right on (hazard A2).
+// A set of keys as ranges, such as the keys on which a user has a right (hazard A2).
 #pragma once
 
 #include <string_view>
@@ -18,7 +18,7 @@ class KeySet {
   [[nodiscard]] bool contains(std::string_view key) const { return around(key) != nullptr; }
   /// Says whether the set has every key of the range.
   [[nodiscard]] bool covers(const KeyRange& range) const;
-  /// These two say whether the set has any of those keys.
+  /// These two say whether the set has any key of the argument.
   [[nodiscard]] bool overlaps(const KeyRange& range) const;
   [[nodiscard]] bool overlaps(const KeySet& other) const;
   [[nodiscard]] const std::vector<KeyRange>& ranges() const { return ranges_; }

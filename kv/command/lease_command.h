@@ -26,7 +26,7 @@ inline constexpr std::size_t kLockWaitersMax = 4096;
 /// A waiter that is not heard of for this long, or for its ttl if that is less, loses its place.
 inline constexpr std::uint32_t kPlaceLifeMs = 3000;
 /// A partition remembers the newest token of a lock that it does not hold for this long after it
-/// has last seen that token.
+/// last saw the token.
 inline constexpr std::uint32_t kFenceMemoryMs = 120'000;
 
 /// Says whether a lease's ttl, or what is left of it, needs kLongLeasesLevel.
@@ -40,7 +40,7 @@ void append_lease_ttl(std::string& out, std::uint64_t ms);
 /// Who holds a lock or waits for it.
 struct Claim {
   std::uint64_t ticket = 0;   // the same for all attempts at one request
-  std::uint64_t attempt = 0;  // the one that was heard last
+  std::uint64_t attempt = 0;  // the attempt that was heard last
   bool retried = false;       // there was another attempt
   std::uint32_t ttl_ms = 0;
   std::string value{};
@@ -66,8 +66,8 @@ struct LeaseCommand {
     kAcquire,      // `name`, `claim`, queues()
     kLeave,        // `name`, `claim`, gives_back()
     kRenewLock,    // `name`, and the token in `revision`
-    kRelease,      // likewise
-    kHearOfToken,  // likewise; a new token is believed only before the lease time `until_ms`
+    kRelease,      // as kRenewLock
+    kHearOfToken,  // as kRenewLock; a new token is believed only before the lease time `until_ms`
     // From feature level 5 on a lease may have a branch in any partition. All of these name `id`.
     kAddBranch,     // at its home: notes that `partition` has a branch
     kFollowHome,    // at a branch that kPrepare made at `revision`: it lives until its home ends it
@@ -78,7 +78,7 @@ struct LeaseCommand {
   };
 
   Kind kind = Kind::kTick;
-  bool flag = false;  // its meaning depends on the kind, so read it by the functions below
+  bool flag = false;  // depends on the kind, so read it through the functions below
   LeaseId id = 0;
   std::uint64_t ttl_ms = 0;
   std::uint32_t partition = 0;
@@ -87,19 +87,19 @@ struct LeaseCommand {
   std::string name{};
   Claim claim{};
   std::vector<Renewal> renewals{};
-  AuthStamp auth_stamp{};  // it travels in the Command around these bytes
+  AuthStamp auth_stamp{};  // travels in the enclosing Command
 
   /// kGrant: the lease may go to another partition.
   [[nodiscard]] bool may_move() const { return flag; }
-  /// kRevoke: an earlier command has begun it, so the lease may have ended.
+  /// kRevoke: an earlier command has begun the revocation, so the lease may have ended.
   [[nodiscard]] bool continues_revocation() const { return flag; }
   /// kAcquire: the claim waits if the lock is held.
   [[nodiscard]] bool queues() const { return flag; }
-  /// kLeave: it also gives back a grant that nobody was told of.
+  /// kLeave: the command also gives back a grant that nobody was told of.
   [[nodiscard]] bool gives_back() const { return flag; }
   /// kEndBranch: the lease has expired, and was not revoked.
   [[nodiscard]] bool has_expired() const { return flag; }
-  /// kDropBranches with `revision`: it only looks for the idempotency record.
+  /// kDropBranches with `revision`: the command only looks for the idempotency record.
   [[nodiscard]] bool only_looks() const { return flag; }
 
   [[nodiscard]] static LeaseCommand end_branch(LeaseId lease, bool has_expired) {
@@ -124,7 +124,7 @@ struct LeaseStatus {
   std::uint64_t remaining_ms = 0;
   std::uint32_t partition = 0;  // kElsewhere
   Revision branch = 0;
-  /// The partitions of the branches that follow this home. Only a read tells these two.
+  /// The partitions of the branches that follow this home. Only a read sets this and `granted_by`.
   std::vector<std::uint32_t> branches{};
   std::uint64_t granted_by = 0;
 
@@ -132,7 +132,7 @@ struct LeaseStatus {
 };
 
 struct LockStatus {
-  Revision token = 0;  // the newest that is remembered, also if nobody holds the lock
+  Revision token = 0;  // the newest token that is remembered, even if nobody holds the lock
   std::optional<Claim> holder{};
   std::uint32_t remaining_ms = 0;
   std::uint32_t waiting = 0;
@@ -143,23 +143,23 @@ struct LockStatus {
 /// Returns what a caller is told of a lock.
 [[nodiscard]] LockState lock_state_of(std::string_view name, const LockStatus& lock);
 
-/// How things stand after a command, or at a read.
+/// The state of leases or a lock after a command, or at a read.
 struct LeaseReport {
   std::uint64_t now_ms = 0;  // lease time
   std::vector<LeaseStatus> leases{};
   LockStatus lock{};
-  // These have no bytes: they come from the Answer around the report, or from a read.
+  // These are not encoded: they come from the enclosing Answer, or from a read.
   Revision revision = 0;
   bool more = false;
   bool replayed = false;
   bool postponed = false;     // with `more`: what is left waits for a transaction or a handover
   bool by_granter = false;    // kRevoke: the user who asks is the one who granted the lease
-  bool has_branches = false;  // kRevoke
+  bool has_branches = false;  // kRevoke: the lease has branches
   std::vector<std::string> keys{};
-  std::uint32_t epoch = 0;  // of a read: an older map is wrong about which keys the group has
+  std::uint32_t epoch = 0;  // of a read: maps before this epoch are wrong about the group's keys
 };
 
-/// What a read of one lease in one partition tells another node.
+/// Encodes the result of reading one lease in one partition, for another node.
 [[nodiscard]] std::string encode_lease_details(const LeaseReport& report);
 [[nodiscard]] std::optional<LeaseReport> decode_lease_details(std::string_view bytes);
 
@@ -174,8 +174,8 @@ struct LeaseReport {
 [[nodiscard]] std::optional<LeaseCommand> decode_lease_command(std::string_view bytes);
 /// Returns the kind of a command to this table without decoding it, else nullopt.
 [[nodiscard]] std::optional<LeaseCommand::Kind> lease_kind_of(const Command& command);
-/// Says whether the command only keeps or ends what exists. A full disk or a busy log must not
-/// refuse it, or leases would run out for that reason alone (hazard O7).
+/// Says whether the command only renews or ends an existing lease or lock. A full disk or a busy
+/// log must not refuse it, or leases would run out for that reason alone (hazard O7).
 [[nodiscard]] bool is_lease_upkeep(const Command& command);
 
 [[nodiscard]] std::string encode_report(const LeaseReport& report);

@@ -1,5 +1,5 @@
-// A lease's id names its home: the partition that granted it. Any node can so route a request for
-// it without asking another.
+// A lease's id names its home: the partition that granted it. So any node can route a request for
+// the lease without asking another.
 #pragma once
 
 #include <cstdint>
@@ -10,7 +10,7 @@ namespace cairn::kv {
 
 inline constexpr unsigned kLeaseHomeBits = 12;
 
-/// The id is positive as a signed number too, which costs it the revision's highest bits.
+/// Drops the revision's highest bits, so that the id is also positive as a signed number.
 [[nodiscard]] constexpr LeaseId lease_id(Revision granted, std::uint32_t home) {
   return ((granted << kLeaseHomeBits) | home) & (~LeaseId{0} >> 1);
 }
@@ -24,8 +24,8 @@ inline constexpr unsigned kLeaseHomeBits = 12;
   return partitions == 1 ? 0 : home_of(id);
 }
 
-/// A home or a branch is named by its partition, whose group is the same in every map. The group of
-/// a branch need not be in the map.
+/// Returns the group of a home or a branch. A partition's group is the same in every map, and the
+/// group of a branch need not be in the map.
 [[nodiscard]] constexpr std::uint32_t partition_group(std::uint32_t partition) {
   return partition + 1;
 }

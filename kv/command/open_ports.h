@@ -7,8 +7,8 @@
 
 namespace cairn::kv {
 
-/// Returns what to say while access control is off. It is empty if these ports are on loopback or
-/// speak TLS, and with Options::insecure.
+/// Returns the warning to give while access control is off. It is empty if these ports are on
+/// loopback or speak TLS, and with Options::insecure.
 [[nodiscard]] std::string open_ports_warning(const Options& options);
 
 }  // namespace cairn::kv

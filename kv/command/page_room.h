@@ -13,7 +13,7 @@ class PageRoom {
  public:
   explicit PageRoom(std::size_t bytes_max) : bytes_max_(bytes_max) {}
 
-  /// Says whether the item fits. The first one always does, so that every page makes progress.
+  /// Counts an item and says whether it fits. The first always does, so every page makes progress.
   bool take(const RemoteItem& remote) {
     const bool is_first = bytes_ == 0;
     bytes_ += remote.encoded_bytes();

@@ -1,6 +1,6 @@
-// A byte form for structs that belong to one feature level, and so never get another field. It is
-// their fields in order: numbers in little-endian at their own width, a text or a list behind a
-// 32-bit count, and an optional value behind a flag. A struct names its fields once:
+// A byte form for structs that belong to one feature level, and so never get another field. The
+// fields follow in order: numbers in little-endian at their own width, a text or a list after a
+// 32-bit count, and an optional value after a flag. A struct names its fields once:
 //
 //   void plain_fields(auto& f, OfType<Point> auto& x) { f(x.left, x.top); }
 #pragma once
@@ -28,7 +28,7 @@ void plain_fields(auto& f, OfType<KeyRange> auto& x) {
   f(x.start, x.end);
 }
 
-/// A text or a list behind a count of another width: `f(counted<std::uint16_t>(x.name))`.
+/// A text or a list whose count has another width: `f(counted<std::uint16_t>(x.name))`.
 template <class Count, class T>
 struct CountedField {
   T& value;
@@ -78,7 +78,7 @@ struct PlainWriter {
   }
 };
 
-/// The bytes are hostile. A list grows only by elements that were really there.
+/// Reads a plain form from hostile bytes. A list grows only by elements that were really read.
 class PlainReader {
  public:
   explicit PlainReader(std::string_view bytes) : in_(bytes) {}

@@ -19,14 +19,14 @@ namespace cairn::kv {
 
 /// The table's address in a command of kind kTable, and its key space.
 inline constexpr std::uint8_t kPolicyTable = 19;
-/// The keys and values of all records together.
+/// The limit on the keys and values of all records together.
 inline constexpr std::size_t kPolicyBytesMax = 2u << 20;
 inline constexpr std::size_t kAuthNameBytesMax = 64;
 inline constexpr std::size_t kTokenNoteBytesMax = 256;
 
 inline constexpr std::size_t kTokenTextBytes = kTokenPrefix.size() + 64;
 
-/// Returns the text with "[secret]" in the place of each token or beginning of one.
+/// Returns the text with each token, whole or cut short, replaced by "[secret]".
 [[nodiscard]] std::string without_tokens(std::string text);
 
 using TokenDigest = std::array<unsigned char, 32>;
@@ -67,20 +67,21 @@ inline constexpr std::string_view kPolicyHeadKey = "h";
 
 /// A policy of revision 0 has no records.
 [[nodiscard]] PolicyRecords records_of(const Policy& policy);
-/// Adds a record to a policy. Returns false, and leaves it of no use, if the bytes are no record.
+/// Adds a record to a policy. If the record is malformed, returns false and the policy is unusable.
 [[nodiscard]] bool add_policy_record(std::string_view key, std::string_view value, Policy& policy);
 /// Returns the lowest feature level that can read the record.
 [[nodiscard]] FeatureLevel level_of_policy_record(std::string_view key, std::string_view value);
 
-/// Takes a partition from one revision to another. The new one stands in the head among `puts`.
+/// Takes a partition from one auth revision to another. The new revision is in the head record,
+/// which is among `puts`.
 struct PolicyChange {
-  /// `puts` is the whole policy, which replaces any older one. Otherwise the partition must be at
-  /// `base`. One that is not answers kRevisionMismatch, with its own revision.
+  /// If set, `puts` is the whole policy, which replaces any older one. Otherwise the partition must
+  /// be at `base`, or it answers kRevisionMismatch with its own revision.
   bool whole = false;
   std::uint64_t base = 0;
   PolicyRecords puts{};
   std::vector<std::string> removes{};
-  std::uint64_t revision = 0;  // what the partition is at afterwards; it has no bytes of its own
+  std::uint64_t revision = 0;  // the partition's revision afterwards; not encoded separately
 };
 
 [[nodiscard]] PolicyChange change_between(const Policy& before, const Policy& after);

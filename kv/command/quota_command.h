@@ -15,7 +15,7 @@
 namespace cairn::kv {
 
 inline constexpr std::uint8_t kQuotaTable = 22;
-/// A partition with so many quotas becomes the home of no more. Replicas must agree on it.
+/// A partition with this many quotas becomes the home of no more. Replicas must agree on it.
 inline constexpr std::size_t kQuotasMax = 4096;
 inline constexpr std::uint64_t kUnlimited = UINT64_MAX;
 
@@ -35,7 +35,7 @@ inline constexpr Volume kAnyVolume{kUnlimited, kUnlimited};
 
 /// What one partition keeps of a quota.
 struct QuotaRecord {
-  /// Only a quota's home has another state than kSettled.
+  /// Only a quota's home has a state other than kSettled.
   enum class State : std::uint8_t { kSettled, kChanging, kRemoving };
 
   State state = State::kSettled;
@@ -47,7 +47,7 @@ struct QuotaRecord {
   /// prefix.
   std::optional<std::string> uncounted{};
 
-  /// What the partition is about to hand over, which is counted likewise.
+  /// What the partition is about to hand over. It is counted in steps, like `used`.
   struct Leaving {
     Volume used{}, share{};
     std::optional<std::string> uncounted{};
@@ -63,8 +63,8 @@ using QuotaRecords = std::map<std::string, QuotaRecord>;  // by prefix
 [[nodiscard]] std::string encode_quota_records(const QuotaRecords& records);
 [[nodiscard]] std::optional<QuotaRecords> decode_quota_records(std::string_view bytes);
 
-/// Its answer has the record as it is afterwards, or none. A command with a ballot below the
-/// record's is refused with kTxnConflict.
+/// A command to the table of quotas. The answer has the quota's record afterwards, if there is one.
+/// A command with a ballot below the record's is refused with kTxnConflict.
 struct QuotaCommand {
   enum class Kind : std::uint8_t {
     // These go to the home, and make their revision the ballot.
@@ -82,8 +82,9 @@ struct QuotaCommand {
   std::string prefix{};
   Revision ballot = 0;
   Volume volume{};
-  bool at_home = false;     // then kCount and kFreeze make no record, so a late one revives none
-  std::uint32_t epoch = 0;  // of the map that it is meant for; it travels in the Command
+  /// KCount and kFreeze then create no record, so a late command revives no quota.
+  bool at_home = false;
+  std::uint32_t epoch = 0;  // of the sender's map; travels in the Command
 };
 [[nodiscard]] Command quota_command(const QuotaCommand& command);
 [[nodiscard]] std::optional<QuotaCommand> decode_quota_command(std::string_view bytes);

@@ -12,7 +12,7 @@
 namespace cairn::kv {
 namespace {
 
-/// The first byte of a body is a set of flags; the others are free for the phases of a commit.
+/// The flags in the first byte of a body. The other bits are free for the phases of a commit.
 constexpr std::uint8_t kAttemptFlag = 1;
 constexpr std::uint8_t kResultFlag = 2;
 /// The flags of an operation.

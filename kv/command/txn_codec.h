@@ -44,7 +44,7 @@ namespace cairn::kv {
 /// `out` has room for encoded_size() bytes.
 void encode_txn(const TxnBody& txn, char* out);
 [[nodiscard]] std::string encode_txn(const TxnBody& txn);
-/// Decodes into a body whose buffers serve again. The result may still not be well_formed().
+/// Decodes into `into`, reusing its buffers. The result may still not be well_formed().
 [[nodiscard]] bool decode_txn(std::string_view bytes, TxnBody& into);
 /// Returns about how much memory the buffers of a body hold.
 [[nodiscard]] std::size_t memory_held_by(const TxnBody& txn);

@@ -1,5 +1,5 @@
 // A node's session carries all the writes that it forwards to a partition, and on a long link
-// thousands of them are under way.
+// thousands of them are in flight.
 #pragma once
 
 #include <cstdint>
