@@ -37,8 +37,8 @@ Result<std::optional<Item>> item_after(const TxnOp& write, const std::optional<I
                             .lease = keeps ? before->lease : write.lease});
 }
 
-/// A key that came or changed since the listing has a higher revision than all that were listed,
-/// and if keys only went there are fewer.
+/// Adds guards on a listing's highest revision and its count. A key that was added or changed since
+/// has a higher revision than all that were listed, and removals alone lower the count.
 void guard_listing(const TxnOp& list, const TxnOpResult& listed, std::vector<Compare>& guards) {
   const KeyRange keys = range_of(list);
   Compare range{.key = keys.start, .number = listed.items.size(), .scope = Compare::Scope::kPrefix};
@@ -182,7 +182,7 @@ Result<void> Attempt::write(TxnOp operation) {
 }
 
 bool Attempt::guards_can_recover() const {
-  // Revisions only rise, so a guard that names one never holds again.
+  // Revisions only rise, so a failed guard on a key's revision never holds again.
   return std::any_of(guards_.begin(), guards_.end(), [](const Compare& guard) {
     return guard.scope != Compare::Scope::kKey || guard.number == 0;
   });

@@ -44,11 +44,11 @@ class Attempt {
 
   /// Returns conditions that hold exactly while everything that was read is unchanged.
   [[nodiscard]] const std::vector<Compare>& guards() const { return guards_; }
-  /// Says whether the guards can fail and later hold again, as when a key comes and goes.
+  /// Says whether the guards can fail and later hold again, as when a key is created and removed.
   [[nodiscard]] bool guards_can_recover() const;
   [[nodiscard]] std::vector<TxnOp> writes() const;
-  /// Returns the first key that it has read and writes too, or an empty one. Two attempts that
-  /// overlap cannot both commit if they have that in common.
+  /// Returns the first key that the attempt both reads and writes, or "". Two concurrent attempts
+  /// with the same such key cannot both commit.
   [[nodiscard]] std::string updated_key() const;
 
  private:

@@ -19,14 +19,14 @@ class RequestedBackup final : public BackupStream {
       : kv_(kv), next_{.node = begun.node, .handle = begun.handle} {}
   RequestedBackup(const RequestedBackup&) = delete;
   RequestedBackup& operator=(const RequestedBackup&) = delete;
-  /// A node has room for few backups, so it is told at once of one that is not read to its end.
+  /// Abandons a backup that was not read to its end, because a node has room for only a few.
   ~RequestedBackup() override {
     next_.abandon = true;
     if (!state_->whole) calls::inner_of(kv_).async_ask(next_, nullptr);
   }
 
   void async_next(Callback<std::optional<std::string>> done) override {
-    // An error may have cost a piece. Without the handle the node refuses to give any further one.
+    // After an error a piece may be lost, so ask without the handle, which the node refuses.
     const BackupPieceRequest asked = state_->broken ? BackupPieceRequest{next_.node} : next_;
     kv_.async_ask(asked, [state = state_,
                           done = calls::or_dropped(std::move(done))](Result<BackupPiece> piece) {

@@ -1,5 +1,5 @@
-// A follower is a series of long polls with initial items. Unlike a watch it also counts the empty
-// batches, and cuts its poll short while a barrier waits for one.
+// A follower is a series of long polls with initial items. Unlike a watch it also takes note of
+// empty batches, and cuts its poll short while a barrier waits for progress.
 #include "cairn/kv/follower.h"
 
 #include <algorithm>
@@ -30,7 +30,7 @@ class Follower::State : public std::enable_shared_from_this<State> {
               .bytes_max = keys.bytes_max},
         callbacks_(std::move(callbacks)) {}
 
-  /// The first request checks the options. `done` must not wait for the program's executor.
+  /// Sends the first poll, to check the options. `done` must not wait for the program's executor.
   void begin(Callback<Follower> done) {
     if (!callbacks_.reset || !callbacks_.apply)
       return answer_later<Follower>(std::move(done),
@@ -43,7 +43,7 @@ class Follower::State : public std::enable_shared_from_this<State> {
                   });
   }
 
-  /// Without a revision it waits for the present one.
+  /// Waits until the follower has reached `revision`, or by default the present revision.
   Result<Revision> wait(std::optional<Revision> revision, Timeout timeout) {
     if (const Result<FollowerStatus> now = status(); now && has_reached(*now, revision))
       return now->revision;
@@ -70,13 +70,13 @@ class Follower::State : public std::enable_shared_from_this<State> {
   }
 
  private:
-  /// A poll ends after so long, so that a Client leaves a node that is cut off from its cluster.
+  /// A poll ends after this time, so that a Client leaves a node that is cut off from its cluster.
   static constexpr std::chrono::milliseconds kLongPoll = std::chrono::seconds{10};
-  /// The wait of a poll when the one before has not brought a barrier nearer.
+  /// The wait of a poll after the previous poll has brought a barrier no nearer.
   static constexpr std::chrono::milliseconds kShortPoll{10};
 
   struct Barrier {
-    std::optional<Revision> revision;  // empty until the present one is known
+    std::optional<Revision> revision;  // empty until the present revision is known
     Callback<Revision> done;
   };
 
@@ -202,8 +202,9 @@ class Follower::State : public std::enable_shared_from_this<State> {
     locate_barrier(id, revision, timeout);
   }
 
-  /// A watch from now on begins behind every write that was answered. One that begins behind a
-  /// revision makes its partitions reach that, also if another partition has given it out.
+  /// Finds the revision that a barrier waits for, by starting a watch. A watch from now on begins
+  /// after every write that was answered. A watch after a revision makes its partitions reach that
+  /// revision, even if another partition has given it out.
   void locate_barrier(std::uint64_t id, std::optional<Revision> revision, Timeout timeout) {
     EventsRequest asked{.watch = keys_, .timeout = timeout};
     asked.watch.after = revision;
@@ -272,7 +273,7 @@ class Follower::State : public std::enable_shared_from_this<State> {
   std::string cursor_;  // empty until a load has begun
   unsigned failures_ = 0;
 
-  /// It is held while a callback runs, and is recursive because that may cancel its follower.
+  /// Held while a callback runs. It is recursive because a callback may cancel its follower.
   std::recursive_mutex callback_mutex_;
   bool applying_ = false;
 

@@ -51,7 +51,7 @@ class HeldLease::State final : public calls::Renewer {
     std::unique_lock lock(mutex_);
     if (lease) id_ = lease->id;
     const bool goes_on = lease && !driver_stops_;
-    // A slow answer leaves too little of the ttl that the holder may count on.
+    // Renew at once after a slow answer, which leaves too little of the ttl for the holder.
     if (goes_on && driver().now() - sent >= renewal_interval()) {
       lock.unlock();
       return ask({.action = LeaseRequest::Action::kKeepAlive, .id = id_});

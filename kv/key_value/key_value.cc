@@ -48,7 +48,8 @@ void refuse_soon(KeyValue& kv, const Error& error, Callback<T> done) {
                  [error, done = or_dropped(std::move(done))](const Result<void>&) { done(error); });
 }
 
-/// Such a batch needs no node. With a condition it goes there, and is refused.
+/// Says whether a batch can be answered without a node. An empty batch with a condition goes to the
+/// node, which refuses it.
 bool asks_nothing(const WriteBatch& batch, const WriteOptions& options) {
   return batch.operations().empty() && batch.requirements().empty() && !options.if_absent &&
          options.if_revision == 0 && !options.require_revision && !options.require_revision_in &&
@@ -61,7 +62,7 @@ struct PageWalk {
   ScanOptions options;
   std::function<bool(const Visited&)> visit;
   std::uint64_t visited = 0;
-  Revision moment = 0;  // of the last page; 0 if its items were read on the caller's thread
+  Revision moment = 0;  // the last page's revision; 0 if its items were read on the caller's thread
 
   [[nodiscard]] std::optional<Error> refusal() const {
     if (options.count_only) return Error(Errc::kBadRequest, "count_only has no items: use scan()");
@@ -69,7 +70,8 @@ struct PageWalk {
     return std::nullopt;
   }
 
-  /// Items do not tell their page's revision, so their visitor could not notice a second moment.
+  /// Refuses a page that shows another moment if the walk must show only one. Items do not carry
+  /// their page's revision, so their visitor could not notice the change.
   [[nodiscard]] std::optional<Error> refusal_of(const ScanResult& page) const {
     const Consistency level = options.read.consistency;
     const bool needs_one_moment =
@@ -108,7 +110,7 @@ template <class Visited>
 Result<std::uint64_t> walk_pages(const KeyValue& kv, ScanOptions options,
                                  const std::function<bool(const Visited&)>& visit) {
   PageWalk<Visited> walk{std::move(options), nullptr};
-  if (visit) walk.visit = std::cref(visit);  // a copy would lose what the function keeps in itself
+  if (visit) walk.visit = std::cref(visit);  // A copy would lose the function's own state.
   if (auto refused = walk.refusal()) return std::move(*refused);
   if constexpr (std::is_same_v<Visited, Item>)
     if (kv.driver()->try_for_each(walk.options, visit, walk.visited)) return walk.visited;

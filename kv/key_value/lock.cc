@@ -20,9 +20,10 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::chrono::milliseconds kLockWaitMax = std::chrono::hours{24};
-/// A request that times out says why, so its answer gets a moment to come before the call gives up.
+/// The call gives up this much after its deadline, so a request that times out can still say why.
 constexpr std::chrono::milliseconds kLateAnswerGrace{50};
-/// Timers cannot be cancelled, so a long wait sets short ones that do not pile up.
+/// A long wait sets a series of timers of this length. Timers cannot be cancelled, and long ones
+/// would pile up.
 constexpr calls::Micros kDeadlineTimerMax = std::chrono::seconds{1};
 
 }  // namespace
@@ -91,7 +92,7 @@ class Lock::State final : public calls::Renewer {
     maybe_granted_ = state.granted;
     if (state.granted) {
       token_ = state.token;
-      // After a long wait it is not known how old the grant is, so a renewal must tell.
+      // After a long wait the grant's age is unknown, so confirm it by a renewal.
       return driver().now() - entered_at_ < renewal_interval() ? hold(entered_at_) : confirm();
     }
     if (driver().now() < wait_end_) return enter_queue();
@@ -122,8 +123,8 @@ class Lock::State final : public calls::Renewer {
                     kv_.cancellable(withdraw_.get_token(), Committed::kNo, std::move(woken)));
   }
 
-  /// A node may need several steps to end a wait, each with a timeout of its own, so the caller is
-  /// answered from here in time. A grant that comes later is given back.
+  /// Answers the caller at the deadline, because a node may need several steps to end a wait, each
+  /// with its own timeout. A grant that comes later is given back.
   void watch_deadline() {
     const calls::Micros left = give_up_at_ + kLateAnswerGrace - driver().now();
     kv_.async_sleep(std::min(left, kDeadlineTimerMax),

@@ -1,5 +1,5 @@
 // The reads of a transaction function at one revision, which writers cannot disturb. A list of all
-// keys pins that revision for about a minute, also where no history is kept.
+// keys pins that revision for about a minute, even where no history is kept.
 #pragma once
 
 #include <optional>

@@ -6,7 +6,7 @@
 namespace cairn::kv::calls {
 namespace {
 
-/// The holder gives up one part in so many of the ttl, in case its clock is slow.
+/// The holder gives up 1 / kDriftParts of the ttl early, in case its clock is slow.
 constexpr int kDriftParts = 100;
 constexpr int kRenewalsPerTtl = 3;
 
@@ -42,7 +42,8 @@ void Renewer::renewed(Micros since) {
   while_held(since + renewal_interval() - driver().now(), &Renewer::renew);
 }
 
-/// Timers cannot be cancelled, so they must not keep the state of what was given back.
+/// Runs `step` after `delay` if the grant is still held. The timer keeps only a weak pointer,
+/// because it cannot be cancelled.
 void Renewer::while_held(Micros delay, void (Renewer::*step)()) {
   kv_.async_sleep(delay, [weak = weak_from_this(), step](const Result<void>& slept) {
     const auto self = weak.lock();
@@ -57,7 +58,7 @@ void Renewer::renew() {
   send_renewal(renewal_interval(),
                [self = shared_from_this(), sent = driver().now()](const Result<void>& answer) {
                  const std::lock_guard lock(self->mutex_);
-                 // Once held() has said no it must never say yes again. expire() does the rest.
+                 // Ignore late answers: once false, held() must stay false. expire() does the rest.
                  if (self->held()) self->renewal_answered(sent, answer);
                });
 }
@@ -96,7 +97,7 @@ void Renewer::watch_for_stop() {
   });
 }
 
-/// A holder is told first, so that the next one cannot begin before that.
+/// Tells the holder of the loss before releasing, so that the next holder cannot begin earlier.
 void Renewer::driver_stops() {
   const std::lock_guard lock(mutex_);
   driver_stops_ = true;
@@ -133,7 +134,8 @@ void Renewer::begin_release(Callback<void> done) {
 void Renewer::release_until(Micros deadline, unsigned failures, Callback<void> done) {
   auto answered = [=, self = shared_from_this(),
                    done = std::move(done)](const Result<void>& answer) {
-    // It was held when the release began, so it was an earlier copy that ended it.
+    // "Lost" counts as success: the grant was held when the release began, so an earlier attempt
+    // ended it.
     if (answer || answer.error().code == self->terms_.lost) return done({});
     const Micros pause = pause_after(self->driver(), failures);
     if (!is_transient(answer.error()) || self->driver().now() + pause >= deadline)
@@ -161,7 +163,7 @@ void Renewer::async_release(std::shared_ptr<Renewer> renewer, Callback<void> don
 
 void Renewer::release_quietly(const std::shared_ptr<Renewer>& renewer) noexcept {
   if (!renewer) return;
-  // Without memory for the request it ends with its ttl.
+  // If there is no memory for the request, the lock or lease ends with its ttl.
   (void)guarded([&renewer] {
     // If release() was refused because this thread must not wait, this sends the request.
     if (!release(renewer)) async_release(renewer, nullptr);

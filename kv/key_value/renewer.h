@@ -1,6 +1,6 @@
-// Renews a lock or a lease in the background, and gives it back. The cluster never ends either
-// before its ttl has passed since a grant or renewal. The holder counts from when it sent that
-// request, so it gives up before anybody else can see the end.
+// Renews a lock or a lease in the background, and releases it. The cluster never ends either before
+// its ttl has passed since a grant or renewal. The holder counts from when it sent that request, so
+// it gives up before anybody else can see the expiry.
 #pragma once
 
 #include <chrono>
@@ -29,15 +29,16 @@ class Renewer : public std::enable_shared_from_this<Renewer> {
   // pointer, because a callback that runs at once may destroy the handle.
   [[nodiscard]] static Result<void> release(std::shared_ptr<Renewer> renewer);
   static void async_release(std::shared_ptr<Renewer> renewer, Callback<void> done);
-  /// Waits for the release if this thread may wait.
+  /// Releases, and waits for that if this thread may wait.
   static void release_quietly(const std::shared_ptr<Renewer>& renewer) noexcept;
 
  protected:
-  /// A stop of the driver waits briefly for it: it is kept while the cluster may count on us.
+  /// While such a handle lives, a stop of the driver waits briefly. It is kept for as long as the
+  /// cluster may take us for the holder.
   using StopHandle = std::shared_ptr<void>;
   struct Terms {
     std::string noun;  // "lock" or "lease"
-    Errc lost;         // what the cluster answers once it has ended
+    Errc lost;         // the cluster's error once the lock or lease has ended
     std::chrono::milliseconds ttl;
     Timeout timeout;
     std::function<void(const Error&)> on_lost;
@@ -47,15 +48,15 @@ class Renewer : public std::enable_shared_from_this<Renewer> {
 
   virtual void send_renewal(Timeout timeout, Callback<void> done) = 0;
   virtual void send_release(Timeout timeout, Callback<void> done) = 0;
-  /// The driver has begun to stop, so a request that waits for the grant should end.
+  /// Ends a request that waits for the grant. It is called when the driver begins to stop.
   virtual void withdraw() {}
 
-  /// Call it before the grant is asked for.
+  /// Registers for the driver's stop. Call it before asking for the grant.
   void watch_for_stop();
   /// Begins to renew what was granted or renewed by a request that was sent at `since`. The caller
   /// holds the mutex.
   void begin_holding(Micros since);
-  /// Tries once to spare others the rest of the ttl.
+  /// Sends one release without retries, to spare others the rest of the ttl.
   void drop_grant(StopHandle handle);
 
   [[nodiscard]] Driver& driver() const { return *kv_.driver(); }

@@ -1,6 +1,6 @@
-// The transactions of one store or client that conflict over a key take turns at it, so that they
-// do not undo each other's work. It only saves attempts: the commit's conditions still decide. Any
-// thread may call it.
+// Queues the transactions of one store or client that conflict over a key, so that they do not undo
+// each other's work. This only saves attempts: the commit's conditions still decide. Any thread may
+// call it.
 #pragma once
 
 #include <deque>
@@ -14,7 +14,7 @@ namespace cairn::kv {
 
 class RetryTurns {
  public:
-  /// A place in a key's queue. Its stop is requested when its turn has come.
+  /// A place in a key's queue. Its stop is requested when it reaches the front.
   using Place = std::stop_source;
 
   [[nodiscard]] bool has_queue(const std::string& key) const {
@@ -22,7 +22,7 @@ class RetryTurns {
     return queues_.contains(key);
   }
 
-  /// Returns the place that has the turn now.
+  /// Appends the place to the key's queue, and returns the place at the front.
   Place join(const std::string& key, Place place) {
     const std::lock_guard lock(mutex_);
     std::deque<Place>& queue = queues_[key];
@@ -39,7 +39,7 @@ class RetryTurns {
     std::erase(queue->second, place);
     if (queue->second.empty()) return (void)queues_.erase(queue);
     Place next = queue->second.front();
-    lock.unlock();  // Its callback may come back here.
+    lock.unlock();  // The next place's callback may call this object.
     next.request_stop();
   }
 

@@ -83,7 +83,7 @@ template <class Floating>
 std::string fixed_decimal(Transaction::Run& run, Floating number) {
   if (!std::isfinite(number)) run.fail(Error(Errc::kNotANumber, "put takes only finite numbers"));
   using Limits = std::numeric_limits<Floating>;
-  // The smallest numbers are the longest: a sign, "0.", their zeros and their digits.
+  // Room for the longest text, that of the smallest numbers: a sign, "0.", zeros and digits.
   std::array<char, 8 - Limits::min_exponent10 + 2 * Limits::max_digits10> text{};
   char* const end =
       std::to_chars(text.data(), text.data() + text.size(), number, std::chars_format::fixed).ptr;

@@ -29,13 +29,13 @@
 namespace cairn::kv {
 namespace calls {
 
-/// A result, with what the commit answered to its last operation.
+/// A transaction's result, with what the commit answered to its last operation.
 struct Concluded {
   TransactResult result;
   std::optional<Item> read_back;
 };
 
-/// Empty: there was a conflict, and the function is to run again.
+/// Empty if there was a conflict, and the function must run again.
 using Verdict = std::optional<Concluded>;
 
 }  // namespace calls
@@ -48,7 +48,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   using Verdict = calls::Verdict;
   using Results = std::vector<TxnOpResult>;
 
-  /// `read_back` names a key that a replayed commit must tell the value of.
+  /// `read_back` names a key whose value a replayed commit must report.
   Run(const KeyValue& kv, TransactOptions options, std::string read_back = {})
       : kv_(kv),
         driver_(*kv.driver()),
@@ -105,7 +105,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   void write(TxnOp operation) {
     if (interrupted()) throw LeaveFunction();
     if (first_key_.empty()) first_key_ = operation.key;
-    may_pin_ = false;  // Its commit needs the present.
+    may_pin_ = false;  // A commit must be based on the present.
     if (auto noted = attempt_.write(std::move(operation)); !noted) fail(noted.error());
   }
 
@@ -132,7 +132,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   /// shorter run does without, because a pin may cost each idle partition a log entry.
   static constexpr std::uint32_t kFetchesBeforePin = 64;
 
-  /// It is thrown through the program's function, which cannot go on without the answer of a read.
+  /// Thrown through the program's function when that cannot go on without the answer of a read.
   struct LeaveFunction {};
 
   [[nodiscard]] std::optional<Error> refuse(const TransactFunction& function) const {
@@ -276,7 +276,8 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   /// Decides what becomes of the attempt, once the function has ended.
   void conclude(Callback<Verdict> done) {
     if (conflict_) return retry(std::move(done));
-    // A repeat can trip over the very values that the first call wrote.
+    // With an idempotency key, check for an earlier commit before reporting such a failure: a
+    // repeat can fail on the very values that the first call wrote.
     const bool by_values = failure_ && (thrown_ || failure_->code == Errc::kNotANumber ||
                                         failure_->code == Errc::kOutOfRange);
     if (failure_ && !(by_values && keyed())) return done(last_word(*failure_));
@@ -292,7 +293,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
       if (keyed() && !begins_at_home) txn.conditions.insert(txn.conditions.begin(), always_true());
       if (keyed() && !read_back_.empty()) txn.then.push_back(TxnOp::get(read_back_));
     } else if (keyed()) {
-      // This never holds, so it only asks whether the key has committed before.
+      // These conditions never hold, so the Txn only asks whether the key has committed before.
       txn.conditions = {Compare::exists(home_key()), Compare::absent(home_key())};
     } else {
       return done(without_writes());
@@ -312,8 +313,8 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
          });
   }
 
-  /// The function never runs again while the fate of its commit is open (hazard C1). Under an
-  /// idempotency key the same commit is sent again to find out.
+  /// Handles a failed commit. The function never runs again while the commit's outcome is unknown
+  /// (hazard C1). With an idempotency key, the same commit is sent again to find out.
   void commit_failed(const std::shared_ptr<const Txn>& txn, unsigned failures, const Error& error,
                      Callback<Verdict> done) {
     if (error.committed == Committed::kUnknown && has_effect(*txn)) {
@@ -357,15 +358,16 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
     });
   }
 
-  /// A newcomer does not commit ahead of those who wait for their turn, or they might never win.
+  /// Says whether this call must queue first. If newcomers committed ahead, those who wait might
+  /// never win.
   [[nodiscard]] bool others_are_first() const {
     return turns_ && !queued_ && conflicts_ + 1 < options_.attempts_max &&
            driver_.now() + kConflictPauseMax < last_retry_ &&
            turns_->has_queue(attempt_.updated_key());
   }
 
-  /// A call waits once, and keeps its turn until it ends. One that has held the turn for all of
-  /// another's wait loses it.
+  /// Waits for the front of the key's queue. A call waits once, and stays at the front until it
+  /// ends. But a call that stays there for all of another's wait is removed from the queue.
   void await_turn(const std::string& key, Callback<Verdict> done) {
     const RetryTurns::Place first = turns_->join(key, queued_.emplace(Queued{key}).place);
     auto go_on = [self = shared_from_this(), key, first,
@@ -415,7 +417,8 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
     return Verdict(Concluded{{!aborted_, moment_, conflicts_ + 1, false, result_}, {}});
   }
 
-  /// "Not committed" is a promise (hazard C2), which a commit that is still on its way could break.
+  /// Adjusts the final error while a commit may still arrive, because "not committed" is a promise
+  /// (hazard C2).
   [[nodiscard]] Error last_word(Error error) const {
     if (!unsettled_ && !may_still_commit_) return error;
     if (error.code != Errc::kCancelled && error.committed != Committed::kUnknown)
@@ -429,7 +432,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   Driver& driver_;
   const TransactOptions options_;
   const calls::Micros deadline_;
-  /// An attempt that began later would have so little time that its outcome might stay unknown.
+  /// No attempt begins after this time: with so little left, its outcome might stay unknown.
   const calls::Micros last_retry_;
   const std::string read_back_;
   const std::shared_ptr<RetryTurns> turns_ = driver_.retry_turns();
@@ -440,7 +443,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   calls::Attempt attempt_;
   std::vector<TxnOp> wanted_;  // the reads that the function was left for
   std::optional<Error> failure_;
-  std::exception_ptr thrown_;  // by the function itself
+  std::exception_ptr thrown_;  // what the function itself has thrown
   bool conflict_ = false;
   bool aborted_ = false;
   std::string result_;
@@ -460,8 +463,8 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   std::string first_key_;
   std::uint32_t conflicts_ = 0;
   bool unsettled_ = false;  // a commit got no answer, and no repeat of it has got one since
-  /// A commit got no answer, and a copy that is delayed could find its conditions true again. The
-  /// idempotency key lets only one commit through, so the function may run again all the same.
+  /// Set if a commit got no answer, and a delayed copy of it could find its conditions true again.
+  /// The idempotency key lets only one commit through, so the function may run again all the same.
   bool may_still_commit_ = false;
 };
 

@@ -17,10 +17,11 @@ namespace cairn::kv::calls {
 
 using Micros = std::chrono::microseconds;
 
-/// The callback of a plain call. It has a name so that a driver can tell it from a program's.
+/// The callback of a blocking call. It is a named type so that a driver can tell it from a
+/// program's callback.
 template <class T>
 struct PlainCallback {
-  // It is shared because the simulator gives up on a call that is never answered.
+  // Shared, because the simulator gives up on a call that is never answered.
   std::shared_ptr<std::optional<Result<T>>> answer;
   Driver::Wake wake;
 
@@ -30,7 +31,7 @@ struct PlainCallback {
   }
 };
 
-/// Makes a plain call of an asynchronous one. `begin` is given the callback to answer by.
+/// Turns an asynchronous call into a blocking one. `begin` gets the callback for the answer.
 template <class T, class Begin>
 [[nodiscard]] Result<T> wait_for(Driver& driver, Begin&& begin) {
   const auto answer = std::make_shared<std::optional<Result<T>>>();
@@ -48,7 +49,7 @@ template <class T>
   return [](const Result<T>&) {};
 }
 
-/// Returns the handle on which a call of several steps takes them (see Driver::inner()).
+/// Returns the handle through which a call of several steps sends them (see Driver::inner()).
 [[nodiscard]] inline KeyValue inner_of(const KeyValue& kv) {
   std::shared_ptr<Driver> inner = kv.driver()->inner();
   return inner ? KeyValue(std::move(inner)) : kv;
@@ -101,7 +102,7 @@ template <class T>
   return driver.now() + std::clamp(wait.value_or(kEndless), {}, kEndless);
 }
 
-/// Returns how much of that wait one request may take over, which is `most` at most.
+/// Returns how long one request may wait: until `end`, but no longer than `most`.
 [[nodiscard]] inline std::chrono::milliseconds wait_until(const Driver& driver, Micros end,
                                                           std::chrono::milliseconds most) {
   return std::clamp(std::chrono::ceil<std::chrono::milliseconds>(end - driver.now()), {}, most);
@@ -115,7 +116,8 @@ template <class T>
   return Error(Errc::kCancelled, "the call was cancelled", committed);
 }
 
-/// Runs a program's function inside a callback, where nobody could catch what it throws.
+/// Runs a program's function and turns its exceptions into errors, because inside a callback nobody
+/// else could catch them.
 template <class Function>
 [[nodiscard]] Result<void> guarded(Function&& function) {
   try {
@@ -124,7 +126,7 @@ template <class Function>
   } catch (const Exception& thrown) {
     return Error(thrown.error().code, thrown.error().detail);
   } catch (...) {
-    // Its text is left out, because it may hold a key or a value.
+    // The exception's text is left out, because it may hold a key or a value.
     return Error(Errc::kBadRequest, "the caller's function threw an exception");
   }
 }

@@ -1,4 +1,4 @@
-// A watch as a series of long polls, each of which goes on behind the cursor of the one before.
+// A watch as a series of long polls, each of which continues at the previous poll's cursor.
 #include "cairn/kv/watch.h"
 
 #include <algorithm>
@@ -18,10 +18,10 @@
 namespace cairn::kv {
 namespace {
 
-/// A poll ends after so long, so that a Client leaves a node that is cut off from its cluster.
+/// A poll ends after this time, so that a Client leaves a node that is cut off from its cluster.
 constexpr std::chrono::milliseconds kPollMax = std::chrono::seconds{10};
 
-/// Says whether the program must be given this batch. Any other only moves the position.
+/// Says whether the program must get this batch. Any other batch only moves the position.
 bool has_news(const EventBatch& batch) {
   return !batch.events.empty() || batch.initial;
 }
@@ -35,8 +35,8 @@ class Watch::State : public std::enable_shared_from_this<State> {
   State(const KeyValue& kv, WatchOptions options, Callback<EventBatch> on_batch)
       : kv_(calls::inner_of(kv)), options_(std::move(options)), on_batch_(std::move(on_batch)) {}
 
-  /// The first request does not wait. It checks the options and fixes what "from now on" means.
-  /// `plain`: `done` only wakes the caller, so it does not go to the program's executor.
+  /// Sends the first request, which does not wait. It checks the options and fixes what "from now
+  /// on" means. With `plain`, `done` only wakes the caller, so it skips the program's executor.
   void begin(Callback<Watch> done, bool plain) {
     Callback<EventBatch> begun = [self = shared_from_this(),
                                   done = std::move(done)](Result<EventBatch> batch) {
@@ -68,7 +68,8 @@ class Watch::State : public std::enable_shared_from_this<State> {
   std::string cursor() const {
     const std::lock_guard lock(cursor_mutex_);
     if (!before_running_batch_) return options_.cursor;
-    const std::unique_lock in_callback(mutex_, std::try_to_lock);  // Only its own thread gets it.
+    // Only the callback's own thread gets the lock.
+    const std::unique_lock in_callback(mutex_, std::try_to_lock);
     return in_callback ? options_.cursor : *before_running_batch_;
   }
 
@@ -81,7 +82,7 @@ class Watch::State : public std::enable_shared_from_this<State> {
   Driver& driver() const { return *kv_.driver(); }
 
  private:
-  /// One wait for a batch, which ends with a stop of the caller's or of the watch.
+  /// One wait for a batch. The caller's stop token or the watch's cancels it.
   struct Wait {
     struct Stop {
       std::stop_source source;
@@ -101,7 +102,7 @@ class Watch::State : public std::enable_shared_from_this<State> {
   };
   using WaitPtr = std::shared_ptr<Wait>;
 
-  /// A request for events. It goes on when its wait is cancelled, and the next wait joins it.
+  /// A request for events. It continues when its wait is cancelled, and the next wait joins it.
   /// Otherwise waits that are shorter than a round trip would never get a batch.
   struct Poll {
     std::stop_source stop;
@@ -111,7 +112,7 @@ class Watch::State : public std::enable_shared_from_this<State> {
   };
   using PollPtr = std::shared_ptr<Poll>;
 
-  /// Returns the position before.
+  /// Sets the position, and returns the previous position.
   std::string move_to(std::string cursor) {
     const std::lock_guard lock(cursor_mutex_);
     return std::exchange(options_.cursor, std::move(cursor));
@@ -175,7 +176,8 @@ class Watch::State : public std::enable_shared_from_this<State> {
     request->tell_wait = kv_.cancellable<EventBatch>(
         one->stop.get_token(), Committed::kNo,
         [self = shared_from_this(), one, joins](Result<EventBatch> batch) {
-          // What a request of an earlier wait did not find may have been written since.
+          // After joining an earlier request, poll again: that request may have missed newer
+          // writes.
           joins ? self->poll(one) : self->polled(one, std::move(batch));
         });
     if (joins) return;
@@ -190,7 +192,7 @@ class Watch::State : public std::enable_shared_from_this<State> {
     });
   }
 
-  /// Events are kept here until they are handed out, whatever has become of the wait.
+  /// Keeps a poll's events until they are handed out, even if the wait has ended.
   void answered(const PollPtr& request, Result<EventBatch> batch) {
     std::unique_lock lock(mutex_);
     if (poll_.lock() != request) return;
@@ -206,8 +208,8 @@ class Watch::State : public std::enable_shared_from_this<State> {
 
   void polled(const WaitPtr& one, Result<EventBatch> batch) {
     std::unique_lock lock(mutex_);
-    // Asio queues an answer that comes inside its call, and a rival of `||` could overtake it
-    // there.
+    // Answer from a later callback. Asio queues an answer that comes inside its call, and another
+    // operand of `||` could overtake it there.
     if (ready_ && one->inside_call) return poll_after({}, one);
     const bool decided = ready_ || one->stop.stop_requested();
     lock.unlock();
@@ -236,7 +238,7 @@ class Watch::State : public std::enable_shared_from_this<State> {
     };
   }
 
-  /// Only this moves the position past events.
+  /// Gives a batch to the program. Only this function moves the position past events.
   void hand_out(const std::shared_ptr<EventBatch>& batch, const Callback<EventBatch>& take) {
     std::unique_lock lock(mutex_);
     if (ready_ != batch) {
@@ -251,7 +253,7 @@ class Watch::State : public std::enable_shared_from_this<State> {
       take(std::move(*batch));
     } catch (...) {
       lock.lock();
-      // A callback that has asked for the next batch was done with this one.
+      // Go back before the batch, unless the callback had finished with it and asked for the next.
       const bool went_on = waiting_ || ready_ || !poll_.expired() || options_.cursor != behind;
       if (!went_on) move_to(std::move(before));
       throw;
@@ -261,15 +263,16 @@ class Watch::State : public std::enable_shared_from_this<State> {
   KeyValue kv_;
   std::stop_source cancel_;
   mutable std::recursive_mutex mutex_;
-  WatchOptions options_;  // its cursor is the position behind what has been handed out
+  WatchOptions options_;  // its cursor is the position after what has been handed out
   const Callback<EventBatch> on_batch_;
   std::shared_ptr<EventBatch> ready_;  // events that have come and are not handed out yet
-  std::weak_ptr<Poll> poll_;           // there is none while a batch is ready
+  std::weak_ptr<Poll> poll_;           // the poll in flight; none while a batch is ready
   bool waiting_ = false;
-  /// cursor() waits only for this one, since the callback may be waiting for its caller. A change
-  /// of the position takes both.
+  /// Guards the position for cursor(), which must not wait for `mutex_`: the callback may be
+  /// waiting for the caller of cursor(). A change of the position takes both mutexes.
   mutable std::mutex cursor_mutex_;
-  std::optional<std::string> before_running_batch_;  // while the watch's callback runs
+  // The previous position, while the callback runs.
+  std::optional<std::string> before_running_batch_;
 };
 
 Watch::Watch(std::shared_ptr<State> state) : state_(std::move(state)) {}
