@@ -93,14 +93,14 @@ void plain_fields(auto& f, OfType<StateReport> auto& x) {
     x.sessions, x.buckets, x.keys);
 }
 void plain_fields(auto& /*f*/, OfType<RejoinRequest::Reply> auto& /*x*/) {}
-// Resharding is newer than this form.
+// Resharding has no fields here, because it is newer than the positional form.
 void plain_fields(auto& /*f*/, OfType<ReshardRequest> auto& /*x*/) {}
 void plain_fields(auto& /*f*/, OfType<AdminCodec<ReshardRequest>::Answer> auto& /*x*/) {}
 
 namespace admin_form {
 namespace {
 
-/// It begins a tagged message. No positional one can begin with it.
+/// Begins a tagged message. No positional message can begin with these bytes.
 constexpr std::string_view kMark = "\xFF\xFF\xFF\xFF\xFF\xFF\xFF\xFF";
 
 template <class T>
@@ -133,7 +133,7 @@ Result<std::string> AdminCodec<Asked>::encode(Asked asked, WireForm form) {
   }
   std::string tagged = admin_form::encode(asked, WireForm::kTagged, false);
   if (form == WireForm::kTagged) return tagged;
-  // Reading it back shows any field that the form lacks, and any count that it has cut.
+  // Decode the bytes again, to detect a field that the form lacks or a count that it has truncated.
   std::string bytes = admin_form::encode(asked, form, false);
   const Result<Asked> read = decode(bytes);
   if (read && admin_form::encode(*read, WireForm::kTagged, false) == tagged) return bytes;

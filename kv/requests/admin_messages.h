@@ -1,4 +1,4 @@
-// What nodes ask each other about the cluster itself, and the bytes of that (README.md).
+// The requests that nodes send each other about the cluster itself, and their bytes (README.md).
 #pragma once
 
 #include <cstdint>
@@ -19,7 +19,7 @@ struct RejoinRequest {
   std::uint64_t incarnation = 0;
 };
 
-/// Asks what a node knows of those of these partitions that it holds.
+/// Asks a node for its view of those of the given partitions that it holds.
 struct PartitionsRequest {
   struct Reply {
     std::vector<PartitionView> partitions{};
@@ -33,8 +33,8 @@ template <class Asked>
 struct AdminCodec {
   using Answer = typename Asked::Reply;
 
-  /// Fails with kUpgradePending if the form cannot hold the request. Its timeout is left out,
-  /// because a peer request has a deadline of its own.
+  /// Fails with kUpgradePending if the form cannot hold the request. The request's timeout is left
+  /// out, because a peer request has a deadline of its own.
   [[nodiscard]] static Result<std::string> encode(Asked asked, WireForm form);
   [[nodiscard]] static Result<Asked> decode(std::string_view bytes);
   /// Leaves out the fields that the form lacks.

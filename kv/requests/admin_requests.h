@@ -170,7 +170,7 @@ struct RequestTraits<ReshardRequest> : AdminTraits<ReshardRequest> {
   static constexpr const char* kName = "partitions";
   static constexpr Subject kSubject = Subject::kCluster;
   static constexpr std::chrono::milliseconds kJobTimeout{0};
-  /// A late retry could overwrite somebody's newer request.
+  /// Not repeated, because a late retry could overwrite somebody's newer request.
   static Effect effect(const Asked& x) { return x.dry_run ? Effect::kNone : Effect::kEachTime; }
   static RoutingKey routing_key(const Asked& /*x*/) { return {}; }
   static PolicyCheck policy_check(const Asked& /*x*/) { return PolicyCheck::kBefore; }
@@ -407,7 +407,7 @@ struct RequestTraits<CompactRequest> : AdminTraits<CompactRequest> {
   static constexpr const char* kName = "compact";
   static constexpr Subject kSubject = Subject::kDatabase;
   static constexpr std::chrono::milliseconds kJobTimeout = std::chrono::hours{24};
-  /// A repeat that names no node could make a second one rewrite its database.
+  /// Repeated only if it names a node, or a second node could be made to rewrite its database.
   static Effect effect(const Asked& x) { return x.node != 0 ? Effect::kNone : Effect::kEachTime; }
   static RoutingKey routing_key(const Asked& x) { return RoutingKey::of_node(x.node); }
   static PolicyCheck policy_check(const Asked& /*x*/) { return PolicyCheck::kBefore; }
@@ -439,7 +439,7 @@ struct RequestTraits<DrainRequest> : AdminTraits<DrainRequest> {
   static constexpr const char* kName = "drain";
   static constexpr Subject kSubject = Subject::kOperation;
   static constexpr std::chrono::milliseconds kJobTimeout{0};
-  /// A repeat that names no node could drain a second one.
+  /// Repeated only if it names a node, or a second node could be drained.
   static Effect effect(const Asked& x) { return x.node != 0 ? Effect::kOnce : Effect::kEachTime; }
   static RoutingKey routing_key(const Asked& x) { return RoutingKey::of_node(x.node); }
   static PolicyCheck policy_check(const Asked& /*x*/) { return PolicyCheck::kNone; }

@@ -9,7 +9,7 @@
 namespace cairn::kv {
 namespace {
 
-/// It keeps a line within what syslog takes as one message.
+/// This limit keeps a line within what syslog takes as one message.
 constexpr std::size_t kAuditTextBytesMax = 4096;
 
 void append_audit_number(std::string& out, std::uint64_t value) {

@@ -16,7 +16,7 @@ namespace cairn::kv {
 /// (hazard H7).
 class AuditFields {
  public:
-  /// Only the first 4,096 bytes of a text are kept. A longer one gets a member NAME_bytes too.
+  /// Only the first 4,096 bytes of a text are kept. A longer text also gets a member NAME_bytes.
   AuditFields& text(std::string_view name, std::string_view bytes);
   /// Leaves an empty text out.
   AuditFields& text_if_any(std::string_view name, std::string_view bytes);
@@ -43,23 +43,23 @@ struct AuditAct {
 };
 
 struct AuditRecord {
-  /// Adds an act, and returns its fields so that the caller can say what it is done to. Beyond
-  /// `acts_max` it is only counted.
+  /// Adds an act, and returns its fields for the caller to fill in. Beyond `acts_max` the act is
+  /// only counted.
   AuditFields& act(std::string_view action, AuditAct::Branch branch = AuditAct::Branch::kAlways);
-  /// These add an act, and say whether the request only reads.
+  /// These add an act, and record whether the request only reads.
   AuditFields& read(std::string_view action) { return act_or_read(action, true); }
   AuditFields& act_or_read(std::string_view action, bool reads) {
     reads_only = reads;
     return act(action);
   }
-  /// Counts an act as omitted if the record is full.
+  /// Says whether another act fits. If not, counts an act as omitted.
   [[nodiscard]] bool has_room();
 
   AuditFields who{};
   std::vector<AuditAct> acts{};
   std::size_t acts_omitted = 0;
   AuditFields outcome{};
-  /// The branch that a transaction has taken. The acts of the other get no line.
+  /// The branch that a transaction has taken. The acts of the other branch get no line.
   std::optional<AuditAct::Branch> taken{};
   bool reads_only = false;
   bool is_txn = false;
@@ -75,7 +75,7 @@ struct AuditStamp {
   std::uint64_t request = 0;
 };
 
-/// Appends the lines of a record, and returns how many they are.
+/// Appends the lines of a record, and returns their number.
 std::size_t append_audit_lines(std::string& out, const AuditRecord& record,
                                const AuditStamp& stamp);
 

@@ -10,12 +10,13 @@
 namespace cairn::kv {
 namespace {
 
-/// It begins the tagged form. The positional one begins with its kind, which is below the other.
+/// Begins the tagged form. The positional form begins with its kind, which is below
+/// kPositionalKinds.
 constexpr char kTaggedMark = '\x7F';
 constexpr std::size_t kPositionalKinds = 8;
 
-/// What the lists of a message may take in memory: this much, and a multiple of its size. Replies
-/// need the larger one for long runs of small events.
+/// The lists of a message may take this much memory, plus a multiple of the message's size. Replies
+/// need the larger multiple for long runs of small events.
 constexpr std::size_t kListMemory = 16U << 20;
 constexpr std::size_t kRequestGrowthMax = 8, kReplyGrowthMax = 32;
 

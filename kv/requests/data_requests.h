@@ -64,7 +64,7 @@ struct FieldList<EventBatch> : FieldListOf<EventBatch, 5> {
   }
 };
 
-/// Returns the keys that a watch is about, in the order of precedence of the watch itself.
+/// Returns the keys of a watch. A key overrides a range, and a range a prefix.
 [[nodiscard]] inline KeyRange range_of_watch(const WatchOptions& watch) {
   if (!watch.key.empty()) return range_of_key(watch.key);
   if (watch.start.empty() && watch.end.empty()) return range_of_prefix(watch.prefix);

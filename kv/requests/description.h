@@ -47,8 +47,8 @@ template <class Asked>
 concept Described = DescribesRequest<RequestTraits<Asked>, Asked> && HasFieldList<Asked> &&
     HasFieldList<typename Asked::Reply>;
 
-/// The traits that all admin calls share: they carry no keys or values, and wait for none. Those
-/// that decide about repeats, rights and the audit log stay with each request.
+/// The traits that all admin calls share: they carry no keys or values, and wait for none. The
+/// traits that decide about repeats, rights and the audit log stay with each request.
 template <class Call>
 struct AdminTraits {
   using Asked = Call;
@@ -59,7 +59,7 @@ struct AdminTraits {
   static std::uint64_t reply_bytes(const typename Asked::Reply& /*reply*/) { return 0; }
 };
 
-/// The names stand in the order of their enumeration.
+/// Returns the name of an action. `names` must be in the order of the enumeration.
 template <class Action, std::size_t Count>
 [[nodiscard]] std::string_view action_name(Action action,
                                            const std::array<const char*, Count>& names) {

@@ -11,8 +11,8 @@
 //     }
 //   };
 //
-// Numbers rise and are never used again. A field that is zero or empty is not sent, so that value
-// of a new field must mean what the request meant before it had the field.
+// Numbers rise and are never reused. A field that is zero or empty is not sent, so zero or empty in
+// a new field must mean what the request meant before it had the field.
 #pragma once
 
 #include <cstddef>
@@ -30,7 +30,8 @@ template <class T, unsigned Positional = 0>
 struct FieldListOf {
   using Value = T;
   static constexpr unsigned kPositional = Positional;
-  /// How many members are in no form, such as a stop token. A test counts the others.
+  /// The number of members that are in no form, such as a stop token. A test checks that all other
+  /// members are listed.
   static constexpr std::size_t kLocalMembers = 0;
 };
 
@@ -56,10 +57,11 @@ struct FieldStyle {
 
 namespace style {
 
-// On the wire. A reader refuses a request with a field that it does not know, and skips such a
-// field of a reply. These two make exceptions.
-inline constexpr FieldStyle kHint{1U << 0};  // of a request, whose result is the same without it
-inline constexpr FieldStyle kCritical{1U << 1};  // of a reply, which would mislead without it
+// On the wire. A reader refuses a request with an unknown field, and skips an unknown field of a
+// reply. The exceptions are a hint, without which the request has the same result, and a critical
+// field, without which the reply would mislead.
+inline constexpr FieldStyle kHint{1U << 0};      // a request's field that a reader may skip
+inline constexpr FieldStyle kCritical{1U << 1};  // a reply's field that a reader must know
 
 // In JSON.
 inline constexpr FieldStyle kBytes{1U << 2};     // NAME, or NAME_base64 if it is not UTF-8
@@ -74,7 +76,7 @@ inline constexpr FieldStyle kLeftOut{1U << 10};  // this answer lacks it
 
 // In the body of a request.
 inline constexpr FieldStyle kSize{1U << 11};      // bytes, or a text such as "64MiB"
-inline constexpr FieldStyle kTtl{1U << 12};       // a duration that a lease can live
+inline constexpr FieldStyle kTtl{1U << 12};       // a duration that is valid as a lease's ttl
 inline constexpr FieldStyle kAddress{1U << 13};   // printable ASCII
 inline constexpr FieldStyle kRequired{1U << 14};  // for the schema; the route says what is missing
 
@@ -87,7 +89,7 @@ inline constexpr FieldStyle kRequired{1U << 14};  // for the schema; the route s
 
 }  // namespace style
 
-/// In JSON it is the number of a partition, or "metadata".
+/// Appears in JSON as the number of a partition, or "metadata".
 struct PartitionName {
   bool metadata = false;
   std::uint32_t partition = 0;

@@ -14,8 +14,8 @@ using Ids = std::vector<std::uint64_t>;
 constexpr std::chrono::seconds kLagMax{10};
 constexpr std::uint64_t kUndecidedMsMax = 10'000;
 constexpr std::chrono::seconds kClockOffsetMax{1};
-/// A disk is mentioned once only this share of it is free. That is mere advice while the rest is
-/// more than the database, and more than kDiskRoomMin.
+/// A disk is mentioned once only this share of it is free. The finding is mere advice while the
+/// free space exceeds both the database and kDiskRoomMin.
 constexpr double kDiskShareMin = 0.1;
 constexpr std::uint64_t kDiskRoomMin = 4ull << 30;
 constexpr std::size_t kPartitionsNamed = 8;
@@ -47,10 +47,11 @@ Ids voters_of(const PartitionView& partition) {
   return voters;
 }
 
-/// Reasons about a group begin with its name. Those that differ only in the name become one.
+/// Folds reasons that differ only in their group's name, with which they begin, into one line.
 std::vector<std::string> folded_reasons(const std::vector<std::string>& reasons) {
   std::vector<std::string> lines;
-  std::map<std::string, std::pair<std::size_t, std::size_t>> alike;  // its line, and how many
+  // The first line of each reason, and its count.
+  std::map<std::string, std::pair<std::size_t, std::size_t>> alike;
   for (const std::string& reason : reasons) {
     const std::size_t at = reason.find(" has ");
     const bool of_group = at != std::string::npos && (reason.starts_with("partition ") ||
@@ -65,7 +66,8 @@ std::vector<std::string> folded_reasons(const std::vector<std::string>& reasons)
   return lines;
 }
 
-/// What is wrong with a node explains most other findings, and so do disks and the warnings.
+/// Returns a finding's sort key. Nodes come first, then disks and warnings, since these explain
+/// most other findings.
 std::tuple<bool, bool, bool, int> place_of_finding(const Finding& finding) {
   const bool is_cause = finding.topic == Topic::kDisk || finding.topic == Topic::kWarning;
   return {finding.severity == Severity::kNotice, finding.topic != Topic::kNode, !is_cause,
@@ -119,14 +121,15 @@ class Assessment {
 
   // --- nodes
 
-  /// A suspended member knows no partitions and accepts no peer, so all others seem down to it.
+  /// Says whether the view is a suspended member's. Such a member knows no partitions and accepts
+  /// no peer, so all other nodes seem down to it.
   [[nodiscard]] bool is_view_from_outside() const {
     return cluster_.partitions.empty() &&
            cluster_.cluster_id.find_first_not_of('0') != std::string::npos &&
            std::ranges::any_of(statuses_, [](const auto& one) { return !one.not_ready.empty(); });
   }
 
-  /// Says whether other members have taken all its replicas, so that nothing depends on it.
+  /// Says whether other members have taken over all of a node's replicas, so nothing needs it.
   [[nodiscard]] bool is_replaced(std::uint64_t id) const {
     const auto node = std::ranges::find(cluster_.nodes, id, &NodeView::id);
     const auto has_it = [id](const PartitionView* partition) {
@@ -198,7 +201,7 @@ class Assessment {
          "Enlarge the disk, or delete keys and run", "kvctl compact"});
   }
 
-  /// A leader that is cut off may not know yet of its successor, which has a higher term.
+  /// Keeps the report with the highest term: a cut-off leader may not know of its successor.
   void judge_led(const LedPartition& led) {
     const LedPartition*& newest = led.metadata ? metadata_ : led_[led.partition];
     if (newest == nullptr || newest->term < led.term) newest = &led;
@@ -211,7 +214,7 @@ class Assessment {
              "Check its disk and its network."});
   }
 
-  /// What several nodes say alike is shown once.
+  /// A warning that several nodes give is shown once.
   void judge_warnings() {
     std::map<std::pair<bool, std::string>, std::string> nodes;
     for (const NodeStatus& status : statuses_)
@@ -233,7 +236,7 @@ class Assessment {
            replica.state != "stalled" && replica.state != "partly_linked";
   }
 
-  /// Leaders speak for their partitions. Of one whose leader gave no status, the view counts.
+  /// Judges a partition by its leader's status, or by the view if the leader gave no status.
   [[nodiscard]] Partition judge_partition(const PartitionView& view) const {
     const auto is_able = [this](const ReplicaView& replica) {
       return replica.role != "learner" && takes_writes(replica);
@@ -243,7 +246,7 @@ class Assessment {
         led != led_.end()
             ? led->second->failures_tolerated
             : spare_voters(std::ranges::count_if(view.replicas, is_able), voters_of(view).size());
-    // A leader calls a replica partly linked only if it has a majority without it.
+    // A leader calls a replica partly linked only if there is a majority without that replica.
     if (led == led_.end() &&
         std::ranges::count(view.replicas, "partly_linked", &ReplicaView::state) != 0)
       spare = std::max<std::int64_t>(spare, 0);
@@ -389,7 +392,7 @@ class Assessment {
 
   // --- what is worth knowing
 
-  /// Every node judges this, but the metadata group's leader acts on it.
+  /// Prefers the status of the metadata group's leader: all judge healing, but the leader acts.
   void note_healing() {
     const NodeStatus* judge = statuses_.empty() ? nullptr : &statuses_.front();
     for (const NodeStatus& status : statuses_)
@@ -400,7 +403,7 @@ class Assessment {
       add({kNotice, Topic::kPlacement, healing.text});
   }
 
-  /// Nodes may lag, so the newest that any of them knows is shown.
+  /// Shows the newest backup that any node knows of, since nodes may lag.
   void note_last_backup() {
     const NodeStatus* newest = nullptr;
     for (const NodeStatus& status : statuses_)
@@ -448,7 +451,8 @@ class Assessment {
   const ClusterView& cluster_;
   const std::span<const NodeStatus> statuses_;
   const std::map<std::uint64_t, std::string>& errors_;
-  std::map<std::uint64_t, std::string> up_;  // with their zones; a node without one is its own
+  // Live nodes with their zones; a node without a zone counts as its own zone.
+  std::map<std::uint64_t, std::string> up_;
   std::vector<const PartitionView*> partitions_;
   std::map<std::uint32_t, const LedPartition*> led_;
   const LedPartition* metadata_ = nullptr;

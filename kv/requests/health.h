@@ -1,5 +1,6 @@
-// The one account of a cluster's health. `kvctl status`, the console, the metrics and the alerts
-// all show what assess() says; they differ only in how many nodes they have asked. It is pure.
+// The single assessment of a cluster's health. `kvctl status`, the console, the metrics and the
+// alerts all show the result of the pure function assess(); they differ only in how many nodes they
+// have asked.
 #pragma once
 
 #include <array>
@@ -65,7 +66,7 @@ struct Report {
   /// Causes come before their effects, then the most severe first, and the notices last.
   std::vector<Finding> findings{};
   std::vector<Partition> partitions{};  // also the emptied ones
-  std::int64_t failures_tolerated = 0;  // the least of all groups; -1: one takes no writes now
+  std::int64_t failures_tolerated = 0;  // the least of all groups; -1 if a group takes no writes
   std::optional<std::uint64_t> zone_failures_tolerated{};  // if there are zones
   std::uint64_t undecided = 0;  // transactions, once for each partition where they hold locks
   std::uint64_t oldest_undecided_ms = 0;
@@ -75,8 +76,8 @@ struct Report {
   }
 };
 
-/// `statuses` are those of the nodes that were asked and have answered, and `errors` says by node
-/// why others have not. For all else the word of the node that gave `cluster` counts.
+/// `statuses` come from the nodes that were asked and have answered, and `errors` says by node why
+/// others have not. Everything else is taken from `cluster`, which is one node's view.
 [[nodiscard]] Report assess(const ClusterView& cluster, std::span<const NodeStatus> statuses,
                             const std::map<std::uint64_t, std::string>& errors = {});
 
@@ -85,12 +86,12 @@ struct Report {
 [[nodiscard]] std::uint64_t spare_zones(std::span<const std::uint64_t> voters,
                                         const std::map<std::uint64_t, std::string>& zones);
 
-/// Each of these returns a warning that a plan and the status share, if there is a reason for it.
+/// Each of these returns a warning that plans and the status share, or nothing if none applies.
 [[nodiscard]] std::optional<std::string> zones_warning(const std::vector<std::string>& zones);
 [[nodiscard]] std::optional<std::string> partitions_warning(std::size_t partitions,
                                                             std::size_t replicas,
                                                             std::size_t nodes);
-/// The disk's room is known, and too small.
+/// Returns the warning for a disk whose free space is known and too small.
 [[nodiscard]] std::string room_warning(const DiskPlan& disk);
 
 /// Rounds a size for people to read: "1.2 GiB".

@@ -9,7 +9,7 @@
 namespace cairn::kv::health {
 namespace {
 
-/// Beyond this, the groups' own upkeep and their small batches cost a node more than its requests.
+/// Beyond this many replicas, upkeep and small batches cost a node more than its requests.
 constexpr std::size_t kReplicasPerNodeMax = 256;
 
 }  // namespace

@@ -44,7 +44,7 @@ template <>
 struct RequestTraits<LeaseRequest> {
   using Asked = LeaseRequest;
   using Action = Asked::Action;
-  /// Keeping a lease counts as a read, since it changes nothing that anybody can see.
+  /// Says whether the action counts as a read. A keep-alive does, since nobody can see its change.
   static bool only_keeps(const Asked& x) {
     return x.action == Action::kKeepAlive || x.action == Action::kInspect;
   }
@@ -53,10 +53,10 @@ struct RequestTraits<LeaseRequest> {
   static constexpr Subject kSubject = Subject::kData;
   static constexpr std::chrono::milliseconds kJobTimeout{0};
   static std::uint16_t first_protocol(const Asked& /*x*/) { return kRequestsProtocol; }
-  /// A repeat renews or ends the same lease again. Nobody knows of a second grant, so it expires.
+  /// Safe to repeat: a repeat renews or ends the same lease again, and a second grant just expires.
   static Effect effect(const Asked& x) {
     if (x.action == Action::kGrant && x.id != 0 && x.idempotency_key.empty())
-      return Effect::kEachTime;  // A repeat would find its own id taken.
+      return Effect::kEachTime;  // Not repeated: a repeat would find its own id taken.
     return x.action == Action::kInspect ? Effect::kNone : Effect::kOnce;
   }
   static RoutingKey routing_key(const Asked& x) {
@@ -71,7 +71,8 @@ struct RequestTraits<LeaseRequest> {
   static PolicyCheck policy_check(const Asked& x) {
     return only_keeps(x) ? PolicyCheck::kRead : PolicyCheck::kEntry;
   }
-  /// Only the lease's partition knows its keys; kv/access/README.md says where they are judged.
+  /// Needs only some lease right here, because only the lease's partition knows its keys.
+  /// kv/access/README.md says where those are checked.
   static bool needs(const Asked& /*x*/, NeedList& list) {
     return list.add(NeedList::kLease, NeedList::kAnywhere);
   }
@@ -144,7 +145,8 @@ struct RequestTraits<LockRequest> {
   static constexpr Subject kSubject = Subject::kData;
   static constexpr std::chrono::milliseconds kJobTimeout{0};
   static std::uint16_t first_protocol(const Asked& /*x*/) { return kRequestsProtocol; }
-  /// A repeat renews or ends the same lock again, and a client gives each acquisition a key.
+  /// Safe to repeat: a repeat renews or ends the same lock again, and a client gives each
+  /// acquisition an idempotency key.
   static Effect effect(const Asked& x) {
     return x.action == Action::kInspect ? Effect::kNone : Effect::kOnce;
   }

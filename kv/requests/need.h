@@ -19,19 +19,19 @@ struct Need {
     kRange,        // on every key from `key` up to `end`
     kPartOfRange,  // on some key from `key` up to `end`; the answer is filtered
     kAnywhere,     // on some key
-    kAbovePrefix,  // kAdmin on the empty prefix, or on one that is shorter than `key`
+    kAbovePrefix,  // kAdmin on the empty prefix, or on a prefix shorter than `key`
   };
   Right right = Right::kAdmin;
   Extent extent = Extent::kPrefix;
   std::string_view key{};
   std::string_view end{};
-  /// Which member of the request needs it, such as "then" and 2. It is empty for the whole.
+  /// The request's member that needs the right, such as "then" and 2; empty for the whole.
   std::string_view part{};
   std::size_t index = 0;
 };
 
-/// A function that lists needs returns false for a request that no right allows. Those here return
-/// true, so that it can end with one of them.
+/// Collects the needs of a request. A function that lists needs returns false if no right allows
+/// the request. The functions here return true, so that such a function can end with one of them.
 class NeedList {
  public:
   using enum Need::Right;
@@ -46,7 +46,8 @@ class NeedList {
   }
   bool administrator() { return add(kAdmin, kAbovePrefix); }
   bool backup() { return add(kBackup, kPrefix); }
-  /// A fence tells who holds a lock, and makes a partition remember its token.
+  /// A fence needs the lease right, because it tells who holds a lock, and makes a partition
+  /// remember the lock's token.
   bool fence(const Fence& fence) { return add(kLease, kKey, fence.name); }
 
   /// Lists the needs of each member, so that a refusal can name its place in `part`.

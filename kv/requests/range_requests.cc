@@ -38,8 +38,8 @@ AuditFields& audit_span(const KeySpan& span, AuditFields& fields) {
   return fields.range({}, range.start, range.end);
 }
 
-/// The record learns only which outermost branch ran. So both branches of a nested transaction get
-/// lines, which say that they are conditional.
+/// Audits one operation. Both branches of a nested transaction get lines, marked as conditional,
+/// because the record learns only which outermost branch ran.
 void audit_range_op(const RangeOp& op, AuditAct::Branch branch, bool nested, AuditRecord& record) {
   if (op.kind == RangeOp::Kind::kTxn) {
     for (const RangeCondition& one : op.conditions)

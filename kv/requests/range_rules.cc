@@ -11,7 +11,8 @@
 namespace cairn::kv {
 namespace {
 
-/// It is enough for every valid transaction and answer, so it never decides what an entry does.
+/// The memory for decoding. It suffices for every valid transaction and answer, so it never decides
+/// what an entry does.
 constexpr std::size_t kRangeListMemory = 4 * kCommandOperationsMax * sizeof(RangeOp);
 
 /// `Level` is a RangeTxn or a RangeOp.
@@ -37,7 +38,7 @@ Error beyond_range_limit(Errc code, const char* what, std::size_t most, const ch
   return {code, std::string(what) + " has more than " + std::to_string(most) + " " + unit};
 }
 
-/// A bound of a range may be the least key after a longest one.
+/// A range's bound may be one byte longer than a key, so that it can follow the longest key.
 std::optional<Error> check_span(const KeySpan& span, const RangeLimits& limits) {
   if (span.key.empty()) return Error(Errc::kKeyEmpty, "the key is empty");
   if (std::max(span.key.size(), span.end.size()) <= limits.key_bytes + (span.end.empty() ? 0 : 1))
@@ -78,7 +79,7 @@ std::optional<Error> check_range_member(const Member& member, const RangeLimits&
   return beyond_range_limit(Errc::kTooLarge, "the value", limits.value_bytes, "bytes");
 }
 
-/// The puts and deletes of a branch, each with the operation of that branch that it is part of.
+/// The puts and deletes of a branch, each paired with the top-level operation that contains it.
 using BranchWrites = std::vector<std::pair<const RangeOp*, const RangeOp*>>;
 
 void gather_writes(const RangeOp& op, const RangeOp& outer, BranchWrites& writes) {
@@ -88,7 +89,8 @@ void gather_writes(const RangeOp& op, const RangeOp& outer, BranchWrites& writes
     for (const RangeOp& inner : *branch) gather_writes(inner, outer, writes);
 }
 
-/// Writes within one nested transaction are judged at its own level, since only one branch runs.
+/// Two writes within one nested transaction do not count here, since only one of its branches runs.
+/// They are checked at that transaction's level.
 bool writes_a_key_twice(const std::vector<RangeOp>& branch) {
   if (branch.size() < 2) return false;
   BranchWrites writes;

@@ -21,7 +21,7 @@ namespace cairn::kv {
 struct RangeLimits {
   std::size_t key_bytes = kCommandKeyBytesMax;
   std::size_t value_bytes = kCommandValueBytesMax;
-  std::size_t operations = kCommandOperationsMax;  // and as many conditions
+  std::size_t operations = kCommandOperationsMax;  // also bounds the conditions
   std::size_t total_bytes = kCommandBytesMax;
 };
 [[nodiscard]] std::optional<Error> check_range_read(const RangeRead& read,
@@ -51,7 +51,7 @@ inline constexpr std::uint8_t kItemsTable = 1;
   return command.kind == CommandKind::kTable && command.table == kItemsTable &&
          command.level >= kRangeTxnLevel;
 }
-/// Such a command passes a disk that is nearly full.
+/// Such a command is allowed on a disk that is nearly full.
 [[nodiscard]] inline bool is_range_txn_without_puts(const Command& command) {
   return is_range_txn(command) && command.record.starts_with('\0');
 }

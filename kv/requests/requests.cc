@@ -21,7 +21,7 @@ void audit_txn_op(const TxnOp& op, AuditAct::Branch branch, AuditRecord& record)
   if (op.return_previous) fields.flag("previous", true);
 }
 
-/// A longer name is invalid, and may be a token in the wrong place.
+/// Hides a name that is too long to be valid, because it may be a token in the wrong place.
 std::string_view audited_name(std::string_view name) {
   return name.size() > kAuthNameBytesMax ? "[too long]" : name;
 }
@@ -30,8 +30,8 @@ std::string_view audited_name(std::string_view name) {
 
 // --- transactions ------------------------------------------------------------------------------
 
-// The switches in this file have no default, so the compiler points out a new enumerator, and it
-// is refused until somebody has said what it needs.
+// The switches in this file have no default, so the compiler points out a new enumerator, and that
+// enumerator is refused until somebody has said what it needs.
 bool list_compare_needs(const Compare& compare, NeedList& list) {
   switch (compare.scope) {
     case Compare::Scope::kKey:
@@ -102,7 +102,8 @@ bool list_auth_needs(AuthRequest::Action action, NeedList& list) {
   switch (action) {
     case Action::kStatus:
     case Action::kWhoAmI:
-    case Action::kListTokens:  // these two reach only the tokens of one who is no administrator
+    // With these two, users who are no administrators reach only their own tokens.
+    case Action::kListTokens:
     case Action::kRevokeToken:
       return true;
     case Action::kInit:

@@ -10,7 +10,7 @@
 namespace cairn::kv {
 namespace {
 
-/// It does not compile for a request whose description lacks anything.
+/// The traits of a request. This does not compile if the request's description is incomplete.
 template <Described Asked>
 using TraitsOf = RequestTraits<Asked>;
 

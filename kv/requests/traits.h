@@ -26,19 +26,20 @@ enum class Subject : std::uint8_t {
   kOperation,    // switches something on this node, in any state
   kReport,       // tells what this node knows, in any state
   kBackup,       // begins a backup, on a node whose disk works
-  kBackupPiece,  // uses up a piece of one, so it is never sent twice, and no limit refuses it
+  kBackupPiece,  // uses up a piece of a backup, so it is never sent twice; no limit refuses it
 };
 
-/// Each lane has the whole allowance to itself. So a caller whose reads and writes are refused can
-/// still keep its leases and watches, and administer the cluster (hazard O7).
+/// The classes of requests for rate limits. Each lane has the whole allowance to itself. So a
+/// caller whose reads and writes are refused can still keep its leases and watches, and administer
+/// the cluster (hazard O7).
 enum class Lane : std::uint8_t { kData, kWait, kControl };
 
-/// What shows that an outsider was not judged by rights that are out of date.
+/// How a node makes sure that an outsider was not checked against outdated rights.
 enum class PolicyCheck : std::uint8_t {
-  kEntry,   // the partition refuses the entry otherwise
+  kEntry,   // the partition refuses an entry with an outdated stamp
   kRead,    // the partition that was read had no newer rights afterwards
   kBefore,  // a partition is asked first
-  kNone,    // the call sees to it itself, or shows nothing but this node's state
+  kNone,    // the call checks by itself, or shows only this node's state
 };
 
 /// Where a client sends a request. `key` points into the request.
@@ -56,7 +57,7 @@ struct RoutingKey {
 };
 
 /// Versions of the native protocol. The last has the tagged wire form, so new requests and fields
-/// need no further one.
+/// need no further version.
 inline constexpr std::uint16_t kRequestsProtocol = 2, kAccessProtocol = 3, kTaggedProtocol = 4;
 
 /// Returns the name in lists of slow requests, such as "txn".
@@ -81,8 +82,8 @@ void add_audit_acts(const Request& request, AuditRecord& record);
 [[nodiscard]] std::chrono::milliseconds wait_of(const Request& request);
 /// Returns how long the request may take beyond wait_of().
 [[nodiscard]] Timeout timeout_of(const Request& request);
-/// Returns what stands for an empty timeout if the request is a job that may keep its node silent
-/// for long, and otherwise 0.
+/// Returns the default timeout of a job, a request that may keep its node silent for long, or 0 for
+/// any other request.
 [[nodiscard]] std::chrono::milliseconds job_timeout_of(const Request& request);
 [[nodiscard]] bool asks_to_explain(const Request& request);
 /// Returns null if the request cannot wait.

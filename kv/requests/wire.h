@@ -194,7 +194,7 @@ class Writer {
   bool complete_ = true;
 };
 
-/// It trusts nothing. After the first fault all that it reads is zero or empty.
+/// Reads hostile bytes. After the first fault, all that it reads is zero or empty.
 template <WireForm Form>
 class Reader {
  public:
@@ -304,7 +304,8 @@ class Reader {
     }
   }
 
-  /// An empty element takes one byte and may need hundreds, so the input's size is no bound.
+  /// Charges the list against `memory_`. The input's size is no bound, since an empty element takes
+  /// one byte there and may need hundreds in memory.
   template <class T>
   void read_list(std::vector<T>& values) {
     std::uint64_t count = kTagged ? varint() : integer<std::uint32_t>();
