@@ -14,7 +14,8 @@
 namespace cairn::kv {
 namespace {
 
-/// These fields narrow what is given or taken, so an action that ignored them would do too much.
+/// Refuses fields that the action does not use. They narrow what is given or taken, so ignoring
+/// them would do too much.
 std::optional<Error> refuse_unused_fields(const AuthRequest& asked) {
   using enum AuthRequest::Action;
   const auto is = [&asked](auto... actions) { return ((asked.action == actions) || ...); };
@@ -28,7 +29,8 @@ std::optional<Error> refuse_unused_fields(const AuthRequest& asked) {
 }
 
 constexpr std::size_t kAuthChangesMax = 1024;
-/// The rest of the queue is kept for administrators, so that no user can hold up its own removal.
+/// Users may queue this many changes. The rest of the queue is kept for administrators, so that no
+/// user can hold up their own removal.
 constexpr std::size_t kAuthChangesOfUsersMax = 16;
 constexpr Micros kSpreadGrace = std::chrono::seconds{1};
 constexpr Micros kFloorRaiseTimeout = std::chrono::seconds{5};
@@ -92,8 +94,8 @@ void AuthService::begin_change() {
   if (changes_.empty() || std::exchange(changing_, true)) return;
   copy_.confirm([this] {
     if (!makes_token(changes_.front().asked.action) || copy_.policy().enabled) return propose();
-    // If access control came on and the answer failed, its only token would be lost. So all
-    // partitions first show that they take changes.
+    // First check that all partitions take changes: if access control came on and the answer then
+    // failed, the only token would be lost.
     const PolicyPtr policy = copy_.shared();
     spread(change_between(*policy, *policy), policy, 0, [this](const Result<void>& reached) {
       reached ? propose() : finish(change_not_begun(reached.error()));
@@ -111,14 +113,15 @@ void AuthService::propose() {
   if (makes_token(job.asked.action))
     editor.fresh_token = make_token([this] { return needs_.runtime.random(); });
   Result<Edited> edited = edit_policy(copy_.policy(), job.asked, editor);
-  // An error stands only if the copy was current, and what changes nothing may follow an attempt
-  // that stopped half way. So both go to partition 0 as well, as a change without records.
+  // An error or an edit without effect also goes to partition 0, as a change without records. The
+  // error is valid only if the copy was current, and the edit may follow an attempt that stopped
+  // half way.
   const PolicyPtr policy =
       edited ? std::make_shared<const Policy>(std::move(edited->policy)) : copy_.shared();
   const Result<AuthState> reply = edited ? Result<AuthState>(edited->reply) : edited.error();
   const PolicyChange change = change_between(copy_.policy(), *policy);
   Command command = policy_command(change);
-  // Below that level a partition would refuse the writes that are under way meanwhile.
+  // Below kEarlyUsersLevel, such a change would make partitions refuse the writes in flight.
   if (!policy->enabled && !copy_.policy().enabled && policy->revision != change.base)
     command.level = kEarlyUsersLevel;
   if (*user != nullptr) attach_auth_stamp(command, auth_stamp_of(**user));
@@ -153,7 +156,7 @@ void AuthService::proposed(const PolicyChange& change, const PolicyPtr& policy,
 }
 
 void AuthService::finish(Result<AuthState> result) {
-  // A node that is stopping fails each change at once: a loop, not a recursion, ends the queue.
+  // A stopping node fails each change at once, so empty the queue in a loop, not by recursion.
   const bool stopping = !result && result.error().code == Errc::kShuttingDown;
   do {
     const Callback<AuthState> done = std::move(changes_.front().done);
@@ -183,7 +186,7 @@ void AuthService::raise(raft::GroupId group, const PolicyChange& change, const P
   auto answered = [=, this, done = std::move(done)](const Result<Answer>& answer) {
     const std::optional<std::uint64_t> theirs = other_revision_in(answer);
     if (answer && (!answer->error || theirs >= policy->revision)) return done({});
-    // It is harmless to send it twice, so a leader that was lost costs only another attempt.
+    // After a lost leader, try again: sending the policy twice is harmless.
     const bool lost = !answer && answer.error().code == Errc::kOutcomeUnknown;
     if ((theirs || lost) && policy->revision != 0 && needs_.runtime.now() < deadline)
       return raise(group, whole_policy(*policy), policy, deadline, done);

@@ -1,8 +1,8 @@
 // Answers the requests about users, roles and tokens that have passed the gate.
 //
-// Partition 0 orders the changes: it takes one only on top of the revision that it was made from.
-// The change then goes to all other partitions, and is answered when each of them has it. If the
-// node dies in between, the leaders of the partitions that lack it finish the work.
+// Partition 0 orders the changes: it accepts a change only on top of the revision that the change
+// was made from. The change then goes to all other partitions, and is answered when each has it. If
+// the node dies in between, the leaders of the partitions that lack the change finish the work.
 #pragma once
 
 #include <cstdint>
@@ -40,7 +40,8 @@ class AuthService {
   explicit AuthService(Needs needs) : needs_(std::move(needs)), copy_(needs_.rights.copy()) {}
 
   void answer(AuthRequest&& asked, const Caller& who, Micros deadline, Callback<AuthState> done);
-  /// Brings the partitions that this node leads up to its copy. Runs a few times a second.
+  /// Brings the partitions that this node leads up to the node's copy of the policy. Runs a few
+  /// times a second.
   void tick();
 
  private:
@@ -55,7 +56,7 @@ class AuthService {
   [[nodiscard]] raft::GroupId ordering_group() const {
     return needs_.routes.map().group_of_partition(0);
   }
-  /// Judges the job by the copy as it is now, and returns its user, or null if it may do all.
+  /// Checks the job against the copy. Returns the job's user, or null if everything is allowed.
   [[nodiscard]] Result<const Principal*> user_of(const Job& job);
   void read(const Job& job);
 
@@ -66,20 +67,20 @@ class AuthService {
                 const Result<Answer>& answer);
   void finish(Result<AuthState> result);
 
-  /// Gives the first failure, or success once every partition from `first` on has the policy.
+  /// Sends the policy to each partition from `first` on. `done` gets the first failure, or success.
   void spread(const PolicyChange& change, const PolicyPtr& policy, std::uint32_t first,
               Callback<void> done);
-  /// Makes the group hold `policy` or a newer one: by `change` if that fits, else by all of it.
+  /// Gives the group `policy` or a newer one: by `change` if that fits, else by the whole policy.
   void raise(raft::GroupId group, const PolicyChange& change, const PolicyPtr& policy,
              Micros deadline, Callback<void> done);
 
   const Needs needs_;
   PolicyCopy& copy_;
-  std::deque<Job> changes_;  // one at a time, since each is made from the result of the last
+  std::deque<Job> changes_;  // run one at a time, since each builds on the result of the last
   bool changing_ = false;
 
-  std::uint64_t seen_revision_ = 0;  // of the copy, by tick()
-  Micros lagging_after_{0};          // until then the node that made the change is at work
+  std::uint64_t seen_revision_ = 0;  // the copy's revision as tick() last saw it
+  Micros lagging_after_{0};  // until then, spreading is left to the node that made the change
   std::set<raft::GroupId> raising_;
 };
 

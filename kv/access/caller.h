@@ -12,8 +12,9 @@ namespace cairn::kv {
 
 struct Principal;
 
-/// Credentials, and who the gate last found them to be. A protocol keeps one for as long as a
-/// connection shows the same credentials, so that a token is hashed once and not for each request.
+/// Credentials, and the user that the gate last resolved them to. A protocol keeps one Login for as
+/// long as a connection shows the same credentials, so that a token is hashed once and not for each
+/// request.
 struct Login {
   explicit Login(Credentials shown) : credentials(std::move(shown)) {}
 
@@ -27,9 +28,9 @@ struct CallTerms {
   /// The request is a further step of a call that the limits have admitted. Its bytes are counted,
   /// but it is no new request, and only the limit of waits can refuse it.
   bool is_admitted = false;
-  /// Events, or a lease's keys, that the user may see only in part are refused and not filtered.
+  /// Refuses events, or a lease's keys, that the user may see in part, instead of filtering them.
   bool all_or_nothing = false;
-  /// What the request writes is stamped above this revision, as with WriteOptions::min_revision.
+  /// The request's writes get revisions above this one, as with WriteOptions::min_revision.
   std::uint64_t min_revision = 0;
   /// A thread of the program waits for the answer, as in AuthStamp.
   bool blocks_thread = false;
@@ -44,7 +45,7 @@ struct Caller {
   };
   Kind kind = Kind::kProgram;
   std::uint64_t id = 0;
-  /// What a client or a guest has shown. Null means nothing.
+  /// The credentials of a client or a guest, or null if there are none.
   std::shared_ptr<Login> login{};
   TraceParent trace{};
   CallTerms terms{};

@@ -22,7 +22,7 @@ using AuthAction = AuthRequest::Action;
 
 constexpr std::size_t kRolesOfUserMax = 64;
 constexpr std::size_t kGrantsOfRoleMax = 1024;
-/// So many tokens that have ended are remembered, so that their refusal can say why.
+/// This many expired or revoked tokens are remembered, so that their refusal can say why.
 constexpr std::size_t kEndedTokensKept = 1000;
 
 Error bad_auth_request(std::string detail) {
@@ -37,7 +37,7 @@ std::vector<Grant> administrator_grants() {
   return {{.read = true, .write = true, .lease = true, .admin = true}};
 }
 
-/// A name that fails is never repeated in an error, since it may be a token in the wrong place.
+/// An invalid name is never quoted in the error, since it may be a token in the wrong place.
 std::optional<Error> check_auth_name(std::string_view name) {
   const auto allowed = [](char c) {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
@@ -102,7 +102,7 @@ class PolicyEdit {
       return Error(Errc::kTooLarge, "users, roles and tokens would be over 2 MiB: remove some");
     reply_.changed = records != old_records;
     if (!reply_.changed) policy_ = before_;
-    // The clock keeps revisions apart from those that a recovered cluster has lost.
+    // Base the revision on the clock, so it differs from any that a recovered cluster has lost.
     if (reply_.changed)
       policy_.revision =
           std::max({before_.revision + 1, kNoPolicyYet + 1, revision_at(editor_.now_ms)});
@@ -164,7 +164,8 @@ class PolicyEdit {
     return std::nullopt;
   }
 
-  /// Anybody could have made these, so whoever turns access control on must see them.
+  /// Lists the existing users and tokens in the reply. Anybody could have made them, so whoever
+  /// turns access control on must see them.
   void name_what_comes_into_force() {
     for (const auto& [id, user] : before_.users)
       if (user.name != kAdminName) reply_.users.push_back(user);
@@ -261,7 +262,7 @@ class PolicyEdit {
       policy_.tokens.erase(ended.begin()->second);
   }
 
-  /// One who is no administrator does not learn whether another's token exists.
+  /// A user who is no administrator does not learn whether another user's token exists.
   std::optional<Error> revoke_token() {
     const Principal* const user = editor_.user;
     const bool only_own = user != nullptr && !user->administrator;
@@ -275,8 +276,8 @@ class PolicyEdit {
     return Error(Errc::kForbidden, "only an administrator may revoke the tokens of others");
   }
 
-  /// Somebody must be able to undo the change: an administrator with a token, one who has just
-  /// shown a certificate, or the program, which needs no credentials.
+  /// Refuses a change that nobody could undo. That takes an administrator with a token, an
+  /// administrator who has just shown a certificate, or the program, which needs no credentials.
   std::optional<Error> refuse_lockout() const {
     if (!policy_.enabled) return std::nullopt;
     const auto administers = [this](const auto& user) {

@@ -13,14 +13,14 @@
 namespace cairn::kv {
 
 struct Editor {
-  /// The user who asks, or null for one who may do everything.
+  /// The user who asks, or null for a caller who may do everything.
   const Principal* user = nullptr;
   std::uint64_t now_ms = 0;
-  Secret fresh_token{};  // for the actions that make one
+  Secret fresh_token{};  // for the actions that make a token
 };
 
 struct Edited {
-  Policy policy;  // it has a higher revision if and only if `reply.changed` is set
+  Policy policy;  // has a higher revision if and only if `reply.changed` is set
   AuthState reply;
 };
 
@@ -29,10 +29,10 @@ struct Edited {
 /// Carries out an action for which is_change() holds. The gate has checked the rights.
 [[nodiscard]] Result<Edited> edit_policy(const Policy& before, const AuthRequest& asked,
                                          const Editor& editor);
-/// Answers any other action.
+/// Answers an action for which is_change() does not hold.
 [[nodiscard]] Result<AuthState> read_policy(const Policy& policy, const AuthRequest& asked,
                                             const Principal* user);
-/// Returns when the last token of an administrator ends, or 0 if none is left.
+/// Returns when the last token of any administrator expires, or 0 if no such token is left.
 [[nodiscard]] std::uint64_t administrators_end_ms(const Policy& policy, std::uint64_t now_ms);
 
 }  // namespace cairn::kv

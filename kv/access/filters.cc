@@ -20,7 +20,7 @@
 namespace cairn::kv {
 namespace {
 
-/// A page takes no further part once it holds this much.
+/// A page reads no further part once it holds this many bytes.
 constexpr std::size_t kPartedPageBytesMax = 1u << 20;
 
 /// One page of a list whose range has gaps.
@@ -33,10 +33,10 @@ class PartedList : public std::enable_shared_from_this<PartedList> {
         scan_(std::move(scan)),
         done_(std::move(done)) {}
 
-  /// `left` is what the cursor leaves of the range.
+  /// `left` is the part of the range that lies beyond the cursor.
   void start(const KeyRange& left) {
     std::erase_if(parts_, [&](const KeyRange& part) { return intersection(part, left).empty(); });
-    // An empty range still tells the revision, from which a watch can go on.
+    // Scan an empty range all the same, to get the revision from which a watch can continue.
     if (parts_.empty()) parts_.push_back({key_after(left.start), key_after(left.start)});
     if (!options_.reverse) std::reverse(parts_.begin(), parts_.end());
     if (!options_.cursor.empty()) {
@@ -69,7 +69,7 @@ class PartedList : public std::enable_shared_from_this<PartedList> {
   }
 
   void part_read(Result<ScanResult>&& read) {
-    // A cursor from before a change of rights may name the pins of other partitions.
+    // Retry without the cursor's moment: after rights change, it may name other partitions' pins.
     const bool has_moment = !options_.cursor.empty() && options_.cursor != position_;
     if (!read && read.error().code == Errc::kBadRequest && has_moment) {
       options_.cursor = position_;
@@ -100,7 +100,7 @@ class PartedList : public std::enable_shared_from_this<PartedList> {
   }
 
   ScanOptions options_;
-  std::vector<KeyRange> parts_;  // the next one is the last
+  std::vector<KeyRange> parts_;  // in reverse order of reading
   const ScanFunction scan_;
   const Callback<ScanResult> done_;
   std::string position_;  // the cursor without its moment
@@ -111,7 +111,7 @@ class PartedList : public std::enable_shared_from_this<PartedList> {
 };
 
 void filter_events(const KeySet& readable, std::vector<Event>& events) {
-  // The cursor of a revision passes to the last of its events that stays.
+  // Move each revision's cursor to the last of its events that is kept.
   Event* kept = nullptr;
   for (Event& event : events) {
     const Revision revision = event.item.mod_revision;
@@ -140,8 +140,8 @@ void filter_locks(const KeySet& readable, const std::string& prefix, LockList& l
   list.filtered = !readable.covers(asked);
   std::erase_if(list.locks, [&](const LockState& lock) { return !readable.contains(lock.name); });
   if (!list.next || readable.contains(*list.next)) return;
-  // The cursor names a hidden lock. It gives way to the end of the readable range before it, from
-  // which skip_hidden_locks() finds the next such range.
+  // The cursor names a hidden lock. Replace it by the end of the readable range before the lock,
+  // from which skip_hidden_locks() finds the next readable range.
   const std::string hidden = *std::exchange(list.next, std::nullopt);
   if (readable.within({hidden, asked.end}).empty()) return;
   const std::vector<KeyRange> before = readable.within({asked.start, hidden});
@@ -221,7 +221,7 @@ std::optional<Error> narrow_to_own_leases(const Principal& user, LeaseListReques
 void skip_hidden_locks(const Principal& user, LockListRequest& asked) {
   KeyRange left = range_of_prefix(asked.prefix);
   if (!asked.cursor.empty()) {
-    if (!left.contains(asked.cursor)) return;  // The list refuses it.
+    if (!left.contains(asked.cursor)) return;  // The list refuses such a cursor.
     left.start = key_after(asked.cursor);
   }
   const std::vector<KeyRange> parts = user.readable.within(left);

@@ -1,4 +1,4 @@
-// Takes out of an answer what its user may not read, so that no key, cursor or count tells of it
+// Takes out of an answer what its user may not read, so that no key, cursor or count reveals it
 // (hazard A3).
 #pragma once
 
@@ -30,8 +30,8 @@ void filter_reply(const Principal& user, const Request& asked, Reply& reply);
 /// Returns kForbidden if filter_reply() has found events or a lease's keys that it must hide.
 [[nodiscard]] std::optional<Error> refuse_filtered(const Principal& user, const Reply& reply);
 
-/// A user without `lease` on all keys lists only the leases that it granted. Returns the refusal if
-/// it asks for those of another.
+/// A user without `lease` on all keys lists only the leases that this user granted. Returns the
+/// refusal if the request asks for another user's leases.
 [[nodiscard]] std::optional<Error> narrow_to_own_leases(const Principal& user,
                                                         LeaseListRequest& asked);
 

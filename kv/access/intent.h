@@ -16,7 +16,7 @@
 
 namespace cairn::kv {
 
-/// It points into the request, and is valid only during the gate's call.
+/// Points into the request, and is valid only during the gate's call.
 struct Intent {
   enum class Kind : std::uint8_t {
     kWrite,
@@ -27,9 +27,9 @@ struct Intent {
     kScan,
     kView,
     kBackup,       // these six carry a Request, by its Subject (requests/traits.h), as kInspect may
-    kBackupPiece,  // a peer sends this one in a form of its own
+    kBackupPiece,  // a peer sends this kind in a form of its own
     kRequest,
-    kAdmin,  // and this one too
+    kAdmin,  // a peer has a form of its own for this too
     kCompact,
     kDrain,       // draining and the log level
     kInspect,     // readiness, status, metrics, the cluster and the ring

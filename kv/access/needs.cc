@@ -22,7 +22,7 @@ bool list_requirement_needs(const WriteBatch::Requirement& requirement, NeedList
   return list.add(NeedList::kRead, NeedList::kKey, requirement.key);
 }
 
-/// A condition reads its key: its refusal tells the key's revision.
+/// A conditional write also needs the read right, because its refusal tells the key's revision.
 bool list_write_needs(const Command& command, NeedList& list) {
   const Condition& condition = command.condition;
   const bool looks = command.return_previous || condition.if_absent || condition.if_revision != 0 ||
@@ -116,8 +116,8 @@ bool for_each_need(const Intent& what, const std::function<void(const Need&)>& v
       return what.command != nullptr && list_command_needs(*what.command, list);
     case Kind::kGet:
       return list.add(NeedList::kRead, NeedList::kKey, what.key);
-    case Kind::kScan:  // it is given only the ranges that the user may read
-    case Kind::kView:  // each of its reads is judged when it is made
+    case Kind::kScan:  // the scan gets only the ranges that the user may read
+    case Kind::kView:  // each read of the view is checked when it is made
     case Kind::kInspect:
       return true;
     case Kind::kDebug:

@@ -1,5 +1,5 @@
-// Judges the rights that a call needs (hazard A1). Those of plain reads and writes are listed here,
-// and those of a Request in its description (kv/requests).
+// Checks the rights that a call needs (hazard A1). The needs of plain reads and writes are listed
+// here, and those of a Request in its description (kv/requests).
 #pragma once
 
 #include <functional>
@@ -12,11 +12,11 @@
 
 namespace cairn::kv {
 
-/// Calls `visit` with each need. A request without any is open to every user. One that this
-/// function does not know makes it return false, and is open to nobody.
+/// Calls `visit` with each need. A request without needs is open to every user. Returns false for
+/// an unknown request, which is open to nobody.
 [[nodiscard]] bool for_each_need(const Intent& what, const std::function<void(const Need&)>& visit);
 
-/// Returns kForbidden for the first need that the user does not meet. It names no key.
+/// Returns kForbidden for the first need that the user does not meet. The error names no key.
 [[nodiscard]] std::optional<Error> refuse_needs(const Principal& user, const Intent& what);
 
 /// Says whether the request needs no credentials at all.

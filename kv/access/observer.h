@@ -28,7 +28,7 @@ struct RequestInfo {
   std::uint64_t principal = 0;
   std::string_view user{};
   std::uint64_t token_id = 0;      // 0 unless a known token was shown
-  bool wrong_credentials = false;  // something was shown, and it is refused
+  bool wrong_credentials = false;  // credentials were shown, and are refused
   bool administrator = false;      // a user with `admin` on the empty prefix
   std::uint64_t bytes = 0;         // of keys and values
 };
@@ -46,20 +46,20 @@ class RequestObserver {
  public:
   using After = std::function<void(const ResponseInfo&)>;
   struct Verdict {
-    /// The first observer's refusal is the request's answer, whatever its rights are.
+    /// The first refusal by any observer is the request's answer, whatever the caller's rights are.
     std::optional<Error> refusal{};
-    /// Unless it is empty it runs once, just before the caller is answered, also after a refusal.
-    /// It is dropped without running only when the node is destroyed.
+    /// If set, it runs once, just before the caller is answered, even after a refusal. It is
+    /// dropped without running only when the node is destroyed.
     After after{};
   };
 
   virtual ~RequestObserver() = default;
   /// Every observer sees every request once, on the event loop, even if another has refused it.
   [[nodiscard]] virtual Verdict before(const RequestInfo& request) = 0;
-  /// Says why it refuses all requests now, or nothing. The node is not ready meanwhile.
+  /// Returns why the observer refuses all requests now, or "". The node is not ready meanwhile.
   [[nodiscard]] virtual std::string obstacle() const { return {}; }
-  /// False promises that it neither refuses nor records a read of such a caller that succeeds. Only
-  /// then may that read run on the caller's thread, where no observer sees it.
+  /// Returning false promises that the observer neither refuses nor records a successful read of
+  /// such a caller. Only then may the read run on the caller's thread, where no observer sees it.
   [[nodiscard]] virtual bool must_see_reads(Caller::Kind /*caller*/) const { return true; }
 };
 

@@ -184,7 +184,7 @@ void PolicyCopy::confirm(std::function<void()> done) {
   if (!confirming_) begin_confirmation();
 }
 
-/// A partition that this node leads comes first, then those whose leader it knows.
+/// Returns the partitions to ask: one that this node leads first, then those with a known leader.
 std::vector<raft::GroupId> PolicyCopy::witnesses() {
   std::vector<raft::GroupId> groups = needs_.routes.map().groups();
   const auto first = static_cast<std::ptrdiff_t>(++turn_ % std::max<std::size_t>(groups.size(), 1));
@@ -235,7 +235,7 @@ void PolicyCopy::tick() {
   const Micros now = needs_.runtime.now();
   if (now < next_maintenance_ || !needs_.life.works()) return;
   next_maintenance_ = now + kPolicyMaintenanceEvery;
-  // Else a crash could take the node back to a state in which access control was off.
+  // Flush after a new policy, or a crash could take the node back to access control being off.
   const std::shared_ptr<Engine> engine = needs_.data.shared_engine();
   bool holds_partition = false;
   std::uint64_t applied = 0;
@@ -244,7 +244,7 @@ void PolicyCopy::tick() {
     applied = std::max(applied, engine->auth_floor(group));
   }
   if (applied > std::exchange(flushed_, applied)) needs_.data.flush_engine([](bool) {});
-  // The replicas here may lag, or there may be none.
+  // Also ask a peer: the replicas here may lag, or there may be none.
   if (needs_.may_exist && (policy_->enabled || !holds_partition)) ask(next_peer(), [] {});
 }
 

@@ -40,17 +40,17 @@ class PolicyCopy {
     LocalData& data;
     PeerCalls& peers;
     Reads& reads;
-    /// This node offers kAccessLevel. Otherwise its cluster has no policy to ask for.
+    /// Whether this node supports kAccessLevel. If not, its cluster has no policy to ask for.
     bool may_exist = true;
   };
   /// Stands for every partition that has a replica here.
   static constexpr raft::GroupId kAllGroups = kMetadataGroup;
 
   explicit PolicyCopy(const Needs& needs) : needs_(needs) {}
-  /// Has `changed` run whenever the copy has moved forward.
+  /// Sets the function that runs whenever the copy has moved forward.
   void on_change(std::function<void()> changed) { changed_ = std::move(changed); }
 
-  /// Has `known` run at once for each newer revision that this node hears of or adopts.
+  /// Sets the function that runs at once for each newer revision that this node hears of or adopts.
   void on_revision(std::function<void(std::uint64_t)> known) { known_ = std::move(known); }
 
   [[nodiscard]] const Policy& policy() {
@@ -60,18 +60,18 @@ class PolicyCopy {
   [[nodiscard]] const std::shared_ptr<const Policy>& shared() const { return policy_; }
   /// Takes a policy that some partition has applied, if it is newer.
   void adopt(std::shared_ptr<const Policy> policy);
-  /// Takes the policy of a replica here, if one has a newer one.
+  /// Adopts the policy of a local replica, if that is newer than the copy.
   void look();
   /// Notes a revision that `from` has seen; `from` may be nobody.
   void hear(NodeNumber from, std::uint64_t revision);
-  /// Returns the highest revision that this node knows of. It is at least that of all that was read
-  /// of the group before, here or at a peer.
+  /// Returns the highest revision that this node knows of. It is at least the auth revision of
+  /// every earlier read of the group, here or at a peer.
   [[nodiscard]] std::uint64_t newest_known(raft::GroupId group) const;
 
   /// Calls `done` once the copy has the newest revision that is known now, or at the deadline.
   void catch_up(Micros deadline, Callback<void> done);
   /// Calls `done` once the copy has every change that was answered before this call, or after about
-  /// half a second if no partition tells. Calls share their rounds.
+  /// half a second if no partition answers. Concurrent calls share a round of reads.
   void confirm(std::function<void()> done);
   /// Calls `done` once the peers that answer quickly have this copy's revision.
   void tell_peers(std::function<void()> done);
@@ -103,8 +103,8 @@ class PolicyCopy {
   bool has_looked_ = false;
 
   std::uint64_t heard_ = 0;
-  NodeNumber heard_from_ = raft::kNobody;  // it is asked first
-  std::size_t turn_ = 0;                   // chooses among peers and among partitions
+  NodeNumber heard_from_ = raft::kNobody;  // this peer is asked first
+  std::size_t turn_ = 0;                   // rotates among peers and among partitions
   std::vector<Waiter> waiters_;
   bool asking_ = false;
   bool timer_set_ = false;

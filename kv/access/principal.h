@@ -35,7 +35,7 @@ struct Principal {
 
   KeySet readable{}, writable{}, leasable{};
   std::vector<std::string> administered{};  // prefixes
-  bool administrator = false;               // the empty prefix is among them
+  bool administrator = false;               // `administered` has the empty prefix
   bool backs_up = false;
   /// The leases whose keys were found to be within `leasable`. Only the event loop uses it.
   mutable std::set<LeaseId> renewable{};

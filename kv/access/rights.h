@@ -1,6 +1,6 @@
-// The gate's question: may this caller do this, by the node's copy of the policy? A connection's
-// principal is worked out once for each revision, so a request costs no hash and no allocation
-// here.
+// Checks for the gate whether a caller may do something, by the node's copy of the policy. A
+// connection's principal is worked out once for each revision, so a request costs no hash and no
+// allocation here.
 #pragma once
 
 #include <array>
@@ -32,7 +32,7 @@ class Rights {
       : copy_(copy), date_ms_(std::move(date_ms)) {}
 
   using Judge = std::function<std::optional<Error>(const Intent&, const Caller&)>;
-  /// Has `judge` decide about outsiders for as long as the copy is empty.
+  /// Lets `judge` decide about outsiders for as long as the copy is empty.
   void judge_without_policy(Judge judge) { stand_in_ = std::move(judge); }
 
   /// Returns who an outsider is. The reference lasts until the next call.
@@ -45,7 +45,7 @@ class Rights {
   }
   /// Returns kUnauthenticated or kForbidden, or nullopt. The program and peers may do everything.
   [[nodiscard]] std::optional<Error> refuse(const Intent& what, const Caller& who);
-  /// Notes that a caller was given `error`, if that is a refusal of this kind.
+  /// Counts `error`, which a caller was given, if it is a refusal about rights.
   void count(const Error& error, const Caller& who);
   void count_judged_again() { ++counters_.judged_again; }
 

@@ -1,5 +1,5 @@
-// The text of a token and its digest, which is all that a cluster keeps of it. A token has 256
-// random bits, so a plain hash protects it as well as a slow one would.
+// The text of a token, and its digest, which is all that a cluster keeps. A token has 256 random
+// bits, so a plain hash protects it as well as a slow hash would.
 #pragma once
 
 #include <cstdint>

@@ -34,7 +34,8 @@ void WaitingReads::review() {
     std::optional<Error> refusal = rights_.refuse(what, waiting.who);
     if (!refusal) continue;
     refused.emplace_back(id, std::move(*refusal));
-    waiting.stop.request_stop();  // the part that answers hears of it in a later turn
+    // The part that answers hears of the stop in a later turn of the loop.
+    waiting.stop.request_stop();
   }
   for (auto& [id, refusal] : refused) end(id, std::move(refusal));
 }

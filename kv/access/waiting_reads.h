@@ -1,4 +1,4 @@
-// Ends the watches and other long polls of users who lose their rights or whose tokens end while
+// Ends the watches and other long polls of users who lose their rights or whose tokens expire while
 // they wait. Their answers would be refused anyway; this tells them at once and frees their place.
 #pragma once
 
@@ -20,11 +20,11 @@ class WaitingReads {
  public:
   explicit WaitingReads(Rights& rights) : rights_(rights) {}
 
-  /// Looks after a request until `done` is called. It replaces both `done` and `stop`, which is the
+  /// Tracks a request until `done` is called. It replaces both `done` and `stop`, which is the
   /// request's own stop token.
   void guard(const Request& request, const Caller& who, std::stop_token& stop,
              Callback<Reply>& done);
-  /// Judges all of them again.
+  /// Checks the rights of all waiting requests again.
   void review();
 
  private:
