@@ -7,9 +7,10 @@
 namespace cairn::kv {
 namespace {
 
-/// Nobody knows when a request that is under way will end.
+/// The wait that is suggested when too many requests are in flight, since nobody knows when one
+/// will end.
 constexpr Meter::Time kUnderWayPause = std::chrono::milliseconds{100};
-/// This is more than one, so that the table shrinks again after a burst of callers.
+/// Opening an account visits this many old ones. With several, the table shrinks after a burst.
 constexpr int kAccountsVisitedPerOpening = 4;
 
 }  // namespace
@@ -26,13 +27,13 @@ std::optional<Excess> Account::excess(const Charge& charge, Meter::Time now) con
   if (!charge.is_admitted) {
     consider(Limit::kRequestsPerSecond,
              use.requests.wait_for(1, allowance_.requests_per_second, now));
-    // A request without bytes of its own, such as a list of all keys, must wait for room as well.
+    // Count at least one byte, so a request without bytes, such as a list of all keys, waits too.
     consider(Limit::kBytesPerSecond, use.bytes.wait_for(std::max<std::uint64_t>(charge.bytes, 1),
                                                         allowance_.bytes_per_second, now));
   }
   if (charge.lane == Lane::kWait) {
     consider_total(Limit::kWaitsUnderWay, use.under_way + 1, allowance_.waits_under_way);
-  } else if (use.under_way != 0 && !charge.is_admitted) {  // One that is alone may have any size.
+  } else if (use.under_way != 0 && !charge.is_admitted) {  // A lone request may have any size.
     consider_total(Limit::kRequestsUnderWay, use.under_way + 1, allowance_.requests_under_way);
     consider_total(Limit::kBytesUnderWay, use.bytes_under_way + charge.bytes,
                    allowance_.bytes_under_way);

@@ -38,7 +38,7 @@ struct Charge {
   bool is_admitted = false;  // see CallTerms
 };
 
-/// A limit that is in the way, and the time after which the request may try again.
+/// A limit that a request exceeds, and the time after which the request may try again.
 struct Excess {
   Limit limit = Limit::kRequestsPerSecond;
   Meter::Time wait{0};
@@ -55,7 +55,7 @@ class Account {
   [[nodiscard]] bool follows_requests() const;
   void begin(const Charge& charge, Meter::Time now);
   void end(const Charge& charge, std::uint64_t answer_bytes, Meter::Time now);
-  /// Says whether a new account would be no different.
+  /// Says whether the account is the same as a new one, and so can be dropped.
   [[nodiscard]] bool is_at_rest(Meter::Time now) const;
 
  private:
@@ -68,9 +68,9 @@ class Account {
   std::array<Use, kLanes> lanes_{};
 };
 
-/// Accounts at rest are dropped as others are opened. When the table is full, the one that has been
-/// unused longest is forgotten, so a burst of new callers causes no refusals. The keys come from
-/// clients, so the index is a tree and no hash table.
+/// A bounded table of accounts. Accounts at rest are dropped as others are opened. When the table
+/// is full, the least recently used account is forgotten, so a burst of new callers causes no
+/// refusals. The index is a tree and not a hash table, because clients choose the keys.
 class Accounts {
  public:
   using Key = std::array<std::uint8_t, 16>;
@@ -96,7 +96,7 @@ class Accounts {
 
   Allowance allowance_;
   const std::size_t size_max_;
-  Order order_;  // the one that was used last is in front
+  Order order_;  // most recently used first
   std::map<Key, Order::iterator> index_;
   std::uint64_t forgotten_ = 0;
 };

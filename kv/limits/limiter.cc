@@ -34,7 +34,7 @@ Error too_much(const char* subject, const Excess& excess) {
 
 std::optional<Lane> lane_of(const Intent& what) {
   using Kind = Intent::Kind;
-  // A refusal would break off a backup that has been let in.
+  // Backup pieces are never limited: a refusal would break off a backup that was admitted.
   if (what.kind == Kind::kBackupPiece) return std::nullopt;
   if (what.request != nullptr) return lane_of(*what.request);
   switch (what.kind) {
@@ -93,7 +93,8 @@ RequestObserver::Verdict Limiter::before(const RequestInfo& request) {
   std::array<std::shared_ptr<Account>, 2> accounts;
   if (is_user && users_.accounts.limits())
     accounts[0] = users_.accounts.of(key_of_user(request.principal), now);
-  // Others at the same address must not keep a user from its leases, or from administering.
+  // A user's control requests skip the address's limit, so that others at the same address cannot
+  // keep the user from renewing leases or administering.
   const bool counts_alone = is_user && *lane == Lane::kControl;
   if (by_address.accounts.limits() && !counts_alone)
     if (const auto key = key_of(request.address, !failed))

@@ -56,8 +56,8 @@ class Limiter final : public RequestObserver {
   const unsigned ipv6_prefix_bits_;
   std::vector<net::IpNetwork> exempt_;
   Scope users_;
-  // Those who show no credentials, or wrong ones, never use up what the users at their address
-  // have.
+  // Callers without credentials, or with wrong ones, have scopes of their own, so they never use up
+  // the allowance of the users at their address.
   Scope addresses_, anonymous_, failed_logins_;
 };
 

@@ -12,7 +12,7 @@ class Meter {
  public:
   using Time = std::chrono::microseconds;
 
-  /// Returns how long it takes until `amount` fits. What is larger than the bucket fits once the
+  /// Returns how long it takes until `amount` fits. An amount larger than the bucket fits once the
   /// bucket is empty.
   [[nodiscard]] Time wait_for(std::uint64_t amount, std::uint64_t rate, Time now) const {
     if (rate == 0) return Time{0};

@@ -12,7 +12,7 @@ constexpr std::size_t kShortWritesMax = 65'536;
 constexpr std::size_t kShortWriteBytesMax = 64u << 20;
 constexpr Micros kShareTimeout = std::chrono::seconds{5};
 
-/// The write has had no effect, so its caller may take it to any leader again.
+/// Returns the write to its caller, who may take it to any leader again, since it had no effect.
 void give_back(BlockedWrite& write) {
   write.done({ProposeResult::Kind::kNotProposed, {}, raft::kNobody, std::move(write.command)});
 }
@@ -31,7 +31,7 @@ void QuotaBlockedWrites::hold(BlockedWrite&& write) {
   if (idle) ask(name);
 }
 
-/// It asks for the first write only, since the quota may have room for that one and not for all.
+/// Asks for room for the first write only, since the quota may have room for it and not for all.
 void QuotaBlockedWrites::ask(const LineName& name) {
   Line& line = lines_.at(name);
   line.asked_for = std::exchange(line.next, {});

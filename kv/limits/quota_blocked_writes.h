@@ -1,4 +1,4 @@
-// Holds the writes of a leader that its partition's share of a quota was too small for. Each is
+// Holds a leader's writes for which the partition's share of a quota was too small. Each is
 // proposed again once there is a larger share, or refused once the whole quota is known to be full.
 #pragma once
 
@@ -31,8 +31,8 @@ class QuotaBlockedWrites {
     BlockedWrite write;
     Volume growth;
   };
-  /// It exists while a question is under way. Its answer may be older than the writes in `next`, so
-  /// it must not refuse them.
+  /// The writes that wait for one share. A line exists while a request for the share is in flight.
+  /// The answer may be older than the writes in `next`, so it must not refuse them.
   struct Line {
     std::vector<Waiting> asked_for, next;
   };

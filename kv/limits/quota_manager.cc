@@ -25,7 +25,8 @@ void QuotaManager::settle(const std::string& prefix, raft::GroupId group, const 
                           Micros deadline, Callback<QuotaRecords> done) {
   const QuotaAsk ask{QuotaAsk::Kind::kSettle, group, prefix, growth};
   const raft::GroupId home = partitions_.home_of(prefix);
-  // A round is right on any node, so none waits for an election.
+  // Without a leader elsewhere, run the round here: it is correct on any node, so it need not wait
+  // for an election.
   if (!is_led_elsewhere(home, leaders_, replicas_))
     return settle_here(ask, deadline, std::move(done));
   partitions_.ask_peer(
@@ -80,7 +81,8 @@ void QuotaManager::round_ended(const std::string& prefix, const Result<QuotaReco
     queue.next.insert(queue.next.begin(), queue.served.begin(), queue.served.end());
   else
     for (const Waiter& waiter : std::exchange(queue.served, {})) waiter.done(total);
-  // The rounds of two nodes could overtake each other for ever, so the home's leader runs the next.
+  // Leave the next round to the home's leader, since two nodes' rounds could overtake each other
+  // for ever.
   const bool yields =
       overtaken && is_led_elsewhere(partitions_.home_of(prefix), leaders_, replicas_);
   if (!yields && !queue.next.empty()) return run_round(prefix);

@@ -1,5 +1,5 @@
-// Runs the rounds of quotas, one at a time for each prefix. All who want one ask the leader of the
-// quota's home, so that rounds seldom overtake each other.
+// Runs the rounds of quotas, one at a time for each prefix. Every node that wants a round asks the
+// leader of the quota's home, so that rounds seldom overtake each other.
 #pragma once
 
 #include <cstdint>
@@ -25,12 +25,12 @@ class QuotaManager {
         data_(data),
         map_waits_(map_waits) {}
 
-  /// Has all partitions take the quota over from its home, and gives `group` room for `growth` if
-  /// the quota has it. The answer has the quota, if it exists, with what all partitions used at
+  /// Brings all partitions up to date with the quota's home, and gives `group` room for `growth` if
+  /// the quota has room. The answer has the quota, if it exists, with what all partitions used at
   /// moments after this call.
   void settle(const std::string& prefix, raft::GroupId group, const Volume& growth, Micros deadline,
               Callback<QuotaRecords> done);
-  /// Answers a peer, and never asks another node to do so.
+  /// Answers a peer's request without forwarding it.
   void serve_peer(const QuotaAsk& ask, Micros deadline, Callback<QuotaRecords> done);
 
   /// Ends the waits that are overdue, and takes up the changes that others have left unfinished.
@@ -47,7 +47,7 @@ class QuotaManager {
     Micros deadline{0};
     Callback<QuotaRecords> done;
   };
-  /// It exists while a round runs.
+  /// The waiters of one prefix. A queue exists while a round runs.
   struct Queue {
     std::vector<Waiter> served, next;
   };

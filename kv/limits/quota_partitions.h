@@ -1,4 +1,4 @@
-// The way to the table of quotas in any partition, here or on another node.
+// Reads and writes the table of quotas in any partition, on this node or another.
 #pragma once
 
 #include <cstdint>
@@ -59,10 +59,10 @@ class QuotaPartitions {
   /// Returns the groups that can hold keys with this prefix, the home first.
   [[nodiscard]] std::vector<raft::GroupId> groups_of(std::string_view prefix) const;
 
-  /// A refusal by the table is an error here.
+  /// Sends a command to a group. A refusal by the table comes back as an error.
   void send(raft::GroupId group, const QuotaCommand& command, Micros deadline,
             Callback<Answer> done) const;
-  /// Sends each group its command, side by side. It ends once all have ended.
+  /// Sends each group its command, in parallel. `done` runs once all have ended.
   void send_each(const std::vector<raft::GroupId>& groups,
                  const std::function<QuotaCommand(raft::GroupId)>& command_for, Micros deadline,
                  Each<Answer> done) const;
@@ -73,7 +73,7 @@ class QuotaPartitions {
   void read_here(const QuotaAsk& ask, Micros deadline, Callback<QuotaRecords> done) const;
   /// Does the same without waiting for the replica to be up to date.
   void read_applied(const QuotaAsk& ask, Callback<QuotaRecords> done) const;
-  /// Has another node with a replica of `group` answer, its leader if it can.
+  /// Asks another node with a replica of `group`, preferably the leader.
   void ask_peer(raft::GroupId group, const QuotaAsk& ask, Micros deadline,
                 Callback<QuotaRecords> done) const;
 

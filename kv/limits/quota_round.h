@@ -19,8 +19,8 @@ namespace cairn::kv {
 
 class QuotaRound : public std::enable_shared_from_this<QuotaRound> {
  public:
-  /// A claim names its partition by the position in QuotaPartitions::groups_of(). `done` gets
-  /// total_of() the partitions, and whether the round wrote anything.
+  /// A claim names its partition by the position in QuotaPartitions::groups_of(). `done` gets the
+  /// result of total_of(), and whether the round wrote anything.
   QuotaRound(const QuotaPartitions& partitions, const Runtime& runtime, std::string prefix,
              std::vector<ShareClaim> claims, std::function<void(Result<QuotaRecords>, bool)> done);
 
@@ -28,7 +28,8 @@ class QuotaRound : public std::enable_shared_from_this<QuotaRound> {
 
  private:
   [[nodiscard]] bool is_needed(const std::vector<QuotaRecords>& parts) const;
-  /// A handover moves keys between the partitions' counts, so all steps of a round go by one map.
+  /// Builds a command with the round's epoch. All steps must go by one map, because a handover
+  /// moves keys between the partitions' counts.
   [[nodiscard]] QuotaCommand step(QuotaCommand::Kind kind, Volume volume = {},
                                   bool at_home = false) const {
     return {kind, prefix_, ballot_, volume, at_home, epoch_};
@@ -36,7 +37,7 @@ class QuotaRound : public std::enable_shared_from_this<QuotaRound> {
   void begin();
   void count(QuotaCommand::Kind kind);
   void grant(const std::vector<Volume>& used);
-  /// Sends the home its command last, so that it stays unsettled unless all others have theirs.
+  /// Sends the home its command last, so the quota stays unsettled until all others have theirs.
   void finish(const std::function<QuotaCommand(raft::GroupId)>& command_for,
               const QuotaRecords& total);
   /// Wraps a step's callback. It keeps the round alive, and ends it after an error.
