@@ -1,5 +1,5 @@
-// Says in the audit log's words what a request does, and how it has ended. Only names are taken
-// from a request: never a value, an idempotency key or a token.
+// Describes for the audit log what a request does, and how it has ended. Only names are taken from
+// a request: never a value, an idempotency key or a token.
 #pragma once
 
 #include <cstddef>

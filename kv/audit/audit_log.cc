@@ -8,7 +8,7 @@
 namespace cairn::kv {
 namespace {
 
-/// Lines gather for this long, so that a busy node wakes the writer seldom.
+/// Lines are collected for this long, so that a busy node seldom wakes the writer.
 constexpr std::chrono::milliseconds kAuditGather{2};
 constexpr std::chrono::milliseconds kAuditRetry{200};
 constexpr std::chrono::seconds kAuditSyncAfter{1};
@@ -52,7 +52,8 @@ void AuditLog::append_own(const char* action) {
   append(record);
 }
 
-/// Whoever reads the log must learn from the log itself that it is not complete.
+/// Adds a line that counts the missing requests, so that the log itself shows where it is
+/// incomplete.
 void AuditLog::append_gap() {
   if (lost_ == lost_told_ && refused_ == refused_told_) return;
   AuditRecord record;
@@ -127,7 +128,7 @@ void AuditLog::go_on() {
 }
 
 void AuditLog::close() {
-  write_due_ = true;  // There is no loop to set a timer on.
+  write_due_ = true;  // Prevents timers, since there is no loop to set one on.
   if (writing_) settle_batch();
   append_gap();
   append_own("audit.stop");

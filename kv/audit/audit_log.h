@@ -1,5 +1,5 @@
 // The queue between a node's loop and its audit sink. The loop only appends to memory. Another
-// thread writes what has gathered, and what the sink does not take is offered to it again.
+// thread writes the queued lines, and offers again whatever the sink does not take.
 #pragma once
 
 #include <chrono>
@@ -34,14 +34,14 @@ class AuditLog {
   AuditLog(AuditSeams seams, AuditOptions options, std::uint64_t node);
 
   [[nodiscard]] const AuditOptions& options() const { return options_; }
-  /// Returns the error for a new request if the operator wants none served without its lines, and
-  /// those could not be written now. Such a request gets no line; it is counted.
+  /// Returns the error for a new request if its lines could not be written now, and the operator
+  /// wants no request served without lines. A refused request is only counted.
   [[nodiscard]] std::optional<Error> refusal();
   /// Says whether new requests are refused because the sink fails.
   [[nodiscard]] bool refuses() const { return is_strict() && !failure_.empty(); }
 
   /// Adds the lines of a request that was served. With AuditFailure::kRefuse they are never
-  /// dropped: the queue then exceeds its bound by no more than the requests under way.
+  /// dropped: the queue then exceeds its bound by no more than the requests in flight.
   void add_served(const AuditRecord& record);
   /// Adds the lines of a request that was refused, if there is room for them.
   void add_refused(const AuditRecord& record);
@@ -51,7 +51,7 @@ class AuditLog {
   void add_metrics(std::vector<Sample>& out) const;
 
  private:
-  /// What the writer works on. The event loop leaves it alone until that is done.
+  /// The lines that the writer works on. The event loop leaves them alone until the writer is done.
   struct Batch {
     std::string lines;
     bool syncs = false;
@@ -86,8 +86,9 @@ class AuditLog {
 
   std::uint64_t requests_ = 0;
   std::uint64_t lines_ = 0, bytes_written_ = 0, failures_ = 0;
-  std::uint64_t lost_ = 0, refused_ = 0;            // requests without lines
-  std::uint64_t lost_told_ = 0, refused_told_ = 0;  // as far as a line has said so
+  std::uint64_t lost_ = 0, refused_ = 0;  // requests without lines
+  /// How many of those an audit.gap line has reported.
+  std::uint64_t lost_told_ = 0, refused_told_ = 0;
 };
 
 }  // namespace cairn::kv

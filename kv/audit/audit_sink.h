@@ -7,7 +7,8 @@
 
 namespace cairn::kv {
 
-/// Its calls may block. They are made one at a time, and never on the loop.
+/// A destination for audit lines. Its calls may block. They are made one at a time, and never on
+/// the loop.
 class AuditSink {
  public:
   struct Written {
@@ -16,11 +17,11 @@ class AuditSink {
   };
 
   virtual ~AuditSink() = default;
-  /// Takes as many bytes as it can. The next call begins with those that it left.
+  /// Takes as many bytes as it can. The next call begins with the bytes that were left.
   virtual Written write(std::string_view lines) = 0;
   /// Makes durable what it has taken. Returns what went wrong, or nothing.
   virtual std::string sync() = 0;
-  /// Lets go of what it has open and opens its target again. Returns what went wrong, or nothing.
+  /// Closes and reopens the sink's target. Returns what went wrong, or nothing.
   virtual std::string reopen() { return {}; }
 };
 

@@ -30,13 +30,14 @@ AuditFields who_asks(const RequestInfo& request) {
   return who;
 }
 
-/// These touch no key, and an operator needs them most while the audit log fails.
+/// Says whether the request is served while the audit log fails. Such requests touch no key, and an
+/// operator needs them most then.
 bool is_operating(Intent::Kind kind) {
   return kind == Intent::Kind::kInspect || kind == Intent::Kind::kDebug ||
          kind == Intent::Kind::kDrain;
 }
 
-/// These say nothing when they succeed. A backup has the line of its beginning.
+/// Says whether the request gets no line when it succeeds. A backup has a line for its beginning.
 bool is_routine(Intent::Kind kind) {
   return kind == Intent::Kind::kInspect || kind == Intent::Kind::kOpenSession ||
          kind == Intent::Kind::kBackupPiece;
@@ -49,13 +50,14 @@ bool is_empty_poll(const ResponseInfo& end) {
 
 }  // namespace
 
-// No request that passes the gate has so many members.
+// `acts_max_` is more than the members of any request that passes the gate.
 Auditor::Auditor(AuditLog& log, const Options& options)
     : log_(log), acts_max_(3 * options.batch_operations_max + 4096) {}
 
 RequestObserver::Verdict Auditor::before(const RequestInfo& request) {
   const Intent::Kind kind = request.what.kind;
-  // Health probes have no credentials, and would fill the log with refusals of details.
+  // Inspections get no line, unless the credentials are wrong. Health probes have no credentials,
+  // and would fill the log with refusals of details.
   if (kind == Intent::Kind::kInspect && !request.wrong_credentials) return {};
   if (!is_operating(kind))
     if (auto refusal = log_.refusal()) return {.refusal = std::move(refusal)};
