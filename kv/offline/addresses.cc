@@ -13,7 +13,7 @@ namespace {
 struct Directory {
   std::unique_ptr<wal::FileLock> lock;
   Identity identity;
-  ClusterRecord next;  // with the new addresses, in the epoch of the one that is there
+  ClusterRecord next;  // has the new addresses, and the epoch of the stored record
 };
 
 Result<Directory> look(wal::FileSystem& files, const std::string& dir,

@@ -41,7 +41,7 @@ Result<QuotaRecords> untagged_quotas(const ForcedGroup& group) {
 
 Result<ClusterTables> ClusterTables::read(const ForcedGroups& groups, const PartitionMap& map) {
   ClusterTables tables;
-  const ForcedGroup* newest = nullptr;  // of those with keys: the others hear of no change
+  const ForcedGroup* newest = nullptr;  // among groups with keys; the others hear of no change
   for (const auto& [id, group] : groups) {
     const Engine& engine = group.engine();
     const OwnershipPtr state = group.ownership();
@@ -66,7 +66,8 @@ Result<ClusterTables> ClusterTables::read(const ForcedGroups& groups, const Part
   return tables;
 }
 
-/// A quota begins without a share here, so the first write that needs one has it divided anew.
+/// A new quota has no share in this group, so the first write that needs a share has the quota
+/// divided anew.
 Result<void> ClusterTables::give_to(ForcedGroup& group, bool is_new) const {
   using Kind = QuotaCommand::Kind;
   std::vector<Command> commands;
@@ -97,7 +98,7 @@ Result<std::vector<LeaseId>> following_branches(const Engine& engine, raft::Grou
   return ids;
 }
 
-/// The running cluster would do the same, but only after minutes.
+/// The running cluster would repair these leases too, but only after minutes.
 Result<void> reunite_leases(ForcedGroups& groups) {
   using Kind = LeaseCommand::Kind;
   std::map<raft::GroupId, std::vector<Command>> commands;

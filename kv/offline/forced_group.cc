@@ -17,7 +17,8 @@ namespace {
 using Step = HandoverCommand::Kind;
 
 constexpr std::size_t kForcedChunkBytes = 1u << 20;
-/// Each attempt at a freeze counts some more of the keys under quotas, which takes far fewer.
+/// Bounds the attempts at a freeze. Each counts some more of the keys under quotas, and far fewer
+/// attempts than this suffice.
 constexpr unsigned kForcedFreezesMax = 1u << 20;
 
 }  // namespace
@@ -31,7 +32,7 @@ Error ForcedGroup::failure(const std::string& why) const {
   return {Errc::kIo, home_.dir + ": group " + std::to_string(id_) + " " + why};
 }
 
-/// The log is durable first, because the engine may flush at any time.
+/// Makes the log durable before applying, because the engine may flush at any time.
 Result<std::vector<Answer>> ForcedGroup::submit(const std::vector<Command>& commands) {
   std::vector<Answer> answers;
   if (commands.empty()) return answers;
@@ -73,7 +74,7 @@ Result<void> ForcedGroup::raise_level(FeatureLevel level) {
   return without_value(submit({raise}));
 }
 
-/// Without an epoch, the command is for the handover that is under way.
+/// A command without an epoch is for the handover in progress.
 Result<HandoverStatus> ForcedGroup::step(HandoverCommand command) {
   if (command.epoch == 0 && command.kind != Step::kCleanUp) {
     command.epoch = ownership()->handover.epoch;
@@ -107,8 +108,8 @@ Result<void> ForcedGroup::expect(const HashRanges& ranges, std::uint32_t epoch,
                              .moving = {ownership()->owned.hash, ranges}}));
 }
 
-/// The cluster has given these keys away before, so what stands in the way here had ended by then.
-/// That is why the attempt does not begin with kOffer, which would wait for it.
+/// Freezes the ranges without kOffer, which would wait for obstacles. The cluster has given these
+/// keys away before, so any obstacle here had ended by then.
 Result<HandoverStatus> ForcedGroup::freeze(const HashRanges& ranges, std::uint32_t epoch,
                                            raft::GroupId peer) {
   Result<void> begun;
@@ -124,7 +125,7 @@ Result<HandoverStatus> ForcedGroup::freeze(const HashRanges& ranges, std::uint32
   return status;
 }
 
-/// A key that arrives without a branch of its lease expires at once.
+/// Makes branches for the leases of the copied keys, which would otherwise expire at once.
 Result<void> ForcedGroup::branch_leases(const ForcedGroup& giver,
                                         const std::vector<CopiedRecord>& records) {
   std::set<LeaseId> ids;

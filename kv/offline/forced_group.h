@@ -1,5 +1,5 @@
-// A group of a stopped node, which is given commands as if it led and had committed them. So all of
-// its tables stay in agreement, and the other replicas get the same entries later.
+// A group of a stopped node, which applies commands as if it were the leader and had committed
+// them. So all its tables stay in agreement, and the other replicas get the same entries later.
 #pragma once
 
 #include <cstdint>
@@ -28,7 +28,7 @@ class ForcedGroup {
  public:
   enum class Logged : std::uint8_t { kNo, kYes };
 
-  /// The engine has applied the whole log, if that is to be written. All groups share `clock`, the
+  /// With Logged::kYes, the engine must have applied the whole log. All groups share `clock`, the
   /// highest revision so far.
   ForcedGroup(Survivor& home, const EngineGroup& state, Revision& clock, Logged logged)
       : home_(home),
@@ -42,16 +42,16 @@ class ForcedGroup {
   [[nodiscard]] Engine& engine() const { return *home_.engine; }
   [[nodiscard]] OwnershipPtr ownership() const { return engine().ownership(id_); }
 
-  /// A refusal of any of them is an error.
+  /// Applies the commands. A refusal of any of them is an error.
   [[nodiscard]] Result<std::vector<Answer>> submit(const std::vector<Command>& commands);
   /// Commits the prepared transactions that have an outcome, and aborts the others.
   [[nodiscard]] Result<void> finish_prepared(const DecidedOutcomes& outcomes);
   [[nodiscard]] Result<void> raise_level(FeatureLevel level);
-  /// Undoes a handover that is under way. A group that has had none owns `owned` afterwards.
+  /// Undoes a handover in progress. A group that has had no handover owns `owned` afterwards.
   [[nodiscard]] Result<void> settle_ownership(const HashedKeys& owned);
 
-  /// These three make one handover with this epoch. The ownership must be settled, and no
-  /// transaction prepared. drop() and take() have no other side, so the keys are lost.
+  /// Each of these three makes a handover with this epoch. The ownership must be settled, and no
+  /// transaction prepared. drop() has no receiver and take() no giver, so the keys are lost.
   [[nodiscard]] Result<void> give(ForcedGroup& receiver, const HashRanges& ranges,
                                   std::uint32_t epoch);
   [[nodiscard]] Result<void> drop(const HashRanges& ranges, std::uint32_t epoch);

@@ -11,7 +11,7 @@
 namespace cairn::kv {
 namespace {
 
-/// Returns the epoch of the last handover that has ended here with a change.
+/// Returns the epoch of the group's last finished handover that changed its keys.
 std::uint32_t settled_epoch(const OwnershipPtr& state) {
   return state && state->frozen() ? state->handover.epoch_before : epoch_of(state);
 }
@@ -29,7 +29,8 @@ HashRanges ranges_held(const ClusterRecord& record, raft::GroupId group,
            partition + 1 == count ? UINT64_MAX : partition_start(partition + 1, count) - 1}};
 }
 
-/// Whoever holds a range that it has given away lacks that handover, and so has the lower epoch.
+/// A group that still holds a range that it gave away has missed that handover, and so has the
+/// lower epoch.
 RangesByGroup newest_holders(const ClusterRecord& record, const Ownerships& groups) {
   std::multimap<std::uint32_t, raft::GroupId, std::greater<>> newest_first;
   for (const auto& [group, state] : groups) newest_first.emplace(settled_epoch(state), group);

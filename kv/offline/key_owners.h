@@ -13,12 +13,12 @@ namespace cairn::kv {
 using Ownerships = std::map<raft::GroupId, OwnershipPtr>;
 using RangesByGroup = std::map<raft::GroupId, HashRanges>;
 
-/// Returns the ranges of which a group has all keys. Frozen ones count.
+/// Returns the ranges of which a group has all keys, including frozen ranges.
 [[nodiscard]] HashRanges ranges_held(const ClusterRecord& record, raft::GroupId group,
                                      const OwnershipPtr& ownership);
 /// Gives each range that some group holds to the group with the newest state of it.
 [[nodiscard]] RangesByGroup newest_holders(const ClusterRecord& record, const Ownerships& groups);
-/// Says whether the groups can go on under the record as they are.
+/// Says whether the groups' ownerships fit the record without any repair.
 [[nodiscard]] bool handovers_agree(const ClusterRecord& record, const Ownerships& groups);
 
 [[nodiscard]] inline HashRanges common_ranges(const HashRanges& a, const HashRanges& b) {

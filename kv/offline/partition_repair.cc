@@ -16,7 +16,7 @@
 namespace cairn::kv {
 namespace {
 
-/// A partition of the backup that only gives some of its keys is held under such an id meanwhile.
+/// Returns a temporary group id for a partition of the backup that supplies only some of its keys.
 raft::GroupId scratch_group(std::uint32_t partition) {
   return PartitionMap::kGroupMax - partition;
 }
@@ -44,7 +44,7 @@ struct NewGroup {
   raft::Configuration config;
 };
 
-/// Installs some partitions of a backup. Their locks end, since they may have changed hands since.
+/// Installs some partitions of a backup. Their locks end, as they may have had other holders since.
 class BackupFiller final : public BackupVisitor {
  public:
   BackupFiller(const std::map<std::uint32_t, NewGroup>& wanted, const LockCensus& locks,
@@ -170,8 +170,8 @@ class PartitionRepair {
     return filler.result() ? without_value(walked) : filler.result();
   }
 
-  /// One survivor becomes the group's only voter. The others forget what they know of its founders,
-  /// so that they cannot found it a second time.
+  /// Prepares a group that begins anew, with one survivor as its only voter. The others forget the
+  /// group's founders, so that they cannot found it a second time.
   Result<NewGroup> prepare_group(raft::GroupId id, Revision known) {
     NewGroup group{.id = id, .config = {.voters = {record_.groups.at(id).voters.front()}}};
     for (const auto& survivor : survivors_) {
@@ -224,7 +224,8 @@ class PartitionRepair {
     return home.commit_log();
   }
 
-  /// No decision can come any more, so a transaction without one is aborted.
+  /// Raises the group's level, ends its prepared transactions, and undoes a handover in progress. A
+  /// transaction without a decision is aborted, since no decision can come any more.
   Result<void> make_ready(ForcedGroup& group) {
     Result<void> done = group.raise_level(level_);
     if (done) done = group.finish_prepared(outcomes_);
@@ -232,7 +233,7 @@ class PartitionRepair {
     return group.settle_ownership({record_.hash, ranges_held(record_, group.id(), nullptr)});
   }
 
-  /// Outdated keys go first: a handover raises the epoch by which they are known to be outdated.
+  /// Drops outdated keys first, because a handover raises the epoch that shows them to be outdated.
   Result<void> move_keys() {
     const Ownerships states = ownerships_in(homes_);
     epoch_ = map_.epoch() + 1;
@@ -289,7 +290,7 @@ class PartitionRepair {
     return done;
   }
 
-  /// A change of the number of partitions that was under way goes on from this map.
+  /// Puts the repaired map into the record. A resharding that was in progress continues from it.
   Result<void> renew_map() {
     std::vector partitions(map_.partitions().begin(), map_.partitions().end());
     for (PartitionMap::Partition& partition : partitions) {
@@ -305,7 +306,7 @@ class PartitionRepair {
     return {};
   }
 
-  /// The forced commands have closed the gaps that the recovery had opened.
+  /// Opens the revision gaps again, because the forced commands have closed those of the recovery.
   Result<void> note_gaps() {
     for (const auto& survivor : survivors_) {
       for (const auto& [id, group] : groups_) {
@@ -330,7 +331,7 @@ class PartitionRepair {
   Revision clock_ = 0;
   FeatureLevel level_ = kFirstLevel;
   std::uint32_t epoch_ = 0;  // of the last handover
-  /// At earlier revisions some keys have two owners or none, so no read of the past can be right.
+  /// Set if at earlier revisions some keys have two owners or none, so the past cannot be read.
   bool past_is_lost_ = false;
 };
 

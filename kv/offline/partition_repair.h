@@ -18,14 +18,14 @@
 
 namespace cairn::kv {
 
-/// Who has the best log of each partition's group. Their engines have applied all of it.
+/// The survivor with the best log of each partition's group. Its engine has applied the whole log.
 using GroupHomes = std::map<raft::GroupId, Survivor*>;
 
 /// Says what the partitions lack. It changes nothing.
 [[nodiscard]] Result<RecoveryLosses> survey_losses(const ClusterRecord& record,
                                                    const GroupHomes& homes);
 
-/// A backup that was checked, and what a repair must know of it beforehand.
+/// A backup that has been checked, with what a repair must know of it beforehand.
 struct FillingBackup {
   BackupFile file;
   BackupSummary summary;
@@ -35,8 +35,9 @@ struct FillingBackup {
   [[nodiscard]] static Result<FillingBackup> open(wal::FileSystem& files, const std::string& path);
 };
 
-/// Keys that no group has come from `backup`, or are given up if that is null. `term` is above all
-/// that the survivors know. Afterwards the record has the map that the groups agree with.
+/// Keys that no group has come from `backup`, or are given up if that is null. `term` is above
+/// every term that the survivors know. Afterwards the record has the map that the groups agree
+/// with.
 [[nodiscard]] Result<void> repair_partitions(
     const std::vector<std::unique_ptr<Survivor>>& survivors, GroupHomes homes,
     const FillingBackup* backup, raft::Term term, ClusterRecord& record);

@@ -1,5 +1,5 @@
-// The locks in a backup. A restore gives each back to whoever held it then, although it may have
-// passed to another holder since. So a restore reports them, and can end them.
+// The locks in a backup. A restore gives each lock back to its holder of that time, although it may
+// have passed to another holder since. So a restore reports the locks, and can end them.
 #pragma once
 
 #include <cstdint>
@@ -23,14 +23,14 @@ class LockCensus final : public BackupVisitor {
 
   /// The same walk finds the decisions of transactions.
   [[nodiscard]] const RestoredTxns& transactions() const { return transactions_; }
-  /// It also finds the revision of each partition's last change.
+  /// Returns the revision of each partition's last change, which the same walk finds.
   [[nodiscard]] const std::map<std::uint32_t, Revision>& last_changes() const {
     return last_changes_;
   }
   [[nodiscard]] std::uint64_t held() const { return held_; }
   /// Returns the names of the first few locks that are held.
   [[nodiscard]] const std::vector<std::string>& names() const { return names_; }
-  /// Takes the timers that without_locks() drops out of a partition's counts.
+  /// Subtracts from a partition's counts the timers that without_locks() drops.
   void uncount_waiters(std::uint32_t partition, TableCounts& counts) const;
 
  private:
@@ -46,7 +46,7 @@ class LockCensus final : public BackupVisitor {
 [[nodiscard]] std::optional<std::string_view> without_locks(std::string_view key,
                                                             std::string_view value, Revision token,
                                                             std::string& scratch);
-/// Does the same to a record of the table of holdings, so that the partition counts them again.
+/// Does the same for a record of the table of holdings, so that the holdings are counted again.
 [[nodiscard]] std::optional<std::string_view> with_holdings_uncounted(std::string_view key,
                                                                       std::string_view value,
                                                                       std::string& scratch);

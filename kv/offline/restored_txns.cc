@@ -21,8 +21,8 @@ boost::system::result<void> apply_next(Engine& engine, EngineGroup& group, const
   return {};
 }
 
-/// Without an Ownership a group is taken to have an equal share of the founding partitions, and the
-/// new cluster may be founded with another number than the old one was.
+/// Gives the group an Ownership. Without one it would count as an equal share of the founding
+/// partitions, and the new cluster may be founded with a different number of them.
 boost::system::result<void> record_ownership(Engine& engine, EngineGroup& group,
                                              const PartitionMap& map) {
   if (engine.ownership(group.group)) return {};

@@ -1,4 +1,4 @@
-// The transactions across partitions that were under way at the revision of a backup. A restore
+// The transactions across partitions that were in progress at the revision of a backup. A restore
 // finishes those whose decision is in the backup, and aborts the others.
 #pragma once
 
@@ -17,11 +17,12 @@ class RestoredTxns {
  public:
   /// Takes a record of the backup. Its key begins with the space.
   void note(std::uint32_t partition, std::string_view key, std::string_view value);
-  /// Leaves no prepared transaction and no decision in the engine. Every member of the new cluster
-  /// applies the same entries for that, so their states stay equal. `restored` is its first map.
+  /// Finishes or aborts the transactions, leaving none prepared and no decision in the engine.
+  /// Every member of the new cluster applies the same entries, so their states stay equal.
+  /// `restored` is the new cluster's first map.
   [[nodiscard]] boost::system::result<void> finish_in(Engine& engine,
                                                       const PartitionMap& restored) const;
-  /// finish_in() ends the handovers that were under way too, as this map has it.
+  /// Returns the backup's map, by which finish_in() also ends the handovers that were in progress.
   [[nodiscard]] const BackupMap& map() const { return map_; }
   [[nodiscard]] const DecidedOutcomes& outcomes() const { return outcomes_; }
 

@@ -23,7 +23,7 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::size_t kRewindChunkBytes = 256u << 10;
-/// A restore puts the revisions a minute ahead.
+/// How far a backup's revisions may be ahead of its date. A restore puts revisions a minute ahead.
 constexpr Revision kAheadOfBackupMax = Revision{90'000} << kRevisionCounterBits;
 
 std::string key_in(Space space, std::string_view key) {
@@ -87,7 +87,8 @@ class GroupRewind {
     return {};
   }
 
-  /// Sessions and idempotency keys go: they would answer a repeat with a write that is undone.
+  /// Carries a record over to the rewound state. Sessions and idempotency keys are dropped, because
+  /// they would answer a repeat with a write that is undone.
   void keep(std::string_view key, std::string_view value, const HistorySettings& history) {
     const auto space = static_cast<Space>(key.front());
     std::string scratch;
@@ -109,7 +110,7 @@ class GroupRewind {
     quota.used = {};
     quota.uncounted.reset();
     quota.leaving.reset();
-    // The first write that needs a share has the limit divided anew.
+    // Reset the shares. The first write that needs a share has the limit divided anew.
     for (const auto measure : kMeasures)
       if (quota.share.*measure != kUnlimited) quota.share.*measure = 0;
     quotas_.emplace(prefix, quota);
@@ -151,7 +152,7 @@ class GroupRewind {
     return found != records_.end() && decode_record(found->second, record);
   }
 
-  /// Leases have no history, and a key without its lease would never end.
+  /// Says whether the item's lease is gone. Leases have no history, and the key would never expire.
   bool has_lost_its_lease(const PackedItems::View& item, LeaseRecord& lease) const {
     const LeaseId id = lease_in_word(item.lease);
     return id != 0 && (!find(numbered_key(id), lease) || lease.ended());
@@ -184,7 +185,7 @@ class GroupRewind {
     return {};
   }
 
-  /// The key gets the time that it had left.
+  /// Restores a key's ttl with the time that the key had left.
   void restore_ttl(const PackedItems::View& item) {
     KeyLifeRecord life;
     const auto timer = [&] {
@@ -228,7 +229,7 @@ class GroupRewind {
   const std::unique_ptr<EngineView> view_ = engine_.view();
   StreamHead head_;
   GroupRecord record_;
-  std::map<std::string, std::string> records_;  // Their keys begin with the space.
+  std::map<std::string, std::string> records_;  // by key, which begins with the space
   std::map<std::string, QuotaRecord> quotas_;   // by prefix
   StateInstaller state_;
 };
@@ -246,8 +247,9 @@ bool HistoryCensus::partition_begin(std::uint32_t partition, const StreamHead& h
   const std::optional<GroupRecord> record = decode_replicated(head.replicated);
   if (!record) return false;
   const Misdated& noted = misdated_.emplace_back(record->timeline.misdated());
-  // Revisions are ahead of the backup's date, and the timeline does not say since when. Without one
-  // moment, later partitions were read later.
+  // Treat all revisions as misdated if they are ahead of the backup's date and the timeline does
+  // not say since when. Without one moment, check only the first partition: the others were read
+  // later.
   const Revision late = date_ + kAheadOfBackupMax;
   if ((has_one_moment_ || oldest_.empty()) && record->last_revision > late &&
       (record->last_revision > noted.until || record->timeline.date() > late))
@@ -311,11 +313,11 @@ std::string_view with_endless_history(std::string_view key, std::string_view val
 EngineResult<void> rewind_group(Engine& engine, const PartitionMap& map, raft::GroupId group,
                                 Revision revision, const HistoryCensus& history,
                                 RewindLosses& losses) {
-  // Such a group has no history, so it is covered only if it has not changed since.
+  // Such a group has no history, so covers() accepted it only if it has not changed since.
   if (engine.level(group) < kCoordinationLevel) return {};
   if (auto done = GroupRewind(engine, group, revision, losses).run(history, map); !done)
     return done;
-  for (;;) {  // The state that was replaced goes.
+  for (;;) {  // Remove the state that was replaced.
     const auto more = engine.maintain();
     if (!more) return more.error();
     if (!*more) return {};

@@ -30,31 +30,32 @@ class HistoryCensus : public BackupVisitor {
 
   /// Fails with kConfiguration unless all partitions can be read at the revision.
   [[nodiscard]] Result<void> covers(Revision revision, bool by_time) const;
-  /// These two are the bounds of what it covers.
+  /// These two return the range of revisions that covers() accepts.
   [[nodiscard]] Revision oldest() const;
   [[nodiscard]] Revision newest() const { return newest_; }
   [[nodiscard]] bool has_history() const;
   [[nodiscard]] HistorySettings settings_of(std::uint32_t partition) const;
-  /// Returns the quotas of all partitions, since one may have moved with its keys.
+  /// Returns the quotas of all partitions, since a quota may have moved with its keys.
   [[nodiscard]] const QuotaRecords& quotas() const { return quotas_; }
 
  private:
   QuotaRecords quotas_;
   Revision newest_ = 0;
-  Revision date_ = 0;  // when it was begun
+  Revision date_ = 0;  // when the backup was begun
   bool has_one_moment_ = false;
   std::vector<Misdated> misdated_;
   std::map<std::uint32_t, Revision> oldest_;
   std::map<std::uint32_t, HistorySettings> settings_;
 };
 
-/// A restore raises the revision, which would move the window of history past its oldest part.
-/// Returns the value of a record such that it does not. `scratch` may hold the bytes.
+/// Returns a record's value with the history's limits at their maximum. A restore raises the
+/// revision, which would otherwise move the window past its oldest part. `scratch` may hold the
+/// bytes.
 [[nodiscard]] std::string_view with_endless_history(std::string_view key, std::string_view value,
                                                     std::string& scratch);
 
-/// The group has no prepared transactions. Its history begins anew with the settings that it had,
-/// and it owns what `map` gives it.
+/// Rewinds one group, which must have no prepared transactions. Its history begins anew with the
+/// same settings, and it owns what `map` gives it.
 [[nodiscard]] EngineResult<void> rewind_group(Engine& engine, const PartitionMap& map,
                                               raft::GroupId group, Revision revision,
                                               const HistoryCensus& history, RewindLosses& losses);

@@ -72,7 +72,7 @@ class Salvager {
 
   struct LostValues {
     std::uint64_t count = 0;
-    std::string key;  // of one of them
+    std::string key;  // one of their keys
   };
 
   static bool is_partition(const EngineGroup& state) {
@@ -108,7 +108,7 @@ class Salvager {
     return {};
   }
 
-  /// A log that is damaged is cut off there, in the overlay.
+  /// Opens the log. A damaged log is cut off at the damage, in the overlay only.
   void open_log() {
     wal::FileSystem& files = *node_.files;
     if (owner_of_log(files, node_.dir) && node_.open_log(node_.owner.cluster)) return;
@@ -124,7 +124,7 @@ class Salvager {
       const auto file = files.open(damage->file, wal::OpenMode::kReadWrite);
       if (const auto size = file ? (*file)->size() : file.error(); size && *size > damage->offset)
         (void)(*file)->write_at(damage->offset, std::string(*size - damage->offset, '\0'));
-      // A segment whose beginning is damaged goes as a whole.
+      // If the log still does not open, the segment's beginning is damaged: remove the segment.
       if (node_.open_log(node_.owner.cluster) ||
           (files.remove(damage->file) && node_.open_log(node_.owner.cluster)))
         return out_.lacks.push_back(damage->file + " is damaged at " +
@@ -134,7 +134,7 @@ class Salvager {
     out_.lacks.emplace_back("there is no log that can be read, so the latest writes are missing");
   }
 
-  /// Without the database, a log that was never trimmed still has everything.
+  /// Falls back to an empty database, since a log that was never trimmed still has everything.
   Result<void> open_engine() {
     Result<void> opened = node_.open_engine(node_.owner.cluster, node_.dir + "/engine");
     if (opened || !node_.log || opened.error().code == Errc::kNewerFormat) return opened;
@@ -172,7 +172,7 @@ class Salvager {
     if (const auto record = decode_cluster_record(value_of(kClusterKey))) hear_of({}, *record);
   }
 
-  /// A frozen giver shows its keys again too, and newest_holders() knows whether they count.
+  /// Also unfreezes a giver, to show its keys again. newest_holders() decides whether they count.
   void finish_transactions() {
     const Engine& engine = *node_.engine;
     const std::vector<EngineGroup> states = engine.groups();
@@ -202,7 +202,7 @@ class Salvager {
                            std::to_string(undecided.size()));
   }
 
-  /// After damage it reads from the other end, so only what lies between is lost.
+  /// After damage this reads from the other end, so only the keys in between are lost.
   void read_group(const Reading& reading, const KeyRange& keys) {
     out_.partitions.push_back({partition_in(reading.group), revisions_[reading.group]});
     EngineView::Range range{.start = keys.start, .end = keys.end};
@@ -260,7 +260,7 @@ class Salvager {
     ended_ = !reading.take(std::move(item));
   }
 
-  /// Only its home knows that. A branch gives the whole ttl.
+  /// Returns a lease's remaining time. Only its home knows that; a branch gives the whole ttl.
   std::chrono::milliseconds time_left_of(LeaseId id, raft::GroupId group) const {
     const LeaseReader leases = node_.engine->leases();
     std::uint64_t left_ms = 0;
@@ -292,12 +292,12 @@ class Salvager {
   std::map<raft::GroupId, Revision> revisions_;  // before any forced command
   Salvage out_;
   LostValues lost_values_;  // in the group that is being read
-  bool ended_ = false;      // by the caller
+  bool ended_ = false;      // the caller has ended the walk
 };
 
 }  // namespace
 
-/// A directory on a disk that can only be read has no lock, and no node either.
+/// Locks the directory if it can. A read-only disk allows no lock, but runs no node either.
 Result<Salvage> salvage(wal::FileSystem& files, const std::string& dir, const std::string& prefix,
                         const std::function<bool(Item&&)>& take) {
   if (!is_there(files, dir)) return Error(Errc::kIo, dir + ": there is no such directory");

@@ -16,7 +16,7 @@ namespace cairn::kv {
 struct Salvage {
   struct Partition {
     std::uint32_t number = 0;
-    Revision revision = 0;  // It has no later write.
+    Revision revision = 0;  // The partition has no later write.
   };
   std::vector<Partition> partitions;  // whose keys were read
   /// One sentence for each thing that the keys lack, apart from later writes.
@@ -24,9 +24,9 @@ struct Salvage {
 };
 
 /// `dir` is a data directory, or a folder of its quarantine. `take` gets each item once, partition
-/// by partition, until it returns false. The ttl of an item with a lease is what that had left.
-/// Errors: kLocked, kForeign (there are no data), kNewerFormat, kCorrupt (nothing can be read),
-/// kIo.
+/// by partition, until it returns false. The ttl of an item with a lease is the time that the lease
+/// had left. Errors: kLocked, kForeign (there are no data), kNewerFormat, kCorrupt (nothing can be
+/// read), kIo.
 [[nodiscard]] Result<Salvage> salvage(wal::FileSystem& files, const std::string& dir,
                                       const std::string& prefix,
                                       const std::function<bool(Item&&)>& take);

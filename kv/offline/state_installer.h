@@ -16,7 +16,7 @@ namespace cairn::kv {
 
 class StateInstaller {
  public:
-  /// Gives up the state that was begun before, if that is unfinished.
+  /// Begins a new state, and gives up the previous one if that is unfinished.
   [[nodiscard]] EngineResult<void> begin(Engine& engine, std::uint64_t cluster, raft::GroupId group,
                                          const GroupRecord& record) {
     const StreamHead head{cluster, group, encode_replicated(record), record.level};
@@ -40,7 +40,7 @@ class StateInstaller {
     return sink_->add(writer_.take(std::nullopt));
   }
 
-  /// The state takes the place of the group's present one at once, and is durable after a flush.
+  /// The new state replaces the group's present state at once, and is durable after a flush.
   [[nodiscard]] EngineResult<void> finish() {
     const std::unique_ptr<SnapshotSink> sink = std::move(sink_);
     const auto added = sink->add(writer_.take(StreamTail{entries_, digest_.value().value()}));

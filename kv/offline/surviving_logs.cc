@@ -33,7 +33,7 @@ void note_entry(const SurvivingLog& part, const wal::LogEntry& entry, LogTail& t
   if (!command) return;
   const bool metadata = part.log.group == kMetadataGroup;
   if (!metadata) note_keys(*command, tail.keys);
-  // The stamp of a rise in level is not applied.
+  // Skip applied entries, and rises in level, whose stamp is never applied.
   if (entry.index <= part.state.applied || command->kind == CommandKind::kRaiseLevel) return;
   tail.has_handover = tail.has_handover || is_handover_command(*command);
   tail.revision = std::max(tail.revision, split->stamp.revision);
@@ -77,7 +77,7 @@ Result<SurvivingLogs> find_surviving_logs(const std::vector<std::unique_ptr<Surv
       if (log.start_index == 0 && raft::decode_configuration(log.config))
         s->states.try_emplace(group, EngineGroup{.group = group});
     for (const auto& [group, state] : s->states) {
-      if (group > kPartitionsMax) continue;  // A repair that was cut off has left it.
+      if (group > kPartitionsMax) continue;  // An interrupted repair has left this scratch group.
       wal::RecoveredGroup log = logs[group];
       log.group = group;
       const bool installed = state.installed_index == state.applied && state.applied > 0;
@@ -132,7 +132,7 @@ Result<LogTail> read_tail(const SurvivingLog& part) {
     const auto before = part.survivor->engine->get(kMetadataGroup, kPredecessorsKey);
     if (before && before->has_value()) tail.predecessors = decode_predecessors((**before).value);
   }
-  constexpr std::uint64_t kLook = 64;  // for the last keys
+  constexpr std::uint64_t kLook = 64;  // entries searched for the last keys
   const std::uint64_t last = part.log.last_index;
   const std::uint64_t look = last > kLook ? last - kLook : 0;
   const std::uint64_t first = std::max(part.log.start_index, std::min(part.state.applied, look));

@@ -28,7 +28,7 @@ struct LogTail {
   Revision revision = 0, ceiling = 0;
   std::vector<std::string> keys;  // newest last
   bool has_handover = false;
-  std::vector<raft::Configuration> configs;  // the state's, if there is one, and all after it
+  std::vector<raft::Configuration> configs;  // the state's, if it has one, and all later ones
 };
 
 using SurvivingLogs = std::map<raft::GroupId, std::vector<SurvivingLog>>;

@@ -72,8 +72,8 @@ std::uint64_t Survivor::segment_bytes() const {
   return bytes / 8 * 8;
 }
 
-/// Whatever cluster they were of: the identity decides, and of a recover() that was cut off it may
-/// be ahead.
+/// Opens log and database for `cluster`, whichever cluster they were of. The identity decides, and
+/// may be ahead of them after an interrupted recover().
 Result<void> Survivor::open_data(std::uint64_t cluster) {
   const Result<void> opened = open_log(cluster);
   return opened ? open_engine(cluster, dir + "/engine") : opened;

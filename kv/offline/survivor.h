@@ -30,23 +30,23 @@ struct Survivor {
 
   ~Survivor();
 
-  /// Takes the directory's lock and opens what is in it. `change` false: over an overlay, so that
-  /// nothing on the disk is changed. Errors: kLocked, kForeign, kCorrupt, kIo.
+  /// Takes the directory's lock and opens what is in it. Without `change` it works on an overlay,
+  /// so that nothing on the disk is changed. Errors: kLocked, kForeign, kCorrupt, kIo.
   [[nodiscard]] static Result<std::unique_ptr<Survivor>> open(wal::FileSystem& files,
                                                               const std::string& dir, bool change);
-  /// What was added to the log becomes durable, and log and database become the cluster's that the
-  /// identity names by now. Nothing of it can be used afterwards.
+  /// Makes what was added to the log durable, and gives log and database the cluster id that the
+  /// identity names now. The survivor cannot be used afterwards.
   [[nodiscard]] Result<void> close();
   [[nodiscard]] Result<void> flush_engine();
   /// An odd replica stands aside, and nobody else could lead with what its log has.
   [[nodiscard]] Result<void> trust_state(raft::GroupId group);
-  /// The new cluster begins with `all` directories as they are, even if some were rolled back.
+  /// Lets the new cluster accept `all` directories as they are, even if some were rolled back.
   [[nodiscard]] Result<void> forget_rollbacks(const std::vector<std::unique_ptr<Survivor>>& all);
   /// Makes what was added to the log durable.
   [[nodiscard]] Result<void> commit_log();
   /// Applies the group's entries after `applied` and up to `last`, committed or not.
   [[nodiscard]] Result<void> apply_log(raft::GroupId group, raft::Index applied, raft::Index last);
-  /// These two are steps of open(). They make log and database that cluster's.
+  /// These two are steps of open(). They open the log or the database, and assign it to `cluster`.
   [[nodiscard]] Result<void> open_log(std::uint64_t cluster);
   [[nodiscard]] Result<void> open_engine(std::uint64_t cluster, const std::string& path);
 
@@ -58,8 +58,8 @@ struct Survivor {
   [[nodiscard]] std::uint64_t segment_bytes() const;
 };
 
-/// They belonged to one cluster when they were stopped. An earlier recover() that was cut off may
-/// have given the one a new cluster's id already, and not yet the other.
+/// Says whether both belonged to one cluster when they were stopped. An interrupted recover() may
+/// have given only one of them the new cluster's id.
 [[nodiscard]] bool belong_together(const Survivor& a, const Survivor& b);
 
 }  // namespace cairn::kv
