@@ -1,4 +1,4 @@
-// A compressed backup is a plain one in Snappy's framing format (kv/FORMAT.md).
+// A compressed backup is a plain backup in Snappy's framing format (kv/FORMAT.md).
 #pragma once
 
 #include <boost/system/result.hpp>
@@ -22,12 +22,12 @@ class BackupCompressor {
   bool begun_ = false;
 };
 
-/// Reads a backup of either kind from its beginning on, and gives the bytes of the plain one.
+/// Reads a plain or compressed backup from its beginning, and gives the plain bytes.
 class BackupInput {
  public:
   explicit BackupInput(const BackupBytes& source) : source_(source) {}
 
-  /// Fills `out`, or less of it at the end. Returns nullopt after a fault.
+  /// Fills `out`, or less of it at the end, and returns the count. Returns nullopt after a fault.
   [[nodiscard]] std::optional<std::size_t> read(std::span<char> out);
   [[nodiscard]] const BackupFault& fault() const { return fault_; }
   /// Returns how many bytes of the source have been read.
@@ -44,7 +44,7 @@ class BackupInput {
   std::uint64_t offset_ = 0;
   bool begun_ = false, compressed_ = false;
   std::string buffer_;
-  std::size_t taken_ = 0;  // of the buffer
+  std::size_t taken_ = 0;  // bytes of the buffer that have been handed out
   BackupFault fault_;
 };
 

@@ -17,7 +17,7 @@ class BackupMap {
   /// Takes any record of the backup. Its key begins with the space.
   void note(std::uint32_t partition, std::string_view key, std::string_view value);
 
-  /// Says whether no handover ever began, so that the map is a founding one.
+  /// Says whether no handover ever began, so that the map is still the founding map.
   [[nodiscard]] bool empty() const { return ownerships_.empty(); }
   /// Returns the revision at which the partition's latest handover was accepted, or 0.
   [[nodiscard]] Revision accepted(std::uint32_t partition) const;
