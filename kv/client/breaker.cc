@@ -9,8 +9,8 @@ namespace {
 
 // A run of failures ends once more than one attempt in five has worked.
 constexpr std::uint64_t kFailuresPerSuccess = 4;
-// Up to here the window doubles with each round trip, and beyond it grows by one. The calls that
-// have piled up then never reach the node at once.
+// Up to this size the window doubles with each round trip; beyond, it grows by one. So the calls
+// that have piled up never reach the node all at once.
 constexpr double kWindowDoublesUpTo = 32;
 
 }  // namespace
@@ -60,7 +60,7 @@ void Breaker::pause(Micros now) {
   window_ = 1;
 }
 
-/// It closes when the window has been wide enough for all calls for a while.
+/// Widens the window, and closes the breaker once no call has been turned away for a while.
 void Breaker::widen(Micros now) {
   window_ += window_ < kWindowDoublesUpTo ? 1 : 1 / window_;
   if (now - turned_away_at_ >= options_->after) window_ = 0;

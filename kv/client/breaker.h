@@ -1,5 +1,5 @@
-// A circuit breaker: a node or a partition that keeps failing is left alone, then asked once, then
-// given more as its answers come (hazard O1). It is pure: the caller tells it the time.
+// A circuit breaker: a node or a partition that keeps failing gets no calls for a while, then one
+// trial call, then more as its answers come (hazard O1). It is pure: the caller tells it the time.
 #pragma once
 
 #include <chrono>
@@ -16,7 +16,7 @@ class Breaker {
   /// What an attempt showed of the node or partition. A refusal of the request itself is kWorks.
   enum class Sign : std::uint8_t { kWorks, kFails, kNothing };
 
-  /// `options` outlive it.
+  /// `options` must outlive the breaker.
   Breaker(const BreakerOptions& options, std::uint64_t seed)
       : options_(&options), random_(seed | 1) {}
 
@@ -40,12 +40,12 @@ class Breaker {
   std::uint64_t random_;
   std::uint64_t under_way_ = 0;
 
-  // While it is closed, these describe the present run of mostly failed attempts.
+  // While the breaker is closed, these describe the present run of mostly failed attempts.
   Micros failing_since_{0};
   std::uint64_t failures_ = 0;
   std::uint64_t successes_ = 0;
 
-  double window_ = 0;  // attempts that may be under way; 0: any number
+  double window_ = 0;  // attempts that may be in flight; 0 means any number
   Micros pause_{0};
   Micros paused_until_{0};
   Micros narrowed_at_{0};  // Attempts from before this moment tell nothing new.

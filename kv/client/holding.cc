@@ -9,8 +9,9 @@ namespace cairn::kv::client {
 
 using Sign = Breaker::Sign;
 
-/// A node that says that a partition has no quorum is itself at work, and one that stops says
-/// nothing of its partitions. So one bad partition does not keep calls from the others.
+/// Returns what an error shows of the node and of the partition. A node that reports a partition
+/// without a quorum is itself working, and a node that stops says nothing of its partitions. So one
+/// bad partition does not keep calls from the others.
 Core::Signs Core::signs_of(const Error& answer) {
   switch (answer.code) {
     case Errc::kNoLeader:
@@ -22,7 +23,8 @@ Core::Signs Core::signs_of(const Error& answer) {
     case Errc::kInternal:
       return kNodeFails;
     case Errc::kOverloaded:
-      // A node that says when to come back sets the pace itself, as it does for a user's limit.
+      // With `retry_after_ms` the node sets the pace itself, as for a user's limit, so no breaker
+      // is needed.
       return answer.retry_after_ms > 0 ? Signs{Sign::kNothing, Sign::kNothing} : kBothFail;
     default:
       return kBothWork;
@@ -32,7 +34,7 @@ Core::Signs Core::signs_of(const Error& answer) {
 void Core::judge_attempt(Call& call, Signs signs) {
   if (call.node_breaker == nullptr) return;
   const Micros moment = now();
-  // An attempt that was left little of its call's time may fail at a node that is well.
+  // A failure does not count if the attempt had little time left: it may fail at a healthy node.
   const bool hurried = call.deadline - call.sent_at < call.timeout / 4;
   const auto tell = [&](Breaker*& breaker, Sign sign) {
     if (hurried && sign == Sign::kFails) sign = Sign::kNothing;
@@ -50,7 +52,8 @@ void Core::hold(const CallPtr& call) {
   final_failure(call, std::move(refusal));
 }
 
-/// The newest go first: the oldest would use the little room there is, and then run out of time.
+/// Routes the held calls, newest first: the oldest would take the little room there is, and then
+/// time out.
 void Core::route_held() {
   for (auto& [lane, calls] : held_) {
     if (calls.size() > 2 * under_way_)

@@ -16,7 +16,7 @@
 namespace cairn::kv::client {
 namespace {
 
-/// A longer wait for events is cut to this, and one for a lock is refused by the node.
+/// A longer wait for events is cut to this. A longer wait for a lock is refused by the node.
 constexpr std::chrono::milliseconds kLongestWait = std::chrono::hours{24};
 
 Effect effect_under(const std::string& idempotency_key) {
@@ -81,7 +81,8 @@ CallPtr request_call(Request request) {
   auto call = std::make_shared<Call>();
   call->general = std::make_unique<GeneralRequest>();
   if (const std::stop_token* stop = stop_token_of(request)) call->general->stop = *stop;
-  // Under a key, a repeat keeps its place in the queue or learns of its grant.
+  // Give the request an idempotency key, so that a repeat keeps its place in the queue or learns of
+  // its grant.
   if (auto* lock = std::get_if<LockRequest>(&request);
       lock && lock->action == LockRequest::Action::kAcquire && lock->idempotency_key.empty())
     lock->idempotency_key =
@@ -109,7 +110,7 @@ CallPtr request_call(Request request) {
 bool fit_to_protocol(Call& call, std::uint16_t protocol) {
   if (!call.general) return protocol >= door::protocol_needed(call.request);
   if (protocol >= kTaggedProtocol) return true;
-  // GeneralRequest::request may no longer be whole.
+  // Decode the bytes again, because GeneralRequest::request may no longer be whole.
   std::string& bytes = std::get<door::Coded>(call.request.body).bytes;
   const Result<Request> whole = request_from(bytes);
   if (!whole || protocol < first_protocol_of(*whole)) return false;

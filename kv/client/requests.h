@@ -15,8 +15,8 @@ namespace cairn::kv::client {
 [[nodiscard]] CallPtr scan_call(ScanOptions options);
 [[nodiscard]] CallPtr request_call(Request request);
 
-/// Takes the time that has passed since the call began off the wait that its request asks for, and
-/// returns what is left of it.
+/// Subtracts the time since the call began from the wait that its request asks for, and returns the
+/// rest of the wait.
 Micros shorten_wait(Call& call, Micros passed);
 
 /// Gives the call the wire form that a node of this version reads. Returns false if that node

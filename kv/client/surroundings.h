@@ -1,4 +1,4 @@
-// The seam for a client's time and chance. A test swaps it to run a whole Client in virtual time.
+// The seam for a client's time and randomness. Tests swap it to run a whole Client in virtual time.
 #pragma once
 
 #include <cstdint>
@@ -16,11 +16,12 @@ struct Surroundings {
   /// Returns a clock that outlives the client and runs its timers on `home`, the client's thread.
   /// If this is empty, the system's clock is used.
   std::function<net::Clock&(wal::Executor& home)> clock;
-  /// Any thread may call it.
+  /// Returns random bits. Any thread may call it.
   std::function<std::uint64_t()> random;
 };
 
-/// Is Client::connect() in other surroundings than the system's.
+/// Does what Client::connect() does, with `surroundings` instead of the system's clock and
+/// randomness.
 [[nodiscard]] Result<Client> connect(std::vector<std::string> endpoints,
                                      const ClientOptions& options, Surroundings surroundings);
 
