@@ -1,4 +1,4 @@
-// Puts what kv/offline does on the real disk.
+// Runs the operations of kv/offline on the real file system.
 #include "cairn/kv/restore.h"
 
 #include <cstddef>
@@ -35,7 +35,7 @@ Error naming_restore_options(Error error) {
 }  // namespace
 
 Result<Restored> restore(const RestoreOptions& options, const Progress& progress) {
-  // What the store is going to be opened with follows the same rules.
+  // Validate the arguments by the same rules as the options that will open the store.
   Options opened{.data_dir = options.data_dir,
                  .node_id = options.node_id,
                  .cluster = options.cluster,

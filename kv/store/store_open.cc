@@ -22,7 +22,8 @@ namespace {
 // A node alone elects itself at once; what takes longer than this is no start.
 constexpr std::chrono::milliseconds kAloneReady{30'000};
 
-/// The program may change its working directory later. The audit log resolves its own path.
+/// Makes the paths absolute, since the program may change its working directory later. The audit
+/// log resolves its own path.
 Result<void> resolve_paths(Options& o) {
   for (std::string* path : {&o.data_dir, &o.peer_tls.cert, &o.peer_tls.key, &o.peer_tls.ca,
                             &o.client_tls.cert, &o.client_tls.key, &o.client_tls.ca}) {
@@ -36,7 +37,7 @@ Result<void> resolve_paths(Options& o) {
   return {};
 }
 
-/// A store has its own database in a folder, so these files are another program's.
+/// Refuses a directory that holds another program's LevelDB. A store keeps its own in a subfolder.
 std::optional<Error> refuse_leveldb(wal::FileSystem& files, const std::string& directory) {
   const auto has = [&](const char* name) {
     const auto there = files.exists(directory + "/" + name);
@@ -47,8 +48,8 @@ std::optional<Error> refuse_leveldb(wal::FileSystem& files, const std::string& d
                                    "and copy the keys into it");
 }
 
-/// A store that has lost files, or has set its data aside, is not missing: its start deals with
-/// that.
+/// Refuses a directory without a store. A store that has lost files, or has set its data aside,
+/// does not count as missing: its start deals with that.
 std::optional<Error> refuse_missing(wal::FileSystem& files, const std::string& directory) {
   for (const char* name : {"identity", "wal", "engine", "quarantine"}) {
     const auto there = files.exists(directory + "/" + name);
@@ -60,7 +61,8 @@ std::optional<Error> refuse_missing(wal::FileSystem& files, const std::string& d
                    " holds no store: check the path, and that its volume is mounted");
 }
 
-/// Without a network, a node whose groups have other voters would wait for them in vain.
+/// Refuses to open a member of a larger cluster without a network, where it would wait in vain for
+/// the other voters.
 std::optional<Error> refuse_member(wal::FileSystem& files, const std::string& directory) {
   const Result<Identity> identity = Identity::look(files, directory);
   if (!identity) return std::nullopt;
@@ -122,7 +124,8 @@ Result<Store> Store::open(Options options) {
 std::shared_ptr<wal::FileSystem> StoreAccess::memory_files(const Options& options) {
   auto files = std::make_shared<wal::MemoryFileSystem>();
   files->skip_durable_copies();
-  // A lone store keeps to its size by itself, and may exceed it while it merges tables.
+  // Only a member's memory is capped here. A lone store limits itself, and may exceed its size
+  // while it merges tables.
   if (!options.peer.empty()) files->set_capacity(options.storage_bytes_max);
   return files;
 }

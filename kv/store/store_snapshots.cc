@@ -124,7 +124,8 @@ class Iterator::Impl {
  private:
   static constexpr std::size_t kBytesOfAllPages = 8u << 20;
   static constexpr std::size_t kPageBytesMin = 16u << 10, kPageBytesMax = 256u << 10;
-  /// A seek reads little, in case it is for one item. A walk that goes on doubles its pages.
+  /// The items in a page: few after a seek, in case only one is wanted, and doubling as the walk
+  /// goes on.
   static constexpr std::uint64_t kPageItemsFirst = 8, kPageItemsMax = 1024;
 
   /// Where the iterator stands in one partition.
@@ -191,7 +192,7 @@ class Iterator::Impl {
   const ScanOptions whole_;
   EngineView::Range bounds_;
   std::vector<Lane> lanes_;
-  std::vector<Lane*> heap_;  // those with items left; the last one has the current item
+  std::vector<Lane*> heap_;  // the lanes with items left; the last has the current item
   PackedItems::View current_;
   bool reverse_ = false;
   Result<void> status_;

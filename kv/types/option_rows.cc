@@ -163,7 +163,7 @@ OptionRows native_protocol_rows(ClientDoorLimits& c) {
   };
 }
 
-/// kvd also uses the --tls-* values for peers, unless --peer-tls-* takes their place.
+/// kvd also uses the --tls-* values for peers, unless --peer-tls-* is given.
 OptionRows tls_rows(Options& o) {
   const auto file = [](const char* name, std::string* path, const char* flag, const char* help) {
     return OptionRow{name, PathField{path}, {}, flag, help, {.argument = "FILE"}};

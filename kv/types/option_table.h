@@ -30,7 +30,7 @@ struct NegatedField {
 
 /// A value that is written as a word, such as an enumerator.
 struct WordField {
-  std::string word;  // of the value that the field had when the row was made
+  std::string word;  // the field's value when the row was made
   /// Sets the field, or returns what is wrong with the word.
   std::function<std::optional<std::string>(const std::string& word)> set;
 };
@@ -54,12 +54,12 @@ template <class Enum>
           }};
 }
 
-/// What few rows need.
+/// Optional properties, which few rows need.
 struct OptionDetails {
   /// What the help calls the value. Numbers, sizes and times have a default.
   const char* argument = "";
-  /// If it is set, 0 is allowed besides the range, and means this. The flag of a time or
-  /// of a size takes the word.
+  /// If set, 0 is allowed besides the range, and this word says what it means. The flag of a time
+  /// or of a size accepts the word.
   const char* zero_means = nullptr;
   /// What the flag takes, if that is not the row's range.
   std::optional<OptionRange> flag_range{};
@@ -69,9 +69,9 @@ struct OptionDetails {
   const char* default_note = "";
   /// Returns what is wrong with an entry of a list.
   std::optional<std::string> (*entry_fault)(std::string_view entry) = nullptr;
-  /// It can change while the node runs. For Options see Services::options_changed().
+  /// The option can change while the node runs. For Options see Services::options_changed().
   bool live = false;
-  /// It names something on one machine, so the cluster's settings cannot have it.
+  /// The option names something on one machine, so the cluster's settings cannot have it.
   bool local = false;
   /// The string is taken as it is, with its quotes and blanks, and is never logged.
   bool verbatim = false;
@@ -94,7 +94,7 @@ enum class OptionTopic : std::uint8_t {
 
 /// A row points into one object of options, and must not outlive it.
 struct OptionRow {
-  /// On macOS std::size_t is the first of these, and std::uint64_t the second.
+  /// On macOS std::size_t is the first alternative, and std::uint64_t the second.
   using Field =
       std::variant<unsigned long*, unsigned long long*, std::uint32_t*, std::chrono::milliseconds*,
                    bool*, std::string*, std::vector<std::string>*, std::vector<Member>*, PathField,
@@ -106,7 +106,7 @@ struct OptionRow {
   std::string flag{};   // without the dashes; empty if kvd has no flag for the field
   std::string help{};
   OptionDetails details{};
-  OptionTopic topic{};  // OptionTable::add() sets it.
+  OptionTopic topic{};  // set by OptionTable::add()
 
   /// Returns the value of a number, a size or a time. A negative time is beyond every range.
   [[nodiscard]] std::optional<std::uint64_t> amount() const;
