@@ -10,7 +10,7 @@ namespace {
 constexpr std::string_view kFirstLine = "cairn saga 1";
 constexpr std::array<std::string_view, 5> kStates{"running", "undoing", "done", "undone", "stuck"};
 
-/// Without line ends and blanks, so that words and lines can be told apart.
+/// Escapes line ends and spaces, so that words and lines can be told apart.
 std::string escaped(std::string_view text) {
   std::string out;
   for (const char c : text) {
@@ -102,7 +102,7 @@ void SagaRecord::advance(const SagaAnswer& answer, std::uint32_t attempts_max) {
     state = SagaState::kStuck;
     return;
   }
-  // Nobody knows whether it happened, so it is undone as well.
+  // The step's outcome is unknown, so it is undone as well.
   reason = answer.text;
   failed_ = step;
   undo_before(step + 1);
@@ -160,7 +160,7 @@ std::optional<SagaRecord> SagaRecord::parse(std::string_view text) {
       record.trouble = *std::move(word);
     } else if (name == "has") {
       record.steps.push_back(*std::move(word));
-    }  // else: of a later version, which says more
+    }  // Other names come from a later version, and are skipped.
     if (!good) return std::nullopt;
   }
   if (record.step >= record.steps.size() || record.failed_ >= record.steps.size()) {

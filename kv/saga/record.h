@@ -1,4 +1,4 @@
-// How far a saga has come, as a value, as text in the store, and the step from one to the next.
+// How far a saga has come: the value, its text in the store, and the transitions between states.
 #pragma once
 
 #include <cstddef>
@@ -15,12 +15,12 @@ namespace cairn::kv {
 
 struct SagaRecord {
   SagaState state = SagaState::kRunning;
-  std::size_t step = 0;  // under way; the one that failed, once all is undone
+  std::size_t step = 0;  // the current step; once all is undone, the step that failed
   std::uint32_t attempts = 0;
   std::string input{};
   std::string reason{};              // why a step failed
-  std::string trouble{};             // why the call under way has to be made again
-  std::vector<std::string> steps{};  // their names, as the saga was begun with
+  std::string trouble{};             // why the current call has to be made again
+  std::vector<std::string> steps{};  // the steps' names when the saga began
   std::map<std::string, std::string> results{};
 
   [[nodiscard]] bool ended() const {
@@ -29,17 +29,17 @@ struct SagaRecord {
   [[nodiscard]] bool under_way() const {
     return state == SagaState::kRunning || state == SagaState::kUndoing;
   }
-  /// Takes the answer of the step under way, or of undoing it.
+  /// Moves on by the answer of the current step, or of its undoing.
   void advance(const SagaAnswer& answer, std::uint32_t attempts_max);
 
-  /// Lines "name value", to be read by people as well.
+  /// Returns lines of the form "name value", which people can read too.
   [[nodiscard]] std::string text() const;
-  /// Nothing if the text was not made by text().
+  /// Returns nothing if the text was not made by text().
   [[nodiscard]] static std::optional<SagaRecord> parse(std::string_view text);
 
  private:
   void undo_before(std::size_t failed);
-  std::size_t failed_ = 0;  // the step for whose sake the others are undone
+  std::size_t failed_ = 0;  // the step whose failure has the others undone
 };
 
 }  // namespace cairn::kv

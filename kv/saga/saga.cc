@@ -142,8 +142,8 @@ SagaAnswer Saga::call(const Held& held) {
   return answer;
 }
 
-/// Writes the state on top of the revision that it came from. Where another program was faster, the
-/// saga is that one's, and what it leaves is given back.
+/// Writes the state on top of the revision that it came from. If another program was faster, that
+/// program runs the saga, and the state that it leaves is returned.
 Result<Saga::Held> Saga::save(Held next) {
   WriteOptions only_on_top;
   only_on_top.if_absent = next.revision == 0;
@@ -168,7 +168,7 @@ Result<Saga::Held> Saga::save(Held next) {
   }
 }
 
-/// Waits until the other program has brought the saga to its end, or has not moved it for too long.
+/// Waits until the other program has finished the saga, or has made no progress for too long.
 Result<Saga::Held> Saga::wait_for_other(Held seen) {
   for (;;) {
     const Result<std::optional<Held>> now = load(seen.key);
@@ -192,7 +192,7 @@ Result<std::vector<Saga::Held>> Saga::load_unfinished() {
     const Result<ScanResult> page = database_.scan(range);
     if (!page) return page.error();
     for (const Item& item : page->items) {
-      if (item.key.find('}') != item.key.size() - 1) continue;  // a step's own key
+      if (item.key.find('}') != item.key.size() - 1) continue;  // Skip the keys of single steps.
       Result<std::optional<Held>> held = load(item.key);
       if (!held) return held.error();
       if (*held && !(*held)->record.ended()) found.push_back(**std::move(held));
@@ -283,7 +283,7 @@ Result<void> Saga::pause(std::uint32_t attempts) {
 Result<void> Saga::sleep(std::chrono::milliseconds time) {
   if (options_.pause) {
     options_.pause(time);
-    time = {};  // The database is still asked, since that tells whether it has stopped.
+    time = {};  // Still sleep on the database, which reports whether it has stopped.
   }
   if (database_.sleep) return database_.sleep(time);
   std::mutex alone;
