@@ -13,13 +13,14 @@ namespace cairn::kv::sim {
 namespace {
 
 constexpr Time kLookAtNodesEvery{100'000};
-/// A node sends a write again after a second, by a clock that may run fast.
+/// An answer may count as lost after this time: a node sends a write again after a second, by a
+/// clock that may run fast.
 constexpr Time kAnswerLostAfter{800'000};
-/// A cluster that has been steady for kAvailableWithin must also answer calls that wait so briefly.
+/// A cluster that has been steady for kAvailableWithin must also answer calls with this timeout.
 constexpr Time kSteadyAnswersWithin = std::chrono::seconds{1};
-/// Within this time of work that hangs, a node is not ready and has handed its partitions over.
+/// Within this time after its work hangs, a node is not ready and has handed its partitions over.
 constexpr Time kStallShowsWithin = std::chrono::seconds{13};
-/// A leader goes by what a follower has said of its merges up to so long ago.
+/// A leader relies for this long on what a follower has reported of its merges.
 constexpr Time kMergeReportHoldsFor = std::chrono::seconds{1};
 
 }  // namespace
@@ -43,7 +44,7 @@ bool Availability::reach_each_other(NodeId a, NodeId b) const {
   return !is_broken(a, b) && !is_held_up(a, b);
 }
 
-/// Leaves out the node with the most broken links, until none of them is left.
+/// Returns the sound nodes, dropping the node with the most broken links until no link is broken.
 std::set<NodeId> Availability::sound_and_connected() {
   for (NodeId node = 1; node <= world_.nodes(); ++node) {
     if (world_.failures().empty() && world_.stuck_for(node) > kStallShowsWithin &&
@@ -141,8 +142,8 @@ bool Availability::reaches_majority(NodeId node, raft::GroupId group, HeldUp hel
   return config != nullptr && suffice(config->voters) && suffice(config->voters_outgoing);
 }
 
-/// Takes out the nodes that do not reach a leader of the scope which others of them may follow.
-/// Returns false if such a leader is not sound, lacks a majority, or does not reach another one.
+/// Removes the nodes that do not reach a leader of the scope which other nodes may follow. Returns
+/// false if such a leader is not sound, lacks a majority, or does not reach another such leader.
 bool Availability::excuse_by_leaders(std::set<NodeId>& nodes, const Scope& scope) {
   if (nodes.size() == world_.running().size()) return true;
   auto led = leaders(scope);
@@ -166,8 +167,9 @@ bool Availability::excuse_by_leaders(std::set<NodeId>& nodes, const Scope& scope
   return true;
 }
 
-/// So a leader with broken links excuses calls for long only if no voter is linked better. A link
-/// that is held up may or may not work, so it counts for the leader and against the other voter.
+/// Checks that no voter is linked better than a leader with broken links, since only then may that
+/// leader excuse calls for long. A link that is held up may or may not work, so it counts for the
+/// leader and against the other voter.
 void Availability::judge_leaders() {
   if (broken_.empty() || record_changes_ || !links_have_settled()) return;
   std::vector<NodeId> nodes = world_.running();
@@ -276,8 +278,8 @@ void Availability::on_group(const GroupEvent& event) {
     deposed_at_[event.node][event.group] = event.at;
 }
 
-/// Heartbeats never cease, so it needs no timer, which would change the run. A frame is delivered
-/// outside of any node's call.
+/// Looks at the nodes when a frame is delivered, which is outside of any node's call. Heartbeats
+/// never cease, so this needs no timer, which would change the run.
 void Availability::on_ended(const FrameEnded& event) {
   if (!event.delivered) return;
   if (plan_.reshards()) needed_.note_map(newest_record(world_));
@@ -328,7 +330,8 @@ void Availability::on_client(const ClientEvent& event) {
   if (event.error != nullptr) judge(call, event, owing);
 }
 
-/// A call that gives up early cannot know that the nodes would not have stayed sound.
+/// Says whether the call was owed an answer. A call with a short timeout is owed one only by a
+/// steady cluster, since it gives up before it can show whether the nodes stay sound.
 bool Availability::is_owed(const JudgedCall& call, Time timeout, const Servers& servers) const {
   if (!servers.nodes.contains(call.node)) {
     const auto ready = servers.ready_since.find(call.node);
@@ -339,13 +342,13 @@ bool Availability::is_owed(const JudgedCall& call, Time timeout, const Servers& 
   } else if (timeout >= kAvailableWithin) {
     return servers.since <= std::max(call.at, world_.now() - kAvailableWithin);
   }
-  // Transactions across partitions wait for each other, and calls for keys or replicas that move,
-  // which may take longer than that.
+  // Short calls are excused where transactions span partitions or keys or replicas move: waiting
+  // for those may take longer.
   return timeout >= kSteadyAnswersWithin && !plan_.spans_partitions() && !record_changes_ &&
          std::max(changed_at_, servers.changed_at) + kAvailableWithin <= call.at;
 }
 
-/// Only the groups that the call needs count.
+/// Says whether any of `times` falls into the call. Only the groups that the call needs count.
 bool Availability::happened_during(const JudgedCall& call, const TimeByGroup& times) {
   return std::ranges::any_of(times, [&call](const auto& last) {
     return needs(call.scope, last.first) && last.second >= call.at;
@@ -356,8 +359,9 @@ bool Availability::met_limit(const JudgedCall& call) const {
   return happened_during(call, table_full_at_) || (call.under_quota && quota_full_at_ >= call.at);
 }
 
-/// Without an idempotency key, only a session makes it safe to repeat a write whose answer is lost.
-/// A leader's own proposals have none, and a jump of the clocks may end one at any time.
+/// Says whether the write's outcome may rightly be unknown. Without an idempotency key, only a
+/// session makes it safe to repeat a write whose answer is lost. A leader's own proposals have no
+/// session, and a jump of the clocks may end a session at any time.
 bool Availability::may_have_lost_write(const JudgedCall& call) const {
   // A repeat that meets a limit does not show what became of the first attempt.
   if (met_limit(call)) return true;
@@ -413,7 +417,8 @@ void Availability::judge(const JudgedCall& call, const ClientEvent& end, const S
     if (error.committed == Committed::kNo && may_have_waited_for_merges(call)) return;
   }
   if (owing == nullptr || code < Errc::kOverloaded || code > Errc::kOutcomeUnknown) return;
-  // No run asks more than its nodes can do, but those that have just returned have work left over.
+  // Overload is excused only at a limit, or while a node that has just returned has a backlog. No
+  // run asks more than its nodes can do.
   if (code == Errc::kOverloaded &&
       (met_limit(call) || world_.now() < owing->since + kAvailableWithin))
     return;

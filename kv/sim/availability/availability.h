@@ -1,5 +1,5 @@
 // The oracle of refusals. It follows which nodes could serve, by the state of machines, disks and
-// links, and fails a call that such a node has refused for want of a leader, of time or of a disk.
+// links. It fails the run if such a node refuses a call for lack of a leader, of time or of a disk.
 // Only the groups that the call needs count (needed_groups.h).
 #pragma once
 
@@ -21,9 +21,10 @@ namespace cairn::kv::sim {
 /// The promise of docs/guarantees.md: 15 of the shortest election timeouts.
 inline constexpr Time kAvailableWithin = std::chrono::milliseconds{300} * 15;
 
-/// So long after a link has broken, leaders have moved and a node that cannot serve says so.
+/// Within this time after a link breaks, leaders have moved and a node that cannot serve says so.
 inline constexpr Time kSilentLinkShowsWithin = std::chrono::seconds{5};
-inline constexpr Time kPoorLinkShowsWithin = std::chrono::seconds{10};  // thin, or loses packets
+/// The same for a link that is slow or loses packets.
+inline constexpr Time kPoorLinkShowsWithin = std::chrono::seconds{10};
 
 class Availability final : public Observer {
  public:
@@ -34,7 +35,7 @@ class Availability final : public Observer {
   /// majority of every group. It is empty if there are no such nodes, or if their failures would be
   /// excused.
   [[nodiscard]] const std::set<NodeId>& serving();
-  /// Adds the nodes that have broken links and still say that they are ready.
+  /// Returns serving(), and the nodes that have broken links but still say that they are ready.
   [[nodiscard]] std::set<NodeId> serving_or_ready();
   /// Says whether nothing has changed for as long as the nodes may take to act on broken links.
   [[nodiscard]] bool links_have_settled() const { return settled_at() <= world_.now(); }
@@ -42,9 +43,10 @@ class Availability final : public Observer {
   [[nodiscard]] bool are_majority(const std::set<NodeId>& nodes, const Scope& scope = {}) const;
   /// Counts the calls that were owed an answer, whether they got it or not.
   [[nodiscard]] std::uint64_t judged() const { return judged_; }
-  /// Counts those of them that were owed it only because their node said that it was ready.
+  /// Counts the judged calls that were owed an answer only because their node said it was ready.
   [[nodiscard]] std::uint64_t judged_by_readiness() const { return judged_by_readiness_; }
-  /// Counts those that were owed it although another group than theirs might have failed them.
+  /// Counts the judged calls that were owed an answer although a group that they do not need might
+  /// have failed.
   [[nodiscard]] std::uint64_t judged_by_partition() const { return judged_by_partition_; }
   /// Counts the writes that were refused because merges were behind.
   [[nodiscard]] std::uint64_t paced() const { return paced_; }
@@ -57,12 +59,12 @@ class Availability final : public Observer {
   void on_fault(const FaultEvent& event) override;
 
  private:
-  /// Who must serve the calls of one scope.
+  /// The nodes that must serve the calls of one scope.
   struct Servers {
     std::set<NodeId> nodes;
     std::map<NodeId, Time> ready_since;  // of other sound nodes, while the scope is served
-    Time since{0};                       // No node has joined `nodes` since.
-    Time changed_at{0};                  // of `nodes`
+    Time since{0};                       // when a node last joined `nodes`
+    Time changed_at{0};                  // when `nodes` last changed
   };
   enum class HeldUp { kCountsAsBroken, kCountsAsSound };
   using TimeByGroup = std::map<raft::GroupId, Time>;
@@ -81,7 +83,7 @@ class Availability final : public Observer {
   [[nodiscard]] bool excuse_by_leaders(std::set<NodeId>& nodes, const Scope& scope);
   void judge_leaders();
   void find_servers(Servers& servers, std::set<NodeId> nodes, const Scope& scope);
-  /// A scope that is new starts with the history of all groups, which holds for any of them.
+  /// A new scope starts with the history of the scope of all groups, which holds for any subset.
   const Servers& servers_of(const Scope& scope);
   [[nodiscard]] bool is_owed(const JudgedCall& call, Time timeout, const Servers& servers) const;
   [[nodiscard]] static bool happened_during(const JudgedCall& call, const TimeByGroup& times);
@@ -96,7 +98,7 @@ class Availability final : public Observer {
   const Ledger& ledger_;
   const Nemesis& nemesis_;
   std::set<NodeId> caught_up_;   // were ready, and have been sound ever since
-  std::set<NodeId> were_ready_;  // likewise, whatever has happened to their links
+  std::set<NodeId> were_ready_;  // the same, ignoring what has happened to their links
   std::set<std::pair<NodeId, NodeId>> broken_, held_up_;  // directed links
   Servers all_;
   std::map<Scope, Servers> by_scope_;
@@ -107,7 +109,7 @@ class Availability final : public Observer {
   bool record_changes_ = false;
   bool disk_or_memory_failed_ = false;
   std::map<NodeId, TimeByGroup> deposed_at_;
-  std::map<NodeId, Time> led_partition_at_;  // when a node was last seen to lead one
+  std::map<NodeId, Time> led_partition_at_;  // when each node was last seen to lead a partition
   TimeByGroup reconfigured_at_;
   TimeByGroup table_full_at_;  // when an entry was last refused for want of room in a table
   Time quota_full_at_{0};

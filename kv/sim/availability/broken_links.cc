@@ -26,7 +26,7 @@ class BrokenLinks {
         random_(world.random("broken-links")) {}
 
   bool play() {
-    // The end of an earlier fault would heal the link.
+    // Let earlier faults end first, or their end would heal the link.
     world_.run_for(std::chrono::seconds{3});
     const std::set<NodeId> sound = availability_.serving();
     nodes_.assign(sound.begin(), sound.end());
@@ -42,7 +42,7 @@ class BrokenLinks {
       if (chance(random_, 300)) break_one(other_than(0));
     }
     play_calls(world_, plan_, availability_, kLinkCallsFor);
-    // Leaders move meanwhile, and the span begins again with the last election.
+    // Wait for the links to settle. Leaders move meanwhile, and each election restarts that time.
     for (int second = 0; second < 30 && !availability_.links_have_settled(); ++second)
       world_.run_for(std::chrono::seconds{1});
     play_calls(world_, plan_, availability_, kLinkCallsFor);
@@ -71,7 +71,8 @@ class BrokenLinks {
     if (way == 6) limit(one, other);
   }
 
-  /// The other links must be far better, and the other nodes must be able to do without it.
+  /// Says whether the leader's links may be slowed: the other links must be far better, and the
+  /// other nodes must be a majority.
   [[nodiscard]] bool can_go_thin() const {
     std::set<NodeId> others(nodes_.begin(), nodes_.end());
     others.erase(world_.leader(1));

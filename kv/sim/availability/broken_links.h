@@ -1,5 +1,5 @@
 // An epilogue in which single links break for good: one way or both, for large packets only, or by
-// turning thin. Availability then judges where the leaders go, and the nodes that say they are
+// becoming slow. Availability then judges where the leaders go, and the nodes that say they are
 // ready.
 #pragma once
 

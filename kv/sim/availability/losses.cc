@@ -18,11 +18,12 @@ namespace {
 
 using std::chrono::seconds;
 
-/// It includes the ten seconds after which a node is stalled, and the fifteen of a stuck move.
+/// Healing must end within this time, which includes the 10 s until a node counts as stalled, and
+/// the 15 s of a stuck move.
 constexpr Time kHealsWithin = seconds{45};
 constexpr Time kRestartTakes{300'000};
 constexpr Time kCallsFor = seconds{2};
-/// With less, a node that flaps may not be connected again in time.
+/// Nodes flap only if `replace_after` is at least this, or they might not reconnect in time.
 constexpr Time kFlapsFrom = seconds{3};
 constexpr int kFlaps = 4;
 constexpr std::size_t kLossesMax = 2;
@@ -38,11 +39,11 @@ class Losses {
         replace_after_(plan.options.replace_after) {}
 
   std::size_t play() {
-    // The end of an earlier fault of the links would bring a lost node back.
+    // Let earlier faults of the links end first, or their end would bring a lost node back.
     world_.run_for(seconds{3});
     const Roster roster = newest_roster(world_);
     const std::set<NodeId> sound = availability_.serving();
-    // An operator's change goes first, and without majorities nothing can move.
+    // Skip the act during an operator's change, or without majorities: nothing would move.
     if (sound.empty() || !roster.settled ||
         world_.node(*sound.begin()).status().feature_level < kHealingLevel)
       return 0;
@@ -62,7 +63,7 @@ class Losses {
   [[nodiscard]] bool go_on() const { return world_.failures().empty(); }
   NodeId any_left() { return left_[random_.next() % left_.size()]; }
 
-  /// It looks all the time, since a node that was replaced by mistake may soon get its share back.
+  /// Checks throughout that the node is not replaced, since it might soon get its share back.
   void flap(NodeId node) {
     const auto is_vacated = [&] { return newest_record(world_).node(node)->vacated; };
     for (int i = 0; i < kFlaps && go_on(); ++i) {
@@ -74,7 +75,7 @@ class Losses {
     }
   }
 
-  /// The run's faults have left nodes broken, or replicas on their way.
+  /// Gives up the nodes that the run's faults have left broken, or with replicas on their way.
   std::size_t give_up_unsound(const Roster& roster, const std::set<NodeId>& sound) {
     for (const NodeId node : roster.nodes) {
       if (sound.contains(node) || node > world_.nodes()) continue;
@@ -85,7 +86,8 @@ class Losses {
     return lost_.size();
   }
 
-  /// Meanwhile another node may restart again and again, or hang while it is to take replicas.
+  /// Takes a node away. Meanwhile another node may restart again and again, or hang while it is to
+  /// take replicas.
   void lose(NodeId node) {
     const std::uint64_t way = random_.between(1, 4);
     if (way == 4)
@@ -112,7 +114,8 @@ class Losses {
     restarting_ = 0;
   }
 
-  /// Every node has writes for its log, but an idle one may have nothing to read or to apply.
+  /// Hangs the log or all I/O: every node has writes for its log, but an idle node may have nothing
+  /// to read or to apply.
   void hang(NodeId node) {
     world_.hang_disk(node, std::chrono::hours{24},
                      chance(random_, 500) ? World::Io::kLog : World::Io::kAll);

@@ -10,10 +10,10 @@
 
 namespace cairn::kv::sim {
 
-/// Lets one node flap, which must move nothing. Then it takes nodes away one after the other, for
-/// as long as there is a spare one, and each must leave every group. At last they return, and must
-/// get their shares back (`HEALING`). `availability` judges calls of every kind meanwhile. Nobody
-/// else may start nodes. Returns how many were lost.
+/// Lets one node flap, which must move nothing. Then takes nodes away one after the other while
+/// there is a spare, and each must leave every group. At last they return, and must get their
+/// shares back (`HEALING`). `availability` judges calls of every kind meanwhile. Nobody else may
+/// start nodes. Returns how many nodes were lost.
 std::size_t play_losses(World& world, const Plan& plan, Availability& availability,
                         const Ledger& ledger);
 

@@ -33,15 +33,15 @@ struct JudgedCall {
   bool repeatable = false, under_quota = false;
 };
 
-/// A write that does not fit its partition's share of a quota waits for all partitions that may
-/// have keys below the prefix.
+/// Widens the scope of a write that does not fit its partition's share of a quota. Such a write
+/// waits for all partitions that may have keys below the prefix.
 void note_shortfall(JudgedCall& call, raft::GroupId group, std::string_view prefix);
 
 class NeededGroups {
  public:
   explicit NeededGroups(World& world) : world_(world) {}
 
-  /// It has to see every partition map, in order to know the former owners of a key.
+  /// Call it with every partition map, so that the former owners of a key are known.
   void note_map(const ClusterRecord& record);
   [[nodiscard]] JudgedCall begin(const ClientEvent& event);
   /// Adds the groups that the call may be waiting for now.

@@ -16,7 +16,7 @@ namespace {
 /// An outage's calls are numbered apart from those of the plain clients and the workloads.
 constexpr std::uint64_t kFirstOutageCall = 2'000'000'000;
 constexpr Time kOutageStrikesWithin{150'000};
-/// Calls begin for so long after it has struck, which outlasts the elections.
+/// Calls begin for this long after the outage has struck, which outlasts the elections.
 constexpr Time kOutageCallsFor{1'200'000};
 constexpr Time kOutageReshardsFor{400'000};
 constexpr int kOutageCallsPerNode = 10;
@@ -36,7 +36,7 @@ class Outage {
     if (all_features_ && chance(random_, 300)) set_quota(*nodes.begin());
     for (const NodeId node : nodes) {
       for (int i = 0; i < kOutageCallsPerNode; ++i) {
-        // Half of them are under way when it strikes, also at the victims.
+        // Half of the calls are in flight when the outage strikes, also at the victims.
         const Time when = i % 2 == 0
                               ? strikes - between(random_, Time(0), 8 * plan_.network.latency_max)
                               : strikes + between(random_, Time(0), kOutageCallsFor);
@@ -102,19 +102,19 @@ class Outage {
     if (way <= 3) return world_.pause(node, std::chrono::hours{1});
     if (way == 4) return world_.isolate(node);
     if (way <= 6) return world_.crash(node, way == 5 ? CrashKind::kProcess : CrashKind::kPower);
-    for (const NodeId other : world_.running())  // It is deaf or mute.
+    for (const NodeId other : world_.running())  // The node cannot receive, or cannot send.
       if (other != node)
         way == 7 ? world_.network().cut(other, node) : world_.network().cut(node, other);
   }
 
-  /// The keys of the calls then move while the minority fails.
+  /// Begins a resharding, so that the keys of the calls move while the minority fails.
   void reshard(NodeId at) {
     const auto count = static_cast<std::uint32_t>(random_.between(1, plan_.partitions_max));
     (void)world_.request(at, ReshardRequest{.count = count});
     world_.run_for(between(random_, Time(0), kOutageReshardsFor));
   }
 
-  /// The partitions then have to agree on their shares of it while keys are written.
+  /// Sets a quota, so that the partitions have to agree on their shares while keys are written.
   void set_quota(NodeId at) {
     has_quota_ = true;
     await("quota", world_.request(at, QuotaRequest{.action = QuotaRequest::Action::kSet,
@@ -190,7 +190,7 @@ class Outage {
                             .repeatable = repeatable,
                             .under_quota = has_quota_,
                             .uses = {std::move(keys), kAccessOf<T>}};
-    ClientEvent keyed = begin;  // Its key is a view, which a copy of it must not keep.
+    ClientEvent keyed = begin;  // `begin` is copied later, so it must not hold the key's view.
     if (begin.uses.keys.size() == 1) keyed.key = begin.uses.keys.front();
     tell(keyed);
     waiting_at_.insert(call->at);
@@ -225,7 +225,8 @@ class Outage {
   bool all_features_ = false, has_quota_ = false;
   std::uint64_t last_call_ = kFirstOutageCall;
   std::multiset<NodeId> waiting_at_;
-  const std::shared_ptr<bool> over_ = std::make_shared<bool>();  // Calls at victims outlive it.
+  // Calls at victims outlive this object.
+  const std::shared_ptr<bool> over_ = std::make_shared<bool>();
 };
 
 }  // namespace

@@ -1,4 +1,4 @@
-// The last act of some runs: a minority fails for good while requests of every kind are under way.
+// The last act of some runs: a minority fails for good while requests of every kind are in flight.
 #pragma once
 
 #include "kv/sim/availability/availability.h"
@@ -12,7 +12,7 @@ namespace cairn::kv::sim {
 /// nodes meanwhile. Returns false if the cluster can spare no node.
 bool play_outage(World& world, const Plan& plan, Availability& availability);
 
-/// Makes such calls at the nodes that must serve, for so long, and waits for their answers.
+/// Makes such calls for `span` at the nodes that must serve, and waits for their answers.
 void play_calls(World& world, const Plan& plan, Availability& availability, Time span);
 
 }  // namespace cairn::kv::sim

@@ -13,7 +13,7 @@ namespace cairn::kv::sim {
 
 namespace {
 
-constexpr int kHealthIsTrueAfterSeconds = 13;  // A node is stalled after ten.
+constexpr int kHealthIsTrueAfterSeconds = 13;  // A node counts as stalled after 10 s.
 constexpr Time kSurvivorsServeWithin = std::chrono::seconds{20};
 
 class Spares {
@@ -29,7 +29,7 @@ class Spares {
 
   std::size_t play() {
     impair_one();
-    // A replica that cannot write shows only by falling behind.
+    // Keep writing: a replica that cannot write shows that only by falling behind.
     for (int second = 0; second < kHealthIsTrueAfterSeconds; ++second) {
       for (const std::string& key : keys_) (void)world_.put(sound_.front(), key, "before");
       world_.run_for(std::chrono::seconds{1});
@@ -91,7 +91,8 @@ class Spares {
     if (both_ways) world_.network().cut(other, node);
   }
 
-  /// The console knows the status of one node, and kvctl that of all that answer.
+  /// Assesses either one node's status, as the console does, or those of all nodes that answer, as
+  /// kvctl does.
   health::Report report_of(const ClusterView& view) {
     std::vector<NodeStatus> statuses{world_.node(view.node).status()};
     if (chance(random_, 500)) return health::assess(view, statuses);
@@ -137,10 +138,10 @@ class Spares {
 }  // namespace
 
 std::size_t kill_spares(World& world, Availability& availability) {
-  // The end of an earlier fault of the links would heal a part of the impairment.
+  // Let earlier faults of the links end first, or their end would heal a part of the impairment.
   world.run_for(std::chrono::seconds{3});
   const std::set<NodeId> sound = availability.serving();
-  // A change of members may make a spare a voter that is needed.
+  // Skip the act during a change of members, which may turn a spare into a voter that is needed.
   if (sound.empty() || !newest_record(world).settled()) return 0;
   return Spares(world, sound).play();
 }

@@ -1,4 +1,4 @@
-// The last act of some runs: the cluster's health is taken at its word.
+// The last act of some runs: it tests the number of failures that the cluster says it tolerates.
 #pragma once
 
 #include "kv/sim/availability/availability.h"

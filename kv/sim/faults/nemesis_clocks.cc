@@ -11,7 +11,7 @@ using std::chrono::seconds;
 constexpr std::uint64_t kMinuteMs = 60'000;
 constexpr std::uint64_t kYearMs = kMinuteMs * 60 * 24 * 365;
 
-/// Returns ten minutes to a year, either way. Half of them are more than a day.
+/// Returns an offset of ten minutes to a year, either way. Half of the offsets exceed a day.
 std::int64_t far_off_ms(raft::Random& random) {
   const std::uint64_t most = chance(random, 500) ? kYearMs : kYearMs / 365;
   const auto ms = static_cast<std::int64_t>(random.between(10 * kMinuteMs, most));
@@ -29,7 +29,8 @@ bool Nemesis::jump_wall_clock(NodeId node, raft::Random& random) {
   if (is_judged && world_.now() < clocks_rest_until_) return false;
   auto ms = static_cast<std::int64_t>(random.between(0, 40'000'000)) - 20'000'000;
   if (chance(random, 500)) ms /= 1'000;
-  // Below the newest level, windows end by revisions. The simulator's are a month long.
+  // Far jumps need the newest level: below it, windows end by revisions, and the simulator's
+  // windows are a month long.
   if (is_judged || (plan_.levels == Levels::kNewest && chance(random, 500)))
     ms = far_off_ms(random);
   if (is_judged && chance(random, 250)) ms = 0;
@@ -45,7 +46,7 @@ bool Nemesis::jump_wall_clock(NodeId node, raft::Random& random) {
     world_.set_wall_offset(node, ms);
     told(Fault::kWallJump, node, how);
   } else if (chance(random, is_judged ? 600 : 150)) {
-    // The nodes follow only a step that lasts.
+    // Leave the clocks alone for a while, since the nodes follow only a step that lasts.
     clocks_rest_until_ = world_.now() + span(random, seconds{1}, seconds{20});
     set_wall_clocks(ms);
     told(Fault::kWallJump, 0, how);

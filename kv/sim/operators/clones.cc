@@ -33,7 +33,8 @@ class Clones final : public Observer {
            "the cluster has stopped serving");
     if (moved_ && clones_.size() == originals_) separate();
     for (const auto& [original, clone] : clones_) world_.crash(clone, CrashKind::kProcess);
-    // A member may still hold a clone's hello, and would admit it if the original ended now.
+    // Wait: a member may still hold a clone's hello, and would admit the clone if the original
+    // ended now.
     world_.run_for(std::chrono::seconds{2});
     world_.allow_rival_leaders(false);
   }
@@ -63,7 +64,7 @@ class Clones final : public Observer {
     }
   }
 
-  /// A clone at another address must not slip in meanwhile.
+  /// Restarts an original. A clone at another address must not take its place meanwhile.
   void restart_an_original() {
     const NodeId id = chance_.between(1, originals_);
     world_.crash(id, CrashKind::kProcess);
@@ -97,7 +98,8 @@ class Clones final : public Observer {
       const auto changed =
           change_addresses(world_.disk(clone), {world_.options_of(clone).data_dir}, addresses_);
       expect(changed && world_.start(clone), "a clone does not take its new addresses");
-      // The others still have the originals' addresses, so no call of this one may free them.
+      // The other clones still have the originals' addresses, so they must stay idle when this
+      // clone calls.
       world_.run_for(std::chrono::seconds{2});
       for (const NodeId other : waiting) expect_idle(other);
     }

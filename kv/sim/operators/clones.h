@@ -1,5 +1,5 @@
 // Clones of running machines, started beside the cluster that a run has left behind. They have
-// other addresses, or believe that they have those of their originals.
+// other addresses, or believe that they have their originals' addresses.
 #pragma once
 
 #include "kv/sim/world/world.h"

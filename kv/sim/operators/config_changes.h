@@ -21,7 +21,7 @@ class ConfigChanges {
   [[nodiscard]] std::shared_ptr<ConfigHandler> new_handler(NodeId node);
   void begin();
   void stop() { stopped_ = true; }
-  /// Fails the run unless those of the nodes that are ready soon have the last answered version.
+  /// Fails the run unless the ready ones among `nodes` soon have the last answered version.
   void expect_applied(const std::set<NodeId>& nodes);
 
   [[nodiscard]] std::uint64_t answered() const { return answered_; }
@@ -38,7 +38,7 @@ class ConfigChanges {
   bool stopped_ = false;
   std::uint64_t answered_ = 0, newest_answered_ = 0;
   std::map<std::uint64_t, std::vector<ConfigValue>> versions_;
-  std::map<NodeId, std::uint64_t> applied_;  // in its present life
+  std::map<NodeId, std::uint64_t> applied_;  // the version in the node's present life
 };
 
 }  // namespace cairn::kv::sim

@@ -10,8 +10,8 @@ using std::chrono::milliseconds;
 using std::chrono::seconds;
 
 constexpr const char* kKey = "after the recovery";
-/// Who has started asks the others why they do not dial after a tenth of a second, and again every
-/// two seconds; links may be slow.
+/// Ghosts must hear of the survivor within this time. A node that has started asks the others why
+/// they do not dial after 0.1 s, and again every 2 s; links may be slow.
 constexpr Time kHeardWithin = seconds{5};
 constexpr Time kHauntsFor = seconds{5};
 constexpr Time kReadyWithin = seconds{60};
@@ -37,12 +37,12 @@ bool Ghosts::survivor_goes_on() {
     world_.fail("GHOST: the survivor could not be recovered: " + done.error().message());
     return false;
   }
-  // Some ghosts are there first, and may lead each other until the survivor is.
+  // Sometimes the ghosts start first, and may elect a leader until the survivor is there.
   if (chance(chance_, 300)) {
     for (const NodeId ghost : ghosts_) (void)world_.start(ghost);
     world_.run_for(seconds{2});
   }
-  // A restart that the nemesis had planned before it was dismissed may have come meanwhile.
+  // The survivor may run already, by a restart that the nemesis planned before it was dismissed.
   const bool started = world_.running(survivor_) || world_.start(survivor_).has_value();
   const auto serves = [this] { return world_.node(survivor_).not_ready_reasons().empty(); };
   if (started && world_.run_until(serves, kReadyWithin) && put(survivor_, "survivor")) return true;
@@ -70,7 +70,7 @@ void Ghosts::ghosts_return() {
       return world_.fail("GHOST: node " + std::to_string(ghost) + " took a write");
 }
 
-/// One that leads a group and serves; 0: none.
+/// Returns a ghost that leads a group and serves, or 0.
 NodeId Ghosts::haunted() {
   for (const NodeId ghost : ghosts_) {
     if (!world_.running(ghost)) continue;
@@ -80,7 +80,7 @@ NodeId Ghosts::haunted() {
   return 0;
 }
 
-/// As an operator does it: one command to the new cluster.
+/// Adds the ghost as an operator would, with one command to the new cluster.
 void Ghosts::bring_back(NodeId ghost) {
   MemberChange change;
   change.add.push_back({ghost, world_.options_of(ghost).peer, false});

@@ -1,8 +1,8 @@
 // Members that were given up come back (hazard D4). When a run has ended well, all of its nodes
-// lose their power, one goes on alone (kv/offline/recover.h), and the others return with the
-// directories and the votes that they had: a majority of the cluster that was. From when they can
-// hear the one, they neither lead nor serve; then they are added to the new cluster, and have its
-// state.
+// lose their power, and one survivor goes on alone (kv/offline/recover.h). The others, the ghosts,
+// return with their old directories and votes: a majority of the former cluster. Once they can hear
+// the survivor, they must neither lead nor serve. Then they are added to the new cluster, and must
+// get its state.
 #pragma once
 
 #include <set>
@@ -16,8 +16,8 @@ class Ghosts {
  public:
   explicit Ghosts(World& world) : world_(world), chance_(world.random("ghosts")) {}
 
-  /// Of a world whose nodes all run, are connected and have the same state, and whose observers
-  /// know nothing of clusters that follow each other. What is wrong becomes a failure of the world.
+  /// Plays that story, and fails the world if anything is wrong. All nodes must run, be connected
+  /// and have the same state. Observers that know only one cluster must have been dismissed.
   void haunt();
 
  private:

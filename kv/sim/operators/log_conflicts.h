@@ -1,5 +1,5 @@
-// Finds out from the messages and the commits of a run whether a node has been shown another
-// history of a group than its own. That happens only after disks were rolled back.
+// Finds out from the messages and the commits of a run whether a node has been shown a history of a
+// group that differs from its own. That happens only after disks were rolled back.
 #pragma once
 
 #include <algorithm>

@@ -25,7 +25,7 @@ class Mishaps {
   explicit Mishaps(World& world) : world_(world), chance_(world.random("mishaps")) {}
 
   void play() {
-    world_.run_for(seconds{4});  // The last faults of the run end.
+    world_.run_for(seconds{4});  // Let the run's last faults end.
     world_.start_all();
     std::array mishaps{&Mishaps::foreign_directory, &Mishaps::removed_directory,
                        &Mishaps::new_address, &Mishaps::dead_newcomer, &Mishaps::full_disks};
@@ -73,7 +73,7 @@ class Mishaps {
   }
 
   bool move_to(const std::string& address) {
-    world_.run_for(seconds{2});  // The victim learns of its last move.
+    world_.run_for(seconds{2});  // Let the victim learn of its last move.
     world_.crash(victim_, CrashKind::kProcess);
     world_.set_address(victim_, address);
     world_.start_all();
@@ -88,7 +88,8 @@ class Mishaps {
     constexpr NodeId kDead = 99;
     if (!changes({.add = {{kDead, "127.0.0.1:9099"}}})) return false;
     world_.run_for(seconds{2});
-    world_.crash(victim_, CrashKind::kPower);  // It has no vote, so one node may still fail.
+    // The dead member has no vote, so one node may still fail.
+    world_.crash(victim_, CrashKind::kPower);
     if (!writes()) return false;
     world_.start_all();
     return changes({.remove = {kDead}});

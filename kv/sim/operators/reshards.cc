@@ -212,7 +212,8 @@ std::string unfinished_resharding(World& world, const std::set<NodeId>& healed) 
   if (state.move)
     return "group " + std::to_string(state.move->giver()) + " still hands over to group " +
            std::to_string(state.move->receiver()) + " (" + state.move->obstacle + ")";
-  // New partitions wait for all nodes. So may a change of members, which goes first.
+  // A resharding may wait: new partitions need all nodes, and so may a change of members, which
+  // goes first.
   const auto is_healed = [&healed](const ClusterNode& node) { return healed.contains(node.id); };
   const bool may_wait = !record.settled() || (state.wanted >= record.groups.size() &&
                                               !std::ranges::all_of(record.nodes, is_healed));

@@ -46,7 +46,7 @@ class Rollbacks final : public Observer {
     pass(kLearnsWithin + std::chrono::milliseconds{200});
     expect_no_reads();
     if (cut_off_ != 0) world_.rejoin(std::exchange(cut_off_, 0));
-    // Those who knew better may forget it now, and those who were behind come back before them.
+    // Nodes that knew better may forget it now, and those that were behind come back before them.
     std::vector<NodeId> down;
     for (NodeId id = 1; id <= members_; ++id)
       if (!world_.running(id)) down.push_back(id);
@@ -216,7 +216,7 @@ class Rollbacks final : public Observer {
     return nodes;
   }
 
-  /// Each start adds to the log, which soon is as long as the peers know it.
+  /// Each restart adds to the node's log, which soon is as long as the peers remember.
   void restart_often(NodeId id) {
     for (std::uint64_t count = chance_.between(0, 12); count > 0; --count) {
       world_.crash(id, CrashKind::kProcess);
@@ -290,8 +290,9 @@ class Rollbacks final : public Observer {
     });
   }
 
-  /// A forgotten vote can give a term two leaders, and only the hashes tell their entries apart.
-  /// Each such replica is one reason for its node not to be ready.
+  /// Says whether the node is ready, apart from diverged replicas of misled groups, each of which
+  /// is one reason not to be ready. A forgotten vote can give a term two leaders, and only the
+  /// hashes tell their entries apart.
   bool serves(NodeId id) {
     const auto has_diverged = [this](const Node::GroupStatus& replica) {
       return replica.diverged && misled_.contains(replica.group);
@@ -321,7 +322,7 @@ class Rollbacks final : public Observer {
     return reasons;
   }
 
-  /// Does what the nodes ask for.
+  /// Takes the operator's step that the nodes ask for.
   bool recovers() {
     const std::string reasons = all_reasons();
     for (const NodeId id : told_)
@@ -447,9 +448,9 @@ class Rollbacks final : public Observer {
   std::map<NodeId, std::vector<DiskSnapshot>> snapshots_;
   std::map<NodeId, DiskSnapshot> restored_;
   std::map<std::uint64_t, Frame> in_flight_;
-  /// What a life has been promised by a node.
+  /// What each node has promised to each life of a peer.
   std::map<std::pair<LifeId, NodeId>, std::map<raft::GroupId, Promise>> promised_;
-  /// When a node has first heard each life of another one.
+  /// When each node first heard from each life of a peer.
   std::map<std::pair<NodeId, NodeId>, std::map<LifeId, Time>> met_;
   std::map<std::pair<NodeId, raft::GroupId>, Position> reached_;  // before the rollback
   std::map<std::tuple<raft::GroupId, raft::Term, NodeId>, Candidacy> candidacies_;

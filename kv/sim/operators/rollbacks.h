@@ -26,12 +26,12 @@ namespace cairn::kv::sim {
 
 struct RollbackOutcome {
   std::size_t detected = 0;  // nodes that have learned of their loss
-  std::size_t excused = 0;   // writes that were lost
+  std::size_t excused = 0;   // lost writes that were excused
   std::size_t left_out = 0;  // directories that the recovery has refused
   bool recovered = false;    // An operator was needed.
 };
 
-/// The nodes from 1 to `members` must all run, and no nemesis.
+/// The nodes from 1 to `members` must all run, and there must be no nemesis.
 RollbackOutcome play_rollbacks(World& world, NodeId members);
 
 }  // namespace cairn::kv::sim

@@ -20,7 +20,7 @@ Upgrades::Upgrades(World& world, const Plan& plan)
 
 void Upgrades::begin() {
   if (plan_.levels != Levels::kMixed) return;
-  // Partitions change only after the upgrade, so that must leave time for them.
+  // Upgrade sooner in runs that reshard, since partitions change only after the upgrade.
   const std::uint64_t longest = plan_.reshards() ? 400'000 : 1'200'000;
   const Time pause(static_cast<std::int64_t>(random_.between(100'000, longest)));
   world_.at(world_.now() + pause, [this] {
@@ -83,7 +83,7 @@ void Upgrades::judge(const raft::Entry& entry, NodeId at) {
                 std::to_string(*never_offered_.begin()) + " never offered");
     never_offered_.clear();
   }
-  // A node that was removed, or rolled back unnoticed, may still be old. It has to follow now.
+  // Upgrade the rest now: a node that was removed, or rolled back unnoticed, may still be old.
   world_.at(world_.now(), [this] { finish(); });
 }
 

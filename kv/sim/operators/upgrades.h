@@ -1,6 +1,6 @@
 // Mixed feature levels: an operator who upgrades nodes and rolls them back while faults strike, and
 // the oracle of levels. An older build is played by a node that offers only an older level; like
-// such a build it stops at any entry, snapshot or database of a higher one.
+// such a build it stops at any entry, snapshot or database of a higher level.
 #pragma once
 
 #include <cstdint>
@@ -21,7 +21,7 @@ class Upgrades final : public Observer {
   void begin();
   /// Upgrades all nodes that are still old.
   void finish();
-  /// Fails the run unless a cluster whose members are all well reaches the newest level.
+  /// Fails the run unless a cluster whose members are all healthy reaches the newest level.
   void expect_newest_level();
 
   void on_node(const NodeEvent& event) override;

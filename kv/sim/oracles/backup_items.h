@@ -1,4 +1,4 @@
-// What a restore must make of a backup, computed by other code than the restore's.
+// What a restore must make of a backup, computed independently of the restore's code.
 #pragma once
 
 #include <string>
@@ -9,11 +9,11 @@
 namespace cairn::kv::sim {
 
 struct BackupItems {
-  std::string fault;  // it is empty if the backup could be read
+  std::string fault;  // empty if the backup could be read
   Revision moment = 0;
   /// The items, after the prepared transactions were finished by the backup's own decisions.
   Items items;
-  std::size_t finished = 0;  // the number of Prepares that this has finished
+  std::size_t finished = 0;  // the number of Prepares that were finished
 };
 
 [[nodiscard]] BackupItems items_of_backup(std::string_view bytes);

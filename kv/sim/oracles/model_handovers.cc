@@ -55,7 +55,7 @@ void Model::take_copies(raft::Index index, const HandoverCommand& step) {
   }
 }
 
-/// The items come or go without a change that a client could see.
+/// Moves items in or out, without a change that a client could see.
 void Model::transfer(raft::Index index, Transfer::Kind kind) {
   const bool gains = kind != Transfer::Kind::kFrozen;
   const HashRanges& ranges = handover_.keys.ranges;

@@ -1,5 +1,5 @@
-// What the requests of <cairn/kv/ranges.h> must do and answer, computed from that header alone and
-// by other code than the engine's.
+// What the requests of <cairn/kv/ranges.h> must do and answer, computed from that header alone,
+// independently of the engine's code.
 #pragma once
 
 #include <functional>
@@ -12,8 +12,8 @@ namespace cairn::kv::sim {
 [[nodiscard]] RangePage page_of(const KeySpan& keys, const RangeQuery& query, const Items& items);
 
 struct RangeTxnEffect {
-  bool lacks_key = false;  // it must fail with kKeyNotFound
-  RangeOpResult result;    // as if it were nested
+  bool lacks_key = false;  // the transaction must fail with kKeyNotFound
+  RangeOpResult result;    // in the form of a nested transaction's result
   /// As in TxnEffect.
   std::vector<std::pair<std::string, std::optional<Item>>> writes;
 };

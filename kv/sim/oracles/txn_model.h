@@ -1,5 +1,5 @@
-// What a transaction must do to a state and answer, computed from the public contract alone and by
-// other code than the engine's.
+// What a transaction must do to a state and answer, computed from the public contract alone,
+// independently of the engine's code.
 #pragma once
 
 #include <map>
@@ -15,7 +15,7 @@ namespace cairn::kv::sim {
 using Items = std::map<std::string, Item>;
 
 struct TxnEffect {
-  std::optional<Errc> error;  // nothing is written then
+  std::optional<Errc> error;  // if set, nothing is written
   TxnResult result;
   /// The keys that it changes, in order, each with its new item or with none if it is removed.
   std::vector<std::pair<std::string, std::optional<Item>>> writes;
@@ -23,7 +23,7 @@ struct TxnEffect {
 
 [[nodiscard]] TxnEffect effect_of(const Txn& txn, Items items, Revision revision);
 
-/// Returns the item that a put makes of the one before it, which may be null.
+/// Returns the item after a put. `before` is the previous item, or null.
 [[nodiscard]] Item item_after_put(const Item* before, const std::string& key,
                                   const std::string& value, Revision revision, LeaseId lease);
 

@@ -1,8 +1,9 @@
 // An administrator who makes tokens and ends them, and users who write and read with tokens that
-// may just be ending. Once the end of a token has been answered, nothing that was sent with it is
-// committed, no linearizable read with it begins and succeeds, and no read with it at all sees what
-// was committed later (hazard A5). Showing no token counts as one that `auth init` ends. Every
-// second user has rights on only two parts of each area, which cut its lists into ranges.
+// may just be ending. Once the end of a token has been answered, nothing that was sent with the
+// token is committed, no linearizable read with it begins and succeeds, and no read with it sees
+// what was committed later (hazard A5). Showing no token counts as a token that `auth init` ends.
+// Every second user has rights on only two parts of each area, which cut that user's lists into
+// ranges.
 #include <algorithm>
 #include <array>
 #include <deque>
@@ -41,7 +42,8 @@ class AccessWorkload final : public Workload {
     std::optional<Time> ending{};  // when its end was first asked for
     std::optional<Time> ended{};   // when that was answered
     std::vector<Grant> grants{};
-    std::map<LifeId, Time> known{};  // when each life of a node first took a write with it
+    // When each life of a node first accepted a write with the token.
+    std::map<LifeId, Time> known{};
 
     [[nodiscard]] bool covers(const std::string& key) const {
       const auto has_key = [&key](const Grant& grant) { return key.starts_with(grant.prefix); };
@@ -122,8 +124,8 @@ class AccessWorkload final : public Workload {
 
   // --- the users
 
-  /// A valid token may be refused only by a node that has not heard of it, and so not in a calm
-  /// run.
+  /// Checks a refusal. Only a node that has not heard of a valid token may refuse it, which cannot
+  /// happen in a calm run.
   template <class T>
   void judge_refusal(const Span& span, const Badge& badge, const Result<T>& result) {
     if (badge.ended && *badge.ended > span.begin) reached("access-ended-during-a-call");
@@ -169,7 +171,7 @@ class AccessWorkload final : public Workload {
       rest(actor);
       judge_refusal(span, badge, result);
       if (result && strong && !badge.ending) expect_readable(span, area, badge, result->items);
-      // A list of one who may read nothing is empty, and no refusal.
+      // A user who may read nothing gets an empty list, not a refusal.
       if (!result || result->items.empty()) return;
       reached("access-reads");
       if (strong && badge.ended && *badge.ended < span.begin)

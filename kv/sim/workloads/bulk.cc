@@ -37,8 +37,8 @@ class BulkWorkload final : public Workload {
           [this, &actor](const Span&, const Result<Quotas>&) { rest(actor); });
   }
 
-  /// Each batch has one new key, so that a quota refuses it. Some are too large to be applied on
-  /// the loop, so that reads can come before their apply.
+  /// Each batch has one new key, so that a quota refuses the batch. Some batches are too large to
+  /// be applied on the loop, so that reads can come before they are applied.
   void load(Actor& actor, KeyArea& area) {
     const std::string value = new_value();
     WriteBatch batch;
@@ -63,7 +63,8 @@ class BulkWorkload final : public Workload {
           {Errc::kQuotaExceeded});
   }
 
-  /// A node alone owes its answered writes even to an eventual read, unless it has failed.
+  /// Reads a written key. A lone node must show its answered writes even to an eventual read,
+  /// unless it has failed.
   void read_back(Actor& actor, KeyArea& area, const Span& written, const std::string& key,
                  Revision revision) {
     if (is_unapplied(written, revision)) reached("bulk-read-before-apply");

@@ -19,7 +19,8 @@ namespace cairn::kv::sim {
   return {.prefix = area.prefix, .group = area.group, .uses = CallUses{std::move(keys)}};
 }
 
-/// Does the same for the keys of a transaction. One that names a prefix may use any partition.
+/// Does the same for the keys of a transaction. A transaction that names a prefix may use any
+/// partition.
 [[nodiscard]] inline KeyArea keys_of(const KeyArea& area, const Txn& txn) {
   std::vector<std::string> keys;
   for (const Compare& condition : txn.conditions) {

@@ -1,6 +1,6 @@
-// Clients of a cluster whose wall clocks are wrong by up to a year. Its windows are short, and last
-// as long as they should by true time. A read by time is right or refused. A minority of clocks, or
-// a brief step, changes neither revisions nor the schedule of backups.
+// Clients of a cluster whose wall clocks are wrong by up to a year. The cluster's windows are
+// short, and last as long as they should by true time. A read by time is right or refused. A
+// minority of clocks, or a brief step, changes neither revisions nor the schedule of backups.
 #include "kv/service/settings/backup_ledger.h"
 #include "kv/sim/workloads/call_scope.h"
 #include "kv/sim/workloads/workload.h"
@@ -12,9 +12,9 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-/// After the faults the clocks are right, and by then every node follows them.
+/// This long after the faults, the clocks are right and every node follows them.
 constexpr Time kDatesAreRight = seconds{13};
-/// The history may end so much later than its window, because a timeline has few marks.
+/// The history may end this much later than its window, because a timeline has few marks.
 constexpr Time kHistoryLate = seconds{6};
 constexpr std::size_t kReadsByTime = 4;
 
@@ -50,7 +50,7 @@ class ClockWorkload final : public Workload {
   }
 
   [[nodiscard]] Time window() const { return plan().options.idempotency_window; }
-  /// Only between two leaders does a group's time stand still.
+  /// Says whether both calls are in one term. A group's time stands still only between two leaders.
   [[nodiscard]] bool has_one_term(const Span& first, const Span& last) const {
     const auto term = [&](raft::Index index) {
       return scene().ledger.entry(first.group, index).entry.term;

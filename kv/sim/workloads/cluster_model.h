@@ -35,7 +35,7 @@ class ClusterModel {
 
   struct Change : Model::Change {
     Place written{};
-    Place decided{};  // it differs from `written` for a late write
+    Place decided{};  // differs from `written` for a late write
     /// The moments at which those two entries were committed, and at which the writer was told.
     Time written_at{0}, decided_at{0}, answered_at = Time::max();
 
@@ -47,8 +47,9 @@ class ClusterModel {
   ClusterModel(const std::map<raft::GroupId, Model>& models, const Ledger& ledger,
                const std::string& prefix, std::span<const std::pair<Time, Revision>> answered);
 
-  /// Says where the logs do not fit together, or where a decision is not what its transaction does
-  /// to the state just below its revision. That holds whether or not a client was answered.
+  /// Returns where the logs do not fit together, or where a decision differs from what its
+  /// transaction does to the state just below its revision. This is checked whether or not a client
+  /// was answered.
   [[nodiscard]] const std::vector<std::string>& failures() const { return failures_; }
 
   [[nodiscard]] const std::map<std::string, Versions>& keys() const { return keys_; }
@@ -66,10 +67,10 @@ class ClusterModel {
   [[nodiscard]] bool has_decided_before(Time time) const { return first_decision_at_ < time; }
   [[nodiscard]] bool was_asked_to_close(Revision revision) const;
 
-  /// The entry at `decided` has made exactly the writes of `effect`, in whichever partitions.
+  /// Checks that the entry at `decided` has made exactly the writes of `effect`, in any partitions.
   [[nodiscard]] std::string check_writes(const TxnEffect& effect, Place decided,
                                          Revision revision) const;
-  /// The items that have always shared their partition are its state after some entry of its log.
+  /// Checks that items that always shared a partition show its state after some entry of its log.
   [[nodiscard]] std::string check_partition_states(const KeyRange& range,
                                                    std::span<const Item> seen) const;
 

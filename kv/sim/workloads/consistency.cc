@@ -1,5 +1,5 @@
 // Clients that read at every level of consistency. Each answer is a state that the log had, it is
-// as fresh as its level promises, and it is as fresh as it says of itself.
+// as fresh as its level promises, and it is as fresh as it claims.
 #include "kv/sim/workloads/call_scope.h"
 #include "kv/sim/workloads/workload.h"
 
@@ -83,7 +83,7 @@ class ConsistencyWorkload final : public Workload {
       fail(span, "does not say that it is within its bound");
     if (served.age && misses_older_than(*served.age))
       fail(span, "is older than the " + in_ms(*served.age) + " that it says");
-    // A node alone needs no proof, and cannot get one once its disk has failed.
+    // A lone node needs no proof of leadership, and cannot get one once its disk has failed.
     const bool faulted_alone = world().nodes() == 1 && !world().all_ready();
     if (local && options.consistency <= Consistency::kLease && !faulted_alone)
       fail(span, "was served without a proof of leadership");

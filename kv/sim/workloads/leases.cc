@@ -1,7 +1,7 @@
 // Clients that grant, renew, abandon and revoke leases, and put keys under them or with a ttl of
 // their own. The oracle measures by the simulator's true time, which no node has: nothing ends
 // before the time that its client was promised (hazards K3, K4 and K5), everything ends within the
-// stated bound after it (K6), and a key ends only with the lease of its last put (K7).
+// stated bound after that time (K6), and a key ends only with the lease of its last put (K7).
 #include <algorithm>
 #include <array>
 #include <set>
@@ -34,10 +34,10 @@ class LeaseWorkload final : public Workload {
     LeaseId id = 0;  // 0 for a key's own life
     Time ttl{0};
     Time began{0};
-    Time promised{0};                  // it must last until then
-    std::optional<Time> renewed{};     // its last renewal was no later; empty if that is unknown
-    std::optional<Time> revoked{};     // a revocation that may have happened began then
-    std::optional<Span> known_gone{};  // the first answer that said so
+    Time promised{0};                  // it must last until this time
+    std::optional<Time> renewed{};     // upper bound of its last renewal; empty if unknown
+    std::optional<Time> revoked{};     // the start of a revocation that may have happened
+    std::optional<Span> known_gone{};  // the first answer that said it was gone
   };
   using LifePtr = std::shared_ptr<Life>;
 
@@ -59,7 +59,7 @@ class LeaseWorkload final : public Workload {
     if (what <= 36) return put(actor, *life->area, new_life(actor, *life->area));
     if (what <= 50) return put(actor, *life->area, life);
     if (what <= 95) return ask(actor, life, Action::kKeepAlive);
-    // It renews at the last moment, or just too late.
+    // Renew at the last moment, or just too late.
     after(between(actor.random, life->ttl * 3 / 4, life->ttl * 3 / 2),
           [this, &actor, life] { ask(actor, life, Action::kKeepAlive); });
   }
@@ -110,7 +110,7 @@ class LeaseWorkload final : public Workload {
           {Errc::kLeaseNotFound});
   }
 
-  /// A lease that was said to be gone has had its time, and it never comes back.
+  /// Checks that a lease which was reported gone has lasted as promised, and never comes back.
   template <class T>
   void answered(const LifePtr& life, const Span& span, const Result<T>& result) {
     if (result && life->known_gone && life->known_gone->end < span.begin)

@@ -19,7 +19,7 @@ class ListWorkload final : public Workload {
  private:
   struct Listing {
     ScanOptions options;
-    // These describe the page before.
+    // These describe the previous page.
     std::string last_key{};
     Revision revision = 0;
     LifeId life = 0;
@@ -77,7 +77,7 @@ class ListWorkload final : public Workload {
     if (later) reached(pinned ? "list-pages-of-first-moment" : "list-pages-of-new-moment");
     if (pinned && (!later || seen.revision != listing.revision))
       fail(span, "says that it keeps the list's moment, and has another revision");
-    // Moments are kept once every node knows of level 3, which takes far less than this.
+    // Moments are pinned once every node knows of level 3, which takes far less than 3 s.
     const bool may_pin = plan().levels == Levels::kNewest && span.begin > std::chrono::seconds{3};
     const bool undisturbed =
         plan().calm || (world().nodes() == 1 && life == listing.life && world().all_ready());

@@ -1,7 +1,7 @@
 // Clients that queue for a lock and work on a guarded key under its fence. Some holders pause
 // beyond their ttl and then go on as if nothing had happened. By true time no two holders overlap,
-// tokens rise, the queue keeps its order, whoever has given up gets no turn (hazard K2), and no
-// older holder gets past a fence (K1).
+// tokens rise, the queue keeps its order, whoever has given up never gets the lock (hazard K2), and
+// no older holder gets past a fence (K1).
 #include <algorithm>
 
 #include "kv/sim/workloads/call_scope.h"
@@ -30,11 +30,11 @@ class LockWorkload final : public Workload {
     std::chrono::milliseconds ttl;
     Time begun{0};
     Span asked{};
-    bool gave_up = false;            // it was told that it does not get the lock
+    bool gave_up = false;            // its client was told that it does not get the lock
     Revision token = 0;              // as anybody saw it
-    Time promised{0};                // the lock is its own until then, unless it is released
-    std::optional<Time> renewed{};   // its last renewal was no later; empty if that is unknown
-    std::optional<Time> released{};  // a release that may have happened began then
+    Time promised{0};                // it holds the lock until this time, unless released
+    std::optional<Time> renewed{};   // upper bound of its last renewal; empty if unknown
+    std::optional<Time> released{};  // the start of a release that may have happened
   };
   /// A fenced call that succeeded, or a fenced write that may have.
   struct Passage {
@@ -77,7 +77,7 @@ class LockWorkload final : public Workload {
       if (result) reached("lock-wait-over");
       if (refused_with(result, Errc::kCancelled)) reached("lock-cancelled");
       claim.gave_up = result || !may_have_happened(result);
-      // The node gives back what it was granted for a client that has gone.
+      // Count it as released: the node gives back a grant whose client has gone.
       claim.released = span.begin;
       rest(actor);
     };
@@ -108,7 +108,7 @@ class LockWorkload final : public Workload {
     await(actor, "inspect", area, world().request(actor.at, request), then);
   }
 
-  /// Learns whose a token is. An answer never names a holder who was known to be replaced.
+  /// Records a token's claim, and checks that no answer names a holder known to be replaced.
   void seen(const KeyArea& area, const Span& span, const LockState& state) {
     if (!state.held) return;
     const auto claim = std::ranges::find(claims_, state.value, &Claim::value);
@@ -284,13 +284,14 @@ class LockWorkload final : public Workload {
       fail(next.asked, "was overtaken by a request that came later");
   }
 
-  /// The partition has heard of a token once a call with it has passed there, and from its grant on
-  /// if the lock is in that partition. From then on no older token passes.
+  /// Checks that no older token passes once the partition has heard of a newer token. It has heard
+  /// of a token once a call with it has passed there, or from the grant on if the lock is in that
+  /// partition.
   void judge_fences(const KeyArea& area, const std::map<Revision, const Claim*>& holders,
                     const Models& models) {
     const KeyArea& guarded = areas().front();
     const Model& model = models.at(guarded.group);
-    // A read stands behind the entry whose state it saw.
+    // A read is ordered just after the entry whose state it saw.
     const auto place_of = [&](const Passage& passage) -> std::optional<raft::Index> {
       if (passage.value.empty()) return 2 * model.index_at(passage.revision) + 1;
       const std::vector<raft::Index> writes = model.writes_of(passage.value);

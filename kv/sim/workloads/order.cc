@@ -20,7 +20,7 @@ class OrderWorkload final : public Workload {
   enum class Link { kNode, kName, kTag };
   struct Listed {
     Revision revision = 0;
-    std::map<std::string, Revision> keys;  // Nobody deletes one.
+    std::map<std::string, Revision> keys;  // Keys are never deleted.
   };
 
   [[nodiscard]] bool needs_former_owners() const override { return false; }

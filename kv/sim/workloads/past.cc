@@ -24,7 +24,7 @@ class PastWorkload final : public Workload {
   struct Promise {
     Revision oldest = 0;
     std::chrono::milliseconds window{0};
-    std::uint64_t changes = 0;  // that had been asked for before
+    std::uint64_t changes = 0;  // the changes of settings that had been asked for before
   };
 
   void act(Actor& actor) override {
@@ -87,7 +87,7 @@ class PastWorkload final : public Workload {
   }
 
   /// Lists all partitions at about the present time. No entry may have reached that revision yet,
-  /// and none must be stamped with it or a lower one afterwards.
+  /// and afterwards no entry may get that revision or a lower one.
   void list_by_the_clock(Actor& actor, KeyArea& area) {
     const Time when =
         world().now() + between(actor.random, Time(0), Time(2'000'000)) - Time(500'000);
@@ -124,7 +124,8 @@ class PastWorkload final : public Workload {
     const Time left = promise->window - lasted - lasted / 1000 - std::chrono::milliseconds{2};
     if (left <= Time(0)) return;
     if (plan().levels == Levels::kNewest) return fail(span, "is refused within the window");
-    // Before the newest level, revisions count as time: those of a former owner too.
+    // Below the newest level, revisions count as time, including a former owner's, so resharding
+    // runs are skipped.
     if (plan().reshards()) return;
     expect(span, [=](const Model& model) {
       const auto age = time_of(model.revision_at(span.commit_at_end)) - time_of(revision);

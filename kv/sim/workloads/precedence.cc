@@ -79,7 +79,8 @@ class PrecedenceGraph {
     }
   }
 
-  /// A chain of moments stands for all pairs of calls of which one ended before the other began.
+  /// Adds the edges of real time. A chain of moments stands for all pairs of calls of which one
+  /// ended before the other began.
   void link_real_time(std::span<const AnsweredCall> calls, std::span<const std::size_t> vertices) {
     std::map<Time, std::size_t> moments;
     for (const AnsweredCall& call : calls) moments[call.end] = 0;

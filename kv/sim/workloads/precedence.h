@@ -16,7 +16,7 @@ struct AnsweredCall {
   std::string name;
   Time begin{0}, end{0};
   KeyRanges keys;
-  Revision saw = 0;                            // it saw its keys as they were at this revision
+  Revision saw = 0;                            // the call saw its keys as of this revision
   std::optional<ClusterModel::Place> decided;  // its entry, if it has written
 };
 

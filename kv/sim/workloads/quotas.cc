@@ -1,6 +1,6 @@
 // Clients that fill and empty a prefix with a quota. Its keys are in all partitions, which must
-// keep passing their shares to each other. At no moment do they hold more keys together than it
-// allows.
+// keep passing their shares to each other. At no moment do they hold more keys together than the
+// quota allows.
 #include <algorithm>
 #include <string>
 #include <utility>

@@ -253,7 +253,7 @@ class RangeWorkload final : public Workload {
   bool marked_ = false;
   bool granted_ = false;
   Revision floor_ = 0;        // the highest compaction that was answered
-  Revision floor_asked_ = 0;  // and that was asked for
+  Revision floor_asked_ = 0;  // the highest compaction that was asked for
 };
 
 }  // namespace

@@ -13,7 +13,8 @@ SpanningWorkload::SpanningWorkload(Scene& scene, const char* oracle, const std::
 }
 
 bool SpanningWorkload::excuses(const Span& span, const Error& error) const {
-  // A calm cluster reaches its level in far less time. Any other must serve once it is healed.
+  // kCrossPartition is excused until the cluster reaches its level: a calm cluster does so in far
+  // less than 3 s, and any other once it is healed.
   if (error.code == Errc::kCrossPartition)
     return !span.may_span && (!plan().calm || span.begin < std::chrono::seconds{3});
   return (!plan().calm && error.code == Errc::kTxnConflict) || Workload::excuses(span, error);

@@ -29,7 +29,7 @@ class SpanningWorkload : public Workload {
   virtual void judge_cluster(const ClusterModel&) {}
   void expect_of_cluster(const Span& span, ClusterCheck check);
 
-  /// Writes in one of the ways there are, mostly to several partitions, and rests.
+  /// Makes a write of a random kind, mostly to several partitions, and rests.
   void write_anywhere(Actor& actor);
   [[nodiscard]] KeyArea& area() { return areas().front(); }
   /// Returns the revision of each key's newest put by write_anywhere() that was answered.
@@ -38,10 +38,10 @@ class SpanningWorkload : public Workload {
   [[nodiscard]] bool has_spanned() const { return has_spanned_; }
   void note_spanned() { has_spanned_ = true; }
 
-  /// `seen` is the state of the range at the revision.
+  /// Checks that `seen` is the state of the range at the revision.
   [[nodiscard]] static std::string check_state(const ClusterModel& model, const KeyRange& range,
                                                Revision revision, std::span<const Item> seen);
-  /// The revision holds every change of the range that was answered before the call began.
+  /// Checks that the revision includes every change of the range that was answered before the call.
   [[nodiscard]] static std::string check_present(const ClusterModel& model, const Span& span,
                                                  const KeyRange& range, Revision revision);
 

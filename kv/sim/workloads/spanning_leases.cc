@@ -30,10 +30,10 @@ class SpanningLeaseWorkload final : public SpanningWorkload {
   struct Life {
     LeaseId id = 0;  // 0 for a key's own life
     std::chrono::milliseconds ttl{0};
-    Time promised{0};                  // it must last until then
-    std::optional<Time> renewed{};     // its last renewal was no later; empty if that is unknown
-    std::optional<Time> revoked{};     // a revocation that may have happened began then
-    std::optional<Span> known_gone{};  // the first answer that said so
+    Time promised{0};                  // it must last until this time
+    std::optional<Time> renewed{};     // upper bound of its last renewal; empty if unknown
+    std::optional<Time> revoked{};     // the start of a revocation that may have happened
+    std::optional<Span> known_gone{};  // the first answer that said it was gone
   };
   using LifePtr = std::shared_ptr<Life>;
 
@@ -101,7 +101,7 @@ class SpanningLeaseWorkload final : public SpanningWorkload {
     await(actor, what, area(), world().request(actor.at, request), then, {Errc::kLeaseNotFound});
   }
 
-  /// A lease that was said to be gone has had its time, and it never comes back.
+  /// Checks that a lease which was reported gone has lasted as promised, and never comes back.
   template <class T>
   void answered(const LifePtr& life, const Span& span, const Result<T>& result) {
     if (result && life->known_gone && life->known_gone->end < span.begin)
@@ -150,7 +150,8 @@ class SpanningLeaseWorkload final : public SpanningWorkload {
     });
   }
 
-  /// The partitions are read at different moments, so only a key that stayed throughout is owed.
+  /// Checks a lease's listed keys. Only a key that stayed throughout the call must be listed,
+  /// because the partitions are read at different moments.
   void inspected(const Life& life, const Span& span, const Lease& seen) {
     if (seen.ttl != life.ttl || seen.remaining > seen.ttl) fail(span, "tells a wrong ttl");
     expect_of_cluster(span, [id = life.id, span, keys = seen.keys](const ClusterModel& model) {
@@ -200,7 +201,7 @@ class SpanningLeaseWorkload final : public SpanningWorkload {
           refusals);
   }
 
-  /// Sends transactions that depend on the key one after the other, so that its end meets a lock.
+  /// Sends a series of transactions that depend on the key, so that its expiry meets a lock.
   void lock_while_it_ends(Actor& actor, const std::string& key, int times) {
     const std::string witness = area().prefix + "witness/" + std::to_string(times % 3);
     const std::string value = new_value();
@@ -235,8 +236,9 @@ class SpanningLeaseWorkload final : public SpanningWorkload {
     }
   }
 
-  /// The end may wait for the home of the lease and for a transaction, in any partition. So under
-  /// faults the bound counts from the healing, and allows for a Prepare to time out.
+  /// Checks the time of a key's expiry, which may wait for the lease's home and for a transaction,
+  /// in any partition. So under faults the bound counts from the healing, and allows for a Prepare
+  /// to time out.
   std::string check_end(const Life& life, const Change& put, const Change& end) {
     const Time ended = end.written_at;
     if (life.revoked && *life.revoked <= ended) return {};

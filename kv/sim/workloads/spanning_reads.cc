@@ -1,6 +1,7 @@
 // Clients that list, count, take views and backups, and read the past of all partitions while
 // others write. Each answer is the cluster's state at its revision. Until the first transaction
-// across partitions is decided, the cluster may be below feature level 5 and owes no such moment.
+// across partitions is decided, the cluster may be below feature level 5 and need not show a single
+// moment.
 #include <algorithm>
 
 #include "kv/sim/oracles/backup_items.h"
@@ -92,7 +93,7 @@ class SpanningReadWorkload final : public SpanningWorkload {
                      ", though the oldest one is said to be " + std::to_string(error.revision));
   }
 
-  /// Returns the listing as it stands behind this page.
+  /// Checks a page, and returns the listing's state after it.
   Listing judge_page(Listing listing, const Span& span, const ScanResult& seen) {
     const ScanOptions options = listing.options;
     const bool past = options.read.revision != 0;

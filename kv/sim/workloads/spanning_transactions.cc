@@ -28,7 +28,7 @@ class SpanningTransactionWorkload final : public SpanningWorkload {
   /// One request, over all the times that it is sent.
   struct PendingTask {
     Txn txn{};
-    std::vector<std::string> receipts{};  // values of which the logs may hold one at most
+    std::vector<std::string> receipts{};  // the logs may hold at most one of these values
     std::optional<Span> first{};
     int tries = 0;
     bool maybe_done = false;
@@ -63,7 +63,7 @@ class SpanningTransactionWorkload final : public SpanningWorkload {
     return span.since(*task.first);
   }
 
-  /// An answer without results stands for one whose results the caller is not told.
+  /// Checks an answer. Empty results mean that the caller is not told the results.
   void expect_answer(const Txn& txn, const Span& span, const TxnResult& seen) {
     for (const TxnOpResult& result : seen.results) {
       if (result.item) last_seen_[result.item->key] = *result.item;
@@ -128,8 +128,9 @@ class SpanningTransactionWorkload final : public SpanningWorkload {
     return items;
   }
 
-  /// Some state that is no older than the call must give the refusal. A refusal closes no revision,
-  /// so a partition with a slow clock may afterwards write below the revisions that it has seen.
+  /// Checks that some state no older than the call gives the refusal. A refusal closes no revision,
+  /// so a partition with a slow clock may afterwards write below the revisions that the refusal has
+  /// seen.
   void expect_refusal(const Txn& txn, const Span& span, Errc code) {
     reached("spanning-txn-refused");
     expect_of_cluster(span, [txn, span, code](const ClusterModel& model) -> std::string {
@@ -203,7 +204,8 @@ class SpanningTransactionWorkload final : public SpanningWorkload {
           world().get(actor.at, key, options), then);
   }
 
-  /// Reads a key at once and mostly elsewhere, while its partition may not have finished the write.
+  /// Reads a key right after its write, mostly at another node, while its partition may not have
+  /// finished the write.
   void read_behind(Actor& actor, const std::string& key, Revision revision) {
     reached("spanning-txn-reads-behind");
     pick_node(actor);
@@ -428,7 +430,7 @@ class SpanningTransactionWorkload final : public SpanningWorkload {
   }
 
   Items last_seen_;
-  std::vector<AnsweredCall> calls_;  // it is filled while the answers are judged
+  std::vector<AnsweredCall> calls_;  // filled while the answers are judged
 };
 
 }  // namespace

@@ -69,12 +69,12 @@ class SpanningWatchWorkload final : public SpanningWorkload {
     bool watching = false;
     WatchOptions options;
     KeyRange range;
-    std::optional<Revision> position;  // it is empty until the watch has a place among the changes
-    WatchEvents told;                  // the events of the revision that its cursor stands in
-    std::optional<Items> initial;      // the present items so far, while they come
+    std::optional<Revision> position;  // empty until the watch has a place among the changes
+    WatchEvents told;                  // the events so far of the revision that the cursor is in
+    std::optional<Items> initial;      // the initial items so far, while they arrive
   };
 
-  /// In the end every watcher must have been told of the last put of its keys.
+  /// Says whether a watcher has yet to be told of the last put of its keys.
   [[nodiscard]] bool owes(const Actor& actor) const override {
     if (actor.number >= kWatchers) return false;
     const Watcher& watcher = watchers_.at(actor.number);
@@ -86,7 +86,7 @@ class SpanningWatchWorkload final : public SpanningWorkload {
   void act(Actor& actor) override {
     if (actor.number >= kWatchers) return write_anywhere(actor);
     Watcher& watcher = watchers_.at(actor.number);
-    // Tiny batches could not carry a long backlog in the time that is left.
+    // At the end, use full batches: tiny ones could not carry a long backlog in the time left.
     if (stopped()) watcher.options.bytes_max = WatchOptions().bytes_max;
     if (watcher.watching && (stopped() || !chance(actor.random, 100))) return poll(actor, watcher);
     choose_watch(actor, watcher);
@@ -196,7 +196,7 @@ class SpanningWatchWorkload final : public SpanningWorkload {
     go_on_behind(actor, watcher, batch, events);
   }
 
-  /// A watch from now on shows no write that was answered before, and passes none that comes later.
+  /// Checks that a watch from now on shows no write answered before, and skips no later write.
   static std::string check_beginning(const ClusterModel& model, const Span& span,
                                      const KeyRange& range, Revision after) {
     for (const ClusterModel::Change& change : model.between(0, after))
@@ -205,7 +205,7 @@ class SpanningWatchWorkload final : public SpanningWorkload {
     return check_present(model, span, range, after);
   }
 
-  /// Goes on by the batch's cursor, by its revision, or by an event's cursor, as a client does that
+  /// Continues by the batch's cursor, by its revision, or by an event's cursor, like a client that
   /// has lost the rest of a stream.
   void go_on_behind(Actor& actor, Watcher& watcher, const EventBatch& batch,
                     const WatchEvents& events) {
@@ -226,7 +226,8 @@ class SpanningWatchWorkload final : public SpanningWorkload {
       if (revision_of_event(events[i]) == revision) watcher.told.push_back(events[i]);
   }
 
-  /// Watchers share a search among the peers, so a call's length does not show whom it reached.
+  /// Checks a kCompacted. Watchers share a search among the peers, so a call's length does not show
+  /// which peers it reached.
   void compacted(const Watcher& watcher, const Span& span) {
     reached("spanning-watch-compacted");
     if (!events_may_be_gone(std::nullopt, watcher.position.value_or(0)))

@@ -40,8 +40,8 @@ std::string check_txn_results(const TxnResult& seen, const TxnResult& expected) 
 
 namespace {
 
-/// The entry at `index` is this transaction: it changed all that the transaction writes, and
-/// nothing else.
+/// Checks that the entry at `index` is this transaction: it changed all that the transaction
+/// writes, and nothing else.
 std::string check_txn_writes(const TxnEffect& effect, const Model& model, raft::Index index) {
   const std::span<const Model::Change> changes = model.changes_at(index);
   const auto same = [](const auto& write, const Model::Change& change) {
@@ -81,7 +81,7 @@ class TransactionWorkload final : public Workload {
   struct PendingTask {
     KeyArea& area;
     Txn txn{};
-    std::vector<std::string> receipts{};  // values of which the log may hold one at most
+    std::vector<std::string> receipts{};  // the log may hold at most one of these values
     std::optional<Span> first{};
     int tries = 0;
     bool maybe_done = false;

@@ -89,7 +89,7 @@ class WatchWorkload final : public Workload {
     NodeId told_by = 0;
   };
 
-  /// In the end every watcher must have been told of the last write.
+  /// Says whether a watcher has yet to be told of the last write.
   [[nodiscard]] bool owes(const Actor& actor) const override {
     if (actor.number >= kWatchers) return false;
     const Watcher& watcher = watchers_.at(actor.number);
@@ -100,7 +100,7 @@ class WatchWorkload final : public Workload {
     if (actor.number >= kWatchers) return scribble(actor, pick_area(actor));
     Watcher& watcher = watchers_.at(actor.number);
     if (!watcher.area || (!stopped() && chance(actor.random, 80))) watch_anew(actor, watcher);
-    // Tiny batches could not carry a long backlog in the time that is left.
+    // At the end, use full batches: tiny ones could not carry a long backlog in the time left.
     if (stopped()) watcher.options.bytes_max = WatchOptions().bytes_max;
     // A slow watcher falls behind what nodes hold in memory.
     if (actor.number == 0 && !scene().healed_at && chance(actor.random, 100))
@@ -128,7 +128,8 @@ class WatchWorkload final : public Workload {
     options.latest = !options.only && !options.previous && chance(random, 200);
     if (chance(random, 400)) options.bytes_max = random.between(1, 400);
     if (area.answered.empty() || chance(random, 300)) return;
-    // A delete in a partition without changes has revision 0, which asks for the oldest event kept.
+    // Skip revision 0, which a delete gets in a partition without changes: it asks for the oldest
+    // event kept.
     if (const Revision after = area.answered[random.next() % area.answered.size()].second)
       watcher.position = options.after = after;
   }
@@ -176,7 +177,7 @@ class WatchWorkload final : public Workload {
     if (std::ranges::any_of(batch.events, &kv::Event::expired)) reached("watch-expiries");
   }
 
-  /// Where nothing goes wrong, an event wakes its watcher long before the wait is over.
+  /// Checks that in a calm run an event wakes its watcher long before the wait is over.
   [[nodiscard]] std::string check_prompt(const Span& span, const EventBatch& batch,
                                          const Model& model) const {
     if (!plan().calm || batch.events.empty()) return {};
@@ -186,7 +187,7 @@ class WatchWorkload final : public Workload {
     return late > Time(400'000) ? "was woken " + in_ms(late) + " after its event" : "";
   }
 
-  /// Goes on by the batch's cursor, by its revision, or by an event's cursor, as a client does that
+  /// Continues by the batch's cursor, by its revision, or by an event's cursor, like a client that
   /// has lost the rest of a stream.
   void go_on_behind(Actor& actor, Watcher& watcher, const EventBatch& batch) {
     watcher.position = watcher.options.after = batch.revision;
@@ -212,7 +213,8 @@ class WatchWorkload final : public Workload {
     watcher = {};
   }
 
-  /// A node waits for a silent replica, so an early refusal says that all of them have answered.
+  /// Returns a node that holds the refused events and must have been asked, or 0. A node waits for
+  /// a silent replica, so an early refusal means that all replicas have answered.
   NodeId overlooked_holder(const Watcher& watcher, const Span& span) {
     if (plan().reshards() || watcher.options.previous || !watcher.position) return 0;
     std::vector<NodeId> asked{span.node};
@@ -227,7 +229,7 @@ class WatchWorkload final : public Workload {
                : 0;
   }
 
-  /// Returns a member whose replica has retired, and whose events reach those of a present one.
+  /// Returns a member whose replica has retired, and whose events reach up to a present replica's.
   NodeId former_holder(raft::GroupId group, Revision position) {
     Revision kept_from = UINT64_MAX;
     std::vector<NodeId> others;

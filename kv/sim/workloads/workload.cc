@@ -44,7 +44,7 @@ std::string Span::text() const {
          in_ms(begin) + " to " + in_ms(end) + ")";
 }
 
-// --- the clients' days ---------------------------------------------------------------------------
+// --- the clients ---------------------------------------------------------------------------------
 
 Workload::Workload(Scene& scene, const char* oracle, const std::string& folder, std::size_t actors,
                    std::initializer_list<const char*> probes)
@@ -72,7 +72,7 @@ void Workload::begin() {
   for (Actor& actor : actors_) rest(actor);
 }
 
-/// The tags differ from seed to seed, since some parts of the circle hardly ever move.
+/// The tags differ from seed to seed, since some parts of the hash ring hardly ever move.
 void Workload::follow_areas() {
   for (KeyArea& area : areas_) {
     if (const std::size_t end = area.prefix.find('}'); end != std::string::npos)
@@ -137,7 +137,7 @@ void Workload::scribble(Actor& actor, KeyArea& area) {
                                 : TxnOp::put(key, new_value()));
     return await_write(actor, "txn", area, world().request(actor.at, txn));
   }
-  // Keys with a ttl have names of their own, so that they live to see its end.
+  // Keys with a ttl have names of their own, so that they are not overwritten before they expire.
   const bool mortal = way == 10 && plan().workloads.contains(WorkloadKind::kWatches);
   if (mortal) options.ttl = kTtlMin;
   await_write(actor, "put", area, world().put(actor.at, mortal ? key + "t" : key, value, options));
@@ -292,7 +292,7 @@ bool Workload::events_may_be_gone(std::optional<raft::GroupId> group, Revision p
          std::ranges::any_of(scene_.snapshots_upto, covers_it);
 }
 
-/// A log that has met a failing disk may learn only from a read that it has a gap.
+/// Excludes nodes whose disk has had a fault: their log may learn of a gap only from a read.
 bool Workload::holds_events(NodeId node, raft::GroupId group, Revision position) {
   if (scene_.struck_disks.contains(node) || node > world().nodes() || !world().running(node))
     return false;
@@ -306,7 +306,7 @@ bool Workload::holds_events(NodeId node, raft::GroupId group, Revision position)
 }
 
 bool Workload::excuses(const Span& /*span*/, const Error& error) const {
-  return blames_disk(error);  // Availability asks whether one has failed.
+  return blames_disk(error);  // Availability checks whether a disk has failed.
 }
 
 bool blames_disk(const Error& error) {

@@ -27,15 +27,15 @@ struct Scene {
   World& world;
   const Plan& plan;
   Ledger& ledger;
-  std::vector<NodeId> nodes{};      // that clients may ask
+  std::vector<NodeId> nodes{};      // the nodes that clients may ask
   std::optional<Time> healed_at{};  // when the faults ended
-  bool has_spanning_level = false;  // All groups have been seen with it.
+  bool has_spanning_level = false;  // All groups have been seen at kSpanningLevel.
   std::set<NodeId> struck_disks{};  // the nodes whose disk has had a fault
   /// By group, the revision up to which some replica has got a snapshot instead of the events.
   std::map<raft::GroupId, Revision> snapshots_upto{};
   std::uint64_t values = 0, calls = 0;
   std::map<std::string, std::uint64_t> probes{};
-  /// By group and term, the log that the leader was elected with, and when it had applied that.
+  /// By group and term: the leader's last index at its election, and when it had applied that.
   struct Takeover {
     raft::Index last = 0;
     std::optional<Time> applied_at{};
@@ -44,14 +44,15 @@ struct Scene {
 };
 
 /// A prefix with a {tag}, so that all keys below it are in one partition. Only the area of a
-/// SpanningWorkload has no tag, and its `group` means nothing. Where keys move, that is a lineage.
+/// SpanningWorkload has no tag, and its `group` means nothing. Where keys move, `group` names a
+/// lineage.
 struct KeyArea {
   std::string prefix;
   raft::GroupId group = 0;
   /// The revision of each write that was answered, with the time of the answer.
   std::vector<std::pair<Time, Revision>> answered{};
-  std::map<Revision, Time> begun{};  // when those of scribble() were asked for
-  std::optional<CallUses> uses{};    // by one call, in place of the whole area (call_scope.h)
+  std::map<Revision, Time> begun{};  // when each write of scribble() began
+  std::optional<CallUses> uses{};    // what one call uses, instead of the whole area (call_scope.h)
 
   /// Returns the newest revision of the writes that were answered before `time`.
   [[nodiscard]] Revision newest_before(Time time) const;
@@ -66,7 +67,9 @@ struct Span {
   raft::GroupId group = 0;
   Time begin{0}, end{0};
   raft::Index commit_at_begin = 0, commit_at_end = 0;
-  bool may_span = false;  // At its begin its node, and once all groups, had the level for that.
+  /// The call may span partitions: when it began, its node had the level for that, and all groups
+  /// had been seen with it.
+  bool may_span = false;
 
   /// Returns this span as the last attempt of an operation that began with `first`.
   [[nodiscard]] Span since(const Span& first) const;
@@ -114,14 +117,14 @@ class Workload {
   virtual void act(Actor& actor) = 0;
   /// Says whether the actor must go on although the workload was stopped.
   [[nodiscard]] virtual bool owes(const Actor&) const { return false; }
-  /// Says whether its calls use the past, the events or the leases of their keys. Keys that have
-  /// moved leave those with their former owners.
+  /// Says whether the workload's calls use the history, the events or the leases of their keys.
+  /// Keys that have moved leave those with their former owners.
   [[nodiscard]] virtual bool needs_former_owners() const { return true; }
   /// Judges what no single answer shows.
   virtual void judge_together(const Models&) {}
   /// Says whether any call of this workload may fail in this way, beyond what is_trouble() allows.
   [[nodiscard]] virtual bool excuses(const Span&, const Error& error) const;
-  /// Takes this one area in place of the tagged ones. It is for constructors.
+  /// Replaces the tagged areas by this one. Only constructors call it.
   void use_only(KeyArea area);
 
   /// Waits for a call that was just made at the actor's node, and then calls
@@ -139,7 +142,7 @@ class Workload {
   }
   void rest(Actor& actor);
   void after(Time pause, std::function<void()> then);
-  /// Writes below the area in one of the ways there are, and rests.
+  /// Makes a write of a random kind in the area, and rests.
   void scribble(Actor& actor, KeyArea& area);
 
   void expect(const Span& span, Check check) { checks_.emplace_back(span, std::move(check)); }
@@ -160,11 +163,12 @@ class Workload {
   /// given the leaders that the group had until `until`.
   [[nodiscard]] Time latest_end(raft::GroupId group, Time from, Time ttl, Time until) const;
 
-  /// Events may be gone only if the nodes keep few of them, if a snapshot of the group, or of any
-  /// without one, reaches beyond the watcher's position, or after trouble with a disk.
+  /// Says whether events may be missing: if the nodes keep few of them, if a snapshot of `group`
+  /// (or of any group, without one) reaches beyond the watcher's position, or after trouble with a
+  /// disk.
   [[nodiscard]] bool events_may_be_gone(std::optional<raft::GroupId> group,
                                         Revision position) const;
-  /// Says whether the node is a replica that holds all of the group's events behind `position`.
+  /// Says whether the node is a replica that holds all of the group's events after `position`.
   [[nodiscard]] bool holds_events(NodeId node, raft::GroupId group, Revision position);
 
   [[nodiscard]] World& world() { return scene_.world; }
@@ -197,7 +201,7 @@ class Workload {
 
 /// Says whether the call failed because of the cluster's state and not because of what it asked.
 [[nodiscard]] bool is_trouble(const Error& error);
-/// Other oracles judge whether a node had a reason to distrust its disk.
+/// Says whether the error blames the disk. Other oracles judge whether the node had a reason.
 [[nodiscard]] bool blames_disk(const Error& error);
 template <class T>
 [[nodiscard]] bool refused_with(const Result<T>& result, Errc code) {
@@ -215,9 +219,9 @@ template <class T>
 
 // These return what is wrong, or an empty string.
 
-/// The answer came from the state after entry `index`, which was the present during the call.
+/// Checks that the state after entry `index`, the answer's source, was current during the call.
 [[nodiscard]] std::string check_fresh(const Span& span, const Model& model, raft::Index index);
-/// `check` passes for a state that was the present at some moment of the call.
+/// Checks that `check` passes for a state that was current at some moment of the call.
 [[nodiscard]] std::string check_some_moment(const Span& span,
                                             const std::function<std::string(raft::Index)>& check);
 [[nodiscard]] std::string check_item(const std::optional<Item>& seen,

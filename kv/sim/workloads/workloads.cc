@@ -10,7 +10,8 @@
 namespace cairn::kv::sim {
 namespace {
 
-/// A damaged node is not started again, and an upgrade cannot end without it.
+/// Says whether the level is held back by a member that is down. A damaged node is not started
+/// again, and an upgrade cannot end without it.
 bool level_waits_for_dead_member(World& world) {
   const auto runs = [&world](NodeId id) { return id <= world.nodes() && world.running(id); };
   const auto is_upgraded = [&world](NodeId id) {
@@ -24,7 +25,7 @@ bool level_waits_for_dead_member(World& world) {
 }  // namespace
 
 Workloads::Workloads(World& world, const Plan& plan, Ledger& ledger) : scene_{world, plan, ledger} {
-  // They stand in the order of WorkloadKind.
+  // These are in the order of WorkloadKind.
   static constexpr std::array kMakers{make_transaction_workload,
                                       make_past_workload,
                                       make_list_workload,
@@ -106,7 +107,7 @@ void Workloads::await_transactions() {
   constexpr std::chrono::seconds kTimeout{30};
   World& world = scene_.world;
   if (!scene_.plan.spans_partitions()) return;
-  // It looks twice in a row, because a replica that is just applying an entry is passed over.
+  // Require two clean looks in a row, because a replica that is just applying an entry is skipped.
   const Time deadline = world.now() + kTimeout;
   for (int clean = 0; clean < 2 && world.failures().empty();) {
     const std::string unfinished = find_unfinished();

@@ -14,7 +14,7 @@ namespace cairn::kv::sim {
 
 /// What became of the calls of one run.
 struct Arrivals {
-  std::vector<Time> latencies;  // of those that succeeded, ascending
+  std::vector<Time> latencies;  // of the calls that succeeded, ascending
   std::size_t failed = 0;
 
   [[nodiscard]] Time median() const {

@@ -1,4 +1,4 @@
-// The time that the flushes and merges of one node take. Without this they take none.
+// Gives the flushes and merges of one node a duration. Without this they take no time.
 #pragma once
 
 #include <algorithm>
@@ -18,13 +18,13 @@ class SimMerges final : public MergeTimer {
             std::function<void(Time)> block)
       : queue_(queue), bytes_per_second_(bytes_per_second), block_(std::move(block)) {}
 
-  /// 0 makes them take no time. The work that has begun ends now.
+  /// Sets the speed of merges; with 0 they take no time. Work that has begun ends now.
   void set_rate(std::uint64_t bytes_per_second) {
     bytes_per_second_ = bytes_per_second;
     busy_until_ = std::min(busy_until_, queue_.now());
     hung_until_ = {};
   }
-  /// A merge begins now, and writes nothing until then.
+  /// Begins a merge that writes nothing before `until`.
   void hang(Time until) {
     hung_since_ = stuck_since();
     hung_until_ = std::max(hung_until_, until);
@@ -49,7 +49,7 @@ class SimMerges final : public MergeTimer {
   }
   bool is_busy() const override { return queue_.now() < busy_until_; }
   wal::Executor::Activity activity() const override {
-    const Time moved_at = std::max(queue_.now(), hung_until_);  // It stands still during a hang.
+    const Time moved_at = std::max(queue_.now(), hung_until_);  // Progress stops during a hang.
     return {is_busy(), static_cast<std::uint64_t>(moved_at.count())};
   }
   void block_writer() override {

@@ -1,5 +1,5 @@
 // Links with a rate. A connection hands its link one slice at a time, so a large frame holds up
-// what follows on its own connection, and only shares the link with the others.
+// what follows on its own connection, and only shares the link with other connections.
 #include <algorithm>
 #include <numeric>
 
