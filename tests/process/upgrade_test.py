@@ -392,7 +392,12 @@ class FromFourthRelease(Upgrade, unittest.TestCase):
 
 class FromFifthRelease(Upgrade, unittest.TestCase):
     release, level, refusal = FIFTH, 7, "feature level"
-    newer_write = None
+
+    @staticmethod
+    def newer_write(node):
+        """A request that needs level 8."""
+        return node.ask("POST", "/v1/txn",
+                        '{"then":[{"add":"hits","by":1,"ttl":60,"keep_ttl":true}]}')
 
     def test_value_files_pass_between_the_releases_while_level_7_is_held(self):
         for writer in self.writers:

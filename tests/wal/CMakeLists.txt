@@ -10,7 +10,8 @@ cairn_test(wal_test
     log_crash_test.cc
     log_model.cc
     log_segments_test.cc
-    port_test.cc segment_store_test.cc
+    port_test.cc
+    segment_store_test.cc
     wal_test.cc)
 
 # POSIX cannot write past the page cache, nor ask btrfs to write in place.
