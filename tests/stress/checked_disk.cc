@@ -38,7 +38,8 @@ void Delays::pause() {
   const std::chrono::microseconds pause{is_long ? dice.between(1'000'000, 3'000'000)
                                                 : dice.of_any_size(1, life_.delay_us_max)};
   std::this_thread::sleep_for(pause);
-  next_pause = Clock::now() + (is_long ? std::chrono::microseconds{} : pause / 4);
+  next_pause = Clock::now() + (is_long ? std::chrono::microseconds{}
+                                       : pause * static_cast<int>(life_.work_percent) / 100);
 }
 
 class CheckedDisk::CheckedFile final : public wal::File {

@@ -86,6 +86,7 @@ class Life {
     std::uint64_t writes = 0;
     do {
       worker.reader.expect_events(writer.write());
+      if (!worker.dice.one_in(life_.reads_one_in)) continue;
       for (std::uint64_t reads = worker.dice.below(3); reads > 0; --reads)
         worker.reader.read(writer.revision());
     } while (++writes < life_.writes_max && goes_on());

@@ -92,10 +92,18 @@ void Reader::list() {
   must(insist(whole_list), "a list");
 }
 
+/// A member whose replica does not serve yet refuses a snapshot as if it had no replica.
+kv::Result<kv::Snapshot> Reader::snapshot_of(kv::Store& store) const {
+  kv::Result<kv::Snapshot> taken = store.snapshot();
+  if (!taken && taken.error().code == kv::Errc::kBadRequest && nodes_.size() > 1)
+    return kv::Error(kv::Errc::kNoLeader, taken.error().detail);
+  return taken;
+}
+
 void Reader::check_replicas() {
   for (std::size_t node = 0; node < nodes_.size(); ++node) {
     const kv::Snapshot local =
-        must(insist([&] { return nodes_.at(node)->snapshot(); }), "a snapshot");
+        must(insist([&] { return snapshot_of(*nodes_.at(node)); }), "a snapshot");
     const std::string what = "the check of node " + std::to_string(node + 1);
     must(check_pages([&](const auto& page) { return local.scan(page); }, model_.all(),
                      model_.entries(), what.c_str()),
@@ -108,7 +116,7 @@ void Reader::check_replicas() {
 void Reader::open_view(kv::Revision revision) {
   std::shared_ptr<kv::Store> store;
   kv::Snapshot snapshot =
-      must(insist([&] { return (store = nodes_.any(dice_))->snapshot(); }), "a snapshot");
+      must(insist([&] { return snapshot_of(*(store = nodes_.any(dice_))); }), "a snapshot");
   kv::Iterator iterator = snapshot.iterator({.prefix = model_.key(0)});
   const auto lasts = dice_.of_any_size(1, static_cast<std::uint64_t>(life_.length.count()));
   views_.push_back({std::move(store), std::move(snapshot), std::move(iterator),

@@ -54,6 +54,7 @@ class Reader {
   void read_events();
   void back_up_and_restore();
 
+  [[nodiscard]] kv::Result<kv::Snapshot> snapshot_of(kv::Store& store) const;
   [[nodiscard]] KeySpan draw_span();
   /// Reads the span page by page, and compares it with `entries`.
   using Scan = std::function<kv::Result<kv::ScanResult>(const kv::ScanOptions&)>;

@@ -66,6 +66,8 @@ LifeShape draw_life(const RunShape& run, Dice& dice) {
   life.is_killed = dice.one_in(2);
   life.batch_max = dice.among<std::size_t>({4, 100, 1000, 1000});
   life.deletes_percent = dice.among<std::uint64_t>({5, 30, 50});
+  life.reads_one_in = dice.among<std::uint64_t>({1, 4});
+  life.work_percent = dice.among<std::uint64_t>({25, 400, 400});
   life.delay_one_in = dice.among<std::uint64_t>({0, 2, 10, 100});
   life.delay_us_max = life.delay_one_in * dice.among<std::uint64_t>({200, 3'000}) + 1;
   if (dice.one_in(4))

@@ -55,9 +55,11 @@ struct LifeShape {
   bool is_killed = false;
   std::size_t batch_max = 1;
   std::uint64_t deletes_percent = 0;
+  std::uint64_t reads_one_in = 1;  // of the writes, which are followed by reads
   std::uint64_t delay_one_in = 0;  // 0: nothing is delayed
   std::uint64_t delay_us_max = 1;
-  std::string slow_thread;  // the end of the name of the thread that also pauses for seconds
+  std::uint64_t work_percent = 0;  // of its last pause, for which a thread then works undisturbed
+  std::string slow_thread;         // the end of the name of the thread that also pauses for seconds
 };
 
 /// If `nodes` is 0, the seed decides that too.
