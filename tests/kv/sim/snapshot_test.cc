@@ -53,6 +53,14 @@ TEST(SimSnapshot, FollowerDown_While2000Writes_CatchesUpBySnapshot) {
   }
 }
 
+/// The disk hangs as soon as the node has written what it must before it may greet its peers.
+void start_with_hanging_disk(Story& story, NodeId id, seconds hangs_for) {
+  ASSERT_TRUE(story.world.start(id));
+  const auto may_greet = [&] { return !*story.world.disk(id).exists("node/unannounced-boot"); };
+  ASSERT_TRUE(story.world.run_until(may_greet, seconds{5}));
+  story.world.hang_disk(id, hangs_for);
+}
+
 struct Installs : Observer {
   int count = 0;
   void on_installed(const SnapshotInstalled&) override { ++count; }
@@ -83,8 +91,7 @@ TEST(SimSnapshot, FollowerInstalls_WhileWritesGoOn_NeedsNoSecondSnapshot) {
     story.world.crash(down, CrashKind::kPower);
     write_much(story, 1);
     story.world.run_for(seconds{10});  // the log is flushed and cut
-    ASSERT_TRUE(story.world.start(down));
-    story.world.hang_disk(down, seconds{8});
+    start_with_hanging_disk(story, down, seconds{8});
     write_much(story, 1);  // the log would be cut again, behind the snapshot that is on its way
     story.world.run_for(seconds{2});
     EXPECT_EQ(installs.count, 0) << "the story is about an install that takes its time";
@@ -164,8 +171,7 @@ void cut_power_within_an_install(Story& story, NodeId old, NodeId down) {
       old, [third = 6 - old - down](Node& node, Callback<std::uint64_t> done) {
         node.move_leader(0, third, seconds{5}, std::move(done));
       }));
-  ASSERT_TRUE(story.world.start(down));
-  story.world.hang_disk(down, seconds{20});
+  start_with_hanging_disk(story, down, seconds{20});
   story.world.run_for(seconds{2});
   story.world.crash(down, CrashKind::kLoseUnsynced);
 }
