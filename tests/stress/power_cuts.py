@@ -54,8 +54,10 @@ class Disk:
         run("mount", "-o", "loop" + lazy, self.images[place], place)
 
     def unmount(self):
+        # The table of mounts is asked, because an XFS that was shut down fails every stat.
+        mounts = pathlib.Path("/proc/self/mounts").read_text().split()
         for place in (self.data, self.cache):
-            if place.is_mount():
+            if str(place) in mounts:
                 # The loop device above lets go of its image a little later.
                 retry = 'until umount "$0" 2>&1; do sleep .05; done'
                 run("timeout", "60", "sh", "-c", retry, place)
@@ -78,8 +80,7 @@ class Disk:
         # btrfs has no shutdown, so there the cut is always that of the disk.
         places = [self.cache] if self.kind == "btrfs" else random.choice(
             [[self.data], [self.cache, self.data]])
-        for place in places:
-            root = os.open(place, os.O_RDONLY)
+        for root in [os.open(place, os.O_RDONLY) for place in places]:
             fcntl.ioctl(root, SHUTDOWN, WITHOUT_JOURNAL_FLUSH)
             os.close(root)
 
