@@ -416,9 +416,8 @@ class FromFifthRelease(Upgrade, unittest.TestCase):
                 self.cluster.start()
             for node in self.cluster.nodes:
                 self.assertEqual(node.ask("POST", "/v1/node/compact").status, 200)
-                self.assertGreater(node.metric("cairn_value_file_bytes"), 0)
-                self.assertEqual(node.metric("cairn_value_file_bytes"),
-                                 node.metric("cairn_value_file_live_bytes"))
+                wait_until(lambda: 0 < node.metric("cairn_value_file_bytes")
+                           == node.metric("cairn_value_file_live_bytes"), 10, "no dead values")
                 items = node.ask("GET", "/v1/kv?prefix=large/").json()["items"]
                 self.assertEqual({item["key"]: item["value"] for item in items}, expected)
 
