@@ -423,6 +423,11 @@ void Availability::judge(const JudgedCall& call, const ClientEvent& end, const S
       (met_limit(call) || world_.now() < owing->since + kAvailableWithin))
     return;
   if (error.committed != Committed::kNo && may_have_lost_write(call)) return;
+  // A write that spends its timeout waiting for merges may end while a new leader is elected.
+  if (code == Errc::kNoLeader &&
+      changed_at_ >= std::max(call.at, world_.now() - kAvailableWithin) &&
+      may_have_waited_for_merges(call))
+    return;
   std::string groups;
   for (const raft::GroupId group : call.scope)
     groups += (groups.empty() ? "group " : " and of group ") + std::to_string(group);
