@@ -97,7 +97,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
       wanted_ = std::get<1>(std::move(*found));
       if (!blocking_) continue;
       const Result<void> waited =
-          calls::wait_for<void>(driver_, [&](Callback<void>&& done) { fetch(std::move(done)); });
+          calls::wait_for<void>(driver_, [&](const Callback<void>& done) { fetch(done); });
       if (!waited) fail(waited.error());
     }
   }

@@ -46,6 +46,7 @@ template <class T>
 class Borrowed {
  public:
   Borrowed() = default;
+  // NOLINTBEGIN(bugprone-forwarding-reference-overload): no Borrowed converts to T
   template <std::convertible_to<T> Given>
   requires std::is_object_v<std::remove_reference_t<Given>> Borrowed(
       Given&& given)  // NOLINT: converts
@@ -55,6 +56,7 @@ class Borrowed {
     static_assert(std::is_trivially_destructible_v<Given> || std::same_as<Given, std::stop_token>,
                   "give this list or function a name first, and put the name in the braces");
   }
+  // NOLINTEND(bugprone-forwarding-reference-overload)
   [[nodiscard]] T get() const { return given_ != nullptr ? copy_(given_) : T(); }
 
  private:
