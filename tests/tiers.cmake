@@ -26,13 +26,15 @@ cairn_shared_program(availability_tests SECOND_TIER
 cairn_shared_program(feature_tests SECOND_TIER
   kv_lease_stories_test kv_past_test kv_watch_test kv_reads_test kv_txn_story_test
   kv_resharding_test)
-cairn_shared_program(operation_tests SECOND_TIER kv_offline_test kv_limits_test kv_access_test)
+cairn_shared_program(operation_tests SECOND_TIER
+  kv_offline_test kv_limits_test kv_access_test kv_sim_space_test)
 cairn_shared_program(program_tests SECOND_TIER
   tools_test list_history_test kvd_options_test kv_rights_test sim_shrink_test)
 
 # The rest of the second tier. README.md names what the first tier keeps for each feature.
 cairn_second_tier(
   kv_node_test kv_placement_test kv_store_process_test kv_client_symbols sim_alone_test lab_test
+  kv_store_space_test
   docs_examples_test "fuzz_.*" errno_sweep "alloc_sweep.*" assignments_test lessons_on_real_nodes
   "kvsim_(seeds|membership|resharding|healing|regressions|same_hash|links)"
   "process_(bench|catch_up|corruption|faults|rolling|rot|soak|trust)" demo_chaos

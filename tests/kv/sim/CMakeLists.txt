@@ -26,6 +26,7 @@ cairn_test(kv_sim_slow_merges_test LIBS cairn::sim TIMEOUT 300 LABELS unit simul
 cairn_test(kv_sim_availability_test LIBS cairn::sim LABELS unit simulated
   SOURCES availability_test.cc)
 cairn_test(kv_sim_copies_test LIBS cairn::sim LABELS unit simulated SOURCES copies_test.cc)
+cairn_test(kv_sim_space_test LIBS cairn::sim LABELS unit simulated SOURCES space_test.cc)
 cairn_test(kv_sim_upgrade_test LIBS cairn::sim LABELS unit simulated SOURCES upgrade_test.cc)
 cairn_test(kv_sim_workloads_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated
   SOURCES workloads_test.cc)

@@ -1,0 +1,90 @@
+// Once a node is calm, it takes a bounded multiple of its live data, and its metrics say how much.
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "tests/kv/sim/story.h"
+
+namespace cairn::kv::sim {
+namespace {
+
+/// Each node has 6 MB in value files of about 400 kB.
+class FiledValues : public Story {
+ public:
+  static constexpr int kKeys = 200;
+  static constexpr std::uint64_t kValueBytes = 30'000, kBytes = kKeys * kValueBytes;
+  static constexpr std::uint64_t kDiskBytes = 24u << 20;
+
+  FiledValues(std::uint64_t seed, std::size_t nodes) : Story(scaled(seed, nodes)) {
+    for (NodeId id = 1; id <= nodes; ++id) world.set_disk_size(id, kDiskBytes);
+    EXPECT_TRUE(up() && at_level());
+    for (int i = 0; i < kKeys; ++i) put_until_ok(1, key_of(i), std::string(kValueBytes, 'v'));
+    world.run_for(seconds{15});
+    EXPECT_GT(metric(1, "cairn_value_file_bytes"), kBytes * 9 / 10);
+  }
+
+  static std::string key_of(int number) { return std::to_string(1000 + number); }
+  std::uint64_t metric(NodeId at, const std::string& name) {
+    const std::vector<Sample> samples = world.node(at).metrics();
+    const auto found = std::ranges::find(samples, name, &Sample::name);
+    return found != samples.end() ? static_cast<std::uint64_t>(found->value) : 0;
+  }
+  /// Shrinks the disks as another program would, until `lack` bytes are missing for a write.
+  void fill_disks(std::uint64_t lack) {
+    for (int round = 0; round < 5; ++round, world.run_for(seconds{1}))
+      for (const NodeId id : world.running())
+        world.set_disk_size(
+            id, world.disk(id).used_bytes() + metric(id, "cairn_disk_full_below_bytes") - lack);
+    const auto refused = finish(world.put(1, "more", "1"));
+    EXPECT_TRUE(!refused && refused.error().code == Errc::kDiskFull);
+  }
+  void expect_space_for(std::uint64_t live_bytes) {
+    world.run_for(seconds{30});
+    for (const NodeId id : world.running()) {
+      const std::uint64_t used = world.disk(id).used_bytes();
+      EXPECT_LT(used, live_bytes * 3 / 2 + (1u << 20));
+      EXPECT_LT(metric(id, "cairn_value_file_live_bytes"), live_bytes + 100'000);
+      EXPECT_NEAR(metric(id, "cairn_database_bytes") + metric(id, "cairn_wal_file_bytes"), used,
+                  20'000);
+    }
+  }
+
+ private:
+  static WorldOptions scaled(std::uint64_t seed, std::size_t nodes) {
+    WorldOptions options = newest(seed, nodes, [](Options& o) {
+      o.memory_bytes = 4u << 20;
+      o.segment_bytes = o.log_bytes_kept = 64u << 10;
+      o.watch_bytes_max = o.scrub_bytes_per_second = 0;
+      o.unflushed_entries_max = 100'000;
+    });
+    options.unchecked_options = true;
+    return options;
+  }
+};
+
+TEST(Space, DeletingScatteredKeys_IsAWayOutOfAFullDisk) {
+  for (const std::uint64_t seed : seeds(4)) {
+    FiledValues story(seed, seed % 2 == 0 ? 3 : 1);
+    const int tenths = seed % 4 < 2 ? 9 : 2;
+    story.fill_disks(FiledValues::kBytes * tenths / 10);
+    for (int i = 0; i < FiledValues::kKeys; ++i) {
+      if (i % 10 >= tenths) continue;
+      ASSERT_TRUE(story.finish(story.world.remove(1, FiledValues::key_of(i))));
+    }
+    story.expect_space_for(FiledValues::kBytes * (10 - tenths) / 10);
+    EXPECT_TRUE(story.put(1, "more", "1"));
+    EXPECT_EQ(story.get(1, FiledValues::key_of(9)).size(), FiledValues::kValueBytes);
+  }
+}
+
+TEST(Space, LargeValuesThatSmallOnesReplace_AreCountedAndCollected) {
+  for (const std::uint64_t seed : seeds(2)) {
+    FiledValues story(seed, seed % 2 == 0 ? 3 : 1);
+    for (int i = 0; i < FiledValues::kKeys; ++i) story.put(1, FiledValues::key_of(i), "done");
+    story.expect_space_for(0);
+  }
+}
+
+}  // namespace
+}  // namespace cairn::kv::sim

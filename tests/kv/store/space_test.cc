@@ -1,0 +1,130 @@
+// The space of real tables and value files comes back, and values lie where they take the least.
+#include <cstdint>
+#include <filesystem>
+#include <functional>
+#include <random>
+#include <string>
+#include <utility>
+
+#include "cairn/kv/restore.h"
+#include "tests/kv/store/threads.h"
+
+namespace cairn::kv {
+namespace {
+
+class SpaceTest : public StoreFixture {
+ protected:
+  static constexpr std::size_t kKeys = 4000, kValueBytes = 2000, kBytes = kKeys * kValueBytes;
+
+  static std::string key_of(std::size_t number) { return std::to_string(100'000 + number); }
+  static std::string noise(std::size_t seed, std::size_t bytes) {
+    std::minstd_rand random(seed + 1);
+    std::string value(bytes, '\0');
+    for (char& byte : value) byte = static_cast<char>(random() >> 8);
+    return value;
+  }
+  static std::string unique_value(std::size_t number) { return noise(number, kValueBytes); }
+  /// These share their first 1,100 bytes, as documents share the names of their fields.
+  static std::string similar_value(std::size_t number) {
+    return noise(kKeys, 1100) + noise(number, 100);
+  }
+
+  void start(std::uint64_t threshold = 1024, bool compress = true) {
+    Options wanted = options(name_);
+    wanted.value_file_threshold = threshold;
+    wanted.compress = compress;
+    wanted.scrub_bytes_per_second = 0;
+    open(wanted);
+    ASSERT_TRUE(eventually(store(), [this] { return store().status().feature_level >= 7; }));
+  }
+  void fill(const std::function<std::string(std::size_t)>& value_of) {
+    WriteBatch batch;
+    for (std::size_t i = 0; i < kKeys; ++i) {
+      batch.put(key_of(i), value_of(i));
+      if (i % 200 == 199) store().write(std::exchange(batch, {})).value();
+    }
+  }
+  void delete_nine_in_ten() {
+    WriteBatch batch;
+    for (std::size_t i = 0; i < kKeys; ++i) {
+      if (i % 10 != 0) batch.remove(key_of(i));
+      if (i % 1000 == 999) store().write(std::exchange(batch, {})).value();
+    }
+  }
+  void expect_all(const std::function<std::string(std::size_t)>& value_of) {
+    for (std::size_t i = 0; i < kKeys; ++i) ASSERT_TRUE(get(key_of(i)) == value_of(i)) << i;
+    EXPECT_EQ(metric_of(store(), "cairn_value_file_miscounts_total"), 0);
+  }
+  std::uint64_t bytes_of(const std::string& extension) const {
+    std::uint64_t sum = 0;
+    std::error_code gone;
+    for (const auto& file : std::filesystem::directory_iterator(directory(name_) + "/engine"))
+      if (const auto bytes = file.file_size(gone); !gone && file.path().extension() == extension)
+        sum += bytes;
+    return sum;
+  }
+  bool tables_shrink_to(std::uint64_t bytes) {
+    return eventually(store(), [&] { return bytes_of(".ldb") < bytes; });
+  }
+
+  std::string name_ = "first";
+};
+
+TEST_F(SpaceTest, Compact_AppliesThePresentThreshold_InBothDirections) {
+  start(0);
+  fill(unique_value);
+  for (const std::uint64_t threshold : {1024, 4096, 100, 0}) {
+    SCOPED_TRACE(threshold);
+    start(threshold);
+    store().compact().value();
+    const bool are_filed = threshold != 0 && threshold <= kValueBytes;
+    EXPECT_GT(bytes_of(are_filed ? ".val" : ".ldb"), kBytes);
+    EXPECT_LT(bytes_of(are_filed ? ".ldb" : ".val"), kBytes / 10);
+    expect_all(unique_value);
+  }
+}
+
+TEST_F(SpaceTest, RestoredStore_MovesItsValuesToFiles_ByItself) {
+  start();
+  fill(unique_value);
+  ASSERT_TRUE(store().backup_to_file(directory("backup")));
+  name_ = "restored";
+  ASSERT_TRUE(restore({.backup = directory("backup"), .data_dir = directory(name_)}));
+  start();
+  EXPECT_TRUE(tables_shrink_to(kBytes / 10));
+  expect_all(unique_value);
+}
+
+TEST_F(SpaceTest, SimilarValues_StayInTheTables_WhereTheyCompressTogether) {
+  start();
+  fill(similar_value);
+  start();
+  EXPECT_LT(bytes_of(".val") + bytes_of(".ldb"), kKeys * 600);
+  start(1024, false);
+  store().compact().value();
+  EXPECT_GT(bytes_of(".val"), kKeys * 1200);
+  start();
+  EXPECT_LT(store().compact().value().bytes_after, kKeys * 600);
+  expect_all(similar_value);
+}
+
+TEST_F(SpaceTest, ScatteredDeletesBeforeARestart_LeaveTheTables) {
+  start(0);
+  fill(unique_value);
+  start(0);
+  delete_nine_in_ten();
+  start(0);
+  EXPECT_TRUE(tables_shrink_to(kBytes / 4));
+}
+
+TEST_F(SpaceTest, ProgramThatClosesAtOnce_StillCollectsItsValueFiles) {
+  start();
+  fill(unique_value);
+  start();
+  delete_nine_in_ten();
+  close();
+  EXPECT_LT(bytes_of(".val"), kBytes / 4);
+}
+
+}  // namespace
+}  // namespace cairn::kv
