@@ -18,7 +18,7 @@ cairn_test(kv_sim_broken_links_test LIBS cairn::sim TIMEOUT 300 LABELS unit simu
 cairn_test(kv_sim_wide_area_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated
   SOURCES wide_area_test.cc preferred_leader_test.cc)
 cairn_test(kv_sim_healing_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated
-  SOURCES healing_test.cc)
+  SOURCES bad_bytes_test.cc healing_test.cc)
 cairn_test(kv_sim_stall_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated
   SOURCES stall_test.cc)
 cairn_test(kv_sim_slow_merges_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated

@@ -27,6 +27,12 @@ class DamageStory : public Story {
       if (path.starts_with("node/" + part)) found.push_back(path);
     return found;
   }
+  /// Returns the first of these files that holds `text`.
+  std::string file_with(NodeId id, const std::string& part, const std::string& text) {
+    for (const std::string& path : files(id, part))
+      if (world.disk(id).read_file(path).find(text) != std::string::npos) return path;
+    return {};
+  }
   /// Flips bits all over these files.
   void flip(NodeId id, const std::string& part) {
     const auto image = world.disk(id).image();
