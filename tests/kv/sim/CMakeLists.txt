@@ -16,7 +16,7 @@ cairn_test(kv_sim_half_broken_test LIBS cairn::sim LABELS unit simulated
 cairn_test(kv_sim_broken_links_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated
   SOURCES broken_links_test.cc)
 cairn_test(kv_sim_wide_area_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated
-  SOURCES wide_area_test.cc preferred_leader_test.cc)
+  SOURCES wide_area_test.cc preferred_leader_test.cc catch_up_test.cc)
 cairn_test(kv_sim_healing_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated
   SOURCES bad_bytes_test.cc healing_test.cc)
 cairn_test(kv_sim_stall_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated

@@ -1,0 +1,294 @@
+// A member that was away catches up at a small cost and under any load, and what was kept for it
+// goes again.
+#include <algorithm>
+#include <functional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "tests/kv/sim/story.h"
+
+namespace cairn::kv::sim {
+namespace {
+
+/// Three nodes that see their disks, of which `absent` is going to miss some writes.
+class Absence : public Story {
+ public:
+  static constexpr std::uint64_t kDiskBytes = 4ull << 30;
+  /// This is more than the default of Options::log_entries_kept.
+  static constexpr int kManyWrites = 14'000;
+
+  explicit Absence(const std::function<void(Options&)>& adjust,
+                   std::uint64_t disk_bytes = kDiskBytes)
+      : Story(scaled(adjust)) {
+    for (NodeId id = 1; id <= 3; ++id) world.set_disk_size(id, disk_bytes);
+    EXPECT_TRUE(up() && at_level());
+    world.run_for(seconds{12});
+    leader = leader_up();
+    absent = other_than(leader);
+    third = 6 - leader - absent;
+  }
+  ~Absence() { writes = false; }
+
+  static void default_log(Options&) {}
+  static void tiny_log(Options& o) {
+    o.log_entries_kept = 100;
+    o.log_bytes_kept = 256u << 10;
+    o.unflushed_entries_max = 20;
+    o.snapshot_bytes_per_second = 256u << 10;
+  }
+
+  void put_many(const std::string& prefix, int count, std::size_t bytes) {
+    std::vector<CallPtr<PutResult>> calls;
+    for (int i = 0; i < count; ++i) {
+      calls.push_back(world.put(leader, prefix + std::to_string(i % 500), std::string(bytes, 'v')));
+      if (calls.size() * (bytes + 1024) < (512u << 10) && i + 1 < count) continue;
+      for (const auto& call : std::exchange(calls, {})) ASSERT_TRUE(finish(call));
+    }
+    world.run_for(seconds{4});
+  }
+  void load(int mebibytes) { put_many("data", 16 * mebibytes, 64u << 10); }
+  void miss_small_writes(int mebibytes_of_data) {
+    load(mebibytes_of_data);
+    world.crash(absent, CrashKind::kProcess);
+    put_many("small", kManyWrites, 1);
+  }
+  void begin_snapshot(int mebibytes) {
+    world.crash(absent, CrashKind::kProcess);
+    load(mebibytes);
+    ASSERT_TRUE(world.start(absent));
+  }
+  /// Offers up to 400 kB a second, one put at a time.
+  void write_steadily() {
+    if (!writes) return;
+    world.put(leader, "k", std::string(20'000, 'v'))->then = [this](Call<PutResult>& call) {
+      if (!writes) return;
+      EXPECT_TRUE(call.ok());
+      ++written;
+      world.at(world.now() + milliseconds{50}, [this] { write_steadily(); });
+    };
+  }
+  int puts_within(Time span) {
+    const int before = written;
+    world.run_for(span);
+    return written - before;
+  }
+  bool within(Time span, const std::function<bool()>& holds) {
+    for (const Time end = world.now() + span; world.now() < end; world.run_for(milliseconds{250}))
+      if (holds()) return true;
+    return false;
+  }
+  bool catches_up_within(Time span) {
+    const auto applied = [this](NodeId id) { return world.node(id).groups().at(1).applied; };
+    return within(span, [&] { return applied(absent) + 20 >= applied(leader); });
+  }
+  double snapshots_after_return() {
+    EXPECT_TRUE(world.start(absent));
+    EXPECT_TRUE(catches_up_within(seconds{30})) << states();
+    converge();
+    return snapshots();
+  }
+
+  double metric(NodeId at, const std::string& name) {
+    const std::vector<Sample> samples = world.node(at).metrics();
+    const auto found = std::ranges::find(samples, name, &Sample::name);
+    return found != samples.end() ? found->value : -1;
+  }
+  double snapshots() { return metric(absent, "cairn_snapshots_installed_total"); }
+  std::vector<std::string> files(NodeId id, const std::string& folder, const std::string& prefix) {
+    const std::string directory = world.options_of(id).data_dir + "/" + folder;
+    const auto names = world.disk(id).list(directory);
+    std::vector<std::string> paths;
+    for (const std::string& name : names.value())
+      if (name.starts_with(prefix)) paths.push_back(directory + "/" += name);
+    return paths;
+  }
+  std::vector<std::string> archive(NodeId id) { return files(id, "wal", "archive-"); }
+  std::uint64_t database_bytes(NodeId id) {
+    std::uint64_t bytes = 0;
+    for (const std::string& path : files(id, "engine", ""))
+      bytes += world.disk(id).file_size(path).value();
+    return bytes;
+  }
+  bool is_slowed() {
+    return std::ranges::any_of(world.node(leader).status().warnings, [](const NodeWarning& one) {
+      return one.text.starts_with("writes are slowed") &&
+             one.text.find("catch") != std::string::npos;
+    });
+  }
+
+  NodeId leader = 0, absent = 0, third = 0;
+  int written = 0;
+  bool writes = true;
+
+ private:
+  static WorldOptions scaled(const std::function<void(Options&)>& adjust) {
+    WorldOptions options = newest(seeds(1).front(), 3, [adjust](Options& o) {
+      o.memory_bytes = 8u << 20;
+      o.unflushed_entries_max = 500;
+      o.watch_bytes_max = 0;
+      o.scrub_bytes_per_second = 0;
+      o.segment_bytes = 256u << 10;
+      adjust(o);
+    });
+    options.unchecked_options = true;
+    return options;
+  }
+};
+
+// --- the log that is kept ------------------------------------------------------------------------
+
+TEST(SimKeptLog, ServesAMemberThatWasAway_AfterTheLeaderHasChanged_AndThenGoes) {
+  Absence s(Absence::default_log);
+  s.miss_small_writes(12);
+  const auto log = s.world.node(s.third).groups().at(1);
+  EXPECT_LT(log.last - log.start, 12'500u) << "a start reads these, and memory indexes them";
+  const NodeId former = std::exchange(s.leader, s.third);
+  EXPECT_FALSE(s.archive(former).empty());
+  s.world.crash(former, CrashKind::kPower);
+  EXPECT_EQ(s.snapshots_after_return(), 0);
+  ASSERT_TRUE(s.world.start(former));
+  s.world.run_for(seconds{3});
+  for (NodeId id = 1; id <= 3; ++id) EXPECT_TRUE(s.archive(id).empty()) << id;
+}
+
+TEST(SimKeptLog, GoesWhenASnapshotIsAboutAsCheap) {
+  Absence s(Absence::default_log);
+  s.miss_small_writes(12);
+  EXPECT_FALSE(s.archive(s.leader).empty());
+  s.load(2);
+  EXPECT_TRUE(s.archive(s.leader).empty());
+  EXPECT_TRUE(s.archive(s.third).empty());
+  EXPECT_EQ(s.snapshots_after_return(), 1);
+}
+
+TEST(SimKeptLog, GivesWayBeforeTheDiskIsFull_AndADamagedOneCostsOnlyASnapshot) {
+  Absence s(Absence::default_log);
+  s.miss_small_writes(12);
+  ASSERT_FALSE(s.archive(s.third).empty());
+  s.world.set_disk_size(s.third, s.world.disk(s.third).used_bytes() + (30u << 20));
+  s.world.run_for(seconds{2});
+  EXPECT_TRUE(s.archive(s.third).empty());
+  EXPECT_EQ(s.world.recent_log().find("nearly full"), std::string::npos);
+
+  ASSERT_FALSE(s.archive(s.leader).empty());
+  for (const std::string& path : s.archive(s.leader)) {
+    const auto file = s.world.disk(s.leader).open(path, wal::OpenMode::kReadWrite);
+    ASSERT_TRUE(file && (*file)->write_at(1000, std::string_view("damage")));
+  }
+  EXPECT_EQ(s.snapshots_after_return(), 1);
+}
+
+TEST(SimKeptLog, KeepsToALimitThatIsSet) {
+  Absence s([](Options& o) { o.log_entries_kept = 100; });
+  s.load(4);
+  s.world.crash(s.absent, CrashKind::kProcess);
+  s.put_many("small", 600, 1);
+  EXPECT_EQ(s.snapshots_after_return(), 1);
+}
+
+// --- under load ----------------------------------------------------------------------------------
+
+TEST(SimCatchUpUnderLoad, MoreEntriesComeDuringTheSnapshotThanMemoryCanIndex_ItEnds) {
+  Absence s([](Options& o) {
+    Absence::tiny_log(o);
+    o.log_bytes_kept = 64u << 10;
+    o.memory_bytes = 96u << 10;
+    o.snapshot_bytes_per_second = 100u << 10;
+  });
+  s.begin_snapshot(3);
+  for (int round = 0; round < 9; ++round) s.put_many("small", 900, 1);
+  EXPECT_TRUE(s.catches_up_within(seconds{2})) << s.states();
+  EXPECT_EQ(s.snapshots(), 1);
+}
+
+TEST(SimCatchUpUnderLoad, TheMemberIsSlowerThanTheWriters_TheyAreSlowedUntilItHasCaughtUp) {
+  Absence s(Absence::tiny_log);
+  s.world.network().set_rate(s.leader, s.absent, 300'000);
+  s.begin_snapshot(1);
+  s.write_steadily();
+  EXPECT_TRUE(s.within(seconds{40}, [&] { return s.is_slowed(); }));
+  EXPECT_TRUE(s.catches_up_within(seconds{60})) << s.states();
+  EXPECT_EQ(s.snapshots(), 1);
+  s.world.network().set_rate(s.leader, s.absent, 0);
+  s.world.run_for(seconds{2});
+  EXPECT_GT(s.puts_within(seconds{2}), 34);
+}
+
+TEST(SimCatchUpUnderLoad, TheMemberStops_TheWritersAreNoLongerSlowed) {
+  Absence s(Absence::tiny_log);
+  s.world.network().set_rate(s.leader, s.absent, 300'000);
+  s.begin_snapshot(1);
+  s.write_steadily();
+  ASSERT_TRUE(s.within(seconds{40}, [&] { return s.is_slowed(); }));
+  s.world.crash(s.absent, CrashKind::kPower);
+  s.world.run_for(seconds{6});
+  EXPECT_GT(s.puts_within(seconds{2}), 34);
+}
+
+TEST(SimCatchUpUnderLoad, TheLogWouldOutgrowTheDiskDuringTheSnapshot_OneSnapshotIsEnough) {
+  const auto slowly = [](Options& o) {
+    Absence::tiny_log(o);
+    o.snapshot_bytes_per_second = 64u << 10;
+  };
+  Absence s(slowly, 40u << 20);
+  s.begin_snapshot(3);
+  s.write_steadily();
+  EXPECT_TRUE(s.catches_up_within(seconds{70})) << s.states();
+  EXPECT_EQ(s.snapshots(), 1);
+}
+
+// --- snapshots -----------------------------------------------------------------------------------
+
+TEST(SimInterruptedSnapshot, GoesOnWhereItWas) {
+  for (const bool loses_connection : {false, true}) {
+    Absence s(Absence::tiny_log);
+    s.begin_snapshot(6);
+    s.world.run_for(seconds{18});
+    ASSERT_EQ(s.snapshots(), 0);
+    s.write_steadily();
+    loses_connection ? s.world.isolate(s.absent) : s.world.pause(s.absent, seconds{20});
+    s.world.run_for(seconds{20});
+    s.world.rejoin(s.absent);
+    EXPECT_TRUE(s.catches_up_within(seconds{15})) << s.states();
+    EXPECT_EQ(s.snapshots(), 1);
+    EXPECT_EQ(s.metric(s.leader, "cairn_snapshots_failed_total"), 0);
+  }
+}
+
+TEST(SimInterruptedSnapshot, IsGivenUpAfterFiveMinutes_OrOnALowDisk) {
+  for (const bool is_low : {false, true}) {
+    Absence s(Absence::tiny_log);
+    s.begin_snapshot(2);
+    s.world.run_for(seconds{4});
+    s.world.isolate(s.absent);
+    s.world.run_for(seconds{20});
+    for (const NodeId id : {s.leader, s.absent}) {
+      EXPECT_EQ(s.metric(id, "cairn_snapshots_failed_total"), 0) << id;
+      if (is_low) s.world.set_disk_size(id, s.world.disk(id).used_bytes() + (400u << 10));
+    }
+    s.world.run_for(is_low ? seconds{2} : seconds{300});
+    for (const NodeId id : {s.leader, s.absent})
+      EXPECT_EQ(s.metric(id, "cairn_snapshots_failed_total"), 1) << id;
+  }
+}
+
+TEST(SimReplacedState, GoesAtOnce_AndItsSpaceComesBack) {
+  Absence s([](Options& o) { o.log_entries_kept = 100; });
+  for (int first = 0; first < 40'000; first += 1000) {
+    WriteBatch batch;
+    for (int i = first; i < first + 1000; ++i) batch.put(std::to_string(i), std::string(50, 'v'));
+    ASSERT_TRUE(s.finish(s.world.write(s.leader, std::move(batch))));
+  }
+  s.put_many("small", 600, 1);
+  const std::uint64_t one_copy = s.database_bytes(s.absent);
+  s.world.crash(s.absent, CrashKind::kProcess);
+  s.put_many("small", 600, 1);
+  ASSERT_EQ(s.snapshots_after_return(), 1);
+  EXPECT_EQ(s.get(s.absent, "small1"), "v");
+  s.world.run_for(seconds{4});
+  EXPECT_LT(s.database_bytes(s.absent), one_copy * 5 / 4);
+}
+
+}  // namespace
+}  // namespace cairn::kv::sim
