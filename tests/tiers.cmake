@@ -25,7 +25,7 @@ cairn_shared_program(availability_tests SECOND_TIER
   kv_sim_run_test)
 cairn_shared_program(feature_tests SECOND_TIER
   kv_lease_stories_test kv_past_test kv_watch_test kv_reads_test kv_txn_story_test
-  kv_resharding_test)
+  kv_sim_steady_load_test kv_resharding_test)
 cairn_shared_program(operation_tests SECOND_TIER
   kv_offline_test kv_limits_test kv_access_test kv_sim_space_test)
 cairn_shared_program(program_tests SECOND_TIER

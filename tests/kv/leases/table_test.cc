@@ -200,6 +200,30 @@ TEST_F(LeaseTableTest, ManyTimersOfOneMillisecond_RingInSteps_AndNoneIsSkipped) 
   EXPECT_EQ(timers(), 0u);
 }
 
+TEST_F(LeaseTableTest, LocksAndLeases_EndAheadOfABacklogOfKeys) {
+  for (int batch = 0; batch < 8; ++batch, ++now_ms_) {
+    Command keys = leased(std::to_string(batch), 0, 1000);
+    for (int i = 1; i < 500; ++i)
+      keys.operations.push_back(leased(std::to_string(10 * i + batch), 0, 1000).operations[0]);
+    ASSERT_FALSE(step(keys).error);
+  }
+  step(leased("first", grant(2000)));
+  step(leased("second", grant(12'000)));
+  ASSERT_TRUE(ask(acquisition(1)));
+  tick_after(3000);
+  EXPECT_FALSE(get("first"));
+  EXPECT_EQ(changes_.size(), kLeaseStepWork + 1);
+  EXPECT_EQ(holder(), 1u);
+  tick_after(8000);
+  EXPECT_EQ(holder(), 0u);
+  count_anew();
+  tick_after(2000);
+  EXPECT_FALSE(get("second"));
+  EXPECT_EQ(changes_.size(), kLeaseStepWork + 1);
+  tick_after(0);
+  EXPECT_TRUE(keys().empty());
+}
+
 TEST_F(LeaseTableTest, NeighboursThatEndTogether_TakeTheirOwnKeys_AndNoneOfThoseBetween) {
   raft::Random random(1);
   std::size_t staying = 0, leases_left = 0;

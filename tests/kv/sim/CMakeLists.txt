@@ -25,6 +25,8 @@ cairn_test(kv_sim_slow_merges_test LIBS cairn::sim TIMEOUT 300 LABELS unit simul
   SOURCES slow_merges_test.cc)
 cairn_test(kv_sim_availability_test LIBS cairn::sim LABELS unit simulated
   SOURCES availability_test.cc)
+cairn_test(kv_sim_steady_load_test LIBS cairn::sim TIMEOUT 600 LABELS unit simulated
+  SOURCES steady_load_test.cc)
 cairn_test(kv_sim_copies_test LIBS cairn::sim LABELS unit simulated SOURCES copies_test.cc)
 cairn_test(kv_sim_space_test LIBS cairn::sim LABELS unit simulated SOURCES space_test.cc)
 cairn_test(kv_sim_upgrade_test LIBS cairn::sim LABELS unit simulated SOURCES upgrade_test.cc)

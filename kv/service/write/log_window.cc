@@ -1,0 +1,58 @@
+#include "kv/service/write/log_window.h"
+
+#include <algorithm>
+
+namespace cairn::kv {
+
+/// A group that much later writes have overtaken waits for its own followers and not for the disk,
+/// so its writes are in no other group's way.
+std::uint64_t LogWindow::bytes_ahead_of(raft::GroupId group) const {
+  std::uint64_t bytes = 0;
+  for (const auto& [id, one] : groups_)
+    if (id == group || one.writes.front().at + kTarget / 2 > newest_committed_) bytes += one.bytes;
+  return bytes;
+}
+
+bool LogWindow::has_room(raft::GroupId group, Time now) const {
+  const auto own = groups_.find(group);
+  // Let an idle group try now and then, to find out whether it overtakes the others.
+  if (own == groups_.end() && now - last_proposed_at_ >= kTarget / 2) return true;
+  const bool is_overdue = own != groups_.end() && now - own->second.writes.front().at > target_;
+  return bytes_ahead_of(group) < (is_overdue ? kBytesMin : window_);
+}
+
+void LogWindow::proposed(raft::GroupId group, raft::Index index, std::uint64_t bytes, Time now) {
+  const std::uint64_t ahead = bytes_ahead_of(group);
+  Uncommitted& own = groups_[group];
+  own.writes.push_back({index, bytes, ahead + bytes, now});
+  own.bytes += bytes;
+  last_proposed_at_ = now;
+}
+
+/// A timely commit shows only that the log is at least so fast, so it never narrows the window.
+void LogWindow::committed(raft::GroupId group, raft::Index index, Time now) {
+  const auto own = groups_.find(group);
+  if (own == groups_.end() || own->second.writes.front().index > index) return;
+  auto& [writes, bytes] = own->second;
+  Write last;
+  for (; !writes.empty() && writes.front().index <= index; writes.pop_front()) {
+    last = writes.front();
+    bytes -= last.bytes;
+  }
+  if (writes.empty()) groups_.erase(own);
+  const Time took = std::max(now - last.at, Time{1});
+  const std::uint64_t fitting = last.queued_bytes * static_cast<std::uint64_t>(target_.count()) /
+                                static_cast<std::uint64_t>(took.count());
+  window_ = std::clamp(took > target_ ? fitting : std::max(fitting, window_), kBytesMin, kBytesMax);
+  latency_ = std::max(took, latency_ - latency_ / 8);
+  newest_committed_ = std::max(newest_committed_, last.at);
+}
+
+std::vector<raft::GroupId> LogWindow::groups() const {
+  std::vector<raft::GroupId> all;
+  all.reserve(groups_.size());
+  for (const auto& [id, one] : groups_) all.push_back(id);
+  return all;
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,64 @@
+// Bounds the uncommitted writes of a node's leaders to what the log commits in about half a second,
+// be it the disks or the links that set its speed. So a renewal never waits behind much more than
+// that. The groups share one window, because they share the disk. Pure.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <vector>
+
+#include "raft/types.h"
+
+namespace cairn::kv {
+
+class LogWindow {
+ public:
+  using Time = std::chrono::microseconds;
+
+  /// Says whether a write may ignore the window: it is small, and so few entries are uncommitted
+  /// that they would be little even if all had its size.
+  [[nodiscard]] static bool is_negligible(std::uint64_t bytes, std::uint64_t uncommitted) {
+    return bytes * (uncommitted + 1) <= kBytesMin / 2;
+  }
+
+  /// The time that a commit spends on a long link is no sign of a queue.
+  void set_round_trip(Time round_trip) { target_ = kTarget + round_trip; }
+  [[nodiscard]] bool has_room(raft::GroupId group, Time now) const;
+  void proposed(raft::GroupId group, raft::Index index, std::uint64_t bytes, Time now);
+  void committed(raft::GroupId group, raft::Index index, Time now);
+  /// Drops the writes of a group that will not commit them here.
+  void forget(raft::GroupId group) { groups_.erase(group); }
+
+  [[nodiscard]] bool empty() const { return groups_.empty(); }
+  [[nodiscard]] std::vector<raft::GroupId> groups() const;
+  /// Returns how long the slower of the recent commits took.
+  [[nodiscard]] Time latency() const { return latency_; }
+
+ private:
+  static constexpr Time kTarget = std::chrono::milliseconds{500};
+  /// The largest window leaves room for renewals below CoreOptions::uncommitted_bytes_max.
+  static constexpr std::uint64_t kBytesMin = 256U << 10, kBytesMax = 24U << 20;
+
+  struct Write {
+    raft::Index index = 0;
+    std::uint64_t bytes = 0;
+    std::uint64_t queued_bytes = 0;  // its own and those that were ahead of it
+    Time at{0};
+  };
+  struct Uncommitted {
+    std::deque<Write> writes;  // never empty
+    std::uint64_t bytes = 0;
+  };
+
+  [[nodiscard]] std::uint64_t bytes_ahead_of(raft::GroupId group) const;
+
+  std::map<raft::GroupId, Uncommitted> groups_;
+  std::uint64_t window_ = 2U << 20;  // a guess until a commit has been timed
+  Time target_ = kTarget, latency_{0};
+  Time last_proposed_at_{0};
+  Time newest_committed_{0};  // when the newest of the committed writes was proposed
+};
+
+}  // namespace cairn::kv
