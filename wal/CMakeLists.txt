@@ -6,6 +6,7 @@ cairn_library(wal
   memory_node.cc
   posix_file_system.cc
   process.cc
+  read_retries.cc
   record_codec.cc
   recovery.cc
   replay.cc

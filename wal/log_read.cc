@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "wal/read_retries.h"
 #include "wal/record_codec.h"
 
 namespace cairn::wal {
@@ -77,10 +78,12 @@ Result<std::vector<LogEntry>> read_entries(const std::vector<ReadItem>& items, s
     const auto read = read_run(left.first(run_length(left)), &buffer, &entries);
     if (read) continue;
     const ReadItem& bad = items[entries.size()];
-    if (where != nullptr && read.error() == WalError::kCorrupt)
-      *where = bad.segment->path + " at " + std::to_string(bad.offset) +
-               ": not the entry that was written there";
-    return read.error();
+    const bool is_unreadable = is_bad_place(read.error());
+    if (!is_unreadable && read.error() != WalError::kCorrupt) return read.error();
+    if (where != nullptr)
+      *where = bad.segment->path + " at " + std::to_string(bad.offset) + ": " +
+               (is_unreadable ? kBadPlaceText : "not the entry that was written there");
+    return WalError::kCorrupt;
   }
   return entries;
 }

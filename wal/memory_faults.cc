@@ -126,6 +126,13 @@ void MemoryFileSystem::flip_bit(const std::string& path, std::uint64_t offset, u
   }
 }
 
+void MemoryFileSystem::set_bad_sector(const std::string& path, std::uint64_t offset, bool bad) {
+  const std::lock_guard lock(mutex_);
+  const NodePtr node = file_or_throw(path);
+  node->bad_sectors.erase(offset / kSectorBytes);
+  if (bad) node->bad_sectors.insert(offset / kSectorBytes);
+}
+
 void MemoryFileSystem::resize_file(const std::string& path, std::uint64_t size) {
   const std::lock_guard lock(mutex_);
   const NodePtr node = file_or_throw(path);

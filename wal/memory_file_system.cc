@@ -32,6 +32,9 @@ class MemoryFileSystem::MemoryFile final : public File {
     const std::string& bytes = node_->live;
     if (offset >= bytes.size()) return std::size_t{0};
     const std::size_t length = std::min<std::uint64_t>(out.size(), bytes.size() - offset);
+    const auto bad = node_->bad_sectors.lower_bound(offset / kSectorBytes);
+    if (bad != node_->bad_sectors.end() && *bad * kSectorBytes < offset + length)
+      return system_error(EIO);
     if (length > 0) std::memcpy(out.data(), bytes.data() + offset, length);
     return length;
   }

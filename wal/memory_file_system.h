@@ -113,6 +113,8 @@ class MemoryFileSystem final : public FileSystem {
   /// Replaces bytes at `offset` in the file and in its durable image; past the end it grows.
   void overwrite(const std::string& path, std::uint64_t offset, std::string_view bytes);
   void flip_bit(const std::string& path, std::uint64_t offset, unsigned bit);
+  /// While `bad`, each read that touches the sector of `offset` fails with EIO, also after a crash.
+  void set_bad_sector(const std::string& path, std::uint64_t offset, bool bad = true);
   /// Cuts or grows the file, durably.
   void resize_file(const std::string& path, std::uint64_t size);
 

@@ -47,6 +47,7 @@ struct MemoryFileSystem::Node {
   std::vector<bool> dirty;                   // by sector
   std::vector<std::uint64_t> dirty_sectors;  // in the order first written
   bool dropped = false;                      // a failed sync has left the two apart
+  std::set<std::uint64_t> bad_sectors;
 
   // A directory.
   using Entries = std::map<std::string, NodePtr>;

@@ -5,6 +5,7 @@
 
 #include "wal/birth.h"
 #include "wal/log_read.h"
+#include "wal/read_retries.h"
 #include "wal/record_codec.h"
 #include "wal/replay.h"
 
@@ -109,6 +110,7 @@ Result<Link> Recovery::load(std::uint64_t sequence) {
   if (!size) return size.error();
   char bytes[kSegmentHeaderBytes];
   const auto got = (*file)->read_at(0, bytes);
+  if (!got && is_bad_place(got.error())) return refuse(WalError::kCorrupt, name, 0, kBadPlaceText);
   if (!got) return got.error();
   const auto header = decode_segment_header({bytes, *got});
   if (!header) {

@@ -1,5 +1,6 @@
 #include "wal/segment_check.h"
 
+#include "wal/read_retries.h"
 #include "wal/record_codec.h"
 
 namespace cairn::wal {
@@ -9,6 +10,10 @@ namespace {
 Result<SegmentHeader> read_header(const SegmentFile& segment, std::string* what) {
   char bytes[kSegmentHeaderBytes];
   const auto got = segment.file->read_at(0, bytes);
+  if (!got && is_bad_place(got.error())) {
+    *what = segment.path + " at 0: " + kBadPlaceText;
+    return WalError::kCorrupt;
+  }
   if (!got) return got.error();
   const auto header = decode_segment_header({bytes, *got});
   if (header && header->check == segment.seed) return *header;

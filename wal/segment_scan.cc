@@ -2,19 +2,20 @@
 
 #include <algorithm>
 
+#include "wal/read_retries.h"
 #include "wal/record_codec.h"
 
 namespace cairn::wal {
 namespace {
 
-constexpr std::uint64_t kWindowBytes = 1ull << 20;
+constexpr std::uint64_t kWindowShrinksBy = 256;
 
 }  // namespace
 
 Result<std::span<const char>> WindowReader::ahead(std::uint64_t offset, std::uint64_t length) {
   if (offset > size_ || length > size_ - offset) return std::span<const char>();
   if (offset < window_at_ || offset + length > window_at_ + window_bytes_) {
-    const std::uint64_t wanted = std::min(std::max(length, kWindowBytes), size_ - offset);
+    const std::uint64_t wanted = std::min(std::max(length, ahead_bytes_), size_ - offset);
     if (wanted > room_) {
       window_ = std::make_unique_for_overwrite<char[]>(wanted);
       room_ = wanted;
@@ -22,6 +23,11 @@ Result<std::span<const char>> WindowReader::ahead(std::uint64_t offset, std::uin
     window_at_ = offset;
     window_bytes_ = 0;
     const auto got = file_.read_at(offset, {window_.get(), wanted});
+    // A bad place may lie behind the last record, where it harms nothing.
+    if (!got && is_bad_place(got.error()) && wanted > length) {
+      ahead_bytes_ /= kWindowShrinksBy;
+      return ahead(offset, length);
+    }
     if (!got) return got.error();
     window_bytes_ = *got;
     if (length > window_bytes_) return std::span<const char>();  // shorter than it said
@@ -74,6 +80,8 @@ Result<bool> SegmentScan::advance(const RecordVisitor& visit, ScanEnd* at, ScanF
   };
   ScannedRecord record;
   const auto step = read_record(at->offset, &record);
+  if (!step && is_bad_place(step.error()))
+    return no(bad(WalError::kCorrupt, at->offset, kBadPlaceText, fault));
   if (!step) return no(step.error());
   if (*step == Step::kTooLarge) {
     return no(bad(WalError::kTooLarge, at->offset, "record over record_bytes_max", fault));
@@ -134,6 +142,11 @@ Result<ScanEnd> SegmentScan::to_tail(const RecordVisitor& visit, ScanFault* faul
   }
   if (!each_was_synced) return at;
   const auto follows = later_batch_follows(at);
+  // Bytes that cannot be read may hide a later batch, except behind a clean-stop mark.
+  if (!follows && is_bad_place(follows.error())) {
+    if (at.clean) return at;
+    return bad(WalError::kCorrupt, at.offset, kBadPlaceText, fault);
+  }
   if (!follows) return follows.error();
   if (*follows) {
     return bad(WalError::kCorrupt, at.offset, "bad record with a later batch behind it", fault);

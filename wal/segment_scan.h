@@ -25,7 +25,8 @@ class WindowReader {
   const File& file_;
   const std::uint64_t size_;
   std::unique_ptr<char[]> window_;
-  std::uint64_t room_ = 0;  // of the window
+  std::uint64_t room_ = 0;                // of the window
+  std::uint64_t ahead_bytes_ = 1u << 20;  // It shrinks near a bad place.
   std::uint64_t window_at_ = 0;
   std::uint64_t window_bytes_ = 0;
 };

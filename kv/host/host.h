@@ -35,6 +35,7 @@
 #include "wal/deferred_syncs.h"
 #include "wal/file_system.h"
 #include "wal/process.h"
+#include "wal/read_retries.h"
 #include "wal/thread_executor.h"
 
 namespace cairn::kv {
@@ -194,6 +195,7 @@ class Host : public std::enable_shared_from_this<Host> {
   std::string http_ = options_.http;                          // as it is announced; loop thread
   const std::shared_ptr<wal::DeferredSyncs> deferred_syncs_;  // null unless syncs are deferred
   const std::shared_ptr<wal::FileSystem> files_;
+  wal::ReadRetries read_retries_{*files_, options_.data_dir};
   Certificates certificates_;
   RecentRefusals refusals_;
   net::AsioLoop loop_;

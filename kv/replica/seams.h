@@ -24,7 +24,8 @@
 
 namespace cairn::wal {
 class DeferredSyncs;
-}
+class ReadRetries;
+}  // namespace cairn::wal
 
 namespace cairn::kv {
 
@@ -108,7 +109,9 @@ struct NodeSeams {
   std::size_t handover_chunk_bytes = 256U << 10;
   /// A transaction that needs much of other partitions gets it in pages of this size.
   std::size_t commit_page_bytes = kCommitPageBytes;
-  /// The same object as `files` with Storage::kBackgroundSync, and otherwise null.
+  /// The same object as `files`. If it is null, no failed read counts as damage.
+  wal::ReadRetries* read_retries = nullptr;
+  /// It lies below `files` with Storage::kBackgroundSync, and is otherwise null.
   wal::DeferredSyncs* deferred_syncs = nullptr;
   /// The most file descriptors that the database's tables may use.
   std::size_t table_descriptors = 512;

@@ -26,6 +26,7 @@
 #include "kv/sim/world/observer.h"
 #include "kv/sim/world/trace.h"
 #include "wal/memory_file_system.h"
+#include "wal/read_retries.h"
 
 namespace cairn::kv::sim {
 
@@ -246,6 +247,7 @@ class World {
     Options adjusted;     // as the last start had them
     std::string address;  // of a clone; other machines are at their options' peer address
     wal::MemoryFileSystem disk;
+    wal::ReadRetries read_retries{disk, "node"};
     std::uint64_t disk_bytes = 0;  // 0: the node is not told of any limit
     MachineClocks clocks;
     std::unique_ptr<SimMerges> merges;

@@ -1,0 +1,81 @@
+// A disk that tells three causes of a failed read apart. An error that passes is hidden by a retry.
+// An error that repeats, although the disk can write, sync and read a small probe file, belongs to
+// its place: a bad sector, or a checksum of the file system. Any other error is that of the whole
+// disk, and says nothing about the data. Any thread may use it.
+#pragma once
+
+#include <cerrno>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <utility>
+
+#include "wal/file_system.h"
+
+namespace cairn::wal {
+
+/// Says whether a read has failed because of its place, so that the bytes count as damaged.
+[[nodiscard]] inline bool is_bad_place(const boost::system::error_code& e) {
+  return e == system_error(EBADMSG);
+}
+inline constexpr const char* kBadPlaceText = "the disk cannot read these bytes";
+
+class ReadRetries final : public FileSystem {
+ public:
+  struct Place {
+    std::uint64_t offset = 0;
+    std::size_t bytes = 0;
+  };
+  static constexpr std::size_t kBadPlacesMax = 64;
+
+  /// The probe file is made in `directory`, and removed at once.
+  ReadRetries(FileSystem& below, const std::string& directory)
+      : below_(below), probe_path_(directory + "/read-probe") {}
+
+  /// Returns a bad place of each file that has shown one since the last call.
+  [[nodiscard]] std::map<std::string, Place> take_bad_places();
+  /// Reads the place again. A file that is gone has no bad place.
+  [[nodiscard]] bool is_still_bad(const std::string& path, const Place& place);
+
+  Result<std::unique_ptr<File>> open(const std::string& path, OpenMode mode) noexcept override;
+  Result<void> rename(const std::string& from, const std::string& to,
+                      RenameMode mode) noexcept override {
+    return below_.rename(from, to, mode);
+  }
+  Result<void> remove(const std::string& path) noexcept override { return below_.remove(path); }
+  Result<void> create_directories(const std::string& path) noexcept override {
+    return below_.create_directories(path);
+  }
+  Result<void> remove_directory(const std::string& path) noexcept override {
+    return below_.remove_directory(path);
+  }
+  Result<void> sync_directory(const std::string& path) noexcept override {
+    return below_.sync_directory(path);
+  }
+  Result<std::vector<std::string>> list(const std::string& path) noexcept override {
+    return below_.list(path);
+  }
+  Result<bool> exists(const std::string& path) noexcept override { return below_.exists(path); }
+  Result<std::uint64_t> file_size(const std::string& path) noexcept override {
+    return below_.file_size(path);
+  }
+  Result<std::unique_ptr<FileLock>> lock(const std::string& path) noexcept override {
+    return below_.lock(path);
+  }
+
+ private:
+  class RetriedFile;
+
+  Result<std::size_t> read(const File& file, std::uint64_t offset, std::span<char> out) noexcept;
+  bool disk_works() noexcept;
+  void note(const std::string& path, const Place& place);
+
+  FileSystem& below_;
+  const std::string probe_path_;
+  std::mutex probing_;
+  std::mutex mutex_;  // guards the places, and is never held during I/O
+  std::map<std::string, Place> bad_places_;
+};
+
+}  // namespace cairn::wal
