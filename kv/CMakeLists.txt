@@ -83,6 +83,7 @@ cairn_library(kv_engine INTERNAL
   storage/leveldb_base.cc
   storage/leveldb_env.cc
   storage/leveldb_files.cc
+  storage/live_values.cc
   storage/manifest.cc
   storage/memtable.cc
   storage/merge_backlog.cc

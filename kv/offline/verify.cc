@@ -138,14 +138,12 @@ class DirectoryCheck {
         note_leftover(engine + '/' + name);
     for (const auto& [number, bytes] : *in_use) {
       const std::string path = engine + '/' + value_file_name(number);
-      const auto file = files_.open(path, wal::OpenMode::kRead);
-      if (!file) {
-        finding(path, Error(Errc::kIo, file.error().message()));
-        continue;
-      }
       ++report_.value_files;
       report_.bytes += bytes;
-      if (const auto fault = check_value_file(**file, number, bytes))
+      const auto fault = look_at_value_file(files_, engine, number, bytes);
+      if (fault && fault->unneeded)
+        report_.notes.push_back(fault->describe(path) + ", but no key needs the damaged bytes");
+      else if (fault)
         report_.findings.push_back({path, fault->offset, fault->what, kReseed});
     }
   }

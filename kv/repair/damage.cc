@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "kv/engine/core/look.h"
+#include "kv/storage/database.h"
 
 namespace cairn::kv {
 namespace {
@@ -69,6 +70,7 @@ Damage::Damage(Runtime& runtime, PeerCalls& peers, const LocalReplicas& replicas
     : runtime_(runtime),
       peers_(peers),
       replicas_(replicas),
+      data_(data),
       life_(life),
       membership_(membership),
       change_identity_(std::move(change_identity)),
@@ -226,6 +228,11 @@ void Damage::end_life(const std::string& why, bool names_file, std::uint64_t suc
 // --- what the scrub finds -----------------------------------------------------------------------
 
 void Damage::tick() {
+  if (const auto engine = data_.shared_engine())
+    for (const std::string& what : engine->database().value_files().take_unneeded_damage())
+      runtime_.log(
+          LogLine::Level::kWarning,
+          what + "; no key needs the damaged bytes, and the file is collected: check the disk");
   scrubber_.tick(runtime_.now());
   tend_find();
 }

@@ -82,6 +82,7 @@ class Damage {
   Runtime& runtime_;
   PeerCalls& peers_;
   const LocalReplicas& replicas_;
+  LocalData& data_;
   Lifecycle& life_;
   const Membership& membership_;
   const ChangeIdentity change_identity_;

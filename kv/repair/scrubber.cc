@@ -200,8 +200,7 @@ void Scrubber::look_again(const std::string& path) {
       Worker::kCompaction,
       [look, files = &files_, path] {
         const auto fault = check(*files, path, &look->bytes);
-        if (fault && !fault->unread)
-          look->fault = path + " at " + std::to_string(fault->offset) + ": " + fault->what;
+        if (fault && !fault->unread) look->fault = fault->describe(path);
       },
       [this, look] {
         busy_ = false;
@@ -210,7 +209,8 @@ void Scrubber::look_again(const std::string& path) {
       });
 }
 
-/// The engine checks only what it has recorded and keeps the file meanwhile, so one look is enough.
+/// A damaged file is checked again after a flush, since the write buffer may hold the deletion of
+/// the damaged value.
 void Scrubber::step_value_file() {
   const std::shared_ptr<Engine> engine = data_.shared_engine();
   if (value_files_.empty() || !engine) {
@@ -223,10 +223,14 @@ void Scrubber::step_value_file() {
       [look, engine, files = &files_, path = dir_ + "/engine/" + value_files_.back()] {
         if (const auto size = files->file_size(path)) look->bytes = *size;
         const auto fault = engine->check_value_file(path);
-        if (fault && !fault->unread)
-          look->fault = path + " at " + std::to_string(fault->offset) + ": " + fault->what;
+        if (fault && !fault->unread && !fault->unneeded) look->fault = fault->describe(path);
       },
       [this, look] {
+        if (!look->fault.empty() && !std::exchange(has_flushed_, true)) {
+          busy_ = true;
+          return data_.flush_engine([this](bool /*flushed*/) { busy_ = false; });
+        }
+        has_flushed_ = false;
         value_files_.pop_back();
         if (!look->fault.empty()) found(look->fault);
         spent(look->bytes);

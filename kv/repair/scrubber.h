@@ -101,6 +101,7 @@ class Scrubber {
   /// followed it would never come to the tables.
   std::uint64_t final_segment_ = 0;
   std::vector<std::string> tables_, value_files_;
+  bool has_flushed_ = false;  // for the sake of the next value file
   std::vector<raft::GroupId> groups_;
   std::shared_ptr<Counting> counting_;
   const std::uint64_t patience_min_;

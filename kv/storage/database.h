@@ -207,6 +207,8 @@ class Database {
   }
   /// It failed for want of room or of a file descriptor.
   bool starved() const noexcept { return env_->health().starved(); }
+  /// Names the first call of the file system that has failed, if one has.
+  std::string disk_failure() const { return env_->health().failure(); }
   /// What it read is not what was written.
   bool is_corrupt() const noexcept { return corrupt_.load(std::memory_order_relaxed); }
   /// Marks the database failed and gives the error, for records that are not what they must be.

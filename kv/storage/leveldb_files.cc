@@ -9,6 +9,7 @@
 #include "kv/storage/manifest.h"
 #include "kv/storage/read_ahead.h"
 #include "kv/storage/value_format.h"
+#include "wal/read_retries.h"
 #include "wal/shortage.h"
 
 namespace cairn::kv {
@@ -59,10 +60,7 @@ class SequentialReader final : public LevelDbBase<leveldb::SequentialFile> {
       return leveldb::Status::IOError(path_, "out of memory");
     }
     const wal::Result<std::size_t> got = file_->read_at(offset_, std::span<char>(buffer_));
-    if (!got) {
-      health_.record("read", path_, got.error());
-      return to_status(path_, got.error());
-    }
+    if (!got) return health_.read_failed(path_, got.error());
     end_ = *got;
     offset_ += *got;
     return leveldb::Status::OK();
@@ -91,8 +89,7 @@ class RandomReader final : public LevelDbBase<leveldb::RandomAccessFile> {
     const wal::Result<std::size_t> got = file_->read_at(offset, std::span<char>(scratch, n));
     if (!got) {
       *result = leveldb::Slice();
-      health_.record("read", path_, got.error());
-      return to_status(path_, got.error());
+      return health_.read_failed(path_, got.error());
     }
     *result = leveldb::Slice(scratch, *got);
     return leveldb::Status::OK();
@@ -304,6 +301,13 @@ void DiskHealth::record(const char* call, const std::string& path,
   } catch (...) {
     failure_.clear();  // the words are lost, the fact is not
   }
+}
+
+leveldb::Status DiskHealth::read_failed(const std::string& path,
+                                        const boost::system::error_code& error) noexcept {
+  if (wal::is_bad_place(error)) return leveldb::Status::Corruption(path, wal::kBadPlaceText);
+  record("read", path, error);
+  return to_status(path, error);
 }
 
 void DiskHealth::not_opened(const boost::system::error_code& error) noexcept {

@@ -30,6 +30,10 @@ class DiskHealth {
   /// Keeps the first one. Never throws.
   void record(const char* call, const std::string& path,
               const boost::system::error_code& error) noexcept;
+  /// Returns the status of a failed read. A bad place is a Corruption, and any other error is
+  /// recorded.
+  leveldb::Status read_failed(const std::string& path,
+                              const boost::system::error_code& error) noexcept;
   /// Something could not be read. That breaks nothing, but LevelDB's own work may end with it.
   void not_opened(const boost::system::error_code& error) noexcept;
 

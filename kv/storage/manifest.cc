@@ -177,7 +177,7 @@ class ManifestReader {
     block_.resize(kBlockBytes);
     const auto got = file_.read_at(at, {block_.data(), block_.size()});
     if (!got) {
-      out_.fault = FileFault{at, "cannot be read: " + got.error().message(), true};
+      out_.fault = read_fault(at, got.error());
       return false;
     }
     block_.resize(*got);
@@ -293,7 +293,7 @@ Current read_current(const wal::File& file) {
   out.manifest.resize(kCurrentBytesMax);
   const auto got = file.read_at(0, {out.manifest.data(), out.manifest.size()});
   if (!got) {
-    out.fault = FileFault{0, "cannot be read: " + got.error().message(), true};
+    out.fault = read_fault(0, got.error());
     return out;
   }
   out.manifest.resize(*got);

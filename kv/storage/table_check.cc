@@ -8,6 +8,7 @@
 #include "kv/storage/compression.h"
 #include "kv/storage/leveldb_bytes.h"
 #include "kv/storage/manifest.h"
+#include "wal/read_retries.h"
 
 namespace cairn::kv {
 namespace {
@@ -28,17 +29,13 @@ bool take_handle(std::string_view& bytes, Handle* handle) {
   return take_varint(bytes, &handle->offset) && take_varint(bytes, &handle->size);
 }
 
-FileFault unread(std::uint64_t offset, const boost::system::error_code& why) {
-  return {offset, "cannot be read: " + why.message(), true};
-}
-
 class TableCheck {
  public:
   explicit TableCheck(const wal::File& file) : file_(file) {}
 
   std::optional<FileFault> run() {
     const auto size = file_.size();
-    if (!size) return unread(0, size.error());
+    if (!size) return read_fault(0, size.error());
     size_ = *size;
     Handle metaindex, index;
     if (!read_footer(&metaindex, &index)) return fault_;
@@ -62,7 +59,7 @@ class TableCheck {
     out->resize(size);
     const auto got = file_.read_at(offset, {out->data(), size});
     if (!got) {
-      fault_ = unread(offset, got.error());
+      fault_ = read_fault(offset, got.error());
       return false;
     }
     return *got == size || wrong(offset + *got, "the file is shorter than it was");
@@ -158,6 +155,11 @@ class TableCheck {
 
 }  // namespace
 
+FileFault read_fault(std::uint64_t offset, const boost::system::error_code& why) {
+  if (wal::is_bad_place(why)) return {offset, wal::kBadPlaceText};
+  return {offset, "cannot be read: " + why.message(), true};
+}
+
 bool is_table(std::string_view path) {
   return path.ends_with(".ldb") || path.ends_with(".sst");
 }
@@ -182,8 +184,7 @@ std::string find_damage(wal::FileSystem& files, const std::string& directory,
     if (!size || looked_at + *size > bytes_max) continue;
     looked_at += *size;
     const auto fault = is_table(name) ? check_table(**file) : read_manifest(**file).fault;
-    if (fault && !fault->unread)
-      return path + " at " + std::to_string(fault->offset) + ": " + fault->what;
+    if (fault && !fault->unread) return fault->describe(path);
   }
   return {};
 }

@@ -7,6 +7,7 @@
 
 #include "kv/command/bytes.h"
 #include "kv/storage/leveldb_slice.h"
+#include "kv/storage/live_values.h"
 
 namespace cairn::kv {
 namespace {
@@ -112,6 +113,8 @@ leveldb::Status ValueFiles::open(leveldb::DB& db) {
     const std::string path = reader_.path_of(number);
     std::uint64_t bytes = 0;
     leveldb::Status status = env_.GetFileSize(path, &bytes);
+    if (status.IsNotFound() || (status.ok() && bytes < file.bytes))
+      if (const auto fault = check(db, nullptr, number); fault && fault->unneeded) continue;
     if (status.IsNotFound()) return leveldb::Status::Corruption(path, "the file is missing");
     if (!status.ok()) return status;
     if (bytes != file.bytes)
@@ -365,22 +368,38 @@ std::optional<FileFault> ValueFiles::check(leveldb::DB& db, const leveldb::Snaps
   ByteReader in(record);
   const ValueFile listed = decode_value_file(in);
   const auto opened = file_system_.open(reader_.path_of(file), wal::OpenMode::kRead);
-  if (!opened)
-    return FileFault{0, opened.error().message(),
-                     opened.error() != boost::system::errc::no_such_file_or_directory};
+  if (!opened && opened.error() != boost::system::errc::no_such_file_or_directory)
+    return FileFault{0, opened.error().message(), true};
   std::uint64_t live_bytes = 0;
-  std::optional<ValuePlace> place;
-  auto fault = check_value_file(**opened, file, listed.bytes, [&](const FiledValue& value) {
-    status = look_up_place(db, snapshot, value.key, &record, &place);
-    if (place == value.place) live_bytes += entry_bytes(value.key, value.place);
-    return status.ok();
-  });
-  if (fault) return fault;
+  const auto count = [&live_bytes](const FiledValue& value, std::string_view /*record*/) {
+    live_bytes += entry_bytes(value.key, value.place);
+    return leveldb::Status();
+  };
+  std::optional<FileFault> fault;
+  status = walk_live_values(
+      {db, snapshot, opened ? opened->get() : nullptr, file, listed.bytes, count}, &fault);
   if (!status.ok()) return FileFault{0, status.ToString(), true};
+  if (fault && fault->unneeded) note_unneeded(file, *fault);
+  if (fault) return fault;
   const std::lock_guard lock(mutex_);
   const auto now = recorded_.files.find(file);
   if (live_bytes != listed.live_bytes && now != recorded_.files.end()) note_miscount(now->second);
   return std::nullopt;
+}
+
+void ValueFiles::note_unneeded(std::uint64_t file, const FileFault& fault) {
+  constexpr std::size_t kDescribedMax = 64;
+  const std::lock_guard lock(mutex_);
+  const auto found = recorded_.files.find(file);
+  if (fault.unread || found == recorded_.files.end()) return;
+  found->second.must_go = true;
+  if (!std::exchange(found->second.is_damaged, true) && unneeded_damage_.size() < kDescribedMax)
+    unneeded_damage_.push_back(fault.describe(reader_.path_of(file)));
+}
+
+std::vector<std::string> ValueFiles::take_unneeded_damage() {
+  const std::lock_guard lock(mutex_);
+  return std::exchange(unneeded_damage_, {});
 }
 
 std::vector<std::string> ValueFiles::names() const {

@@ -36,6 +36,7 @@ struct ValueFile {
   // These are not stored. Flushes are numbered from 1 since the database was opened.
   std::uint64_t created_in = 0, dropped_in = 0;
   bool must_go = false;  // The file is collected however little of it is dead.
+  bool is_damaged = false;
 };
 
 struct RecordedValueFiles {
@@ -109,6 +110,10 @@ class ValueFiles {
   /// the error.
   [[nodiscard]] std::optional<FileFault> check(leveldb::DB& db, const leveldb::Snapshot* snapshot,
                                                std::uint64_t file);
+  /// Marks a file for collection because of damage that no key needs.
+  void note_unneeded(std::uint64_t file, const FileFault& fault);
+  /// Describes that damage, once for each file.
+  [[nodiscard]] std::vector<std::string> take_unneeded_damage();
   [[nodiscard]] std::vector<std::string> names() const;
   [[nodiscard]] std::uint64_t live_bytes(std::string_view generation_prefix) const;
   [[nodiscard]] ValueFileMetrics metrics() const;
@@ -140,6 +145,7 @@ class ValueFiles {
   Pin pin_ = std::make_shared<const std::uint64_t>(0);  // holds the number of moves that have ended
   std::vector<std::weak_ptr<const std::uint64_t>> older_pins_;
   std::optional<Effort> requested_;
+  std::vector<std::string> unneeded_damage_;
   ValueFileMetrics totals_;
   std::uint64_t relocating_to_ = 0;
 };

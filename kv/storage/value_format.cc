@@ -25,12 +25,6 @@ std::uint64_t checksum_at(const ValuePlace& place, std::string_view bytes) {
   return hash64(bytes, (place.file << kOffsetBits) ^ place.offset);
 }
 
-bool ends_with_checksum(const ValuePlace& place, std::string_view read) {
-  return read.size() == place.bytes + kValueChecksumBytes &&
-         load_le<std::uint64_t>(read.data() + place.bytes) ==
-             checksum_at(place, read.substr(0, place.bytes));
-}
-
 /// Reads a file from front to back in large pieces.
 class ValueFileWalk {
  public:
@@ -46,7 +40,7 @@ class ValueFileWalk {
       piece_.resize(std::min(std::max(size, kWalkedPieceBytes), end_ - offset));
       const wal::Result<std::size_t> got =
           file_.read_at(offset + kept, std::span(piece_).subspan(kept));
-      if (!got) return fail({offset, got.error().message(), true});
+      if (!got) return fail(read_fault(offset, got.error()));
       if (kept + *got != piece_.size())
         return fail({offset + kept + *got, "the file is cut short"});
     }
@@ -134,6 +128,16 @@ std::uint64_t entry_bytes(std::string_view key, const ValuePlace& place) {
   return kValueEntryHeadBytes + key.size() + place.bytes + kValueChecksumBytes;
 }
 
+bool ends_with_checksum(const ValuePlace& place, std::string_view read) {
+  return read.size() == place.bytes + kValueChecksumBytes &&
+         load_le<std::uint64_t>(read.data() + place.bytes) ==
+             checksum_at(place, read.substr(0, place.bytes));
+}
+
+FileFault damaged_value(const ValuePlace& place) {
+  return {place.offset, "a value does not match its checksum"};
+}
+
 bool make_whole_record(std::string_view placed, std::string& read) {
   const ValuePlace place = place_in(placed);
   if (!ends_with_checksum(place, read)) return false;
@@ -152,6 +156,7 @@ std::optional<FileFault> check_value_file(const wal::File& file, std::uint64_t n
                                           std::uint64_t bytes,
                                           const std::function<bool(const FiledValue&)>& visit) {
   ValueFileWalk walk(file, bytes);
+  std::optional<FileFault> in_value;
   for (std::uint64_t at = 0; at < bytes;) {
     ByteReader sizes(walk.read(at, kValueEntryHeadBytes));
     const auto checksum = sizes.le<std::uint64_t>();
@@ -163,14 +168,14 @@ std::optional<FileFault> check_value_file(const wal::File& file, std::uint64_t n
     if (walk.fault) break;
     if (checksum != checksum_at(place, entry.substr(0, head_bytes).substr(kValueChecksumBytes)))
       return FileFault{at, "a key does not match its checksum"};
-    if (!ends_with_checksum(place, entry.substr(head_bytes)))
-      return FileFault{place.offset, "a value does not match its checksum"};
     const FiledValue value{entry.substr(kValueEntryHeadBytes, key_bytes), place,
-                           entry.substr(head_bytes, place.bytes)};
+                           entry.substr(head_bytes, place.bytes),
+                           ends_with_checksum(place, entry.substr(head_bytes))};
+    if (!value.is_sound && !in_value) in_value = damaged_value(place);
     if (visit && !visit(value)) break;
     at += entry.size();
   }
-  return walk.fault;
+  return walk.fault ? walk.fault : in_value;
 }
 
 }  // namespace cairn::kv

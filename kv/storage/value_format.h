@@ -58,6 +58,7 @@ struct FiledValue {
   std::string_view key;
   ValuePlace place;
   std::string_view bytes;
+  bool is_sound = true;  // The bytes match their checksum.
 };
 /// Returns the entry to append to a file whose size is `file_bytes`.
 [[nodiscard]] FiledValue filed_value(std::uint64_t file, std::uint64_t file_bytes,
@@ -68,11 +69,16 @@ struct FiledValue {
 /// Returns how much of its file an entry takes.
 [[nodiscard]] std::uint64_t entry_bytes(std::string_view key, const ValuePlace& place);
 
+/// Says whether `read` is the bytes of that place, followed by their checksum.
+[[nodiscard]] bool ends_with_checksum(const ValuePlace& place, std::string_view read);
+[[nodiscard]] FileFault damaged_value(const ValuePlace& place);
+
 /// Turns `read`, the bytes and checksum at the place of `placed`, into the item's whole record.
 /// Returns false if the bytes are damaged.
 [[nodiscard]] bool make_whole_record(std::string_view placed, std::string& read);
 
 /// Checks the first `bytes` of a file, and shows each entry to `visit` until that returns false.
+/// It goes on behind a damaged value, and ends at any other fault.
 [[nodiscard]] std::optional<FileFault> check_value_file(
     const wal::File& file, std::uint64_t number, std::uint64_t bytes,
     const std::function<bool(const FiledValue&)>& visit = nullptr);

@@ -6,6 +6,7 @@
 
 #include "kv/storage/compression.h"
 #include "kv/storage/leveldb_slice.h"
+#include "kv/storage/live_values.h"
 
 namespace cairn::kv {
 
@@ -124,28 +125,21 @@ leveldb::Status ValueMover::finish(std::size_t moved_bytes) {
   return {};
 }
 
-/// Copies a file's live values and drops the file, but only if each of its bytes has passed its
-/// check, so that no key can be overlooked.
+/// Copies a file's live values and drops the file, but only if all of them have been found sound.
 leveldb::Status ValueMover::collect(std::uint64_t number, std::uint64_t bytes) {
   std::unique_ptr<wal::File> file;
   leveldb::Status status = files_.reader().open(number, &file);
-  if (!status.ok()) return status;
-  constexpr std::uint64_t kCollectedBytesPerRest = 1u << 20;
-  std::uint64_t rested_at = 0;
-  std::optional<ValuePlace> place;
-  const auto fault = check_value_file(*file, number, bytes, [&](const FiledValue& value) {
-    if (value.place.offset - rested_at >= kCollectedBytesPerRest) {
-      rested_at = value.place.offset;
-      env_.rest();
-    }
-    status = look_up_place(*db_, nullptr, value.key, &record_, &place);
-    if (place != value.place) return status.ok();
+  if (!status.ok() && !status.IsCorruption()) return status;
+  const auto copy = [this](const FiledValue& value, std::string_view record) {
     files_.count_dead(value.key, value.place);
-    status = append(value.key, value.bytes, record_);
-    return status.ok();
-  });
+    return append(value.key, value.bytes, record);
+  };
+  std::optional<FileFault> fault;
+  status = walk_live_values(
+      {*db_, nullptr, file.get(), number, bytes, copy, [this] { env_.rest(); }}, &fault);
   if (!status.ok()) return status;
-  if (fault) return fault_status(files_.reader().path_of(number), *fault);
+  if (fault && !fault->unneeded) return fault_status(files_.reader().path_of(number), *fault);
+  if (fault) files_.note_unneeded(number, *fault);
   files_.drop(number);
   return commit();
 }

@@ -83,10 +83,7 @@ leveldb::Status ValueReader::read(std::uint64_t file, std::uint64_t offset, char
       static_cast<const wal::File*>(open_files_->Value(handle))->read_at(offset, {out, *bytes});
   open_files_->Release(handle);
   reads_.fetch_add(1, std::memory_order_relaxed);
-  if (!got) {
-    health_.record("read", path_of(file), got.error());
-    return leveldb::Status::IOError(path_of(file), got.error().message());
-  }
+  if (!got) return health_.read_failed(path_of(file), got.error());
   *bytes = *got;
   return {};
 }
@@ -110,8 +107,9 @@ leveldb::Status ValueReader::read_ahead(const ValuePlace& place, char* out, std:
     if (!follows || size < 2 * *bytes) return read(place.file, begin, out, bytes);
     const std::uint64_t from = downwards ? end - std::min<std::uint64_t>(end, size) : begin;
     auto piece = std::make_unique_for_overwrite<char[]>(size);
-    if (auto status = read(place.file, from, piece.get(), &size); !status.ok()) return status;
-    if (from + size < end) return read(place.file, begin, out, bytes);
+    // The window may cover a bad place that this value does not touch.
+    if (!read(place.file, from, piece.get(), &size).ok() || from + size < end)
+      return read(place.file, begin, out, bytes);
     window = {from, from + size, std::move(piece)};
     all.bytes += size;
   }

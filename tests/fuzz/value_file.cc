@@ -24,7 +24,7 @@ void walk(const std::string& bytes, bool begins_sound) {
   fuzz::require(file.has_value());
   std::uint64_t walked = 0;
   const auto fault = kv::check_value_file(**file, kFile, bytes.size(), [&](const auto& value) {
-    walked += kv::entry_bytes(value.key, value.place);
+    if (value.is_sound) walked += kv::entry_bytes(value.key, value.place);
     return true;
   });
   fuzz::require(fault.has_value() == (walked != bytes.size()));

@@ -45,7 +45,9 @@ def value_files(node):
 
 
 def damage_value_file(node):
-    flip(value_files(node)[0])
+    """Hits the last value. The node would get over damage to a key, which its tables have too."""
+    path = value_files(node)[0]
+    flip(path, os.path.getsize(path) - 9)
 
 
 def remove_value_file(node):

@@ -7,6 +7,7 @@
 
 #include "kv/engine/core/keyspace.h"
 #include "kv/engine/core/state_hash.h"
+#include "kv/storage/live_values.h"
 #include "kv/storage/manifest.h"
 #include "kv/storage/read_only_db.h"
 #include "kv/storage/value_files.h"
@@ -109,6 +110,23 @@ std::optional<std::map<std::uint64_t, std::uint64_t>> look_at_value_files(
   return look_into(files, directory, value_file_sizes);
 }
 
+std::optional<FileFault> look_at_value_file(wal::FileSystem& files, const std::string& directory,
+                                            std::uint64_t number, std::uint64_t bytes) {
+  const auto file = files.open(directory + '/' + value_file_name(number), wal::OpenMode::kRead);
+  if (!file && file.error() != boost::system::errc::no_such_file_or_directory)
+    return FileFault{0, file.error().message(), true};
+  std::optional<FileFault> fault =
+      file ? check_value_file(**file, number, bytes) : FileFault{0, "the file is missing"};
+  if (!fault) return fault;
+  const ReadOnlyDb database(files, directory);
+  std::optional<FileFault> judged;
+  const bool is_judged =
+      database.status().ok() &&
+      walk_live_values({*database, nullptr, file ? file->get() : nullptr, number, bytes}, &judged)
+          .ok();
+  return is_judged ? judged : fault;
+}
+
 std::string find_engine_damage(wal::FileSystem& files, const std::string& directory,
                                std::uint64_t bytes_max) {
   if (std::string damage = find_damage(files, directory, bytes_max); !damage.empty()) return damage;
@@ -118,13 +136,9 @@ std::string find_engine_damage(wal::FileSystem& files, const std::string& direct
   for (const auto& [number, bytes] : *recorded) {
     if (checked >= bytes_max) break;
     checked += bytes;
-    const std::string path = directory + '/' + value_file_name(number);
-    const auto file = files.open(path, wal::OpenMode::kRead);
-    if (!file && file.error() == boost::system::errc::no_such_file_or_directory)
-      return path + " at 0: the file is missing";
-    const auto fault = file ? check_value_file(**file, number, bytes) : std::nullopt;
-    if (fault && !fault->unread)
-      return path + " at " + std::to_string(fault->offset) + ": " + fault->what;
+    const auto fault = look_at_value_file(files, directory, number, bytes);
+    if (fault && !fault->unread && !fault->unneeded)
+      return fault->describe(directory + '/' + value_file_name(number));
   }
   return {};
 }

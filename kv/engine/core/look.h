@@ -10,6 +10,7 @@
 #include <string>
 
 #include "kv/command/feature_level.h"
+#include "kv/storage/table_check.h"
 #include "raft/types.h"
 #include "wal/file_system.h"
 
@@ -34,7 +35,13 @@ namespace cairn::kv {
 /// are what a crash has left. nullopt: the tables cannot be read.
 [[nodiscard]] std::optional<std::map<std::uint64_t, std::uint64_t>> look_at_value_files(
     wal::FileSystem& files, const std::string& directory);
+/// Checks one of those files. If it is damaged, the tables say whether a key needs the bytes.
+[[nodiscard]] std::optional<FileFault> look_at_value_file(wal::FileSystem& files,
+                                                          const std::string& directory,
+                                                          std::uint64_t number,
+                                                          std::uint64_t bytes);
 /// Does what find_damage() does, and goes on to the recorded value files if the tables are sound.
+/// Damage that no key needs is passed over.
 [[nodiscard]] std::string find_engine_damage(wal::FileSystem& files, const std::string& directory,
                                              std::uint64_t bytes_max = 256ull << 20);
 
