@@ -317,6 +317,11 @@ class EngineImpl final : public Engine {
     return take_state_view(*database_, schema_, label_.cluster(), group);
   }
 
+  StateBuckets track_items(raft::GroupId group, std::string last) override {
+    Group* const known = groups_.find(group);
+    return known == nullptr ? StateBuckets() : known->hash.track_items(std::move(last));
+  }
+
   boost::system::result<void> mark_odd(raft::GroupId group, raft::Index index) override {
     return change_state(group, [&](Group& g) -> EngineResult<void> {
       g.hash.odd_at = index;

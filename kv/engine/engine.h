@@ -258,6 +258,7 @@ class StateView {
     StateBuckets buckets{};
     std::string after;
     std::uint64_t bytes = 0;  // visited so far
+    std::string until{};      // the last key to count; empty: there is no such end
   };
   [[nodiscard]] virtual boost::system::result<void> count(Count& so_far,
                                                           std::size_t bytes_max) const = 0;
@@ -446,6 +447,9 @@ class Engine {
                                                    raft::Index* index) const = 0;
   [[nodiscard]] virtual boost::system::result<std::unique_ptr<StateView>> state_view(
       raft::GroupId group) const = 0;
+  /// Sums up the changes of the hash by the items up to the key `last`, from now on. Returns the
+  /// sum that the previous call has asked for. Apply.
+  [[nodiscard]] virtual StateBuckets track_items(raft::GroupId group, std::string last) = 0;
   /// A majority found these items odd, at that index. Apply.
   [[nodiscard]] virtual boost::system::result<void> mark_odd(raft::GroupId group,
                                                              raft::Index index) = 0;

@@ -190,7 +190,7 @@ void ItemStore::put(Group& group, Revision revision, std::string_view key, std::
   meta.value_hash = hash128(value);
   const std::uint64_t key_hash = StateHash::key_hash(key);
   const std::uint64_t before = std::exchange(entry.word, StateHash::word_of(key_hash, meta));
-  group.hash.toggle(key_hash, before ^ entry.word);
+  group.hash.change_item(key, key_hash, before ^ entry.word);
   value_.assign(value);
   append_item_trailer(value_, meta);
   replace_record(item_key(group, key), was, value_);
@@ -206,7 +206,7 @@ void ItemStore::remove(Group& group, Revision revision, std::string_view key,
   if (sink_ != nullptr)
     tell_sink(group, {.key = key, .revision = revision, .removed = true, .expired = expired},
               entry);
-  group.hash.toggle(StateHash::key_hash(key), entry.word);
+  group.hash.change_item(key, StateHash::key_hash(key), entry.word);
   tell(group, {key, revision, entry, {}}, {});
   erase(group, key, entry);
   if (report_ == nullptr) return;
@@ -235,7 +235,7 @@ void ItemStore::transfer(Group& group, std::string_view key, std::string_view re
   const MetadataTable::Entry after =
       record.empty() ? MetadataTable::Entry() : metadata_of(key, record).value();
   if (after.word == entry.word) return;
-  group.hash.toggle(StateHash::key_hash(key), entry.word ^ after.word);
+  group.hash.change_item(key, StateHash::key_hash(key), entry.word ^ after.word);
   tell(group, {key, group.record.last_revision, entry, after, {}, true}, record);
   if (record.empty()) return erase(group, key, entry);
   replace_record(item_key(group, key), entry, record);

@@ -13,6 +13,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "kv/engine/core/keyspace.h"
@@ -47,6 +48,16 @@ class StateHash {
     buckets_[bucket_of(key_hash)] ^= word;
     total_ ^= word;
   }
+  /// Does the same for an item that an entry changes.
+  void change_item(std::string_view key, std::uint64_t key_hash, std::uint64_t word) noexcept {
+    toggle(key_hash, word);
+    if (key <= last_tracked_) tracked_[bucket_of(key_hash)] ^= word;
+  }
+  /// See Engine::track_items().
+  [[nodiscard]] StateBuckets track_items(std::string last) noexcept {
+    last_tracked_ = std::move(last);
+    return std::exchange(tracked_, {});
+  }
   /// Adds the word of a record that is no item, or takes it away again.
   void toggle_other(std::uint64_t word) noexcept {
     buckets_.back() ^= word;
@@ -71,6 +82,8 @@ class StateHash {
  private:
   StateBuckets buckets_{};
   std::uint64_t total_ = 0;  // of all buckets
+  std::string last_tracked_;
+  StateBuckets tracked_{};
 };
 
 /// What the hash was at some applied indexes, for comparing with replicas that are ahead or behind:

@@ -63,6 +63,7 @@ class GroupStateView final : public StateView {
     cursor.seek(so_far.after.empty() ? "" : so_far.after + '\0');
     so_far.after.clear();
     for (; cursor.valid(); cursor.next()) {
+      if (!so_far.until.empty() && cursor.key() > so_far.until) break;
       schema_.hash(cursor.key(), cursor.value(), sum);
       so_far.bytes += cursor.key().size() + cursor.value().size();
       if (so_far.bytes < end) continue;
