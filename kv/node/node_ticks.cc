@@ -161,8 +161,8 @@ void maintain_replicas(NodeParts& parts) {
   parts.round_trips.tick();
   space_candidates(parts);
   parts.directory.note_level(parts.levels.agreed());
-  parts.outbox.tick();
-  parts.inbox.tick();
+  parts.outbox.tick(parts.disk.low());
+  parts.inbox.tick(parts.disk.low());
   parts.backups.tick();
   parts.backup_cuts.tick();
   if (parts.disk.low())  // Pins keep deleted data on the disk.

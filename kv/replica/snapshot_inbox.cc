@@ -15,7 +15,7 @@ constexpr std::uint64_t kMoreRoom = 1u << 20;
 /// arrives, after so many chunks, and not only when the write buffer is full.
 constexpr std::uint64_t kChunksPerFlush = 32;
 constexpr Micros kHeldChunksLookEvery = std::chrono::milliseconds{5};
-/// A sender gives up after ten seconds without an acknowledgement, and would begin again.
+/// A sender takes ten seconds without an acknowledgement for an interruption.
 constexpr Micros kChunkHeldAtMost = std::chrono::seconds{4};
 
 std::uint64_t plain_bytes_of(const net::SnapshotChunk& chunk) {
@@ -57,14 +57,17 @@ bool SnapshotInbox::may_fit(raft::GroupId group) const {
 
 void SnapshotInbox::on_chunk(raft::NodeId from, net::SnapshotChunk chunk) {
   const auto it = installs_.find(chunk.group);
-  const bool known =
-      it != installs_.end() && it->second->from == from && it->second->stream == chunk.stream;
+  // A sender that has restarted may number its streams alike, but it leads in another term.
+  const bool known = it != installs_.end() && it->second->from == from &&
+                     it->second->stream == chunk.stream && it->second->term == chunk.term;
   if (!known) {
     const bool fits = chunk.sequence != 0 || may_fit(chunk.group);
     if (!fits || !begin(from, chunk)) return refuse(from, chunk.group, chunk.stream, !fits);
   }
   const std::shared_ptr<Install> install = installs_.at(chunk.group);
-  if (chunk.sequence != install->next || chunk.meta != install->meta || install->finishing) return;
+  if (chunk.meta != install->meta || install->finishing) return;
+  if (chunk.sequence < install->stored) acknowledge(*install, false);  // The first one was lost.
+  if (chunk.sequence != install->next) return;
   ++install->next;
   install->progress = runtime_.now();
   // Each chunk is word from the leader: it keeps this follower's election timer quiet.
@@ -230,23 +233,21 @@ void SnapshotInbox::stop() {
   for (const auto& [group, install] : std::exchange(installs_, {})) drop_sink(install);
 }
 
-void SnapshotInbox::peer_down(raft::NodeId peer) {
-  std::vector<std::shared_ptr<Install>> lost;
-  for (const auto& [group, install] : installs_)
-    if (install->from == peer && !install->finishing) lost.push_back(install);
-  for (const auto& install : lost) fail(install);
-}
-
 void SnapshotInbox::on_apply(std::function<void(Engine&)> work, std::function<void()> done) {
   before_write_();
   data_.on_engine(std::move(work), std::move(done));
 }
 
-void SnapshotInbox::tick() {
+void SnapshotInbox::tick(bool disk_is_low) {
   std::vector<std::shared_ptr<Install>> stale;
-  for (const auto& [group, install] : installs_)
-    if (!install->finishing && runtime_.now() - install->progress > kInboxStandstill)
+  for (const auto& [group, install] : installs_) {
+    const Replica* const replica = replicas_.find(group);
+    const bool is_obsolete = replica == nullptr || replica->core().term() != install->term ||
+                             replica->commit() >= install->meta.index;
+    const Micros patience = disk_is_low ? kInboxStandstill : kInterruptedStreamKept;
+    if (!install->finishing && (is_obsolete || runtime_.now() - install->progress > patience))
       stale.push_back(install);
+  }
   for (const auto& install : stale) fail(install);
 }
 

@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "kv/cluster/placement/member.h"
@@ -30,6 +31,7 @@ void SnapshotOutbox::start(raft::GroupId group, raft::NodeId peer, raft::Term te
   if (find(group, peer) != nullptr) return;
   Replica* replica = replicas_.find(group);
   if (replica == nullptr) return;
+  make_place_for(peer);
   if (streams_.size() >= kStreamsMax || !peers_.bulk_has_room(peer)) {
     replica->snapshot_sent(peer, false, 0);  // the core asks again after its timer
     return;
@@ -43,6 +45,14 @@ void SnapshotOutbox::start(raft::GroupId group, raft::NodeId peer, raft::Term te
   stream->floor = replica->applied();
   streams_.emplace(stream->id, stream);
   open(stream);
+}
+
+void SnapshotOutbox::make_place_for(raft::NodeId peer) {
+  if (streams_.size() < kStreamsMax || !peers_.bulk_has_room(peer)) return;
+  const auto idle = std::ranges::find_if(streams_, [peer](const auto& one) {
+    return one.second->interrupted_at && one.second->peer != peer;
+  });
+  if (idle != streams_.end()) end(std::shared_ptr(idle->second), false);
 }
 
 void SnapshotOutbox::open(const std::shared_ptr<Stream>& stream) {
@@ -85,6 +95,11 @@ SnapshotOutbox::Read SnapshotOutbox::read(SnapshotSource& source, std::size_t by
 }
 
 void SnapshotOutbox::advance(const std::shared_ptr<Stream>& stream) {
+  for (; stream->to_repeat > 0; --stream->to_repeat) {
+    if (!peers_.bulk_has_room(stream->peer) || rests(stream)) return;
+    const std::size_t first = stream->unacknowledged.size() - stream->to_repeat;
+    if (!transmit(*stream, stream->unacknowledged[first])) return;
+  }
   if (stream->reading || stream->ended || !stream->source) return;
   const LinkFacts link = peers_.link_to(node_of(stream->peer));
   if (stream->next >= stream->acknowledged + window(link.round_trip) ||
@@ -125,12 +140,9 @@ void SnapshotOutbox::was_read(const std::shared_ptr<Stream>& stream, Read chunk)
     return;
   }
   stream->ended = !chunk->has_value();
-  if (stream->held && !send(*stream, stream->ended)) {
-    end(stream, false);
-    return;
-  }
+  const bool is_lost = stream->held && !send(*stream, stream->ended);
   stream->held = std::move(*chunk);
-  advance(stream);
+  is_lost ? interrupt(stream) : advance(stream);
 }
 
 bool SnapshotOutbox::send(Stream& stream, bool last) {
@@ -146,12 +158,24 @@ bool SnapshotOutbox::send(Stream& stream, bool last) {
   chunk.plain_bytes = piece.plain_bytes;
   stream.bytes += chunk.bytes.size();
   stream.progress = runtime_.now();
+  stream.unacknowledged.emplace_back(std::move(chunk));
+  return stream.to_repeat == 0 && transmit(stream, stream.unacknowledged.back());
+}
+
+bool SnapshotOutbox::transmit(const Stream& stream, const net::PeerMessage& chunk) {
   if (bytes_per_second_ != 0) {
-    const Micros worth(chunk.bytes.size() * 1'000'000 / bytes_per_second_);
+    const Micros worth(std::get<net::SnapshotChunk>(chunk).bytes.size() * 1'000'000 /
+                       bytes_per_second_);
     next_due_ = std::max(next_due_, runtime_.now() - kSlack) + worth;
     next_due_ = std::min(next_due_, runtime_.now() + kChunkAtLeastEvery);
   }
-  return peers_.send_bulk(stream.peer, net::PeerMessage(std::move(chunk)));
+  return peers_.send_bulk(stream.peer, chunk);
+}
+
+void SnapshotOutbox::interrupt(const std::shared_ptr<Stream>& stream) {
+  if (stream->acknowledged == 0) return end(stream, false);
+  stream->interrupted_at = runtime_.now();
+  stream->to_repeat = stream->unacknowledged.size();
 }
 
 void SnapshotOutbox::on_ack(raft::NodeId from, const net::SnapshotAck& ack) {
@@ -165,7 +189,10 @@ void SnapshotOutbox::on_ack(raft::NodeId from, const net::SnapshotAck& ack) {
     return;
   }
   if (ack.next > stream->acknowledged) {
-    stream->acknowledged = ack.next;
+    for (; stream->acknowledged < ack.next; ++stream->acknowledged)
+      stream->unacknowledged.pop_front();
+    stream->to_repeat = std::min(stream->to_repeat, stream->unacknowledged.size());
+    stream->interrupted_at.reset();
     stream->progress = runtime_.now();
   }
   advance(stream);
@@ -182,7 +209,7 @@ void SnapshotOutbox::end(const std::shared_ptr<Stream>& stream, bool ok) {
 void SnapshotOutbox::peer_down(raft::NodeId peer) {
   const Streams streams = streams_;
   for (const auto& [id, stream] : streams)
-    if (stream->peer == peer) end(stream, false);
+    if (stream->peer == peer) interrupt(stream);
 }
 
 void SnapshotOutbox::keep_members(raft::GroupId group, const raft::Configuration& config) {
@@ -196,14 +223,20 @@ void SnapshotOutbox::keep_members(raft::GroupId group, const raft::Configuration
     if (stream->group == group && !named(stream->peer)) end(stream, false);
 }
 
-void SnapshotOutbox::tick() {
+void SnapshotOutbox::tick(bool disk_is_low) {
   const Streams streams = streams_;
   for (const auto& [id, stream] : streams) {
     const Replica* replica = replicas_.find(stream->group);
     const bool leads =
         replica != nullptr && replica->leads() && replica->core().term() == stream->term;
-    if (!leads || runtime_.now() - stream->progress > kOutboxStandstill)
+    const Micros still = runtime_.now() - stream->progress;
+    // A snapshot is not worth waiting for once the log that follows it is gone.
+    if (!leads || still > (disk_is_low ? kOutboxStandstill : kInterruptedStreamKept) ||
+        (stream->interrupted_at && replica->core().status().start > stream->source->meta().index))
       end(stream, false);
+    else if (still > kOutboxStandstill &&
+             runtime_.now() - stream->interrupted_at.value_or(stream->progress) > kOutboxStandstill)
+      interrupt(stream);
     else
       advance(stream);
   }

@@ -4,6 +4,7 @@
 // (hazard Z10).
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -23,6 +24,8 @@ namespace cairn::kv {
 
 /// A sender has at most so many chunks of a stream unacknowledged.
 inline constexpr std::uint64_t kWindowChunksMax = 64;
+/// Both sides keep an interrupted stream for so long, unless their disk is low.
+inline constexpr Micros kInterruptedStreamKept = std::chrono::minutes{5};
 
 struct SnapshotCounters {
   std::uint64_t sent = 0, send_failed = 0, installed = 0, install_failed = 0;
@@ -30,7 +33,8 @@ struct SnapshotCounters {
 };
 
 /// Streams to followers; at most one a (group, peer), a few at once a node. They leave at an even
-/// pace: whoever takes them in does so beside the clients' writes, on both ends.
+/// pace: whoever takes them in does so beside the clients' writes, on both ends. After a lost
+/// connection or a standstill, a stream goes on with the first chunk that is not acknowledged.
 class SnapshotOutbox {
  public:
   /// All streams together; 0: as fast as they are taken.
@@ -48,8 +52,8 @@ class SnapshotOutbox {
   void peer_down(raft::NodeId peer);
   /// Ends the group's streams to who is not in it any more (hazard M11).
   void keep_members(raft::GroupId group, const raft::Configuration& config);
-  /// Sends on where there is room; gives up streams that stand still.
-  void tick();
+  /// Sends on where there is room; gives up streams that stand still for too long.
+  void tick(bool disk_is_low = false);
   /// Returns the lowest index that the stream under way to this member may leave it at.
   [[nodiscard]] std::optional<raft::Index> pinned(raft::GroupId group, raft::NodeId peer) const;
   /// Returns how many bytes the stream under way to this member has sent, or 0.
@@ -81,6 +85,9 @@ class SnapshotOutbox {
     std::uint64_t acknowledged = 0;
     std::uint64_t bytes = 0;  // that were sent
     Micros progress{0};
+    std::deque<net::PeerMessage> unacknowledged;  // the chunks from `acknowledged` on
+    std::size_t to_repeat = 0;                    // so many at their end must be sent again
+    std::optional<Micros> interrupted_at;         // until the next acknowledgement
   };
   using Streams = std::map<std::uint64_t, std::shared_ptr<Stream>>;
   [[nodiscard]] const Stream* find(raft::GroupId group, raft::NodeId peer) const;
@@ -92,8 +99,13 @@ class SnapshotOutbox {
   [[nodiscard]] std::uint64_t window(Micros round_trip) const;
   [[nodiscard]] static Read read(SnapshotSource& source, std::size_t bytes, bool compresses);
   void was_read(const std::shared_ptr<Stream>& stream, Read chunk);
-  /// False: not queued, the stream cannot go on.
+  /// These two return false if the chunk was not queued.
   [[nodiscard]] bool send(Stream& stream, bool last);
+  [[nodiscard]] bool transmit(const Stream& stream, const net::PeerMessage& chunk);
+  /// Prepares to repeat what may have been lost. It ends a stream of which nothing has arrived.
+  void interrupt(const std::shared_ptr<Stream>& stream);
+  /// Ends an interrupted stream to another peer, if all places are taken.
+  void make_place_for(raft::NodeId peer);
   void end(const std::shared_ptr<Stream>& stream, bool ok);
 
   Runtime& runtime_;
@@ -125,13 +137,11 @@ class SnapshotInbox {
         before_write_(std::move(before_write)),
         write_rate_(std::move(write_rate)) {}
   void on_chunk(raft::NodeId from, net::SnapshotChunk chunk);
-  /// Streams die with their connection: a sender that starts anew may number them alike.
-  void peer_down(raft::NodeId peer);
   /// The flip is under way, or the log's reset after it.
   [[nodiscard]] bool finishing(raft::GroupId group) const;
   /// Ends an install that is not finishing: the group leaves this node.
   void drop(raft::GroupId group);
-  void tick();
+  void tick(bool disk_is_low = false);
   [[nodiscard]] const SnapshotCounters& counters() const { return counters_; }
   /// Groups and who sends them.
   [[nodiscard]] std::vector<std::pair<raft::GroupId, raft::NodeId>> under_way() const;

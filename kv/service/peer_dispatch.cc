@@ -80,7 +80,6 @@ void PeerDispatch::on_down(NodeNumber peer, net::Channel channel) {
   parts_.requests.on_down(peer, channel);
   if (channel == net::Channel::kBulk) {
     parts_.outbox.peer_down(parts_.membership.member_of(peer));
-    parts_.inbox.peer_down(parts_.membership.member_of(peer));
     return;
   }
   parts_.joining.on_down(peer);

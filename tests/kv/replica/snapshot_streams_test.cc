@@ -228,8 +228,8 @@ TEST_F(SnapshotStreams, ChunkLost_BothSidesGiveUp_AndTheNextStreamArrives) {
   start();
   carry([](const net::SnapshotChunk& c) { return c.sequence == 3; });
   EXPECT_EQ(inbox_.counters().installed, 0u);
-  leader_.time += seconds(20);
-  follower_.time += seconds(20);
+  leader_.time += kInterruptedStreamKept + seconds(1);
+  follower_.time += kInterruptedStreamKept + seconds(1);
   outbox_.tick();
   EXPECT_EQ(outbox_.counters().send_failed, 1u) << "before the other side has said so";
   inbox_.tick();
@@ -255,11 +255,9 @@ TEST_F(SnapshotStreams, SenderStartsAnew_WithTheSameNumber_IsNotTakenForTheOldSt
   fill(60);
   start();
   carry([](const net::SnapshotChunk& c) { return c.sequence == 3; });
-  inbox_.peer_down(1);
-  EXPECT_EQ(inbox_.counters().install_failed, 1u);
   SnapshotOutbox reborn = leader_.outbox(0);
   leader_.run_home();
-  reborn.start(kGroup, 2, 1);
+  reborn.start(kGroup, 2, 2);
   leader_.run_home();
   const auto chunk = std::get<net::SnapshotChunk>(leader_.sent.front());
   EXPECT_EQ(chunk.stream, 1u);
@@ -268,6 +266,25 @@ TEST_F(SnapshotStreams, SenderStartsAnew_WithTheSameNumber_IsNotTakenForTheOldSt
   follower_.run_home();
   ASSERT_EQ(follower_.sent.size(), 1u);
   EXPECT_FALSE(std::get<net::SnapshotAck>(follower_.sent.front()).failed);
+  EXPECT_EQ(std::get<net::SnapshotAck>(follower_.sent.front()).next, 1u);
+}
+
+TEST_F(SnapshotStreams, ConnectionLostWithItsAcks_OnlyTheWindowIsRepeated) {
+  fill(120);
+  start();
+  carry([this](const net::SnapshotChunk& c) {
+    follower_.sendable = c.sequence < 8;
+    return false;
+  });
+  outbox_.peer_down(2);
+  follower_.sendable = true;
+  outbox_.on_ack(2, {kGroup, 1, 8, false, false});  // It stands for the leader's tick.
+  carry([](const net::SnapshotChunk& c) {
+    EXPECT_GE(c.sequence, 8u);
+    return false;
+  });
+  EXPECT_EQ(outbox_.counters().sent, 1u);
+  EXPECT_EQ(digest(leader_), digest(follower_));
 }
 
 TEST_F(SnapshotStreams, ChunkDamaged_IsRefused_FollowerKeepsItsState) {
@@ -330,7 +347,7 @@ TEST_F(SnapshotStreams, NewerStreamBegins_TheOlderOneGivesWay) {
   fill(60);
   start();
   carry([](const net::SnapshotChunk& c) { return c.sequence == 3; });
-  outbox_.peer_down(2);
+  outbox_.keep_members(kGroup, {});
   start();
   carry();
   EXPECT_EQ(inbox_.counters().installed, 1u);
