@@ -300,8 +300,11 @@ cairn_library(kv_node INTERNAL
   node/peers/round_trips.cc
   node/replication/backup_cuts.cc
   node/replication/backups.cc
+  node/replication/catch_up.cc
   node/replication/compaction.cc
   node/replication/garbage_manager.cc
+  node/replication/log_archive.cc
+  node/replication/member_positions.cc
   node/replication/memory_budget.cc
   node/replication/merge_monitor.cc
   node/replication/upkeep.cc

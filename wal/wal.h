@@ -193,6 +193,9 @@ class Wal {
   [[nodiscard]] virtual std::uint64_t start(GroupId group) const = 0;
   /// Log bytes of `group` between trim point and end, for the host's retention rule.
   [[nodiscard]] virtual std::uint64_t live_bytes(GroupId group) const = 0;
+  /// Returns those of them that belong to the entries (after, upto]. It visits each entry.
+  [[nodiscard]] virtual std::uint64_t bytes_between(GroupId group, std::uint64_t after,
+                                                    std::uint64_t upto) const = 0;
   /// Of the oldest segment whose number is above `after`; null: there is none.
   [[nodiscard]] virtual std::unique_ptr<SegmentCheck> check_segment(std::uint64_t after) const = 0;
   /// File, offset and what: of the last read() that ended with kCorrupt.

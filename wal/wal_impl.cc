@@ -1,5 +1,6 @@
 #include "wal/wal_impl.h"
 
+#include <algorithm>
 #include <stdexcept>
 #include <utility>
 
@@ -261,6 +262,17 @@ std::uint64_t WalImpl::start(GroupId group) const {
 std::uint64_t WalImpl::live_bytes(GroupId group) const {
   const auto found = groups_.find(group);
   return found == groups_.end() ? 0 : found->second.live_bytes;
+}
+
+std::uint64_t WalImpl::bytes_between(GroupId group, std::uint64_t after, std::uint64_t upto) const {
+  const auto found = groups_.find(group);
+  if (found == groups_.end()) return 0;
+  const GroupLog& log = found->second;
+  if (after <= log.start && upto >= log.last()) return log.live_bytes;
+  std::uint64_t bytes = 0;
+  for (std::uint64_t i = std::min(upto, log.last()); i > std::max(after, log.start); --i)
+    bytes += log.slot(i).bytes();
+  return bytes;
 }
 
 WalMetrics WalImpl::metrics() const {

@@ -54,6 +54,8 @@ class WalImpl final : public Wal {
   WalMetrics metrics() const override;
   std::uint64_t start(GroupId group) const override;
   std::uint64_t live_bytes(GroupId group) const override;
+  std::uint64_t bytes_between(GroupId group, std::uint64_t after,
+                              std::uint64_t upto) const override;
   std::unique_ptr<SegmentCheck> check_segment(std::uint64_t after) const override;
   const std::string& damage() const override { return damage_; }
 

@@ -49,7 +49,7 @@ def catch_up(bench):
     keys, size = max(bench.keys(400_000), LOG_KEPT), 1024
     speed = bench.row("a follower's catch-up by snapshot, under puts", "MB/s", NO_PEER, 1)
     share = bench.row("puts/s while a follower catches up", "1/s", "three nodes up", 0.7)
-    with bench.cairn(3) as cluster:
+    with bench.cairn(3, "--log-entries-kept", "9999") as cluster:  # The default would grow.
         bench.load(cluster, keys, "--value-size", size)
 
         def leave_behind():

@@ -110,11 +110,15 @@ struct NodeParts {
   Damage damage =
       Damage(runtime, requests, replicas, storage, life, membership, states, runtime.seams(),
              runtime.options(), std::bind_front(&NodeDirectory::change_identity, &directory));
-  RaftDriver driver{life, runtime, ticker, storage, replicas, links, round_trips, outbox, gossip};
-  Upkeep upkeep{life, runtime, membership, disk, storage, disk_monitor, replicas, outbox};
+  LogArchive archive{runtime, storage};
+  MemberPositions positions{runtime, storage, replicas, links, requests};
+  RaftDriver driver{life,        runtime, ticker, storage, replicas, links,
+                    round_trips, outbox,  gossip, archive, positions};
+  MergeMonitor merges{runtime, disk, storage, replicas, links, requests, router};
+  Upkeep upkeep{life,     runtime, membership, disk,      storage, disk_monitor,
+                replicas, outbox,  archive,    positions, merges};
   Compaction compaction{upkeep.compaction_needs()};
   MemoryBudget memory_budget{life, runtime, disk, storage, replicas, upkeep, compaction};
-  MergeMonitor merges{runtime, disk, storage, replicas, links, requests, router};
 
   // Joining the cluster, and changing its members, replicas and leaders.
   ReplicaManager replica_manager{life,     runtime, membership, routes, storage,

@@ -52,6 +52,7 @@ enum class RequestKind : std::uint16_t {
   kWriteRate = 52,  // WriteRateReport -> nothing: kv/node/replication/merge_monitor.h
   // From feature level 8 on.
   kWatchedRanges = 56,  // a group and a list of KeyRange -> nothing: kv/watch/watches.h
+  kPositions = 60,      // PositionReports -> nothing: kv/node/replication/member_positions.h
 };
 
 struct WriteRequest {

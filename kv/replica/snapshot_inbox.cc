@@ -244,8 +244,8 @@ void SnapshotInbox::tick(bool disk_is_low) {
     const Replica* const replica = replicas_.find(group);
     const bool is_obsolete = replica == nullptr || replica->core().term() != install->term ||
                              replica->commit() >= install->meta.index;
-    const Micros patience = disk_is_low ? kInboxStandstill : kInterruptedStreamKept;
-    if (!install->finishing && (is_obsolete || runtime_.now() - install->progress > patience))
+    const Micros timeout = disk_is_low ? kInboxStandstill : kInterruptedStreamKept;
+    if (!install->finishing && (is_obsolete || runtime_.now() - install->progress > timeout))
       stale.push_back(install);
   }
   for (const auto& install : stale) fail(install);

@@ -279,6 +279,14 @@ bool serve_write_rate(Services& parts, const PeerRequest& asked) {
   return true;
 }
 
+bool serve_positions(Services& parts, const PeerRequest& asked) {
+  const auto reports = from_plain_form<std::vector<PositionReport>>(asked.body);
+  if (!reports) return false;
+  parts.positions.heard(parts.membership.member_of(asked.reply.peer), *reports);
+  asked.reply(AdminReply{});
+  return true;
+}
+
 bool serve_watched_ranges(Services& parts, const PeerRequest& asked) {
   raft::GroupId group = 0;
   std::vector<KeyRange> ranges;
@@ -307,6 +315,8 @@ bool serve_by_kind(Services& parts, const PeerRequest& asked) {
       return serve_load(parts, asked);
     case RequestKind::kWriteRate:
       return serve_write_rate(parts, asked);
+    case RequestKind::kPositions:
+      return serve_positions(parts, asked);
     case RequestKind::kWatchedRanges:
       return serve_watched_ranges(parts, asked);
     case RequestKind::kRead:

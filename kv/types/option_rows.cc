@@ -77,7 +77,7 @@ OptionRows storage_rows(Options& o) {
   using namespace option_ranges;
   return {
     {"log_entries_kept", &o.log_entries_kept, kLogEntriesKept, "log-entries-kept",
-     "log kept for followers that are behind, per partition", kLive},
+     "log kept for followers that are behind, per partition; the default grows with it", kLive},
     {"log_bytes_kept", &o.log_bytes_kept, kLogBytesKept, "log-bytes-kept",
      "the same in bytes; whichever is less", kLive},
     {"unflushed_entries_max", &o.unflushed_entries_max, kUnflushedEntriesMax, "unflushed-entries",
@@ -93,7 +93,8 @@ OptionRows storage_rows(Options& o) {
      "bytes a second that are read again to find corruption; 0: none"},
     {"snapshot_bytes_per_second", &o.snapshot_bytes_per_second, kSnapshotBytesPerSecond,
      "snapshot-rate",
-     "bytes a second sent to followers that lack more than the log has; 0: no limit", kLive},
+     "bytes a second sent to followers that lack more than the log has; 0: no limit; "
+     "the default holds only beside writes", kLive},
     {"memory_bytes", &o.memory_bytes, kMemoryBytes, "memory",
      "memory for queues, caches and memtables",
      {.default_note = "a quarter of what this process may have"}},

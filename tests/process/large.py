@@ -29,7 +29,7 @@ from cluster import BIN, Cluster, Node, wait_until
 MEGABYTES = int(os.environ.get("CAIRN_LARGE_MB", "1500"))
 FLAGS = ["--memory", os.environ.get("CAIRN_LARGE_MEMORY", "256") + "MiB",
          *os.environ.get("CAIRN_LARGE_FLAGS", "").split()]
-MISSED_MEGABYTES = 300  # by the follower that catches up; the log keeps much less
+MISSED_MEGABYTES = max(300, MEGABYTES // 5)  # by a follower; the log keeps much less
 VALUE_BYTES, BATCH, WRITERS = 1024, 64, 4
 POOL = base64.b64encode(random.Random(1).randbytes(24 << 20))  # Snappy cannot shorten it.
 

@@ -1,8 +1,7 @@
 // Follows how one follower of a group catches up, by snapshot or from the log: whether it advances,
-// and whether it gains on the writes. Pure.
+// whether it gains on the writes, and how far the writers must be slowed for it to finish. Pure.
 #pragma once
 
-#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <optional>
@@ -18,11 +17,17 @@ class CatchUp {
   /// What the leader sees at one moment.
   struct Look {
     Time at{0};
-    raft::Index last = 0;              // of the leader's log
-    raft::Index match = 0;             // of the follower's log
+    raft::Index last = 0;   // of the leader's log
+    raft::Index match = 0;  // of the follower's log
+    /// It is `match`, or less while the follower has much to apply, or 0 if the log cannot serve
+    /// it.
+    raft::Index reached = 0;
     std::uint64_t snapshot_bytes = 0;  // sent by the running stream
     std::uint64_t entry_bytes = 0;     // the average size of a log entry
     bool by_snapshot = false;
+    bool may_slow_writers = false;
+    std::uint64_t partition_bytes = 0;
+    std::uint64_t room = 0;  // the bytes by which the leader's log may still grow
   };
   /// In bytes a second.
   struct Rates {
@@ -30,43 +35,37 @@ class CatchUp {
     bool by_snapshot = false;
   };
 
-  void see(const Look& look) {
-    const Look before = last_.value_or(look);
-    last_ = look;
-    if (look.match > before.match || look.snapshot_bytes > before.snapshot_bytes)
-      advanced_at_ = look.at;
-    if (before.at == look.at || before.by_snapshot != look.by_snapshot) return begin_period(look);
-    written_ += (look.last - std::min(look.last, before.last)) * look.entry_bytes;
-    taken_ += look.by_snapshot
-                  ? look.snapshot_bytes - std::min(look.snapshot_bytes, before.snapshot_bytes)
-                  : (look.match - std::min(look.match, before.match)) * look.entry_bytes;
-    if (look.at - period_began_ < kPeriod) return;
-    const double seconds = std::chrono::duration<double>(look.at - period_began_).count();
-    rates_ = {static_cast<std::uint64_t>(static_cast<double>(written_) / seconds),
-              static_cast<std::uint64_t>(static_cast<double>(taken_) / seconds), look.by_snapshot};
-    begin_period(look);
-  }
+  void see(const Look& look);
 
   [[nodiscard]] bool advances(Time now) const {
     return advanced_at_ && now - *advanced_at_ < kStandstill;
   }
   /// Returns the rates of the last whole period, or zeros.
   [[nodiscard]] const Rates& rates() const { return rates_; }
+  /// Returns the bytes a second to which the group's writers are held, if they are.
+  [[nodiscard]] std::optional<std::uint64_t> write_limit(Time now) const;
 
  private:
   static constexpr Time kPeriod = std::chrono::seconds{5};
   static constexpr Time kStandstill = std::chrono::seconds{15};
 
-  void begin_period(const Look& look) {
-    period_began_ = look.at;
-    written_ = taken_ = 0;
-  }
+  struct Slowdown {
+    double unslowed = 0, allowed = 0;  // log bytes a second
+    double scale = 1;                  // the bytes that the pacer counts for a byte of the log
+  };
+
+  void begin_period(const Look& look);
+  /// Returns the rate of writes at which the follower finishes.
+  [[nodiscard]] double allowed_rate(const Look& look) const;
+  void adjust_slowdown(const Look& look);
 
   std::optional<Look> last_;
   std::optional<Time> advanced_at_;
   Time period_began_{0};
   std::uint64_t written_ = 0, taken_ = 0;
   Rates rates_;
+  int periods_lost_ = 0;
+  std::optional<Slowdown> slowdown_;
 };
 
 }  // namespace cairn::kv

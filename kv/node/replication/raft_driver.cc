@@ -10,6 +10,8 @@ namespace cairn::kv {
 namespace {
 
 constexpr int kPassesMax = 8;
+/// A member is sent no more of the archive while it has this share of `memory_bytes` to apply.
+constexpr std::uint64_t kUnappliedShare = 4, kUnappliedBytesMin = 1u << 20;
 
 std::vector<raft::Entry> raft_entries(std::vector<wal::LogEntry> stored) {
   std::vector<raft::Entry> entries;
@@ -151,7 +153,14 @@ void RaftDriver::read_log(Replica& replica, const raft::LogRead& read) {
     else
       storage_.log_read_failed(result.error());
   };
-  storage_.wal().read(group, read.from, read.to, read.max_bytes, runtime_.guard(was_read));
+  if (read.from > std::min(archive_.end(group), storage_.wal().start(group)))
+    return storage_.wal().read(group, read.from, read.to, read.max_bytes, runtime_.guard(was_read));
+  // A member acknowledges entries before it applies them, so its own log would take in the whole
+  // archive. The core repeats a read that gets no answer.
+  const raft::Index applied = positions_.applied(group, read.peer).value_or(read.from);
+  if (archive_.bytes_between(group, applied, read.from - 1) <=
+      std::max(runtime_.options().memory_bytes / kUnappliedShare, kUnappliedBytesMin))
+    archive_.read(group, read.from, was_read);
 }
 
 void RaftDriver::send_snapshot(raft::GroupId group, raft::NodeId peer, raft::Term term) {

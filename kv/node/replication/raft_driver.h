@@ -15,7 +15,9 @@
 #include "kv/node/peers/replica_set.h"
 #include "kv/node/peers/round_trips.h"
 #include "kv/node/replication/lease_time.h"
+#include "kv/node/replication/log_archive.h"
 #include "kv/node/replication/log_write_batcher.h"
+#include "kv/node/replication/member_positions.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/node/runtime/ticker.h"
 #include "kv/replica/durations.h"
@@ -32,7 +34,8 @@ class RaftDriver final : public ReplicaHost {
  public:
   RaftDriver(const Lifecycle& life, NodeRuntime& runtime, Ticker& ticker, NodeStorage& storage,
              const ReplicaSet& replicas, PeerLinks& links, const RoundTrips& round_trips,
-             SnapshotOutbox& outbox, LeaderGossip& gossip)
+             SnapshotOutbox& outbox, LeaderGossip& gossip, LogArchive& archive,
+             const MemberPositions& positions)
       : life_(life),
         runtime_(runtime),
         ticker_(ticker),
@@ -41,7 +44,9 @@ class RaftDriver final : public ReplicaHost {
         links_(links),
         round_trips_(round_trips),
         outbox_(outbox),
-        gossip_(gossip) {}
+        gossip_(gossip),
+        archive_(archive),
+        positions_(positions) {}
   void set_groups(std::size_t count) { is_dirty_.resize(count); }
 
   /// Carries out now what the cores ask for.
@@ -124,6 +129,8 @@ class RaftDriver final : public ReplicaHost {
   const RoundTrips& round_trips_;
   SnapshotOutbox& outbox_;
   LeaderGossip& gossip_;
+  LogArchive& archive_;
+  const MemberPositions& positions_;
 
   LeaderLeaseClock leader_lease_clock_{*runtime_.seams().clock};
   LeaseTime lease_time_;

@@ -26,11 +26,29 @@ constexpr std::uint64_t kPinnedLogFactor = 4;
 /// The log's index takes this much memory for each entry.
 constexpr std::uint64_t kIndexBytesPerEntry = 24;
 constexpr Micros kStragglesAfter = std::chrono::seconds{5};
+/// A follower has caught up once it lacks less than either of these.
+constexpr Micros kCaughtUpLag = std::chrono::seconds{1};
+constexpr std::uint64_t kCaughtUpBytes = 256u << 10;
+constexpr FeatureLevel kLogArchiveLevel = kEighthLevel;
+/// The log is clearly cheaper than a snapshot while the partition is so many times as large.
+constexpr std::uint64_t kSnapshotDearerFactor = 4;
+/// Entries that a member needs only for a moment are not worth copying.
+constexpr Micros kArchivedAfter = std::chrono::seconds{2};
+constexpr Micros kPartitionMeasuredEvery = std::chrono::seconds{2};
+constexpr Micros kUnwrittenAfter = std::chrono::seconds{1};
+/// A step of a removal takes about this much of the write buffer.
+constexpr std::uint64_t kRemovalStepBytes = 128u << 10;
+constexpr Micros kRemovalRestMax = std::chrono::milliseconds{200};
 /// At most this much of the log is applied again after a crash.
 constexpr std::uint64_t kUnflushedBytesMax = 128ull << 20;
 /// The most log that an idle node without a network keeps. It has no follower that needs the log,
 /// but a damaged database can be rebuilt from a log that was never trimmed.
 constexpr std::uint64_t kIdleLogBytesMax = 16ull << 20;
+
+/// A limit that has its default value adapts to the situation. Any other value holds as it is set.
+bool has_default(const Options& options, std::uint64_t Options::*limit) {
+  return options.*limit == Options().*limit;
+}
 
 FlushTurns::Amount most_unflushed(const Options& options) {
   return {write_buffer_bytes(options) * 3 / 4, kUnflushedBytesMax, options.unflushed_entries_max};
@@ -56,7 +74,8 @@ std::uint64_t collected_value_bytes(const Engine& engine) {
 
 Upkeep::Upkeep(const Lifecycle& life, NodeRuntime& runtime, const Membership& membership,
                DiskGuard& disk, NodeStorage& storage, DiskMonitor& disk_monitor,
-               const ReplicaSet& replicas, SnapshotOutbox& outbox)
+               const ReplicaSet& replicas, SnapshotOutbox& outbox, LogArchive& archive,
+               MemberPositions& positions, MergeMonitor& merges)
     : life_(life),
       runtime_(runtime),
       membership_(membership),
@@ -65,6 +84,9 @@ Upkeep::Upkeep(const Lifecycle& life, NodeRuntime& runtime, const Membership& me
       disk_monitor_(disk_monitor),
       replicas_(replicas),
       outbox_(outbox),
+      archive_(archive),
+      positions_(positions),
+      merges_(merges),
       flush_turns_(most_unflushed(runtime.options()), runtime.self()) {}
 
 bool Upkeep::storage_is_sound() {
@@ -75,13 +97,36 @@ bool Upkeep::storage_is_sound() {
   return false;
 }
 
+bool Upkeep::may_archive() const {
+  return runtime_.seams().transport != nullptr && !storage_.is_transient() &&
+         disk_monitor_.space() && storage_.engine().highest_level() >= kLogArchiveLevel;
+}
+
+bool Upkeep::is_written_to() const {
+  return runtime_.now() - applied_at_ < kUnwrittenAfter;
+}
+
 void Upkeep::trim_logs() {
-  std::erase_if(followers_, [this](const auto& led) { return !replicas_.find(led.first); });
+  std::erase_if(groups_, [this](const auto& one) { return !replicas_.find(one.first); });
+  if (may_archive()) archive_.remove_leftovers();
+  // An archive is of no use once its replica has gone, or a snapshot has replaced the log.
+  archive_.drop_if([this](raft::GroupId group) {
+    const Replica* const replica = replicas_.find(group);
+    return replica == nullptr || archive_.end(group) > replica->applied() ||
+           archive_.end(group) < storage_.wal().start(group);
+  });
   for (const auto& [group, replica] : replicas_) trim(*replica);
+  positions_.tell();
 }
 
 void Upkeep::trim_and_flush() {
   const EngineMetrics metrics = storage_.engine().metrics();
+  if (std::exchange(applied_entries_, metrics.applied_entries) != metrics.applied_entries)
+    applied_at_ = runtime_.now();
+  // The default rate of snapshots is there only to spare the writes.
+  const bool is_lifted =
+      !is_written_to() && has_default(runtime_.options(), &Options::snapshot_bytes_per_second);
+  outbox_.set_rate(is_lifted ? 0 : runtime_.options().snapshot_bytes_per_second);
   trim_logs();
   if (!storage_.flush_under_way() && flush_is_due(metrics)) {
     written_at_flush_ = metrics.written_bytes;
@@ -102,6 +147,7 @@ void Upkeep::trim_and_flush() {
 }
 
 void Upkeep::drop_flushed_log() {
+  archive_.drop_if([](raft::GroupId) { return true; });
   for (const auto& [group, replica] : replicas_) {
     // The database may hold a snapshot that has not replaced the log yet.
     const raft::Index to = std::min(storage_.flushed(group), replica->core().status().applied);
@@ -154,11 +200,28 @@ void Upkeep::remove_old_states() {
   maintenance_under_way_ = true;
   storage_.apply().run<boost::system::result<bool>>(
       [](Engine& engine) { return engine.maintain(); },
-      [this, work](const boost::system::result<bool>& more) {
-        maintenance_under_way_ = false;
+      [this, work, begun = runtime_.now()](const boost::system::result<bool>& more) {
         tidy_at_ = runtime_.now();
         tidy_with_ = more && !*more ? std::optional(work) : std::nullopt;
+        const auto rest = more && *more ? rest_after_removal(tidy_at_ - begun) : std::nullopt;
+        maintenance_under_way_ = rest.has_value();
+        if (!rest) return;
+        runtime_.after(*rest, [this] {
+          maintenance_under_way_ = false;
+          if (life_.works() && storage_is_sound()) remove_old_states();
+        });
       });
+}
+
+/// Writers keep half of the apply thread, and half of what the merges allow. Deletions take space
+/// before they free any, so they do not hurry where no merge has room.
+std::optional<Micros> Upkeep::rest_after_removal(Micros took) {
+  if (!life_.works() || (disk_.low() && !disk_.lets_merge())) return std::nullopt;
+  merges_.tick();
+  const std::optional<std::uint64_t> rate = merges_.own_rate();
+  const Micros for_merges(rate ? kRemovalStepBytes * 1'000'000 / (*rate + 1) : 0);
+  const Micros rest = is_written_to() ? std::max(took, 2 * for_merges) : for_merges;
+  return rest < kRemovalRestMax ? std::optional(rest) : std::nullopt;
 }
 
 bool Upkeep::flush_is_due(const EngineMetrics& metrics) {
@@ -174,79 +237,179 @@ bool Upkeep::flush_is_due(const EngineMetrics& metrics) {
          (disk_.low() && disk_.deletes_wait(metrics.deletes, now));
 }
 
-void Upkeep::trim(Replica& replica) {
+/// The room leaves a margin, so that the log is trimmed before writes are refused, although the
+/// disk guard's line rises until the next flush. Unknown free space counts as none.
+Upkeep::KeptLog Upkeep::look_at_log(const Replica& replica) {
+  KeptLog log{replica.group(), replica.core().status()};
+  const raft::Index indexed_from = storage_.wal().start(log.group);
+  const std::uint64_t entries = log.status.last - indexed_from;
+  log.start = std::max(log.status.start, archive_.start(log.group));
+  log.bytes = storage_.wal().live_bytes(log.group);
+  log.entry_bytes = log.bytes / std::max<std::uint64_t>(entries, 1);
+  log.bytes += archive_.bytes_between(log.group, 0, indexed_from);
+  const std::uint64_t margin = log.bytes / 4 + disk_.line();
+  const std::uint64_t index_bytes = entries * kIndexBytesPerEntry + archive_.memory_bytes();
+  const std::uint64_t memory = runtime_.options().memory_bytes;
+  if (!disk_monitor_.space() || !disk_.lets_grow(margin) || index_bytes > memory) return log;
+  const std::uint64_t free = storage_.is_transient() ? disk_monitor_.space()->free : disk_.free();
+  log.room = free - std::min(free, margin + disk_.line());
+  if (!may_archive())
+    log.room = std::min(log.room, (memory - index_bytes) / kIndexBytesPerEntry * log.entry_bytes);
+  return log;
+}
+
+std::uint64_t Upkeep::partition_bytes(raft::GroupId group) {
+  GroupUpkeep& known = groups_[group];
+  if (!known.measured_at || runtime_.now() - *known.measured_at >= kPartitionMeasuredEvery) {
+    known.measured_at = runtime_.now();
+    known.partition_bytes = storage_.engine().table_bytes(group);
+  }
+  return known.partition_bytes;
+}
+
+std::uint64_t Upkeep::entries_to_keep(const KeptLog& log) const {
   const Options& options = runtime_.options();
-  const raft::Status status = replica.core().status();
-  const raft::Index applied = replica.applied();
   std::uint64_t keep = storage_.is_transient() ? 0 : options.log_entries_kept;
   if (disk_.low()) keep = std::min(keep, kEntriesKeptWhenLow);
-  const std::uint64_t entries = status.last - storage_.wal().start(replica.group());
-  const std::uint64_t bytes = storage_.wal().live_bytes(replica.group());
-  follow_followers(replica, status, bytes / std::max<std::uint64_t>(entries, 1));
   // Keep few bytes on a full disk: no new entries come to push out the large ones that filled it.
   const std::uint64_t share = fitted_bytes(options, options.log_bytes_kept,
                                            16 * static_cast<unsigned>(replicas_.all().size()));
   const std::uint64_t bytes_kept = disk_.low() ? std::min(share, kLogBytesKeptWhenLow) : share;
-  if (bytes > bytes_kept && entries > 0) keep = std::min(keep, bytes_kept / (bytes / entries + 1));
+  if (log.bytes > bytes_kept) keep = std::min(keep, bytes_kept / (log.entry_bytes + 1));
   const bool alone = runtime_.seams().transport == nullptr;
-  if (alone && bytes > kIdleLogBytesMax && flush_turns_.is_calm(runtime_.now()))
+  if (alone && log.bytes > kIdleLogBytesMax && flush_turns_.is_calm(runtime_.now()))
     keep = std::min<std::uint64_t>(keep, 1);
-  if (applied <= keep) return;
-  const raft::Index to = spare_followers(replica.group(), status, applied - keep,
-                                         bytes > kPinnedLogFactor * options.log_bytes_kept,
-                                         has_room_for_log(entries, bytes));
-  // Allow a tenth of slack, to avoid small and frequent trims.
-  if (to > status.start + keep / 10)
-    if (const auto term = storage_.wal().term_at(replica.group(), to)) replica.compacted(to, *term);
-  trim_on_disk(replica);
+  return keep;
 }
 
-void Upkeep::follow_followers(const Replica& replica, const raft::Status& status,
-                              std::uint64_t entry_bytes) {
-  Followers& followers = followers_[replica.group()];
-  std::erase_if(followers, [&status](const auto& follower) {
-    return std::ranges::count(status.peers, follower.first, &raft::PeerStatus::id) == 0;
+void Upkeep::trim(Replica& replica) {
+  const KeptLog log = look_at_log(replica);
+  const raft::GroupId group = log.group;
+  follow_followers(replica, log);
+  const std::uint64_t keep = entries_to_keep(log);
+  const raft::Index archived = archive_.end(group);
+  const raft::Index by_limits =
+      std::max(replica.applied() - std::min(replica.applied(), keep), archived);
+  const raft::Index to =
+      std::min(spare_followers(log, by_limits), spare_absent_members(log, by_limits));
+  if (by_limits == 0) return;
+  // Allow a tenth of slack, to avoid small and frequent trims.
+  if (to > log.status.start + (archived != 0 ? 0 : keep / 10)) {
+    if (const auto term = storage_.wal().term_at(group, to))
+      replica.compacted(to, *term);
+    else if (const auto block = archive_.block_upto(group, to))
+      replica.compacted(block->last, block->last_term);
+    archive_.trim(group, replica.core().status().start);
+  }
+  trim_on_disk(replica);
+  archive_held(log, to, std::min(by_limits, storage_.flushed(group)));
+}
+
+void Upkeep::archive_held(const KeptLog& log, raft::Index start, raft::Index upto) {
+  std::optional<Micros>& since = groups_[log.group].held_since;
+  if (start >= upto || log.room == 0 || !may_archive()) return since.reset();
+  if (!since) since = runtime_.now();
+  if (runtime_.now() - *since >= kArchivedAfter)
+    archive_.extend(log.group, storage_.wal().start(log.group), upto);
+}
+
+void Upkeep::follow_followers(const Replica& replica, const KeptLog& log) {
+  auto& followers = groups_[log.group].followers;
+  std::erase_if(followers, [&log](const auto& follower) {
+    return std::ranges::count(log.status.peers, follower.first, &raft::PeerStatus::id) == 0;
   });
-  for (const raft::PeerStatus& peer : status.peers) {
-    Follower& follower = followers[peer.id];
-    const std::uint64_t sent = outbox_.bytes_sent(replica.group(), peer.id);
-    follower.catch_up.see({runtime_.now(), status.last, peer.match, sent, entry_bytes,
-                           sent != 0 || peer.state == raft::PeerStatus::State::kSnapshot});
-    const bool is_behind = replica.behind_since(peer.match) > kStragglesAfter;
-    follower.is_behind = is_behind && peer.recently_active;
-    if (!is_behind) follower.lacks_room = false;
+  for (const raft::PeerStatus& peer : log.status.peers) {
+    const auto [at, is_new] = followers.try_emplace(peer.id);
+    if (is_new) at->second.followed_since = runtime_.now();
+    follow(replica, log, peer, at->second);
   }
 }
 
-/// Leaves a margin, so that the log is trimmed before writes are refused, although the disk guard's
-/// line rises until the next flush. Unknown free space counts as none.
-bool Upkeep::has_room_for_log(std::uint64_t entries, std::uint64_t bytes) const {
-  const Options& options = runtime_.options();
-  return disk_monitor_.space() && disk_.lets_grow(bytes / 4 + disk_.line()) &&
-         entries * kIndexBytesPerEntry <= options.memory_bytes;
+raft::Index Upkeep::applied_by(raft::GroupId group, const raft::PeerStatus& peer) const {
+  constexpr std::uint64_t kEntriesEnough = 4096;  // Even empty ones exceed the bytes below.
+  const raft::Index applied = positions_.applied(group, peer.id).value_or(peer.match);
+  const bool is_near =
+      applied >= storage_.wal().start(group) &&
+      storage_.wal().bytes_between(group, applied, std::min(peer.match, applied + kEntriesEnough)) <
+          2 * MemberPositions::kReportEveryBytes;
+  return is_near ? peer.match : std::min(applied, peer.match);
+}
+
+void Upkeep::follow(const Replica& replica, const KeptLog& log, const raft::PeerStatus& peer,
+                    Follower& follower) {
+  const Micros now = runtime_.now();
+  const std::uint64_t sent = outbox_.bytes_sent(log.group, peer.id);
+  const bool by_snapshot = sent != 0 || peer.state == raft::PeerStatus::State::kSnapshot;
+  const raft::Index reached = follower.is_returning ? applied_by(log.group, peer) : peer.match;
+  const std::uint64_t lacks = (log.status.last - reached) * log.entry_bytes;
+  const Micros lag = replica.behind_since(reached);
+  const bool is_behind = lag > kStragglesAfter;
+  if (by_snapshot || (!peer.recently_active && !log.status.quiet) ||
+      (is_behind && lacks > kPinnedLogFactor * runtime_.options().log_bytes_kept &&
+       lacks > partition_bytes(log.group) / kSnapshotDearerFactor))
+    follower.is_returning = true;
+  else if (lacks < kCaughtUpBytes ||
+           (lag < kCaughtUpLag && now - follower.followed_since > kStragglesAfter))
+    follower.is_returning = false;
+  const raft::Index needed = outbox_.pinned(log.group, peer.id).value_or(peer.match);
+  follower.catch_up.see({.at = now,
+                         .last = log.status.last,
+                         .match = peer.match,
+                         .reached = peer.match < log.start ? 0 : reached,
+                         .snapshot_bytes = sent,
+                         .entry_bytes = log.entry_bytes,
+                         .by_snapshot = by_snapshot,
+                         .may_slow_writers = follower.is_returning && needed >= log.start,
+                         .partition_bytes = sent != 0 ? partition_bytes(log.group) : 0,
+                         .room = log.room});
+  follower.is_behind = is_behind && peer.recently_active;
+  if (!is_behind) follower.lacks_room = false;
 }
 
 /// A follower whose entries were trimmed would get snapshot after snapshot (hazard Z11).
-raft::Index Upkeep::spare_followers(raft::GroupId group, const raft::Status& status, raft::Index to,
-                                    bool is_long, bool has_room) {
+raft::Index Upkeep::spare_followers(const KeptLog& log, raft::Index to) {
+  const bool is_long = log.bytes > kPinnedLogFactor * runtime_.options().log_bytes_kept;
+  const raft::GroupId group = log.group;
   raft::Index spared = to;
-  for (const raft::PeerStatus& peer : status.peers) {
-    Follower& follower = followers_[group][peer.id];
+  for (const raft::PeerStatus& peer : log.status.peers) {
+    Follower& follower = groups_[group].followers[peer.id];
+    const bool advances = follower.catch_up.advances(runtime_.now());
+    const std::optional<raft::Index> served = served_from(peer, log.start);
+    // A moment of silence must not undo a long catch-up.
+    if (peer.recently_active || !advances)
+      follower.needed = follower.is_behind ? served : std::nullopt;
     const raft::Index needed =
-        outbox_.pinned(group, peer.id).value_or(served_from(peer, status.start).value_or(to));
-    if (needed >= to || (is_long && !follower.catch_up.advances(runtime_.now()))) continue;
-    if (is_long && !has_room)
+        outbox_.pinned(group, peer.id).value_or(served.value_or(follower.needed.value_or(to)));
+    if (needed >= to || (is_long && !advances && outbox_.bytes_sent(group, peer.id) == 0)) continue;
+    if (is_long && log.room == 0)
       follower.lacks_room = true;
-    else if (needed >= status.start)
+    else if (needed >= log.start)
       spared = std::min(spared, needed);
   }
   return spared;
 }
 
+/// The archive takes at most half of the room for them, since they may never return.
+raft::Index Upkeep::spare_absent_members(const KeptLog& log, raft::Index to) {
+  if (!may_archive()) return to;
+  const raft::Index indexed_from = storage_.wal().start(log.group);
+  for (const auto& [id, member] : positions_.follow(log.group, log.status)) {
+    if (member.stored >= to || member.stored < log.start || log.room <= archive_.bytes() ||
+        !has_default(runtime_.options(), &Options::log_entries_kept) ||
+        !has_default(runtime_.options(), &Options::log_bytes_kept))
+      continue;
+    const std::uint64_t has =
+        archive_.bytes_between(log.group, 0, std::min(member.stored, indexed_from)) +
+        storage_.wal().bytes_between(log.group, 0, member.stored);
+    if (log.bytes - has <= partition_bytes(log.group) / kSnapshotDearerFactor) to = member.stored;
+  }
+  return to;
+}
+
 std::vector<Upkeep::Straggler> Upkeep::stragglers() const {
   std::vector<Straggler> all;
-  for (const auto& [group, followers] : followers_) {
-    for (const auto& [member, follower] : followers) {
+  for (const auto& [group, known] : groups_) {
+    for (const auto& [member, follower] : known.followers) {
       const CatchUp::Rates& rates = follower.catch_up.rates();
       if (follower.is_behind && (follower.lacks_room || rates.taken < rates.written))
         all.push_back({group, member, rates, follower.lacks_room});
@@ -257,7 +420,7 @@ std::vector<Upkeep::Straggler> Upkeep::stragglers() const {
 
 void Upkeep::trim_on_disk(Replica& replica) {
   const raft::GroupId group = replica.group();
-  raft::Index to = replica.core().status().start;
+  raft::Index to = std::max(replica.core().status().start, archive_.end(group));
   const raft::Index on_disk = storage_.is_transient() ? to : storage_.flushed(group);
   if (on_disk < to && disk_.low()) storage_.start_flush();
   to = std::min(to, on_disk);

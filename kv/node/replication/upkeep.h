@@ -17,6 +17,9 @@
 #include "kv/node/replication/compaction.h"
 #include "kv/node/replication/flush_turns.h"
 #include "kv/node/replication/garbage_manager.h"
+#include "kv/node/replication/log_archive.h"
+#include "kv/node/replication/member_positions.h"
+#include "kv/node/replication/merge_monitor.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/replica/lifecycle.h"
 #include "kv/replica/replica.h"
@@ -28,7 +31,8 @@ class Upkeep {
  public:
   Upkeep(const Lifecycle& life, NodeRuntime& runtime, const Membership& membership, DiskGuard& disk,
          NodeStorage& storage, DiskMonitor& disk_monitor, const ReplicaSet& replicas,
-         SnapshotOutbox& outbox);
+         SnapshotOutbox& outbox, LogArchive& archive, MemberPositions& positions,
+         MergeMonitor& merges);
 
   /// Says whether the storage can be worked on, and handles any failure that it finds.
   [[nodiscard]] bool storage_is_sound();
@@ -39,7 +43,7 @@ class Upkeep {
   void drop_flushed_log();
   /// Supplies the steps of a compaction on demand.
   [[nodiscard]] Compaction::Needs compaction_needs();
-  /// Takes one bounded step of removing the states that snapshots have replaced.
+  /// Removes the states that snapshots have replaced or that have moved away, in bounded steps.
   void remove_old_states();
 
   /// A follower that does not catch up as things stand.
@@ -54,19 +58,49 @@ class Upkeep {
  private:
   struct Follower {
     CatchUp catch_up;
+    Micros followed_since{0};
+    /// It was away or far behind, and has not caught up since. Writers wait for no other follower.
+    bool is_returning = true;
     bool is_behind = false;
     bool lacks_room = false;
+    /// The index after which it needed the log when it was last heard, if it was behind then.
+    std::optional<raft::Index> needed;
   };
-  using Followers = std::map<raft::NodeId, Follower>;
+  struct GroupUpkeep {
+    std::map<raft::NodeId, Follower> followers;  // while the group is led here
+    std::optional<Micros> held_since;            // for a member, beyond the limits
+    std::optional<Micros> measured_at;
+    std::uint64_t partition_bytes = 0;
+  };
+  /// A group's log, with its archive, as one trim finds it.
+  struct KeptLog {
+    raft::GroupId group = 0;
+    raft::Status status;
+    raft::Index start = 0;
+    std::uint64_t bytes = 0, entry_bytes = 0;
+    std::uint64_t room = 0;  // the bytes by which it may grow
+  };
 
-  void follow_followers(const Replica& replica, const raft::Status& status,
-                        std::uint64_t entry_bytes);
-  /// Says whether a log that is already long may go on growing.
-  [[nodiscard]] bool has_room_for_log(std::uint64_t entries, std::uint64_t bytes) const;
+  [[nodiscard]] bool may_archive() const;
+  [[nodiscard]] bool is_written_to() const;
+  /// Returns the pause before the next step of a removal, or nothing to leave it to the next tick.
+  [[nodiscard]] std::optional<Micros> rest_after_removal(Micros took);
+  [[nodiscard]] KeptLog look_at_log(const Replica& replica);
+  [[nodiscard]] std::uint64_t partition_bytes(raft::GroupId group);
+  [[nodiscard]] std::uint64_t entries_to_keep(const KeptLog& log) const;
+  void follow_followers(const Replica& replica, const KeptLog& log);
+  void follow(const Replica& replica, const KeptLog& log, const raft::PeerStatus& peer,
+              Follower& follower);
+  /// Returns what the follower has applied if that is much less than its match, or else the match.
+  [[nodiscard]] raft::Index applied_by(raft::GroupId group, const raft::PeerStatus& peer) const;
   /// Returns the highest index up to `to` that no follower needs any more. A long log is kept only
-  /// for followers that advance, and while there is room.
-  [[nodiscard]] raft::Index spare_followers(raft::GroupId group, const raft::Status& status,
-                                            raft::Index to, bool is_long, bool has_room);
+  /// for followers that advance or get a snapshot, and while there is room.
+  [[nodiscard]] raft::Index spare_followers(const KeptLog& log, raft::Index to);
+  /// Does the same on every replica for members that may be away, while the entries that they lack
+  /// are clearly cheaper than a snapshot.
+  [[nodiscard]] raft::Index spare_absent_members(const KeptLog& log, raft::Index to);
+  /// Moves the entries up to `upto` that are held for a member into the archive.
+  void archive_held(const KeptLog& log, raft::Index start, raft::Index upto);
   [[nodiscard]] bool flush_is_due(const EngineMetrics& metrics);
   /// Trims the core's log to what followers may still ask for.
   void trim(Replica& replica);
@@ -81,10 +115,15 @@ class Upkeep {
   DiskMonitor& disk_monitor_;
   const ReplicaSet& replicas_;
   SnapshotOutbox& outbox_;
+  LogArchive& archive_;
+  MemberPositions& positions_;
+  MergeMonitor& merges_;
 
   FlushTurns flush_turns_;
   std::uint64_t written_at_flush_ = 0;  // the engine's written bytes when a flush was last due
-  std::map<raft::GroupId, Followers> followers_;  // of the groups that are led here
+  std::map<raft::GroupId, GroupUpkeep> groups_;
+  std::uint64_t applied_entries_ = 0;
+  Micros applied_at_{0};  // when that count last changed
   GarbageManager garbage_{life_, runtime_, disk_, storage_};
   bool maintenance_under_way_ = false;
   /// When the engine last had nothing to remove, and how much it had written and flushed by then.

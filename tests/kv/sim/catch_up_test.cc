@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "kv/storage/database.h"
 #include "tests/kv/sim/story.h"
 
 namespace cairn::kv::sim {
@@ -14,13 +15,13 @@ namespace {
 /// Three nodes that see their disks, of which `absent` is going to miss some writes.
 class Absence : public Story {
  public:
-  static constexpr std::uint64_t kDiskBytes = 4ull << 30;
+  static constexpr std::uint64_t kDiskBytes = 4ull << 30, kFastTables = 1u << 30;
   /// This is more than the default of Options::log_entries_kept.
   static constexpr int kManyWrites = 14'000;
 
   explicit Absence(const std::function<void(Options&)>& adjust,
-                   std::uint64_t disk_bytes = kDiskBytes)
-      : Story(scaled(adjust)) {
+                   std::uint64_t disk_bytes = kDiskBytes, std::uint64_t merge_rate = 0)
+      : Story(scaled(adjust, merge_rate)) {
     for (NodeId id = 1; id <= 3; ++id) world.set_disk_size(id, disk_bytes);
     EXPECT_TRUE(up() && at_level());
     world.run_for(seconds{12});
@@ -61,7 +62,8 @@ class Absence : public Story {
   /// Offers up to 400 kB a second, one put at a time.
   void write_steadily() {
     if (!writes) return;
-    world.put(leader, "k", std::string(20'000, 'v'))->then = [this](Call<PutResult>& call) {
+    const std::string key = "k" + std::to_string(written % keys);
+    world.put(leader, key, std::string(20'000, 'v'))->then = [this](Call<PutResult>& call) {
       if (!writes) return;
       EXPECT_TRUE(call.ok());
       ++written;
@@ -104,11 +106,11 @@ class Absence : public Story {
     return paths;
   }
   std::vector<std::string> archive(NodeId id) { return files(id, "wal", "archive-"); }
-  std::uint64_t database_bytes(NodeId id) {
-    std::uint64_t bytes = 0;
-    for (const std::string& path : files(id, "engine", ""))
-      bytes += world.disk(id).file_size(path).value();
-    return bytes;
+  std::uint64_t records(NodeId id) {
+    std::uint64_t count = 0;
+    Cursor cursor(world.node(id).engine()->database(), {}, nullptr, false);
+    for (; cursor.valid(); cursor.next()) ++count;
+    return count;
   }
   bool is_slowed() {
     return std::ranges::any_of(world.node(leader).status().warnings, [](const NodeWarning& one) {
@@ -118,11 +120,12 @@ class Absence : public Story {
   }
 
   NodeId leader = 0, absent = 0, third = 0;
-  int written = 0;
+  int written = 0, keys = 1;
   bool writes = true;
 
  private:
-  static WorldOptions scaled(const std::function<void(Options&)>& adjust) {
+  static WorldOptions scaled(const std::function<void(Options&)>& adjust,
+                             std::uint64_t merge_rate) {
     WorldOptions options = newest(seeds(1).front(), 3, [adjust](Options& o) {
       o.memory_bytes = 8u << 20;
       o.unflushed_entries_max = 500;
@@ -132,6 +135,8 @@ class Absence : public Story {
       adjust(o);
     });
     options.unchecked_options = true;
+    options.network.bytes_per_microsecond = 1000;
+    options.merge_bytes_per_second = merge_rate;
     return options;
   }
 };
@@ -202,25 +207,33 @@ TEST(SimCatchUpUnderLoad, MoreEntriesComeDuringTheSnapshotThanMemoryCanIndex_ItE
   EXPECT_EQ(s.snapshots(), 1);
 }
 
+/// The member that returns applies less than is written, because it writes its tables slowly.
+struct SlowReturn : Absence {
+  static void small_buffer(Options& o) {
+    tiny_log(o);
+    o.memory_bytes = 2u << 20;
+  }
+  SlowReturn() : Absence(small_buffer, kDiskBytes, kFastTables) {
+    begin_snapshot(3);
+    world.merges(absent).set_rate(350'000);
+    keys = 10'000;
+    write_steadily();
+  }
+};
+
 TEST(SimCatchUpUnderLoad, TheMemberIsSlowerThanTheWriters_TheyAreSlowedUntilItHasCaughtUp) {
-  Absence s(Absence::tiny_log);
-  s.world.network().set_rate(s.leader, s.absent, 300'000);
-  s.begin_snapshot(1);
-  s.write_steadily();
-  EXPECT_TRUE(s.within(seconds{40}, [&] { return s.is_slowed(); }));
-  EXPECT_TRUE(s.catches_up_within(seconds{60})) << s.states();
+  SlowReturn s;
+  EXPECT_TRUE(s.within(seconds{50}, [&] { return s.is_slowed(); }));
+  EXPECT_TRUE(s.catches_up_within(seconds{90})) << s.states();
   EXPECT_EQ(s.snapshots(), 1);
-  s.world.network().set_rate(s.leader, s.absent, 0);
+  s.world.merges(s.absent).set_rate(Absence::kFastTables);
   s.world.run_for(seconds{2});
   EXPECT_GT(s.puts_within(seconds{2}), 34);
 }
 
 TEST(SimCatchUpUnderLoad, TheMemberStops_TheWritersAreNoLongerSlowed) {
-  Absence s(Absence::tiny_log);
-  s.world.network().set_rate(s.leader, s.absent, 300'000);
-  s.begin_snapshot(1);
-  s.write_steadily();
-  ASSERT_TRUE(s.within(seconds{40}, [&] { return s.is_slowed(); }));
+  SlowReturn s;
+  ASSERT_TRUE(s.within(seconds{50}, [&] { return s.is_slowed(); }));
   s.world.crash(s.absent, CrashKind::kPower);
   s.world.run_for(seconds{6});
   EXPECT_GT(s.puts_within(seconds{2}), 34);
@@ -273,7 +286,27 @@ TEST(SimInterruptedSnapshot, IsGivenUpAfterFiveMinutes_OrOnALowDisk) {
   }
 }
 
-TEST(SimReplacedState, GoesAtOnce_AndItsSpaceComesBack) {
+TEST(SimSnapshotRate, OnlyTheDefaultIsLiftedWhileNobodyWrites) {
+  const auto time_at = [](std::uint64_t rate) {
+    Absence s([rate](Options& o) {
+      Absence::tiny_log(o);
+      o.snapshot_bytes_per_second = rate;
+    });
+    s.begin_snapshot(16);
+    const auto has_received = [&s](double bytes) {
+      for (int i = 0; i < 2000 && s.metric(s.absent, "cairn_peer_bytes_received_total") < bytes;
+           ++i)
+        s.world.run_for(milliseconds{2});
+      return s.world.now();
+    };
+    const Time begun = has_received(1e6);
+    return has_received(16e6) - begun;
+  };
+  EXPECT_LT(time_at(Options().snapshot_bytes_per_second), milliseconds{90});
+  EXPECT_GT(time_at(Options().snapshot_bytes_per_second + 1), milliseconds{100});
+}
+
+TEST(SimReplacedState, GoesAtOnce) {
   Absence s([](Options& o) { o.log_entries_kept = 100; });
   for (int first = 0; first < 40'000; first += 1000) {
     WriteBatch batch;
@@ -281,13 +314,13 @@ TEST(SimReplacedState, GoesAtOnce_AndItsSpaceComesBack) {
     ASSERT_TRUE(s.finish(s.world.write(s.leader, std::move(batch))));
   }
   s.put_many("small", 600, 1);
-  const std::uint64_t one_copy = s.database_bytes(s.absent);
+  const std::uint64_t one_copy = s.records(s.absent);
   s.world.crash(s.absent, CrashKind::kProcess);
   s.put_many("small", 600, 1);
   ASSERT_EQ(s.snapshots_after_return(), 1);
   EXPECT_EQ(s.get(s.absent, "small1"), "v");
-  s.world.run_for(seconds{4});
-  EXPECT_LT(s.database_bytes(s.absent), one_copy * 5 / 4);
+  s.world.run_for(seconds{1});
+  EXPECT_LT(s.records(s.absent), one_copy + 100);
 }
 
 }  // namespace

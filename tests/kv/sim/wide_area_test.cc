@@ -322,9 +322,10 @@ TEST(SimCatchUp, MoreIsWrittenDuringTheSnapshotThanTheLogKeeps_OneSnapshotIsEnou
 }
 
 TEST(SimCatchUp, TheDiskCannotKeepTheLog_WritesGoOn_AndStatusNamesTheRates) {
+  // The writers are not slowed for a snapshot that is so slow.
   const auto slower_snapshots = [](Options& o) {
     short_log(o);
-    o.snapshot_bytes_per_second = 100u << 10;
+    o.snapshot_bytes_per_second = 11u << 10;
   };
   Sites sites(1, slower_snapshots, 40 * kMebibyte);
   sites.leave_follower_behind(56);
@@ -338,6 +339,7 @@ TEST(SimCatchUp, TheDiskCannotKeepTheLog_WritesGoOn_AndStatusNamesTheRates) {
   EXPECT_NE(warnings.find("cannot catch up in partition 0: it takes "), std::string::npos)
       << warnings;
   EXPECT_NE(warnings.find(" KiB/s of a snapshot while "), std::string::npos) << warnings;
+  sites.world.node(sites.leader).reconfigure([](Options& o) { o.snapshot_bytes_per_second = 0; });
   sites.converge(seconds{90});
   sites.world.run_for(seconds{1});
   EXPECT_EQ(sites.warnings(sites.leader), "");

@@ -1,0 +1,89 @@
+#include "kv/node/replication/catch_up.h"
+
+#include <algorithm>
+
+namespace cairn::kv {
+namespace {
+
+/// Writers are slowed when a follower has taken less than this multiple of their writes from the
+/// log, for so many periods in a row.
+constexpr double kCatchUpGainMin = 1.25;
+constexpr int kCatchUpPeriodsLostMax = 3;
+/// A follower that would leave the writers less than this share of their rate counts as broken.
+/// They are not slowed for it, because one bad disk or link must not stop a cluster.
+constexpr double kWritersShareMin = 0.05;
+/// The writes during a snapshot may take this share of the room. They take it once in the log and
+/// once in the database, where the snapshot's view also keeps what they replace.
+constexpr double kRoomShareOfWrites = 0.2;
+constexpr double kPacerScaleMin = 0.25, kPacerScaleMax = 4;
+
+}  // namespace
+
+void CatchUp::see(const Look& look) {
+  const Look before = last_.value_or(look);
+  last_ = look;
+  // What a snapshot has brought was not taken from the log, and nothing counts twice.
+  const raft::Index floor = before.reached == 0 || before.by_snapshot ? look.match : before.reached;
+  const raft::Index reached = last_->reached =
+      look.reached == 0 ? 0 : std::max(look.reached, floor);
+  if (look.match > before.match || look.snapshot_bytes > before.snapshot_bytes ||
+      look.reached > before.reached)
+    advanced_at_ = look.at;
+  if (!look.may_slow_writers) {
+    periods_lost_ = 0;
+    slowdown_.reset();
+  }
+  if (before.at == look.at || before.by_snapshot != look.by_snapshot) return begin_period(look);
+  written_ += (look.last - std::min(look.last, before.last)) * look.entry_bytes;
+  if (look.by_snapshot)
+    taken_ += look.snapshot_bytes - std::min(look.snapshot_bytes, before.snapshot_bytes);
+  else if (before.reached != 0 && reached != 0)
+    taken_ += (reached - before.reached) * look.entry_bytes;
+  if (look.at - period_began_ < kPeriod) return;
+  const double seconds = std::chrono::duration<double>(look.at - period_began_).count();
+  rates_ = {static_cast<std::uint64_t>(static_cast<double>(written_) / seconds),
+            static_cast<std::uint64_t>(static_cast<double>(taken_) / seconds), look.by_snapshot};
+  if (look.may_slow_writers) adjust_slowdown(look);
+  begin_period(look);
+}
+
+void CatchUp::begin_period(const Look& look) {
+  period_began_ = look.at;
+  written_ = taken_ = 0;
+}
+
+/// The partition's size is an estimate, so a tenth of a snapshot is always taken to be left.
+double CatchUp::allowed_rate(const Look& look) const {
+  const auto taken = static_cast<double>(rates_.taken);
+  if (!look.by_snapshot) return taken / 2;
+  const std::uint64_t total = std::max(look.partition_bytes, look.snapshot_bytes);
+  const std::uint64_t left = std::max(total - look.snapshot_bytes, total / 10 + 1);
+  return static_cast<double>(look.room) * kRoomShareOfWrites * taken / static_cast<double>(left);
+}
+
+void CatchUp::adjust_slowdown(const Look& look) {
+  const auto written = static_cast<double>(rates_.written);
+  const double allowed = allowed_rate(look);
+  if (slowdown_) {
+    slowdown_->scale = std::clamp(slowdown_->scale * slowdown_->allowed / (written + 1),
+                                  kPacerScaleMin, kPacerScaleMax);
+    slowdown_->allowed = (slowdown_->allowed + allowed) / 2;
+  } else {
+    const bool loses = look.by_snapshot
+                           ? written > allowed
+                           : static_cast<double>(rates_.taken) < written * kCatchUpGainMin;
+    periods_lost_ = loses ? std::min(periods_lost_ + 1, kCatchUpPeriodsLostMax) : 0;
+    if (periods_lost_ < (look.by_snapshot ? 1 : kCatchUpPeriodsLostMax)) return;
+    slowdown_ = Slowdown{written, allowed};
+  }
+  if (slowdown_->allowed < slowdown_->unslowed * kWritersShareMin ||
+      slowdown_->allowed > slowdown_->unslowed)
+    slowdown_.reset();
+}
+
+std::optional<std::uint64_t> CatchUp::write_limit(Time now) const {
+  if (!slowdown_ || !advanced_at_ || now - *advanced_at_ > kPeriod) return std::nullopt;
+  return static_cast<std::uint64_t>(slowdown_->allowed * slowdown_->scale);
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,75 @@
+// Knows how far the other members of each group have come. Every replica tells all others, so a
+// follower can keep the log for an absent member, and has it if it becomes the leader. Positions
+// are hints: they decide only what is kept and how fast it is sent.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "kv/command/plain_form.h"
+#include "kv/node/disk/node_storage.h"
+#include "kv/node/peers/peer_links.h"
+#include "kv/node/peers/replica_set.h"
+#include "kv/node/runtime/node_runtime.h"
+#include "kv/replica/roles.h"
+
+namespace cairn::kv {
+
+/// The body of RequestKind::kPositions is a list of these.
+struct PositionReport {
+  raft::GroupId group = 0;
+  raft::Index stored = 0;  // committed, and durable in the sender's log
+  raft::Index applied = 0;
+  friend void plain_fields(auto& f, OfType<PositionReport> auto& x) {
+    f(x.group, x.stored, x.applied);
+  }
+};
+
+class MemberPositions {
+ public:
+  /// A replica reports again when it has applied so many more bytes of the log.
+  static constexpr std::uint64_t kReportEveryBytes = 64u << 10;
+
+  struct Member {
+    /// Until the member is heard, this is where the log here began.
+    raft::Index stored = 0;
+    raft::Index applied = 0;
+    std::optional<Micros> heard_at{};
+    raft::Index told = 0;          // the applied index here, as the member knows it
+    std::uint64_t told_nonce = 0;  // of the member's boot that was told
+  };
+  using Members = std::map<raft::NodeId, Member>;
+
+  MemberPositions(NodeRuntime& runtime, NodeStorage& storage, const ReplicaSet& replicas,
+                  const PeerLinks& links, PeerCalls& calls)
+      : runtime_(runtime), storage_(storage), replicas_(replicas), links_(links), calls_(calls) {}
+
+  /// Notes the position and the configuration of the replica here. Returns the other members.
+  const Members& follow(raft::GroupId group, const raft::Status& status);
+  /// Reports what follow() has noted to the members that do not know it.
+  void tell();
+  void heard(raft::NodeId from, const std::vector<PositionReport>& reports);
+  /// Returns what the member has applied, if it has reported lately.
+  [[nodiscard]] std::optional<raft::Index> applied(raft::GroupId group, raft::NodeId member) const;
+
+ private:
+  struct Positions {
+    PositionReport own;
+    raft::Index counted = 0;             // up to which `unreported_bytes` are summed
+    std::uint64_t unreported_bytes = 0;  // applied since `own`
+    Members members;
+  };
+
+  void tell_again(raft::NodeId member);
+
+  NodeRuntime& runtime_;
+  NodeStorage& storage_;
+  const ReplicaSet& replicas_;
+  const PeerLinks& links_;
+  PeerCalls& calls_;
+  std::map<raft::GroupId, Positions> groups_;
+};
+
+}  // namespace cairn::kv
