@@ -145,6 +145,8 @@ class Replica {
   /// are past what it knows by then.
   [[nodiscard]] raft::Index commit() const { return std::max(core_.commit(), applied_); }
   [[nodiscard]] raft::Index last() const { return std::max(core_.last_index(), applied_); }
+  /// Returns what last() will be once the proposals that have gathered are in the log.
+  [[nodiscard]] raft::Index last_proposed() const { return last() + gathered_.size(); }
   /// A read index was reached once since this boot, or since catch_up_again().
   [[nodiscard]] bool caught_up() const { return caught_up_; }
   void catch_up_again() {

@@ -52,7 +52,7 @@ struct Services : NodeParts {
   AccessControl access{runtime, policy_needs(), policy_submit()};
   Gate gate{life, runtime, membership, routes, disk, access.rights};
   ConflictQueue conflicts{runtime, replicas, storage};
-  WritePacer pacer{runtime, ticker, replicas, merges};
+  WritePacer pacer{runtime, ticker, replicas, merges, round_trips};
   Writes writes{life,   runtime, membership, routes,    storage, replicas, links,
                 levels, router,  forwarder,  conflicts, pacer,   map_waits};
   WriteRouter write_router{routes, writes, write_detours()};

@@ -15,13 +15,13 @@ struct WriteCost {
   std::uint64_t records = 0;
 };
 
-class Allowance {
+class WriteAllowance {
  public:
   using Time = std::chrono::microseconds;
   static constexpr std::uint64_t kAny = UINT64_MAX;
 
   /// `why` ends the sentence "writes are slowed down, because".
-  explicit Allowance(const char* why) : why_(why) {}
+  explicit WriteAllowance(const char* why) : why_(why) {}
 
   /// Replaces the last grant. What a large write took beyond that counts against the new one.
   void grant(WriteCost amount, Time now) {

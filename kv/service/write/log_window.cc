@@ -4,6 +4,11 @@
 
 namespace cairn::kv {
 
+/// If a sync takes long whatever its size, a narrow window would only cost throughput.
+LogWindow::Time LogWindow::target() const {
+  return std::clamp(2 * unloaded_latency_, kTarget, 3 * kTarget) + round_trip_;
+}
+
 /// A group that much later writes have overtaken waits for its own followers and not for the disk,
 /// so its writes are in no other group's way.
 std::uint64_t LogWindow::bytes_ahead_of(raft::GroupId group) const {
@@ -17,7 +22,7 @@ bool LogWindow::has_room(raft::GroupId group, Time now) const {
   const auto own = groups_.find(group);
   // Let an idle group try now and then, to find out whether it overtakes the others.
   if (own == groups_.end() && now - last_proposed_at_ >= kTarget / 2) return true;
-  const bool is_overdue = own != groups_.end() && now - own->second.writes.front().at > target_;
+  const bool is_overdue = own != groups_.end() && now - own->second.writes.front().at > target();
   return bytes_ahead_of(group) < (is_overdue ? kBytesMin : window_);
 }
 
@@ -41,9 +46,12 @@ void LogWindow::committed(raft::GroupId group, raft::Index index, Time now) {
   }
   if (writes.empty()) groups_.erase(own);
   const Time took = std::max(now - last.at, Time{1});
-  const std::uint64_t fitting = last.queued_bytes * static_cast<std::uint64_t>(target_.count()) /
+  if (took < unloaded_latency_ || (took > target() && last.queued_bytes <= 2 * kBytesMin))
+    unloaded_latency_ = took;
+  const std::uint64_t fitting = last.queued_bytes * static_cast<std::uint64_t>(target().count()) /
                                 static_cast<std::uint64_t>(took.count());
-  window_ = std::clamp(took > target_ ? fitting : std::max(fitting, window_), kBytesMin, kBytesMax);
+  window_ =
+      std::clamp(took > target() ? fitting : std::max(fitting, window_), kBytesMin, kBytesMax);
   latency_ = std::max(took, latency_ - latency_ / 8);
   newest_committed_ = std::max(newest_committed_, last.at);
 }

@@ -18,13 +18,13 @@ class LogWindow {
   using Time = std::chrono::microseconds;
 
   /// Says whether a write may ignore the window: it is small, and so few entries are uncommitted
-  /// that they would be little even if all had its size.
+  /// with it that they would be little even if all had its size.
   [[nodiscard]] static bool is_negligible(std::uint64_t bytes, std::uint64_t uncommitted) {
-    return bytes * (uncommitted + 1) <= kBytesMin / 2;
+    return bytes * uncommitted <= kBytesMin / 2;
   }
 
   /// The time that a commit spends on a long link is no sign of a queue.
-  void set_round_trip(Time round_trip) { target_ = kTarget + round_trip; }
+  void set_round_trip(Time round_trip) { round_trip_ = round_trip; }
   [[nodiscard]] bool has_room(raft::GroupId group, Time now) const;
   void proposed(raft::GroupId group, raft::Index index, std::uint64_t bytes, Time now);
   void committed(raft::GroupId group, raft::Index index, Time now);
@@ -52,11 +52,13 @@ class LogWindow {
     std::uint64_t bytes = 0;
   };
 
+  [[nodiscard]] Time target() const;
   [[nodiscard]] std::uint64_t bytes_ahead_of(raft::GroupId group) const;
 
   std::map<raft::GroupId, Uncommitted> groups_;
   std::uint64_t window_ = 2U << 20;  // a guess until a commit has been timed
-  Time target_ = kTarget, latency_{0};
+  Time round_trip_{0}, latency_{0};
+  Time unloaded_latency_{0};  // of a commit with little ahead of it
   Time last_proposed_at_{0};
   Time newest_committed_{0};  // when the newest of the committed writes was proposed
 };

@@ -1,6 +1,7 @@
-// Limits the writes of the partitions that this node leads to the rate that their replicas can
-// merge (kv/node/replication/merge_monitor.h). A write waits here before it enters the log, so if
-// its time runs out, it is refused as not committed. Only the event loop uses this class.
+// Limits the writes of the partitions that this node leads to what their replicas can merge
+// (kv/node/replication/merge_monitor.h), what the log can commit (log_window.h), and what
+// background jobs can follow (allowance.h). A write waits here before it enters the log, so if its
+// time runs out, it is refused as not committed. Only the event loop uses this class.
 #pragma once
 
 #include <array>
@@ -9,18 +10,23 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "cairn/kv/error.h"
 #include "cairn/kv/status.h"
 #include "kv/command/command.h"
 #include "kv/node/peers/replica_set.h"
+#include "kv/node/peers/round_trips.h"
 #include "kv/node/replication/merge_monitor.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/node/runtime/samples.h"
 #include "kv/node/runtime/steady.h"
 #include "kv/node/runtime/ticker.h"
+#include "kv/service/write/allowance.h"
+#include "kv/service/write/log_window.h"
 
 namespace cairn::kv {
 
@@ -33,29 +39,42 @@ class WritePacer {
   /// Is called without an error if the write may go on, also when this node no longer leads.
   using Resume = std::function<void(std::optional<Error>)>;
 
-  WritePacer(NodeRuntime& runtime, Ticker& ticker, const ReplicaSet& replicas, MergeMonitor& merges)
-      : runtime_(runtime), ticker_(ticker), replicas_(replicas), merges_(merges) {}
+  WritePacer(NodeRuntime& runtime, Ticker& ticker, const ReplicaSet& replicas, MergeMonitor& merges,
+             const RoundTrips& round_trips)
+      : runtime_(runtime),
+        ticker_(ticker),
+        replicas_(replicas),
+        merges_(merges),
+        round_trips_(round_trips) {}
 
   /// Returns the command's cost if it has to wait, and otherwise counts it as written. Only changes
   /// of items ever wait, not leases, locks or the cluster's own commands. The writes from which
   /// etcd's clients build locks also pass, up to a small rate.
-  [[nodiscard]] std::optional<std::uint64_t> must_wait(const Replica& leader,
-                                                       const Command& command);
+  [[nodiscard]] std::optional<WriteCost> must_wait(const Replica& leader, const Command& command);
   /// Queues a write for which must_wait() returned a cost. `resume` runs once, and within this call
   /// only if the queue is full.
-  void hold(raft::GroupId group, std::uint64_t cost, Wait wait, Micros deadline, Resume resume);
+  void hold(raft::GroupId group, WriteCost cost, Wait wait, Micros deadline, Resume resume);
+  /// Notes that a write has its answer, so that the next one need not wait for a tick.
+  void answered() {
+    if (size_ != 0 && !log_.empty()) tick_soon();
+  }
+
+  /// Makes an allowance that the group's writers keep to for as long as the caller holds it.
+  [[nodiscard]] std::shared_ptr<WriteAllowance> make_allowance(raft::GroupId group,
+                                                               const char* why);
+  void grant(WriteAllowance& allowance, WriteCost amount);
 
   void tick();
   void end_all(const Error& error);
-  [[nodiscard]] bool waited_for() const { return !queues_.empty(); }
+  [[nodiscard]] bool waited_for() const { return !queues_.empty() || !log_.empty(); }
   [[nodiscard]] std::uint64_t refused() const { return refused_; }
   void add_warnings(std::vector<NodeWarning>& warnings) const;
   void add_metrics(Samples& out) const;
 
  private:
   struct Held {
-    std::uint64_t cost = 0;
-    Micros until{0};
+    WriteCost cost;
+    Micros since{0}, until{0}, deadline{0};
     Resume resume;
   };
   struct Queue {
@@ -63,7 +82,8 @@ class WritePacer {
     /// always expire.
     std::array<std::deque<Held>, 2> held;
     std::size_t turn = 0;
-    double debt = 0;  // bytes that were written ahead of the rate
+    double debt = 0;                 // bytes that were written ahead of the rate
+    const char* obstacle = nullptr;  // what the writes last waited for; null for the rate
 
     [[nodiscard]] bool empty() const { return held[0].empty() && held[1].empty(); }
   };
@@ -72,6 +92,13 @@ class WritePacer {
   [[nodiscard]] bool passes_as_lock(const Command& command, std::uint64_t cost);
   /// Each group with a queue gets the same share of a limit.
   [[nodiscard]] double share_of(const WriteLimit& limit) const;
+  /// Returns why the log or an allowance admits no such write now, or null.
+  [[nodiscard]] const char* obstacle_to(const Replica& leader, WriteCost cost, raft::Index index);
+  /// Counts a write that is about to be proposed at this index.
+  void admit(const Replica& leader, WriteCost cost, raft::Index index);
+  void follow_log();
+  void tick_soon();
+  [[nodiscard]] std::string why_slowed() const;
   void release(raft::GroupId group, Queue& queue, double seconds, std::vector<Held>& released);
   void log_changes(Micros now);
   [[nodiscard]] bool is_recent(const std::optional<Micros>& time) const;
@@ -80,13 +107,19 @@ class WritePacer {
   Ticker& ticker_;
   const ReplicaSet& replicas_;
   MergeMonitor& merges_;
+  const RoundTrips& round_trips_;
 
+  LogWindow log_;
+  std::multimap<raft::GroupId, std::weak_ptr<WriteAllowance>> allowances_;
+  raft::GroupId served_last_ = 0;  // The groups take turns at the log's window.
+  bool ticks_soon_ = false;
   std::map<raft::GroupId, Queue> queues_;  // of the groups with a debt, or with writes that wait
   std::size_t size_ = 0;
-  std::uint64_t bytes_ = 0, delayed_ = 0, refused_ = 0;
+  std::uint64_t bytes_ = 0, delayed_ = 0, paced_ = 0, refused_ = 0;
   Micros ticked_at_{0};
-  Micros locks_paid_at_{0};  // when the lock steps so far will be within their rate
-  WriteLimit last_limit_;    // the last limit that a write waited for
+  Micros locks_paid_at_{0};              // when the lock steps so far will be within their rate
+  WriteLimit last_limit_;                // the last limit that a write waited for
+  const char* last_obstacle_ = nullptr;  // null if a write last waited for that limit
   std::optional<Micros> waited_at_, refused_at_;
   Steady<bool> slowed_{false, std::chrono::seconds{3}};
 };

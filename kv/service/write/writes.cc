@@ -74,6 +74,7 @@ void Writes::propose(raft::GroupId group, Command&& command, Micros deadline,
   r->propose_entry(
       encode_entry(command), deadline,
       [this, group, deadline, done = std::move(done)](ProposeResult&& result) {
+        pacer_.answered();
         if (result.kind != ProposeResult::Kind::kAnswer)
           not_proposed(group, deadline, result, done);
         else if (result.command.empty())
@@ -129,6 +130,7 @@ void Writes::propose_for_peer(NodeNumber from, std::uint64_t id, const WriteRequ
   r->propose(
       write.command, deadline,
       [this, from, id, group = write.group, arrived = runtime_.now()](ProposeResult&& result) {
+        pacer_.answered();
         RpcReply answer{Refusal{}};
         switch (result.kind) {
           case ProposeResult::Kind::kAnswer:

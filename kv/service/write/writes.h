@@ -62,7 +62,7 @@ class Writes {
   [[nodiscard]] std::uint64_t failed() const { return failed_ + forwarder_.failed(); }
 
  private:
-  /// These two functions propose a write that need not wait for merges, or has finished waiting.
+  /// These two functions propose a write that need not wait in the pacer, or has finished waiting.
   void propose(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer>&& done);
   void propose_for_peer(NodeNumber from, std::uint64_t id, const WriteRequest& write,
                         const Command& command, Micros deadline);

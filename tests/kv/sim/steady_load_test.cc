@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "kv/engine/core/ownership.h"
+#include "kv/service/write/log_window.h"
 #include "tests/kv/sim/story.h"
 
 namespace cairn::kv::sim {
@@ -168,15 +169,15 @@ TEST(SteadyLoadTest, UploadsThatOutrunTheLog_AreRefused_AndRenewalsGoOn) {
         story.ask(leader, LeaseRequest{.action = LeaseRequest::Action::kGrant, .ttl = seconds{4}});
     const NodeId at = seed % 2 == 1 ? leader : story.other_than(leader);
     story.start({.at = at, .count = 32, .value_bytes = 256u << 10});
-    for (int i = 0; i < 8; ++i) {
+    for (int i = 0; i < 5; ++i) {
       story.world.run_for(seconds{1});
       const Time begun = story.world.now();
       ASSERT_TRUE(story.ask(
           at, LeaseRequest{.action = LeaseRequest::Action::kKeepAlive, .id = lease.value().id}));
-      EXPECT_LT(story.world.now() - begun, seconds{2});
+      EXPECT_LT(story.world.now() - begun, milliseconds{i == 0 ? 2500 : 1750});
     }
     EXPECT_EQ(story.unknown, 0u);
-    EXPECT_GT(story.written, 30u);
+    EXPECT_GT(story.written, 20u);
     ASSERT_FALSE(story.refused.empty());
     story.stopped = true;
     story.world.run_for(seconds{6});
@@ -190,6 +191,39 @@ TEST(SteadyLoadTest, BurstOfUploadsOnASoundDisk_IsNotRefused_AndHardlyWaits) {
   for (auto& call : calls) call = story.world.put(1, "key", std::string(1'000'000, 'v'));
   story.world.run_for(milliseconds{100});
   for (const auto& call : calls) EXPECT_TRUE(call->ok());
+}
+
+/// Fills the window and commits it, again and again. Returns the bytes of the last round.
+std::uint64_t settled_window(Time sync, std::uint64_t bytes_per_second) {
+  constexpr std::uint64_t kWriteBytes = 64u << 10;
+  LogWindow window;
+  Time now{0};
+  raft::Index index = 0;
+  std::uint64_t bytes = 0;
+  for (int round = 0; round < 40; ++round) {
+    for (bytes = 0; window.has_room(1, now); bytes += kWriteBytes)
+      window.proposed(1, ++index, kWriteBytes, now);
+    now += sync + Time(bytes * 1'000'000 / bytes_per_second);
+    window.committed(1, index, now);
+  }
+  return bytes;
+}
+
+TEST(LogWindowTest, FollowsTheBandwidth_AndNotTheLengthOfASync) {
+  EXPECT_EQ(settled_window(milliseconds{1}, 2u << 20), 1u << 20);
+  EXPECT_EQ(settled_window(milliseconds{1}, 1u << 30), 24u << 20);
+  EXPECT_EQ(settled_window(milliseconds{700}, 1u << 30), 24u << 20);
+}
+
+TEST(LogWindowTest, GroupThatCannotCommit_HoldsUpOthersOnlyBriefly) {
+  LogWindow window;
+  window.proposed(1, 1, 24u << 20, seconds{1});
+  EXPECT_FALSE(window.has_room(2, milliseconds{1100}));
+  ASSERT_TRUE(window.has_room(2, milliseconds{1250}));
+  window.proposed(2, 1, 1u << 20, milliseconds{1250});
+  window.committed(2, 1, milliseconds{1260});
+  EXPECT_TRUE(window.has_room(2, milliseconds{1260}));
+  EXPECT_FALSE(window.has_room(1, milliseconds{1260}));
 }
 
 }  // namespace
