@@ -322,6 +322,18 @@ tests:
           - exp_labels: {severity: ticket, job: cairn}
             exp_annotations: {summary: "The last good backup is older than two intervals of its schedule"}
 
+  - name: many keys expire at once; later expiry stays behind
+    interval: 1m
+    input_series:
+      - {series: 'cairn_lease_expiry_lag_seconds{job="cairn",instance="n1"}', values: '0 20 40 0x10 9x10'}
+    alert_rule_test:
+      - {alertname: CairnExpiryLate, eval_time: 2m}
+      - alertname: CairnExpiryLate
+        eval_time: 22m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: cairn, instance: n1}
+            exp_annotations: {summary: "Keys or leases at n1 expire 9 s late"}
+
   - name: a short load waits for merges; then a long one does
     interval: 1m
     input_series:

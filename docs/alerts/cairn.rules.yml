@@ -152,6 +152,12 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Writes at {{ $labels.instance }} wait for merges: kvctl status names the node"
+      - alert: CairnExpiryLate
+        expr: cairn_lease_expiry_lag_seconds > 2
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Keys or leases at {{ $labels.instance }} expire {{ $value }} s late"
       - alert: CairnLeadersChangeOften
         expr: increase(cairn_leader_changes_total[15m]) / count without (partition) (cairn_has_leader) > 5
         for: 15m

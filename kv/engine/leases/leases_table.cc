@@ -26,6 +26,11 @@ namespace cairn::kv {
 namespace {
 
 static_assert(Space{kLeaseTable} == Space::kTimer);
+static_assert(Space::kLease < Space::kKeyLife && Space::kKeyLife < Space::kLock &&
+              Space::kLock < Space::kLockWaiter);
+
+/// A tick has one budget for keys with a ttl, and another for leases and locks.
+constexpr FeatureLevel kTwoBudgetsLevel = kEighthLevel;
 
 class LeaseTable final : public Table {
  public:
@@ -77,6 +82,8 @@ class LeaseTable final : public Table {
   Timers& timers_;
   /// All timers with keys below this one have fired. That stays true: no timer is set for the past.
   std::string rung_below_;
+  /// Likewise, only the timers of keys with a ttl are left before this time.
+  std::uint64_t only_keys_before_ms_ = 0;
 };
 
 Answer ask_for_newer_map(Applying& entry) {
@@ -175,17 +182,34 @@ EngineResult<Answer> LeaseTable::tick(Applying& entry) {
   timers_.earliest_ms = UINT64_MAX;  // each timer that is set from here on lowers it
   LeaseRules leases(entry);
   LockRules locks(entry);
-  for (std::size_t rung = 0; cursor.valid(); cursor.next(), ++rung) {
+  const bool two_budgets = entry.group.record.level >= kTwoBudgetsLevel;
+  std::size_t work_on_keys = 0, other_work = 0;
+  std::uint64_t reached_ms = now_ms;
+  for (bool left_any = false; cursor.valid();) {
     const std::optional<Timer> timer = parse_timer_key(cursor.key());
     if (!timer) return entry.database.corrupt();
-    if (timer->at_ms > now_ms || rung + leases.work() >= kLeaseStepWork) {
-      timers_.earliest_ms = std::min(timers_.earliest_ms, timer->at_ms);
-      if (timer->at_ms < now_ms) rung_below_ = cursor.key();
+    std::size_t& work = two_budgets && timer->space == Space::kKeyLife ? work_on_keys : other_work;
+    const bool ends = timer->at_ms > now_ms || other_work >= kLeaseStepWork;
+    if (!ends && work < kLeaseStepWork) {
+      const std::size_t before = leases.work();
+      if (auto done = ring_timer(*timer, records, leases, locks); !done) return done.error();
+      work += 1 + leases.work() - before;
+      cursor.next();
+      continue;
+    }
+    timers_.earliest_ms = std::min(timers_.earliest_ms, timer->at_ms);
+    if (!std::exchange(left_any, true) && timer->at_ms < now_ms) rung_below_ = cursor.key();
+    if (ends) {
+      reached_ms = std::min(timer->at_ms, now_ms);
       break;
     }
-    if (auto done = ring_timer(*timer, records, leases, locks); !done) return done.error();
+    // Skip this millisecond's keys. That must not count as work, since a replica that has just
+    // started skips more often than the others.
+    cursor.seek(
+        std::max(timer_key(timer->at_ms, Space::kLock, {}), numbered_key(only_keys_before_ms_)));
   }
   if (auto done = cursor.status(); !done) return done.error();
+  only_keys_before_ms_ = std::max(only_keys_before_ms_, reached_ms);
   return leases.tick_answer();
 }
 

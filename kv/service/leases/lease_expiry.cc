@@ -5,6 +5,7 @@
 
 #include "kv/command/lease_command.h"
 #include "kv/engine/leases/lease_reader.h"
+#include "kv/engine/leases/lease_rules.h"
 
 namespace cairn::kv {
 namespace {
@@ -20,6 +21,10 @@ constexpr Micros kRoundsApart = std::chrono::milliseconds{150};
 /// Writes run between two rounds, and each round costs a sync.
 constexpr std::uint64_t kLagPerTickMs = 200;
 constexpr std::uint64_t kTicksAtOnceMax = 4;
+/// A round has up to this many ticks while clients write in bulk.
+constexpr std::uint64_t kTicksUnderLoad = 16;
+/// While expiry is behind, clients may write this much for each tick: a quarter of what it ends.
+constexpr WriteCost kWrittenPerTick{.bytes = 4U << 20, .records = kLeaseStepWork / 4};
 constexpr Micros kTickUnappliedFor = std::chrono::milliseconds{kCheckpointMs};
 
 /// Says whether the leader's apply thread hangs or lags. Its timers and the answers to its ticks
@@ -57,8 +62,20 @@ void LeaseExpiry::look_at(Replica& leader) {
   const bool is_overdue =
       lags && runtime_.now() >= round.next_at + kTickUnappliedFor - kRoundsApart;
   if ((round.under_way > 0 && !is_overdue) || (!backlog && runtime_.now() < round.next_at)) return;
-  const std::uint64_t ticks = backlog ? std::min(1 + lag_ms / kLagPerTickMs, kTicksAtOnceMax) : 1;
-  round = {round.under_way + ticks, runtime_.now() + kRoundsApart};
+  std::uint64_t ticks = backlog ? std::min(1 + lag_ms / kLagPerTickMs, kTicksAtOnceMax) : 1;
+  if (ticks > 1 && timers.earliest_ms < round.began_ms && round.under_way == 0 && !round.writers)
+    round.writers = pacer_.make_allowance(group, "keys expire faster than they can be removed");
+  // Keys that were set in bulk expire in bulk, so do not wait for the lag to grow.
+  const std::uint64_t added = timers.count - std::min(timers.count, round.timers);
+  if (due) ticks = std::min(ticks + 2 * added / kLeaseStepWork, kTicksUnderLoad);
+  round.timers = timers.count;
+  if (round.writers) {
+    if (round.writers->is_used_up()) ticks = kTicksUnderLoad;
+    pacer_.grant(*round.writers, {ticks * kWrittenPerTick.bytes, ticks * kWrittenPerTick.records});
+  }
+  round.under_way += ticks;
+  round.next_at = runtime_.now() + kRoundsApart;
+  round.began_ms = now_ms;
   ticks_ += ticks;
   for (std::uint64_t i = 0; i < ticks; ++i) {
     leader.propose(encode_command(lease_table_command({})), runtime_.now() + kTickTimeout,
@@ -73,13 +90,16 @@ void LeaseExpiry::look_at(Replica& leader) {
 }
 
 void LeaseExpiry::tick_ended(raft::GroupId group, bool applied) {
-  if (--rounds_[group].under_way > 0 || !applied || !life_.works()) return;
-  Replica* const still = replicas_.find(group);
-  if (still == nullptr) return;
+  Round& round = rounds_[group];
+  if (--round.under_way > 0) return;
+  Replica* const still = applied && life_.works() ? replicas_.find(group) : nullptr;
+  if (still == nullptr) return round.writers.reset();
   // Go on at once only with timers that were already due at this tick. With many leases some new
   // timer is always due, and the ticks would never pause.
   const Timers::Shown left = storage_.engine().leases().timers(group);
+  if (left.earliest_ms >= round.began_ms) round.writers.reset();
   if (left.earliest_ms <= left.now_ms) look_at(*still);
+  if (round.under_way == 0) round.writers.reset();
 }
 
 }  // namespace cairn::kv

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 
 #include "kv/node/disk/node_storage.h"
 #include "kv/node/peers/replica_set.h"
@@ -11,19 +12,22 @@
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/replica/lifecycle.h"
 #include "kv/service/leases/lease_branches.h"
+#include "kv/service/write/write_pacer.h"
 
 namespace cairn::kv {
 
 class LeaseExpiry {
  public:
   LeaseExpiry(const Lifecycle& life, NodeRuntime& runtime, NodeStorage& storage,
-              const ReplicaSet& replicas, RaftDriver& driver, LeaseBranches& branches)
+              const ReplicaSet& replicas, RaftDriver& driver, LeaseBranches& branches,
+              WritePacer& pacer)
       : life_(life),
         runtime_(runtime),
         storage_(storage),
         replicas_(replicas),
         driver_(driver),
-        branches_(branches) {}
+        branches_(branches),
+        pacer_(pacer) {}
 
   /// Must be called about ten times a second while busy(), and otherwise at least once a second.
   void tick();
@@ -38,7 +42,10 @@ class LeaseExpiry {
   /// The ticks of one group that were proposed together.
   struct Round {
     std::uint64_t under_way = 0;
-    Micros next_at{0};  // the earliest time for the next round, unless there is a backlog
+    Micros next_at{0};           // the earliest time for the next round, unless there is a backlog
+    std::uint64_t began_ms = 0;  // in lease time
+    std::uint32_t timers = 0;    // that the group had then
+    std::shared_ptr<WriteAllowance> writers;  // set while the rounds leave overdue timers behind
   };
 
   void look_at(Replica& leader);
@@ -50,6 +57,7 @@ class LeaseExpiry {
   const ReplicaSet& replicas_;
   RaftDriver& driver_;
   LeaseBranches& branches_;
+  WritePacer& pacer_;
 
   std::map<raft::GroupId, Round> rounds_;
   bool busy_ = false;
