@@ -13,6 +13,7 @@
 #include "cairn/kv/options.h"
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/cluster/placement/move_planner.h"
+#include "kv/cluster/placement/resharding.h"
 #include "kv/node/peers/known_leader.h"
 #include "kv/replica/replica.h"
 #include "kv/replica/routes.h"
@@ -194,7 +195,13 @@ ReshardingView resharding_view(const Services& parts) {
   const ClusterRecord& record = parts.membership.record();
   const Resharding& state = record.resharding;
   ReshardingView view{.to = state.wanted, .moves_done = state.moves_done};
-  if (const auto left = surplus_of(record.partition_map(), state.wanted); left < state.surplus)
+  const PartitionMap map = record.partition_map();
+  std::uint64_t left = surplus_of(map, state.wanted);
+  if (state.move && state.move->percent != 0 && !state.move->cancelled) {
+    const std::uint64_t after = surplus_of(after_move(map, *state.move, 0), state.wanted);
+    left -= (left - std::min(left, after)) * state.move->percent / 100;
+  }
+  if (left < state.surplus)
     view.percent = static_cast<std::uint32_t>(100 * (state.surplus - left) / state.surplus);
   if (const std::optional<Move>& move = state.move) {
     view.move = KeyMove{move->from, move->to, interval_views(move->ranges), move->copied_bytes};

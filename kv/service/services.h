@@ -100,12 +100,13 @@ struct Services : NodeParts {
   Resolver resolver{life, runtime, routes, replicas, storage, writes};
   Transactions transactions{routes, levels, reads, closed_revisions, write_router};
   RangeService ranges{routes, levels, reads, writes};
-  Resharder resharder{{runtime.self(), life, runtime, routes, replicas, storage, disk, requests,
-                       driver, writes, leases, runtime.seams().handover_chunk_bytes, round_trips,
-                       [this](NodeNumber node) { return disk_load(node); }},
-                      runtime,
-                      membership,
-                      records};
+  Resharder resharder{
+      {runtime.self(), life, runtime, routes, replicas, storage, disk, requests, driver, writes,
+       leases, runtime.seams().handover_chunk_bytes, round_trips,
+       [this](NodeNumber node) { return disk_load(node); }, pacer, runtime.options().timeout},
+      runtime,
+      membership,
+      records};
 
  private:
   PolicyCopy::Needs policy_needs();

@@ -37,6 +37,8 @@ constexpr std::uint16_t kVersion = 1;
 constexpr std::uint16_t kExtendedVersion = 2;
 /// It appends a HealingExtension instead.
 constexpr std::uint16_t kHealingVersion = 3;
+/// It is Move::percent, followed by a whole record of an earlier version.
+constexpr std::uint16_t kProgressVersion = 4;
 
 bool printable(std::string_view text) {
   return std::all_of(text.begin(), text.end(), [](char c) { return c > ' ' && c < 0x7f; });
@@ -68,7 +70,7 @@ bool valid_group(const ClusterRecord& record, const WantedGroup& group) {
 bool valid_move(const ClusterRecord& record, const PartitionMap& map, const Move& move) {
   if (move.from >= map.serving() || move.to > map.serving() || move.from == move.to ||
       move.receiver() >= record.groups.size() || move.obstacle.size() > kObstacleBytesMax ||
-      move.ranges.empty() || !is_ordered(move.ranges))
+      move.percent >= 100 || move.ranges.empty() || !is_ordered(move.ranges))
     return false;
   const HashRanges& owned = map.partitions()[move.from].intervals;
   const bool may_empty = move.from + 1 == map.serving() && move.to < move.from;
@@ -289,7 +291,9 @@ std::string encode_cluster_record(const ClusterRecord& record) {
   if (!valid_cluster_record(record)) throw std::logic_error("not a valid cluster record");
   if (record.level() == kFirstLevel) return to_plain_form(kVersion, record);
   const std::uint16_t version = record.spreads ? kHealingVersion : kExtendedVersion;
-  return to_plain_form(version, record) + encode_extension(record);
+  const std::uint8_t percent = record.resharding.move ? record.resharding.move->percent : 0;
+  return (percent != 0 ? to_plain_form(kProgressVersion, percent) : std::string()) +
+         to_plain_form(version, record) + encode_extension(record);
 }
 
 Command set_cluster_command(const ClusterRecord& record) {
@@ -306,11 +310,21 @@ boost::system::result<ClusterRecord> decode_cluster_record(std::string_view byte
   std::uint16_t version = 0;
   ClusterRecord record;
   PlainReader read(bytes);
-  read(version, record);
-  if (version > kHealingVersion) return CommandError::kNewerVersion;
+  read(version);
+  if (version > kProgressVersion) return CommandError::kNewerVersion;
+  std::uint8_t percent = 0;
+  if (version == kProgressVersion) {
+    read(percent, version);
+    if (percent == 0 || version > kHealingVersion) return CommandError::kMalformed;
+  }
+  read(record);
   const bool whole = version == kVersion
                          ? read.done()
                          : read.ok() && decode_extension(version, read.rest(), record);
+  if (record.resharding.move)
+    record.resharding.move->percent = percent;
+  else if (percent != 0)
+    return CommandError::kMalformed;
   if (version == 0 || !whole || !valid_cluster_record(record)) return CommandError::kMalformed;
   return record;
 }

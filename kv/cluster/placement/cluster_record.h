@@ -54,15 +54,19 @@ struct WantedGroup {
   friend bool operator==(const WantedGroup&, const WantedGroup&) = default;
 };
 
+/// The record says how far the copy of a handover is.
+inline constexpr FeatureLevel kMoveProgressLevel = kEighthLevel;
+
 /// A handover of keys between two partitions. It leads to the map with the next epoch.
 struct Move {
   std::uint32_t from = 0;
   std::uint32_t to = 0;
   HashRanges ranges{};
   bool cancelled = false;  // It is to be undone, unless the receiver has accepted it.
-  /// The giver's leader reports these two now and then.
+  /// The giver's leader reports these three now and then.
   std::uint64_t copied_bytes = 0;
   std::string obstacle{};
+  std::uint8_t percent = 0;  // of the copy; below 100
 
   [[nodiscard]] raft::GroupId giver() const { return from + 1; }
   [[nodiscard]] raft::GroupId receiver() const { return to + 1; }
@@ -111,6 +115,7 @@ struct ClusterRecord {
   [[nodiscard]] std::size_t busy_partitions() const;
   /// Returns the feature level that a node needs to read it.
   [[nodiscard]] FeatureLevel level() const {
+    if (resharding.move && resharding.move->percent != 0) return kMoveProgressLevel;
     if (spreads) return kHealingLevel;
     return resharding.map ? kReshardingLevel : has_zones() ? kZonesLevel : kFirstLevel;
   }

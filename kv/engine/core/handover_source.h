@@ -4,6 +4,7 @@
 // The changed keys are kept in memory, so a new leader begins the copy again.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <mutex>
@@ -17,8 +18,15 @@
 
 namespace cairn::kv {
 
+/// A step of the clean-up after a handover looks at this much. Replicas must agree on these, so
+/// they change only with a feature level.
+inline constexpr std::size_t kCleanedRecordsPerStep = 2048, kCleanedBytesPerStep = 2U << 20;
+
 class HandoverSource {
  public:
+  /// Returns about how many items a generation stores. It gets the generation's prefix.
+  using ItemCounter = std::uint64_t (*)(const Database&, const Moment&, const std::string&);
+
   struct Chunk {
     std::vector<CopiedRecord> records;
     std::size_t bytes = 0;
@@ -27,6 +35,10 @@ class HandoverSource {
     Revision revision = 0;  // the group's revision when the records were read
     /// This chunk and the earlier ones have everything that was applied before this call of next().
     bool caught_up = false;
+    /// Is set while the writers outrun the copy: the bytes that they may write until the next
+    /// chunk.
+    std::optional<std::uint64_t> writers_share{};
+    std::uint8_t percent = 0;  // of the scan; it never falls, and stays below 100
   };
 
   HandoverSource(const Database& database, const Schema& schema, raft::GroupId group,
@@ -41,14 +53,23 @@ class HandoverSource {
   /// Notes the keys that a batch changes. The apply thread calls it after writing each batch.
   void note(const leveldb::WriteBatch& batch);
 
-  /// Returns about `bytes` of records that were not copied yet, and a bounded part of the changed
-  /// records. Fails with kSuperseded after a snapshot, or if too many changes have piled up. One
-  /// thread at a time may call it, while the engine lives.
+  /// Returns a bounded part of the changed records, and about `bytes` of records that were not
+  /// copied yet, or more if clients write more. Fails with kSuperseded after a snapshot, and with
+  /// kCompacted if too many changes have piled up. One thread at a time may call it, while the
+  /// engine lives.
   [[nodiscard]] EngineResult<Chunk> next(std::size_t bytes);
+  /// Chunk::percent needs this. Call it before next().
+  void count_items_with(ItemCounter counter) { count_items_ = counter; }
+  /// Says whether a full chunk's worth has been written since the last one. Any thread may call it.
+  [[nodiscard]] bool has_many_changes() const;
 
  private:
   void note(std::string_view full_key, std::string_view value);
   EngineResult<void> read_changed(const Moment& moment, Chunk& chunk);
+  /// Returns the bytes of the records that it has passed.
+  EngineResult<std::uint64_t> scan(const Moment& moment, std::size_t bytes, Chunk& chunk);
+  std::optional<std::string> whole_record(Cursor& cursor) const;
+  void count_records(const Moment& moment, const GroupRecord& head, double share_behind);
   EngineResult<void> retime(const Moment& moment, const GroupRecord& head, Chunk& chunk) const;
 
   const Database& database_;
@@ -62,7 +83,14 @@ class HandoverSource {
   std::set<std::string, std::less<>> to_read_;
   std::string read_last_;
   bool scan_is_due_ = false;  // Changes filled the last chunk, so the next chunk scans.
+  /// The scan owes twice the bytes that are written, so it overtakes a client that appends keys.
+  std::uint64_t owed_bytes_ = 0;
+  std::uint64_t scanned_ = 0, taken_ = 0;    // records
+  double records_ = 0, records_behind_ = 0;  // estimates: all, and those that the scan has passed
+  ItemCounter count_items_ = nullptr;
+  std::uint8_t percent_ = 0;
 
+  std::atomic<std::uint64_t> written_bytes_{0};  // since the last chunk
   std::mutex mutex_;
   std::set<std::string, std::less<>> changed_;
 };

@@ -62,10 +62,13 @@ void Schema::count(std::string_view key, TableCounts& counts) const {
     counts.set(space, counts.of(space) + 1);
 }
 
+bool Schema::is_walked(std::string_view key) const {
+  return std::ranges::binary_search(copied_, table_record(key, {}).space);
+}
+
 bool Schema::copies(std::string_view key, std::string_view value, const HashedKeys& moving) const {
   const TableRecord record = table_record(key, value);
-  return std::ranges::binary_search(copied_, record.space) &&
-         owner(record.space)->copies(record, moving);
+  return is_walked(key) && owner(record.space)->copies(record, moving);
 }
 
 EngineResult<std::optional<std::string>> Schema::walk_copied(const Database& database,
@@ -77,9 +80,9 @@ EngineResult<std::optional<std::string>> Schema::walk_copied(const Database& dat
     std::string key(1, static_cast<char>(space));
     if (from.substr(0, 1) > key) continue;
     Cursor cursor(database, generation + key, moment, false, Cursor::Begin::kNowhere);
+    cursor.leave_values_in_files();
     cursor.seek(from.starts_with(key) ? std::string_view(from).substr(1) : std::string_view());
-    while (cursor.valid() && visit(key.replace(1, key.size(), cursor.key()), cursor.value()))
-      cursor.next();
+    while (cursor.valid() && visit(key.replace(1, key.size(), cursor.key()), cursor)) cursor.next();
     if (auto done = cursor.status(); !done) return done.error();
     if (cursor.valid()) return std::optional(key + '\0');
   }

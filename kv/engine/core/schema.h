@@ -27,12 +27,15 @@ class Schema {
   void hash(std::string_view key, std::string_view value, StateHash& hash) const;
   /// Adds the record to its table's count, if the table counts such records.
   void count(std::string_view key, TableCounts& counts) const;
+  /// Says whether handovers look through the key's space.
+  [[nodiscard]] bool is_walked(std::string_view key) const;
   /// Says whether a handover of these keys copies the record.
   [[nodiscard]] bool copies(std::string_view key, std::string_view value,
                             const HashedKeys& moving) const;
   /// Visits a generation's records in the spaces that handovers look through, from the key `from`
   /// on, until `visit` returns false. Returns where to go on, or nullopt at the end.
-  using RecordVisitor = std::function<bool(std::string_view key, std::string_view value)>;
+  /// The cursor stands at the record, and reads no value file unless `visit` asks it to.
+  using RecordVisitor = std::function<bool(std::string_view key, Cursor& record)>;
   [[nodiscard]] EngineResult<std::optional<std::string>> walk_copied(
       const Database& database, const Moment& moment, const std::string& generation,
       const std::string& from, const RecordVisitor& visit) const;

@@ -7,15 +7,14 @@
 #include <utility>
 
 #include "kv/engine/core/groups.h"
+#include "kv/engine/core/handover_source.h"
 #include "kv/engine/core/ownership.h"
 #include "kv/engine/core/table.h"
 
 namespace cairn::kv {
 namespace {
 
-// Replicas must agree on these, so they change only with a feature level.
-constexpr std::size_t kCleanedRecordsPerStep = 2048;
-constexpr std::size_t kCleanedBytesPerStep = 2U << 20;
+// Replicas must agree on this, so it changes only with a feature level.
 constexpr std::size_t kChangedIntervalsKept = 16'384;
 
 constexpr std::string_view kHandoverProgressKey = "p";
@@ -299,10 +298,12 @@ EngineResult<void> HandoverTable::clean_up(Applying& entry) {
   if (!group_.ownership->has_leftovers) return {};
   EngineResult<void> dropped;
   std::size_t records = 0, bytes = 0;
-  const auto drop = [&](std::string_view key, std::string_view value) {
-    const TableRecord record{Space{static_cast<std::uint8_t>(key.front())}, key.substr(1), value};
+  const auto drop = [&](std::string_view key, const Cursor& at) {
+    const TableRecord record{Space{static_cast<std::uint8_t>(key.front())}, key.substr(1),
+                             at.value()};
     dropped = group_.table_of(record.space)->drop_if_leftover(entry, record);
-    bytes += key.size() + value.size();
+    // Count the whole record, since replicas differ in which values they keep in files.
+    bytes += key.size() + at.record_bytes();
     return dropped && ++records < kCleanedRecordsPerStep && bytes < kCleanedBytesPerStep;
   };
   const auto rest = group_.schema.walk_copied(

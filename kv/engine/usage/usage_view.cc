@@ -217,4 +217,12 @@ EngineResult<std::optional<std::uint64_t>> counted_keys(const Database& database
   return *counter ? std::optional((*counter)->keys) : std::nullopt;
 }
 
+std::uint64_t stored_items(const Database& database, const Moment& moment,
+                           const std::string& generation) {
+  std::string bytes;
+  const auto found =
+      database.get(generation + static_cast<char>(Space::kUsage) + usage_key({}), &bytes, moment);
+  return found && *found ? decode_usage_counter(bytes).value_or(UsageCounter()).keys : 0;
+}
+
 }  // namespace cairn::kv

@@ -34,4 +34,9 @@ namespace cairn::kv {
                                                                       const GroupRecord& record,
                                                                       const std::string& prefix);
 
+/// Returns how many items the generation with this prefix has counted, whether its group owns them
+/// or not. It is for estimates, and returns 0 if the counter cannot be read.
+[[nodiscard]] std::uint64_t stored_items(const Database& database, const Moment& moment,
+                                         const std::string& generation);
+
 }  // namespace cairn::kv

@@ -5,6 +5,7 @@
 
 #include "kv/cluster/placement/disk_needs.h"
 #include "kv/command/lease_id.h"
+#include "kv/engine/usage/usage_view.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/fan_out.h"
 #include "kv/requests/peer_message.h"
@@ -13,6 +14,12 @@ namespace cairn::kv {
 namespace {
 
 constexpr Micros kHandoverStepWithin = std::chrono::seconds{5};
+/// A chunk gets more time, because the whole copy is lost with it.
+constexpr Micros kChunkStoredWithin = std::chrono::seconds{30};
+/// Clients may write this much between two chunks while the copy keeps up with them. After the scan
+/// it is less, since what they write last is copied while the keys are frozen.
+constexpr WriteCost kWrittenPerChunk{.bytes = 8U << 20, .records = 32'768};
+constexpr WriteCost kWrittenBeforeFreeze{.bytes = 1U << 20, .records = 8192};
 constexpr std::size_t kAcceptedChunkBytesMax = 2U << 20;
 constexpr Micros kBusyLogPause = std::chrono::milliseconds{50};
 /// The nodes are asked again for disk space each time this many bytes have been copied.
@@ -71,9 +78,13 @@ void Handover::send(std::uint32_t partition, HandoverCommand command, Answered a
     if (partition < map_.size()) command.owned = map_.partitions()[partition].intervals;
   }
   Command carrier = handover_table_command(command);
+  const Micros within = freezing_since_ ? kHandoverStepWithin
+                                        : std::max(needs_.write_timeout, command.kind == Kind::kCopy
+                                                                             ? kChunkStoredWithin
+                                                                             : kHandoverStepWithin);
   needs_.writes.submit(
       to_giver ? move_.giver() : move_.receiver(), std::move(carrier),
-      needs_.runtime.now() + kHandoverStepWithin,
+      needs_.runtime.now() + within,
       while_running([this, partition, may_overtake, command = std::move(command),
                      answered = std::move(answered)](const Result<Answer>& answer) {
         // Retry on a busy log, to save the copy, unless keys have been frozen for long.
@@ -140,8 +151,12 @@ void Handover::begin_copy() {
           Engine& engine) { *made = engine.copy_out(giver, moving); },
       while_running([this, made] {
         source_ = std::move(*made);
+        if (!source_) return end(no_leader());
+        source_->count_items_with(stored_items);
+        writers_ = needs_.pacer.make_allowance(
+            move_.giver(), "keys change faster than they can be copied to another partition");
         window_.begin(needs_.round_trips.to_quorum());
-        source_ ? check_room() : end(no_leader());
+        check_room();
       }));
 }
 
@@ -184,6 +199,7 @@ void Handover::check_room() {
                           std::to_string(move_.to) + ": free some space there";
       if (--round->unanswered > 0) return;
       obstacle_ = round->obstacle;
+      if (!obstacle_.empty()) writers_->lift();
       room_until_ = copied_bytes_ + kRoomCheckedEvery;
       obstacle_.empty() ? pace_chunk() : after(kObstaclePause, &Handover::check_room);
     });
@@ -207,11 +223,24 @@ void Handover::check_room() {
 }
 
 /// The final catch-up rounds are not paced: they must keep up with the writers, and are short.
+/// While changes pile up, a backlog counts one degree less, and the writers wait with the copy.
 void Handover::pace_chunk() {
-  if (catch_up_rounds_ == 0 &&
-      pace_.holds_back(needs_.backlog_at(move_.receiver()), needs_.runtime.now()))
-    return after(BacklogPace::kLookEvery, &Handover::pace_chunk);
-  read_chunk();
+  using enum DiskLoad::Backlog;
+  DiskLoad::Backlog backlog = needs_.backlog_at(move_.receiver());
+  const bool is_pressed = outrun_ || source_->has_many_changes();
+  if (is_pressed) backlog = backlog == kFlushing ? kMerging : kNone;
+  if (catch_up_rounds_ != 0 || !pace_.holds_back(backlog, needs_.runtime.now()))
+    return read_chunk();
+  if (!is_pressed) needs_.pacer.grant(*writers_, kWrittenPerChunk);
+  after(BacklogPace::kLookEvery, &Handover::pace_chunk);
+}
+
+void Handover::pace_writers(const HandoverSource::Chunk& chunk) {
+  if (frozen_at_ != 0) return;
+  outrun_ = chunk.writers_share.has_value();
+  WriteCost amount = chunk.scanned_all ? kWrittenBeforeFreeze : kWrittenPerChunk;
+  amount.bytes = std::min(amount.bytes, chunk.writers_share.value_or(UINT64_MAX));
+  needs_.pacer.grant(*writers_, amount);
 }
 
 void Handover::read_chunk() {
@@ -229,6 +258,8 @@ void Handover::read_chunk() {
       while_running([this, chunk] {
         if (*chunk)
           return branch_leases(std::make_shared<HandoverSource::Chunk>(std::move(**chunk)));
+        if (chunk->error() == EngineError::kCompacted)
+          return end(overloaded("too many keys have changed while the copy had to wait"));
         end(Error(Errc::kIo, "the keys could not be read: " + chunk->error().message()));
       }));
 }
@@ -257,6 +288,7 @@ void Handover::branch_leases(const std::shared_ptr<HandoverSource::Chunk>& chunk
     obstacle_ = all ? "" : "a lease cannot follow its keys: " + all.error().message();
     if (all) return send_chunk(std::move(*chunk));
     if (freezing_since_) return end(all.error());
+    writers_->lift();
     needs_.runtime.after(kObstaclePause, while_running([this, chunk] { branch_leases(chunk); }));
   };
   visit_partitions(needs_.routes.map(), for_each_lease, while_running(std::move(branch)),
@@ -283,7 +315,9 @@ void Handover::branch_lease(LeaseId id, bool may_repeat, const Callback<void>& d
 void Handover::send_chunk(HandoverSource::Chunk&& chunk) {
   const Replica* const giver = needs_.replicas.find(move_.giver());
   if (giver == nullptr || !giver->serves()) return end(no_leader());
-  // Freeze after too many rounds, so that writers that are faster than the copy wait for it.
+  percent_ = chunk.percent;
+  pace_writers(chunk);
+  // Freeze after too many rounds, since some changes, such as expiry, cannot be slowed down.
   if (frozen_at_ == 0 && chunk.scanned_all && ++catch_up_rounds_ > kCatchUpRoundsMax)
     chunk.caught_up = true;
   // The last chunk must be small: the summaries and a large value might not fit into one entry.
@@ -348,6 +382,7 @@ void Handover::freeze() {
     if (giver.phase >= HandoverPhase::kDone) return end(giver.accepted);
     if (giver.phase == HandoverPhase::kFrozen) {
       frozen_at_ = revision;
+      writers_->lift();
       summaries_ = std::move(giver.summaries);
       return read_chunk();
     }
@@ -355,6 +390,7 @@ void Handover::freeze() {
       return after(kDrainPause, &Handover::read_chunk);
     obstacle_ = std::move(giver.obstacle);
     freezing_since_.reset();
+    writers_->lift();
     send(move_.from, {Kind::kResume},
          [this](const HandoverStatus&, Revision) { after(kObstaclePause, &Handover::read_chunk); });
   });

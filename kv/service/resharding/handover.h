@@ -41,6 +41,8 @@ class Handover : public std::enable_shared_from_this<Handover> {
     std::size_t chunk_bytes;
     const RoundTrips& round_trips;
     std::function<DiskLoad(NodeNumber)> disk_load;
+    WritePacer& pacer;
+    Micros write_timeout;  // A step may queue behind writes that take this long.
 
     /// Returns the worst backlog of the nodes that store the group.
     [[nodiscard]] DiskLoad::Backlog backlog_at(raft::GroupId group) const;
@@ -59,6 +61,7 @@ class Handover : public std::enable_shared_from_this<Handover> {
   [[nodiscard]] std::uint32_t epoch() const { return map_.epoch() + 1; }
   [[nodiscard]] bool cancels() const { return move_.cancelled; }
   [[nodiscard]] std::uint64_t copied_bytes() const { return copied_bytes_; }
+  [[nodiscard]] std::uint8_t percent() const { return percent_; }
   /// Returns what the handover is waiting for, or an empty string.
   [[nodiscard]] const std::string& obstacle() const { return obstacle_; }
   /// Returns when the handover began to freeze the keys, if it has.
@@ -88,6 +91,7 @@ class Handover : public std::enable_shared_from_this<Handover> {
   /// Reads the next chunk once the receiver's databases have caught up with the last ones.
   void pace_chunk();
   void read_chunk();
+  void pace_writers(const HandoverSource::Chunk& chunk);
   /// Sends the chunk once each of its leases has a branch at the receiver, or has ended.
   void branch_leases(const std::shared_ptr<HandoverSource::Chunk>& chunk);
   void branch_lease(LeaseId id, bool may_repeat, const Callback<void>& done);
@@ -117,6 +121,9 @@ class Handover : public std::enable_shared_from_this<Handover> {
   std::map<std::uint64_t, std::optional<HandoverCommand>> unstored_;
   CopyWindow window_;
   BacklogPace pace_;
+  std::shared_ptr<WriteAllowance> writers_;  // of the giver; set with `source_`
+  bool outrun_ = false;
+  std::uint8_t percent_ = 0;
   struct SentChunk {
     bool caught_up = false, busy = false;
   };

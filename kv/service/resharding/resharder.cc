@@ -19,6 +19,8 @@ constexpr Micros kNextStepPause = std::chrono::milliseconds{250};
 constexpr Micros kProgressEvery = std::chrono::seconds{2};
 constexpr std::uint32_t kHandoversBetweenRests = 16;
 constexpr Micros kRestForEachPartition{500};
+/// A round of the clean-up has at most this many steps.
+constexpr unsigned kCleaningStepsMax = 8;
 
 /// Returns the pause before the next handover, which is 0 for most. A request over all partitions
 /// begins again with each new map, and small handovers can follow each other faster than it visits
@@ -98,7 +100,11 @@ void Resharder::report_progress(const Move& move) {
   if (now.obstacle.empty() && copied == 0) now.obstacle = failure_;
   now.obstacle.resize(std::min(now.obstacle.size(), kObstacleBytesMax));
   // Record no progress during a change of members, which ends only while the record is unchanged.
-  if (membership_.record().settled() && now.obstacle.empty()) now.copied_bytes = copied;
+  if (membership_.record().settled() && now.obstacle.empty()) {
+    now.copied_bytes = copied;
+    if (needs_.data.shared_engine()->level(move.giver()) >= kMoveProgressLevel)
+      now.percent = handover_ ? handover_->percent() : 0;
+  }
   if (now == move) return;
   if (!now.obstacle.empty())
     needs_.runtime.log(LogLine::Level::kWarning, "the change of partitions waits: " + now.obstacle);
@@ -129,23 +135,49 @@ void Resharder::reconcile() {
     propose(without_last_partition(membership_.record()));
 }
 
-/// Removes the group's leftovers step by step. It pauses after each step for as long as the step
-/// took, so that clients keep most of the apply thread.
+/// Returns the number of steps in the next round, and slows the writers if that is too few.
+unsigned Resharder::plan_round(Cleaning& cleaning) const {
+  const WriteCost written = cleaning.writers->take_written();
+  cleaning.owed_steps +=
+      2 * std::max(static_cast<double>(written.bytes) / kCleanedBytesPerStep,
+                   static_cast<double>(written.records) / kCleanedRecordsPerStep);
+  const auto steps =
+      static_cast<unsigned>(std::min<double>(1 + cleaning.owed_steps, kCleaningStepsMax));
+  cleaning.owed_steps = std::max(cleaning.owed_steps - steps, 0.0);
+  if (cleaning.owed_steps > kCleaningStepsMax)
+    needs_.pacer.grant(*cleaning.writers,
+                       {steps * kCleanedBytesPerStep / 3, steps * kCleanedRecordsPerStep / 3});
+  else
+    cleaning.writers->lift();
+  return steps;
+}
+
+/// Removes the group's leftovers in rounds. Unless the writers outrun it, it pauses after each
+/// round for as long as the round took, so that clients keep most of the apply thread.
 void Resharder::clean_up(raft::GroupId group) {
-  cleaning_.erase(group);
   const OwnershipPtr ownership =
       leads(group) ? needs_.data.shared_engine()->ownership(group) : nullptr;
-  if (!ownership || !ownership->has_leftovers) return;
-  cleaning_.insert(group);
+  if (!ownership || !ownership->has_leftovers) return void(cleaning_.erase(group));
+  Cleaning& cleaning = cleaning_[group];
+  if (!cleaning.writers)
+    cleaning.writers = needs_.pacer.make_allowance(
+        group, "keys that have moved to another partition are still being removed");
   // Pace the steps too: with history, each step writes as much as it deletes.
-  if (cleaning_pace_[group].holds_back(needs_.backlog_at(group), runtime_.now()))
+  if (cleaning.pace.holds_back(needs_.backlog_at(group), runtime_.now())) {
+    cleaning.writers->lift();
     return needs_.runtime.after(BacklogPace::kLookEvery, [this, group] { clean_up(group); });
-  needs_.writes.submit(group, handover_table_command({}), runtime_.now() + kReshardStepWithin,
-                       [this, group, began = runtime_.now()](const Result<Answer>& answer) {
-                         const bool cleaned = answer && !answer->error;
-                         needs_.runtime.after(cleaned ? runtime_.now() - began : kReshardRetryPause,
-                                              [this, group] { clean_up(group); });
-                       });
+  }
+  const auto ended = [this, group, began = runtime_.now()](const Result<Answer>& answer) {
+    Cleaning& round = cleaning_.at(group);
+    if (--round.under_way > 0) return;
+    const Micros rest = round.owed_steps > 0 ? Micros{0} : runtime_.now() - began;
+    needs_.runtime.after(answer && !answer->error ? rest : kReshardRetryPause,
+                         [this, group] { clean_up(group); });
+  };
+  cleaning.under_way = plan_round(cleaning);
+  for (unsigned steps = cleaning.under_way; steps > 0; --steps)
+    needs_.writes.submit(group, handover_table_command({}), runtime_.now() + kReshardStepWithin,
+                         ended);
 }
 
 /// Says whether the last partition can leave the map. A partition without keys stays while it has

@@ -5,7 +5,6 @@
 #include <cstdint>
 #include <map>
 #include <memory>
-#include <set>
 #include <string>
 #include <string_view>
 
@@ -33,6 +32,14 @@ class Resharder {
   [[nodiscard]] Result<std::string> serve_room(std::string_view body);
 
  private:
+  struct Cleaning {
+    BacklogPace pace;
+    std::shared_ptr<WriteAllowance> writers;
+    /// The clean-up looks at twice what is written, so it overtakes a client that appends keys.
+    double owed_steps = 0;
+    unsigned under_way = 0;
+  };
+
   [[nodiscard]] bool leads(raft::GroupId group) const;
   void begin_handover(const Move& move);
   void handover_ended(const Result<Revision>& outcome);
@@ -41,6 +48,7 @@ class Resharder {
   /// is committed first.
   void propose(const ClusterRecord& next);
   void clean_up(raft::GroupId group);
+  [[nodiscard]] unsigned plan_round(Cleaning& cleaning) const;
   [[nodiscard]] bool is_last_partition_unused();
 
   const Handover::Needs needs_;
@@ -57,8 +65,7 @@ class Resharder {
   std::uint32_t seen_epoch_ = 0;  // of the last handover that this node was to make
   Micros next_attempt_{0}, next_report_{0}, next_proposal_{0};
   bool proposing_ = false;
-  std::set<raft::GroupId> cleaning_;
-  std::map<raft::GroupId, BacklogPace> cleaning_pace_;
+  std::map<raft::GroupId, Cleaning> cleaning_;
 
   std::uint64_t handovers_ = 0, failed_attempts_ = 0, copied_bytes_ = 0;
   Micros longest_freeze_{0};

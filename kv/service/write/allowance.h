@@ -18,7 +18,6 @@ struct WriteCost {
 class WriteAllowance {
  public:
   using Time = std::chrono::microseconds;
-  static constexpr std::uint64_t kAny = UINT64_MAX;
 
   /// `why` ends the sentence "writes are slowed down, because".
   explicit WriteAllowance(const char* why) : why_(why) {}

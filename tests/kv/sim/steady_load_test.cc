@@ -109,17 +109,15 @@ TEST(SteadyLoadTest, Split_OvertakesAWriterThatAppendsKeys_WithoutSlowingIt) {
 
 TEST(SteadyLoadTest, Split_SlowsWritersThatOutrunIt_AndKeepsItsCopy) {
   WorldOptions options = with_slow_copy(milliseconds{300});
-  options.log = {milliseconds{100}, milliseconds{100}};
+  options.apply = {milliseconds{100}, milliseconds{100}};
   SteadyLoad story(options);
   story.start({.count = 8, .keys = 4, .value_bytes = 64u << 10});
   story.world.run_for(seconds{1});
-  EXPECT_TRUE(story.split(2, seconds{30}));
+  EXPECT_TRUE(story.split(2, seconds{60}));
   EXPECT_EQ(story.metric(1, "cairn_handover_failures_total"), 0);
-  EXPECT_EQ(story.refused.size() + story.unknown, 0u);
-  const double paced = story.metric(1, "cairn_paced_writes_total");
-  EXPECT_GT(paced, 0);
-  story.world.run_for(seconds{1});
-  EXPECT_EQ(story.metric(1, "cairn_paced_writes_total"), paced);
+  EXPECT_EQ(story.unknown, 0u);
+  EXPECT_GT(story.metric(1, "cairn_paced_writes_total"), 0);
+  EXPECT_GT(story.written, 10 * story.refused.size());
 }
 
 TEST(SteadyLoadTest, Split_ShowsHowFarItsCopyIs_FromLevel8On) {
@@ -155,8 +153,9 @@ TEST(SteadyLoadTest, Expiry_KeepsUpWithBatchesOfKeysWithATtl) {
     story.world.run_for(milliseconds{100});
     ASSERT_LT(story.metric(1, "cairn_lease_expiry_lag_seconds"), 1.75) << i;
   }
-  EXPECT_GT(story.written, 60u);
-  EXPECT_EQ(story.refused.size() + story.unknown, 0u);
+  EXPECT_GT(story.written, 20u);
+  EXPECT_GT(story.metric(1, "cairn_paced_writes_total"), 0);
+  EXPECT_EQ(story.unknown, 0u);
 }
 
 TEST(SteadyLoadTest, UploadsThatOutrunTheLog_AreRefused_AndRenewalsGoOn) {

@@ -6,6 +6,7 @@
 #include <set>
 
 #include "kv/cluster/placement/cluster_change.h"
+#include "kv/cluster/placement/resharding.h"
 #include "raft/random.h"
 
 namespace cairn::kv {
@@ -83,9 +84,23 @@ TEST(ClusterRecord_Bytes, EveryCutAndEveryChangedByte_IsAnErrorOrAValidRecord) {
   }
 }
 
+TEST(ClusterRecord_Bytes, ProgressOfAMove_NeedsLevel8_AndAMove) {
+  ClusterRecord record = with_next_step(with_partitions(founded(3), 8).value(), {}).value();
+  const std::string before = encode_cluster_record(record);
+  EXPECT_EQ(record.level(), kReshardingLevel);
+  record.resharding.move.value().percent = 42;
+  EXPECT_EQ(set_cluster_command(record).level, kEighthLevel);
+  const auto head = [](char percent) { return std::string{4, 0, percent}; };
+  EXPECT_EQ(encode_cluster_record(record), head(42) + before);
+  EXPECT_EQ(decode_cluster_record(head(42) + before).value(), record);
+  for (const std::string& bad : {head(0) + before, head(100) + before, head(1) + head(1) + before,
+                                 head(1) + encode_cluster_record(founded(3))})
+    EXPECT_FALSE(decode_cluster_record(bad));
+}
+
 TEST(ClusterRecord_Bytes, NewerVersion_IsSaidSo) {
   std::string bytes = encode_cluster_record(founded(3));
-  bytes[0] = 4;
+  bytes[0] = 5;
   EXPECT_EQ(decode_cluster_record(bytes).error(), CommandError::kNewerVersion);
 }
 
