@@ -182,6 +182,7 @@ void WalImpl::append(GroupId group_id, std::uint64_t index, std::uint64_t term, 
   record.term = term;
   record.entry_kind = kind;
   const Slot slot = put(record, data);
+  appended_since_copy_ += slot.bytes();
   GroupLog& group = groups_[group_id];
   while (group.last() >= index) {
     drop_slot(*queue_.back(), group, group.last());

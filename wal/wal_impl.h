@@ -157,7 +157,8 @@ class WalImpl final : public Wal {
 
   std::uint64_t trim_batch_ = 0;  // that carries the last kTrim records
   CopyJob copy_;
-  std::uint32_t shrunk_segment_ = 0;  // Older ones are emptied whatever that costs.
+  std::uint64_t appended_since_copy_ = 0;  // in bytes
+  std::uint32_t shrunk_segment_ = 0;       // Older ones are emptied whatever that costs.
   bool preparing_spare_ = false;
   WalMetrics counters_;
   std::string damage_;  // the last place where a read found what it must not

@@ -8,7 +8,9 @@
 namespace cairn::wal {
 namespace {
 
-constexpr std::uint64_t kCopyStepBytes = 1ull << 20;  // of one read and one batch
+/// A step copies as much as was appended since the last step, within these bounds, so that the
+/// copies keep up with the writers.
+constexpr std::uint64_t kCopyStepBytesMin = 1ull << 20, kCopyStepBytesMax = 16ull << 20;
 /// A log shrinks only to a quarter or less, so that it does not shrink and grow by turns.
 constexpr std::uint64_t kShrinkFactorMin = 4;
 constexpr std::uint64_t kFirstRecordRoom = 1024;
@@ -77,7 +79,8 @@ void WalImpl::write_trims() {
 }
 
 /// Copying pays only while it frees more than it writes: when the oldest segment is mostly dead, or
-/// when at least half of the allowance is.
+/// when at least half of the allowance or of the whole log is. The last case holds only while the
+/// log grows, because large entries may never fill half of their segments.
 bool WalImpl::worth_copying(const SegmentInfo& oldest) const {
   if (oldest.live_bytes == 0 || oldest.copy_failed) return false;
   if (segments_.begin()->first < shrunk_segment_) return true;
@@ -88,6 +91,7 @@ bool WalImpl::worth_copying(const SegmentInfo& oldest) const {
     live += info.live_bytes;
   }
   if (total <= options_.total_bytes_max) return false;
+  if (live <= total / 2 && appended_since_copy_ != 0) return true;
   return live <= options_.total_bytes_max / 2 || oldest.live_bytes <= oldest.file_bytes / 4;
 }
 
@@ -111,6 +115,8 @@ void WalImpl::copy_forward() {
 std::vector<ReadItem> WalImpl::next_to_copy() {
   std::vector<ReadItem> items;
   std::uint64_t bytes = 0;
+  const std::uint64_t bytes_max =
+      std::clamp(std::exchange(appended_since_copy_, 0), kCopyStepBytesMin, kCopyStepBytesMax);
   auto at = groups_.lower_bound(copy_.group);
   for (; at != groups_.end(); ++at) {
     const auto& [id, group] = *at;
@@ -119,7 +125,7 @@ std::vector<ReadItem> WalImpl::next_to_copy() {
     for (; index <= group.last(); ++index) {
       copy_.group = id;
       copy_.index = index;
-      if (bytes >= kCopyStepBytes) return items;
+      if (bytes >= bytes_max) return items;
       const Slot& slot = group.slot(index);
       if (slot.segment != copy_.segment) continue;
       items.push_back(
