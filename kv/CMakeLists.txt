@@ -94,6 +94,7 @@ cairn_library(kv_engine INTERNAL
   storage/split_keys.cc
   storage/table_check.cc
   storage/table_cursor.cc
+  storage/table_survey.cc
   storage/types.cc
   storage/value_files.cc
   storage/value_format.cc

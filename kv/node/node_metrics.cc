@@ -94,6 +94,10 @@ void add_disk_metrics(const NodeParts& parts, Samples& out) {
               static_cast<double>(parts.disk_monitor.space()->total));
     out.gauge("cairn_database_bytes", "size of the database's files",
               static_cast<double>(parts.disk_monitor.database_bytes()));
+    out.gauge("cairn_wal_file_bytes", "size of the write-ahead log's files, with the spare ones",
+              static_cast<double>(parts.disk_monitor.log_bytes()));
+    out.gauge("cairn_quarantine_bytes", "size of the data that were set aside",
+              static_cast<double>(parts.disk_monitor.quarantine_bytes()));
   }
   add_histogram("cairn_wal_sync_duration_seconds", "time of a sync of the write-ahead log",
                 parts.storage.syncs(), {}, out);

@@ -399,6 +399,7 @@ struct FieldList<CompactResult> : FieldListOf<CompactResult> {
     f(2, "bytes_after", x.bytes_after, style::kQuoted);
     f(3, x.revision);
     f(4, x.timing);
+    f(5, "bytes_left", x.bytes_left, style::kQuoted | style::only_if(x.bytes_left != 0));
   }
 };
 

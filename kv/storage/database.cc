@@ -66,7 +66,9 @@ Database::Database(wal::FileSystem& files, const std::string& directory,
       cache_(counting_blocks(
           std::unique_ptr<leveldb::Cache>(leveldb::NewLRUCache(options.block_cache_bytes)))),
       filter_(leveldb::NewBloomFilterPolicy(kBloomBitsPerKey)),
-      cache_bytes_max_(options.block_cache_bytes) {
+      cache_bytes_max_(options.block_cache_bytes),
+      buffer_bytes_(options.write_buffer_bytes),
+      compression_allowed_(options.compression == TableCompression::kOn) {
   leveldb::Logger* silence = nullptr;
   (void)env_->NewLogger({}, &silence);
   silence_.reset(silence);

@@ -27,6 +27,7 @@
 #include "kv/storage/lasting_moments.h"
 #include "kv/storage/leveldb_env.h"
 #include "kv/storage/table_cursor.h"
+#include "kv/storage/table_survey.h"
 #include "kv/storage/types.h"
 #include "kv/storage/value_files.h"
 #include "kv/storage/value_mover.h"
@@ -152,12 +153,17 @@ class Database {
   // --- any thread ---
   /// With TableCompression::kOnceAllowed: tables are compressed from the next flush on.
   void allow_compression() { compression_allowed_ = true; }
-  /// Compacts about `bytes` of tables from the key `from` on, and waits until that is done. The
-  /// first steps collect value files instead. It needs a background executor and must not run on
+  /// Takes one step of a whole compaction, over about `bytes` of tables, and waits until that is
+  /// done. `from` is empty for the first step. It needs a background executor and must not run on
   /// it. One call at a time.
   EngineResult<CompactionStep> compact(const std::string& from, std::uint64_t bytes);
   /// Does the same for one range.
   EngineResult<void> compact(const KeyRange& keys);
+  /// Samples the tables at `from`, and rewrites a range there if most of it belongs in value files,
+  /// or if `seeks_garbage` is set and a third of it is garbage. Returns where to take the next
+  /// sample, or none at the end. The rules of compact() apply.
+  EngineResult<std::optional<std::string>> sweep(const std::string& from, bool seeks_garbage);
+  PlacementRule placement() const;
   bool can_compact() const { return env_->has_executor(); }
   /// Runs `work` while no flush changes LevelDB, and returns false if the database has failed. It
   /// must not run on the background executor, nor beside compact().
@@ -165,7 +171,8 @@ class Database {
   GarbageCollector& garbage() const { return garbage_; }
   ValueFiles& value_files() const { return values_; }
   /// Says whether flushes may copy live values out of mostly dead files. At first they may not.
-  void allow_value_copies(bool allowed);
+  /// See ValueFiles::allow_copies() for `room`.
+  void allow_value_copies(bool allowed, std::optional<std::uint64_t> room = std::nullopt);
   bool has_value_garbage(bool calm) const;
   /// Makes one flush for the sake of value files, and returns false if none was needed or has
   /// ended. It must not run on the background executor, nor beside compact().
@@ -199,6 +206,7 @@ class Database {
   /// About how many bytes of table files hold keys with this prefix.
   std::uint64_t table_bytes(const std::string& prefix) const;
   std::uint64_t table_bytes(const KeyRange& keys) const;
+  std::uint64_t all_table_bytes() const;
   /// Returns the key that lies about `bytes` of tables after `from`, or none if less is left.
   std::optional<std::string> end_of_tables(const std::string& from, std::uint64_t bytes) const;
   /// Once true, for good: close and reopen.
@@ -225,6 +233,11 @@ class Database {
                                std::unique_ptr<leveldb::DB>* db);
   leveldb::Status compact_tables(leveldb::Slice begin, leveldb::Slice end,
                                  const std::set<std::string>& touched_keys);
+  EngineResult<TableSurvey> survey(const KeyRange& keys, std::uint64_t bytes_max) const;
+  // The phases of a whole compaction. The `next` of their steps is a key within the phase.
+  EngineResult<CompactionStep> place_values(const std::string& from, std::uint64_t bytes);
+  EngineResult<CompactionStep> collect_marked(bool is_first);
+  EngineResult<CompactionStep> merge_tables(const std::string& from, std::uint64_t bytes);
   EngineResult<bool> get_from_tables(std::string_view key, std::string* value, const Moment& moment,
                                      std::size_t loaded_bytes_max) const;
   EngineResult<bool> load_value(std::string_view key, std::string* record,
@@ -257,9 +270,9 @@ class Database {
   mutable std::atomic<bool> failed_{false};
   mutable std::atomic<bool> corrupt_{false};
   mutable std::atomic<std::uint64_t> scans_{0};
-  const std::size_t cache_bytes_max_;
+  const std::size_t cache_bytes_max_, buffer_bytes_;
   mutable std::atomic<bool> cache_has_room_{true};
-  std::atomic<bool> compression_allowed_{false};
+  std::atomic<bool> compression_allowed_;
 };
 
 }  // namespace cairn::kv

@@ -1,7 +1,9 @@
 // Compaction on demand. Flushes pause while LevelDB compacts a range, so ranges are kept short.
+#include <algorithm>
 #include <charconv>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <set>
 #include <sstream>
@@ -17,6 +19,19 @@ namespace {
 
 /// Bounds the search for a range's end. It is longer than any key of the database.
 constexpr std::size_t kRangeEndBytesMax = 8u << 10;
+/// A sweep takes about so many samples of this size, at least the stride apart.
+constexpr std::uint64_t kSweepSamples = 256, kSweepSampleBytes = 256u << 10;
+constexpr std::uint64_t kSweepStrideBytesMin = 1u << 20, kSweepStepBytes = 16u << 20;
+/// LevelDB measures a range only to within a block of each table that it begins or ends in.
+constexpr std::uint64_t kRangeSizeErrorBytes = 64u << 10;
+
+/// The first byte of CompactionStep::next. Moving values leaves garbage in the value files, and
+/// collecting those leaves outdated places in the tables, hence the order.
+constexpr char kPlacingPhase = '1', kCollectingPhase = '2', kMergingPhase = '3';
+
+KeyRange keys_from(const std::string& start, const std::optional<std::string>& end = std::nullopt) {
+  return {start, end.value_or(std::string(kPastAllKeys))};
+}
 
 std::uint64_t table_bytes_between(leveldb::DB& db, leveldb::Slice from, leveldb::Slice to) {
   const leveldb::Range range(from, to);
@@ -135,38 +150,128 @@ leveldb::Status Database::compact_tables(leveldb::Slice begin, leveldb::Slice en
 /// The range may begin within a table of the bottom level, so its first key is touched as well.
 EngineResult<void> Database::compact(const KeyRange& keys) {
   if (failed() || !env_->has_executor()) return EngineError::kFailed;
-  const leveldb::Status status = compact_tables(keys.start, keys.end, {keys.start});
+  const std::uint64_t unseen = garbage_.batches_before_views();
+  std::set<std::string> touched{keys.start};
+  touched.erase("");
+  const leveldb::Status status = compact_tables(keys.start, keys.end, touched);
   if (!status.ok()) return failure(status);
+  garbage_.compacted(keys, unseen);
   return {};
+}
+
+std::uint64_t Database::all_table_bytes() const {
+  return table_bytes(keys_from(""));
 }
 
 std::uint64_t Database::stored_bytes() const {
   const ValueFileMetrics values = values_.metrics();
-  return table_bytes_between(*db_, "", slice(kPastAllKeys)) + values.bytes + values.retired_bytes;
+  return all_table_bytes() + values.bytes + values.retired_bytes;
 }
 
-/// Collects value files first, because that leaves outdated places in the tables.
+PlacementRule Database::placement() const {
+  const PlacementRule rule = value_mover_.rule();
+  return {rule.threshold, rule.compresses && compression_allowed_};
+}
+
+EngineResult<TableSurvey> Database::survey(const KeyRange& keys, std::uint64_t bytes_max) const {
+  const Moment now = moment();
+  leveldb::ReadOptions options;
+  options.verify_checksums = true;
+  options.fill_cache = false;
+  options.snapshot = now->tables;
+  const std::unique_ptr<leveldb::Iterator> at(db_->NewIterator(options));
+  at->Seek(keys.start);
+  TableSurvey found;
+  const leveldb::Status status =
+      survey_tables(*at, keys.end, bytes_max, placement(), values_.reader(), &found);
+  if (!status.ok()) return failure(status);
+  return found;
+}
+
+/// Compacts the range from which values have left at once, so that they are not stored twice.
+EngineResult<CompactionStep> Database::place_values(const std::string& from, std::uint64_t bytes) {
+  if (placement().threshold == 0 && values_.empty()) return CompactionStep();
+  EngineResult<TableSurvey> found =
+      survey(keys_from(from), std::min<std::uint64_t>(bytes, buffer_bytes_));
+  if (!found) return found.error();
+  if (found->misplaced.empty() || !values_.has_ample_room())
+    return CompactionStep{.next = found->next,
+                          .bytes_left = found->bytes_to_files + found->bytes_to_tables};
+  value_mover_.move_with_next_flush(std::move(found->misplaced));
+  values_.request_collection(false);
+  flusher_.run_round();
+  if (found->bytes_to_files > found->record_bytes / 8)
+    if (auto done = compact(keys_from(from, found->next)); !done) return done.error();
+  return CompactionStep{found->next};
+}
+
+EngineResult<CompactionStep> Database::collect_marked(bool is_first) {
+  if (is_first) values_.mark_all_garbage();
+  values_.remove_dropped(flusher_.flushes());
+  if (!values_.has_marked()) return CompactionStep();
+  (void)collect_values(false);
+  if (auto status = flusher_.between_rounds([] { return leveldb::Status(); }); !status.ok())
+    return failure(status);
+  return CompactionStep{"more"};
+}
+
+EngineResult<CompactionStep> Database::merge_tables(const std::string& from, std::uint64_t bytes) {
+  CompactionStep step{end_of_range(*db_, from, bytes)};
+  const KeyRange keys = keys_from(from, step.next);
+  const bool is_hindered = garbage_.has_old_view();
+  if (auto done = compact(keys); !done) return done.error();
+  if (is_hindered) {
+    const EngineResult<TableSurvey> live = survey(keys, UINT64_MAX);
+    if (!live) return live.error();
+    const std::uint64_t stored = table_bytes(keys);
+    if (stored > live->needed_bytes + kRangeSizeErrorBytes)
+      step.bytes_left = stored - live->needed_bytes;
+  }
+  if (step.next) return step;
+  values_.remove_dropped(flusher_.flushes());
+  const ValueFileMetrics values = values_.metrics();
+  step.bytes_left += values.bytes - values.live_bytes + values.retired_bytes;
+  return step;
+}
+
 EngineResult<CompactionStep> Database::compact(const std::string& from, std::uint64_t bytes) {
   if (failed() || !env_->has_executor()) return EngineError::kFailed;
   lasting_.drop_parked();
-  CompactionStep step;
-  step.bytes_before = stored_bytes();
-  const std::string below_all_keys(1, '\0');
-  if (from.empty()) values_.mark_all_garbage();
-  if (from <= below_all_keys && values_.has_marked()) {
-    (void)collect_values(false);
-    if (auto status = flusher_.between_rounds([] { return leveldb::Status(); }); !status.ok())
-      return failure(status);
-    return CompactionStep{below_all_keys, step.bytes_before, stored_bytes()};
-  }
-  values_.remove_dropped(flusher_.flushes());
-  step.next = end_of_range(*db_, from, bytes);
-  const leveldb::Slice begin(from);
-  const leveldb::Slice end = step.next ? leveldb::Slice(*step.next) : slice(kPastAllKeys);
-  const leveldb::Status status = compact_tables(begin, end, {});
-  if (!status.ok()) return failure(status);
-  step.bytes_after = stored_bytes();
+  const std::uint64_t before = stored_bytes();
+  const char phase = from.empty() ? kPlacingPhase : from.front();
+  const std::string key = from.substr(from.empty() ? 0 : 1);
+  EngineResult<CompactionStep> step = [&] {
+    if (phase == kPlacingPhase) return place_values(key, bytes);
+    return phase == kCollectingPhase ? collect_marked(key.empty()) : merge_tables(key, bytes);
+  }();
+  if (!step) return step;
+  if (std::optional<std::string>& next = step->next)
+    next = phase + *next;
+  else if (phase != kMergingPhase)
+    next = std::string(1, phase == kPlacingPhase ? kCollectingPhase : kMergingPhase);
+  step->bytes_before = before;
+  step->bytes_after = stored_bytes();
   return step;
+}
+
+EngineResult<std::optional<std::string>> Database::sweep(const std::string& from,
+                                                         bool seeks_garbage) {
+  if (failed() || !env_->has_executor()) return EngineError::kFailed;
+  const EngineResult<TableSurvey> sample = survey(keys_from(from), kSweepSampleBytes);
+  if (!sample) return sample.error();
+  EngineResult<CompactionStep> step = CompactionStep();
+  if (sample->bytes_to_files > sample->record_bytes / 2 && values_.has_ample_room()) {
+    step = place_values(from, kSweepStepBytes);
+  } else if (seeks_garbage && table_bytes(keys_from(from, sample->next)) >
+                                  sample->needed_bytes * 3 / 2 + kRangeSizeErrorBytes) {
+    flusher_.run_round();  // Compression begins with a flush.
+    step = merge_tables(from, kSweepStepBytes);
+  } else if (const auto& next = sample->next) {
+    const std::uint64_t stride = std::max(all_table_bytes() / kSweepSamples, kSweepStrideBytesMin);
+    step->next = end_of_range(*db_, *next, stride).value_or(*next);
+  }
+  if (!step) return step.error();
+  return step->next;
 }
 
 }  // namespace cairn::kv

@@ -21,8 +21,8 @@ EngineResult<bool> Database::load_value(std::string_view key, std::string* recor
 
 /// While copies are not allowed, this also removes the files that ended views have freed, because
 /// nobody calls collect_values() then.
-void Database::allow_value_copies(bool allowed) {
-  values_.allow_copies(allowed);
+void Database::allow_value_copies(bool allowed, std::optional<std::uint64_t> room) {
+  values_.allow_copies(allowed, room);
   if (allowed) return;
   values_.post_removal(flusher_.flushes());
   settle();

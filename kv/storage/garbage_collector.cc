@@ -111,7 +111,7 @@ TableGaps GarbageCollector::survey(const std::set<std::string>& fresh, bool with
 void GarbageCollector::find_gaps_at_start() {
   std::optional<std::set<std::string>> probes = hints_.load();
   if (!probes) {
-    const std::uint64_t stored = database_.table_bytes(KeyRange{{}, std::string(kPastAllKeys)});
+    const std::uint64_t stored = database_.all_table_bytes();
     if (stored < kSampledTableBytesMin) return;
     sample_tables(stored);
     probes = take_reported();

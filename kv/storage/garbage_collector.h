@@ -43,6 +43,10 @@ class GarbageCollector {
     map_.note(key, bytes, batches_ + 1);
     runs_.note(key);
   }
+  /// Notes about `bytes` of garbage at a key that no list will have to pass.
+  void note_space(std::string_view key, std::uint64_t bytes) {
+    map_.note(key, bytes, batches_ + 1);
+  }
   void batch_written() {
     ++batches_;
     runs_.batch_written();
@@ -65,6 +69,15 @@ class GarbageCollector {
   /// Takes one bounded step and waits for it. Returns false if nothing was left to do. It must not
   /// run on the background executor, nor concurrently with Database::compact().
   [[nodiscard]] bool step(bool calm);
+  /// Returns how many batches were flushed before the oldest open view. A compaction frees only
+  /// what these have replaced.
+  [[nodiscard]] std::uint64_t batches_before_views() const { return terms(false).batch; }
+  [[nodiscard]] bool has_old_view() const {
+    return batches_before_views() < *index_.current()->era;
+  }
+  void compacted(const KeyRange& keys, std::uint64_t batches) {
+    map_.forget_samples(keys, batches);
+  }
   [[nodiscard]] GarbageMetrics metrics() const;
 
  private:

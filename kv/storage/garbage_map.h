@@ -44,6 +44,8 @@ class GarbageMap {
   [[nodiscard]] bool may_have_work(const Terms& terms) const;
   /// Returns the next range to compact, and forgets its garbage. One call at a time.
   [[nodiscard]] std::optional<KeyRange> take(const Terms& terms, const Tables& tables);
+  /// Forgets the garbage that the batches up to this one have left in the range.
+  void forget_samples(const KeyRange& keys, std::uint64_t batch);
 
   [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
   [[nodiscard]] std::uint64_t unflushed_bytes() const { return unflushed_bytes_; }
@@ -64,7 +66,6 @@ class GarbageMap {
   void add_sample(std::string_view key, std::uint64_t batch);
   [[nodiscard]] std::optional<KeyRange> take_dead_range(const Terms& terms, const Tables& tables);
   [[nodiscard]] std::optional<KeyRange> take_samples(const Terms& terms, const Tables& tables);
-  void forget_samples(const KeyRange& keys, std::uint64_t batch);
   /// These two need the mutex.
   void thin_out();
   void recount();

@@ -24,6 +24,10 @@ constexpr std::string_view kNextValueFileKey = "\0Vn"sv;
 constexpr std::uint64_t kSmallValueFileShare = 16, kSmallValueFilesMax = 32;
 /// A flush looks through at most this many times the bytes that it may copy.
 constexpr std::uint64_t kCollectedPerCopied = 4;
+/// A file is collected once one byte in so many is dead.
+constexpr std::uint64_t kDeadShareUsual = 2, kDeadShareCalm = 3, kDeadShareOnLowDisk = 16;
+/// The collection is overdue once the dead bytes exceed the live ones by this much.
+constexpr std::uint64_t kOverdueDeadBytes = 4u << 20;
 
 std::string value_file_key(std::uint64_t file) {
   std::string key(kValueFileKeys);
@@ -293,22 +297,53 @@ void ValueFiles::end_move() {
 
 // --- collection
 
+void ValueFiles::allow_copies(bool allowed, std::optional<std::uint64_t> room) {
+  const std::lock_guard lock(mutex_);
+  copies_allowed_ = allowed;
+  room_ = room;
+}
+
+bool ValueFiles::has_ample_room() const {
+  const std::lock_guard lock(mutex_);
+  return copies_allowed_ && !room_;
+}
+
+bool ValueFiles::is_small(const ValueFile& file) const {
+  return file.bytes < buffer_bytes_ / kSmallValueFileShare;
+}
+
+std::uint64_t ValueFiles::small_files() const {
+  return static_cast<std::uint64_t>(std::ranges::count_if(
+      recorded_.files, [this](const auto& one) { return is_small(one.second); }));
+}
+
+/// Says whether the disk has room for a copy of so many bytes, and as much again for the table of
+/// their places. While a view keeps collected files, more copies would take space and free none.
+bool ValueFiles::fits(std::uint64_t live_bytes) const {
+  return !room_ || live_bytes == 0 || (2 * live_bytes <= *room_ && totals_.retired_bytes == 0);
+}
+
+/// Says whether even a flush that somebody waits for must collect. A program that closes its store
+/// soon after opening it makes no other flushes.
+bool ValueFiles::is_overdue() const {
+  return room_ || totals_.bytes > 2 * totals_.live_bytes + kOverdueDeadBytes ||
+         small_files() >= 2 * kSmallValueFilesMax;
+}
+
 /// Returns the files worth collecting: usually those that are half dead. At that share, one byte is
 /// copied for each byte freed, and the files take at most twice the space of their live values.
 std::vector<const ValueFiles::Files::value_type*> ValueFiles::due(Effort effort) const {
   if (salvages_) return {};
-  const auto is_small = [this](const Files::value_type& one) {
-    return one.second.bytes < buffer_bytes_ / kSmallValueFileShare;
-  };
-  const bool joins_small =
-      std::cmp_greater_equal(std::ranges::count_if(recorded_.files, is_small), kSmallValueFilesMax);
-  const std::uint64_t dead_share = effort == Effort::kThorough ? 3 : 2;
+  const bool joins_small = small_files() >= kSmallValueFilesMax;
+  std::uint64_t dead_share = effort == Effort::kThorough ? kDeadShareCalm : kDeadShareUsual;
+  if (room_) dead_share = kDeadShareOnLowDisk;
   std::vector<const Files::value_type*> found;
   for (const Files::value_type& one : recorded_.files) {
     const ValueFile& file = one.second;
-    const bool is_worth_copying = file.must_go || (joins_small && is_small(one)) ||
+    const bool is_worth_copying = file.must_go || (joins_small && is_small(file)) ||
                                   (file.bytes - file.live_bytes) * dead_share >= file.bytes;
-    if (file.live_bytes == 0 || (effort != Effort::kNoCopies && is_worth_copying))
+    if (file.live_bytes == 0 ||
+        (effort != Effort::kNoCopies && is_worth_copying && fits(file.live_bytes)))
       found.push_back(&one);
   }
   return found;
@@ -319,7 +354,7 @@ std::map<std::uint64_t, std::uint64_t> ValueFiles::choose(std::uint64_t moved_by
   const std::lock_guard lock(mutex_);
   const std::optional<Effort> requested = std::exchange(requested_, std::nullopt);
   const bool copies = copies_allowed_;
-  if (copies && !requested && moved_bytes == 0) return {};
+  if (copies && !requested && moved_bytes == 0 && !is_overdue()) return {};
   const std::uint64_t copied_max = std::max(moved_bytes, buffer_bytes_);
   auto candidates = due(copies ? requested.value_or(Effort::kUsual) : Effort::kNoCopies);
   std::ranges::stable_sort(candidates, {}, [](const Files::value_type* one) {
@@ -330,6 +365,7 @@ std::map<std::uint64_t, std::uint64_t> ValueFiles::choose(std::uint64_t moved_by
   for (const auto* one : candidates) {
     if (copies && (live_bytes >= copied_max || bytes >= kCollectedPerCopied * copied_max)) break;
     live_bytes += one->second.live_bytes;
+    if (!fits(live_bytes)) break;
     bytes += one->second.bytes;
     chosen.emplace(one->first, one->second.bytes);
   }
@@ -355,8 +391,9 @@ void ValueFiles::mark_all_garbage() {
 
 bool ValueFiles::has_marked() const {
   const std::lock_guard lock(mutex_);
-  return !salvages_ && copies_allowed_ &&
-         std::ranges::any_of(recorded_.files, [](const auto& one) { return one.second.must_go; });
+  return copies_allowed_ && std::ranges::any_of(due(Effort::kUsual), [](const auto* one) {
+           return one->second.must_go;
+         });
 }
 
 std::optional<FileFault> ValueFiles::check(leveldb::DB& db, const leveldb::Snapshot* snapshot,

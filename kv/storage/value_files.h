@@ -91,7 +91,10 @@ class ValueFiles {
 
   // --- collection
   /// Until copies are allowed, a flush drops only the files from which nothing has to be copied.
-  void allow_copies(bool allowed) { copies_allowed_ = allowed; }
+  /// A `room` means that the disk is low. Less garbage is then worth collecting, but the copies of
+  /// one flush must fit into so many bytes.
+  void allow_copies(bool allowed, std::optional<std::uint64_t> room);
+  [[nodiscard]] bool has_ample_room() const;
   /// Says whether a file is worth collecting. `calm` means that nobody writes, so that less garbage
   /// is worth the work.
   [[nodiscard]] bool has_garbage(bool calm) const;
@@ -99,6 +102,7 @@ class ValueFiles {
   void request_collection(bool calm);
   /// Marks every file that has any garbage now for collection.
   void mark_all_garbage();
+  /// Says whether a marked file can be collected now.
   [[nodiscard]] bool has_marked() const;
   /// Returns what the next flush will have to copy, as far as that is known.
   [[nodiscard]] std::uint64_t pending_bytes() const {
@@ -125,6 +129,10 @@ class ValueFiles {
   // These need the mutex.
   [[nodiscard]] std::vector<const Files::value_type*> due(Effort effort) const;
   [[nodiscard]] bool is_removable(const ValueFile& file, std::uint64_t flushes) const;
+  [[nodiscard]] bool is_small(const ValueFile& file) const;
+  [[nodiscard]] std::uint64_t small_files() const;
+  [[nodiscard]] bool fits(std::uint64_t live_bytes) const;
+  [[nodiscard]] bool is_overdue() const;
   void note_miscount(ValueFile& file);
 
   wal::FileSystem& file_system_;
@@ -146,6 +154,7 @@ class ValueFiles {
   std::vector<std::weak_ptr<const std::uint64_t>> older_pins_;
   std::optional<Effort> requested_;
   std::vector<std::string> unneeded_damage_;
+  std::optional<std::uint64_t> room_;
   ValueFileMetrics totals_;
   std::uint64_t relocating_to_ = 0;
 };

@@ -14,19 +14,42 @@ ValueMover::ValueMover(ValueFiles& files, LevelDbEnv& env, const EngineOptions& 
                        Failed failed)
     : files_(files),
       env_(env),
-      threshold_(options.value_file_threshold),
-      compresses_(options.compression != TableCompression::kOff),
+      rule_{options.value_file_threshold, options.compression != TableCompression::kOff},
       failed_(std::move(failed)) {}
+
+PlacementRule ValueMover::rule() const {
+  const bool is_allowed = allowed_from_ != std::numeric_limits<std::uint64_t>::max();
+  return {is_allowed ? rule_.threshold : 0, rule_.compresses};
+}
+
+void ValueMover::move_with_next_flush(std::vector<MisplacedValue> values) {
+  const std::lock_guard lock(mutex_);
+  misplaced_ = std::move(values);
+}
 
 void ValueMover::begin(leveldb::DB& db, std::uint64_t batches) {
   db_ = &db;
-  separates_ = threshold_ != 0 && batches >= allowed_from_;
+  separates_ = batches >= allowed_from_;
   collects_ = false;
 }
 
 bool ValueMover::is_large(const Memtable::Value& value) const {
   return separates_ && value.size >= kItemTrailerBytes &&
-         value.size - kItemTrailerBytes >= threshold_;
+         rule_.is_large(value.size - kItemTrailerBytes);
+}
+
+bool ValueMover::may_share_block(const Memtable::Value& value) const {
+  return is_large(value) && rule_.may_share_block(value.size - kItemTrailerBytes);
+}
+
+bool ValueMover::are_similar(std::span<const Taken> run) const {
+  SimilaritySample sample;
+  for (const auto& [entry, value] : run) {
+    if (sample.is_full()) break;
+    if (may_share_block(*value))
+      sample.add(value->bytes().substr(0, value->size - kItemTrailerBytes));
+  }
+  return sample.gain() >= SimilaritySample::kGainMin;
 }
 
 bool ValueMover::take(const Memtable::Entry& entry, const Memtable::Value& value) {
@@ -40,23 +63,60 @@ bool ValueMover::take(const Memtable::Entry& entry, const Memtable::Value& value
 leveldb::Status ValueMover::write_taken() {
   if (taken_.empty()) return {};
   if (taken_.front().entry->key() > taken_.back().entry->key()) std::ranges::reverse(taken_);
-  for (const auto& [entry, value] : std::exchange(taken_, {}))
-    if (auto status = write(*entry, *value); !status.ok()) return reported(status);
+  const std::vector<Taken> taken = std::exchange(taken_, {});
+  for (std::span rest(taken); !rest.empty();) {
+    const std::span run = rest.first(std::min(rest.size(), SimilaritySample::kRunValues));
+    rest = rest.subspan(run.size());
+    const bool is_similar = are_similar(run);
+    for (const auto& [entry, value] : run)
+      if (auto status = write(*entry, *value, is_similar); !status.ok()) return reported(status);
+  }
   return reported(commit());
 }
 
 /// Writes one record. A value that does not match its trailer stays in the tables, where the scrub
 /// will find it.
-leveldb::Status ValueMover::write(const Memtable::Entry& entry, const Memtable::Value& value) {
+leveldb::Status ValueMover::write(const Memtable::Entry& entry, const Memtable::Value& value,
+                                  bool is_similar) {
   const std::string_view key = entry.key(), record = value.bytes();
   if (entry.was_removed)
     if (auto status = release(key); !status.ok()) return status;
-  if (!is_large(value) || !is_sound_item(record)) {
-    value.removed ? batch_.Delete(slice(key)) : batch_.Put(slice(key), slice(record));
-    return commit_if_full();
+  if (is_large(value) && !(is_similar && may_share_block(value)) && is_sound_item(record))
+    return write_to_file(key, record);
+  value.removed ? batch_.Delete(slice(key)) : batch_.Put(slice(key), slice(record));
+  return commit_if_full();
+}
+
+/// Looks the item up again, because a flush may have replaced it since the survey.
+leveldb::Status ValueMover::move(const MisplacedValue& value) {
+  std::optional<ValuePlace> place;
+  record_.clear();
+  leveldb::Status status = look_up_place(*db_, nullptr, value.key, &record_, &place);
+  if (!status.ok() || place.has_value() == value.belongs_in_file) return status;
+  if (!place) {
+    const bool is_due =
+        is_sound_item(record_) && rule_.is_large(record_.size() - kItemTrailerBytes);
+    return is_due ? write_to_file(value.key, record_) : status;
   }
+  status = files_.reader().load(record_, ValueReader::Reading::kAlone);
+  if (!status.ok()) return status;
+  files_.count_dead(value.key, *place);
+  batch_.Put(value.key, record_);
+  return commit_if_full();
+}
+
+leveldb::Status ValueMover::move_misplaced() {
+  std::vector<MisplacedValue> values;
+  if (const std::lock_guard lock(mutex_); separates_) values.swap(misplaced_);
+  if (values.empty()) return {};
+  for (const MisplacedValue& value : values)
+    if (auto status = move(value); !status.ok()) return status;
+  return commit();
+}
+
+leveldb::Status ValueMover::write_to_file(std::string_view key, std::string_view record) {
   const std::string_view plain = record.substr(0, record.size() - kItemTrailerBytes);
-  const auto compressed = compresses_ ? compress_block(plain) : std::nullopt;
+  const auto compressed = rule_.compresses ? compress_block(plain) : std::nullopt;
   const bool gains = compressed && compressed->size() < plain.size();
   return append(key, gains ? *compressed : plain, record);
 }
@@ -71,7 +131,7 @@ leveldb::Status ValueMover::release(std::string_view key) {
 leveldb::Status ValueMover::append(std::string_view key, std::string_view bytes,
                                    std::string_view record) {
   if (!file_) {
-    file_number_ = files_.create(collects_ ? 0 : threshold_);
+    file_number_ = files_.create(collects_ ? 0 : rule_.threshold);
     file_bytes_ = 0;
     leveldb::WritableFile* created = nullptr;
     leveldb::Status status = env_.NewWritableFile(files_.reader().path_of(file_number_), &created);
@@ -116,6 +176,7 @@ leveldb::Status ValueMover::close_file() {
 /// file of their own.
 leveldb::Status ValueMover::finish(std::size_t moved_bytes) {
   if (auto status = write_taken(); !status.ok()) return status;
+  if (auto status = move_misplaced(); !status.ok()) return reported(status);
   if (auto status = close_file(); !status.ok()) return reported(status);
   collects_ = true;
   for (const auto& [number, bytes] : files_.choose(moved_bytes))

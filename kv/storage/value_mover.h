@@ -17,12 +17,15 @@
 #include <functional>
 #include <limits>
 #include <memory>
+#include <mutex>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "kv/storage/leveldb_env.h"
 #include "kv/storage/memtable.h"
+#include "kv/storage/table_survey.h"
 #include "kv/storage/types.h"
 #include "kv/storage/value_files.h"
 
@@ -36,6 +39,10 @@ class ValueMover {
 
   /// Lets flushes that hold this batch or later ones write value files. Any thread may call it.
   void allow_from(std::uint64_t batch) { allowed_from_ = std::min(allowed_from_.load(), batch); }
+  /// Returns the rule of the next flush. Any thread may call this function and the next.
+  [[nodiscard]] PlacementRule rule() const;
+  /// Has the next flush move these values, unless they have changed their side by then.
+  void move_with_next_flush(std::vector<MisplacedValue> values);
 
   /// Begins the flush that holds the first `batches` batches.
   void begin(leveldb::DB& db, std::uint64_t batches);
@@ -46,7 +53,7 @@ class ValueMover {
   [[nodiscard]] leveldb::Status write_taken();
   /// Ends a flush, and collects files in proportion to its `moved_bytes`, so that writers cannot
   /// make garbage faster than it is removed. A flush that somebody waits for passes 0, and leaves
-  /// the collection to a later flush.
+  /// the collection to a later flush unless it is overdue.
   [[nodiscard]] leveldb::Status finish(std::size_t moved_bytes);
   [[nodiscard]] ValueFiles::Pin pin() const { return files_.pin(); }
 
@@ -57,7 +64,13 @@ class ValueMover {
   };
 
   [[nodiscard]] bool is_large(const Memtable::Value& value) const;
-  leveldb::Status write(const Memtable::Entry& entry, const Memtable::Value& value);
+  [[nodiscard]] bool may_share_block(const Memtable::Value& value) const;
+  [[nodiscard]] bool are_similar(std::span<const Taken> run) const;
+  leveldb::Status write(const Memtable::Entry& entry, const Memtable::Value& value,
+                        bool is_similar);
+  leveldb::Status write_to_file(std::string_view key, std::string_view record);
+  leveldb::Status move(const MisplacedValue& value);
+  leveldb::Status move_misplaced();
   leveldb::Status release(std::string_view key);
   /// Adds `bytes` to the open file, and their place with the trailer of `record` to the batch.
   leveldb::Status append(std::string_view key, std::string_view bytes, std::string_view record);
@@ -69,10 +82,11 @@ class ValueMover {
 
   ValueFiles& files_;
   LevelDbEnv& env_;
-  const std::size_t threshold_;
-  const bool compresses_;
+  const PlacementRule rule_;
   const Failed failed_;
   std::atomic<std::uint64_t> allowed_from_{std::numeric_limits<std::uint64_t>::max()};
+  std::mutex mutex_;  // guards misplaced_
+  std::vector<MisplacedValue> misplaced_;
 
   leveldb::DB* db_ = nullptr;
   bool separates_ = false, collects_ = false;

@@ -104,9 +104,13 @@ int compact(const Context& context) {
     worst = std::max(worst, status);
     if (status != kDone) continue;
     boost::json::object result = json_object(response.body);
-    const std::string line = "node " + std::to_string(target.id) + ": compacted from " +
-                             size_text(json_number(result, "bytes_before")) + " to " +
-                             size_text(json_number(result, "bytes_after")) + "\n";
+    std::string line = "node " + std::to_string(target.id) + ": compacted from " +
+                       size_text(json_number(result, "bytes_before")) + " to " +
+                       size_text(json_number(result, "bytes_after")) + "\n";
+    if (const auto left = json_number(result, "bytes_left"); left != 0)
+      line += "  " + size_text(left) +
+              " are left: compact again when snapshots, backups and writes have ended and the disk "
+              "has room\n";
     if (context.output == Output::kTable && !print(line)) return kRefused;
     result["node"] = target.id;
     nodes.emplace_back(std::move(result));

@@ -249,12 +249,15 @@ void ItemStore::transfer(Group& group, std::string_view key, std::string_view re
 }
 
 /// Overwrites a record. If the old value may be in a value file, the key is deleted first, because
-/// the flush learns of dead values only from deletions.
+/// the flush learns of dead values only from deletions. A value that shrinks much counts as
+/// garbage, because such writes would take too long to cause a flush or a merge by themselves.
 void ItemStore::replace_record(std::string_view full_key, const MetadataTable::Entry& before,
                                std::string_view record) {
   if (before.present() && database_.value_files().may_hold(before.value_size))
     changes_.remove(full_key);
   changes_.put(full_key, record);
+  if (before.present() && before.value_size / 4 >= record.size())
+    database_.garbage().note_space(full_key, before.value_size);
 }
 
 void ItemStore::tell(Group& group, ItemUpdate update, std::string_view record) {

@@ -127,7 +127,7 @@ class HistoryTable final : public Table, public ItemObserver {
   void keep_in_block(const OldItem& item, std::uint64_t sequence, bool indexed,
                      std::uint64_t item_word, Changes& changes);
   void remove_first(const OldItemReader& reader, Changes& changes);
-  void cut_record(const Cursor& record, bool whole, Changes& changes);
+  void cut_record(const Cursor& record, bool whole, Applying& entry);
   std::string_view item_key(std::uint64_t sequence);
   std::string_view index_key(const OldItem& item, std::uint64_t sequence);
   void toggle(Space space, std::string_view full_key, std::string_view value);
@@ -329,7 +329,7 @@ EngineResult<void> HistoryTable::expire_some(Applying& entry) {
       removed_bytes += reader.stored().size();
     }
     if (reader.damaged()) return entry.database.corrupt();
-    if (head_.first != first) cut_record(cursor, !stopped, entry.changes);
+    if (head_.first != first) cut_record(cursor, !stopped, entry);
     if (!stopped) cursor.next();
   }
   if (!stopped) head_.first_replaced = head_.empty() ? 0 : entry.revision;
@@ -357,16 +357,16 @@ void HistoryTable::remove_first(const OldItemReader& reader, Changes& changes) {
 }
 
 /// Takes the removed old items out of their record. A block keeps its key while it shrinks.
-void HistoryTable::cut_record(const Cursor& record, bool whole, Changes& changes) {
+void HistoryTable::cut_record(const Cursor& record, bool whole, Applying& entry) {
   if (record.key() == kOpenBlockKey) {
     open_unsaved_ = true;
     return cut_block(open_, head_.first);
   }
   key_.assign(items_prefix_).append(record.key());
-  if (whole) return changes.remove(key_);
-  value_.assign(record.value());
-  cut_block(value_, head_.first);
-  changes.put(key_, value_);
+  if (whole) entry.database.garbage().note_space(key_, record.value().size());
+  if (whole) return entry.changes.remove(key_);
+  cut_block(value_.assign(record.value()), head_.first);
+  entry.changes.put(key_, value_);
 }
 
 /// These two build a key of the database in `key_`.

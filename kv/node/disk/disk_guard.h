@@ -19,9 +19,11 @@ class DiskGuard {
   explicit DiskGuard(std::uint64_t segment_bytes) : segment_bytes_(segment_bytes) {}
 
   /// What is there, and what LevelDB holds: bytes not yet flushed, bytes of tables, and those of
-  /// them that the merge of level 0 takes.
+  /// them that the merge of level 0 takes. `step_bytes` is the most that one step of a compaction
+  /// rewrites.
   void seen(const DiskSpace& space, std::uint64_t unflushed_bytes, std::uint64_t table_bytes,
-            std::uint64_t level0_merge_bytes = 0) {
+            std::uint64_t level0_merge_bytes = 0, std::uint64_t step_bytes = kCompactionMax) {
+    step_ = std::max(step_bytes, level0_merge_bytes);
     level0_merge_ = level0_merge_bytes;
     space_ = space;
     unflushed_ = unflushed_bytes;
@@ -48,6 +50,12 @@ class DiskGuard {
   [[nodiscard]] std::uint64_t line() const { return line_; }
   /// Room for tables that are merged so that what was deleted goes.
   [[nodiscard]] bool lets_merge() const { return known_ ? space_.free >= merge_ : low_; }
+  /// Returns how much the collection of value files may write at once, if the disk is low.
+  [[nodiscard]] std::optional<std::uint64_t> room_for_collection() const {
+    if (!low_) return std::nullopt;
+    if (!known_) return UINT64_MAX;
+    return space_.free - std::min(space_.free, flush_ + kSmallestFlush);
+  }
   /// Keys were deleted since this was asked last, at most once a second: their room comes back only
   /// after a flush.
   [[nodiscard]] bool deletes_wait(std::uint64_t deletes, std::chrono::microseconds now) {
@@ -90,6 +98,7 @@ class DiskGuard {
   static constexpr std::uint64_t kCompactionMax = 256ull << 20;
   static constexpr std::uint64_t kClientRoomMax = 256ull << 20;
   static constexpr std::uint64_t kUnflushedMin = 8ull << 20;
+  static constexpr std::uint64_t kSmallestFlush = 64ull << 10;
   static constexpr std::uint64_t kAmple = 1ull << 30;
   static constexpr int kRoomyLooks = 10;  // half a second to two
   static constexpr std::chrono::seconds kFlushEvery{1};
@@ -105,7 +114,8 @@ class DiskGuard {
         of_level0 > kCompactionMax ? of_level0 : std::min(tables_ + unflushed_, kCompactionMax);
     kept_ = reserve + segment + flush;
     line_ = reserve + segment + flush + compaction;
-    merge_ = flush + compaction;
+    merge_ = flush + std::min(compaction, step_ + unflushed_);
+    flush_ = flush;
     // It ends when there was room for a while (seen()): no flapping.
     if (space_.free < line_) low_ = true;
     exhausted_ = space_.free < flush;
@@ -115,9 +125,9 @@ class DiskGuard {
   const std::uint64_t segment_bytes_;
   DiskSpace space_;
   std::uint64_t unflushed_ = 0;
-  std::uint64_t tables_ = 0, level0_merge_ = 0;
+  std::uint64_t tables_ = 0, level0_merge_ = 0, step_ = 0;
   std::uint64_t kept_ = 0;
-  std::uint64_t line_ = 0, merge_ = 0;
+  std::uint64_t line_ = 0, merge_ = 0, flush_ = 0;
   int roomy_looks_ = 0;
   std::uint64_t deletes_ = 0;
   std::chrono::microseconds next_flush_{0};

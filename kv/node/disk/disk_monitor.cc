@@ -1,5 +1,6 @@
 #include "kv/node/disk/disk_monitor.h"
 
+#include <algorithm>
 #include <chrono>
 #include <string>
 #include <utility>
@@ -13,12 +14,18 @@ namespace {
 constexpr std::uint64_t kLowFlushBytes = 256u << 10;
 /// The database's files are added up this often while the disk has ample room.
 constexpr Micros kMeasureEvery = std::chrono::seconds{10};
+/// A step of a compaction merges a table with those that it overlaps in the next level. LevelDB
+/// ends a table when that overlap exceeds ten.
+constexpr std::uint64_t kTablesPerCompactionStep = 16;
 
-std::uint64_t bytes_in(wal::FileSystem& files, const std::string& directory) {
+/// Adds up the files of a directory, and of its subdirectories down to `depth`.
+std::uint64_t bytes_in(wal::FileSystem& files, const std::string& directory, int depth = 0) {
   std::uint64_t bytes = 0;
   if (const auto names = files.list(directory)) {
     for (const std::string& name : *names) {
-      if (const auto size = files.file_size(directory + '/' + name)) bytes += *size;
+      const std::string path = std::string(directory).append("/").append(name);
+      if (depth > 0) bytes += bytes_in(files, path, depth - 1);
+      if (const auto size = files.file_size(path)) bytes += *size;
     }
   }
   return bytes;
@@ -33,11 +40,14 @@ void DiskMonitor::look() {
   if (measure) measured_at_ = runtime_.now();
   auto finish =
       runtime_.back_home([this](std::optional<DiskSpace> space, std::optional<std::uint64_t> tables,
-                                std::optional<std::uint64_t> log) {
+                                std::optional<std::uint64_t> log, std::uint64_t quarantine) {
         looking_ = false;
         space_ = space;
         if (tables) database_bytes_ = *tables;
-        if (log) log_bytes_ = *log;
+        if (log) {
+          log_bytes_ = *log;
+          quarantine_bytes_ = quarantine;
+        }
         if (space && life_.serves_reads()) seen(*space, tables.value_or(0));
       });
   seams.log->post([files = seams.files, disk_space = seams.disk_space,
@@ -47,14 +57,21 @@ void DiskMonitor::look() {
     if (measure || (space && !DiskGuard::ample(*space)))
       tables = bytes_in(*files, directory + "/engine");
     if (measure) log = bytes_in(*files, directory + "/wal");
-    finish(space, tables, log);
+    finish(space, tables, log, measure ? bytes_in(*files, directory + "/quarantine", 2) : 0);
   });
 }
 
 void DiskMonitor::seen(const DiskSpace& space, std::uint64_t table_bytes) {
+  Database& database = storage_.engine().database();
+  const std::uint64_t value_bytes = std::min(table_bytes, database.value_files().metrics().bytes);
+  const std::uint64_t step_bytes =
+      std::min(table_bytes - value_bytes,
+               kTablesPerCompactionStep * table_file_bytes(write_buffer_bytes(runtime_.options())));
   if (!storage_.is_transient())  // MemoryBudget limits such a store.
     disk_.seen(space, storage_.engine().metrics().unflushed_bytes, table_bytes,
-               storage_.engine().database().backlog().level0_merge_bytes);
+               database.backlog().level0_merge_bytes, step_bytes);
+  // The GarbageManager does this too, but a program may close its store before the first tick.
+  if (!disk_.low()) database.allow_value_copies(true);
   // Each flush lets the log be cut further.
   if (disk_.low() && !life_.withdrawn() &&
       storage_.engine().metrics().unflushed_bytes > kLowFlushBytes)

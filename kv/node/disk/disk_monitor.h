@@ -24,6 +24,7 @@ class DiskMonitor {
   [[nodiscard]] const std::optional<DiskSpace>& space() const { return space_; }
   [[nodiscard]] std::uint64_t database_bytes() const { return database_bytes_; }
   [[nodiscard]] std::uint64_t log_bytes() const { return log_bytes_; }
+  [[nodiscard]] std::uint64_t quarantine_bytes() const { return quarantine_bytes_; }
 
  private:
   void seen(const DiskSpace& space, std::uint64_t table_bytes);
@@ -34,7 +35,7 @@ class DiskMonitor {
   NodeStorage& storage_;
 
   std::optional<DiskSpace> space_;
-  std::uint64_t database_bytes_ = 0, log_bytes_ = 0;
+  std::uint64_t database_bytes_ = 0, log_bytes_ = 0, quarantine_bytes_ = 0;
   Micros measured_at_{0};
   bool looking_ = false;
   bool was_low_ = false;

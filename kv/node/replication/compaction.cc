@@ -31,9 +31,11 @@ void Compaction::step_from(const std::string& from) {
   if (const auto refused = needs_.refusal()) return end_pass(*refused);
   needs_.step(from, [this, first = from.empty()](const Result<CompactionStep>& step) {
     if (!step) return end_pass(step.error());
-    if (first) bytes_before_ = step->bytes_before;
+    if (first) result_ = {.bytes_before = step->bytes_before};
+    result_.bytes_after = step->bytes_after;
+    result_.bytes_left += step->bytes_left;
     if (const auto& next = step->next) return step_from(*next);
-    end_pass(CompactResult{bytes_before_, step->bytes_after});
+    end_pass(result_);
   });
 }
 

@@ -41,7 +41,7 @@ class Compaction {
 
   Needs needs_;
   std::vector<Callback<CompactResult>> callers_, next_callers_;
-  std::uint64_t bytes_before_ = 0;
+  CompactResult result_;  // of the running pass
 };
 
 }  // namespace cairn::kv

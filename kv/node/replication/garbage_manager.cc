@@ -1,6 +1,7 @@
 #include "kv/node/replication/garbage_manager.h"
 #include "kv/storage/database.h"
 
+#include <algorithm>
 #include <chrono>
 #include <memory>
 #include <utility>
@@ -15,11 +16,19 @@ constexpr std::uint64_t kGarbageFlushedUnderLoad = 4u << 20;
 constexpr Micros kGarbageFlushEvery = std::chrono::seconds{10};
 /// Under load, the pause after a step is this many times as long as the step took.
 constexpr int kGarbageRestFactor = 2;
+/// A node is quiet if it has written less than kSweepBytesMin for this long, as for renewals.
+constexpr Micros kQuietAfter = std::chrono::seconds{10};
+/// A sweep needs this many bytes of tables, and changes of this size and this part of the tables.
+constexpr std::uint64_t kSweepBytesMin = 1u << 20, kSweepChangedShare = 16;
 
 }  // namespace
 
 bool GarbageManager::is_calm() const {
   return runtime_.now() - written_at_ >= kGarbageCalmAfter;
+}
+
+bool GarbageManager::is_quiet() const {
+  return runtime_.now() - loaded_at_ >= kQuietAfter;
 }
 
 void GarbageManager::maintain(const EngineMetrics& metrics) {
@@ -33,25 +42,74 @@ void GarbageManager::maintain(const EngineMetrics& metrics) {
       is_calm() ? unflushed >= kGarbageFlushedWhileCalm
                 : unflushed >= kGarbageFlushedUnderLoad && now - flushed_at_ >= kGarbageFlushEvery;
   if (due && !storage_.flush_under_way()) storage_.start_flush();
-  // While a view keeps collected files, more copies would take space and free none.
-  storage_.engine().database().allow_value_copies(
-      !disk_.low() || (disk_.lets_merge() && metrics.value_files.retired_bytes == 0));
+  const std::optional<std::uint64_t> room = disk_.room_for_collection();
+  storage_.engine().database().allow_value_copies(room != 0u, room);
+  plan_sweep(metrics);
   if (!busy_) step();
 }
 
+/// Values that belong in files are sought under load too, because merges would rewrite them again
+/// and again. Garbage is sought only while the node is quiet, because merges remove most of it.
+void GarbageManager::plan_sweep(const EngineMetrics& metrics) {
+  const Database& database = storage_.engine().database();
+  if (!database.can_compact() || storage_.is_transient()) return;
+  const Micros now = runtime_.now();
+  if (!started_at_) started_at_ = loaded_at_ = now;
+  if (metrics.written_bytes - written_when_loaded_ >= kSweepBytesMin) {
+    written_when_loaded_ = metrics.written_bytes;
+    loaded_at_ = now;
+  }
+  if (sweep_from_ || now - *started_at_ < kQuietAfter) return;
+  const std::uint64_t tables = database.all_table_bytes();
+  if (tables < kSweepBytesMin) return;
+  const std::uint64_t changed = metrics.written_bytes + metrics.garbage.deleted_bytes -
+                                metrics.unflushed_bytes - metrics.garbage.unflushed_bytes;
+  const std::uint64_t enough = std::max(kSweepBytesMin, tables / kSweepChangedShare);
+  const PlacementRule rule = database.placement();
+  const bool has_new_rule = !disk_.low() && std::exchange(swept_rule_, rule) != rule;
+  if (has_new_rule) changed_when_swept_.reset();
+  seeks_garbage_ = !has_new_rule && is_quiet() &&
+                   (!changed_when_swept_ || changed >= *changed_when_swept_ + enough);
+  if (seeks_garbage_) changed_when_swept_ = changed;
+  if (seeks_garbage_ || has_new_rule) sweep_from_.emplace();
+}
+
 void GarbageManager::step() {
+  busy_ = false;
+  if (!life_.running() || life_.withdrawn() || !storage_.has_engine()) return;
   const bool calm = is_calm();
-  busy_ = life_.running() && !life_.withdrawn() && storage_.has_engine() &&
-          (!disk_.low() || disk_.lets_merge()) &&
-          storage_.engine().database().garbage().has_work(calm);
-  if (!busy_) return;
+  const Database& database = storage_.engine().database();
+  if (disk_.low() && !disk_.lets_merge()) {
+    if (disk_.room_for_collection() != 0u && database.has_value_garbage(calm))
+      run([calm](Database& same) { return same.collect_values(calm); });
+  } else if (database.garbage().has_work(calm)) {
+    run([calm](Database& same) { return same.garbage().step(calm); });
+  } else if (sweep_from_ && (!seeks_garbage_ || is_quiet()) && !database.garbage().has_old_view()) {
+    sweep(*sweep_from_);
+  }
+}
+
+/// An error ends the sweep. If the cause is damage, the database has reported that.
+void GarbageManager::sweep(const std::string& from) {
+  const auto next = std::make_shared<std::optional<std::string>>();
+  run(
+      [next, from, seeks_garbage = seeks_garbage_](Database& database) {
+        if (auto swept = database.sweep(from, seeks_garbage)) *next = std::move(*swept);
+        return next->has_value();
+      },
+      [this, next] { sweep_from_ = *next; });
+}
+
+void GarbageManager::run(std::function<bool(Database&)> work, std::function<void()> then) {
+  busy_ = true;
   const auto worked = std::make_shared<bool>(false);
   runtime_.run(
       Worker::kManualCompaction,
-      [engine = storage_.shared_engine(), calm, worked] {
-        *worked = engine->database().garbage().step(calm);
+      [engine = storage_.shared_engine(), work = std::move(work), worked] {
+        *worked = work(engine->database());
       },
-      [this, worked, begun = runtime_.now()] {
+      [this, worked, then = std::move(then), begun = runtime_.now()] {
+        if (then) then();
         busy_ = *worked;
         if (!busy_) return;
         const Micros took = runtime_.now() - begun;

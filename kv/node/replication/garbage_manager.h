@@ -1,15 +1,22 @@
 // Reclaims the space of deleted and expired records in the background. It flushes deletions that
 // would otherwise linger in memory, and paces the engine's compactions so that writes keep most of
 // the disk and the processor. Only the event loop uses this class.
+//
+// The engine's count of garbage misses most overwrites, and all that a restart has preceded. So the
+// tables are also swept (Database::sweep): after a start, and whenever enough of them has changed.
 #pragma once
 
 #include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
 
 #include "kv/engine/engine.h"
 #include "kv/node/disk/disk_guard.h"
 #include "kv/node/disk/node_storage.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/replica/lifecycle.h"
+#include "kv/storage/value_placement.h"
 
 namespace cairn::kv {
 
@@ -24,7 +31,12 @@ class GarbageManager {
 
  private:
   [[nodiscard]] bool is_calm() const;
+  [[nodiscard]] bool is_quiet() const;
+  void plan_sweep(const EngineMetrics& metrics);
   void step();
+  void sweep(const std::string& from);
+  /// Runs `work` in the background and `then` on the loop. If `work` returns true, a step follows.
+  void run(std::function<bool(Database&)> work, std::function<void()> then = nullptr);
 
   const Lifecycle& life_;
   NodeRuntime& runtime_;
@@ -33,6 +45,14 @@ class GarbageManager {
   std::uint64_t written_bytes_ = 0, flushes_ = 0;
   Micros written_at_{0}, flushed_at_{0};
   bool busy_ = false;  // a step is running, or the pause after it
+
+  std::optional<Micros> started_at_;
+  Micros loaded_at_{0};  // when the writes last exceeded a trickle
+  std::uint64_t written_when_loaded_ = 0;
+  std::optional<std::string> sweep_from_;  // none while no sweep is running
+  bool seeks_garbage_ = false;
+  PlacementRule swept_rule_;
+  std::optional<std::uint64_t> changed_when_swept_;  // none until a sweep has sought garbage
 };
 
 }  // namespace cairn::kv

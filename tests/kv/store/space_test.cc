@@ -84,6 +84,21 @@ TEST_F(SpaceTest, Compact_AppliesThePresentThreshold_InBothDirections) {
   }
 }
 
+TEST_F(SpaceTest, Compact_SaysWhatASnapshotKeeps) {
+  for (const std::uint64_t threshold : {0, 1024}) {
+    start(threshold);
+    fill(unique_value);
+    EXPECT_EQ(store().compact().value().bytes_left, 0u);
+    {
+      const auto snapshot = store().snapshot().value();
+      fill(unique_value);
+      EXPECT_NEAR(store().compact().value().bytes_left, kBytes, kBytes * 0.2) << threshold;
+    }
+    EXPECT_TRUE(eventually(store(), [&] { return store().compact().value().bytes_left == 0; }));
+    EXPECT_LT(bytes_of(".val") + bytes_of(".ldb"), kBytes * 12 / 10);
+  }
+}
+
 TEST_F(SpaceTest, RestoredStore_MovesItsValuesToFiles_ByItself) {
   start();
   fill(unique_value);

@@ -243,7 +243,8 @@ struct Options {
   bool create_if_missing = true;
   /// Values of at least so many bytes are kept in value files, where merges do not rewrite them,
   /// from feature level 7 on. 0 keeps all values in the tables. It may differ between nodes and
-  /// between starts, and applies to the values that are written afterwards.
+  /// between starts; compact() applies it to existing values. Similar values below 4 KiB stay in
+  /// the tables, where they compress better, unless the threshold is below 1 KiB.
   std::uint64_t value_file_threshold = 1024;
   /// The "host:port" at which clients reach `etcd`, if that is another, as behind a port mapping.
   /// Every member reports it for this node.

@@ -46,11 +46,14 @@ struct DiskStatus {
   std::uint64_t database_bytes = 0, log_bytes = 0;
 };
 
-/// The size of the database's tables on one node, before and after Store::compact().
+/// The size of the database on one node, before and after Store::compact().
 struct CompactResult {
   std::uint64_t bytes_before = 0, bytes_after = 0;
   Revision revision = 0;  // always 0; every reply has this member
   TimingPtr timing{};
+  /// About how much was not freed or moved, because of open snapshots and backups, writes that came
+  /// meanwhile, or a nearly full disk.
+  std::uint64_t bytes_left = 0;
 };
 
 /// Compacts one node's database, as KeyValue::compact() describes.
