@@ -125,6 +125,7 @@ class Run {
       }
     }
     judge();
+    if (go_on() && !plan_.past_budget) expect_value_files_collected(world_);
     if (go_on()) epilogue();
     return result();
   }

@@ -4,7 +4,6 @@
 #include <csignal>
 #include <cstdint>
 #include <deque>
-#include <filesystem>
 #include <latch>
 #include <thread>
 #include <vector>
@@ -12,19 +11,11 @@
 #include "tests/stress/failure.h"
 #include "tests/stress/model.h"
 #include "tests/stress/reader.h"
+#include "tests/stress/space.h"
 #include "tests/stress/writer.h"
 
 namespace cairn::stress {
 namespace {
-
-std::uint64_t bytes_below(const std::string& directory) {
-  namespace fs = std::filesystem;
-  std::uint64_t sum = 0;
-  std::error_code gone;  // The node removes files meanwhile.
-  for (fs::recursive_directory_iterator at(directory, gone), end; at != end; at.increment(gone))
-    if (const std::uintmax_t bytes = at->file_size(gone); !gone) sum += bytes;
-  return sum;
-}
 
 /// A model with the thread that writes and reads its keys.
 struct Worker {
@@ -67,12 +58,15 @@ class Life {
 
   void check_and_close() {
     nodes_.delays().stop();
-    std::uint64_t live_bytes = 0;
-    for (Worker& worker : workers_) {
-      worker.reader.check_replicas();
-      live_bytes += worker.model.live_bytes();
+    // These two checks wait for the store's timers, so only some lives with large data make them.
+    const bool is_large = live_bytes() >= (8u << 20);
+    if (is_large && nodes_.size() == 1 && dice_.one_in(4)) delete_on_a_full_disk();
+    const bool checks_metrics = is_large && dice_.one_in(8);
+    for (Worker& worker : workers_) worker.reader.check_replicas();
+    for (std::size_t node = 0; node < nodes_.size(); ++node) {
+      check_space(site_.directory_of(node), live_bytes());
+      if (checks_metrics) check_space_metrics(*nodes_.at(node), site_.directory_of(node));
     }
-    for (std::size_t node = 0; node < nodes_.size(); ++node) check_space(node, live_bytes);
     for (std::size_t node = 0; node < nodes_.size(); ++node) nodes_.close(node);
   }
 
@@ -122,13 +116,19 @@ class Life {
     }
   }
 
-  /// The fixed part covers the log, the events, the history and what waits for the next flush.
-  void check_space(std::size_t node, std::uint64_t live_bytes) const {
-    const std::uint64_t bound = 4 * live_bytes + (160u << 20);
-    const std::string directory = site_.directory_of(node);
-    if (eventually([&] { return bytes_below(directory) <= bound; })) return;
-    fail(directory + " is calm, and takes " + std::to_string(bytes_below(directory)) +
-         " bytes for " + std::to_string(live_bytes) + " live ones");
+  [[nodiscard]] std::uint64_t live_bytes() const {
+    std::uint64_t bytes = 0;
+    for (const Worker& worker : workers_) bytes += worker.model.live_bytes();
+    return bytes;
+  }
+
+  void delete_on_a_full_disk() {
+    const FullDisk full(*nodes_.at(0), site_.directory_of(0));
+    for (Worker& worker : workers_)
+      Writer(run_, life_, nodes_, worker.model, worker.dice, 0).remove_nine_in_ten();
+    require(eventually([this] { return !nodes_.at(0)->status().disk.full; }),
+            "the disk stays full although most keys are deleted");
+    check_space(site_.directory_of(0), live_bytes());
   }
 
   const Site& site_;

@@ -17,11 +17,20 @@ std::uint64_t count_deleted(std::span<const Change> changes) {
 
 std::span<const Change> Writer::write() {
   const std::uint64_t kind = dice_.below(100);
-  if (kind < 50) return batch();
+  if (kind < 50) return batch(draw_changes(life_.batch_max));
   if (kind < 65) return transaction();
   if (kind < 66) return remove_prefix();
   if (kind < 70) return put({model_.lasting().end, model_.all().end}, milliseconds{1'000});
   return dice_.below(100) < life_.deletes_percent ? remove() : put(model_.lasting(), {});
+}
+
+void Writer::remove_nine_in_ten() {
+  for (std::size_t index = 0; index < model_.lasting().end;) {
+    std::vector<Change> changes;
+    for (; index < model_.lasting().end && changes.size() < 400; ++index)
+      if (index % 10 != 0) changes.push_back(change_of(index, true));
+    if (!changes.empty()) batch(changes);
+  }
 }
 
 Change Writer::change_of(std::size_t index, bool removes) {
@@ -104,8 +113,7 @@ std::span<const Change> Writer::remove() {
   return commit(result.revision, {&change, 1});
 }
 
-std::span<const Change> Writer::batch() {
-  const std::vector<Change> changes = draw_changes(life_.batch_max);
+std::span<const Change> Writer::batch(const std::vector<Change>& changes) {
   kv::WriteBatch batch;
   for (const Change& one : changes)
     one.after.exists() ? batch.put(model_.key(one.index), one.after.value())

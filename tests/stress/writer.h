@@ -22,13 +22,14 @@ class Writer {
 
   /// Makes one write, and returns its changes. They stay valid until the next write.
   std::span<const Change> write();
+  void remove_nine_in_ten();
   /// Returns the revision of the last write that has changed something.
   [[nodiscard]] kv::Revision revision() const { return revision_; }
 
  private:
   std::span<const Change> put(KeySpan among, milliseconds ttl);
   std::span<const Change> remove();
-  std::span<const Change> batch();
+  std::span<const Change> batch(const std::vector<Change>& changes);
   std::span<const Change> transaction();
   std::span<const Change> remove_prefix();
 

@@ -1,0 +1,26 @@
+// The checks of how much disk a calm store takes, and a disk that seems to be full.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "cairn/kv/store.h"
+
+namespace cairn::stress {
+
+/// Waits until the directory has come down to its bound, or fails.
+void check_space(const std::string& directory, std::uint64_t live_bytes);
+/// Waits until the store's metrics add up to the size of its directory, or fails.
+void check_space_metrics(const kv::Store& store, const std::string& directory);
+
+/// While it lives, this process is told that its disk is so small that a lone store refuses writes
+/// until it has freed a quarter of its database. No write of a file fails for that.
+class FullDisk {
+ public:
+  FullDisk(const kv::Store& store, const std::string& directory);
+  ~FullDisk();
+  FullDisk(const FullDisk&) = delete;
+  FullDisk& operator=(const FullDisk&) = delete;
+};
+
+}  // namespace cairn::stress
