@@ -328,6 +328,7 @@ cairn_library(kv_node INTERNAL
   limits/quota_service.cc
   limits/shares.cc
   limits/wait_shares.cc
+  repair/bad_places.cc
   repair/damage.cc
   repair/scrubber.cc
   repair/state_repair.cc

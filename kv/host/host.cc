@@ -270,7 +270,7 @@ void Host::announce_http(std::string address) {
 
 NodeSeams Host::seams() {
   NodeSeams seams;
-  seams.files = files_.get();
+  seams.files = seams.read_retries = &read_retries_;
   seams.deferred_syncs = deferred_syncs_.get();
   seams.clock = &loop_;
   seams.transport = transport_.get();

@@ -17,6 +17,7 @@
 #include "kv/storage/table_check.h"
 #include "kv/storage/value_format.h"
 #include "wal/manual_executor.h"
+#include "wal/read_retries.h"
 
 namespace cairn::kv {
 namespace {
@@ -164,10 +165,11 @@ class DirectoryCheck {
     are_files_sound_ = report_.findings.empty();
     hashed_groups_ = look_at_hashed_groups(files_, dir_ + "/engine");
     OverlayFileSystem overlay(files_);
+    wal::ReadRetries disk(overlay, dir_);
     StillClock clock;
     wal::ManualExecutor home, log, apply, read;
     NodeSeams seams;
-    seams.files = &overlay;
+    seams.files = &disk;
     seams.clock = &clock;
     seams.loop = &home;
     seams.log = &log;

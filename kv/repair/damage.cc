@@ -77,6 +77,7 @@ Damage::Damage(Runtime& runtime, PeerCalls& peers, const LocalReplicas& replicas
       seams_(seams),
       options_(options),
       self_(membership.self()),
+      bad_places_(runtime, seams.read_retries),
       scrubber_(runtime, data, scrub_hooks(states), *seams.files, options.data_dir,
                 scrub_rate_of(options)) {}
 
@@ -144,9 +145,18 @@ Result<void> Damage::identity_at_start(const Error& error) {
   return Error(Errc::kCorrupt, what);
 }
 
+BadPlaces::State Damage::state_of(const std::string& what) {
+  if (!what.ends_with(wal::kBadPlaceText)) return BadPlaces::State::kNone;
+  return bad_places_.judge(what.substr(0, what.rfind(" at "))).state;
+}
+
 /// From here on this replica promises and serves nothing; leadership goes away first.
 void Damage::found(const std::string& what, bool names_file) {
   if (leaving_ || !life_.works()) return;
+  if (state_of(what) == BadPlaces::State::kUndecided) {
+    if (find_.empty()) find_ = what;
+    return;
+  }
   const bool spared = others_suffice(Others::kAll);
   show(spared ? Distrust::kSetsAside : Distrust::kServesNone, what);
   if (!spared) return doubt("its data are damaged: " + what);
@@ -182,9 +192,21 @@ void Damage::database_failed() {
     found_at_ = runtime_.now();
     runtime_.log(LogLine::Level::kError, "its database is damaged, and shows nothing any more");
   }
+  const BadPlaces::Verdict read = bad_places_.judge(options_.data_dir + "/engine/");
+  if (read.state == BadPlaces::State::kUndecided) {
+    found_at_ = runtime_.now();
+    return lead_nothing();
+  }
+  if (read.state == BadPlaces::State::kPassed && seams_.reopen) {
+    const std::string why = "a read error has not lasted, so its database is opened again";
+    runtime_.log(LogLine::Level::kWarning, why);
+    life_.withdraw(why);
+    leaving_ = true;
+    return seams_.reopen();
+  }
   const bool waits = runtime_.now() < found_at_ + turn() || !others_suffice(Others::kHere);
   if (waits && others_suffice(Others::kAll)) return lead_nothing();
-  found("a table of its database", false);
+  found(read.what.empty() ? "a table of its database" : read.what, !read.what.empty());
 }
 
 void Damage::disowned(Distrust what, const std::string& why) {
@@ -233,6 +255,7 @@ void Damage::tick() {
       runtime_.log(
           LogLine::Level::kWarning,
           what + "; no key needs the damaged bytes, and the file is collected: check the disk");
+  bad_places_.tick();
   scrubber_.tick(runtime_.now());
   tend_find();
 }
@@ -251,11 +274,12 @@ bool Damage::others_are_well() const {
 /// a majority away at once, though each of its members could still have told what it knows.
 void Damage::scrub_found(const std::string& what) {
   if (find_.empty()) found_at_ = runtime_.now();
-  find_ = what;
+  // A read error may yet pass, so it does not take the place of other damage.
+  if (find_.empty() || !what.ends_with(wal::kBadPlaceText)) find_ = what;
   if (others_suffice(Others::kAll))
     runtime_.log(
         LogLine::Level::kWarning,
-        "the scrub found damage (" + find_ + "); data are set aside once all other nodes are well");
+        "the scrub found damage (" + what + "); data are set aside once all other nodes are well");
   tend_find();
 }
 
@@ -269,6 +293,15 @@ void Damage::identity_found(const std::string& what) {
 
 void Damage::tend_find() {
   if (find_.empty()) return;
+  const BadPlaces::State read = state_of(find_);
+  if (read == BadPlaces::State::kPassed)
+    return runtime_.log(
+        LogLine::Level::kWarning,
+        "a read error has not lasted, and the data stay: " + std::exchange(find_, {}));
+  if (read == BadPlaces::State::kUndecided) {
+    found_at_ = runtime_.now();
+    return;
+  }
   const bool waits = runtime_.now() < found_at_ + turn() || !others_are_well();
   if (waits && others_suffice(Others::kAll)) return lead_nothing();
   found(std::exchange(find_, {}), true);

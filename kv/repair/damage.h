@@ -15,6 +15,7 @@
 #include "kv/cluster/identity/identity.h"
 #include "kv/cluster/identity/quarantine.h"
 #include "kv/cluster/membership.h"
+#include "kv/repair/bad_places.h"
 #include "kv/repair/scrubber.h"
 #include "kv/repair/states.h"
 #include "kv/replica/lifecycle.h"
@@ -65,6 +66,8 @@ class Damage {
   [[nodiscard]] bool is_here(raft::NodeId member) const;
   [[nodiscard]] bool others_are_well() const;
   void show(Distrust what, const std::string& why) const;
+  /// Judges the read error that `what` reports. Any other damage has the state kNone.
+  [[nodiscard]] BadPlaces::State state_of(const std::string& what);
   void doubt(const std::string& why);
   /// `successor`: the cluster that it asks for a place in its next life; 0: the same one.
   void end_life(const std::string& why, bool names_file, std::uint64_t successor,
@@ -89,6 +92,7 @@ class Damage {
   const NodeSeams& seams_;
   const Options& options_;
   const NodeNumber self_;
+  BadPlaces bad_places_;
   Scrubber scrubber_;
   std::string find_;  // of the scrubber, that nothing has been done about yet
   Micros found_at_{0};

@@ -239,6 +239,7 @@ void Flusher::advance(Lock& lock, Calls& calls) {
   // What went wrong in its own work LevelDB says to the next who writes.
   leveldb::WriteBatch nothing;
   if (const auto status = db_->Write(leveldb::WriteOptions(), &nothing); !status.ok()) {
+    if (status.IsCorruption()) failed_(status);
     return fail(status, calls);
   }
   if (running_ && running_->step == Round::Step::kMove) move(lock, calls);

@@ -4,6 +4,7 @@
 
 #include "kv/cluster/placement/hash.h"
 #include "kv/command/bytes.h"
+#include "wal/read_retries.h"
 
 namespace cairn::kv {
 namespace {
@@ -80,6 +81,7 @@ Result<std::string> read_all(wal::FileSystem& files, const std::string& path,
   if (*size > kHeadBytes + kind.payload_bytes_max) return damaged(kind, "too large");
   std::string bytes(static_cast<std::size_t>(*size), '\0');
   const auto count = (*file)->read_at(0, bytes);
+  if (!count && wal::is_bad_place(count.error())) return damaged(kind, wal::kBadPlaceText);
   if (!count) return failed(kind.name, "read", count.error());
   bytes.resize(*count);
   return bytes;

@@ -11,6 +11,7 @@
 #include "kv/node/disk/background_sync.h"
 #include "kv/node/disk/recovery.h"
 #include "kv/replica/seams.h"
+#include "kv/storage/database.h"
 
 namespace cairn::kv {
 namespace {
@@ -267,6 +268,8 @@ void NodeStorage::engine_failed(const std::string& what) {
   if (engine_damaged()) return;
   if (engine_->metrics().disk_full && runtime_.seams().reopen)
     life_.await_room(std::string(kShortage) + ", and the engine " + what);
+  else if (const std::string call = engine_->database().disk_failure(); call.starts_with("read "))
+    life_.mark_faulted("the engine could not " + call);
   else
     life_.mark_faulted("the engine " + what);
 }

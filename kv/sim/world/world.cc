@@ -148,7 +148,7 @@ World::~World() {
 NodeSeams World::seams_of(Member& member) {
   Life& life = *member.life;
   NodeSeams seams;
-  seams.files = &member.disk;
+  seams.files = seams.read_retries = &member.read_retries;
   seams.clock = &life.shown_clock;
   seams.transport = life.transport.get();
   seams.loop = &life.home;
