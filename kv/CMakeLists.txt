@@ -330,7 +330,9 @@ cairn_library(kv_node INTERNAL
   limits/wait_shares.cc
   repair/bad_places.cc
   repair/damage.cc
+  repair/scrub_place.cc
   repair/scrubber.cc
+  repair/state_count.cc
   repair/state_repair.cc
   repair/state_rpc.cc
   repair/state_views.cc

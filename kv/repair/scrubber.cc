@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "kv/cluster/identity/identity.h"
+#include "kv/repair/state_count.h"
 #include "kv/storage/database.h"
 #include "kv/storage/manifest.h"
 #include "kv/storage/table_check.h"
@@ -18,11 +19,7 @@ using std::chrono::microseconds;
 constexpr microseconds kFirstPass = std::chrono::seconds{2};
 constexpr microseconds kRest = std::chrono::minutes{10};
 constexpr std::int64_t kReadBytes = 256 << 10;
-constexpr std::size_t kCountBytes = 32 << 10;  // many more may be passed over for them
-/// A count may keep deleted records on the disk up to this share of all tables. The share doubles
-/// with the scrub's allowance of entries, so that a count ends at last under steady deletes.
-constexpr std::uint64_t kKeptGarbageShare = 16;
-constexpr std::uint64_t kKeptGarbageBytesMin = 1u << 20;
+constexpr microseconds kSavePlaceEvery = std::chrono::seconds{5};
 constexpr int kTimeShare = 16;
 constexpr microseconds kTimeCreditMax = microseconds{std::chrono::seconds{1}} / kTimeShare;
 
@@ -31,6 +28,7 @@ struct Look {
   std::vector<std::string> names;
   std::uint64_t bytes = 0;
   std::string fault;
+  std::optional<ScrubPlace> place;
 };
 
 std::optional<FileFault> check(wal::FileSystem& files, const std::string& path,
@@ -47,18 +45,6 @@ bool is_scrubbed(const std::string& name) {
 }
 
 }  // namespace
-
-struct Scrubber::Counting {
-  raft::GroupId group = 0;
-  std::shared_ptr<Engine> engine;
-  std::uint64_t applied_before = 0;  // of all groups: the database keeps whatever is overwritten
-  std::uint64_t deleted_before = 0;  // bytes that can be reclaimed in spite of the count
-  std::vector<raft::GroupId> all_groups;
-  std::uint64_t table_bytes = 0;      // of those
-  std::unique_ptr<StateView> moment;  // gone before the engine
-  StateView::Count sum;
-  bool failed = false;
-};
 
 void Scrubber::stop() {
   rate_ = 0;
@@ -81,6 +67,7 @@ void Scrubber::tick(microseconds now) {
   if (phase_ == Phase::kResting) {
     if (now < next_pass_) return;
     next_pass_ = now + kRest;
+    next_save_ = now + kSavePlaceEvery;
     phase_ = Phase::kIdentity;
   }
   if (counting_ && !busy_) end_costly_count();
@@ -88,7 +75,10 @@ void Scrubber::tick(microseconds now) {
 }
 
 void Scrubber::step() {
-  if (busy_ || rate_ == 0 || credit_ <= 0 || time_credit_ <= microseconds{0}) return;
+  if (busy_ || rate_ == 0) return;
+  const bool has_place = phase_ > Phase::kIdentity && phase_ >= resumed_.phase;
+  if (has_place && last_ >= next_save_ && save_place()) return;
+  if (credit_ <= 0 || time_credit_ <= microseconds{0}) return;
   switch (phase_) {
     case Phase::kResting:
       return;
@@ -118,7 +108,8 @@ void Scrubber::elsewhere(std::function<void()> work, std::function<void()> done)
 void Scrubber::step_identity() {
   const auto look = std::make_shared<Look>();
   elsewhere(
-      [look, files = &files_, dir = dir_] {
+      [look, files = &files_, dir = dir_, is_first = counters_.passes == 0] {
+        if (is_first) look->place = load_scrub_place(*files, dir);
         const auto identity = Identity::look(*files, dir);
         if (!identity && identity.error().code == Errc::kCorrupt)
           look->fault = dir + "/" + identity.error().detail;
@@ -128,6 +119,12 @@ void Scrubber::step_identity() {
         last_segment_ = final_segment_ = 0;
         while (const auto next = data_.log_segment(final_segment_))
           final_segment_ = next->sequence();
+        if (look->place) {
+          resumed_ = saved_ = *look->place;
+          gave_up_ = resumed_.gave_up;
+          must_count_ = resumed_.must_count;
+          last_segment_ = resumed_.phase > Phase::kLog ? final_segment_ : resumed_.number;
+        }
         if (!look->fault.empty()) {
           ++counters_.finds;
           hooks_.identity_found(look->fault);
@@ -144,7 +141,7 @@ void Scrubber::step_log() {
   const auto bytes = static_cast<std::uint64_t>(std::min(credit_, kReadBytes));
   elsewhere(
       [look, bytes, segment = segment_] {
-        // What the disk refuses to give is not known to be damaged; the next pass looks again.
+        // A failure of the whole disk is no damage; the next pass looks again.
         const auto read = segment->go_on(bytes, &look->fault);
         look->bytes = read ? *read : 0;
       },
@@ -162,11 +159,12 @@ void Scrubber::list_tables() {
         const auto names = files->list(engine);
         if (!names) return;
         for (const std::string& name : *names)
-          if (is_scrubbed(name)) look->names.push_back(engine + '/' + name);
+          if (is_scrubbed(name)) look->names.push_back(name);
       },
       [this, look] {
         tables_ = std::move(look->names);
         phase_ = Phase::kTables;
+        skip_checked(tables_);
         step();
       });
 }
@@ -176,13 +174,14 @@ void Scrubber::step_table() {
     phase_ = Phase::kValues;
     if (const auto engine = data_.shared_engine())
       value_files_ = engine->database().value_files().names();
+    skip_checked(value_files_);
     return step();
   }
   const auto look = std::make_shared<Look>();
   elsewhere(
-      [look, files = &files_, path = tables_.back()] {
+      [look, files = &files_, path = dir_ + "/engine/" + tables_.back()] {
         const auto fault = check(*files, path, &look->bytes);
-        // What the disk refuses to give is not known to be damaged; the next pass looks again.
+        // A failure of the whole disk is no damage; the next pass looks again.
         if (fault && !fault->unread) look->fault = path;
       },
       [this, look] {
@@ -216,6 +215,9 @@ void Scrubber::step_value_file() {
   if (value_files_.empty() || !engine) {
     phase_ = Phase::kItems;
     groups_ = hooks_.groups_to_count();
+    std::ranges::sort(groups_);
+    if (resumed_.phase == Phase::kItems)
+      std::erase_if(groups_, [this](raft::GroupId group) { return group > resumed_.number; });
     return step();
   }
   const auto look = std::make_shared<Look>();
@@ -239,67 +241,86 @@ void Scrubber::step_value_file() {
 
 void Scrubber::step_items() {
   if (!counting_) {
-    if (groups_.empty()) {
-      phase_ = Phase::kResting;
-      patience_ = std::exchange(gave_up_, false) ? 2 * patience_ : patience_min_;
-      ++counters_.passes;
-      return;
-    }
-    counting_ = std::make_shared<Counting>();
-    counting_->group = groups_.back();
-    counting_->all_groups = hooks_.groups_to_count();
-    counting_->engine = data_.shared_engine();
-    const EngineMetrics metrics = counting_->engine->metrics();
-    counting_->applied_before = metrics.applied_entries;
-    const GarbageMetrics& garbage = metrics.garbage;
-    counting_->deleted_before =
-        garbage.deleted_bytes - std::min(garbage.deleted_bytes, garbage.unflushed_bytes);
+    if (groups_.empty()) return end_pass();
+    counting_ = std::make_shared<StateCount>(data_.shared_engine(), groups_.back());
     groups_.pop_back();
   }
-  const std::uint64_t before = counting_->sum.bytes;
-  const auto work = [now = counting_] {
-    if (!now->moment) {
-      auto taken = now->engine->state_view(now->group);
-      if (taken) now->moment = std::move(*taken);
-      for (const raft::GroupId group : now->all_groups)
-        now->table_bytes += now->engine->table_bytes(group);
-    }
-    now->failed = !now->moment || !now->moment->count(now->sum, kCountBytes);
-  };
   // What comes home owns no engine: it may lie there until the node has gone.
-  elsewhere(work, [this, mine = std::weak_ptr(counting_), before] {
-    const auto now = mine.lock();
-    if (!now || now != counting_) return step();
-    if (now->failed || now->sum.after.empty()) {
+  const auto done = [this, before = counting_->bytes()] {
+    busy_ = false;
+    if (!counting_) return;
+    const std::uint64_t bytes = counting_->bytes() - before;
+    if (counting_->next() == StateCount::Next::kDone)
+      counted(*std::exchange(counting_, nullptr));
+    else if (counting_->next() == StateCount::Next::kFailed)
       counting_.reset();
-      if (!now->failed) counted(*now);
-    } else {
+    else
       end_costly_count();
-    }
-    spent(now->sum.bytes - before);
-  });
+    spent(bytes);
+  };
+  if (counting_->next() == StateCount::Next::kRead)
+    return elsewhere([count = counting_] { count->step(); }, done);
+  busy_ = true;
+  data_.on_engine(
+      [weak = std::weak_ptr(counting_)](Engine& /*engine*/) {
+        if (const auto count = weak.lock()) count->step();
+      },
+      done);
 }
 
 void Scrubber::end_costly_count() {
-  const EngineMetrics metrics = counting_->engine->metrics();
-  const std::uint64_t growth = patience_ / patience_min_;
-  const std::uint64_t kept_max =
-      growth * std::max(counting_->table_bytes / kKeptGarbageShare, kKeptGarbageBytesMin);
-  if (metrics.applied_entries <= counting_->applied_before + patience_ &&
-      metrics.garbage.deleted_bytes <= counting_->deleted_before + kept_max &&
-      metrics.value_files.retired_bytes <= kept_max)
-    return;
+  if (must_count_ || !counting_->is_costly(patience_)) return;
   counting_.reset();
   gave_up_ = true;
   ++counters_.given_up;
 }
 
-void Scrubber::counted(const Counting& all) {
-  StateBuckets by = all.moment->buckets();
-  for (std::size_t i = 0; i < by.size(); ++i) by[i] ^= all.sum.buckets[i];
+void Scrubber::counted(const StateCount& count) {
+  const StateBuckets by = count.difference();
   if (by == StateBuckets{}) return;
   ++counters_.finds;
-  hooks_.records_differ(all.group, *all.moment, by);
+  has_found_ = true;
+  hooks_.records_differ(count.group(), count.view(), by);
+}
+
+void Scrubber::end_pass() {
+  phase_ = Phase::kResting;
+  must_count_ = std::exchange(gave_up_, false);
+  has_found_ = false;
+  resumed_ = {};
+  ++counters_.passes;
+  save_place();
+}
+
+/// Files and groups are taken from the last to the first, so those that come later do not prolong a
+/// pass.
+ScrubPlace Scrubber::place() const {
+  ScrubPlace place{phase_, gave_up_, must_count_};
+  if (phase_ == Phase::kLog) place.number = last_segment_ - (segment_ ? 1 : 0);
+  if (phase_ == Phase::kTables && !tables_.empty()) place.file = tables_.back();
+  if (phase_ == Phase::kValues && !value_files_.empty()) place.file = value_files_.back();
+  if (phase_ == Phase::kItems && (counting_ || !groups_.empty()))
+    place.number = counting_ ? counting_->group() : groups_.back();
+  return place;
+}
+
+/// The saved place stays before a find, so that a restart finds it again.
+bool Scrubber::save_place() {
+  next_save_ = last_ + kSavePlaceEvery;
+  const std::shared_ptr<Engine> engine = data_.shared_engine();
+  if (has_found_ || place() == saved_ || !engine || engine->highest_level() < kEighthLevel)
+    return false;
+  saved_ = place();
+  elsewhere([files = &files_, dir = dir_, saved = saved_] { save_scrub_place(*files, dir, saved); },
+            [this] { step(); });
+  return true;
+}
+
+void Scrubber::skip_checked(std::vector<std::string>& names) const {
+  std::ranges::sort(names);
+  if (resumed_.phase > phase_) names.clear();
+  if (resumed_.phase == phase_)
+    names.erase(std::ranges::upper_bound(names, resumed_.file), names.end());
 }
 
 void Scrubber::spent(std::uint64_t bytes) {
@@ -310,6 +331,7 @@ void Scrubber::spent(std::uint64_t bytes) {
 
 void Scrubber::found(const std::string& what) {
   ++counters_.finds;
+  has_found_ = true;
   hooks_.scrub_found(what);
 }
 

@@ -5,11 +5,10 @@
 // checksum holds is still not what was applied. On the home executor; the reading itself is done on
 // executors.
 //
-// A pass begins soon after the start and then now and then, and goes through all of it once. While
-// a group is counted, what is overwritten there keeps its place on the disk, and what was written
-// since is passed over: that costs time and counts no bytes, so time has a bound of its own. Where
-// too much is written or deleted meanwhile the count is given up, and the next pass allows twice as
-// much.
+// A pass begins soon after the start, where the last run left off, and then now and then. While a
+// group is counted, what is overwritten there keeps its place on the disk, and what was written
+// since is passed over: that costs time and counts no bytes, so time has a bound of its own. If a
+// count keeps too much garbage it is given up, and the next pass gives up none.
 #pragma once
 
 #include <cstdint>
@@ -20,6 +19,7 @@
 #include <vector>
 
 #include "kv/engine/engine.h"
+#include "kv/repair/scrub_place.h"
 #include "kv/replica/durations.h"
 #include "kv/replica/roles.h"
 #include "raft/types.h"
@@ -27,6 +27,8 @@
 #include "wal/wal.h"
 
 namespace cairn::kv {
+
+class StateCount;
 
 struct ScrubCounters {
   std::uint64_t bytes = 0;
@@ -49,7 +51,7 @@ class Scrubber {
   };
 
   /// `rate` in bytes a second, at most; 0: nothing is done. It works a sixteenth of the time at
-  /// most. `patience`: entries that may be applied while one group is counted.
+  /// most. `patience`: entries that one view of a count may outlast in any case.
   Scrubber(Runtime& runtime, LocalData& data, Hooks hooks, wal::FileSystem& files, std::string dir,
            std::uint64_t rate, std::uint64_t patience = 100'000)
       : runtime_(runtime),
@@ -58,7 +60,6 @@ class Scrubber {
         files_(files),
         dir_(std::move(dir)),
         rate_(rate),
-        patience_min_(patience),
         patience_(patience) {}
 
   /// A few times a second.
@@ -67,8 +68,7 @@ class Scrubber {
   [[nodiscard]] const ScrubCounters& counters() const { return counters_; }
 
  private:
-  enum class Phase { kResting, kIdentity, kLog, kTables, kValues, kItems };
-  struct Counting;
+  using Phase = ScrubPhase;
 
   void step();
   void elsewhere(std::function<void()> work, std::function<void()> done);
@@ -80,7 +80,13 @@ class Scrubber {
   void step_value_file();
   void step_items();
   void end_costly_count();
-  void counted(const Counting& all);
+  void counted(const StateCount& count);
+  void end_pass();
+  [[nodiscard]] ScrubPlace place() const;
+  /// Returns true if it has begun to save the place.
+  bool save_place();
+  /// Drops the files of the present phase that the last run has checked.
+  void skip_checked(std::vector<std::string>& names) const;
   void spent(std::uint64_t bytes);
   void found(const std::string& what);
 
@@ -103,10 +109,12 @@ class Scrubber {
   std::vector<std::string> tables_, value_files_;
   bool has_flushed_ = false;  // for the sake of the next value file
   std::vector<raft::GroupId> groups_;
-  std::shared_ptr<Counting> counting_;
-  const std::uint64_t patience_min_;
-  std::uint64_t patience_;  // of this pass
-  bool gave_up_ = false;
+  std::shared_ptr<StateCount> counting_;
+  const std::uint64_t patience_;
+  bool gave_up_ = false, must_count_ = false;  // as in ScrubPlace
+  bool has_found_ = false;                     // in this pass
+  ScrubPlace resumed_, saved_;
+  std::chrono::microseconds next_save_{0};
   ScrubCounters counters_;
 };
 

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "kv/cluster/identity/identity.h"
+#include "kv/repair/state_count.h"
 #include "tests/kv/replica/fake_roles.h"
 #include "tests/kv/replica/world.h"
 #include "wal/manual_executor.h"
@@ -87,6 +88,10 @@ class ScrubberTest : public ::testing::Test, private test::FakeRoles {
     beside();
     done();
   }
+  void on_engine(std::function<void(Engine&)> work, std::function<void()> done) override {
+    work(*small->engine);
+    done();
+  }
   void between_tables(std::function<void()> work, std::function<void()> done) {
     ++second_looks;
     writer_ends();
@@ -132,11 +137,11 @@ TEST_F(ScrubberTest, LooksThatTakeLong_LeaveMostOfTheTimeToOthers) {
 }
 
 // What is overwritten beside a count stays on the disk until it ends.
-TEST_F(ScrubberTest, ManyWritesBesideACount_ItIsGivenUp_ThenHasMorePatience) {
+TEST_F(ScrubberTest, ManyWritesBesideACount_ItIsGivenUp_AndTheNextPassCompletesIt) {
   small = std::make_unique<test::SmallEngine>(std::vector<raft::NodeId>{1});
   for (int i = 0; i < 10; ++i) small->put("item" + std::to_string(i), std::string(10'000, 'v'));
   beside = [&] {
-    for (int i = 0; i < kPatience * 2 / 3; ++i) small->put("busy", "v");
+    for (int i = 0; i < kPatience * 3; ++i) small->put("busy", "v");
   };
   pass();  // of items: four looks
   EXPECT_EQ(scrubber->counters().given_up, 1u);
@@ -167,6 +172,31 @@ TEST_F(ScrubberTest, ManyBytesDeletedBesideACount_ItLetsThemGo_AndTheNextPassCou
   EXPECT_EQ(scrubber->counters().passes, 2u);
   EXPECT_EQ(scrubber->counters().given_up, 1u);
   EXPECT_GT(scrubber->counters().bytes, 1'000'000u);
+}
+
+TEST(StateCount, InSlicesUnderWrites_ReadsEachItemOnce_AndConfirmsADifference) {
+  constexpr int kItems = 400;
+  const std::string value(10'000, 'v');
+  const auto key = [](int i) { return "item" + std::to_string(i * 37 % kItems); };
+  for (const StateBuckets& wrong : {StateBuckets{}, StateBuckets{7}}) {
+    test::SmallEngine small({1});
+    for (int i = 0; i < kItems; ++i) small.put(key(i), value);
+    small.engine->flush([](const auto& point) { EXPECT_TRUE(point); });
+    const std::uint64_t generation = small.engine->state_view(test::kGroup).value()->generation();
+    ASSERT_TRUE(small.engine->adjust_state(test::kGroup, generation, wrong));
+    StateCount count(small.engine, test::kGroup);
+    int views = 0;
+    for (int i = 0; count.next() != StateCount::Next::kDone; ++i) {
+      ASSERT_NE(count.next(), StateCount::Next::kFailed);
+      views += count.next() == StateCount::Next::kTakeView ? 1 : 0;
+      count.step();
+      small.put(key(i), value);
+      small.apply({Operation::Kind::kRemove, key(i + 5), {}});
+    }
+    EXPECT_GE(views, 4);
+    EXPECT_EQ(count.difference(), wrong);
+    EXPECT_EQ(count.bytes() < kItems * value.size() * 11 / 10, wrong == StateBuckets{});
+  }
 }
 
 TEST_F(ScrubberTest, TableThatIsBeingWritten_IsNoFind) {
