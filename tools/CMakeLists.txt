@@ -10,6 +10,7 @@ cairn_library(tools
   COLD
   lib/client/cluster_client.cc
   lib/status/cluster_page.cc
+  lib/status/wait_limit.cc
   lib/settings/completion.cc
   lib/output/console.cc
   lib/settings/environment.cc

@@ -11,6 +11,7 @@ cairn_test(tools_test
     line_sink_test.cc
     long_run_test.cc
     report_test.cc
+    wait_limit_test.cc
     settings_test.cc
     text_table_test.cc
     txn_lines_test.cc

@@ -6,9 +6,11 @@
 #include "kv/command/count_text.h"
 #include "kv/offline/addresses.h"
 #include "tools/kvctl/kvctl.h"
+#include "tools/kvctl/nodes.h"
 #include "tools/lib/settings/flag_makers.h"
 #include "tools/lib/status/cluster_page.h"
 #include "tools/lib/status/placement_notes.h"
+#include "tools/lib/status/wait_limit.h"
 #include "tools/lib/text/json_view.h"
 #include "tools/lib/text/plain_text.h"
 #include "tools/lib/text/text_table.h"
@@ -145,7 +147,9 @@ std::string obstacles_of(const Context& context, const json::object& cluster) {
 }
 
 int wait_for(const Context& context, std::uint64_t change) {
-  const auto end = std::chrono::steady_clock::now() + context.settings.duration("wait-timeout");
+  using std::chrono::steady_clock;
+  WaitLimit limit(steady_clock::now(), context.settings.duration("wait-timeout"),
+                  context.settings.given("wait-timeout"));
   std::string told;
   for (;;) {
     HttpResponse response;
@@ -156,7 +160,12 @@ int wait_for(const Context& context, std::uint64_t change) {
     progress += obstacles_of(context, cluster);
     if (progress != told) say(progress);
     told = progress;
-    if (std::chrono::steady_clock::now() > end)
+    if (limit.wants_look(steady_clock::now())) {
+      ClusterPage page;
+      if (int status = look_at_cluster(context, page)) return status;
+      limit.look(steady_clock::now(), page);
+    }
+    if (limit.is_over(steady_clock::now()))
       return fail(kRefused, "the change goes on, but is not done yet: see kvctl member list");
     std::this_thread::sleep_for(kPoll);
   }
@@ -394,7 +403,8 @@ Verb member_verb() {
       64,
       {switch_flag("dry-run", "only show what would happen"),
        switch_flag("wait", "until the change is done; progress on stderr"),
-       time_flag("wait-timeout", "600s", "how long --wait waits", 1, kFlagDayMs),
+       time_flag("wait-timeout", "600s",
+                 "how long --wait waits; by default, since the last progress", 1, kFlagDayMs),
        switch_flag("learner", "add without votes, until member promote"),
        text_flag("data-dir", "DIR,...",
                  "update: change the addresses in these stopped nodes' directories", Kind::kList)},

@@ -6,6 +6,7 @@
 
 #include "tools/kvctl/nodes.h"
 #include "tools/lib/settings/flag_makers.h"
+#include "tools/lib/status/wait_limit.h"
 
 namespace cairn::tools::ctl {
 namespace {
@@ -36,11 +37,12 @@ int watch(const Context& context) {
 }
 
 int wait_until_healthy(const Context& context) {
-  const auto end = steady_clock::now() + context.settings.duration("wait-timeout");
+  WaitLimit limit(steady_clock::now(), context.settings.duration("wait-timeout"),
+                  context.settings.given("wait-timeout"));
   std::string told;
   for (;;) {
     Answer cluster = ask_for_cluster(context);
-    if (cluster.kind == Answer::Kind::kUnreachable && steady_clock::now() < end) {
+    if (cluster.kind == Answer::Kind::kUnreachable && !limit.is_over(steady_clock::now())) {
       if (cluster.error != told) say("waiting for a node: " + cluster.error);
       told = cluster.error;
       std::this_thread::sleep_for(kUnreachablePause);
@@ -51,7 +53,8 @@ int wait_until_healthy(const Context& context) {
     if (page.healthy()) return show_page(context, page) ? kDone : kRefused;
     if (page.problems.front() != told) say(page.problems.front());
     told = page.problems.front();
-    if (steady_clock::now() > end) {
+    if (limit.wants_look(steady_clock::now())) limit.look(steady_clock::now(), page);
+    if (limit.is_over(steady_clock::now())) {
       (void)show_page(context, page);
       return fail(kRefused, "the cluster is not healthy yet");
     }
@@ -85,7 +88,8 @@ Verb status_verb() {
        time_flag("interval", "2s", "the time between refreshes of --watch", 100, kFlagHourMs),
        switch_flag("users", "also show each user's idempotency keys, sessions, leases and locks"),
        switch_flag("wait", "until the cluster is healthy; what it waits for on stderr"),
-       time_flag("wait-timeout", "600s", "how long --wait waits", 1, kFlagDayMs)},
+       time_flag("wait-timeout", "600s",
+                 "how long --wait waits; by default, since the last progress", 1, kFlagDayMs)},
       status};
 }
 
