@@ -32,8 +32,8 @@ PLAN = {"failures_tolerated": 0, "bytes_to_ship": "1000", "partitions": [
 class Door:
     """One endpoint. `script` holds what the next requests meet, in order: a status with a problem,
     a status alone (an empty page, as of a proxy), "close" (the request is received, no answer is
-    given), "silent" (nothing until stop()), "forget" (a put that is acknowledged and not done), or
-    "stale" (a get of the value before the last).
+    given), "silent" (nothing until stop()), "forget" (a put that is acknowledged and not done),
+    "break" (an answer that breaks off), or "stale" (a get of the value before the last).
     Requests for paths in `aside` meet no script and are not kept. `answers` has JSON for
     further paths."""
 
@@ -98,6 +98,11 @@ class Door:
             return self.json(handler, self.item(key, value) if value else {"revision": 1})
         if step != "ok":
             if step == "close":
+                handler.close_connection = True
+                return
+            if step == "break":
+                handler.wfile.write(b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
+                                    b"5\r\nbegun\r\n")
                 handler.close_connection = True
                 return
             if step == "silent":

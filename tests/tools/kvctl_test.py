@@ -150,6 +150,14 @@ class KvctlTest(DoorTest):
         self.refused(2, "scan", "p/", "--prefix", "q/")
         self.refused(2, "scan", "p/", "--count", "--limit", "3")
 
+    def test_backup_outlasts_a_rolling_restart(self):
+        self.door.script = ["break", "close", "break", NO_LEADER, "break", "break"]
+        self.door.answers["/v1/backup"] = {}
+        with tempfile.TemporaryDirectory() as folder:
+            err = self.kvctl("backup", folder + "/b")[2]
+        self.assertEqual(err.count("beginning again"), 4, err)
+        self.assertIn("incomplete or damaged", err, "the last answer is read to its end")
+
     def test_get_shows_a_ttl(self):
         self.door.answers["/v1/kv/k"] = {"key": "k", "value": "v", "ttl": 59.5}
         self.assertRegex(self.ok("get", "k").decode(), r"TTL\nk +v +59.5s\n")

@@ -135,10 +135,9 @@ int backup_to_stream(const Context& context, int file, const std::string& name) 
   return print_summary(context, name, **checked, true);
 }
 
-/// Downloads into `part`, durably. A backup breaks off when a node that it reads leaves the cluster
-/// or dies, and a new one then reads other replicas.
-std::optional<DownloadFailure> download(const Context& context, const std::string& part,
-                                        int attempts = 3) {
+/// Downloads into `part`, durably. `*broke_off` says that the node's answer began but did not end.
+std::optional<DownloadFailure> download_once(const Context& context, const std::string& part,
+                                             bool* broke_off) {
   const Descriptor file(::open(part.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
   if (!file.open()) return DownloadFailure{"cannot create " + part + ": " + reason(errno)};
   ProgressLine progress("backup:");
@@ -150,13 +149,34 @@ std::optional<DownloadFailure> download(const Context& context, const std::strin
     progress.show(written, 0);
     return trouble.empty();
   });
-  if (trouble.empty() && error && written > 0 && attempts > 1) {
-    say(error->text + "; beginning again");
-    return download(context, part, attempts - 1);
-  }
+  *broke_off = trouble.empty() && error && written > 0;
   if (trouble.empty() && !error && ::fsync(file.number()) != 0)
     trouble = "cannot sync " + part + ": " + reason(errno);
   return trouble.empty() ? error : DownloadFailure{trouble};
+}
+
+/// A backup breaks off when a node that it reads restarts, leaves or dies. The next attempt may
+/// have to wait for that node or for an election, and a rolling restart can break several attempts.
+std::optional<DownloadFailure> download(const Context& context, const std::string& part) {
+  constexpr int kBreaksMax = 10;
+  const auto outage_max = context.settings.given("timeout")
+                              ? context.settings.duration("timeout")
+                              : std::chrono::milliseconds(std::chrono::minutes{2});
+  std::chrono::steady_clock::time_point waits_until;
+  for (int breaks = 0;;) {
+    bool broke_off = false;
+    auto error = download_once(context, part, &broke_off);
+    const auto now = std::chrono::steady_clock::now();
+    if (!error || (broke_off && ++breaks == kBreaksMax)) return error;
+    if (broke_off) {
+      say(error->text + "; beginning again");
+      waits_until = now + outage_max;
+      continue;
+    }
+    const bool is_local = !error->unreachable && error->code.empty();
+    if (is_local || now >= waits_until) return error;
+    std::this_thread::sleep_for(std::chrono::milliseconds{500});
+  }
 }
 
 /// What is kept under the name is a backup that can be restored, or nothing.
