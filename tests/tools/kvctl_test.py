@@ -138,6 +138,11 @@ class KvctlTest(DoorTest):
         self.assertEqual(self.ok("scan", "p/", "--start", "p/6", "--output", "raw"), b"p/6\tv6\n")
         self.refused(2, "scan", "p/", "--prefix", "q/")
 
+    def test_count_that_times_out_goes_on_in_pages(self):
+        self.door.items.update({b"p/%d" % i: b"v" for i in range(7)})
+        self.door.script = [(503, "timeout")]
+        self.assertEqual(self.kvctl("scan", "p/", "--count")[:2], (0, b"7\n"))
+
     def test_scan_says_that_rights_have_filtered_it(self):
         self.door.answers["/v1/kv"] = {"items": [], "count": 0, "revision": 7, "filtered": True}
         for more in ((), ("--count",), ("--output", "json")):

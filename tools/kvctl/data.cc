@@ -270,6 +270,46 @@ bool add_range(const Context& context, Target& target) {
   return true;
 }
 
+/// Counts by listing. The pages of a list show one revision, and each has a time limit of its own.
+int count_in_pages(const Context& context, const Target& range, HttpResponse& response) {
+  std::uint64_t count = 0;
+  for (std::string cursor;;) {
+    Target target = range;
+    target.with_flag("keys_only");
+    target.with("limit", "10000");
+    if (!cursor.empty()) target.with("cursor", cursor);
+    if (int status = exchange(context, read_request(context, target), response)) return status;
+    auto page = json_object(response.body);
+    count += json_array(page, "items").size();
+    cursor = json_text(page, "next");
+    if (!cursor.empty()) continue;
+    page.erase("items");
+    page.erase("next");
+    page["count"] = std::to_string(count);
+    response.body = boost::json::serialize(page);
+    return kDone;
+  }
+}
+
+int count_keys(const Context& context, const Target& range) {
+  Target whole = range;
+  whole.with_flag("count_only");
+  Answer first = fetch_answer(context, read_request(context, whole));
+  const bool is_late =
+      first.timed_out || (first.kind == Answer::Kind::kResponse && first.response.status == 503 &&
+                          parse_problem(first.response).code == "timeout");
+  const bool lists = is_late && !context.settings.given("timeout");
+  if (lists) say("the count takes too long for one request: counting page by page");
+  HttpResponse response;
+  if (int status = lists ? count_in_pages(context, range, response)
+                         : accept_answer(std::move(first), response))
+    return status;
+  const auto answer = json_object(response.body);
+  warn_if_filtered(answer);
+  return show((context.output == Output::kJson ? response.body : json_text(answer, "count")) +
+              "\n");
+}
+
 int scan(const Context& context) {
   const Settings& settings = context.settings;
   Target range("/v1/kv");
@@ -277,12 +317,7 @@ int scan(const Context& context) {
   HttpResponse response;
   if (settings.on("count")) {
     if (settings.given("limit")) return fail(kUsage, "--count counts all keys: leave out --limit");
-    range.with_flag("count_only");
-    if (int status = exchange(context, read_request(context, range), response)) return status;
-    const auto answer = json_object(response.body);
-    warn_if_filtered(answer);
-    return show((context.output == Output::kJson ? response.body : json_text(answer, "count")) +
-                "\n");
+    return count_keys(context, range);
   }
   if (settings.on("reverse")) range.with_flag("reverse");
   if (settings.on("keys-only")) range.with_flag("keys_only");
