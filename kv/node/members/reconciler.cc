@@ -51,7 +51,7 @@ void Reconciler::step(Replica& replica) {
     return;
   const WantedGroup& wanted = record.groups[group];
   const raft::Configuration goal{sorted(wanted.voters), {}, sorted(wanted.learners)};
-  const bool whole = caught_up(group, status, wanted);
+  const bool whole = caught_up(replica, status, wanted);
   if (config == goal) {
     if (!whole) return;
     gossip_.announce(group, {record.epoch, status.term, manager_.bytes_of(group)});
@@ -103,8 +103,9 @@ NodeNumber Reconciler::find_stuck(raft::GroupId group, const raft::Status& statu
   return stuck;
 }
 
-bool Reconciler::caught_up(raft::GroupId group, const raft::Status& status,
+bool Reconciler::caught_up(const Replica& led, const raft::Status& status,
                            const WantedGroup& wanted) {
+  const raft::GroupId group = led.group();
   const auto holds = [&](raft::NodeId member) {
     if (member == membership_.member()) return true;
     const auto peer = std::find_if(status.peers.begin(), status.peers.end(),
@@ -112,10 +113,13 @@ bool Reconciler::caught_up(raft::GroupId group, const raft::Status& status,
     if (peer == status.peers.end()) return false;
     // A present voter need not be up: the change itself asks for a majority.
     if (has_member(status.config.voters, member)) return true;
+    // Under steady writes, a long link or a slow disk always has many entries in flight.
+    const bool keeps_up = peer->next > status.commit &&
+                          led.behind_since(peer->match) < runtime_.options().election_timeout;
     // An idle group is quiet: no member is heard, and all have every entry.
     return (peer->recently_active || status.quiet) &&
            peer->state == raft::PeerStatus::State::kReplicate &&
-           peer->match + kLagMax >= status.commit;
+           (peer->match + kLagMax >= status.commit || keeps_up);
   };
   const bool all = std::all_of(wanted.voters.begin(), wanted.voters.end(), holds) &&
                    std::all_of(wanted.learners.begin(), wanted.learners.end(), holds);

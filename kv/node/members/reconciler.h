@@ -53,7 +53,7 @@ class Reconciler {
   /// Returns a node that is to join the group and has long not advanced, whatever the cause, or 0.
   [[nodiscard]] NodeNumber find_stuck(raft::GroupId group, const raft::Status& status);
   /// Whether every wanted member has held what is committed at several looks in a row.
-  [[nodiscard]] bool caught_up(raft::GroupId group, const raft::Status& status,
+  [[nodiscard]] bool caught_up(const Replica& led, const raft::Status& status,
                                const WantedGroup& wanted);
   void change_group(Replica& replica, const raft::Configuration& to);
 

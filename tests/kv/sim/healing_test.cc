@@ -304,5 +304,27 @@ TEST(SimUpkeep, AnIdleSplit_TakesFewRoundTrips) {
   EXPECT_LT(far - near, 48 * milliseconds{60});
 }
 
+TEST(SimJoining, MemberBehindALongerLink_GetsItsVoteUnderSteadyWrites) {
+  Story story(Story::newest(1, 3, [](Options& o) {
+    o.heartbeat = milliseconds{100};  // Raft itself allows a lag of one heartbeat.
+    o.election_timeout = milliseconds{600};
+  }));
+  ASSERT_TRUE(story.up() && story.at_level());
+  const NodeId leader = story.leader_up(), fresh = story.world.add_node();
+  for (NodeId id = 1; id <= 3; ++id) story.world.network().set_delay(fresh, id, milliseconds{60});
+  ASSERT_TRUE(story.world.start(fresh));
+  ASSERT_TRUE(story.ask(leader, MemberChange{.add = {{fresh, "127.0.0.1:9004", false}},
+                                             .remove = {story.other_than(leader)}}));
+  const auto votes = [&] {
+    const ClusterView view = story.world.node(leader).cluster();
+    return view.epoch > 1 && !view.change_under_way;
+  };
+  for (int ms = 0; ms < 12'000 && (ms < 1'000 || !votes()); ++ms) {
+    for (int i = 0; i < 2; ++i) (void)story.world.put(leader, "k", "v");
+    story.world.run_for(milliseconds{1});
+  }
+  EXPECT_TRUE(votes());
+}
+
 }  // namespace
 }  // namespace cairn::kv::sim
