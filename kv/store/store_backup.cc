@@ -66,6 +66,13 @@ Result<void> Store::backup(const std::function<bool(std::string_view)>& take,
 Result<void> Store::backup_to_file(const std::string& file, const BackupOptions& options) {
   wal::PosixFileSystem files;
   const std::string partial = file + ".partial";
+  // The lock keeps a second call from writing into the same file. A lock that is not in place is on
+  // a file that its previous holder has just renamed or removed.
+  const auto lock = files.lock(partial);
+  if (!lock && lock.error() != boost::system::errc::resource_unavailable_try_again)
+    return outcome_at(partial, lock.error());
+  if (!lock || !(*lock)->in_place())
+    return Error(Errc::kLocked, "another backup is being written to " + file);
   Result<void> made = write_synced_backup(*this, files, partial, options);
   if (made) made = outcome_at(file, files.rename(partial, file, wal::RenameMode::kReplace));
   if (!made) {

@@ -6,6 +6,7 @@
 #include "cairn/kv/sim/cluster.h"
 #include "tests/kv/key_value/support.h"
 #include "tests/kv/store/support.h"
+#include "wal/posix_file_system.h"
 
 namespace cairn::kv {
 namespace {
@@ -173,6 +174,17 @@ TEST_F(EmbeddedService, BackupToFile_ReplacesTheFileOnlyWhenItIsWhole) {
   EXPECT_FALSE(std::filesystem::exists(file + ".partial"));
   const std::string refused = restore({.backup = file, .data_dir = directory()}).error().detail;
   EXPECT_NE(refused.find("another RestoreOptions::data_dir"), std::string::npos) << refused;
+}
+
+TEST_F(EmbeddedService, BackupToFile_LeavesTheFileOfARunningBackupAlone) {
+  const std::string file = directory("daily.cairn");
+  open().put("a", "1").value();
+  auto running = wal::PosixFileSystem().lock(file + ".partial").value();
+  EXPECT_EQ(outcome_of(store().backup_to_file(file)), "locked");
+  EXPECT_TRUE(running->in_place());
+  running.reset();  // The partial file stays, as after a crash.
+  store().backup_to_file(file).value();
+  EXPECT_EQ(verify_backup(file).value().items, 1u);
 }
 
 TEST(ErrorValue, IsPrinted_AndComparedWithACode) {
