@@ -49,7 +49,7 @@ struct Grant {
   /// On the empty prefix it administers the cluster: users, members, backups and history. On any
   /// prefix it manages the quotas of longer prefixes.
   bool admin = false;
-  /// Take backups, which hold all keys. It needs the empty prefix and feature level 5.
+  /// Take backups, which hold all keys. It needs the empty prefix.
   bool backup = false;
   friend bool operator==(const Grant&, const Grant&) = default;
 };

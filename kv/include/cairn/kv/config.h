@@ -43,7 +43,7 @@ struct ConfigState {
   HistorySettings history{};  // what partition 0 keeps, whoever has set it
 };
 
-/// Needs `admin` on all keys, and feature level 5.
+/// Needs `admin` on all keys.
 struct ConfigRequest {
   using Reply = ConfigState;
   enum class Action : std::uint8_t { kGet, kHistory, kChange, kRollback };

@@ -34,8 +34,8 @@ struct HistoryState {
 };
 
 /// Asks what is kept, after changing the settings of all partitions if `change` is given.
-/// `change`, `compact` and `serves_etcd` exclude each other. The last two need feature level 5 and
-/// a cluster of one partition (kCrossPartition otherwise).
+/// `change`, `compact` and `serves_etcd` exclude each other. The last two need a cluster of one
+/// partition (kCrossPartition otherwise).
 struct HistoryRequest {
   using Reply = HistoryState;
 

@@ -39,7 +39,7 @@ struct Item {
   std::uint64_t version = 0;  // 1 when created, +1 with each put
   LeaseId lease = 0;          // the lease that it ends with
   /// The time that is left of its ttl, at least 1 ms; 0 if it has none. An item of an event or of
-  /// the past has the whole ttl that it was put with. Puts below feature level 5 show none.
+  /// the past has the whole ttl that it was put with.
   std::chrono::milliseconds ttl{0};
 };
 
@@ -162,8 +162,7 @@ struct WriteOptions {
   ///   auto item = store.get("n").value();
   ///   auto put = store.put("n", next(item), {.require_revision = item ? item->mod_revision : 0});
   std::optional<Revision> require_revision{};
-  /// Only if the key's mod revision is in this set. It needs feature level 2 (kUpgradePending
-  /// before that).
+  /// Only if the key's mod revision is in this set.
   std::optional<RevisionSet> require_revision_in{};
   /// What is put ends with this lease. A put without `lease` and `ttl` takes the key off its lease.
   /// A write that puts nothing refuses both.
@@ -174,8 +173,8 @@ struct WriteOptions {
   /// Return with the answer where its time went.
   bool explain = false;
   /// The write gets a higher revision than this one, which comes from an earlier answer. A Store
-  /// and a Client see to that for their own answers. It needs feature level 6, and one that the
-  /// cluster has not given may fail with kFutureRevision.
+  /// and a Client see to that for their own answers. A revision that the cluster has not given may
+  /// fail with kFutureRevision.
   Revision min_revision = 0;
 };
 
@@ -272,8 +271,7 @@ struct ScanResult {
 };
 
 /// Narrows a prefix to its keys from `start` on and before `end`. Both are whole keys, which begin
-/// with the prefix (kBadRequest otherwise), and an empty one sets no bound. Bounds need feature
-/// level 7 (kUpgradePending before that).
+/// with the prefix (kBadRequest otherwise), and an empty one sets no bound.
 struct KeyBounds {
   std::string start{};
   std::string end{};

@@ -37,8 +37,8 @@ struct LeaseRequest {
   enum class Action : std::uint8_t { kGrant, kKeepAlive, kInspect, kRevoke };
 
   Action action = Action::kInspect;
-  /// kGrant makes an id if this is 0. A chosen one needs feature level 5 and a cluster of one
-  /// partition, and fails with kLeaseExists if it is taken. The 2^32 ids after 2^63 are reserved.
+  /// kGrant makes an id if this is 0. A chosen one needs a cluster of one partition, and fails with
+  /// kLeaseExists if it is taken. The 2^32 ids after 2^63 are reserved.
   LeaseId id = 0;
   std::chrono::milliseconds ttl{0};  // kGrant; kKeepAlive refuses another than that of the grant
   /// kGrant: a hint that most of its keys will be in the partition of this key or {tag}.
@@ -106,8 +106,7 @@ struct LeaseList {
   TimingPtr timing{};
 };
 
-/// Lists one page of the living leases. Each partition is read at a moment of its own. It needs
-/// feature level 5.
+/// Lists one page of the living leases. Each partition is read at a moment of its own.
 struct LeaseListRequest {
   using Reply = LeaseList;
 
@@ -126,8 +125,7 @@ struct LockList {
   bool filtered = false;  // the user may not read all of the prefix, so locks may be missing
 };
 
-/// Lists one page of the locks that are held. Each partition is read at a moment of its own. It
-/// needs feature level 5.
+/// Lists one page of the locks that are held. Each partition is read at a moment of its own.
 struct LockListRequest {
   using Reply = LockList;
 

@@ -120,7 +120,7 @@ struct MemberChange {
   /// Of each partition from now on, 1 .. 7; all nodes if there are fewer. 0: as it is.
   std::uint32_t replicas = 0;
   bool explain = false;
-  /// New zones for members, alone or together with `add` and `remove`. Needs feature level 5.
+  /// New zones for members, alone or together with `add` and `remove`.
   std::vector<MemberZone> zones{};
 };
 
@@ -174,7 +174,7 @@ struct ReshardPlan {
 
 /// Splits or merges partitions while the cluster serves. It is answered once it is recorded, and
 /// replaces an earlier request. ClusterView::resharding shows the rest. Asking for the present
-/// number does nothing. Needs feature level 5.
+/// number does nothing.
 struct ReshardRequest {
   using Reply = ReshardPlan;
   std::uint32_t count = 0;  // 1 .. 4096

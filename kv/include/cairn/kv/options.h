@@ -200,8 +200,8 @@ struct Options {
   /// node refuses all clients instead of letting them do everything.
   bool awaits_access_control = false;
 
-  /// Compress the database's tables and the event log with Snappy, from feature level 5 on. It may
-  /// differ between nodes and between starts: what was written either way is always read.
+  /// Compress the database's tables and the event log with Snappy. It may differ between nodes and
+  /// between starts: what was written either way is always read.
   bool compress = true;
   /// Runs the callbacks of async_ calls, of watches and `on_change`. It is called on any thread,
   /// must only queue the task and run it once later, and must live until Store::stop() returns.
@@ -235,16 +235,15 @@ struct Options {
   std::uint64_t leader_node = 0;
   std::string leader_zone{};
   /// When a node has been down for so long, its replicas are made anew on other members, until it
-  /// returns. 0 leaves that to an operator. The value at the metadata group's leader counts. Needs
-  /// feature level 6.
+  /// returns. 0 leaves that to an operator. The value at the metadata group's leader counts.
   std::chrono::milliseconds replace_after{0};
   /// If it is false and `data_dir` holds no store, open() fails with kConfiguration and creates
   /// nothing. So an unmounted volume or a misspelt path does not open as an empty store.
   bool create_if_missing = true;
-  /// Values of at least so many bytes are kept in value files, where merges do not rewrite them,
-  /// from feature level 7 on. 0 keeps all values in the tables. It may differ between nodes and
-  /// between starts; compact() applies it to existing values. Similar values below 4 KiB stay in
-  /// the tables, where they compress better, unless the threshold is below 1 KiB.
+  /// Values of at least so many bytes are kept in value files, where merges do not rewrite them.
+  /// 0 keeps all values in the tables. It may differ between nodes and between starts, and
+  /// compact() applies it to existing values. Similar values below 4 KiB stay in the tables, where
+  /// they compress better, unless the threshold is below 1 KiB.
   std::uint64_t value_file_threshold = 1024;
   /// The "host:port" at which clients reach `etcd`, if that is another, as behind a port mapping.
   /// Every member reports it for this node.

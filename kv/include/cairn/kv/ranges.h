@@ -1,6 +1,6 @@
-// Reads and transactions over ranges of keys, by the rules of etcd's v3 API. They need feature
-// level 5 and a cluster of one partition (kCrossPartition otherwise). <cairn/kv/txn.h> has the
-// transactions that work in any cluster.
+// Reads and transactions over ranges of keys, by the rules of etcd's v3 API. They need a cluster of
+// one partition (kCrossPartition otherwise). <cairn/kv/txn.h> has the transactions that work in any
+// cluster.
 //
 //   auto oldest = store.ask(RangeRead{.keys = {"jobs/", "jobs0"},
 //                                     .query = {.limit = 1, .order = ItemField::kCreateRevision}});
@@ -126,8 +126,7 @@ inline constexpr std::size_t kRangeTxnDepthMax = 16;
 /// All conditions, nested ones too, see the state before the first write, and reads see the writes
 /// before them. Deletes may overlap each other, but no key may be put twice, or put and deleted
 /// (kDuplicateKey). The limits of a Txn apply to all levels together (kTooLarge). But one that only
-/// reads may visit any number of keys, and from feature level 6 on one that writes may visit
-/// 100,000.
+/// reads may visit any number of keys, and one that writes may visit 100,000.
 struct RangeTxn {
   using Reply = RangeTxnResult;
 

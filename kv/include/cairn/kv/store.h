@@ -109,7 +109,8 @@ class Store : public KeyValue {
   [[nodiscard]] Result<void> backup(const std::function<bool(std::string_view)>& take,
                                     const BackupOptions& options);
   /// Writes a backup to a file, which it replaces only once the new backup is whole and synced.
-  /// Until then the bytes are in `file` + ".partial". It also fails with kDiskFull and kIo.
+  /// Until then the bytes are in `file` + ".partial". It also fails with kDiskFull and kIo, and
+  /// with kLocked while another call writes that file.
   [[nodiscard]] Result<void> backup_to_file(const std::string& file,
                                             const BackupOptions& options = {});
 

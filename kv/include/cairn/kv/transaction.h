@@ -107,8 +107,8 @@ class Transaction {
   /// Adds to a number without reading it, so that other writers of the key cause no conflict.
   Transaction& add(StringViewArg key, std::int64_t by);
   /// Likewise, and gives the key a lifetime, which begins again with each such add. It replaces the
-  /// lifetime that this run gave the key before, and needs feature level 5. With `keep_ttl`, a key
-  /// that has a lifetime keeps it.
+  /// lifetime that this run gave the key before. With `keep_ttl`, a key that has a lifetime keeps
+  /// it.
   Transaction& add(StringViewArg key, std::int64_t by, Lifetime lifetime);
   /// Likewise for other types. A fraction ends the call with kNotANumber, and a number beyond
   /// std::int64_t with kOutOfRange.
@@ -122,7 +122,7 @@ class Transaction {
     return add(key, exactly(static_cast<long double>(number)), lifetime);
   }
   /// Sets TransactResult::result, to at most 1 MiB (kTooLarge). An idempotency key keeps the bytes
-  /// with the commit, even if the run writes nothing, and that needs feature level 7.
+  /// with the commit, even if the run writes nothing.
   Transaction& result(StringViewArg bytes);
   /// Drops all writes of this run, later ones too. The call succeeds with `committed` false.
   void abort();

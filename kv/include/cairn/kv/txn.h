@@ -43,7 +43,7 @@ struct Compare {
     kCreateRevision,
     /// The value as TxnOp::add() reads it: an absent key is 0, and a value that is no decimal
     /// number fails the transaction with kNotANumber. `number` holds a signed number for it, which
-    /// value_as_number() sets. It needs feature level 5.
+    /// value_as_number() sets.
     kValueAsNumber,
   };
   enum class Relation : std::uint8_t {
@@ -117,7 +117,7 @@ struct TxnOp {
   /// Adds to a decimal 64-bit number; an absent key counts as 0. It can fail the transaction with
   /// kNotANumber or kOutOfRange. Like a put without a ttl, it makes the key permanent.
   [[nodiscard]] static TxnOp add(StringArg key, std::int64_t by);
-  /// Adds to a number, and lets the key end after `ttl` from now. It needs feature level 5.
+  /// Adds to a number, and lets the key end after `ttl` from now.
   [[nodiscard]] static TxnOp add(StringArg key, std::int64_t by, std::chrono::milliseconds ttl);
   /// A number beyond std::int64_t fails the transaction with kOutOfRange.
   template <std::unsigned_integral Unsigned>
@@ -178,7 +178,7 @@ struct Txn {
   bool explain = false;
   Revision min_revision = 0;  // as in WriteOptions
   /// If the conditions hold, the answer has these bytes, and `idempotency_key` keeps them for later
-  /// attempts. It needs feature level 7.
+  /// attempts.
   std::string result{};
 };
 
