@@ -230,7 +230,7 @@ cairn_library(kv_node INTERNAL
   replica/list_cursor.cc
   replica/pins.cc
   replica/read_permit.cc
-  replica/read_turns.cc
+  replica/read_queue.cc
   replica/reads.cc
   replica/remote_reads.cc
   replica/replica.cc

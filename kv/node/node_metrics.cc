@@ -150,7 +150,7 @@ void add_replica_metrics(const NodeParts& parts, Samples& out) {
   out.gauge("cairn_forwarded_writes_waiting", "writes in flight to other nodes",
             double(parts.forwarder.waiting()));
   out.counter("cairn_long_read_turns_total", "further steps of counts and of reads of usage",
-              parts.reads.turns().turns());
+              parts.reads.long_reads().further_steps());
   const Pins& pins = parts.reads.pins();
   out.gauge("cairn_list_pins", "snapshots of partitions that are kept for the next pages of lists",
             double(pins.size()));

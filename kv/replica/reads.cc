@@ -188,7 +188,7 @@ void Reads::read_aside(raft::GroupId group, Micros deadline, View view, Step<T> 
   task->spans = spans_so_far(group, begun);
   const std::uint64_t id = ++last_local_;
   locals_.emplace(id, Local{deadline, {task, &task->ended}, done, std::move(view)});
-  turns_.run(
+  long_reads_.run(
       [task, step = std::move(step)] {
         if (task->ended) return true;
         std::optional<Result<T>> result = step();
@@ -493,7 +493,7 @@ void Reads::end_all(const Error& error) {
   writers_.end_all(error);
   for (const auto& [id, local] : std::exchange(locals_, {}))
     if (!local.ended->exchange(true)) local.fail(error);
-  turns_.clear();
+  long_reads_.clear();
   pins_.clear();
 }
 

@@ -21,7 +21,7 @@
 #include "kv/replica/lifecycle.h"
 #include "kv/replica/pins.h"
 #include "kv/replica/read_budget.h"
-#include "kv/replica/read_turns.h"
+#include "kv/replica/read_queue.h"
 #include "kv/replica/remote_reads.h"
 #include "kv/replica/replica.h"
 #include "kv/replica/roles.h"
@@ -47,7 +47,7 @@ class Reads {
         data_(data),
         life_(life),
         remotes_(runtime, peers, leaders, replicas),
-        turns_(runtime),
+        long_reads_(runtime),
         writers_(runtime, leaders, replicas, data),
         pins_(runtime, replicas, data, memory_bytes / 4),
         budgets_{budget_in(memory_bytes), budget_in(memory_bytes), budget_in(memory_bytes),
@@ -120,7 +120,7 @@ class Reads {
     return budgets_.at(static_cast<std::size_t>(kind));
   }
   [[nodiscard]] const std::array<ReadBudget, 4>& budgets() const { return budgets_; }
-  [[nodiscard]] const ReadTurns& turns() const { return turns_; }
+  [[nodiscard]] const ReadQueue& long_reads() const { return long_reads_; }
   [[nodiscard]] Pins& pins() { return pins_; }
   [[nodiscard]] const Pins& pins() const { return pins_; }
 
@@ -203,7 +203,7 @@ class Reads {
   LocalData& data_;
   const Lifecycle& life_;
   RemoteReads remotes_;
-  ReadTurns turns_;
+  ReadQueue long_reads_;
   WriterWaits writers_;
   Pins pins_;
   std::array<ReadBudget, 4> budgets_;      // by Large

@@ -50,7 +50,7 @@ bool has_default(const Options& options, std::uint64_t Options::*limit) {
   return options.*limit == Options().*limit;
 }
 
-FlushTurns::Amount most_unflushed(const Options& options) {
+FlushSchedule::Amount most_unflushed(const Options& options) {
   return {write_buffer_bytes(options) * 3 / 4, kUnflushedBytesMax, options.unflushed_entries_max};
 }
 
@@ -87,7 +87,7 @@ Upkeep::Upkeep(const Lifecycle& life, NodeRuntime& runtime, const Membership& me
       archive_(archive),
       positions_(positions),
       merges_(merges),
-      flush_turns_(most_unflushed(runtime.options()), runtime.self()) {}
+      flush_schedule_(most_unflushed(runtime.options()), runtime.self()) {}
 
 bool Upkeep::storage_is_sound() {
   if (!storage_.has_engine() || life_.withdrawn() || storage_.engine_damaged()) return false;
@@ -134,7 +134,7 @@ void Upkeep::trim_and_flush() {
   }
   garbage_.maintain(metrics);
   const bool has_room = disk_monitor_.space() && DiskGuard::ample(*disk_monitor_.space());
-  const bool busy = !flush_turns_.is_calm(runtime_.now());
+  const bool busy = !flush_schedule_.is_calm(runtime_.now());
   storage_.wal().keep_extra_spares(has_room && busy ? kExtraSpares : 0);
   // Shrinking also releases dead segments, which a full disk would otherwise never get back. It
   // needs at most the room of one segment, and may free the room that a merge lacks.
@@ -231,8 +231,8 @@ bool Upkeep::flush_is_due(const EngineMetrics& metrics) {
   const bool is_tight = disk_monitor_.space() && !DiskGuard::ample(*disk_monitor_.space());
   const bool log_waits = is_tight && metrics.written_bytes - written_at_flush_ >
                                          write_buffer_bytes(runtime_.options());
-  return flush_turns_.due({metrics.buffered_bytes, metrics.written_bytes, metrics.applied_entries},
-                          now) ||
+  return flush_schedule_.due(
+             {metrics.buffered_bytes, metrics.written_bytes, metrics.applied_entries}, now) ||
          log_waits || disk_.wants_flush() ||
          (disk_.low() && disk_.deletes_wait(metrics.deletes, now));
 }
@@ -277,7 +277,7 @@ std::uint64_t Upkeep::entries_to_keep(const KeptLog& log) const {
   const std::uint64_t bytes_kept = disk_.low() ? std::min(share, kLogBytesKeptWhenLow) : share;
   if (log.bytes > bytes_kept) keep = std::min(keep, bytes_kept / (log.entry_bytes + 1));
   const bool alone = runtime_.seams().transport == nullptr;
-  if (alone && log.bytes > kIdleLogBytesMax && flush_turns_.is_calm(runtime_.now()))
+  if (alone && log.bytes > kIdleLogBytesMax && flush_schedule_.is_calm(runtime_.now()))
     keep = std::min<std::uint64_t>(keep, 1);
   return keep;
 }

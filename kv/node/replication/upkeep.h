@@ -15,7 +15,7 @@
 #include "kv/node/peers/replica_set.h"
 #include "kv/node/replication/catch_up.h"
 #include "kv/node/replication/compaction.h"
-#include "kv/node/replication/flush_turns.h"
+#include "kv/node/replication/flush_schedule.h"
 #include "kv/node/replication/garbage_manager.h"
 #include "kv/node/replication/log_archive.h"
 #include "kv/node/replication/member_positions.h"
@@ -119,7 +119,7 @@ class Upkeep {
   MemberPositions& positions_;
   MergeMonitor& merges_;
 
-  FlushTurns flush_turns_;
+  FlushSchedule flush_schedule_;
   std::uint64_t written_at_flush_ = 0;  // the engine's written bytes when a flush was last due
   std::map<raft::GroupId, GroupUpkeep> groups_;
   std::uint64_t applied_entries_ = 0;

@@ -8,7 +8,7 @@ cairn_test(kv_node_test
     ../replica/forwarder_test.cc
     ../replica/lifecycle_test.cc
     ../replica/proposal_batcher_test.cc
-    ../replica/read_turns_test.cc
+    ../replica/read_queue_test.cc
     ../replica/reads_test.cc
     ../replica/replica_test.cc
     ../replica/revision_clock_test.cc
@@ -19,7 +19,7 @@ cairn_test(kv_node_test
     ../replica/snapshot_streams_test.cc
     disk_guard_test.cc
     feature_levels_test.cc
-    flush_turns_test.cc
+    flush_schedule_test.cc
     gate_test.cc
     health_log_test.cc
     log_commits_test.cc

@@ -11,9 +11,9 @@
 
 namespace cairn::kv {
 
-class ReadTurns {
+class ReadQueue {
  public:
-  explicit ReadTurns(Runtime& runtime) : runtime_(runtime) {}
+  explicit ReadQueue(Runtime& runtime) : runtime_(runtime) {}
 
   /// Calls `step` on the read executor until it returns true, and then `done` on the event loop.
   /// The first step bypasses the fair queue.
@@ -22,7 +22,7 @@ class ReadTurns {
   void clear() { reads_.clear(); }
 
   /// Counts the steps after the first of each read.
-  [[nodiscard]] std::uint64_t turns() const { return turns_; }
+  [[nodiscard]] std::uint64_t further_steps() const { return further_steps_; }
 
  private:
   /// A running read. Queued tasks may outlive the node, so they refer to a read by its id.
@@ -32,14 +32,14 @@ class ReadTurns {
     bool waits = false;
   };
 
-  void run_step(std::uint64_t id, bool in_turn);
-  void next_turn();
+  void run_step(std::uint64_t id, bool is_further);
+  void run_next();
 
   Runtime& runtime_;
   std::map<std::uint64_t, Read> reads_;
-  std::uint64_t last_id_ = 0, turns_ = 0;
+  std::uint64_t last_id_ = 0, further_steps_ = 0;
   std::uint64_t rotated_to_ = 0;  // the id of the read that the round robin served last
-  bool turn_taken_ = false;
+  bool step_runs_ = false;
 };
 
 }  // namespace cairn::kv

@@ -1,7 +1,7 @@
 // When the database is flushed. Seldom: what is written again and again then reaches a table once,
 // and tables are merged less often. But what is unflushed takes memory, and after a crash it is
 // applied again before the node serves. The members of a cluster hold the same and would all write
-// and merge their tables in the same moments, so they take turns. Pure.
+// and merge their tables in the same moments, so their flushes are staggered. Pure.
 #pragma once
 
 #include <algorithm>
@@ -13,7 +13,7 @@
 
 namespace cairn::kv {
 
-class FlushTurns {
+class FlushSchedule {
  public:
   using Micros = std::chrono::microseconds;
   struct Amount {
@@ -23,8 +23,8 @@ class FlushTurns {
   };
 
   /// `most`: between two flushes.
-  FlushTurns(const Amount& most, NodeNumber self)
-      : most_(most), next_(static_cast<double>(1 + self % kTurns) / kTurns) {}
+  FlushSchedule(const Amount& most, NodeNumber self)
+      : most_(most), next_(static_cast<double>(1 + self % kPhases) / kPhases) {}
 
   /// While none is under way. True: one begins.
   [[nodiscard]] bool due(const Amount& now, Micros time) {
@@ -39,7 +39,7 @@ class FlushTurns {
   [[nodiscard]] bool is_calm(Micros time) const { return time - calm_since_ >= kCalm; }
 
  private:
-  static constexpr unsigned kTurns = 3;
+  static constexpr unsigned kPhases = 3;
   /// Nobody has written for so long: a restart from now on has nothing to apply again.
   static constexpr Micros kCalm = std::chrono::seconds{10};
   static constexpr std::uint64_t kWorthWhileCalm = 1u << 20;

@@ -1,5 +1,5 @@
 // Long reads take turns with short ones.
-#include "kv/replica/read_turns.h"
+#include "kv/replica/read_queue.h"
 
 #include <gtest/gtest.h>
 
@@ -13,11 +13,11 @@
 namespace cairn::kv::test {
 namespace {
 
-class ReadTurnsTest : public ::testing::Test, private Runtime {
+class ReadQueueTest : public ::testing::Test, private Runtime {
  protected:
   /// Each step adds the read's name to `steps_`, and its end adds it to `ended_`.
   void read(char name, int steps) {
-    turns_.run(
+    long_reads_.run(
         [this, name, steps] {
           steps_ += name;
           return std::ranges::count(steps_, name) == steps;
@@ -33,7 +33,7 @@ class ReadTurnsTest : public ::testing::Test, private Runtime {
     }
   }
 
-  ReadTurns turns_{*this};
+  ReadQueue long_reads_{*this};
   std::string steps_, ended_;
 
  private:
@@ -48,7 +48,7 @@ class ReadTurnsTest : public ::testing::Test, private Runtime {
   std::deque<std::pair<std::function<void()>, std::function<void()>>> queued_;
 };
 
-TEST_F(ReadTurnsTest, ShortRead_WaitsForOneStepOfAllLongOnes) {
+TEST_F(ReadQueueTest, ShortRead_WaitsForOneStepOfAllLongOnes) {
   for (const char name : std::string("abcdefgh")) read(name, 100);
   work(20);
   read('S', 1);
@@ -56,7 +56,7 @@ TEST_F(ReadTurnsTest, ShortRead_WaitsForOneStepOfAllLongOnes) {
   EXPECT_EQ(ended_, "S");
 }
 
-TEST_F(ReadTurnsTest, ReadOfAFewSteps_EndsBeforeLongOnes_AndTheOldestOfThoseEndsFirst) {
+TEST_F(ReadQueueTest, ReadOfAFewSteps_EndsBeforeLongOnes_AndTheOldestOfThoseEndsFirst) {
   for (const char name : std::string("abc")) read(name, 100);
   read('M', 3);
   work(1000);
@@ -64,10 +64,10 @@ TEST_F(ReadTurnsTest, ReadOfAFewSteps_EndsBeforeLongOnes_AndTheOldestOfThoseEnds
   EXPECT_EQ(steps_.size(), 303u);
 }
 
-TEST_F(ReadTurnsTest, Cleared_NoReadGoesOnOrEnds) {
+TEST_F(ReadQueueTest, Cleared_NoReadGoesOnOrEnds) {
   read('a', 5);
   read('b', 1);
-  turns_.clear();
+  long_reads_.clear();
   work(10);
   EXPECT_EQ(steps_, "ab");
   EXPECT_EQ(ended_, "");
