@@ -260,6 +260,7 @@ cairn_library(kv_node INTERNAL
   service/txn/resolver.cc
   service/txn/transactions.cc
   service/write/conflict_queue.cc
+  service/write/catch_up_pacer.cc
   service/write/write_pacer.cc
   service/write/log_window.cc
   service/write/writes.cc

@@ -27,17 +27,19 @@ void warn_of_rate(const std::string& name, std::uint64_t rate, std::vector<NodeW
 
 NodeWarning straggler_warning(const Services& parts, const Upkeep::Straggler& straggler) {
   const CatchUp::Rates& rates = straggler.rates;
-  std::string text = "node " + std::to_string(node_of(straggler.member)) +
-                     (straggler.lacks_room ? " cannot catch up in " : " falls further behind in ") +
+  const bool fails = straggler.lacks_room && !straggler.write_limit;
+  const std::string node = "node " + std::to_string(node_of(straggler.member));
+  std::string text = (straggler.write_limit
+                          ? "writes are slowed down until " + node + " catches up in "
+                          : node + (fails ? " cannot catch up in " : " falls further behind in ")) +
                      parts.routes.map().group_name(straggler.group) + ": it takes " +
                      rate_text(rates.taken) +
                      (rates.by_snapshot ? " of a snapshot" : " of the log") + " while " +
                      rate_text(rates.written) + " are written";
-  if (straggler.lacks_room)
-    text += ", and the leader lacks the disk or memory to keep its log so long";
+  if (fails) text += ", and the leader lacks the disk or memory to keep its log so long";
   text += rates.by_snapshot ? ": raise snapshot_rate, look at its link and disk, or write less"
                             : ": look at its link and disk, or write less";
-  return {text, straggler.lacks_room};
+  return {text, fails};
 }
 
 void warn_of_preference(const Services& parts, std::vector<NodeWarning>& warnings) {

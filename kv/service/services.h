@@ -36,6 +36,7 @@
 #include "kv/service/txn/range_service.h"
 #include "kv/service/txn/resolver.h"
 #include "kv/service/txn/transactions.h"
+#include "kv/service/write/catch_up_pacer.h"
 #include "kv/service/write/write_router.h"
 #include "kv/service/write/writes.h"
 #include "kv/watch/watches.h"
@@ -53,6 +54,7 @@ struct Services : NodeParts {
   Gate gate{life, runtime, membership, routes, disk, access.rights};
   ConflictQueue conflicts{runtime, replicas, storage};
   WritePacer pacer{runtime, ticker, replicas, merges, round_trips};
+  CatchUpPacer catch_up_pacer{runtime, upkeep, pacer};
   Writes writes{life,   runtime, membership, routes,    storage, replicas, links,
                 levels, router,  forwarder,  conflicts, pacer,   map_waits};
   WriteRouter write_router{routes, writes, write_detours()};

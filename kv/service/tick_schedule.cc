@@ -67,6 +67,7 @@ void maintain_without_disk(Services& parts) {
 /// work.
 void maintain_with_disk(Services& parts) {
   maintain_logs(parts);
+  parts.catch_up_pacer.tick();
   parts.levels.reconcile(parts.replicas.all());
   parts.history.tick();
   parts.quota_blocked_writes.tick();

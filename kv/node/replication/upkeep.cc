@@ -411,8 +411,9 @@ std::vector<Upkeep::Straggler> Upkeep::stragglers() const {
   for (const auto& [group, known] : groups_) {
     for (const auto& [member, follower] : known.followers) {
       const CatchUp::Rates& rates = follower.catch_up.rates();
-      if (follower.is_behind && (follower.lacks_room || rates.taken < rates.written))
-        all.push_back({group, member, rates, follower.lacks_room});
+      const auto limit = follower.catch_up.write_limit(runtime_.now());
+      if (limit || (follower.is_behind && (follower.lacks_room || rates.taken < rates.written)))
+        all.push_back({group, member, rates, follower.lacks_room, limit});
     }
   }
   return all;

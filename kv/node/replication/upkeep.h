@@ -51,7 +51,8 @@ class Upkeep {
     raft::GroupId group = 0;
     raft::NodeId member = raft::kNobody;
     CatchUp::Rates rates;
-    bool lacks_room = false;  // The entries that it needs had to be trimmed.
+    bool lacks_room = false;                   // The entries that it needs had to be trimmed.
+    std::optional<std::uint64_t> write_limit;  // the bytes a second at which it does catch up
   };
   [[nodiscard]] std::vector<Straggler> stragglers() const;
 

@@ -1,0 +1,30 @@
+// Holds the writers of a partition to the rate at which a returning member catches up
+// (kv/node/replication/catch_up.h).
+#pragma once
+
+#include <map>
+#include <memory>
+
+#include "kv/node/replication/upkeep.h"
+#include "kv/node/runtime/node_runtime.h"
+#include "kv/service/write/write_pacer.h"
+
+namespace cairn::kv {
+
+class CatchUpPacer {
+ public:
+  CatchUpPacer(const NodeRuntime& runtime, const Upkeep& upkeep, WritePacer& pacer)
+      : runtime_(runtime), upkeep_(upkeep), pacer_(pacer) {}
+
+  /// Grants the writes of the time since the last call.
+  void tick();
+
+ private:
+  const NodeRuntime& runtime_;
+  const Upkeep& upkeep_;
+  WritePacer& pacer_;
+  std::map<raft::GroupId, std::shared_ptr<WriteAllowance>> allowances_;
+  Micros ticked_at_{0};
+};
+
+}  // namespace cairn::kv
