@@ -145,18 +145,22 @@ Result<void> Damage::identity_at_start(const Error& error) {
   return Error(Errc::kCorrupt, what);
 }
 
-BadPlaces::State Damage::state_of(const std::string& what) {
-  if (!what.ends_with(wal::kBadPlaceText)) return BadPlaces::State::kNone;
-  return bad_places_.judge(what.substr(0, what.rfind(" at "))).state;
+/// A read error may yet pass, so it does not take the place of other damage.
+void Damage::note_find(const std::string& what, const std::string& path) {
+  if (!find_.empty() && bad_places_.judge(path).state != BadPlaces::State::kNone) return;
+  find_ = what;
+  find_path_ = path;
+}
+
+void Damage::log_found(const std::string& what) {
+  const std::string path = options_.data_dir + "/wal/";
+  if (bad_places_.judge(path).state == BadPlaces::State::kUndecided) return note_find(what, path);
+  found(what, true);
 }
 
 /// From here on this replica promises and serves nothing; leadership goes away first.
 void Damage::found(const std::string& what, bool names_file) {
   if (leaving_ || !life_.works()) return;
-  if (state_of(what) == BadPlaces::State::kUndecided) {
-    if (find_.empty()) find_ = what;
-    return;
-  }
   const bool spared = others_suffice(Others::kAll);
   show(spared ? Distrust::kSetsAside : Distrust::kServesNone, what);
   if (!spared) return doubt("its data are damaged: " + what);
@@ -272,10 +276,9 @@ bool Damage::others_are_well() const {
 /// What the scrub finds, nobody has asked for: there is time until the others are all well, and one
 /// node after another goes. Rot on several disks (a bad batch of them, a bug) would otherwise take
 /// a majority away at once, though each of its members could still have told what it knows.
-void Damage::scrub_found(const std::string& what) {
+void Damage::scrub_found(const std::string& what, const std::string& path) {
   if (find_.empty()) found_at_ = runtime_.now();
-  // A read error may yet pass, so it does not take the place of other damage.
-  if (find_.empty() || !what.ends_with(wal::kBadPlaceText)) find_ = what;
+  note_find(what, path);
   if (others_suffice(Others::kAll))
     runtime_.log(
         LogLine::Level::kWarning,
@@ -293,7 +296,7 @@ void Damage::identity_found(const std::string& what) {
 
 void Damage::tend_find() {
   if (find_.empty()) return;
-  const BadPlaces::State read = state_of(find_);
+  const BadPlaces::State read = bad_places_.judge(find_path_).state;
   if (read == BadPlaces::State::kPassed)
     return runtime_.log(
         LogLine::Level::kWarning,
@@ -335,7 +338,7 @@ std::vector<raft::GroupId> Damage::groups_to_count() const {
 }
 
 Scrubber::Hooks Damage::scrub_hooks(States& states) {
-  return {[this](const std::string& what) { scrub_found(what); },
+  return {[this](const std::string& what, const std::string& path) { scrub_found(what, path); },
           [this](const std::string& what) { identity_found(what); },
           [this] { return groups_to_count(); },
           [&states](raft::GroupId group, const StateView& moment, const StateBuckets& by) {

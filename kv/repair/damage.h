@@ -45,6 +45,8 @@ class Damage {
   void found_none() { looked_ = true; }
   /// Found while it runs. `what` names the file, or the database is looked through for it.
   void found(const std::string& what, bool names_file);
+  /// Like found(), for a read of the log, which may have met an error that passes.
+  void log_found(const std::string& what);
   /// By what it read, while it runs; said again and again from then on.
   void database_failed();
   [[nodiscard]] bool has_no_database() const { return no_database_; }
@@ -66,8 +68,6 @@ class Damage {
   [[nodiscard]] bool is_here(raft::NodeId member) const;
   [[nodiscard]] bool others_are_well() const;
   void show(Distrust what, const std::string& why) const;
-  /// Judges the read error that `what` reports. Any other damage has the state kNone.
-  [[nodiscard]] BadPlaces::State state_of(const std::string& what);
   void doubt(const std::string& why);
   /// `successor`: the cluster that it asks for a place in its next life; 0: the same one.
   void end_life(const std::string& why, bool names_file, std::uint64_t successor,
@@ -78,7 +78,8 @@ class Damage {
   void lead_nothing();
 
   [[nodiscard]] Scrubber::Hooks scrub_hooks(States& states);
-  void scrub_found(const std::string& what);
+  void scrub_found(const std::string& what, const std::string& path);
+  void note_find(const std::string& what, const std::string& path);
   void identity_found(const std::string& what);
   [[nodiscard]] std::vector<raft::GroupId> groups_to_count() const;
 
@@ -94,7 +95,8 @@ class Damage {
   const NodeNumber self_;
   BadPlaces bad_places_;
   Scrubber scrubber_;
-  std::string find_;  // of the scrubber, that nothing has been done about yet
+  std::string find_;       // of the scrubber, that nothing has been done about yet
+  std::string find_path_;  // its file or directory
   Micros found_at_{0};
   bool no_database_ = false;
   bool looked_ = false;

@@ -147,7 +147,7 @@ void Scrubber::step_log() {
       },
       [this, look] {
         if (look->bytes == 0) segment_.reset();
-        if (!look->fault.empty()) found(look->fault);
+        if (!look->fault.empty()) found(look->fault, dir_ + "/wal/");
         spent(look->bytes);
       });
 }
@@ -201,9 +201,9 @@ void Scrubber::look_again(const std::string& path) {
         const auto fault = check(*files, path, &look->bytes);
         if (fault && !fault->unread) look->fault = fault->describe(path);
       },
-      [this, look] {
+      [this, look, path] {
         busy_ = false;
-        if (!look->fault.empty()) found(look->fault);
+        if (!look->fault.empty()) found(look->fault, path);
         spent(look->bytes);
       });
 }
@@ -233,8 +233,9 @@ void Scrubber::step_value_file() {
           return data_.flush_engine([this](bool /*flushed*/) { busy_ = false; });
         }
         has_flushed_ = false;
+        const std::string path = dir_ + "/engine/" + value_files_.back();
         value_files_.pop_back();
-        if (!look->fault.empty()) found(look->fault);
+        if (!look->fault.empty()) found(look->fault, path);
         spent(look->bytes);
       });
 }
@@ -329,10 +330,10 @@ void Scrubber::spent(std::uint64_t bytes) {
   step();
 }
 
-void Scrubber::found(const std::string& what) {
+void Scrubber::found(const std::string& what, const std::string& path) {
   ++counters_.finds;
   has_found_ = true;
-  hooks_.scrub_found(what);
+  hooks_.scrub_found(what, path);
 }
 
 }  // namespace cairn::kv

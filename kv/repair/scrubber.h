@@ -41,7 +41,7 @@ class Scrubber {
  public:
   struct Hooks {
     /// Reports damage in the log or the database, with file and offset.
-    std::function<void(const std::string&)> scrub_found;
+    std::function<void(const std::string& what, const std::string& path)> scrub_found;
     /// Reports damage in an identity file, which the node can write again from memory.
     std::function<void(const std::string&)> identity_found;
     /// Names the groups whose records are checked against their hash.
@@ -88,7 +88,7 @@ class Scrubber {
   /// Drops the files of the present phase that the last run has checked.
   void skip_checked(std::vector<std::string>& names) const;
   void spent(std::uint64_t bytes);
-  void found(const std::string& what);
+  void found(const std::string& what, const std::string& path);
 
   Runtime& runtime_;
   LocalData& data_;

@@ -32,7 +32,7 @@ Services::Services(const NodeSeams& seams, Options options, Joining::Events join
           },
       .before_commit = [this] { driver.commit_written(); },
       .database_damaged = [this] { damage.database_failed(); },
-      .log_damaged = [this](const std::string& where) { damage.found(where, true); },
+      .log_damaged = [this](const std::string& where) { damage.log_found(where); },
   });
 }
 

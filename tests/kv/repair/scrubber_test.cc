@@ -103,7 +103,7 @@ class ScrubberTest : public ::testing::Test, private test::FakeRoles {
  protected:
   void begin_again() {
     const Scrubber::Hooks hooks{
-        [this](const std::string& what) { found.push_back(what); },
+        [this](const std::string& what, const std::string&) { found.push_back(what); },
         [this](const std::string& what) { found_of_identity.push_back(what); },
         [this] { return small ? std::vector{test::kGroup} : std::vector<raft::GroupId>(); },
         [](raft::GroupId, const StateView&, const StateBuckets&) {
