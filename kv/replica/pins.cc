@@ -10,6 +10,9 @@ namespace cairn::kv {
 namespace {
 
 constexpr Micros kMaintainPinsEvery = std::chrono::milliseconds{100};
+/// The pins of a finished list last only this long while they may keep this much garbage on disk.
+constexpr Micros kFinishedPinLife = std::chrono::seconds{10};
+constexpr std::uint64_t kPinnedGarbageBytes = 4u << 20;
 
 /// Adds up the write buffers that views keep beyond those that the engine has anyway.
 class BufferBudget {
@@ -129,9 +132,14 @@ void Pins::maintain() {
   if (now < maintained_ + kMaintainPinsEvery) return;
   maintained_ = now;
   BufferBudget budget(*data_.shared_engine()->view(), bytes_max_);
+  const EngineMetrics engine = data_.shared_engine()->metrics();
+  const bool keeps_garbage =
+      std::max(engine.value_files.retired_bytes, engine.garbage.bytes) >= kPinnedGarbageBytes;
   for (Queue* queue : {&active_, &spare_}) {
     for (auto pin = queue->begin(); pin != queue->end();) {
-      const bool is_usable = usable(*pin, now);
+      const bool is_long_finished =
+          pin->continued && !pin->active && now - pin->used >= kFinishedPinLife;
+      const bool is_usable = usable(*pin, now) && !(keeps_garbage && is_long_finished);
       const bool stays = is_usable && (!pin->moment.view || budget.take(*pin->moment.view));
       if (is_usable && !stays) ++evicted_;
       pin = stays ? std::next(pin) : drop(pin);

@@ -139,7 +139,7 @@ void Upkeep::trim_and_flush() {
   // Shrinking also releases dead segments, which a full disk would otherwise never get back. It
   // needs at most the room of one segment, and may free the room that a merge lacks.
   const bool lets_shrink = disk_.lets_merge() || disk_.lets_start();
-  if (disk_.low() ? lets_shrink : has_room && !busy) storage_.wal().shrink();
+  if (disk_.low() ? lets_shrink : disk_monitor_.space() && !busy) storage_.wal().shrink();
   // Force a merge on a full disk. Deleted keys free their room only in a merge, which LevelDB would
   // put off until the next write.
   if (disk_.low() && disk_.lets_merge())

@@ -81,6 +81,9 @@ TEST(Space, DeletingScatteredKeys_IsAWayOutOfAFullDisk) {
 TEST(Space, LargeValuesThatSmallOnesReplace_AreCountedAndCollected) {
   for (const std::uint64_t seed : seeds(2)) {
     FiledValues story(seed, seed % 2 == 0 ? 3 : 1);
+    ScanOptions pages{.limit = FiledValues::kKeys - 1, .keys_only = true};  // as before an import
+    pages.cursor = story.finish(story.world.scan(1, pages)).value().next.value();
+    ASSERT_FALSE(story.finish(story.world.scan(1, pages)).value().next);
     for (int i = 0; i < FiledValues::kKeys; ++i) story.put(1, FiledValues::key_of(i), "done");
     story.expect_space_for(0);
   }

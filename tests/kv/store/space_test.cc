@@ -91,7 +91,7 @@ TEST_F(SpaceTest, Compact_SaysWhatASnapshotKeeps) {
     EXPECT_EQ(store().compact().value().bytes_left, 0u);
     {
       const auto snapshot = store().snapshot().value();
-      fill(unique_value);
+      fill([](std::size_t number) { return unique_value(kKeys + number); });
       EXPECT_NEAR(store().compact().value().bytes_left, kBytes, kBytes * 0.2) << threshold;
     }
     EXPECT_TRUE(eventually(store(), [&] { return store().compact().value().bytes_left == 0; }));
