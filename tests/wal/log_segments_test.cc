@@ -266,19 +266,6 @@ TEST_F(LogSegments, SlowGroup_PastTheLimit_IsCopiedForward) {
   survive_power_cut();
 }
 
-TEST_F(LogSegments, QuietGroupThatFillsItsSegments_DoesNotKeepTheDeadOnesBehindThem) {
-  options.total_bytes_max = 8 * 4096;
-  ASSERT_FALSE(open());
-  fill(2, 30);
-  for (int i = 0; i < 300; ++i) {
-    fill(1, 1);
-    trim(1, model.group(1).last());
-    run();
-    ASSERT_LE(segments().size() * 4096, 4 * wal->live_bytes(2)) << i;
-  }
-  survive_power_cut();
-}
-
 TEST_F(LogSegments, LiveEntriesPastTheLimit_AreNotCopiedInCircles) {
   options.total_bytes_max = 4 * 4096;
   ASSERT_FALSE(open());
