@@ -96,10 +96,12 @@ std::function<void(const LogLine&)> from_level(
 
 Host::Host(Options options, std::shared_ptr<wal::FileSystem> files)
     : options_(std::move(options)),
-      deferred_syncs_(options_.storage == Storage::kBackgroundSync
-                          ? std::make_shared<wal::DeferredSyncs>(files, options_.data_dir + "/wal")
-                          : nullptr),
-      files_(deferred_syncs_ ? deferred_syncs_ : std::move(files)),
+      files_(std::move(files)),
+      read_retries_(std::make_shared<wal::ReadRetries>(*files_, options_.data_dir)),
+      deferred_syncs_(
+          options_.storage == Storage::kBackgroundSync
+              ? std::make_shared<wal::DeferredSyncs>(read_retries_, options_.data_dir + "/wal")
+              : nullptr),
       loop_(thread_name("loop"), [this](std::exception_ptr e) { broken(std::move(e)); }),
       log_(make_worker("log", Priority::kNormal, true)),
       background_(make_worker("ldb", Priority::kNormal, true)),
@@ -270,7 +272,8 @@ void Host::announce_http(std::string address) {
 
 NodeSeams Host::seams() {
   NodeSeams seams;
-  seams.files = seams.read_retries = &read_retries_;
+  seams.files = seams.read_retries = read_retries_.get();
+  if (deferred_syncs_) seams.files = deferred_syncs_.get();
   seams.deferred_syncs = deferred_syncs_.get();
   seams.clock = &loop_;
   seams.transport = transport_.get();

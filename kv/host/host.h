@@ -191,11 +191,13 @@ class Host : public std::enable_shared_from_this<Host> {
       std::make_shared<std::atomic<LogLine::Level>>(LogLine::Level::kInfo);
   Options options_;
   std::atomic<std::chrono::milliseconds> timeout_{options_.timeout};
-  std::function<void(Options&)> edit_options_;                // loop thread
-  std::string http_ = options_.http;                          // as it is announced; loop thread
-  const std::shared_ptr<wal::DeferredSyncs> deferred_syncs_;  // null unless syncs are deferred
+  std::function<void(Options&)> edit_options_;  // loop thread
+  std::string http_ = options_.http;            // as it is announced; loop thread
   const std::shared_ptr<wal::FileSystem> files_;
-  wal::ReadRetries read_retries_{*files_, options_.data_dir};
+  const std::shared_ptr<wal::ReadRetries> read_retries_;
+  /// It is null unless syncs are deferred. It must be the outermost layer, where the engine sees
+  /// it.
+  const std::shared_ptr<wal::DeferredSyncs> deferred_syncs_;
   Certificates certificates_;
   RecentRefusals refusals_;
   net::AsioLoop loop_;

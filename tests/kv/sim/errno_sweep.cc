@@ -60,9 +60,11 @@ const std::vector<Kind>& kinds() {
 /// What the nodes ask of an errno is whether room or descriptors are short (wal/shortage.h).
 /// What else they ask for - that something is not there, is held, may not be looked at - is no
 /// failure.
-enum class Family { kOther, kRoom, kFiles };
+/// They also repeat a read that the medium has failed (wal/read_retries.h).
+enum class Family { kOther, kRoom, kFiles, kMedium };
 
-Family family_of(int error) {
+Family family_of(const Kind& kind, int error) {
+  if (kind.call == DiskCall::kRead && error == EIO) return Family::kMedium;
   const boost::system::error_code code(error, boost::system::system_category());
   if (wal::is_disk_full(code)) return Family::kRoom;
   return wal::is_out_of_files(code) ? Family::kFiles : Family::kOther;
@@ -133,7 +135,7 @@ class Sweep {
   [[nodiscard]] std::vector<int> errors_of(const Kind& kind, std::uint64_t kth) const {
     if (arguments_.nodes == 1) return kind.errors;
     std::map<Family, std::vector<int>> families;
-    for (const int error : kind.errors) families[family_of(error)].push_back(error);
+    for (const int error : kind.errors) families[family_of(kind, error)].push_back(error);
     std::vector<int> chosen;
     for (const auto& [family, errors] : families) chosen.push_back(errors[kth % errors.size()]);
     return chosen;
@@ -192,7 +194,7 @@ class Sweep {
     if (!whole) std::fputs(title("crashed or hung", fault).c_str(), stdout);
     ++outcomes_[whole ? static_cast<std::size_t>(outcome) : std::size(outcomes_) - 1];
     errors_.insert(fault.error);
-    auto& alike = alike_[{fault.call(), fault.kth, family_of(fault.error)}];
+    auto& alike = alike_[{fault.call(), fault.kth, family_of(*fault.kind, fault.error)}];
     alike.insert(outcome);
     if (alike.size() == 2) {
       std::fputs(title("ends unlike another errno of its family", fault).c_str(), stdout);
