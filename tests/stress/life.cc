@@ -54,10 +54,10 @@ class Life {
     while (goes_on()) pause_a_loop();
     if (life_.is_killed) (void)std::raise(SIGSTOP);
     for (Worker& worker : workers_) worker.thread.join();
+    nodes_.delays().stop();  // On a slow thread, the last compaction could take many minutes.
   }
 
   void check_and_close() {
-    nodes_.delays().stop();
     // These two checks wait for the store's timers, so only some lives with large data make them.
     const bool is_large = live_bytes() >= (8u << 20);
     if (is_large && nodes_.size() == 1 && dice_.one_in(4)) delete_on_a_full_disk();

@@ -32,7 +32,7 @@ class FiledValues : public Story {
   }
   /// Shrinks the disks as another program would, until `lack` bytes are missing for a write.
   void fill_disks(std::uint64_t lack) {
-    for (int round = 0; round < 5; ++round, world.run_for(seconds{1}))
+    for (int round = 0; round < 5; ++round, world.run_for(seconds{9}))
       for (const NodeId id : world.running())
         world.set_disk_size(
             id, world.disk(id).used_bytes() + metric(id, "cairn_disk_full_below_bytes") - lack);

@@ -177,7 +177,7 @@ TEST_F(ValueFilesTest, StoreThatWritesNone_StillReadsThem_AndItsBackupHasTheirVa
   fill();
   open({.data_dir = directory(), .value_file_threshold = 0});
   put("more", value_of("more"));
-  store().compact().value();
+  open({.data_dir = directory(), .value_file_threshold = 0});  // A close flushes.
   EXPECT_EQ(value_files_in(directory()).size(), 4u);
   restore({.backup = take_backup(), .data_dir = directory("new")}).value();
   open(options("new"));
