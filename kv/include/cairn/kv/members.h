@@ -62,7 +62,7 @@ struct KeyMove {
 /// How far a change of the number of partitions has come.
 struct ReshardingView {
   std::uint32_t to = 0;
-  std::uint32_t percent = 0;  // of the keys that have to move; it rises when a move ends
+  std::uint32_t percent = 0;  // of the keys that have to move
   std::uint32_t moves_done = 0;
   std::optional<KeyMove> move{};  // the one under way
   std::string obstacle{};         // what the change waits for, if anything
