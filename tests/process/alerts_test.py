@@ -12,7 +12,7 @@ import unittest
 import certificates
 import manual
 from cluster import BIN, Cluster, wait_until
-from disk_full_test import SmallDisk
+from disk_full_test import SmallDisk, fill_to_the_line
 from faults_test import FaultyCluster
 from tls_test import SecureCluster
 
@@ -217,11 +217,7 @@ class Runbook(unittest.TestCase):
         node = cluster.nodes[0]
         node.data_dir = os.path.join(disk.path, "d")
         with cluster:
-            for i in range(10_000):
-                if node.put(f"p/{i}", os.urandom(30_000).hex().encode()).status != 200:
-                    break
-            with open(os.path.join(disk.path, "not-cairns"), "wb") as file:
-                os.posix_fallocate(file.fileno(), 0, disk.free() // 2)
+            fill_to_the_line(disk, node)
             said = self.follow(cluster, "CairnDiskFull")
             self.assertIn("node 1 is not ready: the disk is full", said)
 
