@@ -89,4 +89,9 @@ ContenderPtr open_cairn_with_small_values_in_files(const std::string& directory,
       kv::Options{.data_dir = directory, .storage = storage_of(sync), .value_file_threshold = 256});
 }
 
+ContenderPtr open_cairn_with_2_gib(const std::string& directory, Sync sync) {
+  return std::make_unique<CairnContender>(
+      kv::Options{.data_dir = directory, .memory_bytes = 2ull << 30, .storage = storage_of(sync)});
+}
+
 }  // namespace cairn::embedded

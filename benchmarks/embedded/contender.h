@@ -45,6 +45,7 @@ using ContenderPtr = std::unique_ptr<Contender>;
 [[nodiscard]] ContenderPtr open_cairn_without_value_files(const std::string& directory, Sync sync);
 [[nodiscard]] ContenderPtr open_cairn_with_small_values_in_files(const std::string& directory,
                                                                  Sync sync);
+[[nodiscard]] ContenderPtr open_cairn_with_2_gib(const std::string& directory, Sync sync);
 [[nodiscard]] ContenderPtr open_leveldb(const std::string& directory, Sync sync);
 [[nodiscard]] ContenderPtr open_rocksdb(const std::string& directory, Sync sync);
 [[nodiscard]] ContenderPtr open_lmdb(const std::string& directory, Sync sync);

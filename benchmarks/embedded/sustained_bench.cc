@@ -29,7 +29,7 @@ using namespace std::chrono_literals;
 constexpr const char* kUsage = R"(usage: sustained_bench STORE MEGABYTES VALUE_BYTES [PHASE]...
 Loads STORE below TMPDIR, and then runs the phases.
   STORE  cairn, cairn-inline (without value files), cairn-files (value files from 256 bytes on),
-         leveldb or rocksdb
+         cairn-2gib (with that much memory), leveldb or rocksdb
   PHASE  gets, scan or overwrite (each key once, in another order)
 )";
 
@@ -221,6 +221,7 @@ void run(const std::vector<std::string>& arguments) {
       {"cairn", open_cairn},
       {"cairn-inline", open_cairn_without_value_files},
       {"cairn-files", open_cairn_with_small_values_in_files},
+      {"cairn-2gib", open_cairn_with_2_gib},
       {"leveldb", open_leveldb},
 #ifdef CAIRN_WITH_ROCKSDB
       {"rocksdb", open_rocksdb},
