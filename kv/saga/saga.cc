@@ -38,8 +38,7 @@ struct Saga::Held {
   }
 };
 
-Saga::Saga(SagaDatabase database, std::string kind, std::vector<SagaStep> steps,
-           SagaOptions options)
+Saga::Saga(SagaDatabase database, StringArg kind, std::vector<SagaStep> steps, SagaOptions options)
     : database_(std::move(database)),
       kind_(std::move(kind)),
       steps_(std::move(steps)),

@@ -213,7 +213,7 @@ const char* name_of(LogLine::Level level) {
   return level == LogLine::Level::kInfo ? "info" : "debug";
 }
 
-std::optional<LogLine::Level> log_level_named(std::string_view name) {
+std::optional<LogLine::Level> log_level_named(StringViewArg name) {
   std::string lower(name);
   for (char& c : lower)
     if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');

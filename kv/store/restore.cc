@@ -52,7 +52,7 @@ Result<Restored> restore(const RestoreOptions& options, const Progress& progress
   return naming_restore_options(restored.error());
 }
 
-Result<BackupReport> verify_backup(const std::string& file, const Progress& progress) {
+Result<BackupReport> verify_backup(const StringArg& file, const Progress& progress) {
   wal::PosixFileSystem files;
   const Result<BackupFile> backup = BackupFile::open(files, file);
   const Result<BackupSummary> whole = backup ? backup->check(progress) : backup.error();
@@ -66,12 +66,12 @@ Result<BackupReport> verify_backup(const std::string& file, const Progress& prog
                       .has_copies = whole->has_copies};
 }
 
-Result<DirectoryReport> verify_directory(const std::string& directory) {
+Result<DirectoryReport> verify_directory(const StringArg& directory) {
   wal::PosixFileSystem files;
   return verify_directory(files, directory);
 }
 
-Result<DirectoryContents> read_directory(const std::string& directory,
+Result<DirectoryContents> read_directory(const StringArg& directory,
                                          const ReadDirectoryOptions& options,
                                          const std::function<bool(const Item&)>& visit) {
   if (!visit) return Error(Errc::kBadRequest, "read_directory needs a function");

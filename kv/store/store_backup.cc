@@ -63,7 +63,7 @@ Result<void> Store::backup(const std::function<bool(std::string_view)>& take,
   return backup([&](std::string_view piece) { return take(compressor.compress(piece)); });
 }
 
-Result<void> Store::backup_to_file(const std::string& file, const BackupOptions& options) {
+Result<void> Store::backup_to_file(const StringArg& file, const BackupOptions& options) {
   wal::PosixFileSystem files;
   const std::string partial = file + ".partial";
   // The lock keeps a second call from writing into the same file. A lock that is not in place is on
@@ -79,7 +79,7 @@ Result<void> Store::backup_to_file(const std::string& file, const BackupOptions&
     (void)files.remove(partial);
     return made;
   }
-  const std::string directory = std::filesystem::path(file).parent_path();
+  const std::string directory = std::filesystem::path(file.c_str()).parent_path();
   return outcome_at(file, files.sync_directory(directory.empty() ? "." : directory));
 }
 

@@ -38,7 +38,7 @@ std::string TraceId::text() const {
   return empty() ? std::string() : span_id_text(high) + span_id_text(low);
 }
 
-std::optional<TraceParent> TraceParent::parse(std::string_view text) {
+std::optional<TraceParent> TraceParent::parse(StringViewArg text) {
   if (!begins_as_traceparent(text) || text.starts_with("ff")) return std::nullopt;
   // Only a later version may have more fields.
   const std::string_view rest = text.substr(kTraceParentForm.size());

@@ -34,6 +34,11 @@ void read(const Store& store) { (void)store.get({"key", 3}); (void)store.snapsho
 NUMBERS = ['store.put("n", 0)', 'store.get(0u)', 'store.async_put("n", 0, {}, {})',
            'WriteBatch().put("n", 0l)', 'TxnOp::put("n", 0u)', 'Compare::value_is("n", 0l)',
            'store.snapshot()->iterator().seek(nullptr)']
+OTHER_NUMBERS = ['verify_backup(0)', 'verify_directory(0u)', 'read_directory(0l, {}, {})',
+                 'store.backup_to_file(0ul)', 'log_level_named(0)', 'TraceParent::parse(0u)',
+                 'read_ordered_key<int>(0l)', 'read_ordered_key<int>("k", 0ul)',
+                 'SagaAnswer::done(0ll)', 'SagaAnswer::failed(0ull)', 'Saga(store, nullptr, {})',
+                 'Error(Errc::kIo, 0ll)']
 COROUTINE = """
 #include <utility>
 #include <boost/asio/use_awaitable.hpp>
@@ -84,9 +89,12 @@ class Headers(unittest.TestCase):
         self.assertEqual(errors_of(OWN_OPERATORS), [])
 
     def test_ANumberForAString_IsRefusedWithAdvice(self):
-        errors = errors_of("#include <cairn/kv/store.h>\nusing namespace cairn::kv;\n"
-                           "void use(Store& store) {" + ";".join(NUMBERS) + ";}")
-        self.assertEqual(["std::to_string" in error for error in errors], [True] * len(NUMBERS))
+        includes = "".join(f"#include <cairn/kv/{name}.h>\n"
+                           for name in ("store", "restore", "saga", "ordered_key"))
+        for calls in (NUMBERS, OTHER_NUMBERS):
+            errors = errors_of(includes + "using namespace cairn::kv;\n"
+                               "void use(Store& store) {" + ";".join(calls) + ";}")
+            self.assertEqual(["std::to_string" in error for error in errors], [True] * len(calls))
 
     def test_ALambdaThatWouldBeDestroyedTwice_IsRefusedWithAdvice(self):
         errors = errors_of(COROUTINE)

@@ -11,6 +11,7 @@
 #include <string>
 #include <utility>
 
+#include "cairn/kv/string_arg.h"
 #include "cairn/kv/timing.h"
 
 // An installed Cairn defines this for its users, through CMake and pkg-config.
@@ -139,6 +140,10 @@ struct Error {
   Error() = default;
   Error(Errc c, std::string d = {}, Committed k = Committed::kNo)
       : code(c), detail(std::move(d)), committed(k) {}
+  /// Refuses to compile a number as the detail, which would be taken for a null pointer.
+  template <detail::NumberOrNull Number>
+  Error(Errc c, Number d, Committed k = Committed::kNo)
+      : Error(c, std::string(StringViewArg(d)), k) {}
   /// Returns this error with a reason.
   [[nodiscard]] Error because(ErrorReason why) && {
     reason = why;

@@ -15,6 +15,7 @@
 #include "cairn/kv/error.h"
 #include "cairn/kv/limits.h"
 #include "cairn/kv/node_change.h"
+#include "cairn/kv/string_arg.h"
 #include "cairn/kv/tls.h"
 #include "cairn/kv/tracing.h"
 
@@ -45,7 +46,7 @@ struct LogLine {
 /// "debug", "info", "warning" or "error".
 [[nodiscard]] const char* name_of(LogLine::Level level);
 /// nullopt: no level has this name.
-[[nodiscard]] std::optional<LogLine::Level> log_level_named(std::string_view name);
+[[nodiscard]] std::optional<LogLine::Level> log_level_named(StringViewArg name);
 
 /// Limits of the native protocol's server. What exceeds one is refused with a typed error, and
 /// counted (cairn_client_refused_total).

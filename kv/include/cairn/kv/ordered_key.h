@@ -119,8 +119,8 @@ class OrderedKey {
 /// Returns the parts of a key, each a std::string or an integer. It fails with kBadRequest unless
 /// the key consists of the prefix and exactly such parts, and each number fits its type.
 template <class... Parts>
-[[nodiscard]] Result<std::tuple<Parts...>> read_ordered_key(std::string_view key,
-                                                            std::string_view prefix = {}) {
+[[nodiscard]] Result<std::tuple<Parts...>> read_ordered_key(StringViewArg key,
+                                                            StringViewArg prefix = {}) {
   std::tuple<Parts...> parts;
   const auto take_all = [&key](Parts&... each) {
     return (detail::take_key_part(key, each) && ...);

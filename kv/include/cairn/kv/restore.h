@@ -15,6 +15,7 @@
 #include "cairn/kv/error.h"
 #include "cairn/kv/item.h"
 #include "cairn/kv/options.h"
+#include "cairn/kv/string_arg.h"
 
 namespace cairn::kv {
 
@@ -80,7 +81,7 @@ struct BackupReport {
 };
 
 /// Reads all of a backup. Errors: kCorrupt, which names the offset, kNewerFormat and kIo.
-[[nodiscard]] Result<BackupReport> verify_backup(const std::string& file,
+[[nodiscard]] Result<BackupReport> verify_backup(const StringArg& file,
                                                  const Progress& progress = {});
 
 /// Damage in a data directory, and what to do about it.
@@ -116,7 +117,7 @@ struct DirectoryReport {
 /// Reads all of a data directory, and changes nothing. Damage is no error, but stands in the
 /// report's findings. Errors: kLocked (a store has it open), kForeign (it is no data directory),
 /// kIo.
-[[nodiscard]] Result<DirectoryReport> verify_directory(const std::string& directory);
+[[nodiscard]] Result<DirectoryReport> verify_directory(const StringArg& directory);
 
 struct ReadDirectoryOptions {
   std::string prefix{};  // only the keys that begin with it
@@ -136,7 +137,7 @@ struct DirectoryContents {
 /// (it is no data directory), kNewerFormat, kCorrupt (nothing can be read), kIo, and kBadRequest
 /// without a function.
 [[nodiscard]] Result<DirectoryContents> read_directory(
-    const std::string& directory, const ReadDirectoryOptions& options,
+    const StringArg& directory, const ReadDirectoryOptions& options,
     const std::function<bool(const Item&)>& visit);
 
 }  // namespace cairn::kv

@@ -29,6 +29,7 @@
 #include <vector>
 
 #include "cairn/kv/store.h"
+#include "cairn/kv/string_arg.h"
 
 namespace cairn::kv {
 
@@ -53,13 +54,13 @@ struct SagaAnswer {
   } kind = Kind::kDone;
   std::string text{};  // the result, or the reason
 
-  [[nodiscard]] static SagaAnswer done(std::string result = {}) {
+  [[nodiscard]] static SagaAnswer done(StringArg result = {}) {
     return {Kind::kDone, std::move(result)};
   }
-  [[nodiscard]] static SagaAnswer failed(std::string reason) {
+  [[nodiscard]] static SagaAnswer failed(StringArg reason) {
     return {Kind::kFailed, std::move(reason)};
   }
-  [[nodiscard]] static SagaAnswer again(std::string reason) {
+  [[nodiscard]] static SagaAnswer again(StringArg reason) {
     return {Kind::kAgain, std::move(reason)};
   }
 };
@@ -172,9 +173,9 @@ class Saga {
   /// `kind` tells sagas with other steps apart. Every program that runs this kind has the same
   /// steps in the same order.
   template <class Database>
-  Saga(Database& database, std::string kind, std::vector<SagaStep> steps, SagaOptions options = {})
+  Saga(Database& database, StringArg kind, std::vector<SagaStep> steps, SagaOptions options = {})
       : Saga(SagaDatabase::of(database), std::move(kind), std::move(steps), std::move(options)) {}
-  Saga(SagaDatabase database, std::string kind, std::vector<SagaStep> steps,
+  Saga(SagaDatabase database, StringArg kind, std::vector<SagaStep> steps,
        SagaOptions options = {});
 
   /// Starts a saga, or goes on with the one that has this id, and returns when it has ended or is

@@ -111,7 +111,7 @@ class Store : public KeyValue {
   /// Writes a backup to a file, which it replaces only once the new backup is whole and synced.
   /// Until then the bytes are in `file` + ".partial". It also fails with kDiskFull and kIo, and
   /// with kLocked while another call writes that file.
-  [[nodiscard]] Result<void> backup_to_file(const std::string& file,
+  [[nodiscard]] Result<void> backup_to_file(const StringArg& file,
                                             const BackupOptions& options = {});
 
   /// Waits until every partition with a replica here has a leader and this node has caught up with

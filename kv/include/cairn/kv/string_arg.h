@@ -30,7 +30,7 @@ class CheckedString : public String {
   template <NumberOrNull Number>
   CheckedString(Number /*number*/) {  // NOLINT: converts
     static_assert(!NumberOrNull<Number>,
-                  "keys and values are strings: write \"0\" or std::to_string(number)");
+                  "a string is expected here: write \"0\" or std::to_string(number)");
   }
 
  private:

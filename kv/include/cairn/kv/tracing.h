@@ -9,6 +9,8 @@
 #include <string_view>
 #include <vector>
 
+#include "cairn/kv/string_arg.h"
+
 namespace cairn::kv {
 
 /// The 128 bits that name a trace. All zeros mean that there is none.
@@ -32,7 +34,7 @@ struct TraceParent {
   bool sampled = false;  // The caller records this trace, so the node does too.
 
   /// Reads the value of a W3C `traceparent` header. Returns nothing if it is malformed.
-  [[nodiscard]] static std::optional<TraceParent> parse(std::string_view text);
+  [[nodiscard]] static std::optional<TraceParent> parse(StringViewArg text);
   [[nodiscard]] bool empty() const { return trace_id.empty() || span_id == 0; }
   /// Returns the value of the header, or nothing if it is empty.
   [[nodiscard]] std::string text() const;
