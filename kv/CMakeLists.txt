@@ -402,7 +402,6 @@ cairn_library(kv
   audit/auditor.cc
   host/audit_sinks.cc
   host/audit_writer.cc
-  host/backup_turns.cc
   host/borrowed_turns.cc
   host/callback_executor.cc
   host/certificates.cc
@@ -415,6 +414,7 @@ cairn_library(kv
   host/loop_watchdog.cc
   host/process.cc
   host/recent_refusals.cc
+  host/store_backup_ledger.cc
   host/store_loop.cc
   host/summary_board.cc
   host/thread_gets.cc

@@ -1,7 +1,7 @@
 // Optimistic transactions made of declared ones. The function never sees two moments: a read is a
 // Txn whose conditions check the reads before it, or else is made at a pinned revision. The commit
 // is a Txn whose conditions check all reads. A run pins a revision once it has made many reads, or
-// from its start if writers have kept it from reading. Runs that update the same key take turns.
+// from its start if writers have kept it from reading. Runs that update the same key queue up.
 #pragma once
 
 #include <algorithm>
@@ -343,7 +343,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
     unpin();
     const bool began_pinned = std::exchange(began_pinned_, false);
     if (may_pin_ && !began_pinned) return begin_pinned(std::move(done));
-    if (turns_ && !queued_ && !updated.empty()) return await_turn(updated, std::move(done));
+    if (turns_ && !queued_ && !updated.empty()) return await_earlier_runs(updated, std::move(done));
     after(pause, std::move(done), [](const Callback<Verdict>& go_on) { go_on(Verdict()); });
   }
 
@@ -368,14 +368,14 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
 
   /// Waits for the front of the key's queue. A call waits once, and stays at the front until it
   /// ends. But a call that stays there for all of another's wait is removed from the queue.
-  void await_turn(const std::string& key, Callback<Verdict> done) {
+  void await_earlier_runs(const std::string& key, Callback<Verdict> done) {
     const RetryTurns::Place first = turns_->join(key, queued_.emplace(Queued{key}).place);
     auto go_on = [self = shared_from_this(), key, first,
                   done = std::move(done)](const Result<void>& waited) {
-      const bool has_turn = !waited && waited.error().code == Errc::kCancelled;
+      const bool is_next = !waited && waited.error().code == Errc::kCancelled;
       if (self->options_.stop.stop_requested()) return done(self->last_word(calls::cancelled()));
-      if (!waited && !has_turn) return done(self->last_word(waited.error()));
-      if (!has_turn) self->turns_->leave(key, first);
+      if (!waited && !is_next) return done(self->last_word(waited.error()));
+      if (!is_next) self->turns_->leave(key, first);
       done(Verdict());
     };
     kv_.async_sleep(std::min(kTurnWaitMax, (last_retry_ - driver_.now()) / 2),

@@ -85,11 +85,11 @@ void compare_fitness(NodeParts& parts) {
 
 /// Announces the room on this node's disk and the size of each group that it leads, for planning.
 void announce_sizes(NodeParts& parts) {
-  constexpr std::uint64_t kTicksPerTurn = 20, kTurns = 25;  // Each group is measured every 5 s.
+  constexpr std::uint64_t kTicksPerSlot = 20, kSlots = 25;  // Each group is measured every 5 s.
   if (!parts.links.networked() || !parts.life.works()) return;
   parts.gossip.announce(parts.disk_load(parts.runtime.self()));
   for (const auto& [group, replica] : parts.replicas)
-    if (replica->leads() && (parts.ticker.ticks() / kTicksPerTurn + group) % kTurns == 0)
+    if (replica->leads() && (parts.ticker.ticks() / kTicksPerSlot + group) % kSlots == 0)
       parts.gossip.announce_bytes(group, parts.replica_manager.bytes_of(group));
 }
 

@@ -25,7 +25,7 @@ constexpr std::size_t kLocalsMax = 65'536;
 /// With less, a few ordinary reads would have to wait for each other.
 constexpr std::size_t kReadBudgetMin = 32u << 20;
 
-/// A transaction that only reads waits so often, and then takes its turn through the log.
+/// A transaction that only reads waits so often, and then goes through the log.
 constexpr int kTxnReadWaitsMax = 2;
 
 constexpr Served kFromHistory{ReadPath::kHistory};

@@ -196,7 +196,7 @@ class Database {
   }
   std::size_t buffer_bytes(const Memtable& table) const { return buffer_.bytes_of(table); }
   int level0_files() const;
-  /// With a MergeTimer it also runs the work whose turn has come, so it must be called regularly.
+  /// With a MergeTimer it also runs the work that is due, so it must be called regularly.
   MergeBacklog backlog() const;
   std::uint64_t cached_bytes() const { return cache_->TotalCharge(); }
   std::uint64_t cached_record_bytes() const { return records_.bytes(); }

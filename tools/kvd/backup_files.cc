@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "http/text/times.h"
-#include "kv/host/backup_turns.h"
+#include "kv/host/store_backup_ledger.h"
 #include "kv/offline/backup_file.h"
 #include "tools/lib/status/cluster_page.h"
 #include "tools/lib/text/units.h"

@@ -4,7 +4,7 @@
 #include <exception>
 #include <future>
 
-#include "kv/host/backup_turns.h"
+#include "kv/host/store_backup_ledger.h"
 #include "tools/lib/text/text_table.h"
 
 namespace cairn::tools {

@@ -77,7 +77,7 @@ class LogArchive {
   NodeStorage& storage_;
   std::map<raft::GroupId, LogPtr> logs_;
   std::uint64_t last_file_ = 0, bytes_ = 0, blocks_ = 0;
-  raft::GroupId copied_last_ = 0;  // The groups take turns.
+  raft::GroupId copied_last_ = 0;  // The groups are served round-robin.
   Micros retry_at_{0};
   bool copying_ = false, removed_leftovers_ = false;
 };

@@ -191,7 +191,7 @@ void LockService::acquire_answered(CallId id, const Result<LeaseReport>& report)
   }
   call->queued = true;
   call->placed_at = runtime_.now();
-  await_turn(id, *report);
+  await_grant(id, *report);
 }
 
 /// The limit is at least twice the node's default timeout, even if the request's is shorter,
@@ -202,7 +202,7 @@ bool LockService::is_cut_off(const Call& call) const {
          2 * std::max<Micros>(call.request.timeout.or_else(usual), usual);
 }
 
-void LockService::await_turn(CallId id, const LeaseReport& report) {
+void LockService::await_grant(CallId id, const LeaseReport& report) {
   Call& call = open_.at(id);
   call.asleep = true;
   const auto wake = [this, id](const LeaseReport* changed) {

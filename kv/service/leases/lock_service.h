@@ -70,7 +70,7 @@ class LockService {
   /// Says whether this node has failed to renew the waiter's place for so long that the waiter
   /// should go to another node.
   [[nodiscard]] bool is_cut_off(const Call& call) const;
-  void await_turn(CallId id, const LeaseReport& report);
+  void await_grant(CallId id, const LeaseReport& report);
   void leave(CallId id);
   /// Takes the next step of a call that is asleep.
   void resume(CallId id);

@@ -26,7 +26,7 @@ ConflictQueue::Contender ConflictQueue::contender_of(const Command& command) {
     const Prepare prepare = std::get<Prepare>(commit_command_of(command).value_or(Prepare()));
     return {prepare.priority, footprint_of(prepare), true, !prepare.alone};
   }
-  if (command.decide.empty()) return {{0, ++last_turn_}, footprint_of(command)};
+  if (command.decide.empty()) return {{0, ++last_ticket_}, footprint_of(command)};
   return {decode_decide(command.decide).value_or(Decide()).priority, footprint_of(command), false,
           true};
 }
@@ -75,8 +75,8 @@ void ConflictQueue::applied(std::span<const ApplyResult> results) {
     const Replica* const replica = replicas_.find(result.group);
     if (replica == nullptr || !replica->leads() || result.answer->last_key.empty()) continue;
     const KeySet key({range_of_key(result.answer->last_key)});
-    const TxnId turn{0, ++last_turn_};
-    groups_[result.group].claims[turn] = {{turn, {key, key}}, runtime_.now() + kClaimLasts};
+    const TxnId ticket{0, ++last_ticket_};
+    groups_[result.group].claims[ticket] = {{ticket, {key, key}}, runtime_.now() + kClaimLasts};
   }
   if (size_ == 0) return;
   raft::GroupId last = kMetadataGroup;

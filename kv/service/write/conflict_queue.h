@@ -83,7 +83,7 @@ class ConflictQueue {
   const LocalData& data_;
   std::map<raft::GroupId, GroupQueue> groups_;
   std::size_t size_ = 0, bytes_ = 0;
-  std::uint64_t conflicts_ = 0, last_turn_ = 0;
+  std::uint64_t conflicts_ = 0, last_ticket_ = 0;
 };
 
 }  // namespace cairn::kv

@@ -253,8 +253,8 @@ void WritePacer::release(raft::GroupId group, Queue& queue, double seconds,
     waited_at_ = runtime_.now();
   }
   raft::Index index = leads ? leader->last_proposed() + 1 : 0;
-  for (; !queue.empty() && (!limit || has_credit(queue.debt, rate)); ++queue.turn) {
-    std::deque<Held>& next = queue.held[queue.turn % queue.held.size()];
+  for (; !queue.empty() && (!limit || has_credit(queue.debt, rate)); ++queue.served) {
+    std::deque<Held>& next = queue.held[queue.served % queue.held.size()];
     if (next.empty()) continue;
     Held& write = next.front();
     if (leads && queue.obstacle != nullptr)

@@ -81,7 +81,7 @@ class WritePacer {
     /// The long waits and the brief waits. The two are served alternately, or the brief waits would
     /// always expire.
     std::array<std::deque<Held>, 2> held;
-    std::size_t turn = 0;
+    std::size_t served = 0;
     double debt = 0;                 // bytes that were written ahead of the rate
     const char* obstacle = nullptr;  // what the writes last waited for; null for the rate
 
@@ -111,7 +111,7 @@ class WritePacer {
 
   LogWindow log_;
   std::multimap<raft::GroupId, std::weak_ptr<WriteAllowance>> allowances_;
-  raft::GroupId served_last_ = 0;  // The groups take turns at the log's window.
+  raft::GroupId served_last_ = 0;  // The groups share the window round-robin.
   bool ticks_soon_ = false;
   std::map<raft::GroupId, Queue> queues_;  // of the groups with a debt, or with writes that wait
   std::size_t size_ = 0;

@@ -45,7 +45,7 @@ class ClockWorkload final : public Workload {
     const bool dates_are_right =
         scene().healed_at && world().now() > *scene().healed_at + kDatesAreRight;
     if (actor.number == 1 && (dates_are_right || plan().calm)) return list_by_time(actor, area);
-    if (actor.number == 1 && plan().dates_hold()) return take_backup_turn(actor, area);
+    if (actor.number == 1 && plan().dates_hold()) return claim_backup(actor, area);
     scribble(actor, area);
   }
 
@@ -150,8 +150,8 @@ class ClockWorkload final : public Workload {
   }
 
   /// Does what tools/kvd/backup_schedule.cc does for a backup every five minutes.
-  void take_backup_turn(Actor& actor, KeyArea& area) {
-    const auto turn = [](Node& node, Callback<bool> done) {
+  void claim_backup(Actor& actor, KeyArea& area) {
+    const auto claim = [](Node& node, Callback<bool> done) {
       BackupLedger& ledger = node.backup_ledger();
       if (!node.orders_writes() || !ledger.is_older_than(std::chrono::minutes{5}))
         return done(false);
@@ -159,7 +159,7 @@ class ClockWorkload final : public Workload {
       next.taken_ms = node.date_ms();
       ledger.replace(next, [done](const Result<void>& stored) { done(stored.has_value()); });
     };
-    await(actor, "backup turn", and_other_groups(area), world().call<bool>(actor.at, turn),
+    await(actor, "backup turn", and_other_groups(area), world().call<bool>(actor.at, claim),
           [this, &actor](const Span& span, const Result<bool>& taken) {
             pick_node(actor);
             rest(actor);

@@ -81,7 +81,7 @@ struct LockRequest {
   std::string name{};
   std::string value{};                                       // kAcquire: who asks
   std::chrono::milliseconds ttl = std::chrono::seconds{10};  // kAcquire
-  /// kAcquire waits so long for its turn. kInspect waits so long while the lock's token is `token`.
+  /// kAcquire waits so long for the lock. kInspect waits so long while the lock's token is `token`.
   std::chrono::milliseconds wait{0};
   Revision token = 0;
   std::string idempotency_key{};

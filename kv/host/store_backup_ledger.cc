@@ -1,4 +1,4 @@
-#include "kv/host/backup_turns.h"
+#include "kv/host/store_backup_ledger.h"
 
 #include <utility>
 
