@@ -139,7 +139,7 @@ class EngineImpl final : public Engine {
     const Group* const known = groups_.find(group);
     // Reads wait for such batches, so apply must not be about to wait for a flush.
     return known != nullptr && known->published.takes_plain_batches &&
-           buffered_bytes() < 2 * options_.write_buffer_bytes;
+           database_->flusher().buffered_bytes() < 2 * options_.write_buffer_bytes;
   }
 
   FeatureLevel level(raft::GroupId group) const override {
@@ -148,13 +148,7 @@ class EngineImpl final : public Engine {
   }
   FeatureLevel highest_level() const override { return label_.level(); }
 
-  void flush(std::function<void(boost::system::result<FlushPoint>)> done, FlushPace pace) override {
-    database_->flush(std::move(done), pace);
-  }
   Database& database() const override { return *database_; }
-  std::optional<FileFault> check_value_file(std::string_view name) const override {
-    return database_->check_value_file(value_file_number(name).value_or(0));
-  }
   void reclaim() override {
     const std::string* const place = applier_.vacated().next();
     if (place != nullptr && !database_->failed()) database_->merge_at(*place);
@@ -393,7 +387,6 @@ class EngineImpl final : public Engine {
     out.disk_full = database_->starved();
     return out;
   }
-  std::uint64_t buffered_bytes() const override { return database_->flusher().buffered_bytes(); }
 
  private:
   void drop_priors() {

@@ -348,19 +348,11 @@ class Engine {
   /// Returns the highest level that a group has ever had here. Opening the database requires it.
   [[nodiscard]] virtual FeatureLevel highest_level() const = 0;
 
-  /// Begins to flush what is applied; `done` runs on the background executor (or inline) once it is
-  /// on disk. kFailed if it never will be. It must not call the engine. Flushes begun while one is
-  /// under way are merged into one more. Apply.
-  virtual void flush(std::function<void(boost::system::result<FlushPoint>)> done,
-                     FlushPace pace = FlushPace::kAtOnce) = 0;
-  /// Returns the database, for its merges, garbage and value files. Only the engine writes to it.
+  /// Returns the database, for its flushes, merges and value files. Only the engine writes to it.
   [[nodiscard]] virtual Database& database() const = 0;
   /// One bounded step towards the room of keys that were deleted, and flushed since: LevelDB merges
   /// tables that it would leave alone as long as nothing is written. Apply.
   virtual void reclaim() = 0;
-  /// Checks every byte of a value file, and its count of live bytes. A file that has been collected
-  /// has no fault. Nor is a wrong count one: it is noted in the metrics, and the file is collected.
-  [[nodiscard]] virtual std::optional<FileFault> check_value_file(std::string_view name) const = 0;
 
   /// Fails with kMoved if the group does not own the key. A caller that knows an epoch of the group
   /// in which it does may give that, which spares a lock.
@@ -469,8 +461,6 @@ class Engine {
                                                                raft::Index index,
                                                                const StateBuckets& buckets) = 0;
   [[nodiscard]] virtual EngineMetrics metrics() const = 0;
-  /// Returns EngineMetrics::buffered_bytes, without a lock.
-  [[nodiscard]] virtual std::uint64_t buffered_bytes() const = 0;
 };
 
 }  // namespace cairn::kv

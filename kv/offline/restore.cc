@@ -16,6 +16,7 @@
 #include "kv/offline/restored_locks.h"
 #include "kv/offline/state_installer.h"
 #include "kv/replica/revision_clock.h"
+#include "kv/storage/database.h"
 #include "raft/core.h"
 #include "wal/manual_executor.h"
 #include "wal/wal.h"
@@ -310,7 +311,7 @@ Result<void> fill_engine(wal::FileSystem& files, const BackupFile& backup,
     out->items = *items;
   }
   std::optional<boost::system::error_code> flushed;
-  (*engine)->flush([&flushed](boost::system::result<FlushPoint> point) {
+  (*engine)->database().flush([&flushed](boost::system::result<FlushPoint> point) {
     flushed = point ? boost::system::error_code() : point.error();
   });
   if (!flushed || *flushed) return Error(Errc::kIo, dir + "/engine could not be flushed");

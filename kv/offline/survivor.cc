@@ -6,6 +6,7 @@
 
 #include "kv/cluster/identity/markers.h"
 #include "kv/offline/overlay_file_system.h"
+#include "kv/storage/database.h"
 
 namespace cairn::kv {
 namespace {
@@ -152,7 +153,8 @@ Result<void> Survivor::close() {
 
 Result<void> Survivor::flush_engine() {
   bool flushed = false;
-  engine->flush([&](boost::system::result<FlushPoint> point) { flushed = point.has_value(); });
+  engine->database().flush(
+      [&](boost::system::result<FlushPoint> point) { flushed = point.has_value(); });
   if (!flushed) return Error(Errc::kIo, dir + "/engine could not be written");
   return {};
 }

@@ -224,7 +224,7 @@ void Scrubber::step_value_file() {
   elsewhere(
       [look, engine, files = &files_, path = dir_ + "/engine/" + value_files_.back()] {
         if (const auto size = files->file_size(path)) look->bytes = *size;
-        const auto fault = engine->check_value_file(path);
+        const auto fault = engine->database().check_value_file(path);
         if (fault && !fault->unread && !fault->unneeded) look->fault = fault->describe(path);
       },
       [this, look] {

@@ -4,6 +4,7 @@
 
 #include "kv/replica/snapshot_streams.h"
 #include "kv/storage/compression.h"
+#include "kv/storage/database.h"
 
 namespace cairn::kv {
 namespace {
@@ -146,7 +147,7 @@ void SnapshotInbox::add(const std::shared_ptr<Install>& install, net::SnapshotCh
                 : install->sink->add(uncompress_block(bytes, plain_bytes).value_or(""));
         if (!added) *install->error = added.error();
         if (added && flushes)
-          engine.flush([](const auto&) {});  // The last flush reports a failure.
+          engine.database().flush([](const auto&) {});  // The last flush reports a failure.
       },
       [this, install, last = chunk.last] {
         if (!current(install)) return;

@@ -142,6 +142,8 @@ class Database {
   /// A batch that replaces an item for which value_files().may_hold() is true must delete its key
   /// first. Only then does the flush look for the old value, and count it as dead.
   EngineResult<void> write(const leveldb::WriteBatch& batch, std::span<const AppliedIndex> applied);
+  /// Begins a flush. `done` runs in the background, or inline, once all that was written is on disk
+  /// or never will be. It must not call the database. Flushes begun during another are merged.
   void flush(Flusher::Done done, FlushPace pace = FlushPace::kAtOnce);
   Flusher& flusher() { return flusher_; }
   /// Flushes may write value files once they hold all that has been written so far.
@@ -177,8 +179,8 @@ class Database {
   /// Makes one flush for the sake of value files, and returns false if none was needed or has
   /// ended. It must not run on the background executor, nor beside compact().
   bool collect_values(bool calm);
-  /// See ValueFiles::check().
-  std::optional<FileFault> check_value_file(std::uint64_t number) const;
+  /// See ValueFiles::check(). A file that has been collected has no fault.
+  std::optional<FileFault> check_value_file(std::string_view name) const;
   /// False: no such key. `*value` is replaced.
   EngineResult<bool> get(std::string_view key, std::string* value,
                          const Moment& moment = nullptr) const {

@@ -43,9 +43,10 @@ bool Database::collect_values(bool calm) {
   return flusher_.flushes() > before;
 }
 
-std::optional<FileFault> Database::check_value_file(std::uint64_t number) const {
+std::optional<FileFault> Database::check_value_file(std::string_view name) const {
   const Moment now = moment();
-  std::optional<FileFault> fault = values_.check(*db_, now->tables, number);
+  std::optional<FileFault> fault =
+      values_.check(*db_, now->tables, value_file_number(name).value_or(0));
   settle();
   return fault;
 }

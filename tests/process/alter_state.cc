@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "kv/engine/engine.h"
+#include "kv/storage/database.h"
 #include "wal/posix_file_system.h"
 
 namespace cairn::kv {
@@ -38,7 +39,7 @@ int alter(const std::vector<std::string>& words) {
   before.reset();
   after.reset();
   bool flushed = false;
-  engine.flush(
+  engine.database().flush(
       [&](const boost::system::result<FlushPoint>& point) { flushed = point.has_value(); });
   return flushed ? 0 : 1;
 }

@@ -114,7 +114,7 @@ Result<Revision> NodeStorage::skip_lost_revisions(Revision newest) {
   // work it out again.
   const auto flushed = std::make_shared<std::promise<boost::system::error_code>>();
   std::future<boost::system::error_code> outcome = flushed->get_future();
-  engine_->flush([flushed](const boost::system::result<FlushPoint>& point) {
+  engine_->database().flush([flushed](const boost::system::result<FlushPoint>& point) {
     flushed->set_value(point ? boost::system::error_code() : point.error());
   });
   if (const boost::system::error_code failure = outcome.get())
@@ -330,7 +330,7 @@ bool NodeStorage::has_room(raft::GroupId group, std::uint64_t bytes) {
 void NodeStorage::start_apply_stage() {
   const NodeSeams& seams = runtime_.seams();
   const auto disk_keeps_up = [this, most = write_buffer_bytes(runtime_.options()) * 3 / 4] {
-    return engine_->buffered_bytes() < most && !event_log_->is_behind();
+    return engine_->database().flusher().buffered_bytes() < most && !event_log_->is_behind();
   };
   const bool has_peers = seams.transport != nullptr;
   std::optional<ApplyStage::OnHome> on_home;
@@ -379,7 +379,7 @@ void NodeStorage::flush(std::function<void(bool)> done, FlushPace pace) {
     }
     done(point.has_value());
   });
-  apply_->post([engine = engine_, finish, pace] { engine->flush(finish, pace); });
+  apply_->post([engine = engine_, finish, pace] { engine->database().flush(finish, pace); });
 }
 
 }  // namespace cairn::kv

@@ -12,7 +12,7 @@ std::uint64_t check_value_files(World& world) {
     const Engine* const engine = world.node(id).engine();
     if (engine == nullptr) continue;
     for (const std::string& name : engine->database().value_files().names())
-      (void)engine->check_value_file(name);
+      (void)engine->database().check_value_file(name);
     const ValueFileMetrics found = engine->metrics().value_files;
     files += found.files;
     if (found.miscounts != 0)

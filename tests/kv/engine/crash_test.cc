@@ -4,6 +4,7 @@
 #include <map>
 
 #include "kv/engine/engine.h"
+#include "kv/storage/database.h"
 #include "tests/kv/engine/fixture.h"
 #include "tests/kv/engine/stream.h"
 
@@ -53,7 +54,7 @@ class CrashTest : public ::testing::Test {
       }
       if (items.empty() || !engine.apply(items)) return promised;
       if (applied % 3 != 0) continue;
-      engine.flush([&](auto point) {
+      engine.database().flush([&](auto point) {
         if (point) promised = std::max(promised, point->applied.front().second);
       });
     }
@@ -173,11 +174,11 @@ TEST_F(CrashTest, Install_CutAtEveryChange_IsTheOldStateOrTheNew) {
       bool ok = sink.has_value();
       for (std::size_t i = 0; ok && i < chunks_.size(); ++i) {
         ok = (*sink)->add(chunks_[i]).has_value();
-        if (i == chunks_.size() / 2) (*engine)->flush([](auto) {});
+        if (i == chunks_.size() / 2) (*engine)->database().flush([](auto) {});
       }
       ok = ok && (*sink)->finish().has_value();
       if (sink) sink->reset();
-      if (ok) (*engine)->flush([&](auto point) { promised = point.has_value(); });
+      if (ok) (*engine)->database().flush([&](auto point) { promised = point.has_value(); });
     }
     const bool reached = disk.changes() - before >= kth;
     disk.crash(Disk::Crash::kRandom, kth);
@@ -200,7 +201,7 @@ TEST_F(CrashTest, DamagedOrMissingFiles_AreCorruption_NeverAnotherState) {
   {
     auto engine = open(disk).value();
     live(*engine);
-    engine->flush([](auto point) { ASSERT_TRUE(point); });
+    engine->database().flush([](auto point) { ASSERT_TRUE(point); });
   }
   const Disk::Image image = disk.image();
   int refused = 0;

@@ -3,6 +3,7 @@
 #include <span>
 
 #include "kv/engine/engine.h"
+#include "kv/storage/database.h"
 #include "tests/kv/engine/fixture.h"
 #include "tests/kv/engine/stream.h"
 #include "wal/memory_file_system.h"
@@ -54,7 +55,7 @@ Outcome play(const std::vector<raft::Entry>& log, std::size_t table_bytes, std::
     out.answers += describe(engine->apply(items).value());
     done += items.size();
     if (!restarts || !random.one_in(10)) continue;
-    engine->flush([](auto point) { EXPECT_TRUE(point); });
+    engine->database().flush([](auto point) { EXPECT_TRUE(point); });
     engine.reset();
     engine = open_on(disk, options);
     EXPECT_EQ(engine->groups().front().applied, done);
@@ -132,7 +133,7 @@ TEST(DeterminismTest, SameCalls_Twice_LeaveIdenticalDisks) {
       for (int i = 0; i < 20; ++i) {
         (void)engine->get(kGroup, "a/" + std::to_string(random.below(3000)));
       }
-      if (random.one_in(9)) engine->flush([](auto point) { EXPECT_TRUE(point); });
+      if (random.one_in(9)) engine->database().flush([](auto point) { EXPECT_TRUE(point); });
       if (random.one_in(20)) {
         EXPECT_TRUE(engine->view()->scan(kGroup, {}));
       }

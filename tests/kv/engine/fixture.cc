@@ -1,6 +1,7 @@
 #include "tests/kv/engine/fixture.h"
 
 #include "kv/command/command.h"
+#include "kv/storage/database.h"
 
 namespace cairn::kv::test {
 
@@ -207,7 +208,7 @@ std::string EngineTest::digest() {
 
 boost::system::result<FlushPoint> EngineTest::flush() {
   std::optional<boost::system::result<FlushPoint>> outcome;
-  engine_->flush([&](boost::system::result<FlushPoint> r) { outcome = std::move(r); });
+  engine_->database().flush([&](boost::system::result<FlushPoint> r) { outcome = std::move(r); });
   if (!outcome) {
     ADD_FAILURE() << "without an executor a flush is over when flush() returns";
     return EngineError::kFailed;

@@ -5,6 +5,7 @@
 
 #include <gmock/gmock.h>
 
+#include "kv/storage/database.h"
 #include "tests/kv/engine/fixture.h"
 #include "wal/manual_executor.h"
 
@@ -66,7 +67,7 @@ class FlushTest : public ::testing::Test {
 
   /// Begins a flush; its outcome is added to `outcomes_` when it comes.
   void flush() {
-    engine_->flush([this](boost::system::result<FlushPoint> point) {
+    engine_->database().flush([this](boost::system::result<FlushPoint> point) {
       outcomes_.push_back(point ? static_cast<long>(point->applied.at(0).second) : -1);
     });
   }
@@ -207,7 +208,7 @@ TEST(FlushWithoutMemory, LevelDbsWorkFindsNone_TheFlushFails_AndTheEngineCloses)
       Engine::open(disk, "e", kCluster, kNode, small_options(), &background, &detail).value();
   ASSERT_TRUE(engine->create_group(kGroup, three_voters(), 0));
   std::optional<bool> flushed;
-  engine->flush([&](const auto& point) { flushed = point.has_value(); });
+  engine->database().flush([&](const auto& point) { flushed = point.has_value(); });
   background.poor = true;  // when the memtable is full LevelDB asks for its table to be written
   background.queue.run_all();
   EXPECT_EQ(flushed, false);
@@ -233,7 +234,7 @@ TEST(FlushAtItsEase, Background_RestsWhileThereIsRoom_NotWhenSomebodyWaits) {
       EXPECT_TRUE(engine->apply(std::span(&item, 1)));
       ++applied;
     }
-    if (pace) engine->flush([](const auto& point) { EXPECT_TRUE(point); }, *pace);
+    if (pace) engine->database().flush([](const auto& point) { EXPECT_TRUE(point); }, *pace);
     background.queue.run_all();
     return background.shares;
   };

@@ -39,7 +39,7 @@ std::vector<std::string> value_files_in(ValueDisk& disk, const std::string& dire
 void expect_exact_files(ValueDisk& disk, const std::string& directory, const Engine& engine) {
   EXPECT_EQ(value_files_in(disk, directory), engine.database().value_files().names());
   for (const std::string& name : engine.database().value_files().names())
-    EXPECT_FALSE(engine.check_value_file(name)) << name;
+    EXPECT_FALSE(engine.database().check_value_file(name)) << name;
   EXPECT_EQ(engine.metrics().value_files.miscounts, 0u);
 }
 
@@ -63,7 +63,8 @@ class ValueFilesTest : public EngineTest {
   /// Nobody waits for this flush, so it collects too.
   bool flush() {
     bool flushed = false;
-    engine_->flush([&](const auto& point) { flushed = point.has_value(); }, FlushPace::kSteady);
+    engine_->database().flush([&](const auto& point) { flushed = point.has_value(); },
+                              FlushPace::kSteady);
     return flushed;
   }
   static std::string key_of(int i) { return "k" + std::to_string(100 + i); }
@@ -249,7 +250,7 @@ TEST_F(ValueFilesTest, EveryFlippedByte_IsFoundByTheCheck) {
   ASSERT_TRUE(flush());
   for (std::uint64_t at = 0; at < files().bytes; ++at) {
     disk_.flip_bit(first_path(), at, at % 8);
-    const auto fault = engine_->check_value_file(on_disk().front());
+    const auto fault = engine_->database().check_value_file(on_disk().front());
     EXPECT_TRUE(fault && !fault->unread) << at;
     disk_.flip_bit(first_path(), at, at % 8);
   }
@@ -336,8 +337,8 @@ class ValueCrashTest : public ::testing::Test {
       const ApplyItem item{kGroup, log_[i - 1]};
       if (!engine.apply({&item, 1})) break;
       if (i % 20 == 0)
-        engine.flush([&](const auto& point) { promised = point ? i : promised; },
-                     FlushPace::kSteady);
+        engine.database().flush([&](const auto& point) { promised = point ? i : promised; },
+                                FlushPace::kSteady);
       if (i % 50 == 0) (void)engine.database().garbage().step(true);
     }
     return promised;

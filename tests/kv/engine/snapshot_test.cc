@@ -1,6 +1,7 @@
 // A group's state on its way to another node: complete, checked, all or nothing.
 #include "tests/kv/engine/fixture.h"
 
+#include "kv/storage/database.h"
 #include "tests/kv/engine/stream.h"
 
 namespace cairn::kv::test {
@@ -40,7 +41,7 @@ class SnapshotTest : public EngineTest {
 
   bool flush_target() {
     bool ok = false;
-    target_->flush([&](auto point) { ok = point.has_value(); });
+    target_->database().flush([&](auto point) { ok = point.has_value(); });
     return ok;
   }
 

@@ -46,7 +46,7 @@ class ThreadsTest : public ::testing::Test {
 
   static boost::system::result<FlushPoint> flush(Engine& engine) {
     std::promise<boost::system::result<FlushPoint>> done;
-    engine.flush(
+    engine.database().flush(
         [&](boost::system::result<FlushPoint> point) { done.set_value(std::move(point)); });
     return done.get_future().get();
   }
@@ -165,7 +165,7 @@ TEST_F(ThreadsTest, Readers_BesideTheApplyThread_SeeWholeMoments) {
     ++index;
     const ApplyItem item{kGroup, command_entry(index, index << 13, command)};
     ASSERT_TRUE(engine->apply(std::span(&item, 1)));
-    if (index % 100 == 0) engine->flush([&](auto point) { flushed += point ? 1 : 0; });
+    if (index % 100 == 0) engine->database().flush([&](auto point) { flushed += point ? 1 : 0; });
   }
   stop = true;
   first.join();
@@ -213,7 +213,7 @@ TEST_F(ThreadsTest, Destruction_WithWorkUnderWay_EndsAndAnswers) {
       const ApplyItem item{kGroup,
                            command_entry(index, index << 13, put("k", std::string(2000, 'v')))};
       ASSERT_TRUE(engine->apply(std::span(&item, 1)));
-      if (i % 30 == 0) engine->flush([&](auto) { ++answered; });
+      if (i % 30 == 0) engine->database().flush([&](auto) { ++answered; });
     }
     engine.reset();
     EXPECT_EQ(answered, 4);

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "kv/cluster/identity/identity.h"
+#include "kv/storage/database.h"
 #include "tests/kv/offline/disk_tools.h"
 #include "tests/kv/offline/workbench.h"
 #include "tests/kv/sim/damage_story.h"
@@ -292,7 +293,7 @@ TEST(Recover, SurvivorWhoseStateIsOdd_LeadsOnlyWhereNoOtherCan) {
     story.converge();
     Engine& engine = *story.world.node(3).engine();
     ASSERT_TRUE(engine.mark_odd(1, 1));
-    engine.flush([](const auto& point) { EXPECT_TRUE(point); });
+    engine.database().flush([](const auto& point) { EXPECT_TRUE(point); });
     for (NodeId id = 1; id <= 3; ++id) story.world.crash(id, CrashKind::kPower);
     Workbench bench;
     bench.take(story.world, 3);

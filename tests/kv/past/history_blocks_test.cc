@@ -11,6 +11,7 @@
 #include "kv/command/bytes.h"
 #include "kv/engine/history/history_records.h"
 #include "kv/engine/snapshot/snapshot_chunk.h"
+#include "kv/storage/database.h"
 #include "tests/kv/past/past_fixture.h"
 
 namespace cairn::kv::test {
@@ -156,7 +157,7 @@ TEST_F(HistoryBlocksTest, FlushUnderAView_TheListOfThePastStillCostsInProportion
   const Revision then = engine_->revision(kGroup);
   for (const Command& command : removes) run(command);
   const auto view = engine_->view();
-  engine_->flush([](const auto& point) { EXPECT_TRUE(point); });
+  engine_->database().flush([](const auto& point) { EXPECT_TRUE(point); });
   for (const bool reverse : {false, true}) {
     const std::uint64_t before = engine_->metrics().garbage.blocks_read;
     const auto page = view->scan(kGroup, {.reverse = reverse, .revision = then}).value();

@@ -13,6 +13,7 @@
 
 #include "kv/cluster/identity/identity.h"
 #include "kv/repair/state_count.h"
+#include "kv/storage/database.h"
 #include "tests/kv/replica/fake_roles.h"
 #include "tests/kv/replica/world.h"
 #include "wal/manual_executor.h"
@@ -165,7 +166,7 @@ TEST_F(ScrubberTest, ManyBytesDeletedBesideACount_ItLetsThemGo_AndTheNextPassCou
   pass();
   EXPECT_EQ(scrubber->counters().given_up, 1u);
   EXPECT_LT(scrubber->counters().bytes, 300'000u) << "it ends at once";
-  small->engine->flush([](const auto& point) { EXPECT_TRUE(point); });
+  small->engine->database().flush([](const auto& point) { EXPECT_TRUE(point); });
   clock += std::chrono::minutes{10};
   for (int i = 0; i < 100 && scrubber->counters().passes == 1; ++i)
     scrubber->tick(clock += std::chrono::milliseconds{200});
@@ -181,7 +182,7 @@ TEST(StateCount, InSlicesUnderWrites_ReadsEachItemOnce_AndConfirmsADifference) {
   for (const StateBuckets& wrong : {StateBuckets{}, StateBuckets{7}}) {
     test::SmallEngine small({1});
     for (int i = 0; i < kItems; ++i) small.put(key(i), value);
-    small.engine->flush([](const auto& point) { EXPECT_TRUE(point); });
+    small.engine->database().flush([](const auto& point) { EXPECT_TRUE(point); });
     const std::uint64_t generation = small.engine->state_view(test::kGroup).value()->generation();
     ASSERT_TRUE(small.engine->adjust_state(test::kGroup, generation, wrong));
     StateCount count(small.engine, test::kGroup);

@@ -1,6 +1,7 @@
 // A snapshot's way from a leader's engine into a follower's: an outbox and an inbox face to face.
 #include "kv/replica/snapshot_streams.h"
 
+#include "kv/storage/database.h"
 #include "tests/kv/replica/fake_roles.h"
 #include "tests/kv/replica/world.h"
 
@@ -43,7 +44,7 @@ class Side : public test::FakeRoles {
   }
   void flush_engine(std::function<void(bool)> done) override {
     steps.push_back("flush");
-    engine.engine->flush([this, done](const boost::system::result<FlushPoint>& point) {
+    engine.engine->database().flush([this, done](const boost::system::result<FlushPoint>& point) {
       home.push_back([done, ok = point.has_value()] { done(ok); });
     });
   }

@@ -9,6 +9,7 @@
 #include <memory>
 
 #include "kv/command/bytes.h"
+#include "kv/storage/database.h"
 #include "kv/storage/leveldb_bytes.h"
 #include "kv/storage/leveldb_env.h"
 #include "tests/kv/engine/fixture.h"
@@ -149,7 +150,7 @@ TEST(Manifest, OfADatabase_NamesTheTablesThatAreThere) {
   for (const raft::Entry& entry : random_log(5, 300)) {
     const ApplyItem item{kGroup, entry};
     ASSERT_TRUE(engine->apply(std::span(&item, 1)));
-    if (++index % 20 == 0) engine->flush([](const auto& point) { EXPECT_TRUE(point); });
+    if (++index % 20 == 0) engine->database().flush([](const auto& point) { EXPECT_TRUE(point); });
   }
   std::set<std::string> there;
   for (const std::string& name : disk.list("e").value())

@@ -56,7 +56,7 @@ TEST(ValueFiles, WrongCount_IsNoticedAndMended_AndLosesNothing) {
     ASSERT_TRUE(database->write(batch, {}));
     flush_unwatched(*database);
   }
-  EXPECT_FALSE(database->check_value_file(1));
+  EXPECT_FALSE(database->check_value_file(value_file_name(1)));
   EXPECT_EQ(database->value_files().metrics().miscounts, 1u);
   EXPECT_TRUE(database->collect_values(false));
   EXPECT_LT(database->value_files().metrics().bytes, 4 * 500u);
@@ -102,7 +102,7 @@ TEST(ValueFiles, MomentsOfBothKinds_StayAsTheyWere_WhileFilesComeAndGo) {
                            : Kept{now, nullptr, database->lasting_moment()};
   }
   for (const std::string& name : database->value_files().names())
-    EXPECT_FALSE(database->check_value_file(value_file_number(name).value()));
+    EXPECT_FALSE(database->check_value_file(name));
   EXPECT_GT(database->value_files().metrics().relocated_bytes, 0u);
   EXPECT_EQ(database->value_files().metrics().miscounts, 0u);
 }
