@@ -35,12 +35,15 @@ class MapWaits {
   }
 
   /// Runs `attempt`, and repeats it after each wait() for as long as it fails with keys_moved().
+  /// `may_repeat` is asked right before each repeat.
   template <class T>
-  void repeat(Micros deadline, std::function<void(Callback<T>)> attempt, Callback<T> done) {
+  void repeat(Micros deadline, std::function<void(Callback<T>)> attempt, Callback<T> done,
+              std::function<bool()> may_repeat = nullptr) {
     attempt([=, this, epoch = routes_.epoch(), done = std::move(done)](Result<T> result) {
       if (!is_moved(result)) return done(std::move(result));
       wait(epoch, deadline, [=, this](bool again) {
-        again ? repeat<T>(deadline, attempt, done) : done(keys_moved());
+        if (!again || (may_repeat && !may_repeat())) return done(keys_moved());
+        repeat<T>(deadline, attempt, done, may_repeat);
       });
     });
   }

@@ -17,42 +17,39 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall<Call>> {
  public:
   using Value = typename Call::Value;
 
-  RoutedCall(Services& parts, Call&& call, const AuthContext& pass, Callback<Value>&& done)
+  RoutedCall(Services& parts, Call&& call, const AuthContext& pass)
       : parts_(parts),
         call_(std::move(call)),
         who_(pass.who),
         pass_{who_, pass.auth_stamp, pass.user},
-        done_(std::move(done)),
         waits_until_(parts.runtime.now() + call_.wait_left()),
         deadline_(waits_until_ + call_.intent().timeout.or_else(parts.runtime.options().timeout)) {
     call_.prepare(parts_);
   }
 
-  void attempt() {
+  void run(Callback<Value>&& done) {
     const auto self = this->shared_from_this();
-    const TraceContext::Working resumed(parts_.runtime.trace(), trace_);
-    Call(call_).run(parts_, pass_, [self, epoch = parts_.routes.epoch()](Result<Value>&& result) {
-      if (!is_moved(result)) return self->done_(std::move(result));
-      self->parts_.map_waits.wait(epoch, self->deadline_,
-                                  std::bind_front(&RoutedCall::repeat, self));
-    });
+    parts_.map_waits.template repeat<Value>(deadline_, std::bind_front(&RoutedCall::attempt, self),
+                                            std::move(done), [this] { return prepare_repeat(); });
   }
 
  private:
-  void repeat(bool again) {
+  void attempt(Callback<Value> done) {
+    const TraceContext::Working resumed(parts_.runtime.trace(), trace_);
+    Call(call_).run(parts_, pass_, std::move(done));
+  }
+  bool prepare_repeat() {
     const Micros now = parts_.runtime.now();
-    if (!again || now >= deadline_ || refuse_changes(parts_.life, parts_.membership))
-      return done_(keys_moved());
+    if (now >= deadline_ || refuse_changes(parts_.life, parts_.membership)) return false;
     const Micros wait = std::max(waits_until_ - now, Micros{0});
     call_.allow(wait, deadline_ - now - wait);
-    attempt();
+    return true;
   }
 
   Services& parts_;
   Call call_;
   const Caller who_;
   const AuthContext pass_;
-  const Callback<Value> done_;
   const Micros waits_until_, deadline_;
   const std::shared_ptr<RequestTrace> trace_ = parts_.runtime.trace().sampled();
 };
@@ -79,7 +76,7 @@ void run_routed(Services& parts, Call& call, const AuthContext& pass,
   if ((!parts.map_waits.keys_may_move() && !may_outlast_map(call, parts.routes)) ||
       call.follows_keys())
     return call.run(parts, pass, std::move(done));
-  std::make_shared<RoutedCall<Call>>(parts, std::move(call), pass, std::move(done))->attempt();
+  std::make_shared<RoutedCall<Call>>(parts, std::move(call), pass)->run(std::move(done));
 }
 
 }  // namespace cairn::kv

@@ -34,10 +34,23 @@ Refusal not_leading(NodeNumber leader) {
 
 void Writes::submit(raft::GroupId group, Command&& command, Micros deadline,
                     Callback<Answer> done) {
+  const bool follows_keys =
+      command.kind == CommandKind::kRemovePrefix ||
+      (command.kind == CommandKind::kTable && concerns_all_partitions(command));
+  // A command with an epoch was planned for one particular map.
+  if (!follows_keys || command.epoch != 0)
+    return submit_once(group, std::move(command), deadline, std::move(done));
+  map_waits_.repeat<Answer>(
+      deadline,
+      [=, this](Callback<Answer> ended) {
+        submit_once(group, Command(command), deadline, std::move(ended));
+      },
+      std::move(done), [this] { return !refuse_changes(life_, membership_); });
+}
+
+void Writes::submit_once(raft::GroupId group, Command&& command, Micros deadline,
+                         Callback<Answer>&& done) {
   if (runtime_.trace().sampled()) trace_step(runtime_, name_in_trace(command), group, done);
-  if (command.kind == CommandKind::kRemovePrefix ||
-      (command.kind == CommandKind::kTable && concerns_all_partitions(command)))
-    repeat_if_moved(group, command, deadline, done);
   if (command.epoch == 0) command.epoch = routes_.epoch();
   keep_answer(command);
   const Replica* const here = replicas_.find(group);
@@ -65,12 +78,7 @@ void Writes::propose(raft::GroupId group, Command&& command, Micros deadline,
     forwarder_.submit(group, std::move(command), deadline, std::move(done));
     return;
   }
-  if (auto conflict = conflicts_.turn_away(group, command)) return done(std::move(*conflict));
-  if (storage_.wal().overloaded() && !must_pass(command)) {
-    ++refused_.log;
-    done(overloaded("the log is behind"));
-    return;
-  }
+  if (auto refused = refusal_at_leader(group, command)) return done(std::move(*refused));
   r->propose_entry(
       encode_entry(command), deadline,
       [this, group, deadline, done = std::move(done)](ProposeResult&& result) {
@@ -85,16 +93,12 @@ void Writes::propose(raft::GroupId group, Command&& command, Micros deadline,
       is_plain_batch(command));
 }
 
-void Writes::repeat_if_moved(raft::GroupId group, const Command& command, Micros deadline,
-                             Callback<Answer>& done) {
-  if (command.epoch != 0) return;  // Its sender planned it for one particular map.
-  done = [=, this, epoch = routes_.epoch(), done = std::move(done)](Result<Answer> answer) {
-    if (!is_moved(answer)) return done(std::move(answer));
-    map_waits_.wait(epoch, deadline, [=, this](bool again) {
-      if (!again || refuse_changes(life_, membership_)) return done(keys_moved());
-      submit(group, Command(command), deadline, done);
-    });
-  };
+std::optional<Result<Answer>> Writes::refusal_at_leader(raft::GroupId group,
+                                                        const Command& command) {
+  if (auto conflict = conflicts_.turn_away(group, command)) return std::move(*conflict);
+  if (!storage_.wal().overloaded() || must_pass(command)) return std::nullopt;
+  ++refused_.log;
+  return overloaded("the log is behind");
 }
 
 void Writes::serve_peer(NodeNumber from, std::uint64_t id, const WriteRequest& write,
@@ -121,12 +125,8 @@ void Writes::propose_for_peer(NodeNumber from, std::uint64_t id, const WriteRequ
         not_leading(r != nullptr ? node_of(r->core().leader()) : routes_.leader(write.group)));
   if (auto refused = levels_.admit(command, r))
     return reply(from, id, Refusal{std::move(*refused), 0});
-  if (auto conflict = conflicts_.turn_away(write.group, command))
-    return reply(from, id, std::move(*conflict));
-  if (storage_.wal().overloaded() && !must_pass(command)) {
-    ++refused_.log;
-    return reply(from, id, Refusal{Error(Errc::kOverloaded, "the log is behind"), 0});
-  }
+  if (const auto refused = refusal_at_leader(write.group, command))
+    return reply(from, id, *refused ? RpcReply(**refused) : Refusal{refused->error(), 0});
   r->propose(
       write.command, deadline,
       [this, from, id, group = write.group, arrived = runtime_.now()](ProposeResult&& result) {

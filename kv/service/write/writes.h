@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 
 #include "kv/cluster/membership.h"
 #include "kv/command/command.h"
@@ -62,12 +63,15 @@ class Writes {
   [[nodiscard]] std::uint64_t failed() const { return failed_ + forwarder_.failed(); }
 
  private:
+  void submit_once(raft::GroupId group, Command&& command, Micros deadline,
+                   Callback<Answer>&& done);
   /// These two functions propose a write that need not wait in the pacer, or has finished waiting.
   void propose(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer>&& done);
   void propose_for_peer(NodeNumber from, std::uint64_t id, const WriteRequest& write,
                         const Command& command, Micros deadline);
-  void repeat_if_moved(raft::GroupId group, const Command& command, Micros deadline,
-                       Callback<Answer>& done);
+  /// Returns the conflict or the error of a write that the leader here must not propose now.
+  [[nodiscard]] std::optional<Result<Answer>> refusal_at_leader(raft::GroupId group,
+                                                                const Command& command);
   /// Sets in a command with an idempotency key how long its answer is kept for repeats.
   void keep_answer(Command& command) const;
   void not_proposed(raft::GroupId group, Micros deadline, const ProposeResult& result,
