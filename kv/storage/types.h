@@ -43,6 +43,8 @@ struct EngineOptions {
   int open_value_files_max = 256;  // on top of `open_files_max`; rounded up to a multiple of 16
   /// Opens the database even if value files are missing or cut short, and collects no value files.
   bool salvages = false;
+  /// Collects a half-dead value file even while all files together are mostly live.
+  bool collects_eagerly = false;
 };
 
 /// LevelDB's merges cut their output into tables of this size.

@@ -101,6 +101,7 @@ ValueFiles::ValueFiles(wal::FileSystem& files, std::string directory, LevelDbEnv
       env_(env),
       buffer_bytes_(options.write_buffer_bytes),
       salvages_(options.salvages),
+      collects_eagerly_(options.collects_eagerly),
       reader_(files, directory_, env.health(),
               static_cast<std::size_t>(options.open_value_files_max)),
       smallest_(options.value_file_threshold != 0 ? options.value_file_threshold
@@ -330,18 +331,21 @@ bool ValueFiles::is_overdue() const {
          small_files() >= 2 * kSmallValueFilesMax;
 }
 
-/// Returns the files worth collecting: usually those that are half dead. At that share, one byte is
-/// copied for each byte freed, and the files take at most twice the space of their live values.
+/// Returns the files worth collecting. Under load, half-dead files wait until all files together
+/// take twice their live bytes, because less of them is left to copy by then.
 std::vector<const ValueFiles::Files::value_type*> ValueFiles::due(Effort effort) const {
   if (salvages_) return {};
   const bool joins_small = small_files() >= kSmallValueFilesMax;
   std::uint64_t dead_share = effort == Effort::kThorough ? kDeadShareCalm : kDeadShareUsual;
   if (room_) dead_share = kDeadShareOnLowDisk;
+  const bool waits = effort == Effort::kUsual && !room_ && !collects_eagerly_ &&
+                     totals_.bytes < 2 * totals_.live_bytes;
   std::vector<const Files::value_type*> found;
   for (const Files::value_type& one : recorded_.files) {
     const ValueFile& file = one.second;
-    const bool is_worth_copying = file.must_go || (joins_small && is_small(file)) ||
-                                  (file.bytes - file.live_bytes) * dead_share >= file.bytes;
+    const bool is_worth_copying =
+        file.must_go || (joins_small && is_small(file)) ||
+        (!waits && (file.bytes - file.live_bytes) * dead_share >= file.bytes);
     if (file.live_bytes == 0 ||
         (effort != Effort::kNoCopies && is_worth_copying && fits(file.live_bytes)))
       found.push_back(&one);

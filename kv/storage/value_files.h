@@ -139,7 +139,7 @@ class ValueFiles {
   const std::string directory_;
   LevelDbEnv& env_;
   const std::uint64_t buffer_bytes_;
-  const bool salvages_;
+  const bool salvages_, collects_eagerly_;
   ValueReader reader_;
   std::uint64_t smallest_;  // constant after open()
   std::atomic<bool> empty_{true}, copies_allowed_{false}, removal_posted_{false};

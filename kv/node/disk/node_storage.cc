@@ -146,6 +146,7 @@ Result<void> NodeStorage::open_engine(std::uint64_t cluster_id, FeatureLevel off
   engine_options.open_value_files_max = static_cast<int>(
       seams.table_descriptors - static_cast<std::size_t>(engine_options.open_files_max));
   engine_options.value_file_threshold = options.value_file_threshold;
+  engine_options.collects_eagerly = is_transient();
   engine_options.merge_timer = seams.merge_timer;
   engine_options.feature_level = offered;
   if (may_compress()) engine_options.compression = TableCompression::kOnceAllowed;

@@ -60,6 +60,10 @@ class ValueFilesTest : public EngineTest {
     open(options);
     engine_->database().allow_value_copies(true);
   }
+  void collect_eagerly(EngineOptions options = with_value_files()) {
+    options.collects_eagerly = true;
+    restart(options);
+  }
   /// Nobody waits for this flush, so it collects too.
   bool flush() {
     bool flushed = false;
@@ -144,7 +148,7 @@ TEST_F(ValueFilesTest, CountsAndKeyLists_ReadNoValue_AndScansReadAhead) {
 TEST_F(ValueFilesTest, CompressibleValues_TakeLessSpace) {
   EngineOptions options = with_value_files();
   options.compression = TableCompression::kOn;
-  restart(options);
+  collect_eagerly(options);
   put_and_flush(0, kKeys, 'a');
   EXPECT_LT(files().bytes, kKeys * kBytes / 4);
   put_and_flush(0, kKeys - 1, 'b');
@@ -152,7 +156,8 @@ TEST_F(ValueFilesTest, CompressibleValues_TakeLessSpace) {
   EXPECT_EQ(value(key_of(kKeys - 1)), std::string(kBytes, 'a'));
 }
 
-TEST_F(ValueFilesTest, Garbage_GoesAtHalf_AndAtAThirdOnceWritesPause) {
+TEST_F(ValueFilesTest, Garbage_GoesAtHalfIfEager_AndAtAThirdOnceWritesPause) {
+  collect_eagerly();
   put_and_flush(0, kKeys, 'a');
   put_and_flush(0, kKeys * 2 / 5, 'b');
   EXPECT_EQ(files().relocated_bytes, 0u);
@@ -166,7 +171,19 @@ TEST_F(ValueFilesTest, Garbage_GoesAtHalf_AndAtAThirdOnceWritesPause) {
   expect_exact();
 }
 
+TEST_F(ValueFilesTest, UnderLoad_GarbageStays_UntilAllFilesTakeTwiceTheirLiveBytes) {
+  put_and_flush(0, kKeys, 'a');
+  put_and_flush(0, kKeys * 3 / 4, 'b');
+  EXPECT_EQ(files().relocated_bytes, 0u);
+  EXPECT_TRUE(engine_->database().has_value_garbage(true));
+  put_and_flush(0, kKeys / 2, 'c');
+  EXPECT_GT(files().relocated_bytes, 0u);
+  EXPECT_LT(files().bytes, 2 * files().live_bytes);
+  expect_exact();
+}
+
 TEST_F(ValueFilesTest, WithoutSpaceForCopies_OnlyDeadFilesGo) {
+  collect_eagerly();
   engine_->database().allow_value_copies(false);
   put_and_flush(0, kKeys, 'a');
   put_and_flush(1, kKeys, 'b');

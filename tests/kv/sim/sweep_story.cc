@@ -73,7 +73,8 @@ void SweepStory::live() {
   if (!world_.stop(1)) broke("the node did not stop in time");
   begin_life();
   step();
-  for (const char* prefix : {"k2", "k3", "k4"}) remove_prefix(1, prefix);
+  for (const char* prefix : {"k0", "k10", "k11", "k12", "k2", "k3", "k4", "k6", "k7", "k8", "k9"})
+    remove_prefix(1, prefix);
   writes(50, 65);
   look_at_fence();
   step();
