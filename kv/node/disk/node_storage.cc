@@ -16,9 +16,7 @@
 namespace cairn::kv {
 namespace {
 
-/// The block cache is kept small, because table blocks are also in the system's page cache. A get
-/// from there costs up to twice the processor time, but the system can reclaim that memory.
-constexpr std::uint64_t kBlockCacheMax = 64u << 20;
+constexpr std::uint64_t kRecordCacheMax = 64u << 20;
 /// The pause after writing each MiB of a spare segment. At this pace the segment is complete before
 /// a log that grows by 60 MB/s needs it.
 constexpr Micros kSpareRest = std::chrono::milliseconds{8};
@@ -137,8 +135,8 @@ Result<void> NodeStorage::open_engine(std::uint64_t cluster_id, FeatureLevel off
   std::string detail;
   EngineOptions engine_options;
   engine_options.write_buffer_bytes = write_buffer_bytes(options);
-  engine_options.block_cache_bytes = std::min(options.memory_bytes / 4, kBlockCacheMax);
-  engine_options.record_cache_bytes = engine_options.block_cache_bytes;
+  engine_options.block_cache_bytes = options.memory_bytes / 4;
+  engine_options.record_cache_bytes = std::min(options.memory_bytes / 4, kRecordCacheMax);
   engine_options.metadata_table_bytes = options.memory_bytes / 8;
   // Value files get a quarter of the descriptors, plus those that the tables lack memory to use.
   engine_options.open_files_max = open_tables_within(
