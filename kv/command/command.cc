@@ -37,7 +37,7 @@ bool operations_fit(const std::vector<Operation>& operations) {
     if (operation.key.empty() || operation.key.size() > kCommandKeyBytesMax) return false;
     switch (operation.kind) {
       case Operation::Kind::kPut:
-        if (operation.value.size() > kCommandValueBytesMax) return false;
+        if (operation.value_bytes().size() > kCommandValueBytesMax) return false;
         break;
       case Operation::Kind::kRemove:
         if (!operation.value.empty() || operation.lease != 0 || operation.ttl_ms != 0) return false;
@@ -199,23 +199,28 @@ void write_body(const Command& command, wire::Command::Body::Builder body) {
   }
 }
 
-bool read_operations(capnp::List<wire::Operation>::Reader list, std::vector<Operation>& out) {
+bool read_operations(capnp::List<wire::Operation>::Reader list, std::vector<Operation>& out,
+                     Values values = Values::kCopied) {
   if (list.size() > kCommandOperationsMax) return false;
   out.resize(list.size());
   capnp::uint i = 0;
   for (Operation& operation : out) {
     const auto in = list[i++];
     operation.key = wire::as_view(in.getKey());
+    operation.value.clear();
+    operation.value_in_place = {};
     operation.lease = 0;
     operation.ttl_ms = 0;
     switch (in.which()) {
       case wire::Operation::PUT:
         operation.kind = Operation::Kind::kPut;
-        operation.value = wire::as_view(in.getPut());
+        if (values == Values::kInPlace)
+          operation.value_in_place = wire::as_view(in.getPut());
+        else
+          operation.value = wire::as_view(in.getPut());
         break;
       case wire::Operation::REMOVE:
         operation.kind = Operation::Kind::kRemove;
-        operation.value.clear();
         break;
       default:
         return false;
@@ -233,13 +238,13 @@ bool read_write_if_in(wire::WriteIfIn::Reader in, Command& command) {
   return read_operations(in.getOperations(), command.operations);
 }
 
-bool read_body(wire::Command::Body::Reader body, Command& command) {
+bool read_body(wire::Command::Body::Reader body, Command& command, Values values) {
   if (!body.isWrite()) command.operations.clear();
   if (!body.isTxn() && !is_unused(command.txn)) command.txn = {};
   switch (body.which()) {
     case wire::Command::Body::WRITE:
       command.kind = CommandKind::kWrite;
-      return read_operations(body.getWrite(), command.operations);
+      return read_operations(body.getWrite(), command.operations, values);
     case wire::Command::Body::REMOVE_PREFIX:
     case wire::Command::Body::REMOVE_RANGE:
       command.kind = CommandKind::kRemovePrefix;
@@ -282,14 +287,15 @@ bool read_body(wire::Command::Body::Reader body, Command& command) {
   return false;
 }
 
-bool read_extended_body(wire::Command::Body::Reader body, Command& command) {
+bool read_extended_body(wire::Command::Body::Reader body, Command& command, Values values) {
   if (body.isDecide()) {
     body = wire::read_decide(body.getDecide(), command);
     if (command.decide.empty()) return false;
+    values = Values::kCopied;  // The outcomes of a decision keep its operations.
   }
-  if (!body.isExtended()) return read_body(body, command);
+  if (!body.isExtended()) return read_body(body, command, values);
   const auto in = body.getExtended();
-  return read_body(in.getInner().getBody(), command) && wire::read_extensions(in, command);
+  return read_body(in.getInner().getBody(), command, values) && wire::read_extensions(in, command);
 }
 
 /// As a new one, but for the memory that it holds.
@@ -311,7 +317,8 @@ void clear(Command& command) {
   command.decide.clear();
 }
 
-boost::system::result<void> read_command(wire::Command::Reader in, Command& command) {
+boost::system::result<void> read_command(wire::Command::Reader in, Command& command,
+                                         Values values) {
   command.level = in.getVersion();
   if (command.level > kNewestLevel) return CommandError::kNewerVersion;
   clear(command);
@@ -335,7 +342,7 @@ boost::system::result<void> read_command(wire::Command::Reader in, Command& comm
     command.idempotency_keys_max = idempotency.getKeysMax();
     if (command.idempotency_key.empty()) return CommandError::kMalformed;
   }
-  if (!read_extended_body(in.getBody(), command) || !well_formed(command))
+  if (!read_extended_body(in.getBody(), command, values) || !well_formed(command))
     return CommandError::kMalformed;
   // A build of the stated level finds such a command malformed, so every later one must too.
   if (command.level < level_of(command)) return CommandError::kMalformed;
@@ -443,14 +450,16 @@ boost::system::result<Command> decode_command(std::string_view bytes) {
   return command;
 }
 
-boost::system::result<void> decode_command(std::string_view bytes, Command& into) {
+boost::system::result<void> decode_command(std::string_view bytes, Command& into, Values values) {
   if (bytes.size() > kCommandBytesMax) return CommandError::kMalformed;
   try {
     wire::OneSegment segment;
     if (!segment.open(bytes)) return CommandError::kMalformed;
     const kj::ArrayPtr<const capnp::word> words = segment.words();
     capnp::SegmentArrayMessageReader message(kj::arrayPtr(&words, 1), segment.limits());
-    return read_command(message.getRoot<wire::Command>(), into);
+    // Unaligned bytes were copied, and that copy ends with this call.
+    if (words.asChars().end() != bytes.data() + bytes.size()) values = Values::kCopied;
+    return read_command(message.getRoot<wire::Command>(), into, values);
   } catch (const kj::Exception&) {
     return CommandError::kMalformed;
   }

@@ -45,6 +45,12 @@ struct Operation {
   std::string value;
   LeaseId lease = 0;         // kPut: the item ends with this lease
   std::uint32_t ttl_ms = 0;  // kPut: the item ends after this time
+  /// Takes the place of `value` after decoding with Values::kInPlace.
+  std::string_view value_in_place{};
+
+  [[nodiscard]] std::string_view value_bytes() const {
+    return value_in_place.empty() ? value : value_in_place;
+  }
 };
 
 /// Returns a time to live as commands carry it. One that is negative or does not fit becomes the
@@ -247,9 +253,13 @@ boost::system::error_code make_error_code(CommandError e) noexcept;
 
 [[nodiscard]] std::string encode_command(const Command& command);
 [[nodiscard]] boost::system::result<Command> decode_command(std::string_view bytes);
+/// With kInPlace, the operations of a write may refer to their values within the decoded bytes.
+/// Such a command is only for applying, which reads Operation::value_bytes().
+enum class Values : std::uint8_t { kCopied, kInPlace };
 /// The same into a command that was used before, whose buffers serve again. After an error `into`
 /// is of no use but for another call.
-[[nodiscard]] boost::system::result<void> decode_command(std::string_view bytes, Command& into);
+[[nodiscard]] boost::system::result<void> decode_command(std::string_view bytes, Command& into,
+                                                         Values values = Values::kCopied);
 /// Returns the level that a command's bytes state, without checking them. Bytes in an unusual
 /// layout give nothing, and only decode_command() can tell.
 [[nodiscard]] std::optional<FeatureLevel> peek_level(std::string_view bytes);

@@ -80,7 +80,7 @@ void for_each_key_use(const Command& command, const KeyUseVisitor& visit) {
     visit({.key = operation.key,
            .writes = true,
            .puts = operation.kind == Operation::Kind::kPut,
-           .value_bytes = operation.value.size(),
+           .value_bytes = operation.value_bytes().size(),
            .lease = operation.lease});
   for (const auto& required : command.requirements) visit({.key = required.key});
   for (const Compare& compare : command.txn.conditions) visit_condition(compare, visit);

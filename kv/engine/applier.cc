@@ -144,7 +144,7 @@ void Applier::decode(std::span<const ApplyItem> items) {
     const raft::Entry& entry = items[i].entry;
     if (entry.kind != raft::EntryKind::kCommand || !entry.data) continue;
     const auto split = split_entry(*entry.data);
-    if (!split || !decode_command(split->command, out.command)) continue;
+    if (!split || !decode_command(split->command, out.command, Values::kInPlace)) continue;
     out.stamp = split->stamp;
     out.readable = true;
   }
@@ -323,7 +323,7 @@ EngineResult<void> Applier::write_out() {
       sink->settled(group->id, group->published.revision, group->record.last_revision,
                     prepared.empty() ? 0 : prepared.begin()->first);
   }
-  const leveldb::WriteBatch& batch = changes_.finish();
+  const RecordBatch& batch = changes_.finish();
   if (auto done = database_.write(batch, applied); !done) return done;
   for (Group* group : touched_) {
     if (const auto source = group->handover_source.lock()) source->note(batch);

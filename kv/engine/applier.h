@@ -1,4 +1,4 @@
-// The apply stage: entries in, answers out, one WriteBatch that also carries every group's applied
+// The apply stage: entries in, answers out, one RecordBatch that also carries every group's applied
 // index. Deterministic: what it does is a function of the group's state and the entry, whatever the
 // metadata table holds, however entries are cut into batches, and whenever the process restarted.
 #pragma once

@@ -89,8 +89,8 @@ class EngineImpl final : public Engine {
     record.generation = installs_.first_generation(group);
     record.config = config;
     record.epoch = epoch;
-    leveldb::WriteBatch batch;
-    batch.Put(group_key(group), encode_group(record));
+    RecordBatch batch;
+    batch.put(group_key(group), encode_group(record));
     const AppliedIndex applied{group, 0};
     if (auto done = database_->write(batch, std::span(&applied, 1)); !done) return done;
     auto fresh = std::make_unique<Group>(group, schema_, options_);
@@ -340,7 +340,7 @@ class EngineImpl final : public Engine {
     if (known == nullptr) return EngineError::kNoGroup;
     if (database_->failed()) return EngineError::kFailed;
     if (known->record.applied != index) return EngineError::kSuperseded;
-    leveldb::WriteBatch batch;
+    RecordBatch batch;
     if (!add_records(items, known->current_prefix, batch)) return EngineError::kBadChunk;
     for (const ItemRecord& item : items)
       table_.forget(table_.name_of(group, known->record.generation, item.key));
@@ -400,9 +400,9 @@ class EngineImpl final : public Engine {
     if (database_->failed()) return EngineError::kFailed;
     if (auto done = change(*group); !done) return done;
     priors_.interrupt();
-    leveldb::WriteBatch batch;
+    RecordBatch batch;
     const std::string bytes = group->hash.encode(group->record);
-    batch.Put(state_hash_key(id), bytes);
+    batch.put(state_hash_key(id), bytes);
     if (auto done = database_->write(batch, {}); !done) return done;
     group->marks.reset();
     group->publish();

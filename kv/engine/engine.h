@@ -325,11 +325,11 @@ class Engine {
   /// About how many bytes of it are on disk, in tables and value files.
   [[nodiscard]] virtual std::uint64_t table_bytes(raft::GroupId group) const = 0;
 
-  /// Applies entries of any groups, each group's in order and strictly +1. Every WriteBatch carries
-  /// the applied indexes of what is in it; it is one batch unless that grows large, or a command
-  /// must read what an earlier one of the same call wrote. One result an item, same order. An error
-  /// fails the engine, but for kUnknownCommand: then nothing was applied. Entries that are not the
-  /// next ones of their group are a broken invariant: std::logic_error. Apply.
+  /// Applies entries of any groups, each group's in order and strictly +1. Every RecordBatch
+  /// carries the applied indexes of what is in it; it is one batch unless that grows large, or a
+  /// command must read what an earlier one of the same call wrote. One result an item, same order.
+  /// An error fails the engine, but for kUnknownCommand: then nothing was applied. Entries that are
+  /// not the next ones of their group are a broken invariant: std::logic_error. Apply.
   [[nodiscard]] virtual boost::system::result<std::vector<ApplyResult>> apply(
       std::span<const ApplyItem> items) = 0;
   /// Says whether this command reads no table if it is the group's next entry. In doubt it says no.

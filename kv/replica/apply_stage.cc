@@ -140,7 +140,8 @@ bool ApplyStage::applies_here(const Batch& batch, std::size_t bytes) {
 bool ApplyStage::is_brief(const ApplyItem& item) {
   if (item.entry.kind != raft::EntryKind::kCommand || !item.entry.data) return !on_home_->has_peers;
   const auto entry = split_entry(*item.entry.data);
-  if (!entry || !decode_command(entry->command, looked_at_)) return !on_home_->has_peers;
+  if (!entry || !decode_command(entry->command, looked_at_, Values::kInPlace))
+    return !on_home_->has_peers;
   if (on_home_->has_peers) return engine_->applies_from_memory(item.group, looked_at_);
   // Nobody knows how many keys a range has.
   return looked_at_.kind != CommandKind::kRemovePrefix && !is_range_txn(looked_at_);

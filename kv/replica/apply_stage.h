@@ -1,5 +1,5 @@
 // Carries committed entries of all groups to the engine: what gathers while one batch is applied
-// becomes the next batch, in one WriteBatch. A state machine on the home executor; the work is
+// becomes the next batch, in one RecordBatch. A state machine on the home executor; the work is
 // posted to the apply executor, its end comes back as a task.
 //
 // The engine has one writer at a time: the apply executor while anything is posted there, else

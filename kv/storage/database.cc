@@ -203,7 +203,7 @@ MergeBacklog Database::backlog() const {
   return backlog;
 }
 
-EngineResult<void> Database::write(const leveldb::WriteBatch& batch,
+EngineResult<void> Database::write(const RecordBatch& batch,
                                    std::span<const AppliedIndex> applied) {
   if (timer_ != nullptr) wait_for_buffer();
   const leveldb::Status status = [&] {

@@ -7,7 +7,6 @@
 #include <leveldb/db.h>
 #include <leveldb/filter_policy.h>
 #include <leveldb/iterator.h>
-#include <leveldb/write_batch.h>
 
 #include <array>
 #include <atomic>
@@ -141,7 +140,7 @@ class Database {
   // --- apply thread ---
   /// A batch that replaces an item for which value_files().may_hold() is true must delete its key
   /// first. Only then does the flush look for the old value, and count it as dead.
-  EngineResult<void> write(const leveldb::WriteBatch& batch, std::span<const AppliedIndex> applied);
+  EngineResult<void> write(const RecordBatch& batch, std::span<const AppliedIndex> applied);
   /// Begins a flush. `done` runs in the background, or inline, once all that was written is on disk
   /// or never will be. It must not call the database. Flushes begun during another are merged.
   void flush(Flusher::Done done, FlushPace pace = FlushPace::kAtOnce);
@@ -197,6 +196,8 @@ class Database {
     return lasting_.add([this] { return moment(); });
   }
   std::size_t buffer_bytes(const Memtable& table) const { return buffer_.bytes_of(table); }
+  /// Frees the memory that is kept for the next table of the write buffer.
+  void free_spare_memory() { buffer_.free_spare_memory(); }
   int level0_files() const;
   /// With a MergeTimer it also runs the work that is due, so it must be called regularly.
   MergeBacklog backlog() const;

@@ -5,9 +5,6 @@
 #include <functional>
 #include <utility>
 
-#include "kv/storage/leveldb_base.h"
-#include "kv/storage/leveldb_slice.h"
-
 namespace cairn::kv {
 namespace {
 
@@ -16,18 +13,6 @@ using DeletedRuns = std::vector<DeletedRun>;
 constexpr std::size_t kDeletedRunsMax = 256;
 /// A run that puts have split more often is forgotten, instead of being cut into ever more pieces.
 constexpr unsigned kRunSplitsMax = 8;
-
-class PutVisitor final : public LevelDbBase<leveldb::WriteBatch::Handler> {
- public:
-  explicit PutVisitor(std::function<void(std::string_view)> visit) : visit_(std::move(visit)) {}
-  void Put(const leveldb::Slice& key, const leveldb::Slice& /*value*/) override {
-    visit_(view_of(key));
-  }
-  void Delete(const leveldb::Slice& /*key*/) override {}
-
- private:
-  std::function<void(std::string_view)> visit_;
-};
 
 template <class Runs>
 auto first_run_ending_after(Runs& runs, std::string_view key) {
@@ -94,8 +79,7 @@ std::shared_ptr<const DeadRanges> DeadRangeIndex::current() const {
   return current_;
 }
 
-DeadRangeIndex::Writing::Writing(DeadRangeIndex& index, const leveldb::WriteBatch& batch)
-    : index_(index) {
+DeadRangeIndex::Writing::Writing(DeadRangeIndex& index, const RecordBatch& batch) : index_(index) {
   const std::lock_guard lock(index_.mutex_);
   if (index_.claim_ || !index_.current_->runs.empty()) index_.see_puts(batch);
   index_.writing_ = &batch;
@@ -106,15 +90,16 @@ DeadRangeIndex::Writing::~Writing() {
   index_.writing_ = nullptr;
 }
 
-void DeadRangeIndex::see_puts(const leveldb::WriteBatch& batch) {
+void DeadRangeIndex::see_puts(const RecordBatch& batch) {
   std::shared_ptr<DeadRanges> changed;
-  PutVisitor visitor([&](std::string_view key) {
+  for (std::size_t i = 0; i < batch.size(); ++i) {
+    if (batch[i].removes) continue;
+    const std::string_view key = batch[i].key;
     if (claim_ && claim_->contains(key)) claim_->end = key;
-    if ((changed ? *changed : *current_).run_around(key) == nullptr) return;
+    if ((changed ? *changed : *current_).run_around(key) == nullptr) continue;
     if (!changed) changed = std::make_shared<DeadRanges>(*current_);
     split_run_at(changed->runs, key);
-  });
-  (void)batch.Iterate(&visitor);  // This program made the batch, so it is well formed.
+  }
   if (changed) current_ = std::move(changed);
 }
 

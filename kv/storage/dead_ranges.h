@@ -4,8 +4,6 @@
 // The ranges are only a cache: they change what a read costs, never what it finds.
 #pragma once
 
-#include <leveldb/write_batch.h>
-
 #include <cstdint>
 #include <memory>
 #include <mutex>
@@ -15,6 +13,7 @@
 #include <vector>
 
 #include "kv/command/range.h"
+#include "kv/storage/record_batch.h"
 
 namespace cairn::kv {
 
@@ -59,7 +58,7 @@ class DeadRangeIndex {
   /// Guards the write of a batch. It splits the runs at the batch's puts before those are visible.
   class Writing {
    public:
-    Writing(DeadRangeIndex& index, const leveldb::WriteBatch& batch);
+    Writing(DeadRangeIndex& index, const RecordBatch& batch);
     ~Writing();
     Writing(const Writing&) = delete;
     Writing& operator=(const Writing&) = delete;
@@ -79,11 +78,11 @@ class DeadRangeIndex {
   std::weak_ptr<const std::uint64_t> begin_era(std::uint64_t batches);
 
  private:
-  void see_puts(const leveldb::WriteBatch& batch);
+  void see_puts(const RecordBatch& batch);
 
   mutable std::mutex mutex_;
   std::shared_ptr<const DeadRanges> current_ = std::make_shared<const DeadRanges>();
-  const leveldb::WriteBatch* writing_ = nullptr;
+  const RecordBatch* writing_ = nullptr;
   std::optional<KeyRange> claim_;  // a put into the claim moves its end down
   std::uint64_t flushes_ = 0;
 };

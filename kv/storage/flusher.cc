@@ -87,8 +87,7 @@ void Flusher::close() {
   for (const auto& call : calls) call();
 }
 
-leveldb::Status Flusher::write(const leveldb::WriteBatch& batch,
-                               std::span<const AppliedIndex> applied) {
+leveldb::Status Flusher::write(const RecordBatch& batch, std::span<const AppliedIndex> applied) {
   {
     Lock lock(mutex_);
     // Without an executor its work is over when a call returns.
@@ -104,7 +103,7 @@ leveldb::Status Flusher::write(const leveldb::WriteBatch& batch,
     filling_bytes_ = buffer_.bytes();
     merge(applied_, applied);
     ++changes_;
-    written_bytes_ += batch.ApproximateSize();
+    written_bytes_ += batch.bytes();
     if (!running_ && wants_round()) begin_round(calls);
   }
   for (auto& call : calls) env_.post(std::move(call));

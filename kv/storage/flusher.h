@@ -73,7 +73,7 @@ class Flusher {
   void seed(std::vector<AppliedIndex> applied);
 
   /// Apply thread. `applied`: the indexes that the batch brings groups to.
-  leveldb::Status write(const leveldb::WriteBatch& batch, std::span<const AppliedIndex> applied);
+  leveldb::Status write(const RecordBatch& batch, std::span<const AppliedIndex> applied);
   /// Apply thread. `done` runs by LevelDbEnv::post or in item_ended().
   void flush(Done done, FlushPace pace);
   /// Has one more round made, even if nothing has changed. With an executor it waits for its end,

@@ -21,6 +21,5 @@ template class LevelDbBase<leveldb::RandomAccessFile>;
 template class LevelDbBase<leveldb::SequentialFile>;
 template class LevelDbBase<leveldb::Snapshot>;
 template class LevelDbBase<leveldb::WritableFile>;
-template class LevelDbBase<leveldb::WriteBatch::Handler>;
 
 }  // namespace cairn::kv

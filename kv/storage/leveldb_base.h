@@ -10,7 +10,6 @@
 #include <leveldb/db.h>
 #include <leveldb/env.h>
 #include <leveldb/iterator.h>
-#include <leveldb/write_batch.h>
 
 namespace cairn::kv {
 
@@ -35,6 +34,5 @@ extern template class LevelDbBase<leveldb::RandomAccessFile>;
 extern template class LevelDbBase<leveldb::SequentialFile>;
 extern template class LevelDbBase<leveldb::Snapshot>;
 extern template class LevelDbBase<leveldb::WritableFile>;
-extern template class LevelDbBase<leveldb::WriteBatch::Handler>;
 
 }  // namespace cairn::kv

@@ -17,7 +17,7 @@ namespace {
 constexpr std::size_t kFirstBlockBytes = 4u << 10;  // many small tables live in a simulated cluster
 constexpr std::size_t kSmallBlockBytesMax = 512u << 10;
 /// Larger than what malloc ever takes from its heap: of such a block only touched pages are memory,
-/// and all of them go back to the system with the table.
+/// and all of them go back to the system when it is freed.
 constexpr std::size_t kLargeBlockBytes = (32u << 20) + (64u << 10);
 constexpr std::size_t kAlignment = alignof(std::uint64_t);
 
@@ -32,6 +32,10 @@ void fetch_entry(const Memtable::Entry& entry) {
 }
 
 }  // namespace
+
+Memtable::~Memtable() {
+  if (first_large_block_) spare_->exchange(std::move(first_large_block_));
+}
 
 std::uint64_t Memtable::hash_of(std::string_view key) noexcept {
   return hash64(key);
@@ -109,8 +113,9 @@ Memtable::Entry& Memtable::make_entry(const Place& place) {
   return *(last_ = made);
 }
 
-void Memtable::set(Entry& entry, std::string_view bytes, bool removed, Sequence now,
+void Memtable::set(Entry& entry, const RecordBatch::Change& change, Sequence now,
                    Sequence newest_reader) {
+  const RecordBytes& bytes = change.bytes;
   Value* value = entry.newest;
   const bool is_read = value != nullptr && value->sequence <= newest_reader;
   if (value == nullptr || is_read || value->capacity < bytes.size()) {
@@ -119,10 +124,12 @@ void Memtable::set(Entry& entry, std::string_view bytes, bool removed, Sequence 
     entry.newest = value = fresh;
   }
   value->sequence = now;
-  value->removed = removed;
-  if (removed) entry.was_removed = true;
+  value->removed = change.removes;
+  if (change.removes) entry.was_removed = true;
   value->size = static_cast<std::uint32_t>(bytes.size());
-  if (!bytes.empty()) std::memcpy(static_cast<void*>(value + 1), bytes.data(), bytes.size());
+  char* const rest =
+      std::copy(bytes.borrowed.begin(), bytes.borrowed.end(), reinterpret_cast<char*>(value + 1));
+  std::copy(bytes.owned.begin(), bytes.owned.end(), rest);
 }
 
 Memtable::Value* Memtable::make_value(std::size_t size) {
@@ -132,18 +139,23 @@ Memtable::Value* Memtable::make_value(std::size_t size) {
   return value;
 }
 
+void Memtable::add_block(std::size_t bytes_min) {
+  const std::size_t next = bytes_ < 2 * kSmallBlockBytesMax
+                               ? std::clamp(bytes_, kFirstBlockBytes, kSmallBlockBytesMax)
+                               : kLargeBlockBytes;
+  const std::size_t size = std::max(next, bytes_min);
+  const bool large = size >= kLargeBlockBytes;
+  const bool reuses = size == kLargeBlockBytes && !first_large_block_;
+  std::unique_ptr<char[]>& block = reuses ? first_large_block_ : blocks_.emplace_back();
+  if (reuses) block = spare_->exchange(nullptr);
+  if (!block) block = std::make_unique_for_overwrite<char[]>(size + (large ? kHugePageBytes : 0));
+  free_ = large ? in_huge_pages(block.get(), size) : block.get();
+  left_ = size;
+}
+
 void* Memtable::allocate(std::size_t bytes) {
   bytes = aligned(bytes);
-  if (bytes > left_) {
-    const std::size_t next = bytes_ < 2 * kSmallBlockBytesMax
-                                 ? std::clamp(bytes_, kFirstBlockBytes, kSmallBlockBytesMax)
-                                 : kLargeBlockBytes;
-    const std::size_t size = std::max(next, bytes);
-    const bool large = size >= kLargeBlockBytes;
-    blocks_.push_back(std::make_unique_for_overwrite<char[]>(size + (large ? kHugePageBytes : 0)));
-    free_ = large ? in_huge_pages(blocks_.back().get(), size) : blocks_.back().get();
-    left_ = size;
-  }
+  if (bytes > left_) add_block(bytes);
   left_ -= bytes;
   bytes_ += bytes;
   return std::exchange(free_, free_ + bytes);

@@ -13,11 +13,30 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <mutex>
 #include <span>
 #include <string_view>
+#include <utility>
 #include <vector>
 
+#include "kv/storage/record_batch.h"
+
 namespace cairn::kv {
+
+/// The large block of a table that has ended, kept for the next table, because the kernel would
+/// have to clear every page of a new block. Any thread may use it.
+class SpareBlock {
+ public:
+  std::unique_ptr<char[]> exchange(std::unique_ptr<char[]> block) {
+    const std::lock_guard lock(mutex_);
+    block_.swap(block);
+    return block;
+  }
+
+ private:
+  std::mutex mutex_;
+  std::unique_ptr<char[]> block_;
+};
 
 class Memtable {
  public:
@@ -63,7 +82,8 @@ class Memtable {
  public:
   using Position = InOrder::const_iterator;
 
-  Memtable() = default;
+  explicit Memtable(std::shared_ptr<SpareBlock> spare) : spare_(std::move(spare)) {}
+  ~Memtable();
   Memtable(const Memtable&) = delete;
   Memtable& operator=(const Memtable&) = delete;
 
@@ -85,8 +105,7 @@ class Memtable {
   /// Returns the entry of a located key that had none, which an equal key may have made since.
   Entry& make_entry(const Place& place);
   /// `newest_reader`: what was written up to this batch may still be read; 0: nobody does.
-  void set(Entry& entry, std::string_view bytes, bool removed, Sequence now,
-           Sequence newest_reader);
+  void set(Entry& entry, const RecordBatch::Change& change, Sequence now, Sequence newest_reader);
 
   Position begin() const { return in_order_.begin(); }
   Position end() const { return in_order_.end(); }
@@ -99,11 +118,14 @@ class Memtable {
   static constexpr std::size_t kIndexBytes = 2 * (sizeof(std::uint64_t) + sizeof(void*));
 
   void find_successors(std::span<Place*> places) const;
+  void add_block(std::size_t bytes_min);
   void* allocate(std::size_t bytes);
   Value* make_value(std::size_t size);
 
-  std::vector<std::unique_ptr<char[]>> blocks_;
-  char* free_ = nullptr;  // in the newest block
+  const std::shared_ptr<SpareBlock> spare_;
+  std::unique_ptr<char[]> first_large_block_;    // becomes the spare
+  std::vector<std::unique_ptr<char[]>> blocks_;  // all others
+  char* free_ = nullptr;                         // in the newest block
   std::size_t left_ = 0;
   std::size_t bytes_ = 0;
   boost::unordered_flat_map<std::uint64_t, Entry*, AsItIs> by_hash_;

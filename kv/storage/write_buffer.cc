@@ -4,7 +4,6 @@
 #include <span>
 #include <utility>
 
-#include "kv/storage/leveldb_base.h"
 #include "kv/storage/leveldb_slice.h"
 #include "kv/storage/prefetch.h"
 #include "kv/storage/value_mover.h"
@@ -13,28 +12,12 @@ namespace cairn::kv {
 // --- writing
 // --------------------------------------------------------------------------------------
 
-class WriteBuffer::Reader final : public LevelDbBase<leveldb::WriteBatch::Handler> {
- public:
-  explicit Reader(WriteBuffer& out) : out_(out) {}
-  void Put(const leveldb::Slice& key, const leveldb::Slice& value) override {
-    add(view_of(key), {view_of(value), false});
-  }
-  void Delete(const leveldb::Slice& key) override { add(view_of(key), {{}, true}); }
-
- private:
-  void add(std::string_view key, const Change& change) {
-    out_.places_.push_back({key, Memtable::hash_of(key), change.value.size()});
-    out_.changes_.push_back(change);
-  }
-
-  WriteBuffer& out_;
-};
-
-void WriteBuffer::write(const leveldb::WriteBatch& batch) {
+void WriteBuffer::write(const RecordBatch& batch) {
   places_.clear();
-  changes_.clear();
-  Reader reader(*this);
-  (void)batch.Iterate(&reader);  // ours: it is well formed
+  for (std::size_t i = 0; i < batch.size(); ++i) {
+    const RecordBatch::Change change = batch[i];
+    places_.push_back({change.key, Memtable::hash_of(change.key), change.bytes.size()});
+  }
   // Finding the places of new keys takes longest. It needs no lock, because no other thread changes
   // the table. An entry is not seen before it has a value.
   for (std::span rest(places_); !rest.empty();) {
@@ -50,10 +33,8 @@ void WriteBuffer::write(const leveldb::WriteBatch& batch) {
   const std::lock_guard lock(mutex_);
   const Memtable::Sequence newest_reader = readers_.empty() ? 0 : *readers_.rbegin();
   ++newest_;
-  for (std::size_t i = 0; i < changes_.size(); ++i) {
-    const auto& [value, removed] = changes_[i];
-    filling_->set(*places_[i].entry, value, removed, newest_, newest_reader);
-  }
+  for (std::size_t i = 0; i < batch.size(); ++i)
+    filling_->set(*places_[i].entry, batch[i], newest_, newest_reader);
 }
 
 std::size_t WriteBuffer::bytes() const {
@@ -61,7 +42,7 @@ std::size_t WriteBuffer::bytes() const {
 }
 
 void WriteBuffer::seal() {
-  auto fresh = std::make_shared<Memtable>();
+  auto fresh = std::make_shared<Memtable>(spare_);
   const std::lock_guard lock(mutex_);
   moving_ = std::exchange(filling_, std::move(fresh));
   filling_filter_ = 1 - filling_filter_;

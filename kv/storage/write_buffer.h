@@ -35,11 +35,11 @@ class WriteBuffer {
 
   /// It tells `cache` of the keys that move.
   explicit WriteBuffer(RecordCache& cache)
-      : cache_(cache), filling_(std::make_shared<Memtable>()) {}
+      : cache_(cache), filling_(std::make_shared<Memtable>(spare_)) {}
 
   // --- apply thread
   /// All of it is seen at once.
-  void write(const leveldb::WriteBatch& batch);
+  void write(const RecordBatch& batch);
   /// Of the table that fills.
   [[nodiscard]] std::size_t bytes() const;
   /// The table that fills begins to move, and a new one fills. Only while none moves.
@@ -58,6 +58,7 @@ class WriteBuffer {
   void moved();
 
   // --- any thread
+  void free_spare_memory() { spare_->exchange(nullptr); }
   enum class Found { kUnknown, kAbsent, kPresent };
   /// As it is now, or was at `moment`.
   [[nodiscard]] Found get(std::string_view key, std::string* value, const Frozen* moment) const;
@@ -103,9 +104,8 @@ class WriteBuffer {
   };
 
  private:
-  class Reader;
-
   RecordCache& cache_;
+  const std::shared_ptr<SpareBlock> spare_ = std::make_shared<SpareBlock>();
   mutable std::mutex mutex_;
   std::shared_ptr<Memtable> filling_;  // changed by the apply thread alone, under the lock
   std::shared_ptr<Memtable> moving_;
@@ -114,15 +114,9 @@ class WriteBuffer {
   std::size_t filling_filter_ = 0;  // changes with filling_
   Memtable::Sequence newest_ = 0;
   std::multiset<Memtable::Sequence> readers_;
-  Memtable::Position next_;            // of what moves; background
-  Memtable::Sequence moved_upto_ = 0;  // background
-  struct Change {
-    std::string_view value;
-    bool removed = false;
-  };
-  // These two describe the batch that is written, record by record; apply thread.
-  std::vector<Memtable::Place> places_;
-  std::vector<Change> changes_;
+  Memtable::Position next_;              // of what moves; background
+  Memtable::Sequence moved_upto_ = 0;    // background
+  std::vector<Memtable::Place> places_;  // of the batch that is written; apply thread
 };
 
 }  // namespace cairn::kv

@@ -104,6 +104,8 @@ void EventLog::changed(raft::GroupId group, const ChangeView& change) {
   if (group == kMetadataGroup) return;
   if (group >= unsettled_.size()) unsettled_.resize(group + 1);
   Unsettled& unsettled = unsettled_[group];
+  if (unsettled.changes.empty())
+    unsettled.changes.reserve(unsettled.last_bytes + unsettled.last_bytes / 16);
   append_change(unsettled.changes, change);
   if (change.late_at != 0) lower_to(unsettled.late_from, change.revision);
 }
@@ -114,6 +116,7 @@ void EventLog::settled(raft::GroupId group, Revision after, Revision upto,
   if (group >= unsettled_.size()) unsettled_.resize(group + 1);
   std::string& changes = unsettled_[group].changes;
   const Revision late_from = std::exchange(unsettled_[group].late_from, 0);
+  unsettled_[group].last_bytes = changes.size();
   std::unique_lock lock(mutex_);
   GroupEvents& events = events_of(group);
   const Revision known = events.open.head.upto;
@@ -122,10 +125,15 @@ void EventLog::settled(raft::GroupId group, Revision after, Revision upto,
     events.open.head.after = events.open.head.upto = after;
   }
   if (upto > known) {
-    const std::string_view fresh = after < known ? changes_behind(changes, known) : changes;
+    std::string_view fresh = after < known ? changes_behind(changes, known) : changes;
     if (events.open.head.size > 0 && events.open.head.size + fresh.size() > block_bytes_)
       seal(events);
     events.open.head.undecided_from = undecided_from;
+    // A batch that fills a block becomes that block without a copy, unless that wastes memory.
+    if (after >= known && fresh.size() >= std::max(block_bytes_, changes.capacity() / 2)) {
+      events.open.bytes = std::make_shared<std::string>(std::exchange(changes, {}));
+      events.open.head.size = static_cast<std::uint32_t>(std::exchange(fresh, {}).size());
+    }
     add(events, fresh, upto, late_from);
   }
   const bool behind = unwritten_bytes_ > kUnwrittenEventBytesMax;
@@ -153,7 +161,8 @@ void EventLog::add(GroupEvents& events, std::string_view changes, Revision upto,
     if (open.bytes != nullptr) grown->append(*open.bytes);
     open.bytes = std::move(grown);
   }
-  if (open.head.size >= (open.marks.empty() ? 0 : open.marks.back().offset) + kBytesBetweenMarks)
+  if (!changes.empty() &&
+      open.head.size >= (open.marks.empty() ? 0 : open.marks.back().offset) + kBytesBetweenMarks)
     open.marks.push_back({open.head.upto, open.head.size});
   open.bytes->append(changes);
   open.head.size = static_cast<std::uint32_t>(size);

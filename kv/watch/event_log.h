@@ -135,6 +135,7 @@ class EventLog final : public ChangeSink {
   struct Unsettled {
     std::string changes;
     Revision late_from = 0;
+    std::size_t last_bytes = 0;  // of the batch before, as a guess for this one
   };
   struct GroupEvents {
     std::deque<Block*> sealed;  // ordered by revision

@@ -2,16 +2,7 @@
 
 #include <utility>
 
-#include "kv/storage/leveldb_slice.h"
-
 namespace cairn::kv {
-void Changes::put(std::string_view key, std::string_view value) {
-  batch_.Put(slice(key), slice(value));
-}
-
-void Changes::remove(std::string_view key) {
-  batch_.Delete(slice(key));
-}
 
 void Changes::put_record(std::string key, std::string value) {
   decide(std::move(key), std::move(value));
@@ -31,7 +22,7 @@ const std::optional<std::string>* Changes::find_record(std::string_view key) con
   return found == records_.end() ? nullptr : &found->second;
 }
 
-const leveldb::WriteBatch& Changes::finish() {
+const RecordBatch& Changes::finish() {
   for (const auto& [key, value] : records_) {
     if (value) {
       put(key, *value);
@@ -43,7 +34,7 @@ const leveldb::WriteBatch& Changes::finish() {
 }
 
 void Changes::clear() {
-  batch_.Clear();
+  batch_.clear();
   records_.clear();
   record_bytes_ = 0;
 }

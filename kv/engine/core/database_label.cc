@@ -46,8 +46,8 @@ EngineResult<void> DatabaseLabel::raise(FeatureLevel level) {
 }
 
 EngineResult<void> DatabaseLabel::write(FeatureLevel level) {
-  leveldb::WriteBatch batch;
-  batch.Put(identity_key(), encode_identity({level, cluster_, node_}));
+  RecordBatch batch;
+  batch.put(identity_key(), encode_identity({level, cluster_, node_}));
   if (auto done = database_.write(batch, {}); !done) return done;
   adopt(level);
   return {};

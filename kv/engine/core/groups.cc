@@ -27,8 +27,8 @@ EngineResult<StateHash> load_state_hash(Database& database, const Schema& schema
   EngineResult<StateHash> counted = count_state_hash(database, schema, id, record.generation);
   if (!counted) return counted;
   if (*found) counted->odd_at = StateHash::decode_odd(bytes, record);
-  leveldb::WriteBatch batch;  // that it need not be counted at every start
-  batch.Put(state_hash_key(id), counted->encode(record));
+  RecordBatch batch;  // that it need not be counted at every start
+  batch.put(state_hash_key(id), counted->encode(record));
   if (auto done = database.write(batch, {}); !done) return done.error();
   return counted;
 }

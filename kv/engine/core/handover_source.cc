@@ -6,7 +6,6 @@
 #include "kv/command/limits.h"
 #include "kv/engine/core/digest.h"
 #include "kv/engine/core/ownership.h"
-#include "kv/storage/leveldb_base.h"
 
 namespace cairn::kv {
 namespace {
@@ -28,26 +27,18 @@ void add_to_chunk(std::string_view key, std::optional<std::string> value,
 
 }  // namespace
 
-void HandoverSource::note(const leveldb::WriteBatch& batch) {
-  struct Handler final : LevelDbBase<leveldb::WriteBatch::Handler> {
-    explicit Handler(HandoverSource& to) : source(to) {}
-    void Put(const leveldb::Slice& key, const leveldb::Slice& value) override {
-      source.note({key.data(), key.size()}, {value.data(), value.size()});
-    }
-    void Delete(const leveldb::Slice& key) override { source.note({key.data(), key.size()}, {}); }
-    HandoverSource& source;
-  };
-  Handler handler(*this);
+void HandoverSource::note(const RecordBatch& batch) {
   const std::lock_guard lock(mutex_);
-  batch.Iterate(&handler);
+  for (std::size_t i = 0; i < batch.size(); ++i) note(batch[i].key, batch[i].bytes);
 }
 
-void HandoverSource::note(std::string_view full_key, std::string_view value) {
+/// Only items have borrowed bytes, and their keys alone say whether they move.
+void HandoverSource::note(std::string_view full_key, RecordBytes value) {
   if (!full_key.starts_with(prefix_) || changed_.size() > kChangedKeysMax) return;
   const std::string_view key = full_key.substr(prefix_.size());
   if (!schema_.is_walked(key)) return;
   written_bytes_.fetch_add(key.size() + value.size(), std::memory_order_relaxed);
-  if (schema_.copies(key, value, moving_)) changed_.emplace(key);
+  if (schema_.copies(key, value.owned, moving_)) changed_.emplace(key);
 }
 
 bool HandoverSource::has_many_changes() const {

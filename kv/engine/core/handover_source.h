@@ -51,7 +51,7 @@ class HandoverSource {
         moving_(std::move(moving)) {}
 
   /// Notes the keys that a batch changes. The apply thread calls it after writing each batch.
-  void note(const leveldb::WriteBatch& batch);
+  void note(const RecordBatch& batch);
 
   /// Returns a bounded part of the changed records, and about `bytes` of records that were not
   /// copied yet, or more if clients write more. Fails with kSuperseded after a snapshot, and with
@@ -64,7 +64,7 @@ class HandoverSource {
   [[nodiscard]] bool has_many_changes() const;
 
  private:
-  void note(std::string_view full_key, std::string_view value);
+  void note(std::string_view full_key, RecordBytes value);
   EngineResult<void> read_changed(const Moment& moment, Chunk& chunk);
   /// Returns the bytes of the records that it has passed.
   EngineResult<std::uint64_t> scan(const Moment& moment, std::size_t bytes, Chunk& chunk);

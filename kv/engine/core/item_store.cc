@@ -2,6 +2,7 @@
 #include "kv/command/lifetime_word.h"
 
 #include <algorithm>
+#include <functional>
 #include <optional>
 #include <utility>
 
@@ -21,6 +22,12 @@ bool was_put_elsewhere(const Group& group, const ChangeView& change) {
         has_position(at->ranges, hash_bytes(hashed_part(change.key), group.ownership->owned.hash)))
       return true;
   return false;
+}
+
+bool is_part_of(std::string_view whole, std::string_view part) {
+  constexpr std::less_equal<> kInOrder;
+  return kInOrder(whole.data(), part.data()) &&
+         kInOrder(part.data() + part.size(), whole.data() + whole.size());
 }
 
 }  // namespace
@@ -191,9 +198,10 @@ void ItemStore::put(Group& group, Revision revision, std::string_view key, std::
   const std::uint64_t key_hash = StateHash::key_hash(key);
   const std::uint64_t before = std::exchange(entry.word, StateHash::word_of(key_hash, meta));
   group.hash.change_item(key, key_hash, before ^ entry.word);
-  value_.assign(value);
+  const bool borrows = !group.needs_replaced && is_part_of(entry_bytes_, value);
+  value_.assign(borrows ? "" : value);
   append_item_trailer(value_, meta);
-  replace_record(item_key(group, key), was, value_);
+  replace_record(item_key(group, key), was, {borrows ? value : "", value_});
   tell(group, {key, revision, was, entry}, value_);
   if (report_ == nullptr) return;
   report_->push_back({ItemChange::Kind::kPut, std::string(key), std::string(value),
@@ -238,7 +246,7 @@ void ItemStore::transfer(Group& group, std::string_view key, std::string_view re
   group.hash.change_item(key, StateHash::key_hash(key), entry.word ^ after.word);
   tell(group, {key, group.record.last_revision, entry, after, {}, true}, record);
   if (record.empty()) return erase(group, key, entry);
-  replace_record(item_key(group, key), entry, record);
+  replace_record(item_key(group, key), entry, {{}, record});
   if (group.greatest_key && key > *group.greatest_key) group.greatest_key->assign(key);
   entry.create_revision = after.create_revision;
   entry.mod_revision = after.mod_revision;
@@ -252,10 +260,10 @@ void ItemStore::transfer(Group& group, std::string_view key, std::string_view re
 /// the flush learns of dead values only from deletions. A value that shrinks much counts as
 /// garbage, because such writes would take too long to cause a flush or a merge by themselves.
 void ItemStore::replace_record(std::string_view full_key, const MetadataTable::Entry& before,
-                               std::string_view record) {
+                               RecordBytes record) {
   if (before.present() && database_.value_files().may_hold(before.value_size))
     changes_.remove(full_key);
-  changes_.put(full_key, record);
+  changes_.put_parts(full_key, record);
   if (before.present() && before.value_size / 4 >= record.size())
     database_.garbage().note_space(full_key, before.value_size);
 }

@@ -42,9 +42,11 @@ class ItemStore {
         counters_(counters),
         recent_(recent_bytes_max) {}
 
-  /// Begins a log entry. Its changes are added to `report` unless that is null.
+  /// Begins a log entry, which must last until the batch is written. Its changes are added to
+  /// `report` unless that is null.
   void begin(raft::GroupId group, const raft::Entry& entry, std::vector<ItemChange>* report) {
     finder_ = {group, 0, entry.index, entry.term};
+    entry_bytes_ = entry.data ? *entry.data : std::string_view();
     report_ = report;
   }
 
@@ -108,11 +110,12 @@ class ItemStore {
   EngineResult<MetadataTable::Entry> metadata_of(std::string_view key,
                                                  std::string_view record) const;
   /// Tells the group's observers of a change. `record` is the new one, or empty for a removal.
+  /// Unless the group needs replaced records, it may lack its value.
   void tell(Group& group, ItemUpdate update, std::string_view record);
   std::string_view replaced_record(Group& group, const ItemUpdate& update,
                                    const MetadataTable::Name& name);
   void replace_record(std::string_view full_key, const MetadataTable::Entry& before,
-                      std::string_view record);
+                      RecordBytes record);
   void erase(const Group& group, std::string_view key, MetadataTable::Entry& entry);
   /// Returns the key in the database, valid until the next call.
   std::string_view item_key(const Group& group, std::string_view key);
@@ -126,6 +129,7 @@ class ItemStore {
   boost::system::error_code failure_;
   Vacated vacated_;
   PriorLog::Finder finder_;  // identifies the current entry's next look-up
+  std::string_view entry_bytes_;
   std::vector<ItemChange>* report_ = nullptr;
   ChangeSink* sink_ = nullptr;
   std::span<const std::string_view> expected_keys_;

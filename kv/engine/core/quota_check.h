@@ -25,7 +25,7 @@ struct IntendedWrite {
   std::vector<IntendedWrite> writes;
   writes.reserve(operations.size());
   for (const Operation& op : operations)
-    writes.push_back({op.key, op.value.size(), op.kind != Operation::Kind::kPut});
+    writes.push_back({op.key, op.value_bytes().size(), op.kind != Operation::Kind::kPut});
   return writes;
 }
 

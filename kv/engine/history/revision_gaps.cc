@@ -121,8 +121,8 @@ EngineResult<void> LocalGaps::load(const Database& database) {
 EngineResult<void> LocalGaps::open(Database& database, raft::GroupId group,
                                    const RevisionGap& gap) {
   RevisionGaps gaps = merge_gaps(of(group), {gap});
-  leveldb::WriteBatch batch;
-  batch.Put(local_gaps_key(group), encode_gaps(gaps));
+  RecordBatch batch;
+  batch.put(local_gaps_key(group), encode_gaps(gaps));
   if (auto done = database.write(batch, {}); !done) return done;
   keep(group, std::move(gaps));
   return {};

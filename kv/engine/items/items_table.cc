@@ -157,7 +157,7 @@ EngineResult<Answer> Items::write(Applying& entry) {
       if (!known) return known.error();
     }
     if (operation.kind == Operation::Kind::kPut) {
-      const auto put = put_item(entry, operation.key, operation.value,
+      const auto put = put_item(entry, operation.key, operation.value_bytes(),
                                 {operation.lease, operation.ttl_ms}, **known);
       if (!put) return put.error();
       if (&operation == &first) {

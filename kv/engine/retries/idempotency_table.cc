@@ -92,7 +92,7 @@ Hash128 request_hash(const Command& command) {
   for (const Operation& operation : command.operations) {
     append_le(form, static_cast<std::uint8_t>(operation.kind));
     append_sized(form, operation.key);
-    append_sized(form, operation.value);
+    append_sized(form, operation.value_bytes());
   }
   if (command.kind == CommandKind::kTable) append_le(form, command.table);
   if (const auto& set = command.condition.revision_in) {

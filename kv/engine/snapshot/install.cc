@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "kv/engine/access/access_table.h"
-#include "kv/storage/leveldb_slice.h"
 
 namespace cairn::kv {
 namespace {
@@ -56,8 +55,8 @@ EngineResult<std::unique_ptr<SnapshotSink>> Installs::begin(raft::GroupId group,
                                                             const raft::SnapshotMeta& meta) {
   const std::uint64_t generation = next_generation(group);
   // The mark is written before the first record: after a crash what is there is known as garbage.
-  leveldb::WriteBatch batch;
-  batch.Put(garbage_key(group, generation), {});
+  RecordBatch batch;
+  batch.put(garbage_key(group, generation), {});
   if (auto done = database_.write(batch, {}); !done) return done.error();
   garbage_.emplace(group, generation);
   building_[group] = generation;
@@ -73,11 +72,11 @@ EngineResult<void> Installs::flip(raft::GroupId group, std::uint64_t generation,
   record.generation = generation;
   record.installed_index = record.applied;
   record.installed_term = record.applied_term;
-  leveldb::WriteBatch batch;
-  batch.Put(group_key(group), encode_group(record));
-  batch.Put(state_hash_key(group), items.encode(record));
-  batch.Delete(garbage_key(group, generation));
-  if (known != nullptr) batch.Put(garbage_key(group, old), {});
+  RecordBatch batch;
+  batch.put(group_key(group), encode_group(record));
+  batch.put(state_hash_key(group), items.encode(record));
+  batch.remove(garbage_key(group, generation));
+  if (known != nullptr) batch.put(garbage_key(group, old), {});
   if (known != nullptr)
     if (auto done = announce_auth_floor(*known, generation, database_); !done) return done;
   const AppliedIndex applied{group, record.applied};
@@ -100,10 +99,10 @@ EngineResult<void> Installs::remove(raft::GroupId group) {
   building_.erase(group);  // an install under way is superseded
   if (known == nullptr) return {};
   const std::uint64_t generation = known->record.generation;
-  leveldb::WriteBatch batch;
-  batch.Delete(group_key(group));
-  batch.Delete(state_hash_key(group));
-  batch.Put(garbage_key(group, generation), {});
+  RecordBatch batch;
+  batch.remove(group_key(group));
+  batch.remove(state_hash_key(group));
+  batch.put(garbage_key(group, generation), {});
   const AppliedIndex none{group, 0};  // later flushes have nothing of it
   if (auto done = database_.write(batch, std::span(&none, 1)); !done) return done;
   garbage_.emplace(group, generation);
@@ -118,7 +117,7 @@ EngineResult<bool> Installs::clean_up() {
   if (first == garbage_.end()) return false;
   const Generation doomed = *first;
   const std::string prefix = generation_prefix(doomed.first, doomed.second);
-  leveldb::WriteBatch batch;
+  RecordBatch batch;
   bool all = false;
   {
     Cursor cursor(database_, prefix, nullptr, false, Cursor::Begin::kNowhere);
@@ -132,13 +131,13 @@ EngineResult<bool> Installs::clean_up() {
       clean_from_.append(cursor.key());
       bytes += clean_from_.size() + cursor.value().size();
       ++keys;
-      batch.Delete(clean_from_);
+      batch.remove(clean_from_);
       database_.garbage().note(clean_from_, clean_from_.size() + cursor.record_bytes());
     }
     if (auto done = cursor.status(); !done) return failed_step(done);
     all = !cursor.valid();
   }
-  if (all) batch.Delete(garbage_key(doomed.first, doomed.second));
+  if (all) batch.remove(garbage_key(doomed.first, doomed.second));
   if (auto done = database_.write(batch, {}); !done) return failed_step(done);
   if (!all) return true;
   garbage_.erase(doomed);
@@ -174,13 +173,13 @@ boost::system::result<void> GroupInstall::add(std::string_view chunk) {
   if (!digest_) {
     if (auto done = accept_head(); !done) return done;
   }
-  leveldb::WriteBatch batch;
+  RecordBatch batch;
   for (;;) {
     const EngineResult<bool> more = reader_.next();
     if (!more) return more.error();
     if (!*more) break;
     if (auto done = accept_entry(batch); !done) return done;
-    if (batch.ApproximateSize() < kInstallBatchBytesMax) continue;
+    if (batch.bytes() < kInstallBatchBytesMax) continue;
     if (auto done = write(batch); !done) return done;
   }
   if (auto done = write(batch); !done) return done;
@@ -204,7 +203,7 @@ EngineResult<void> GroupInstall::accept_head() {
   return {};
 }
 
-EngineResult<void> GroupInstall::accept_entry(leveldb::WriteBatch& batch) {
+EngineResult<void> GroupInstall::accept_entry(RecordBatch& batch) {
   const std::string_view key = reader_.key();
   const std::string_view value = reader_.value();
   if (key.size() < 2 || key <= last_key_) return EngineError::kBadChunk;
@@ -217,14 +216,14 @@ EngineResult<void> GroupInstall::accept_entry(leveldb::WriteBatch& batch) {
   last_key_.assign(key);
   std::string full_key = prefix_;
   full_key.append(key);
-  batch.Put(full_key, slice(value));
+  batch.put(full_key, value);
   return {};
 }
 
-EngineResult<void> GroupInstall::write(leveldb::WriteBatch& batch) {
-  if (batch.ApproximateSize() == leveldb::WriteBatch().ApproximateSize()) return {};
+EngineResult<void> GroupInstall::write(RecordBatch& batch) {
+  if (batch.empty()) return {};
   if (auto done = installs_.database_.write(batch, {}); !done) return done;
-  batch.Clear();
+  batch.clear();
   return {};
 }
 

@@ -81,8 +81,8 @@ class GroupInstall final : public SnapshotSink {
  private:
   bool current() const;
   EngineResult<void> accept_head();
-  EngineResult<void> accept_entry(leveldb::WriteBatch& batch);
-  EngineResult<void> write(leveldb::WriteBatch& batch);
+  EngineResult<void> accept_entry(RecordBatch& batch);
+  EngineResult<void> write(RecordBatch& batch);
 
   Installs& installs_;
   const raft::GroupId group_;

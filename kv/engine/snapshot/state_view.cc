@@ -116,15 +116,14 @@ EngineResult<std::unique_ptr<StateView>> take_state_view(const Database& databas
       database, schema, std::move(moment), cluster, group, *record, hash ? *hash : StateHash()));
 }
 
-bool add_records(std::span<const ItemRecord> items, const std::string& prefix,
-                 leveldb::WriteBatch& batch) {
+bool add_records(std::span<const ItemRecord> items, const std::string& prefix, RecordBatch& batch) {
   for (const ItemRecord& item : items) {
     if (item.key.empty()) return false;
     const std::string full_key = prefix + item.key;
-    batch.Delete(full_key);  // The old value may be in a file.
+    batch.remove(full_key);  // The old value may be in a file.
     if (!item.record) continue;
     if (!to_item(item.key, std::string(*item.record))) return false;
-    batch.Put(full_key, *item.record);
+    batch.put(full_key, *item.record);
   }
   return true;
 }

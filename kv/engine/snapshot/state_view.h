@@ -2,8 +2,6 @@
 // records as they stand in the database.
 #pragma once
 
-#include <leveldb/write_batch.h>
-
 #include <memory>
 #include <span>
 #include <string>
@@ -11,6 +9,7 @@
 #include "kv/engine/core/schema.h"
 #include "kv/engine/engine.h"
 #include "kv/storage/database.h"
+#include "kv/storage/record_batch.h"
 
 namespace cairn::kv {
 
@@ -22,6 +21,6 @@ namespace cairn::kv {
 /// Adds them to the batch, behind `prefix`; false, and the batch is of no use, where one is no
 /// sound record of an item.
 [[nodiscard]] bool add_records(std::span<const ItemRecord> items, const std::string& prefix,
-                               leveldb::WriteBatch& batch);
+                               RecordBatch& batch);
 
 }  // namespace cairn::kv

@@ -135,6 +135,7 @@ void Upkeep::trim_and_flush() {
   garbage_.maintain(metrics);
   const bool has_room = disk_monitor_.space() && DiskGuard::ample(*disk_monitor_.space());
   const bool busy = !flush_schedule_.is_calm(runtime_.now());
+  if (!busy) storage_.engine().database().free_spare_memory();
   storage_.wal().keep_extra_spares(has_room && busy ? kExtraSpares : 0);
   // Shrinking also releases dead segments, which a full disk would otherwise never get back. It
   // needs at most the room of one segment, and may free the room that a merge lacks.

@@ -126,8 +126,8 @@ TEST_F(StateHashTest, HashOfAnEarlierVersion_IsCountedAnew_AndTheQuarantineStays
     ASSERT_TRUE(*(*database)->get(state_hash_key(kGroup), &bytes));
     bytes[0] = 1;  // items alone, in 16 buckets
     bytes.resize(bytes.size() - 8);
-    leveldb::WriteBatch batch;
-    batch.Put(state_hash_key(kGroup), bytes);
+    RecordBatch batch;
+    batch.put(state_hash_key(kGroup), bytes);
     ASSERT_TRUE((*database)->write(batch, {}));
     (*database)->flush([](const auto&) {});
   }
@@ -227,8 +227,8 @@ TEST_F(StateHashTest, ValueAlteredUnderItsOwnHash_IsCountedAsItIs) {
   {
     auto database = Database::open(disk_, "data/engine", small_options(), nullptr, &detail_);
     ASSERT_TRUE(database) << detail_;
-    leveldb::WriteBatch batch;
-    batch.Put(space_prefix(kGroup, 1, Space::kCurrent) + "k7", record);
+    RecordBatch batch;
+    batch.put(space_prefix(kGroup, 1, Space::kCurrent) + "k7", record);
     ASSERT_TRUE((*database)->write(batch, {}));
     bool flushed = false;
     (*database)->flush([&](const auto& point) { flushed = point.has_value(); });

@@ -80,7 +80,7 @@ class TamperedDirectory {
   wal::MemoryFileSystem disk;
   std::string key, record;  // of an item of group 1
   std::string items;        // the prefix of that group's items
-  leveldb::WriteBatch changes;
+  RecordBatch changes;
 
  private:
   std::unique_ptr<Database> database_;
@@ -88,10 +88,10 @@ class TamperedDirectory {
 
 TEST(Verify, DeletedKeysThatHaveComeBack_AreNamed_WithOrWithoutTheirValues) {
   TamperedDirectory directory;
-  directory.changes.Put(directory.items + "back", directory.record);
+  directory.changes.put(directory.items + "back", directory.record);
   const std::string in_a_collected_file = placed_record({.file = 9, .bytes = 6}, directory.record);
-  directory.changes.Put(directory.items + "large 100%\xff", in_a_collected_file);
-  directory.changes.Put(directory.items + "larger", in_a_collected_file);
+  directory.changes.put(directory.items + "large 100%\xff", in_a_collected_file);
+  directory.changes.put(directory.items + "larger", in_a_collected_file);
   const DirectoryReport report = directory.verify_after_changes();
   EXPECT_EQ(TamperedDirectory::findings_of(report),
             (std::vector<std::string>{R"(group 1: the deleted key "large 100%25%ff" has come back)",
@@ -110,7 +110,7 @@ TEST(Verify, DeletedKeysThatHaveComeBack_AreNamed_WithOrWithoutTheirValues) {
 
 TEST(Verify, KeyThatHasVanished_ShowsInTheStateHash) {
   TamperedDirectory directory;
-  directory.changes.Delete(directory.key);
+  directory.changes.remove(directory.key);
   EXPECT_EQ(
       TamperedDirectory::findings_of(directory.verify_after_changes()),
       std::vector<std::string>{"group 1: its records do not add up to the recorded state hash"});
@@ -118,7 +118,7 @@ TEST(Verify, KeyThatHasVanished_ShowsInTheStateHash) {
 
 TEST(Verify, GroupWithoutARecordedHash_IsNotCalledChecked) {
   TamperedDirectory directory;
-  directory.changes.Delete(state_hash_key(1));
+  directory.changes.remove(state_hash_key(1));
   const DirectoryReport report = directory.verify_after_changes();
   EXPECT_TRUE(report.findings.empty());
   EXPECT_EQ(report.groups.at(1).state_hash, VerifiedGroup::Hash::kNotRecorded);

@@ -202,8 +202,8 @@ TEST(MergeOfADamagedTable, MakesTheDatabaseCorrupt_WithoutAFurtherWrite) {
   wal::MemoryFileSystem disk;
   std::string detail;
   const auto database = Database::open(disk, "d", {}, nullptr, &detail).value();
-  leveldb::WriteBatch batch;
-  for (const char* key : {"a", "z"}) batch.Put(key, "v");
+  RecordBatch batch;
+  for (const char* key : {"a", "z"}) batch.put(key, "v");
   for (int i = 0; i < 2; ++i) {
     ASSERT_TRUE(database->write(batch, {}));
     database->flush([](const auto& point) { EXPECT_TRUE(point); });

@@ -42,16 +42,16 @@ class World {
   void change() {
     // A writer who is far ahead would wait for the background: it is this very thread.
     if (database_->flusher().unflushed_bytes() > buffer_bytes_ / 6) work_off();
-    leveldb::WriteBatch batch;
+    RecordBatch batch;
     for (std::size_t n = 1 + random_.below(20); n > 0; --n) {
       const std::string key = some_key();
       if (random_.one_in(4)) {
-        batch.Delete(key);
+        batch.remove(key);
         model_.erase(key);
       } else {
         const std::string value(random_.below(random_.one_in(20) ? 3000 : 60),
                                 static_cast<char>('a' + random_.below(26)));
-        batch.Put(key, value);
+        batch.put(key, value);
         model_[key] = value;
       }
     }
@@ -176,8 +176,8 @@ TEST(Database, LastingMoments_KeepNoBufferThatWasFlushed) {
   const auto database = *Database::open(disk, "d", small_options(), nullptr, &detail);
   std::vector<std::shared_ptr<const LastingMoment>> moments;
   for (int i = 0; i < 3; ++i) {
-    leveldb::WriteBatch batch;
-    batch.Put("k", std::to_string(i));
+    RecordBatch batch;
+    batch.put("k", std::to_string(i));
     ASSERT_TRUE(database->write(batch, {}));
     moments.push_back(database->lasting_moment());
   }
@@ -231,8 +231,8 @@ TEST(Database, TooManyFilesOpen_FailsThatReadAlone) {
   const auto open = [&] { return *Database::open(disk, "d", small_options(), nullptr, &detail); };
   {
     const auto database = open();
-    leveldb::WriteBatch batch;
-    batch.Put("k", "v");
+    RecordBatch batch;
+    batch.put("k", "v");
     ASSERT_TRUE(database->write(batch, {}));
     database->flush([](const auto& point) { EXPECT_TRUE(point); });
   }
@@ -250,17 +250,35 @@ Memtable::Entry& entry_of(Memtable& table, std::string_view key, std::uint64_t h
   return place.entry != nullptr ? *place.entry : table.make_entry(place);
 }
 
+RecordBatch::Change put_of(std::string_view value) {
+  return {{}, {value.substr(0, 1), value.substr(1)}};
+}
+
+TEST(Memtable, ItsLargeBlock_ServesTheNextTable_OnlyOnceItHasEnded) {
+  const auto spare = std::make_shared<SpareBlock>();
+  const auto fill = [value = std::string(1u << 20, 'v')](Memtable& table) {
+    for (const char* key : {"a", "b"}) table.set(entry_of(table, key, 7), put_of(value), 1, 0);
+  };
+  std::optional<Memtable> table(spare);
+  fill(*table);
+  EXPECT_FALSE(spare->exchange(nullptr));
+  fill(table.emplace(spare));
+  EXPECT_FALSE(spare->exchange(nullptr)) << "the second table has taken it";
+  table.reset();
+  EXPECT_TRUE(spare->exchange(nullptr));
+}
+
 TEST(Memtable, Values_AreWrittenOver_UnlessSomebodyReadsThem) {
-  Memtable table;
+  Memtable table(std::make_shared<SpareBlock>());
   const std::uint64_t hash = Memtable::hash_of("k");
   Memtable::Entry& entry = entry_of(table, "k", hash);
-  table.set(entry, "one", false, 1, 0);
+  table.set(entry, put_of("one"), 1, 0);
   const std::size_t bytes = table.bytes();
-  table.set(entry, "two", false, 2, 0);
+  table.set(entry, put_of("two"), 2, 0);
   EXPECT_EQ(table.bytes(), bytes);
   EXPECT_EQ(entry.value_at(1), nullptr) << "nobody asks for what nobody reads";
-  table.set(entry, "three", false, 3, 2);
-  table.set(entry, "four", false, 4, 2);
+  table.set(entry, put_of("three"), 3, 2);
+  table.set(entry, put_of("four"), 4, 2);
   EXPECT_EQ(entry.value_at(2)->bytes(), "two");
   EXPECT_EQ(entry.value_at(4)->bytes(), "four");
   EXPECT_EQ(entry.value_at(3), entry.value_at(2)) << "it was written over";
@@ -272,10 +290,10 @@ TEST(Cursor, WhenATableCannotBeRead_ItShowsNoKeyThatTheTableDeletes) {
     wal::MemoryFileSystem disk;
     std::string detail;
     const auto database = Database::open(disk, "d", small_options(), nullptr, &detail).value();
-    leveldb::WriteBatch older, newer;
-    older.Put("deleted", "v");
-    newer.Delete("deleted");
-    for (const leveldb::WriteBatch* batch : {&older, &newer}) {
+    RecordBatch older, newer;
+    older.put("deleted", "v");
+    newer.remove("deleted");
+    for (const RecordBatch* batch : {&older, &newer}) {
       ASSERT_TRUE(database->write(*batch, {}));
       database->flush([](const auto& point) { EXPECT_TRUE(point); });
     }
@@ -288,16 +306,16 @@ TEST(Cursor, WhenATableCannotBeRead_ItShowsNoKeyThatTheTableDeletes) {
 }
 
 TEST(Memtable, KeysOfOneHash_AreToldApart) {
-  Memtable table;
-  table.set(entry_of(table, "a", 7), "1", false, 1, 0);
-  table.set(entry_of(table, "b", 7), "2", false, 1, 0);
+  Memtable table(std::make_shared<SpareBlock>());
+  table.set(entry_of(table, "a", 7), put_of("1"), 1, 0);
+  table.set(entry_of(table, "b", 7), put_of("2"), 1, 0);
   EXPECT_EQ(table.find("a", 7)->newest->bytes(), "1");
   EXPECT_EQ(table.find("b", 7)->newest->bytes(), "2");
   EXPECT_EQ(table.find("c", 7), nullptr);
 }
 
 TEST(Memtable, KeysLocatedTogether_GetOneEntryEach_InOrder) {
-  Memtable table;
+  Memtable table(std::make_shared<SpareBlock>());
   const Memtable::Entry& known = entry_of(table, "m", 7);
   const Memtable::Entry& last = entry_of(table, "x", 8);
   std::vector<Memtable::Place> places{{"d", 1}, {"m", 7}, {"b", 7}, {"z", 2},
@@ -320,7 +338,7 @@ TEST(Changes, RecordThatComesAndGoesInOneBatch_IsWrittenOnce) {
   both.put_record("answer 1", "yes");
   both.remove_record("answer 1");
   last.remove_record("answer 1");
-  EXPECT_EQ(both.finish().ApproximateSize(), last.finish().ApproximateSize());
+  EXPECT_EQ(both.finish().bytes(), last.finish().bytes());
 }
 
 }  // namespace

@@ -51,9 +51,9 @@ class SplitKey : public ::testing::Test {
     EXPECT_TRUE(leveldb::DB::Open(options, "d", &opened).ok());
     return std::unique_ptr<leveldb::DB>(opened);
   }
-  static leveldb::WriteBatch batch_of(const Records& records) {
-    leveldb::WriteBatch batch;
-    for (const auto& [key, value] : records) value ? batch.Put(key, *value) : batch.Delete(key);
+  static RecordBatch batch_of(const Records& records) {
+    RecordBatch batch;
+    for (const auto& [key, value] : records) value ? batch.put(key, *value) : batch.remove(key);
     return batch;
   }
   /// Makes one table of the records.
@@ -242,7 +242,8 @@ TEST_F(SplitKey, LeftByAnEarlierReleaseWithAFullLevel0_IsRepairedBeforeTheFirstM
         disk_, "d", &background, [] {}, [] { return 0.0; });
     const std::unique_ptr<leveldb::DB> db = open_plain_leveldb(env);
     const auto make_table = [&](const Records& records) {
-      leveldb::WriteBatch batch = batch_of(records);
+      leveldb::WriteBatch batch;
+      for (const auto& [key, value] : records) value ? batch.Put(key, *value) : batch.Delete(key);
       EXPECT_TRUE(db->Write({}, &batch).ok() && db->Write({}, nullptr).ok());
       background.run_one();
     };

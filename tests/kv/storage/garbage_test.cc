@@ -35,10 +35,10 @@ class Garbage : public ::testing::Test {
   /// An empty value deletes the keys.
   void write(const std::string& queue, std::uint64_t from, std::uint64_t to,
              const std::string& value, std::uint64_t stride = 1) {
-    leveldb::WriteBatch batch;
+    RecordBatch batch;
     for (std::uint64_t i = from; i < to; i += stride) {
       const std::string key = queued_key(queue, i);
-      value.empty() ? batch.Delete(key) : batch.Put(key, value);
+      value.empty() ? batch.remove(key) : batch.put(key, value);
       if (value.empty()) database_->garbage().note(key, live_[key].size());
       live_[key] = value;
       if (value.empty()) live_.erase(key);

@@ -31,9 +31,9 @@ class Reopening : public ::testing::Test {
   }
   /// Fills the values of a prefix with a letter, and returns whether they could be flushed.
   bool store(const std::string& prefix, char letter) {
-    leveldb::WriteBatch batch;
+    RecordBatch batch;
     for (std::size_t i = 0; i < kKeys; ++i)
-      batch.Put(prefix + std::to_string(i), std::string(kValueBytes, letter));
+      batch.put(prefix + std::to_string(i), std::string(kValueBytes, letter));
     if (!database_->write(batch, {})) return false;
     std::promise<bool> done;
     database_->flush([&done](const auto& point) { done.set_value(point.has_value()); });

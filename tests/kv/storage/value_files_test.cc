@@ -50,9 +50,9 @@ TEST(ValueFiles, WrongCount_IsNoticedAndMended_AndLosesNothing) {
   wal::MemoryFileSystem disk;
   const auto database = open_with_value_files(disk, nullptr);
   for (const char letter : {'a', 'b'}) {
-    leveldb::WriteBatch batch;  // It replaces an item without deleting it first.
-    batch.Put(item_key_of(0), item_record_of(std::string(500, letter)));
-    batch.Put(item_key_of(letter), item_record_of(std::string(500, letter)));
+    RecordBatch batch;  // It replaces an item without deleting it first.
+    batch.put(item_key_of(0), item_record_of(std::string(500, letter)));
+    batch.put(item_key_of(letter), item_record_of(std::string(500, letter)));
     ASSERT_TRUE(database->write(batch, {}));
     flush_unwatched(*database);
   }
@@ -79,11 +79,11 @@ TEST(ValueFiles, MomentsOfBothKinds_StayAsTheyWere_WhileFilesComeAndGo) {
   std::vector<Kept> kept(5);
   for (int step = 0; step < 4000; ++step) {
     const std::string key = item_key_of(random.below(60));
-    leveldb::WriteBatch batch;
-    batch.Delete(key);
+    RecordBatch batch;
+    batch.remove(key);
     now.erase(key);
     if (!random.one_in(5))
-      batch.Put(key,
+      batch.put(key,
                 now[key] = item_record_of(std::to_string(step).append(random.below(400), 'v')));
     ASSERT_TRUE(database->write(batch, {}));
     if (random.one_in(30)) flush_unwatched(*database);
@@ -116,9 +116,9 @@ TEST(ValueFiles, GetsAndCompactions_BesideCollection_FindEveryValue_AndLeaveNoGa
     return item_record_of(std::string(500 + key, 'v'));
   };
   const auto write = [&](std::uint64_t key) {
-    leveldb::WriteBatch batch;
-    batch.Delete(item_key_of(key));
-    batch.Put(item_key_of(key), record_of(key));
+    RecordBatch batch;
+    batch.remove(item_key_of(key));
+    batch.put(item_key_of(key), record_of(key));
     EXPECT_TRUE(database->write(batch, {}));
   };
   const auto compact_all = [&] {
