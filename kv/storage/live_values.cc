@@ -2,6 +2,7 @@
 
 #include <leveldb/iterator.h>
 
+#include <algorithm>
 #include <memory>
 #include <string>
 #include <utility>
@@ -48,6 +49,7 @@ class LiveValueWalker {
   bool take_entry(const FiledValue& value) {
     walked_bytes_ += entry_bytes(value.key, value.place);
     count_work(entry_bytes(value.key, value.place));
+    if (std::ranges::binary_search(walk_.dead, value.place.offset)) return true;
     std::optional<ValuePlace> place;
     status_ = look_up_place(walk_.db, walk_.snapshot, value.key, &buffer_, &place);
     if (place == value.place) take_live(value, buffer_);

@@ -11,6 +11,7 @@
 #include <functional>
 #include <optional>
 #include <string_view>
+#include <vector>
 
 #include "kv/storage/value_format.h"
 
@@ -25,6 +26,8 @@ struct LiveValueWalk {
   std::function<leveldb::Status(const FiledValue&, std::string_view record)> visit{};
   /// Is called after about each MiB.
   std::function<void()> rest{};
+  /// The ascending offsets of values that are known to be dead, which are not looked up.
+  std::vector<std::uint32_t> dead{};
 };
 
 /// Returns the error of the tables or of `visit`. Without one, all live values have been visited if

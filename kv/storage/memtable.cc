@@ -117,6 +117,8 @@ void Memtable::set(Entry& entry, const RecordBatch::Change& change, Sequence now
                    Sequence newest_reader) {
   const RecordBytes& bytes = change.bytes;
   Value* value = entry.newest;
+  if (value == nullptr && change.old_place.file != 0)
+    entry.old_place = new (allocate(sizeof(ValuePlace))) ValuePlace(change.old_place);
   const bool is_read = value != nullptr && value->sequence <= newest_reader;
   if (value == nullptr || is_read || value->capacity < bytes.size()) {
     Value* const fresh = make_value(bytes.size());

@@ -58,6 +58,8 @@ class Memtable {
                                         boost::intrusive::optimize_size<true>> {
     Value* newest = nullptr;  // none yet: nobody sees the entry
     Entry* same_hash = nullptr;
+    /// Where the key's value was before this table, or null if unknown. The flush takes it, once.
+    mutable const ValuePlace* old_place = nullptr;
     std::uint32_t key_size = 0;
     bool was_removed = false;  // at any time since the table began
     // The key's bytes follow.

@@ -7,6 +7,8 @@
 #include <string_view>
 #include <vector>
 
+#include "kv/storage/value_format.h"
+
 namespace cairn::kv {
 
 /// The bytes of a record, which are `borrowed` followed by `owned`.
@@ -22,6 +24,7 @@ class RecordBatch {
     std::string_view key;
     RecordBytes bytes;
     bool removes = false;
+    ValuePlace old_place{};  // see remove()
   };
 
   void put(std::string_view key, std::string_view record) { put_parts(key, {{}, record}); }
@@ -31,9 +34,12 @@ class RecordBatch {
     text_.append(key).append(record.owned);
     borrowed_bytes_ += record.borrowed.size();
   }
-  void remove(std::string_view key) {
+  /// `old_place` is where the tables have just shown the key's value, which spares the flush a
+  /// look-up. Its file is 0 if that is not known.
+  void remove(std::string_view key, const ValuePlace& old_place = {}) {
     put(key, {});
     slots_.back().removes = true;
+    slots_.back().old_place = old_place;
   }
   void clear() {
     slots_.clear();
@@ -48,7 +54,8 @@ class RecordBatch {
     const char* const key = text_.data() + slot.offset;
     return {{key, slot.key_size},
             {slot.borrowed, {key + slot.key_size, slot.owned_size}},
-            slot.removes};
+            slot.removes,
+            slot.old_place};
   }
   /// Returns about what the records take in a table, which stores three lengths with each.
   [[nodiscard]] std::size_t bytes() const { return text_.size() + borrowed_bytes_ + 3 * size(); }
@@ -58,6 +65,7 @@ class RecordBatch {
     std::string_view borrowed;
     std::size_t offset = 0, key_size = 0, owned_size = 0;
     bool removes = false;
+    ValuePlace old_place{};
   };
 
   std::vector<Slot> slots_;

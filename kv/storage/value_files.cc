@@ -243,6 +243,18 @@ void ValueFiles::count_dead(std::string_view key, const ValuePlace& place) {
   changed_files_.insert(place.file);
 }
 
+void ValueFiles::note_moved_out(std::uint64_t file) {
+  const std::lock_guard lock(mutex_);
+  const auto found = recorded_.files.find(file);
+  if (found != recorded_.files.end()) found->second.has_moved_values = true;
+}
+
+bool ValueFiles::keeps_places(std::uint64_t file) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = recorded_.files.find(file);
+  return found != recorded_.files.end() && !found->second.has_moved_values;
+}
+
 void ValueFiles::note_miscount(ValueFile& file) {
   ++totals_.miscounts;
   file.must_go = true;

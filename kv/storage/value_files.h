@@ -4,7 +4,8 @@
 // values, so the list and the places agree in every snapshot of LevelDB and after every crash.
 //
 // The counts of live bytes only say which files are worth collecting. A wrong count wastes space or
-// work, but loses no value, because each entry is looked up before its file is dropped.
+// work, but loses no value, because each entry that no flush has replaced is looked up before its
+// file is dropped.
 #pragma once
 
 #include <leveldb/db.h>
@@ -37,6 +38,7 @@ struct ValueFile {
   std::uint64_t created_in = 0, dropped_in = 0;
   bool must_go = false;  // The file is collected however little of it is dead.
   bool is_damaged = false;
+  bool has_moved_values = false;  // A value has moved from here into the tables.
 };
 
 struct RecordedValueFiles {
@@ -81,6 +83,9 @@ class ValueFiles {
   [[nodiscard]] std::uint64_t create(std::uint64_t threshold);
   void count_added(std::string_view key, const ValuePlace& place);
   void count_dead(std::string_view key, const ValuePlace& place);
+  void note_moved_out(std::uint64_t file);
+  /// Says whether no live value has left the file, so that a place read earlier is still true.
+  [[nodiscard]] bool keeps_places(std::uint64_t file) const;
   /// Returns the sizes of the files to collect now, in proportion to what the flush has moved.
   [[nodiscard]] std::map<std::uint64_t, std::uint64_t> choose(std::uint64_t moved_bytes);
   /// Takes a file off the list, once no record of LevelDB points into it.

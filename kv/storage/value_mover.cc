@@ -15,7 +15,8 @@ ValueMover::ValueMover(ValueFiles& files, LevelDbEnv& env, const EngineOptions& 
     : files_(files),
       env_(env),
       rule_{options.value_file_threshold, options.compression != TableCompression::kOff},
-      failed_(std::move(failed)) {}
+      failed_(std::move(failed)),
+      dead_(options.write_buffer_bytes / 2) {}
 
 PlacementRule ValueMover::rule() const {
   const bool is_allowed = allowed_from_ != std::numeric_limits<std::uint64_t>::max();
@@ -80,7 +81,7 @@ leveldb::Status ValueMover::write(const Memtable::Entry& entry, const Memtable::
                                   bool is_similar) {
   const std::string_view key = entry.key(), record = value.bytes();
   if (entry.was_removed)
-    if (auto status = release(key); !status.ok()) return status;
+    if (auto status = release(entry); !status.ok()) return status;
   if (is_large(value) && !(is_similar && may_share_block(value)) && is_sound_item(record))
     return write_to_file(key, record);
   value.removed ? batch_.Delete(slice(key)) : batch_.Put(slice(key), slice(record));
@@ -101,6 +102,7 @@ leveldb::Status ValueMover::move(const MisplacedValue& value) {
   status = files_.reader().load(record_, ValueReader::Reading::kAlone);
   if (!status.ok()) return status;
   files_.count_dead(value.key, *place);
+  files_.note_moved_out(place->file);
   batch_.Put(value.key, record_);
   return commit_if_full();
 }
@@ -121,10 +123,17 @@ leveldb::Status ValueMover::write_to_file(std::string_view key, std::string_view
   return append(key, gains ? *compressed : plain, record);
 }
 
-leveldb::Status ValueMover::release(std::string_view key) {
+leveldb::Status ValueMover::release(const Memtable::Entry& entry) {
+  const ValuePlace* const known = std::exchange(entry.old_place, nullptr);
   std::optional<ValuePlace> place;
-  leveldb::Status status = look_up_place(*db_, nullptr, key, &record_, &place);
-  if (place) files_.count_dead(key, *place);
+  leveldb::Status status;
+  if (known != nullptr && files_.keeps_places(known->file))
+    place = *known;
+  else
+    status = look_up_place(*db_, nullptr, entry.key(), &record_, &place);
+  if (!place) return status;
+  files_.count_dead(entry.key(), *place);
+  dead_.add(*place);
   return status;
 }
 
@@ -197,7 +206,8 @@ leveldb::Status ValueMover::collect(std::uint64_t number, std::uint64_t bytes) {
   };
   std::optional<FileFault> fault;
   status = walk_live_values(
-      {*db_, nullptr, file.get(), number, bytes, copy, [this] { env_.rest(); }}, &fault);
+      {*db_, nullptr, file.get(), number, bytes, copy, [this] { env_.rest(); }, dead_.take(number)},
+      &fault);
   if (!status.ok()) return status;
   if (fault && !fault->unneeded) return fault_status(files_.reader().path_of(number), *fault);
   if (fault) files_.note_unneeded(number, *fault);

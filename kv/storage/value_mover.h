@@ -23,6 +23,7 @@
 #include <string_view>
 #include <vector>
 
+#include "kv/storage/dead_offsets.h"
 #include "kv/storage/leveldb_env.h"
 #include "kv/storage/memtable.h"
 #include "kv/storage/table_survey.h"
@@ -71,7 +72,7 @@ class ValueMover {
   leveldb::Status write_to_file(std::string_view key, std::string_view record);
   leveldb::Status move(const MisplacedValue& value);
   leveldb::Status move_misplaced();
-  leveldb::Status release(std::string_view key);
+  leveldb::Status release(const Memtable::Entry& entry);
   /// Adds `bytes` to the open file, and their place with the trailer of `record` to the batch.
   leveldb::Status append(std::string_view key, std::string_view bytes, std::string_view record);
   leveldb::Status collect(std::uint64_t number, std::uint64_t bytes);
@@ -88,6 +89,7 @@ class ValueMover {
   std::mutex mutex_;  // guards misplaced_
   std::vector<MisplacedValue> misplaced_;
 
+  DeadOffsets dead_;
   leveldb::DB* db_ = nullptr;
   bool separates_ = false, collects_ = false;
   std::vector<Taken> taken_;

@@ -17,7 +17,9 @@ class Changes {
   /// Items: what is known of them stands in the metadata table until they are written.
   void put(std::string_view key, std::string_view value) { batch_.put(key, value); }
   void put_parts(std::string_view key, RecordBytes record) { batch_.put_parts(key, record); }
-  void remove(std::string_view key) { batch_.remove(key); }
+  void remove(std::string_view key, const ValuePlace& old_place = {}) {
+    batch_.remove(key, old_place);
+  }
 
   /// Records of sessions and idempotency keys: found again before they are written.
   void put_record(std::string key, std::string value);

@@ -111,6 +111,10 @@ EngineResult<MetadataTable::Entry> ItemStore::read_metadata(Group& group, std::s
       item_key(group, key), &value_, nullptr, group.needs_replaced ? kReadRecordKeptMax : 0);
   if (!there) return there.error();
   if (!*there) return MetadataTable::Entry();
+  if (is_placed(value_)) {
+    placed_key_ = key_;
+    place_ = place_in(value_);
+  }
   return metadata_of(key, value_);
 }
 
@@ -228,11 +232,15 @@ void ItemStore::remove(Group& group, Revision revision, std::string_view key,
   report_->back().expired = expired;
 }
 
+void ItemStore::remove_record(std::string_view full_key) {
+  changes_.remove(full_key, full_key == placed_key_ ? std::exchange(place_, {}) : ValuePlace());
+}
+
 void ItemStore::erase(const Group& group, std::string_view key, MetadataTable::Entry& entry) {
   entry.word = 0;
   table_.set_unwritten(entry);
   const std::string_view full_key = item_key(group, key);
-  changes_.remove(full_key);
+  remove_record(full_key);
   vacated_.note(full_key);
   database_.garbage().note(full_key, full_key.size() + entry.value_size + kItemTrailerBytes);
   ++counters_.deletes;
@@ -262,7 +270,7 @@ void ItemStore::transfer(Group& group, std::string_view key, std::string_view re
 void ItemStore::replace_record(std::string_view full_key, const MetadataTable::Entry& before,
                                RecordBytes record) {
   if (before.present() && database_.value_files().may_hold(before.value_size))
-    changes_.remove(full_key);
+    remove_record(full_key);
   changes_.put_parts(full_key, record);
   if (before.present() && before.value_size / 4 >= record.size())
     database_.garbage().note_space(full_key, before.value_size);

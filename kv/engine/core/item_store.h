@@ -47,6 +47,7 @@ class ItemStore {
   void begin(raft::GroupId group, const raft::Entry& entry, std::vector<ItemChange>* report) {
     finder_ = {group, 0, entry.index, entry.term};
     entry_bytes_ = entry.data ? *entry.data : std::string_view();
+    place_ = {};
     report_ = report;
   }
 
@@ -116,6 +117,7 @@ class ItemStore {
                                    const MetadataTable::Name& name);
   void replace_record(std::string_view full_key, const MetadataTable::Entry& before,
                       RecordBytes record);
+  void remove_record(std::string_view full_key);
   void erase(const Group& group, std::string_view key, MetadataTable::Entry& entry);
   /// Returns the key in the database, valid until the next call.
   std::string_view item_key(const Group& group, std::string_view key);
@@ -130,6 +132,9 @@ class ItemStore {
   Vacated vacated_;
   PriorLog::Finder finder_;  // identifies the current entry's next look-up
   std::string_view entry_bytes_;
+  /// The last record that the current entry has read and that points into a value file.
+  std::string placed_key_;
+  ValuePlace place_;
   std::vector<ItemChange>* report_ = nullptr;
   ChangeSink* sink_ = nullptr;
   std::span<const std::string_view> expected_keys_;

@@ -65,6 +65,37 @@ TEST(ValueFiles, WrongCount_IsNoticedAndMended_AndLosesNothing) {
   EXPECT_EQ(record, item_record_of(std::string(500, 'a')));
 }
 
+TEST(ValueFiles, OldPlace_IsNotTrusted_OnceItsFileIsCollected_OrForASecondVersion) {
+  wal::MemoryFileSystem disk;
+  const auto database = open_with_value_files(disk, nullptr);
+  const auto write = [&](std::uint64_t key, const ValuePlace& old_place = {}) {
+    RecordBatch batch;
+    batch.remove(item_key_of(key), old_place);
+    batch.put(item_key_of(key), item_record_of(std::string(500, 'v')));
+    ASSERT_TRUE(database->write(batch, {}));
+  };
+  const auto flushed_place = [&] {
+    flush_unwatched(*database);
+    std::string record;
+    EXPECT_TRUE(database->get_stored(item_key_of(0), &record).value());
+    return place_in(record);
+  };
+  for (const std::uint64_t key : {0, 1}) write(key);
+  const ValuePlace first = flushed_place();
+  write(1);
+  flush_unwatched(*database);
+  ASSERT_TRUE(database->collect_values(true));
+  write(0, first);
+  write(0, flushed_place());
+  const auto between = database->lasting_moment();
+  write(0);
+  const ValuePlace last = flushed_place();
+  for (const std::string& name : database->value_files().names())
+    EXPECT_FALSE(database->check_value_file(name));
+  EXPECT_EQ(database->value_files().metrics().miscounts, 0u);
+  EXPECT_EQ(database->value_files().metrics().live_bytes, 2 * entry_bytes(item_key_of(0), last));
+}
+
 TEST(ValueFiles, MomentsOfBothKinds_StayAsTheyWere_WhileFilesComeAndGo) {
   using Records = std::map<std::string, std::string>;
   wal::MemoryFileSystem disk;
