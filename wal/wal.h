@@ -161,6 +161,10 @@ class Wal {
   /// and nothing was touched. All that was added stays pending, in order; the next commit() tries
   /// again, and its Done covers the refused records too. Once fenced, what is added is ignored.
   virtual void commit(Done done) = 0;
+  /// Commits on the calling thread, which waits for the sync unless syncs are deferred. Returns
+  /// false, and does nothing, if another commit is under way or a new segment is needed. An error
+  /// has fenced the log.
+  [[nodiscard]] virtual Result<bool> commit_now() = 0;
 
   /// Reads entries [from, to] of a group, up to about max_bytes, at least one;
   /// errc::result_out_of_range when `from` is trimmed. Entries not yet durable may be asked for

@@ -27,6 +27,20 @@ void WalImpl::commit(Done done) {
   kick();
 }
 
+Result<bool> WalImpl::commit_now() {
+  if (in_flight_ || stalled_ || fenced_ || closed_ || queue_.size() != 1) return false;
+  Batch& batch = *queue_.front();
+  if (batch.wanted || batch.sealed || batch.write->birth) return false;
+  seal(batch);
+  const WriteOutcome outcome =
+      store_->write(segments_[batch.segment].file, batch.write->offset, batch.write->bytes,
+                    batch.write->mark, batch.write->number);
+  on_written(outcome);
+  if (outcome.kind == WriteOutcome::Kind::kBroken)
+    return {boost::system::in_place_error, outcome.error};
+  return outcome.kind == WriteOutcome::Kind::kDurable;
+}
+
 void WalImpl::close(Done done) {
   if (fenced_ || closed_) {
     finish_later(std::move(done), fenced_ ? WalError::kFenced : WalError::kClosed);

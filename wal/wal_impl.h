@@ -41,6 +41,7 @@ class WalImpl final : public Wal {
              std::string_view config) override;
   void trim(GroupId group, std::uint64_t index, std::uint64_t term) override;
   void commit(Done done) override;
+  Result<bool> commit_now() override;
   void read(GroupId group, std::uint64_t from, std::uint64_t to, std::size_t max_bytes,
             ReadDone done) override;
   Result<std::vector<LogEntry>> read_now(GroupId group, std::uint64_t from, std::uint64_t to,

@@ -70,13 +70,15 @@ kv::Storage storage_of(Sync sync) {
 }  // namespace
 
 ContenderPtr open_cairn(const std::string& directory, Sync sync) {
-  return std::make_unique<CairnContender>(
-      kv::Options{.data_dir = directory, .storage = storage_of(sync)});
+  return std::make_unique<CairnContender>(kv::Options{
+      .data_dir = directory, .storage = storage_of(sync), .caller_syncs = sync == Sync::kByCaller});
 }
 
 ContenderPtr open_cairn_uncompressed(const std::string& directory, Sync sync) {
-  return std::make_unique<CairnContender>(
-      kv::Options{.data_dir = directory, .compress = false, .storage = storage_of(sync)});
+  return std::make_unique<CairnContender>(kv::Options{.data_dir = directory,
+                                                      .compress = false,
+                                                      .storage = storage_of(sync),
+                                                      .caller_syncs = sync == Sync::kByCaller});
 }
 
 ContenderPtr open_cairn_without_value_files(const std::string& directory, Sync sync) {

@@ -15,8 +15,9 @@ namespace cairn::embedded {
 /// Of LevelDB and RocksDB. It is what Cairn takes by default.
 inline constexpr std::size_t kCacheBytes = 64u << 20;
 
-/// When a write is synced.
-enum class Sync : std::uint8_t { kBeforeItReturns, kLater };
+/// When a write is synced. kByCaller asks Cairn for Options::caller_syncs, as the others always
+/// work.
+enum class Sync : std::uint8_t { kBeforeItReturns, kByCaller, kLater };
 
 class Contender {
  public:

@@ -24,7 +24,7 @@ void require_ok(const Status& status) {
 template <class Db, class WriteOptions, class ReadOptions, class WriteBatch>
 class LevelContender : public Contender {
  public:
-  explicit LevelContender(Sync sync) { writing_.sync = sync == Sync::kBeforeItReturns; }
+  explicit LevelContender(Sync sync) { writing_.sync = sync != Sync::kLater; }
 
   void put(std::string_view key, std::string_view value) override {
     require_ok(db_->Put(writing_, {key.data(), key.size()}, {value.data(), value.size()}));

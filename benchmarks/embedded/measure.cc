@@ -101,6 +101,9 @@ class Run {
     if (plan_.sections.contains("puts")) {
       puts("put_1", "durable put, 1 thread", 1);
       puts("put_8", "durable put, 8 threads", 8);
+      reopen(Sync::kByCaller);
+      puts("put_caller_syncs", "durable put with caller_syncs, 1 thread", 1);
+      puts("put_caller_syncs_8", "durable put with caller_syncs, 8 threads", 8);
       reopen(Sync::kLater);
       puts("put_synced_later", "put that is synced later, 1 thread", 1);
       puts("put_synced_later_4", "put that is synced later, 4 threads", 4);

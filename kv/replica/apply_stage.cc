@@ -122,6 +122,25 @@ void ApplyStage::start_batch(Batch batch, std::size_t bytes) {
   if (!here) return post(std::move(work));
   const auto begun = on_home_->clock.monotonic();
   work();
+  note_cost(begun);
+}
+
+void ApplyStage::apply_now() {
+  if (stopped_ || batches_under_way_ > 0 || pending_.empty() ||
+      !applies_here(pending_, pending_bytes_) || *failure_)
+    return;
+  ++batches_under_way_;
+  const auto begun = on_home_->clock.monotonic();
+  auto results = engine_->apply(pending_);
+  note_cost(begun);
+  if (!results) *failure_ = results.error();
+  pending_.clear();
+  pending_bytes_ = 0;
+  hurried_ = false;
+  finished(std::move(results));
+}
+
+void ApplyStage::note_cost(std::chrono::microseconds begun) {
   here_cost_ += (std::min(on_home_->clock.monotonic() - begun, 4 * kHereCostMax) - here_cost_) / 8;
 }
 

@@ -49,6 +49,8 @@ class ApplyStage : public std::enable_shared_from_this<ApplyStage> {
   /// `hurried`: somebody waits. Else a small batch gathers on, to be set going by a later kick: two
   /// wake-ups are dearer than what they would carry.
   void kick(bool hurried);
+  /// Applies what is queued, and reports it within this call, if home may apply it.
+  void apply_now();
   /// What is added of this group from here on waits until it is raised past it or released; the
   /// last index added before, 0: none was.
   [[nodiscard]] raft::Index hold(raft::GroupId group);
@@ -87,6 +89,7 @@ class ApplyStage : public std::enable_shared_from_this<ApplyStage> {
   void start_batch(Batch batch, std::size_t bytes);
   [[nodiscard]] bool applies_here(const Batch& batch, std::size_t bytes);
   [[nodiscard]] bool is_brief(const ApplyItem& item);
+  void note_cost(std::chrono::microseconds begun);
   void finished(boost::system::result<std::vector<ApplyResult>> results);
 
   std::shared_ptr<Engine> engine_;

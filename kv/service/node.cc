@@ -18,12 +18,9 @@
 #include "cairn/kv/status.h"
 #include "kv/access/intent.h"
 #include "kv/cluster/placement/cluster_map.h"
-#include "kv/cluster/placement/hash.h"
 #include "kv/command/bounds.h"
 #include "kv/command/builders.h"
 #include "kv/command/command.h"
-#include "kv/command/hex.h"
-#include "kv/command/plain_form.h"
 #include "kv/command/range.h"
 #include "kv/engine/engine.h"
 #include "kv/node/members/joining.h"
@@ -44,26 +41,10 @@
 #include "kv/service/startup.h"
 #include "kv/service/status_report.h"
 #include "kv/service/tick_schedule.h"
+#include "kv/service/write/bounded_cursor.h"
 
 namespace cairn::kv {
 namespace {
-
-/// Begins a cursor with bounds. No plain cursor does, so a release without bounds refuses it.
-constexpr char kBoundedCursorLead = 'b';
-
-/// Returns the prefix of every cursor of a delete with these bounds, or "" without bounds.
-std::string bounds_mark_of(const RemovePrefixOptions& options) {
-  if (!has_bounds(options)) return {};
-  const std::uint64_t hash = hash_bytes(to_plain_form(KeyRange{options.start, options.end}), {});
-  return kBoundedCursorLead + encode_hex(to_plain_form(hash));
-}
-
-Callback<RemovePrefixResult> marking_cursor(std::string mark, Callback<RemovePrefixResult> done) {
-  return [mark = std::move(mark), done = std::move(done)](Result<RemovePrefixResult> result) {
-    if (result && result->next) result->next->insert(0, mark);
-    done(std::move(result));
-  };
-}
 
 void give_result(const Callback<PutResult>& done, Answer& a) {
   done(PutResult{a.revision, a.version, a.created, std::move(a.previous), a.replayed});
@@ -180,6 +161,10 @@ void Node::write_command(Command&& command, const WriteOptions& options, Callbac
   };
   name_revision(who, options.min_revision);
   submit(std::move(command), 0, options.timeout, std::move(answered), std::move(who));
+}
+
+void Node::run_straight(const std::function<void()>& submit) {
+  parts_->driver.run_straight(submit);
 }
 
 void Node::put(std::string key, std::string value, WriteOptions options, Callback<PutResult> done,

@@ -67,6 +67,10 @@ class Node {
            Caller who = {});
   void remove(std::string key, WriteOptions options, Callback<RemoveResult> done, Caller who = {});
   void write(WriteBatch batch, WriteOptions options, Callback<BatchResult> done, Caller who = {});
+  /// Runs `submit`, which makes one write. If the node is alone and idle, it then logs, applies and
+  /// answers that write as far as it can without waiting for another thread. The node must not be
+  /// on the stack.
+  void run_straight(const std::function<void()>& submit);
   void remove_prefix(std::string prefix, RemovePrefixOptions options,
                      Callback<RemovePrefixResult> done, Caller who = {});
   void get(std::string key, ReadOptions options, Callback<ReadResult> done, Caller who = {});

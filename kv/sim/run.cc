@@ -55,6 +55,7 @@ WorldOptions world_options(const Plan& plan, ConfigChanges* config) {
   o.members_apply_on_loop = plan.request.seed % 4 == 0;
   o.merge_bytes_per_second = plan.merge_bytes_per_second;
   o.adjust = [&plan, config](Options& options) {
+    options.caller_syncs = options.peer.empty() && plan.request.seed % 2 == 0;
     options.partitions = plan.options.partitions;
     options.replicas = plan.options.replicas;
     options.segment_bytes = plan.options.segment_bytes;

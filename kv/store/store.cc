@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <thread>
 #include <type_traits>
 #include <utility>
 #include <variant>
@@ -219,7 +220,12 @@ void call_node(const Store::Impl& store, Committed if_dropped, Callback<T>& done
   };
   if (!is_plain_write) return store.async<T>(if_dropped, std::move(done), std::move(begin));
   auto answer = std::make_shared<OneAnswer<T>>(std::move(done), if_dropped, store.host.get(), true);
-  store.host->run_plain_write(store.task_of(std::move(answer), std::move(begin)));
+  // A write that another thread runs has met other writes, and had better share a batch with them.
+  store.host->run_plain_write([host = store.host.get(), caller = std::this_thread::get_id(),
+                               submit =
+                                   store.task_of(std::move(answer), std::move(begin))]() mutable {
+    caller == std::this_thread::get_id() ? host->node().run_straight(std::ref(submit)) : submit();
+  });
 }
 
 }  // namespace

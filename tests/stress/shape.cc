@@ -26,6 +26,8 @@ kv::Options draw_options(const RunShape& run, Dice& dice) {
   options.idempotency_window = std::chrono::minutes{3};
   options.timeout = std::chrono::seconds{run.nodes == 1 ? 60 : 5};
   if (run.nodes == 1 && dice.one_in(2)) options.storage = kv::Storage::kBackgroundSync;
+  options.caller_syncs =
+      run.nodes == 1 && options.storage == kv::Storage::kDurable && options.compress;
   return options;
 }
 

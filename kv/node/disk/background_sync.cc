@@ -26,6 +26,12 @@ std::function<void()> BackgroundSync::guard(std::function<void()> done) {
       [this, commit = Held{appended_, std::move(done)}]() mutable { written(std::move(commit)); };
 }
 
+void BackgroundSync::passed() {
+  written_ = appended_;
+  is_owed_ = true;
+  sync_soon();
+}
+
 void BackgroundSync::written(Held commit) {
   written_ = commit.revision;
   is_owed_ = true;

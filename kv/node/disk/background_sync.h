@@ -34,6 +34,12 @@ class BackgroundSync {
   /// Returns the callback for a commit of all that was appended. The callback runs `done` as soon
   /// as the entries may count as stored, in the order of the commits.
   [[nodiscard]] std::function<void()> guard(std::function<void()> done);
+  /// Says whether a commit of all that was appended would count as stored without a sync.
+  [[nodiscard]] bool lets_pass() const {
+    return held_.empty() && appended_ < durable_ + kUnsyncedRevisions;
+  }
+  /// Notes such a commit, which needs no guard().
+  void passed();
   /// No `done` runs from now on.
   void stop() { held_.clear(); }
 

@@ -25,6 +25,7 @@ class LogCommits : public std::enable_shared_from_this<LogCommits> {
 
   /// Runs `durable` once all that was added to the log so far is on disk.
   void add(std::function<void()> durable);
+  [[nodiscard]] bool is_idle() const { return waiting_.empty() && !stopped_; }
   /// Nothing is tried and nobody told from here on.
   void stop() { stopped_ = true; }
 

@@ -245,6 +245,17 @@ void NodeStorage::add_commit(std::function<void()> durable) {
                                  : std::move(durable));
 }
 
+bool NodeStorage::commit_now() {
+  const bool may_write = background_sync_ ? background_sync_->lets_pass()
+                                          : is_transient() || runtime_.options().caller_syncs;
+  if (!may_write || !commits_->is_idle()) return false;
+  const wal::Result<bool> committed = wal_->commit_now();
+  if (!committed) log_failed(committed.error());
+  if (!committed || !*committed) return false;
+  if (background_sync_) background_sync_->passed();
+  return true;
+}
+
 void NodeStorage::stop_commits() {
   if (commits_) commits_->stop();
   if (background_sync_) background_sync_->stop();

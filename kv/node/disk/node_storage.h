@@ -78,6 +78,9 @@ class NodeStorage final : public LocalData {
   void commit_log(std::function<void()> durable);
   /// Like commit_log(), for callers that commit from within Events::before_commit.
   void add_commit(std::function<void()> durable);
+  /// Commits the log within this call, if nobody else waits for it and the options let the loop
+  /// write it. Otherwise it returns false, and the caller must use add_commit().
+  [[nodiscard]] bool commit_now();
   /// Adds a group's entries to the log.
   void append(raft::GroupId group, std::span<const raft::Entry> entries);
   /// After a crash with background syncs, durably notes in all partitions that the revisions just

@@ -52,6 +52,29 @@ void RaftDriver::process_ready() {
   ticker_.reconsider();
 }
 
+void RaftDriver::run_straight(const std::function<void()>& submit) {
+  if (pump_scheduled_ || runtime_.seams().transport != nullptr || !life_.works()) return submit();
+  pump_scheduled_ = true;  // process_ready() follows below
+  submit();
+  if (dirty_.size() == 1 && dirty_.front()->waiting() == 1 && written_.empty() && life_.works())
+    commit_and_apply(*dirty_.front());
+  if (pump_scheduled_) process_ready();
+}
+
+/// Takes the steps that would be a task each. The replica stays dirty, so process_ready() goes on
+/// from any step that cannot be taken at once.
+void RaftDriver::commit_and_apply(Replica& replica) {
+  release_writes(Micros{0});
+  replica.pump(written_);
+  if (written_.size() != 1 || !storage_.commit_now()) return;
+  PersistUnderWay stored = std::move(written_.front());
+  written_.clear();
+  replica.persisted(stored.token, std::move(stored.messages_after));
+  log_write_begun_();
+  replica.pump(written_);
+  storage_.apply().apply_now();
+}
+
 void RaftDriver::release_writes(Micros interval) {
   const bool paced = interval.count() != 0 && proposal_batcher_.gathers();
   const bool due = paced && write_pace_.is_due(runtime_.now(), interval);

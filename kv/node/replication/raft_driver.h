@@ -53,6 +53,8 @@ class RaftDriver final : public ReplicaHost {
   void process_ready();
   /// Runs process_ready() after the tasks that are queued on the event loop.
   void schedule_ready();
+  /// See Node::run_straight().
+  void run_straight(const std::function<void()>& submit);
   /// Makes what the replicas have written durable, and then tells them.
   void commit_written();
   /// Notes that a peer's entries will be written in the next turn of the loop, so that other writes
@@ -108,6 +110,7 @@ class RaftDriver final : public ReplicaHost {
     return runtime_.cluster_clock().newest_revision();
   }
 
+  void commit_and_apply(Replica& replica);
   /// Decides whether the gathered writes leave in this turn of the loop. `interval` is their
   /// round_interval().
   void release_writes(Micros interval);

@@ -62,7 +62,12 @@ CallPtr<T> World::call(NodeId at, std::function<void(Node&, Callback<T>)> begin)
     pending->begun = true;
     auto guard = std::make_shared<Guard>();
     guard->pending = pending;
-    begin(*node, [guard](Result<T> answer) { guard->pending->finish(std::move(answer)); });
+    const auto submit = [&] {
+      begin(*node, [guard](Result<T> answer) { guard->pending->finish(std::move(answer)); });
+    };
+    constexpr bool kIsWrite = std::is_same_v<T, PutResult> || std::is_same_v<T, RemoveResult> ||
+                              std::is_same_v<T, BatchResult>;
+    kIsWrite && pending->number % 4 != 0 ? node->run_straight(submit) : submit();
   });
   return call;
 }

@@ -20,7 +20,7 @@ class HangingDisk final : public wal::FileSystem {
   }
   void fail_writes() { fails_writes_ = true; }
   /// Counts what the calling thread has written to any such disk.
-  static inline thread_local int writes_of_this_thread = 0;
+  static inline thread_local int writes_of_this_thread = 0, syncs_of_this_thread = 0;
 
   wal::Result<std::unique_ptr<wal::File>> open(const std::string& path,
                                                wal::OpenMode mode) noexcept override {
@@ -61,6 +61,7 @@ class HangingDisk final : public wal::FileSystem {
         : file_(std::move(file)), owner_(owner) {}
 
     wal::Result<void> sync() noexcept override {
+      ++syncs_of_this_thread;
       owner_.hangs_.wait(true);
       return file_->sync();
     }

@@ -251,6 +251,30 @@ TEST_P(Turns, Caller_WritesTheLogItself_OnlyIfNoSyncFollows) {
   EXPECT_EQ(HangingDisk::writes_of_this_thread == before, is_durable);
 }
 
+TEST(CallerSyncs, PlainWrites_AreSyncedByTheirCaller_WhoIsToldOfAFailure) {
+  const auto disk = std::make_shared<HangingDisk>();
+  Store store = StoreAccess::open({.data_dir = "/store", .caller_syncs = true}, disk).value();
+  const int before = HangingDisk::syncs_of_this_thread;
+  EXPECT_TRUE(eventually(store, [&] {
+    store.put("k", "v").value();
+    return HangingDisk::syncs_of_this_thread > before;
+  }));
+  disk->fail_writes();
+  EXPECT_FALSE(store.put("k", "lost"));
+}
+
+TEST(CallerSyncs, BesideOtherCalls_CallbacksStayOnTheLoopsThread) {
+  Store store = StoreAccess::open({.data_dir = "/store", .caller_syncs = true},
+                                  std::make_shared<HangingDisk>())
+                    .value();
+  MixedLoad(store).await_progress();
+}
+
+TEST(CallerSyncs, WhereNoCallerCouldSync_TheOptionIsRefused) {
+  EXPECT_FALSE(validate({.storage = Storage::kMemory, .caller_syncs = true}));
+  EXPECT_FALSE(validate({.data_dir = "d", .client = "127.0.0.1:7001", .caller_syncs = true}));
+}
+
 TEST(TurnsOfMembers, LogThreadsBorrow_WhileCallbacksStayOnTheLoopsThread) {
   TestCluster cluster = TestCluster::start(3).value();
   MixedLoad load(cluster.node(1));

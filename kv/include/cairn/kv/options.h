@@ -251,6 +251,10 @@ struct Options {
   std::string etcd_advertise{};
   /// Errors, warnings and log lines name kvd's flags, such as `--peer`, instead of these options.
   bool name_kvd_flags = false;
+  /// Lets a plain write to an idle store sync the log on its caller's thread, which saves two
+  /// wake-ups. While that sync lasts, neither this call nor any other can time out. It needs
+  /// Storage::kDurable, and neither `peer` nor `client`.
+  bool caller_syncs = false;
 };
 
 /// Checks ranges and consistency; the error's detail names the field.

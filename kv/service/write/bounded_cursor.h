@@ -1,0 +1,36 @@
+// Ties the cursor of a prefix delete to the bounds of that delete.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <utility>
+
+#include "cairn/kv/item.h"
+#include "kv/cluster/placement/hash.h"
+#include "kv/command/bounds.h"
+#include "kv/command/hex.h"
+#include "kv/command/plain_form.h"
+#include "kv/command/range.h"
+#include "kv/replica/roles.h"
+
+namespace cairn::kv {
+
+/// Begins a cursor with bounds. No plain cursor does, so a release without bounds refuses it.
+inline constexpr char kBoundedCursorLead = 'b';
+
+/// Returns the prefix of every cursor of a delete with these bounds, or "" without bounds.
+inline std::string bounds_mark_of(const RemovePrefixOptions& options) {
+  if (!has_bounds(options)) return {};
+  const std::uint64_t hash = hash_bytes(to_plain_form(KeyRange{options.start, options.end}), {});
+  return kBoundedCursorLead + encode_hex(to_plain_form(hash));
+}
+
+inline Callback<RemovePrefixResult> marking_cursor(std::string mark,
+                                                   Callback<RemovePrefixResult> done) {
+  return [mark = std::move(mark), done = std::move(done)](Result<RemovePrefixResult> result) {
+    if (result && result->next) result->next->insert(0, mark);
+    done(std::move(result));
+  };
+}
+
+}  // namespace cairn::kv
