@@ -6,6 +6,7 @@ import os
 import pty
 import re
 import signal
+import socket
 import subprocess
 import tempfile
 import termios
@@ -240,6 +241,18 @@ class OnePartition(Verbs):
         wait_until(lambda: other.ask("DELETE", f"/v1/locks/silent?token={token}").status < 500,
                    20, "the release")
         self.assertEqual(waiter.wait(TIMEOUT_SECONDS), 0)
+
+    def test_slow_answer_to_a_renewal_counts_after_the_next_node_was_asked(self):
+        listeners = [self.enterContext(socket.create_server(("127.0.0.1", 0))) for _ in range(2)]
+        endpoints = ",".join(f"127.0.0.1:{one.getsockname()[1]}" for one in listeners)
+        renewal = self.start("--endpoints", endpoints, "--timeout", "4s", "lease", "renew", "7")
+        for listener in listeners:
+            listener.settimeout(TIMEOUT_SECONDS)
+        slow, _ = [self.enterContext(listener.accept()[0]) for listener in listeners]
+        body = b'{"id":"7","ttl":10}'
+        slow.sendall(b"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\n"
+                     b"Content-Length: %d\r\n\r\n%s" % (len(body), body))
+        self.assertEqual(renewal.wait(TIMEOUT_SECONDS), 0)
 
     def test_lock_that_is_lost_ends_the_command_and_what_it_started(self):
         self.lose_lock()

@@ -90,6 +90,30 @@ std::vector<Endpoint> ClusterClient::endpoints() const {
   return all;
 }
 
+std::optional<HttpResponse> ClusterClient::take_late_answer(const HttpClient* busy) {
+  for (std::size_t i = 0; i < clients_.size(); ++i) {
+    auto late = clients_[i].get() != busy ? clients_[i]->late_answer() : std::nullopt;
+    if (!late || !is_of_a_node(*late) || (late->status >= 400 && parse_problem(*late).retryable))
+      continue;
+    current_ = i;
+    return late;
+  }
+  return std::nullopt;
+}
+
+Exchange ClusterClient::send_hedged(const HttpRequest& request, Clock::time_point deadline) {
+  HttpClient& client = *clients_[current_];
+  std::optional<HttpResponse> late;
+  const auto others_are_silent = [&] {
+    if (!late) late = take_late_answer(&client);
+    return !late;
+  };
+  Exchange exchange = client.send_and_keep(request, deadline, others_are_silent);
+  if ((exchange.response && exchange.response->status < 400) || others_are_silent())
+    return exchange;
+  return {std::move(late), "", true};
+}
+
 bool ClusterClient::attempt(const HttpRequest& request, bool waits, Clock::time_point deadline,
                             Answer& answer) {
   HttpClient& client = *clients_[current_];
@@ -99,7 +123,9 @@ bool ClusterClient::attempt(const HttpRequest& request, bool waits, Clock::time_
   if (request.method == "DELETE" && clients_.size() > 1 && !client.endpoint().https &&
       !client.is_connected())
     exchange.error = client.send({"GET", "/livez", {}, ""}, deadline).error;
-  if (exchange.error.empty())
+  if (exchange.error.empty() && has_idempotency_key(request) && !waits && !acquires_lock(request))
+    exchange = send_hedged(request, deadline);
+  else if (exchange.error.empty())
     exchange = waits ? client.send_and_wait(request, deadline) : client.send(request, deadline);
   if (exchange.response && !is_of_a_node(*exchange.response)) {
     exchange.error = "HTTP " + std::to_string(exchange.response->status) +
@@ -165,6 +191,8 @@ Answer ClusterClient::send_within(const HttpRequest& request, std::chrono::milli
   const auto deadline = waited + timeout;
   Answer answer;
   maybe_done_ = false;
+  for (const auto& client : clients_)
+    client->abandon();  // Those answers are to an earlier request.
   do {
     reached_ = false;
     for (std::size_t left = clients_.size(); left > 0; --left) {
@@ -183,6 +211,7 @@ Answer ClusterClient::send_within(const HttpRequest& request, std::chrono::milli
     }
     if (reached_) pause(answer, deadline);
   } while (reached_ && Clock::now() < deadline);
+  if (auto late = take_late_answer()) return {Answer::Kind::kResponse, std::move(*late), ""};
   if (maybe_done_) {
     // "Not done" said of the last try says nothing of the ones before.
     if (answer.kind == Answer::Kind::kResponse) answer.error = parse_problem(answer.response).code;

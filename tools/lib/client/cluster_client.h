@@ -73,6 +73,11 @@ class ClusterClient {
   /// One try on the current endpoint. True: the answer stands.
   bool attempt(const HttpRequest& request, bool waits,
                std::chrono::steady_clock::time_point deadline, Answer& answer);
+  /// Sends a write to the current endpoint. The answer to an earlier try counts too, because a
+  /// slow commit may take longer than any one endpoint's share of the time.
+  Exchange send_hedged(const HttpRequest& request, std::chrono::steady_clock::time_point deadline);
+  /// Returns a final answer to an earlier try, and makes its endpoint the current one.
+  std::optional<HttpResponse> take_late_answer(const HttpClient* busy = nullptr);
   void pause(const Answer& answer, std::chrono::steady_clock::time_point deadline) const;
 
   std::vector<std::unique_ptr<HttpClient>> clients_;

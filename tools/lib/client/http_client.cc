@@ -101,6 +101,7 @@ std::string connect_result(int socket) {
 void HttpClient::close() {
   if (socket_ >= 0) ::close(socket_);
   socket_ = -1;
+  is_unanswered_ = false;
   tls_.reset();
   reader_.clear();
 }
@@ -211,6 +212,28 @@ Exchange HttpClient::send_and_wait(const HttpRequest& request, Deadline deadline
   return exchange;
 }
 
+Exchange HttpClient::send_and_keep(const HttpRequest& request, Deadline deadline,
+                                   std::function<bool()> while_silent) {
+  keeps_ = true;
+  while_silent_ = std::move(while_silent);
+  Exchange exchange = send(request, deadline);
+  keeps_ = false;
+  while_silent_ = nullptr;
+  return exchange;
+}
+
+std::optional<HttpResponse> HttpClient::late_answer() {
+  HttpResponse response;
+  const Deadline soon = std::chrono::steady_clock::now() + std::chrono::milliseconds{2};
+  if (!is_unanswered_ || !read_answer(response, false, soon).empty()) return std::nullopt;
+  close();
+  return response;
+}
+
+void HttpClient::abandon() {
+  if (is_unanswered_) close();
+}
+
 Exchange HttpClient::download(const HttpRequest& request, std::chrono::milliseconds idle,
                               ResponseReader::Sink sink, std::function<bool()> while_silent) {
   reader_.set_sink(std::move(sink));
@@ -243,7 +266,10 @@ Exchange HttpClient::send_once(const HttpRequest& request, Deadline deadline) {
   } catch (const std::length_error&) {
     return {.error = "a header of the request is over 64 KiB: give a shorter value"};
   }
-  if (socket_ >= 0) {
+  if (!keeps_) abandon();
+  if (is_unanswered_) {
+    bytes.clear();
+  } else if (socket_ >= 0) {
     // A kept connection that the server has closed meanwhile must not look like a lost request.
     pollfd wait{socket_, POLLIN, 0};
     if (::poll(&wait, 1, 0) != 0) close();
@@ -258,7 +284,7 @@ Exchange HttpClient::send_once(const HttpRequest& request, Deadline deadline) {
   exchange.connected = true;
   HttpResponse response;
   // A server may refuse before it has read all: its answer says more than the failed write.
-  if (tls_) {
+  if (tls_ && !bytes.empty()) {
     tls_->write(bytes);
     bytes = std::exchange(tls_->output(), {});
   }
@@ -271,6 +297,9 @@ Exchange HttpClient::send_once(const HttpRequest& request, Deadline deadline) {
     close();
     return exchange;
   }
+  is_unanswered_ = keeps_ && !exchange.error.empty() && not_sent.empty() &&
+                   std::chrono::steady_clock::now() >= deadline;
+  if (is_unanswered_) return exchange;
   if (!exchange.error.empty() || response.closes || !not_sent.empty()) close();
   if (exchange.error.empty()) {
     exchange.response = std::move(response);

@@ -45,6 +45,13 @@ class HttpClient {
   [[nodiscard]] Exchange download(const HttpRequest& request, std::chrono::milliseconds idle,
                                   ResponseReader::Sink sink,
                                   std::function<bool()> while_silent = {});
+  /// As send(), with `while_silent` as above. If the deadline passes, the connection stays open for
+  /// late_answer(), and a further call goes on waiting. Call abandon() before another request.
+  [[nodiscard]] Exchange send_and_keep(const HttpRequest& request,
+                                       std::chrono::steady_clock::time_point deadline,
+                                       std::function<bool()> while_silent);
+  [[nodiscard]] std::optional<HttpResponse> late_answer();
+  void abandon();
   [[nodiscard]] const Endpoint& endpoint() const { return endpoint_; }
   [[nodiscard]] bool is_connected() const { return socket_ >= 0; }
 
@@ -67,9 +74,10 @@ class HttpClient {
   std::unique_ptr<net::TlsSession> tls_;
   std::string records_;  // what `tls_` is reading
   ResponseReader reader_;
-  bool probes_ = false;                 // of send_and_wait()
-  std::chrono::milliseconds idle_{0};   // of a download
-  std::function<bool()> while_silent_;  // likewise
+  bool keeps_ = false, is_unanswered_ = false;  // of send_and_keep()
+  bool probes_ = false;                         // of send_and_wait()
+  std::chrono::milliseconds idle_{0};           // of a download
+  std::function<bool()> while_silent_;          // likewise
 };
 
 /// Opens a non-blocking TCP connection; the answer is a descriptor that becomes writable once it is
