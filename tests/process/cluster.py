@@ -24,7 +24,7 @@ import openapi
 canaries.search_before_removal()
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.append(os.path.join(HERE, "..", "..", "tools", "peers"))
+sys.path.append(os.path.join(HERE, "..", "..", "benchmarks", "peers"))
 
 from machine import free_ports  # noqa: E402
 

@@ -1,11 +1,13 @@
 """Far more data than memory, written in random key order as fast as the nodes take it. Writers may
 be slowed down or refused. Nothing else may fail, no leader may change and no lease may be lost.
-One node is then killed, backed up and restored. Of three, a follower catches up by a snapshot, and
-the partition is split.
+One node is then killed, backed up, restored and split. Of three, a follower catches up by a
+snapshot, all are restarted in turn, one is replaced, and the partition is split. Clients write
+steadily meanwhile. A last node is loaded with small keys, and restarted.
 
-CAIRN_LARGE_MB     what one node is loaded with (1500); three nodes then get 30 % of that
+CAIRN_LARGE_MB     what one node is loaded with (1500); three nodes then get 27 %, or 750 MB
+CAIRN_LARGE_KEYS   the number of small keys (2000000)
 CAIRN_LARGE_MEMORY their --memory in MiB (256)
-
+CAIRN_LARGE_BACKUP "no" leaves out the backup, which takes as much space again
 CAIRN_LARGE_FLAGS  further flags of kvd
 
 Times are printed and not judged. It needs about three times the size and 2 GB more below TMPDIR.
@@ -17,7 +19,6 @@ import hashlib
 import os
 import random
 import re
-import shutil
 import subprocess
 import sys
 import threading
@@ -29,8 +30,10 @@ from cluster import BIN, Cluster, Node, wait_until
 MEGABYTES = int(os.environ.get("CAIRN_LARGE_MB", "1500"))
 FLAGS = ["--memory", os.environ.get("CAIRN_LARGE_MEMORY", "256") + "MiB",
          *os.environ.get("CAIRN_LARGE_FLAGS", "").split()]
-MISSED_MEGABYTES = max(300, MEGABYTES // 5)  # by a follower; the log keeps much less
-VALUE_BYTES, BATCH, WRITERS = 1024, 64, 4
+SMALL_KEYS = int(os.environ.get("CAIRN_LARGE_KEYS", "2000000"))
+MISSED_MEGABYTES = max(300, MEGABYTES * 12 // 100)  # by a follower; the log keeps much less
+RESTART_MEGABYTES = min(200, MISSED_MEGABYTES // 3)  # missed in a restart; above --log-bytes-kept
+VALUE_BYTES, BATCH, SMALL_BATCH, WRITERS = 1024, 64, 1000, 4
 POOL = base64.b64encode(random.Random(1).randbytes(24 << 20))  # Snappy cannot shorten it.
 
 
@@ -41,6 +44,16 @@ def key_of(number):
 def value_of(number):
     at = int(key_of(number), 16) % (len(POOL) - VALUE_BYTES)
     return POOL[at:at + VALUE_BYTES]
+
+
+def large_puts(first):
+    return ((key_of(n).encode(), value_of(n)) for n in range(first, first + BATCH))
+
+
+def small_puts(first):
+    """These keys ascend, and have values of 50 bytes."""
+    end = min(first + SMALL_BATCH, SMALL_KEYS)
+    return ((b"%016d" % n, b"%050d" % n) for n in range(first, end))
 
 
 def keys_in(megabytes):
@@ -66,9 +79,20 @@ def foreground_reads(node):
 class FastNode(Node):
     follows_openapi = False  # The check would slow the writers down.
 
+    def destroy(self):
+        """Unlike shutil.rmtree() in the tests, it does not search gigabytes for secrets."""
+        if self.process is not None:
+            self.kill()
+        subprocess.run(["rm", "-rf", self.data_dir], check=True)
+
 
 class LargeCluster(Cluster):
     node_class = FastNode
+
+    def __exit__(self, *failure):
+        for node in self.nodes:
+            node.destroy()
+        super().__exit__(*failure)
 
 
 class Clients:
@@ -109,10 +133,9 @@ class Clients:
             self.longest[kind] = max(self.longest[kind], time.monotonic() - begun)
         return answer
 
-    def write(self, node, batches):
+    def write(self, node, batches, puts_from=large_puts):
         for first in batches:
-            puts = b",".join(b'{"put":"%s","value":"%s"}' % (key_of(n).encode(), value_of(n))
-                             for n in range(first, first + BATCH))
+            puts = b",".join(b'{"put":"%s","value":"%s"}' % put for put in puts_from(first))
             while not self.ask("write", node, "POST", "/v1/txn", b'{"then":[%s]}' % puts):
                 if self.over.wait(0.1):
                     return
@@ -121,9 +144,9 @@ class Clients:
             if self.over.is_set():
                 return
 
-    def trickle(self, node):
-        while not self.over.wait(0.1):
-            self.ask("write", node, "PUT", "/v1/kv/other", b"1")
+    def overwrite_steadily(self, node, keys):
+        while not self.over.wait(0.05):
+            self.write(node, [random.randrange(keys - BATCH)])
 
     def read(self, node):
         while not self.over.wait(0.1):
@@ -166,11 +189,11 @@ class Clients:
 
 
 @contextlib.contextmanager
-def beside_clients(what, nodes):
-    """Besides the readers and the leases, one client writes ten times a second."""
+def beside_clients(what, nodes, keys):
+    """Besides the readers and the leases, one client overwrites about 1,000 keys a second."""
     with Clients(what, nodes) as clients:
-        clients.others.append(clients.start(clients.trickle, nodes[0]))
-        yield
+        clients.others.append(clients.start(clients.overwrite_steadily, nodes[0], keys))
+        yield clients
 
 
 @contextlib.contextmanager
@@ -186,6 +209,7 @@ def kvctl(node, *arguments):
         [os.path.join(BIN, "kvctl"), "--endpoints", f"{node.host}:{node.http_port}", *arguments],
         capture_output=True, text=True, timeout=3600)
     assert ran.returncode == 0, ran.stderr
+    return ran.stdout
 
 
 class Large(unittest.TestCase):
@@ -222,31 +246,79 @@ class Large(unittest.TestCase):
     def test_one_node(self):
         keys = keys_in(MEGABYTES)
         with LargeCluster(1, FLAGS, on_disk=True) as cluster:
-            node, backup = cluster.nodes[0], os.path.join(cluster.dir, "backup")
+            node = cluster.nodes[0]
             self.load(cluster, keys)
             node.kill()
             with timed("from kill -9 until ready"):
                 cluster.start()
             self.count_reads(node, keys)
-            with beside_clients("backup", [node]):
-                kvctl(node, "backup", backup)
-            node.kill()
-            shutil.rmtree(node.data_dir)
-            with timed("restore, until ready"):
-                kvctl(node, "restore", backup, "--data-dir", node.data_dir, "--id", "1",
-                      "--cluster", f"1={node.peer}")
-                cluster.start()
+            if os.environ.get("CAIRN_LARGE_BACKUP") != "no":
+                self.back_up_and_restore(cluster, keys)
+            self.split([node], keys)
+
+    def back_up_and_restore(self, cluster, keys):
+        node, backup = cluster.nodes[0], os.path.join(cluster.dir, "backup")
+        with beside_clients("backup", [node], keys):
+            kvctl(node, "backup", backup)
+        node.destroy()
+        with timed("restore, until ready"):
+            kvctl(node, "restore", backup, "--data-dir", node.data_dir, "--id", "1",
+                  "--cluster", f"1={node.peer}")
+            cluster.start()
+        os.remove(backup)
+        self.check_values(node, keys)
+
+    def split(self, nodes, keys):
+        with beside_clients("split", nodes, keys):
+            kvctl(nodes[0], "partitions", "2")
+        for node in nodes:
             self.check_values(node, keys)
 
+    def test_small_keys(self):
+        with LargeCluster(1, FLAGS, on_disk=True) as cluster:
+            node = cluster.nodes[0]
+            node.write("other", b"1")
+            with Clients(f"load of {SMALL_KEYS} small keys", [node]) as clients:
+                batches = iter(range(0, SMALL_KEYS, SMALL_BATCH))
+                for writer in [clients.start(clients.write, node, batches, small_puts)
+                               for _ in range(WRITERS)]:
+                    writer.join()
+            node.kill()
+            with timed("from kill -9 until ready"):
+                cluster.start()
+            self.assertEqual(int(kvctl(node, "scan", "", "--count")), SMALL_KEYS + 1)
+            for number in random.sample(range(SMALL_KEYS), 1000):
+                self.assertEqual(node.get(f"{number:016}", "?raw").body, b"%050d" % number)
+
     def test_three_nodes(self):
-        keys = keys_in(MEGABYTES * 3 // 10)
+        keys = keys_in(max(450, MEGABYTES * 15 // 100))
         with LargeCluster(3, FLAGS, on_disk=True) as cluster:
             self.load(cluster, keys)
             keys = self.catch_up(cluster, keys)
-            with beside_clients("split", cluster.nodes):
-                kvctl(cluster.nodes[0], "partitions", "2")
-            for node in cluster.nodes:
-                self.check_values(node, keys)
+            self.restart_in_turn(cluster, keys)
+            self.replace_a_member(cluster, keys)
+            self.split(cluster.nodes, keys)
+
+    def restart_in_turn(self, cluster, keys):
+        for away in cluster.nodes:
+            others = [node for node in cluster.nodes if node is not away]
+            with beside_clients(f"restart of node {away.id}", others, keys) as clients:
+                self.assertEqual(away.stop(), 0)
+                clients.load(0, keys_in(RESTART_MEGABYTES))
+                with timed("from its start until ready"):
+                    away.start()
+                    wait_until(away.ready, 60 + MEGABYTES // 10, "the node has caught up")
+            self.assertEqual(away.metric("cairn_snapshots_installed_total"), 0)
+
+    def replace_a_member(self, cluster, keys):
+        old, *staying = cluster.nodes
+        with beside_clients("new member", staying, keys):
+            new = cluster.add_node()
+            kvctl(staying[0], "member", "replace", str(old.id), f"{new.id}={new.peer}", "--wait")
+            wait_until(new.ready, 60, "the new member is ready")
+        old.destroy()
+        cluster.nodes.remove(old)
+        self.check_values(new, keys, "&consistency=eventual")
 
     def catch_up(self, cluster, keys):
         """Returns the new number of keys."""
@@ -256,7 +328,7 @@ class Large(unittest.TestCase):
         end = keys + keys_in(MISSED_MEGABYTES)
         with Clients("load without a follower", [leader, other]) as clients:
             clients.load(keys, end)
-        with beside_clients("catch-up", [leader, other]):
+        with beside_clients("catch-up", [leader, other], keys):
             behind.start()
             wait_until(behind.ready, 60 + MEGABYTES // 10, "the follower has caught up")
         self.assertEqual(behind.metric("cairn_snapshots_installed_total"), 1)
