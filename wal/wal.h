@@ -186,6 +186,9 @@ class Wal {
   /// For a log that is idle: if its segments are far larger than what it holds, it moves that to
   /// smaller ones in the background. They grow again with the log, as those of a new log do.
   virtual void shrink() = 0;
+  /// Is the part of shrink() that needs no new file and no idle log: if the older segments are
+  /// mostly dead, it copies their live entries forward.
+  virtual void release_dead_segments() = 0;
 
   /// Writes the clean-stop mark after all that is pending, syncs, then `done`.
   virtual void close(Done done) = 0;

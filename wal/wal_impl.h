@@ -49,6 +49,7 @@ class WalImpl final : public Wal {
   std::optional<std::uint64_t> term_at(GroupId group, std::uint64_t index) const override;
   void keep_extra_spares(unsigned count) override;
   void shrink() override;
+  void release_dead_segments() override;
   void close(Done done) override;
   bool fenced() const override { return fenced_; }
   bool overloaded() const override { return pending_bytes_ > options_.pending_bytes_max; }

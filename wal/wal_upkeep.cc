@@ -15,6 +15,15 @@ constexpr std::uint64_t kCopyStepBytesMin = 1ull << 20, kCopyStepBytesMax = 16ul
 constexpr std::uint64_t kShrinkFactorMin = 4;
 constexpr std::uint64_t kFirstRecordRoom = 1024;
 
+bool is_mostly_dead(const SegmentMap& segments, std::uint32_t tail) {
+  std::uint64_t live_bytes = 0, older_bytes = 0;
+  for (const auto& [sequence, info] : segments) {
+    live_bytes += info.live_bytes;
+    if (sequence != tail) older_bytes += info.file_bytes;
+  }
+  return segments.size() > 2 && live_bytes <= older_bytes / kShrinkFactorMin;
+}
+
 }  // namespace
 
 void WalImpl::apply_when_durable(const Batch& batch) {
@@ -193,6 +202,19 @@ std::uint64_t WalImpl::all_live_bytes() const {
   return live;
 }
 
+/// A few entries of an idle group in the oldest segment keep all later ones, however dead. The
+/// copies must fit the tail, because a segment that cannot be made would stall the log.
+void WalImpl::release_dead_segments() {
+  if (!is_mostly_dead(segments_, tail_.segment)) return;
+  std::uint64_t end = tail_.offset + kFirstRecordRoom;
+  for (const auto& [sequence, info] : segments_) {
+    shrunk_segment_ = std::max(shrunk_segment_, sequence);
+    end += info.live_bytes;
+    if (end > tail_.file_bytes) break;
+  }
+  upkeep();
+}
+
 void WalImpl::shrink() {
   if (preparing_spare_ || fenced_ || closed_ || !queue_.empty() || groups_.empty()) return;
   const std::uint64_t live = all_live_bytes();
@@ -202,11 +224,7 @@ void WalImpl::shrink() {
   const bool is_tail_needed =
       tail != segments_.end() && tail->second.live_bytes > tail_.file_bytes / 2;
   if (is_tail_needed || bytes > tail_.file_bytes / kShrinkFactorMin) {
-    // A few entries of an idle group in the oldest segment keep all later ones, however dead.
-    std::uint64_t older_bytes = 0;
-    for (const auto& [sequence, info] : segments_)
-      if (sequence != tail_.segment) older_bytes += info.file_bytes;
-    if (segments_.size() <= 2 || live > older_bytes / kShrinkFactorMin) return;
+    if (!is_mostly_dead(segments_, tail_.segment)) return;
     shrunk_segment_ = tail_.segment;
     return upkeep();
   }

@@ -56,6 +56,11 @@ MergeBacklog Flusher::backlog() const {
           .level0_merge_bytes = levels_.bytes[0] + levels_.bytes[1]};
 }
 
+FlushPoint Flusher::flushed() const {
+  const std::lock_guard lock(mutex_);
+  return flushed_;
+}
+
 bool Flusher::blocks_writes() const {
   return running_ && failure_.ok() && buffer_.bytes() >= kBuffersUntilBlocked * buffer_bytes_;
 }

@@ -91,6 +91,8 @@ class Flusher {
   /// While true, flushes and merges take no rests.
   void hurry(bool on) { hurried_ = on; }
   [[nodiscard]] MergeBacklog backlog() const;
+  /// Returns what is on disk, whoever has asked for its flush. Any thread may call it.
+  [[nodiscard]] FlushPoint flushed() const;
   /// Says whether write() would wait for a flush. Apply thread.
   [[nodiscard]] bool is_full() const;
 

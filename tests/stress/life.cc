@@ -60,8 +60,7 @@ class Life {
   void check_and_close() {
     // These two checks wait for the store's timers, so only some lives with large data make them.
     const bool is_large = live_bytes() >= (8u << 20);
-    const bool has_few_keys = run_.keys * run_.writers <= 10'000;
-    if (is_large && has_few_keys && nodes_.size() == 1 && dice_.one_in(4)) delete_on_a_full_disk();
+    if (is_large && nodes_.size() == 1 && dice_.one_in(4)) delete_on_a_full_disk();
     const bool checks_metrics = is_large && dice_.one_in(8);
     for (Worker& worker : workers_) worker.reader.check_replicas();
     for (std::size_t node = 0; node < nodes_.size(); ++node) {

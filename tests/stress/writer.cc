@@ -24,10 +24,13 @@ std::span<const Change> Writer::write() {
   return dice_.below(100) < life_.deletes_percent ? remove() : put(model_.lasting(), {});
 }
 
-/// Deletes one key at a time, because a full disk refuses a batch that spans partitions.
 void Writer::remove_nine_in_ten() {
-  for (std::size_t index = 0; index < model_.lasting().end; ++index)
-    if (index % 10 != 0) batch({change_of(index, true)});
+  for (std::size_t index = 0; index < model_.lasting().end;) {
+    std::vector<Change> changes;
+    for (; index < model_.lasting().end && changes.size() < 400; ++index)
+      if (index % 10 != 0) changes.push_back(change_of(index, true));
+    if (!changes.empty()) batch(changes);
+  }
 }
 
 Change Writer::change_of(std::size_t index, bool removes) {

@@ -64,6 +64,12 @@ class DiskGuard {
     next_flush_ = now + kFlushEvery;
     return true;
   }
+  /// Returns how many bytes a second a low disk may take while a flush is behind. Deletes fill the
+  /// log before they free anything, and must leave the room that this flush needs.
+  [[nodiscard]] std::optional<std::uint64_t> rate_until_flushed() const {
+    if (!known_ || !low_ || unflushed_ <= space_.free / 16) return std::nullopt;
+    return 1 + space_.free / 64;
+  }
   /// Not for a flush, and not for deletes either.
   [[nodiscard]] bool exhausted() const { return exhausted_; }
   /// What is not flushed takes so much of the room that it had better be.

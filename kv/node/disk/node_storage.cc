@@ -293,9 +293,16 @@ void NodeStorage::mark_diverged(raft::GroupId group, raft::Index index) {
 }
 
 void NodeStorage::start_flush() {
-  // Do not flush to a full disk, which would fail the database. The log keeps what is unflushed.
-  if (flush_under_way_ || disk_.exhausted()) return;
+  if (flush_under_way_) return;
+  // Do not flush to a full disk, which would fail the database. The log keeps what is unflushed,
+  // but can give up what the database has flushed by itself.
+  if (disk_.exhausted()) return note_flushed(engine_->database().flusher().flushed());
   flush([](bool) {}, FlushPace::kSteady);
+}
+
+void NodeStorage::note_flushed(const FlushPoint& point) {
+  for (const auto& [group, index] : point.applied)
+    flushed_[group] = std::max(flushed_[group], index);
 }
 
 raft::Index NodeStorage::flushed(raft::GroupId group) const {
@@ -382,8 +389,7 @@ void NodeStorage::flush(std::function<void(bool)> done, FlushPace pace) {
     if (life_.stopped()) return;
     flush_under_way_ = false;
     if (point) {
-      for (const auto& [group, index] : point->applied)
-        flushed_[group] = std::max(flushed_[group], index);
+      note_flushed(*point);
     } else {
       engine_failed("could not be flushed: " + point.error().message());
     }

@@ -127,6 +127,7 @@ class NodeStorage final : public LocalData {
   bool has_room(raft::GroupId group, std::uint64_t bytes) override;
 
  private:
+  void note_flushed(const FlushPoint& point);
   void count_sync(Micros took);
   [[nodiscard]] bool may_compress() const {
     return runtime_.seams().may_compress && runtime_.options().compress;

@@ -41,6 +41,8 @@ void MergeMonitor::tick() {
   const MergeBacklog backlog = storage_.engine().database().backlog();
   backlog_bytes_ = backlog.pending_bytes;
   own_rate_ = pace_.update(backlog, now);
+  if (const auto rate = disk_.rate_until_flushed(); rate && storage_.flush_under_way())
+    own_rate_ = std::min(own_rate_.value_or(*rate), *rate);
   if (own_rate_ && *own_rate_ < write_buffer_bytes(runtime_.options()) / kStuckBufferSeconds)
     stuck_since_ = stuck_since_.value_or(now);
   else

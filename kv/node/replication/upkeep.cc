@@ -137,8 +137,8 @@ void Upkeep::trim_and_flush() {
   const bool busy = !flush_schedule_.is_calm(runtime_.now());
   if (!busy) storage_.engine().database().free_spare_memory();
   storage_.wal().keep_extra_spares(has_room && busy ? kExtraSpares : 0);
-  // Shrinking also releases dead segments, which a full disk would otherwise never get back. It
-  // needs at most the room of one segment, and may free the room that a merge lacks.
+  if (disk_.low()) storage_.wal().release_dead_segments();
+  // Shrinking needs at most the room of one segment, and may free the room that a merge lacks.
   const bool lets_shrink = disk_.lets_merge() || disk_.lets_start();
   if (disk_.low() ? lets_shrink : disk_monitor_.space() && !busy) storage_.wal().shrink();
   // Force a merge on a full disk. Deleted keys free their room only in a merge, which LevelDB would

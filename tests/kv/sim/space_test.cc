@@ -78,6 +78,23 @@ TEST(Space, DeletingScatteredKeys_IsAWayOutOfAFullDisk) {
   }
 }
 
+TEST(Space, DeletesWhoseLogTakesTheLastByte_GetThatSpaceBack) {
+  for (const std::uint64_t seed : seeds(2)) {
+    FiledValues story(seed, 1);
+    for (int i = 0; i < 300; ++i) {
+      WriteBatch deletes;
+      for (char letter = 'a'; letter < 'f'; ++letter) deletes.remove(std::string(4'000, letter));
+      ASSERT_TRUE(story.finish(story.world.write(1, deletes)));
+    }
+    story.world.run_for(seconds{1});
+    for (int i = 0; i < 40; ++i) story.put(1, FiledValues::key_of(i), std::string(20'000, 'w'));
+    story.world.set_disk_size(1, story.world.disk(1).used_bytes());
+    story.world.run_for(seconds{30});
+    EXPECT_LT(story.metric(1, "cairn_wal_file_bytes"), 1u << 20);
+    EXPECT_TRUE(story.finish(story.world.remove(1, FiledValues::key_of(0))));
+  }
+}
+
 TEST(Space, LargeValuesThatSmallOnesReplace_AreCountedAndCollected) {
   for (const std::uint64_t seed : seeds(2)) {
     FiledValues story(seed, seed % 2 == 0 ? 3 : 1);
