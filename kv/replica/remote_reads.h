@@ -1,5 +1,5 @@
-// Requests about a partition that another node answers. They change nothing, so they are repeated
-// after any loss, and may be at several nodes at once. Only the event loop uses these classes.
+// Sends read requests for a partition to another node. They change nothing, so a lost request is
+// retried, and a request may be at several nodes at once. Only the event loop uses these classes.
 #pragma once
 
 #include <cstdint>
@@ -23,11 +23,11 @@ struct PartitionRead {
   Freshness fresh{};
   /// If not 0, the read fails with keys_moved() unless the group's last handover has this epoch.
   std::uint32_t epoch = 0;
-  /// How long the replica may hold the request on purpose. The deadline includes this time.
+  /// How long the replica may hold the request as a long poll. The deadline includes this time.
   Micros wait{0};
 };
 
-/// A request that only nodes make of each other, and the way to read its answer.
+/// A node-to-node request, and the function that decodes its answer.
 template <class T>
 struct PeerQuery {
   RequestKind kind = RequestKind::kRelayed;
@@ -39,7 +39,7 @@ struct PeerQuery {
 [[nodiscard]] std::string encode_relayed(raft::GroupId group, const Request& request);
 [[nodiscard]] std::optional<Reply> decode_relayed_reply(std::string_view bytes);
 
-/// `Asked` is an alternative of Request.
+/// Wraps `asked`, an alternative of Request, in a query that a peer answers for `group`.
 template <class Asked, class T = typename Asked::Reply>
 [[nodiscard]] PeerQuery<T> relayed_query(raft::GroupId group, Asked asked) {
   const auto decode = [](std::string_view bytes) -> std::optional<T> {
@@ -50,7 +50,7 @@ template <class Asked, class T = typename Asked::Reply>
   return {RequestKind::kRelayed, encode_relayed(group, std::move(asked)), decode};
 }
 
-/// A request that makes a replica keep something. Its answer is the node that keeps it.
+/// A request that makes a replica retain some state. The answer names the node that retains it.
 struct PeerTask {
   RequestKind kind = RequestKind::kRelayed;
   std::string body;
@@ -81,10 +81,10 @@ class RemoteReads final : public LeaderCalls {
     relay_to(node, deadline, query.kind, std::move(query.body), decoding(query, std::move(done)));
   }
 
-  /// Asks the node that has the pin, once. If no page comes, the pin counts as gone.
+  /// Reads a page from the view pinned on `holder`, once. With no reply, the pin counts as gone.
   void pinned_page(NodeNumber holder, const ScanRequest& request, Micros deadline,
                    Callback<PageReply> done);
-  /// Tells the node that a list has ended. If the message is lost, its pins expire.
+  /// Tells `holder` that a paginated scan has ended. If the message is lost, the pins expire.
   void finish_list(NodeNumber holder, std::uint64_t list);
 
  private:

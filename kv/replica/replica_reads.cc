@@ -8,7 +8,7 @@
 namespace cairn::kv {
 namespace {
 
-constexpr std::size_t kReadsMax = 65'536;  // in all states
+constexpr std::size_t kReadsMax = 65'536;  // pending reads, in all stages together
 // The most requests for a read index in flight; the core joins them into rounds. Further reads
 // share the next request. Each turn of the loop may add a request, for a whole round trip.
 constexpr std::size_t kRoundsMax = 4096;
@@ -40,7 +40,8 @@ void Replica::confirm_again() {
   if (reads_ == 0 && !resigned_) await_read_index(host_.now() + kTimeout, [](ReadIndexResult) {});
 }
 
-/// Tells the core the time. A lease counts from the last time told before its round was sent.
+/// Passes the time to the Raft core. A leader lease counts from the last time that was passed
+/// before the lease's round of messages was sent.
 void Replica::tell_clock() {
   if (leases_) core_.clock(static_cast<std::uint64_t>(host_.leader_lease_now().count()));
 }
@@ -59,12 +60,12 @@ void Replica::await_applied(raft::Index index, Micros deadline, ReadIndexDone do
     ++reads_;
     const Micros now = host_.now();
     reads_waiting_.emplace(index, Round{0, {{deadline, std::move(done)}}, std::nullopt, now, now});
-    host_.mark_dirty(*this);  // the entries that it waits for may be gathering
+    host_.mark_dirty(*this);  // the awaited entries may be held back for batching
   }
 }
 
-/// Another node may serve a read as soon as it hears that an entry is committed. So a linearizable
-/// read may skip the loop only while nothing that is committed waits to be applied here.
+/// Updates the permit for reads that bypass the event loop. A linearizable read may do so only
+/// while all committed entries are applied here, since other nodes may already serve those entries.
 void Replica::update_read_permit() {
   if (!read_permit_->enabled()) return;
   ReadPermit::Facts facts{.readable = may_show() && !frozen_ && !resigned_};
@@ -75,7 +76,7 @@ void Replica::update_read_permit() {
                        members.voters.front() == core_.leader() && core_.config_index() <= applied_;
     if (const auto end = core_.lease_end_us()) facts.lease_end = Micros(*end);
   }
-  // A sole voter skips this: its state has no age, and each update would read four clocks.
+  // A sole voter omits `confirmed_at`: it is never stale, and each update would read four clocks.
   if (!facts.sole_voter) facts.confirmed_at = confirmed_at_;
   if (facts != read_permit_->facts()) read_permit_->update(facts, [this] { return clock(); });
 }
@@ -133,7 +134,7 @@ void Replica::read_state(std::uint64_t request, raft::Index index) {
 void Replica::read_failed(std::uint64_t request) {
   for (auto round = rounds_.begin(); round != rounds_.end(); ++round) {
     if (round->request != request) continue;
-    // Nothing was promised to these reads, so they wait for the next round, under a new id.
+    // The read index failed, so retry these reads in the next round, under a new request id.
     std::move(round->waiters.begin(), round->waiters.end(), std::back_inserter(reads_gathered_));
     rounds_.erase(round);
     return;

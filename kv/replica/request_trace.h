@@ -51,12 +51,12 @@ struct RequestTrace {
 
   TraceParent parent{};  // The parent's span is 0 if this node began the trace.
   TracedStep whole{};
-  bool waits = false;  // for a lock or for events
+  bool waits = false;  // The request waits for a lock or for events.
   std::vector<TracedStep> steps{};
   std::uint32_t steps_omitted = 0;
 };
 
-/// If a sampled request is at work, records a step of it from now until `done` is called.
+/// If the current request is sampled, records a step in its trace from now until `done` is called.
 template <class Outcome>
 void trace_step(Runtime& runtime, const char* name, raft::GroupId group,
                 std::function<void(Outcome)>& done) {

@@ -18,8 +18,9 @@ Stamp RevisionClock::next(std::uint64_t date_ms, const StampRequest& request) {
   if (request.modulus != 0) last_ += (request.remainder - last_) & (request.modulus - 1);
   Stamp stamp;
   stamp.revision = last_;
-  // The next leader stamps above the ceiling, so any lead over the clock would misdate its writes
-  // for reads by time. None is needed while a revision is closed by an entry of its own.
+  // Keep the ceiling at the clock. The next leader's revisions start above the ceiling, so a higher
+  // ceiling would misdate its writes for reads by time. No margin is needed as long as it takes a
+  // log entry to close a revision, that is, to rule out new writes at or below it.
   stamp.ceiling = revision_at(date_ms);
   return stamp;
 }

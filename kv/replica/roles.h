@@ -28,15 +28,15 @@ enum class Worker {
   kRead,              // reads that a client waits for
   kScrub,             // reads that nobody waits for
   kCompaction,        // runs between LevelDB's jobs, so no table is half written meanwhile
-  kManualCompaction,  // waits for the steps of a compaction on demand
+  kManualCompaction,  // waits for the steps of a manual compaction
 };
 
-/// Time, chance, log lines and other executors. A `done` is dropped if the node has ended.
+/// Provides time, random numbers, logging and workers. `done` is dropped if the node has stopped.
 class Runtime {
  public:
   virtual ~Runtime() = default;
   [[nodiscard]] virtual Micros now() const = 0;
-  /// See ClusterClock. It is for judging dates, and not for measuring time.
+  /// Returns ClusterClock::earliest_date_ms(). Use it to compare dates, not to measure durations.
   [[nodiscard]] virtual std::uint64_t earliest_date_ms() const { return 0; }
   [[nodiscard]] virtual std::uint64_t random() = 0;
   virtual void log(LogLine::Level level, std::string text) = 0;
@@ -48,7 +48,7 @@ class Runtime {
   TraceContext trace_;
 };
 
-/// The facts about a link to which a stream to that peer adapts.
+/// Properties of the link to a peer. Streams to that peer adapt to them.
 struct LinkFacts {
   Micros round_trip{0};     // 0: not known
   bool compresses = false;  // This node may compress, and the peer can decompress.
@@ -72,30 +72,30 @@ class PeerCalls {
   virtual bool send_bulk(raft::NodeId member, const net::PeerMessage& message) = 0;
   [[nodiscard]] virtual bool bulk_has_room(raft::NodeId member) const = 0;
   [[nodiscard]] virtual LinkFacts link_to(NodeNumber /*peer*/) const { return {}; }
-  /// Whether the very directory that the cluster record names is connected.
+  /// Says whether `node` is connected, with the incarnation that the cluster record names.
   [[nodiscard]] virtual bool is_connected(const ClusterNode& node) const = 0;
 };
 
-/// The way to a group's leader.
+/// Finds each group's leader, and sends writes to it.
 class Leaders {
  public:
   /// Gets the outcome of a write and the node that it was sent to.
   using Written = std::function<void(Result<Answer>, NodeNumber)>;
 
   virtual ~Leaders() = default;
-  /// Returns the best guess, which may be this node or nobody.
+  /// Returns the best guess at the group's leader, which may be this node or kNobody.
   [[nodiscard]] virtual NodeNumber leader_of(raft::GroupId group) const = 0;
   /// Names a peer to ask when no leader is known; each attempt gets another peer.
   [[nodiscard]] virtual NodeNumber any_member(raft::GroupId group, unsigned attempt) const = 0;
   /// Notes that `node` does not lead the group and points to `leader`, which may be nobody.
   virtual void redirected(raft::GroupId group, NodeNumber node, NodeNumber leader) = 0;
-  /// Says whether the group may go on without the local replica. Either the replica is no longer
-  /// wanted, and hears no leader or a wanted member leads; or it cannot apply as fast as its group
-  /// writes.
+  /// Says whether the group may advance without the local replica. Either the cluster record no
+  /// longer assigns the replica here, and the leader is unknown or is an assigned member; or the
+  /// replica cannot apply entries as fast as its group writes them.
   [[nodiscard]] virtual bool left_behind(raft::GroupId group) const = 0;
-  /// Returns "partition 3", or nothing if there is no other partition to tell it from.
+  /// Returns a name such as "partition 3", or an empty string if there is only one partition.
   [[nodiscard]] virtual std::string name_of(raft::GroupId /*group*/) const { return {}; }
-  /// Says whether the groups have kWideSessionsLevel, or get it ahead of the next command.
+  /// Says whether the groups are at kWideSessionsLevel, or reach it before their next command.
   [[nodiscard]] virtual bool take_wide_sessions() const { return false; }
   /// Makes an error say which partition it is about.
   [[nodiscard]] Error naming(raft::GroupId group, Error error) const {
@@ -126,9 +126,9 @@ class LocalData {
   virtual void on_engine(std::function<void(Engine&)> work, std::function<void()> done) = 0;
   /// Calls done(true) once everything that is applied now is on disk.
   virtual void flush_engine(std::function<void(bool)> done) = 0;
-  /// Holds the group's further entries back. Returns the last index let through, or 0 if none was.
+  /// Pauses applying the group's entries. Returns the last index passed on for applying, or 0.
   [[nodiscard]] virtual raft::Index hold_apply(raft::GroupId group) = 0;
-  /// Lets the held entries up to `index` through.
+  /// Lets the entries that hold_apply() holds back be applied up to `index`.
   virtual void raise_apply(raft::GroupId group, raft::Index index) = 0;
   virtual void release_apply(raft::GroupId group) = 0;
   /// Makes the group's log begin after the snapshot, and calls `done` once that is durable.

@@ -9,11 +9,11 @@
 
 namespace cairn::kv {
 
-/// A link counts as long from this round trip on. A shorter trip is mostly the nodes' own work.
+/// A link counts as long at this round-trip time or more. Shorter times are mostly processing.
 inline constexpr std::chrono::microseconds kLongRoundTrip = std::chrono::milliseconds{1};
 
-/// Returns the time between two rounds that each need a sync of this length, or 0 if a round should
-/// wait for the answers to the one before.
+/// Returns the interval between two pipelined rounds, each with a disk sync that takes `sync`.
+/// Returns 0 if a round should wait for the answers to the previous round.
 [[nodiscard]] inline std::chrono::microseconds round_interval(std::chrono::microseconds round_trip,
                                                               std::chrono::microseconds sync) {
   constexpr std::chrono::microseconds kIntervalMin{250};

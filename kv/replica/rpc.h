@@ -1,5 +1,5 @@
-// What nodes ask of each other on behalf of clients: plain values and their byte form
-// (kv/replica/rpc.capnp), carried in net::Request and net::Reply. Decoders are total.
+// The RPCs that nodes send each other on behalf of clients, and their encoding
+// (kv/replica/rpc.capnp), carried in net::Request and net::Reply. Decoders are safe on any input.
 #pragma once
 
 #include <cstdint>
@@ -22,33 +22,33 @@ enum class RequestKind : std::uint16_t {
   kWrite = 1,
   kRead = 2,
   kScan = 3,
-  // Of the cluster itself; their bodies and answers stand in kv/requests/admin_messages.h.
+  // Requests about the cluster itself. kv/requests/admin_messages.h has their bodies and answers.
   kRecord = 4,       // the cluster record: encode_cluster_record
   kChange = 5,       // MemberChange -> MemberPlan
   kRejoin = 7,       // RejoinRequest -> nothing
   kMoveLeader = 8,   // MoveLeaderRequest -> the leader's node
-  kStates = 9,       // what replicas' states are: state_watch.h
+  kStates = 9,       // reports on replicas' states: state_watch.h
   kStateView = 10,   // StateAsk (state_rpc.h) -> what it asks for
   kCompare = 11,     // StateComparison -> StateReport
-  kPartitions = 12,  // numbers of partitions -> what the node knows of those that it holds
+  kPartitions = 12,  // partition numbers -> a PartitionView of each that the node holds
   kBackup = 16,
   kRelayed = 17,     // a Request that changes nothing -> its Reply: kv/service/requests.h
-  kFinishList = 18,  // the name of a list whose pins may go -> nothing
+  kFinishList = 18,  // the id of a finished scan, to release its pins -> nothing
   kPolicy = 22,      // an auth revision -> a newer policy, if there is one: kv/access/policy_copy.h
   kQuota = 24,       // QuotaAsk -> QuotaRecords: kv/limits/quota_partitions.h
   // From feature level 5 on.
   kReshard = 29,       // ReshardRequest -> ReshardPlan without its moves
-  kProgress = 30,      // a group -> how far it has come: kv/service/revisions/closed_revisions.h
+  kProgress = 30,      // a group -> its progress: kv/service/revisions/closed_revisions.h
   kPoll = 31,          // the PollTerms of kv/watch/poll.h, and the body of a kRelayed
   kBackupCut = 32,     // keeps a group's state at a revision: kv/node/replication/backup_cuts.h
   kLeaseDetails = 33,  // one lease in one partition: kv/service/leases/lease_branches.h
   kRoom = 34,          // RoomRequest -> nothing, or kDiskFull: kv/service/resharding/handover.h
-  // An older node refuses these two, which does no harm.
+  // An older node refuses kPing and kKeepLead, which does no harm.
   kPing = 40,      // nothing or a LinkProbe -> padding, at once: kv/node/peers/link_monitor.h
   kKeepLead = 41,  // a group whose leadership an operator has moved to the receiver -> nothing
   // From feature level 6 on.
   kLoad = 47,  // LoadReport -> nothing: kv/node/peers/disk_load.h
-  // An older node refuses this one too, and then does not wait for the sender's merges.
+  // An older node refuses kWriteRate, and so does not wait for the sender's merges.
   kWriteRate = 52,  // WriteRateReport -> nothing: kv/node/replication/merge_monitor.h
   // From feature level 8 on.
   kWatchedRanges = 56,  // a group and a list of KeyRange -> nothing: kv/watch/watches.h
@@ -58,7 +58,7 @@ enum class RequestKind : std::uint16_t {
 struct WriteRequest {
   raft::GroupId group = 0;
   std::string command;
-  Revision after = 0;  // It is stamped above this.
+  Revision after = 0;  // The write gets a revision above this one.
 };
 
 struct ReadRequest {
@@ -67,15 +67,15 @@ struct ReadRequest {
   Freshness fresh{};
 };
 
-/// What becomes of the moment that a page is read at (pins.h).
+/// Says how a page of a scan creates or uses a pin, a read view kept for later pages (pins.h).
 struct PinRequest {
   enum class Use : std::uint8_t {
-    kKeep,        // it is pinned
-    kKeepIfMore,  // it is pinned unless the page is the last one
-    kResume,      // the page is read from the pin
-    kAdvance,     // the pin is brought to Freshness::revision first (kv/service/read/list_cuts.h)
+    kKeep,        // pin the view that the page is read from
+    kKeepIfMore,  // pin the view unless this is the last page
+    kResume,      // read the page from the pinned view
+    kAdvance,     // first advance the pin to Freshness::revision (kv/service/read/list_cuts.h)
   };
-  std::uint64_t list = 0;  // 0 pins nothing
+  std::uint64_t list = 0;  // the scan's id; 0 pins nothing
   Use use = Use::kKeep;
 };
 
@@ -86,16 +86,16 @@ struct ScanRequest {
   PinRequest pin{};
 };
 
-/// The next chunk of a partition's state as of the moment when chunk 0 was asked for.
+/// Asks for the next chunk of a partition's state, as it was when chunk 0 was requested.
 struct BackupRequest {
   raft::GroupId group = 0;
-  std::uint64_t stream = 0;  // the asker's name for it
+  std::uint64_t stream = 0;  // the stream's id, chosen by the requester
   std::uint32_t sequence = 0;
-  std::uint64_t cut = 0;  // names a state that the node keeps; 0 is the present one
+  std::uint64_t cut = 0;  // id of a state retained by kBackupCut; 0 is the current state
 };
 
-/// A refusal or an unknown outcome. `leader` is a hint where to go (0: none). With committed kNo
-/// the request was never proposed: it may be sent elsewhere.
+/// A refusal or an unknown outcome. `leader` hints at the node to ask next, or is 0. If
+/// `error.committed` is kNo, the request was never proposed and may be sent to another node.
 struct Refusal {
   Error error;
   raft::NodeId leader = raft::kNobody;
@@ -103,16 +103,16 @@ struct Refusal {
 
 struct PageReply {
   EngineView::Page page{};
-  Revision revision = 0;  // it has every change of its range up to here
+  Revision revision = 0;  // the page shows all changes in its range up to this revision
   Served served{};
-  bool pinned = false;  // the list's next page finds the same moment there
-  /// It has no change above this revision. A partition below feature level 5 does not say.
+  bool pinned = false;  // the answering node keeps the view for the scan's next page
+  /// The page shows no change above this revision. Unset for a partition below feature level 5.
   std::optional<Revision> last_change{};
   bool unchanged = false;   // kAdvance: the first page still holds, and is not sent again
   std::uint32_t epoch = 1;  // EngineView::epoch()
-  // These two do not travel.
+  // `from` and `view` are not serialized.
   raft::NodeId from = raft::kNobody;       // the peer that answered
-  std::weak_ptr<const EngineView> view{};  // what was read, if that was here
+  std::weak_ptr<const EngineView> view{};  // the view that was read, for a local read
 };
 
 struct BackupChunk {
@@ -122,7 +122,7 @@ struct BackupChunk {
 struct AdminReply {
   std::string body;
   std::uint32_t epoch = 1;  // of a relayed request: Ownership::epoch, after the group was read
-  raft::NodeId from = raft::kNobody;  // who has answered; it is not sent
+  raft::NodeId from = raft::kNobody;  // the peer that answered; not serialized
 };
 
 using RpcReply = std::variant<Refusal, Answer, ReadResult, PageReply, BackupChunk, AdminReply>;

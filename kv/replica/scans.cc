@@ -19,8 +19,8 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::uint32_t kListMax = 10'000;
-constexpr std::size_t kResultBytesMax = 8u << 20;  // of one answer, whatever its limit says
-constexpr std::size_t kPageBytesMin = 64u << 10;   // of one partition's part of it
+constexpr std::size_t kResultBytesMax = 8u << 20;  // per answer, whatever its item limit
+constexpr std::size_t kPageBytesMin = 64u << 10;   // per partition's share of an answer
 constexpr std::size_t kSmallListBytes = 256u << 10;
 constexpr std::size_t kSmallPageBytesMin = 2u << 10;
 constexpr std::size_t kCursorMax = 16u << 10;
@@ -35,7 +35,7 @@ bool take_cursor_number(std::string_view& text, char lead, auto& number) {
   return error == std::errc();
 }
 
-/// A list is as fresh as its least fresh page. The paths are declared from the strongest down.
+/// Returns the weakest read path and the highest age of the pages. A higher ReadPath is weaker.
 Served weakest_of(const std::vector<PageReply>& pages) {
   Served all{ReadPath::kReadIndex, std::chrono::milliseconds{0}};
   for (const PageReply& reply : pages) {
@@ -53,7 +53,7 @@ std::optional<std::string_view> tagged_key_of(const ScanOptions& options) {
   return std::nullopt;
 }
 
-/// Adds a part to the page, and takes it off the range's bounds. Returns true if the page is done.
+/// Appends `part` to `page`, and deducts it from `range`'s limits. Returns true if `page` is done.
 bool extend_page(const EngineView::Page& part, EngineView::Range& range, EngineView::Page& page) {
   for (std::size_t i = 0; i < part.items.size(); ++i) {
     const PackedItems::View item = part.items[i];
@@ -68,7 +68,7 @@ bool extend_page(const EngineView::Page& part, EngineView::Range& range, EngineV
   return range.limit == 0;
 }
 
-/// What all partitions may answer together is bounded, however many there are.
+/// Returns the byte limit of each partition's page, which shrinks with `groups` to bound the total.
 std::size_t page_bytes_max(std::size_t groups, ListSize size) {
   groups = std::max<std::size_t>(groups, 1);
   if (size == ListSize::kSmall) return std::max(kSmallListBytes / groups, kSmallPageBytesMin);
@@ -82,7 +82,8 @@ Callback<ScanResult> refusing_cut_short(std::uint32_t limit, Callback<ScanResult
   };
 }
 
-/// A page ends only after the item that passes its bound, and that may be a large one.
+/// Wraps `done` to fail with kTooLarge if a page exceeds twice `bytes_max`. That can happen because
+/// a page includes the item that crosses its limit, however large that item is.
 Callback<PageReply> dropping_large(std::size_t bytes_max, Callback<PageReply> done) {
   return [bytes_max, done = std::move(done)](Result<PageReply> reply) {
     std::size_t bytes = 0;
@@ -204,14 +205,14 @@ boost::system::result<EngineView::Page> scan_fully(const EngineView& view, raft:
   }
 }
 
-/// It is flattened because the calls that make an item's strings cost more than their copying.
+/// Inlines all callees, because the calls that construct an item's strings cost more than the copy.
 [[gnu::flatten]] ScanResult merge_pages(const ScanOptions& options,
                                         const std::vector<PageReply>& pages) {
   ScanResult result{.served = weakest_of(pages)};
   const auto before = [&](std::string_view a, std::string_view b) {
     return options.reverse ? b < a : a < b;
   };
-  // A page that was cut short says nothing about keys beyond its last one.
+  // The merged result must end at `horizon`, the earliest last key of any truncated page.
   std::optional<std::string> horizon;
   // A single page is in order already, so its items are read in place.
   const PackedItems* const only = pages.size() == 1 ? &pages.front().page.items : nullptr;
@@ -237,7 +238,7 @@ boost::system::result<EngineView::Page> scan_fully(const EngineView& view, raft:
     result.items.push_back(item.item());
   }
   const bool more = horizon || result.items.size() < found;
-  // (A page that is cut short has an item; if a peer's has none, its last key still goes on.)
+  // A truncated page should have an item. If a peer sent an empty one, resume after its last key.
   if (more && !result.items.empty())
     result.next = encode_cursor({0, result.items.back().key});
   else if (horizon && !horizon->empty())
@@ -248,7 +249,7 @@ boost::system::result<EngineView::Page> scan_fully(const EngineView& view, raft:
 
 namespace {
 
-/// One page of a list: the groups that it asks, and what it asks each of them.
+/// The state for reading one page of a scan: the groups to ask, the range, and their replies.
 struct PageJob {
   ScanOptions options;
   EngineView::Range range;
@@ -278,7 +279,7 @@ std::vector<std::uint64_t> items_lacking(const PageJob& job) {
   if (keys.size() >= limit) std::ranges::nth_element(keys, keys.begin() + (limit - 1), before);
   for (std::size_t p = 0; p < lacking.size(); ++p) {
     const EngineView::Page& page = job.pages[p].page;
-    if (!page.more || page.items.size() < job.range.limit) continue;  // It has no more, or no room.
+    if (!page.more || page.items.size() < job.range.limit) continue;  // no more items or bytes
     if (keys.size() >= limit && !before(page.last_key, keys[limit - 1])) continue;
     const auto is_known = [&](std::string_view key) { return !before(page.last_key, key); };
     lacking[p] = limit - std::min<std::size_t>(limit, std::ranges::count_if(keys, is_known));
@@ -286,7 +287,7 @@ std::vector<std::uint64_t> items_lacking(const PageJob& job) {
   return lacking;
 }
 
-/// Reads on in the groups that have more than their share. If that fails, the page ends early.
+/// Reads more items from groups that hold more than their share. On failure, the page ends early.
 void fill_page(const PartitionMap& map, const std::shared_ptr<PageJob>& job,
                const PageSource& same_moment, const std::function<void()>& done) {
   auto read_on = [job, same_moment, lacking = items_lacking(*job)](

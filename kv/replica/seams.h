@@ -1,5 +1,5 @@
-// Everything through which a node touches the world. kv/host fills the seams with threads, files
-// and sockets; kv/sim fills them with simulated ones.
+// The interfaces ("seams") through which a node uses its environment. kv/host implements them with
+// threads, files and sockets; kv/sim implements them with simulated ones.
 #pragma once
 
 #include <atomic>
@@ -32,8 +32,8 @@ namespace cairn::kv {
 class DirectReads;
 
 struct DiskSpace {
-  std::uint64_t free = 0;   // for this process
-  std::uint64_t total = 0;  // of the file system
+  std::uint64_t free = 0;   // bytes available to this process
+  std::uint64_t total = 0;  // size of the file system
 };
 
 /// What a node does about its own data when it no longer trusts them.
@@ -56,13 +56,12 @@ class NodeWitness {
   virtual void applied(std::span<const ApplyResult> results) = 0;
   /// A snapshot has been installed durably.
   virtual void installed(raft::GroupId group, const raft::SnapshotMeta& meta) = 0;
-  /// Is called before the node acts on its distrust, which may be inside open().
+  /// Reports that the node distrusts its data, before it acts on that. May be called inside open().
   virtual void distrusts(Distrust what, const std::string& why) = 0;
 };
 
-/// The world as a node sees it. All of these objects outlive the node. In kvd each executor is a
-/// thread, and `loop` is the event loop; in the simulator each is a queue of events at later
-/// virtual times.
+/// A node's injected dependencies, all of which outlive the node. In kvd each executor is a thread,
+/// and `loop` is the event loop; in the simulator each is a queue of events at later virtual times.
 struct NodeSeams {
   wal::FileSystem* files = nullptr;
   net::Clock* clock = nullptr;
@@ -85,33 +84,34 @@ struct NodeSeams {
   /// new member. If this is null, the node stays as it is, refused by its peers.
   std::function<void()> reopen;
   NodeWitness* witness = nullptr;  // null except in the simulator
-  /// Waits for the steps of a compaction on demand. If it is null, `scrub` does that.
+  /// The executor that waits for the steps of a manual compaction. If null, `scrub` is used.
   wal::Executor* compact = nullptr;
-  /// Tells the host, on the event loop, that keep-alives will only be gathered for this long, so it
-  /// need not wake the event loop for them. It may be empty.
+  /// Tells the host, on the event loop, that keep-alives will just be queued for this long, so the
+  /// host need not wake the event loop for them. May be empty.
   std::function<void(std::chrono::microseconds)> hold_keep_alives;
   /// Keep a spare copy of users, roles and tokens beside the database
   /// (kv/service/admission/policy_stand_in.h).
   bool keeps_last_policy = false;
-  /// Where the node offers reads to other threads. It is null in the simulator, which has none.
+  /// Lets other threads read without the event loop. Null in the simulator, which has no threads.
   DirectReads* direct_reads = nullptr;
   /// Whether Options::compress applies. It does not in the simulator, whose traces must not depend
   /// on Snappy.
   bool may_compress = false;
-  /// A node with peers applies a lone write on its loop, if that reads no table (apply_stage.h).
+  /// Lets a node with peers apply a lone write on its event loop, if that write reads no LevelDB
+  /// table (apply_stage.h).
   bool member_applies_on_loop = false;
-  /// The level from which the host passes log lines on. Any thread may change it.
+  /// The lowest level of log lines that the host emits. Any thread may change it.
   std::shared_ptr<std::atomic<LogLine::Level>> log_level =
       std::make_shared<std::atomic<LogLine::Level>>(LogLine::Level::kInfo);
   /// Adds the host's own warnings to the node's status. It may be empty.
   std::function<void(std::vector<NodeWarning>&)> add_warnings;
   /// A handover copies about this many bytes in one log entry.
   std::size_t handover_chunk_bytes = 256U << 10;
-  /// A transaction that needs much of other partitions gets it in pages of this size.
+  /// The page size in which a transaction fetches large amounts of data from other partitions.
   std::size_t commit_page_bytes = kCommitPageBytes;
   /// The same object as `files`. If it is null, no failed read counts as damage.
   wal::ReadRetries* read_retries = nullptr;
-  /// It lies below `files` with Storage::kBackgroundSync, and is otherwise null.
+  /// The file system layer below `files` with Storage::kBackgroundSync; otherwise null.
   wal::DeferredSyncs* deferred_syncs = nullptr;
   /// The most file descriptors that the database's tables may use.
   std::size_t table_descriptors = 512;

@@ -1,7 +1,7 @@
-// How the phases of a request reach the code that answers it, without passing through the parts in
-// between. Whoever ends a step (a proposal, a read, a request to a peer) puts its spans on the
-// trace while it calls back. Answers travel up inside that call, so the outermost callback finds
-// them. Nothing is allocated. Only the event loop uses these classes.
+// Passes a request's timed phases to the code that answers it, bypassing the layers in between.
+// Code that completes a step (a proposal, a read, a request to a peer) puts its spans on the
+// TraceContext while it calls back. Answers propagate inside that call, so the outermost callback
+// finds the spans. Nothing is allocated. Only the event loop uses these classes.
 #pragma once
 
 #include <array>
@@ -17,7 +17,7 @@
 
 namespace cairn::kv {
 
-/// One phase in its compact form. The numbers of the kinds travel between nodes.
+/// One timed phase of a request, in compact form. The values of Kind are sent between nodes.
 struct PhaseSpan {
   enum class Kind : std::uint8_t {
     kQueue,
@@ -29,12 +29,12 @@ struct PhaseSpan {
     kApply,
     kConfirm,
     kRead,
-    // Only a coordinator has these, so they never travel.
+    // Only a transaction's coordinator records kPrepare and kDecide, so they are never sent.
     kPrepare,
     kDecide,
   };
   Kind kind = Kind::kQueue;
-  bool unfinished = false;  // the request ended first
+  bool unfinished = false;  // the request ended before this phase did
   ReadPath path{};          // set for kRead
   std::uint32_t node = 0;   // the node that spent the time or acknowledged; 0 is this node
   std::chrono::microseconds took{0};

@@ -27,8 +27,8 @@ bool WriterWaits::is_over(raft::GroupId group, const Wait& wait,
   if (!writer || writer->prepared > wait.upto) return true;
   if (runtime_.now() < wait.deadline) {
     replica->apply_promptly();
-    // Ask the leader: an idle follower would hear of the Finish's commit only with the next
-    // heartbeat.
+    // Ask the leader for a read index. An idle follower would otherwise learn only with the next
+    // heartbeat that the transaction's Finish entry is committed.
     if (!replica->leads() && replica->core().commit() < replica->core().last_index())
       replica->confirm_again();
     return false;

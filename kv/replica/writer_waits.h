@@ -37,7 +37,7 @@ class WriterWaits {
     Done done;
   };
 
-  /// Returns false if the wait goes on, and else sets `error` if it has failed.
+  /// Says whether the wait is over, and sets `error` if it has failed.
   [[nodiscard]] bool is_over(raft::GroupId group, const Wait& wait,
                              std::optional<Error>& error) const;
 
