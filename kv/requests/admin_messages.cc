@@ -33,7 +33,7 @@ struct FieldList<PartitionsRequest::Reply> : FieldListOf<PartitionsRequest::Repl
   static void list(auto& f, auto& x) { f(1, x.partitions); }
 };
 
-// The positional form, for both directions. It is released, so nothing is ever added here.
+// Field order of the positional form, for encoding and decoding. It is released: never add a field.
 void plain_fields(auto& f, OfType<NewMember> auto& x) {
   f(x.id, x.learner, counted<std::uint16_t>(x.peer));
 }

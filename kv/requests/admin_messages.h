@@ -12,7 +12,7 @@
 
 namespace cairn::kv {
 
-/// A directory asks to come back under its node's id.
+/// Asks the cluster to readmit a data directory (an incarnation) under its node's id.
 struct RejoinRequest {
   struct Reply {};
   std::uint64_t node = 0;
@@ -27,8 +27,8 @@ struct PartitionsRequest {
   std::vector<std::uint32_t> partitions{};
 };
 
-/// `Asked` is one of the two above, or a request of <cairn/kv/members.h> that a peer decides.
-/// Decoders read either form, and fail as request_from() does.
+/// Encodes and decodes `Asked`: RejoinRequest, PartitionsRequest, or a <cairn/kv/members.h> request
+/// that a peer decides. Decoders read either wire form, and fail as request_from() does.
 template <class Asked>
 struct AdminCodec {
   using Answer = typename Asked::Reply;
@@ -37,7 +37,7 @@ struct AdminCodec {
   /// out, because a peer request has a deadline of its own.
   [[nodiscard]] static Result<std::string> encode(Asked asked, WireForm form);
   [[nodiscard]] static Result<Asked> decode(std::string_view bytes);
-  /// Leaves out the fields that the form lacks.
+  /// Encodes a reply, omitting the fields that `form` cannot represent.
   [[nodiscard]] static std::string encode_reply(const Answer& reply, WireForm form);
   [[nodiscard]] static Result<Answer> decode_reply(std::string_view bytes);
 };

@@ -170,7 +170,7 @@ struct RequestTraits<ReshardRequest> : AdminTraits<ReshardRequest> {
   static constexpr const char* kName = "partitions";
   static constexpr Subject kSubject = Subject::kCluster;
   static constexpr std::chrono::milliseconds kJobTimeout{0};
-  /// Not repeated, because a late retry could overwrite somebody's newer request.
+  /// Only a dry run is retried, because a late retry could overwrite somebody's newer request.
   static Effect effect(const Asked& x) { return x.dry_run ? Effect::kNone : Effect::kEachTime; }
   static RoutingKey routing_key(const Asked& /*x*/) { return {}; }
   static PolicyCheck policy_check(const Asked& /*x*/) { return PolicyCheck::kBefore; }
@@ -408,7 +408,7 @@ struct RequestTraits<CompactRequest> : AdminTraits<CompactRequest> {
   static constexpr const char* kName = "compact";
   static constexpr Subject kSubject = Subject::kDatabase;
   static constexpr std::chrono::milliseconds kJobTimeout = std::chrono::hours{24};
-  /// Repeated only if it names a node, or a second node could be made to rewrite its database.
+  /// The request is retried only if it names a node. Otherwise a retry could compact a second node.
   static Effect effect(const Asked& x) { return x.node != 0 ? Effect::kNone : Effect::kEachTime; }
   static RoutingKey routing_key(const Asked& x) { return RoutingKey::of_node(x.node); }
   static PolicyCheck policy_check(const Asked& /*x*/) { return PolicyCheck::kBefore; }
@@ -440,7 +440,7 @@ struct RequestTraits<DrainRequest> : AdminTraits<DrainRequest> {
   static constexpr const char* kName = "drain";
   static constexpr Subject kSubject = Subject::kOperation;
   static constexpr std::chrono::milliseconds kJobTimeout{0};
-  /// Repeated only if it names a node, or a second node could be drained.
+  /// The request is retried only if it names a node. Otherwise a retry could drain a second node.
   static Effect effect(const Asked& x) { return x.node != 0 ? Effect::kOnce : Effect::kEachTime; }
   static RoutingKey routing_key(const Asked& x) { return RoutingKey::of_node(x.node); }
   static PolicyCheck policy_check(const Asked& /*x*/) { return PolicyCheck::kNone; }

@@ -18,7 +18,7 @@ class AuditFields {
  public:
   /// Only the first 4,096 bytes of a text are kept. A longer text also gets a member NAME_bytes.
   AuditFields& text(std::string_view name, std::string_view bytes);
-  /// Leaves an empty text out.
+  /// Like text(), but adds nothing if `bytes` is empty.
   AuditFields& text_if_any(std::string_view name, std::string_view bytes);
   /// Writes the prefix, or the ends of a range.
   AuditFields& range(std::string_view prefix, std::string_view start, std::string_view end);
@@ -65,7 +65,7 @@ struct AuditRecord {
   bool is_txn = false;
   bool grants_lease = false;
   std::size_t acts_max = SIZE_MAX;
-  AuditFields unused{};  // takes the fields of acts that are omitted
+  AuditFields unused{};  // a sink for the fields of omitted acts
 };
 
 /// When and where a record is written, and its number among those of this process.

@@ -10,8 +10,8 @@
 namespace cairn::kv {
 namespace {
 
-/// Begins the tagged form. The positional form begins with its kind, which is below
-/// kPositionalKinds.
+/// The first byte of a message in the tagged form. A message in the positional form begins with its
+/// kind, which is below kPositionalKinds.
 constexpr char kTaggedMark = '\x7F';
 constexpr std::size_t kPositionalKinds = 8;
 

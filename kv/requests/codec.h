@@ -1,5 +1,5 @@
-// The bytes in which a Request and its Reply travel between clients and nodes. They are never
-// stored. README.md has both forms. A request's stop token does not travel.
+// The wire encoding of a Request and its Reply between clients and nodes. It is never stored.
+// README.md describes both forms. A request's stop token is not encoded.
 #pragma once
 
 #include <cstdint>
@@ -13,7 +13,7 @@ namespace cairn::kv {
 
 enum class WireForm : std::uint8_t {
   kTagged,      // numbered fields; from version 4 of the native protocol and feature level 5 on
-  kPositional,  // what earlier clients and nodes read; it cannot grow
+  kPositional,  // the form that older clients and nodes read; it takes no new fields
 };
 
 [[nodiscard]] WireForm wire_form_of(std::string_view bytes);

@@ -1,5 +1,5 @@
-// What describes a request: a FieldList of it and of its reply, and its RequestTraits. Nothing has
-// a default, because a write that passed for a read would be sent twice after an unknown outcome.
+// A request is described by its RequestTraits and by FieldLists for itself and its reply. No trait
+// has a default, because a write mistaken for a read would be resent after an unknown outcome.
 #pragma once
 
 #include <array>

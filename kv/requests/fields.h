@@ -30,8 +30,8 @@ template <class T, unsigned Positional = 0>
 struct FieldListOf {
   using Value = T;
   static constexpr unsigned kPositional = Positional;
-  /// The number of members that are in no form, such as a stop token. A test checks that all other
-  /// members are listed.
+  /// The number of members that are never serialized, such as a stop token. A test checks that all
+  /// other members are listed.
   static constexpr std::size_t kLocalMembers = 0;
 };
 
@@ -40,14 +40,14 @@ concept HasFieldList = requires {
   FieldList<T>::kPositional;
 };
 
-/// Each enumeration that travels specializes this with its highest value.
+/// The highest value of `Enum`. Every enumeration that is sent on the wire specializes this.
 template <class Enum>
 inline constexpr auto kLastEnumerator = nullptr;
 
-/// What a field's type does not say about its forms. Styles are joined with `|`.
+/// Serialization options of a field, beyond what its type implies. Combine styles with `|`.
 struct FieldStyle {
   std::uint32_t flags = 0;
-  std::uint32_t min = 0, max = 0;  // of a number in a request's body, unless both are 0
+  std::uint32_t min = 0, max = 0;  // bounds of a number in a request body; none if both are 0
 
   [[nodiscard]] constexpr bool has(FieldStyle other) const { return (flags & other.flags) != 0; }
   friend constexpr FieldStyle operator|(FieldStyle a, FieldStyle b) {
@@ -57,13 +57,13 @@ struct FieldStyle {
 
 namespace style {
 
-// On the wire. A reader refuses a request with an unknown field, and skips an unknown field of a
-// reply. The exceptions are a hint, without which the request has the same result, and a critical
-// field, without which the reply would mislead.
+// Styles for the wire form. A reader refuses a request with an unknown field, and skips an unknown
+// field of a reply. The exceptions are a hint, without which the request has the same result, and a
+// critical field, without which the reply would mislead.
 inline constexpr FieldStyle kHint{1U << 0};      // a request's field that a reader may skip
 inline constexpr FieldStyle kCritical{1U << 1};  // a reply's field that a reader must know
 
-// In JSON.
+// Styles for JSON.
 inline constexpr FieldStyle kBytes{1U << 2};     // NAME, or NAME_base64 if it is not UTF-8
 inline constexpr FieldStyle kQuoted{1U << 3};    // a number of 64 bits, as a string
 inline constexpr FieldStyle kCursor{1U << 4};    // bytes in base64url
@@ -71,14 +71,14 @@ inline constexpr FieldStyle kUnixTime{1U << 5};  // milliseconds since 1970, as 
 inline constexpr FieldStyle kInline{1U << 6};    // a struct whose members join the outer object
 inline constexpr FieldStyle kOrNull{1U << 7};    // null in place of 0
 inline constexpr FieldStyle kIfSet{1U << 8};     // left out if it is false, 0 or empty
-inline constexpr FieldStyle kOptional{1U << 9};  // some answers lack it
-inline constexpr FieldStyle kLeftOut{1U << 10};  // this answer lacks it
+inline constexpr FieldStyle kOptional{1U << 9};  // the field is absent from some answers
+inline constexpr FieldStyle kLeftOut{1U << 10};  // the field is omitted from this answer
 
-// In the body of a request.
+// Styles for the JSON body of a request.
 inline constexpr FieldStyle kSize{1U << 11};      // bytes, or a text such as "64MiB"
 inline constexpr FieldStyle kTtl{1U << 12};       // a duration that is valid as a lease's ttl
 inline constexpr FieldStyle kAddress{1U << 13};   // printable ASCII
-inline constexpr FieldStyle kRequired{1U << 14};  // for the schema; the route says what is missing
+inline constexpr FieldStyle kRequired{1U << 14};  // only for the schema; the route enforces it
 
 [[nodiscard]] constexpr FieldStyle only_if(bool present) {
   return present ? kOptional : kOptional | kLeftOut;

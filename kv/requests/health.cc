@@ -14,8 +14,8 @@ using Ids = std::vector<std::uint64_t>;
 constexpr std::chrono::seconds kLagMax{10};
 constexpr std::uint64_t kUndecidedMsMax = 10'000;
 constexpr std::chrono::seconds kClockOffsetMax{1};
-/// A disk is mentioned once only this share of it is free. The finding is mere advice while the
-/// free space exceeds both the database and kDiskRoomMin.
+/// A disk is reported once less than this fraction of it is free. The finding is only a notice
+/// while the free space exceeds both the database's size and kDiskRoomMin.
 constexpr double kDiskShareMin = 0.1;
 constexpr std::uint64_t kDiskRoomMin = 4ull << 30;
 constexpr std::size_t kPartitionsNamed = 8;
@@ -47,10 +47,10 @@ Ids voters_of(const PartitionView& partition) {
   return voters;
 }
 
-/// Folds reasons that differ only in their group's name, with which they begin, into one line.
+/// Merges reasons that differ only in the leading group name into one line.
 std::vector<std::string> folded_reasons(const std::vector<std::string>& reasons) {
   std::vector<std::string> lines;
-  // The first line of each reason, and its count.
+  // Maps each reason to the index of its first line and its count.
   std::map<std::string, std::pair<std::size_t, std::size_t>> alike;
   for (const std::string& reason : reasons) {
     const std::size_t at = reason.find(" has ");
@@ -201,7 +201,8 @@ class Assessment {
          "Enlarge the disk, or delete keys and run", "kvctl compact"});
   }
 
-  /// Keeps the report with the highest term: a cut-off leader may not know of its successor.
+  /// Reports lagging replicas. Also keeps each group's leader report with the highest term, since
+  /// an isolated leader may not know of its successor.
   void judge_led(const LedPartition& led) {
     const LedPartition*& newest = led.metadata ? metadata_ : led_[led.partition];
     if (newest == nullptr || newest->term < led.term) newest = &led;
@@ -230,7 +231,7 @@ class Assessment {
 
   // --- partitions
 
-  /// The states are those that the partition's leader has given its replicas.
+  /// Says whether the replica can take writes, judging by the state that its leader reports.
   [[nodiscard]] bool takes_writes(const ReplicaView& replica) const {
     return up_.contains(replica.node) && replica.state != "snapshot" &&
            replica.state != "stalled" && replica.state != "partly_linked";
@@ -246,7 +247,7 @@ class Assessment {
         led != led_.end()
             ? led->second->failures_tolerated
             : spare_voters(std::ranges::count_if(view.replicas, is_able), voters_of(view).size());
-    // A leader calls a replica partly linked only if there is a majority without that replica.
+    // A majority exists if a replica is "partly_linked": a leader reports that state only then.
     if (led == led_.end() &&
         std::ranges::count(view.replicas, "partly_linked", &ReplicaView::state) != 0)
       spare = std::max<std::int64_t>(spare, 0);
@@ -347,7 +348,7 @@ class Assessment {
       least = std::min(least, spare_zones(voters_of(*partition), able));
     }
     report_.zone_failures_tolerated = least;
-    // With fewer than three zones no placement survives the loss of each.
+    // Check only three or more zones: with fewer, no placement survives the loss of any one zone.
     if (zones.size() >= 3)
       for (const auto& [zone, nodes] : zones) judge_zone(zone, nodes);
   }
@@ -390,9 +391,9 @@ class Assessment {
       if (warning) add({kNotice, Topic::kPlacement, "warning: " + *warning});
   }
 
-  // --- what is worth knowing
+  // --- notices
 
-  /// Prefers the status of the metadata group's leader: all judge healing, but the leader acts.
+  /// Reports healing, preferably from the metadata group's leader, the only node that acts on it.
   void note_healing() {
     const NodeStatus* judge = statuses_.empty() ? nullptr : &statuses_.front();
     for (const NodeStatus& status : statuses_)
@@ -475,7 +476,7 @@ std::uint64_t spare_zones(std::span<const std::uint64_t> voters,
   sizes.reserve(votes.size());
   for (const auto& [zone, count] : votes) sizes.push_back(count);
   std::ranges::sort(sizes);
-  // At worst the smallest zones are left.
+  // Count the zones needed for a majority in the worst case, in which the smallest zones survive.
   std::size_t needed = 0;
   for (std::size_t left = 0; needed < sizes.size() && 2 * left <= voters.size(); ++needed)
     left += sizes[needed];

@@ -24,7 +24,7 @@ enum class Severity {
 };
 inline constexpr std::array<std::string_view, 3> kSeverityNames{"notice", "problem", "failure"};
 
-/// What a finding is about. Metrics and alerts go by these names.
+/// What a finding is about. Metrics and alerts identify a topic by its name in kTopicNames.
 enum class Topic {
   kNode,
   kReadiness,
@@ -51,7 +51,7 @@ struct Finding {
   std::string command{};  // may be empty
 };
 
-/// From the best to the worst.
+/// A partition's health, ordered from best to worst.
 enum class State { kHealthy, kCatchingUp, kDegraded, kDiverged, kNoLeader, kNoMajority };
 inline constexpr std::array<std::string_view, 6> kStateNames{
     "healthy", "catching_up", "degraded", "diverged", "no_leader", "no_majority"};
@@ -59,13 +59,13 @@ inline constexpr std::array<std::string_view, 6> kStateNames{
 struct Partition {
   std::uint32_t id = 0;
   State state = State::kHealthy;
-  std::int64_t failures_tolerated = 0;  // -1: it takes no writes now
+  std::int64_t failures_tolerated = 0;  // -1 if the partition takes no writes now
 };
 
 struct Report {
   /// Causes come before their effects, then the most severe first, and the notices last.
   std::vector<Finding> findings{};
-  std::vector<Partition> partitions{};  // also the emptied ones
+  std::vector<Partition> partitions{};  // includes emptied partitions
   std::int64_t failures_tolerated = 0;  // the least of all groups; -1 if a group takes no writes
   std::optional<std::uint64_t> zone_failures_tolerated{};  // if there are zones
   std::uint64_t undecided = 0;  // transactions, once for each partition where they hold locks
@@ -76,8 +76,8 @@ struct Report {
   }
 };
 
-/// `statuses` come from the nodes that were asked and have answered, and `errors` says by node why
-/// others have not. Everything else is taken from `cluster`, which is one node's view.
+/// Assesses the cluster's health. `statuses` are the replies of the nodes that were asked, and
+/// `errors` says by node why others did not reply. The rest comes from `cluster`, one node's view.
 [[nodiscard]] Report assess(const ClusterView& cluster, std::span<const NodeStatus> statuses,
                             const std::map<std::uint64_t, std::string>& errors = {});
 
@@ -96,7 +96,7 @@ struct Report {
 
 /// Rounds a size for people to read: "1.2 GiB".
 [[nodiscard]] std::string size_text(std::uint64_t bytes);
-/// Rounds a time likewise: "12 s", "3 min", "5 h", "9 d".
+/// Rounds a duration for people to read: "12 s", "3 min", "5 h", "9 d".
 [[nodiscard]] std::string age_text(std::int64_t ms);
 /// Writes a clock's offset with its sign: "-4.2 s".
 [[nodiscard]] std::string clock_text(std::int64_t ms);

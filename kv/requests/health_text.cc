@@ -1,4 +1,4 @@
-// The warnings that plans and the status share, and sizes and times for people to read.
+// Formats the warnings that change plans and the status share, and human-readable sizes and times.
 #include <algorithm>
 #include <cctype>
 #include <cstdlib>

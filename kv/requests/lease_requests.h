@@ -218,7 +218,7 @@ struct RequestTraits<LeaseListRequest> {
   static Lane lane(const Asked& /*x*/) { return Lane::kControl; }
   static std::chrono::milliseconds wait(const Asked& /*x*/) { return {}; }
   static PolicyCheck policy_check(const Asked& /*x*/) { return PolicyCheck::kRead; }
-  /// The answer is narrowed to the leases that the user may see.
+  /// Needs the lease right on any key. The answer is filtered to the leases that the user may see.
   static bool needs(const Asked& /*x*/, NeedList& list) {
     return list.add(NeedList::kLease, NeedList::kAnywhere);
   }
@@ -262,7 +262,7 @@ struct RequestTraits<LockListRequest> {
   static Lane lane(const Asked& /*x*/) { return Lane::kControl; }
   static std::chrono::milliseconds wait(const Asked& /*x*/) { return {}; }
   static PolicyCheck policy_check(const Asked& /*x*/) { return PolicyCheck::kRead; }
-  /// The answer has only the locks that the user may read.
+  /// Needs no right, because the answer is filtered to the locks that the user may read.
   static bool needs(const Asked& /*x*/, NeedList& /*list*/) { return true; }
   static std::uint64_t bytes(const Asked& /*x*/) { return 0; }
   static std::uint64_t reply_bytes(const Asked::Reply& reply) {

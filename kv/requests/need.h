@@ -1,4 +1,4 @@
-// The rights that a request needs, as one flat list (hazard A1). kv/access/needs.h judges them.
+// The rights that a request needs, as one flat list (hazard A1). kv/access/needs.h checks them.
 #pragma once
 
 #include <cstddef>
@@ -25,7 +25,7 @@ struct Need {
   Extent extent = Extent::kPrefix;
   std::string_view key{};
   std::string_view end{};
-  /// The request's member that needs the right, such as "then" and 2; empty for the whole.
+  /// The member that needs the right: "then" and 2 mean then[2]. Empty for the request as a whole.
   std::string_view part{};
   std::size_t index = 0;
 };

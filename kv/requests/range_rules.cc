@@ -11,11 +11,11 @@
 namespace cairn::kv {
 namespace {
 
-/// The memory for decoding. It suffices for every valid transaction and answer, so it never decides
-/// what an entry does.
+/// The memory limit for decoding lists. It suffices for every valid transaction and answer, so it
+/// never affects the result of applying a log entry.
 constexpr std::size_t kRangeListMemory = 4 * kCommandOperationsMax * sizeof(RangeOp);
 
-/// `Level` is a RangeTxn or a RangeOp.
+/// Adds `txn`, including its nested transactions, to `size`. `Level` is RangeTxn or RangeOp.
 template <class Level>
 void add_level_size(const Level& txn, RangeTxnSize& size) {
   const auto bytes_of = [](const auto& one) {
@@ -38,7 +38,7 @@ Error beyond_range_limit(Errc code, const char* what, std::size_t most, const ch
   return {code, std::string(what) + " has more than " + std::to_string(most) + " " + unit};
 }
 
-/// A range's bound may be one byte longer than a key, so that it can follow the longest key.
+/// Checks the key sizes. A range's bound may be one byte longer, to sort after the longest key.
 std::optional<Error> check_span(const KeySpan& span, const RangeLimits& limits) {
   if (span.key.empty()) return Error(Errc::kKeyEmpty, "the key is empty");
   if (std::max(span.key.size(), span.end.size()) <= limits.key_bytes + (span.end.empty() ? 0 : 1))
@@ -89,8 +89,8 @@ void gather_writes(const RangeOp& op, const RangeOp& outer, BranchWrites& writes
     for (const RangeOp& inner : *branch) gather_writes(inner, outer, writes);
 }
 
-/// Two writes within one nested transaction do not count here, since only one of its branches runs.
-/// They are checked at that transaction's level.
+/// Says whether the branch puts a key twice, or puts and deletes it. Two writes within one nested
+/// transaction are checked at that transaction's level instead, as only one of its branches runs.
 bool writes_a_key_twice(const std::vector<RangeOp>& branch) {
   if (branch.size() < 2) return false;
   BranchWrites writes;

@@ -1,4 +1,4 @@
-// What makes the requests of <cairn/kv/ranges.h> valid, and how a RangeTxn travels in the log.
+// Validates the requests of <cairn/kv/ranges.h>, and encodes a RangeTxn for the Raft log.
 #pragma once
 
 #include <cstddef>
@@ -14,10 +14,10 @@
 
 namespace cairn::kv {
 
-/// A span that runs backwards gives the empty range at its key.
+/// Converts a span to a KeyRange. A span that ends before its key gives an empty range at that key.
 [[nodiscard]] KeyRange range_of_span(const KeySpan& span);
 
-/// The defaults are what any log entry may hold. A node's options narrow them.
+/// Size limits of range requests. The defaults are a log entry's limits; node options lower them.
 struct RangeLimits {
   std::size_t key_bytes = kCommandKeyBytesMax;
   std::size_t value_bytes = kCommandValueBytesMax;
@@ -28,7 +28,7 @@ struct RangeLimits {
                                                     const RangeLimits& limits);
 [[nodiscard]] std::optional<Error> check_range_txn(const RangeTxn& txn, const RangeLimits& limits);
 
-/// The sums over all branches of all levels.
+/// The size of a RangeTxn, summed over all branches and nested transactions.
 struct RangeTxnSize {
   std::size_t conditions = 0;
   std::size_t operations = 0;
@@ -51,7 +51,7 @@ inline constexpr std::uint8_t kItemsTable = 1;
   return command.kind == CommandKind::kTable && command.table == kItemsTable &&
          command.level >= kRangeTxnLevel;
 }
-/// Such a command is allowed on a disk that is nearly full.
+/// Says whether the command is a RangeTxn without puts, which is allowed on a nearly full disk.
 [[nodiscard]] inline bool is_range_txn_without_puts(const Command& command) {
   return is_range_txn(command) && command.record.starts_with('\0');
 }
@@ -61,7 +61,7 @@ inline constexpr std::uint8_t kItemsTable = 1;
 
 /// Returns the Answer::record of a transaction.
 [[nodiscard]] std::string encode_range_results(const RangeTxnResult& result);
-/// Returns what the answer means to the sender of the command, which may be a refusal.
+/// Decodes the Answer to a RangeTxn command into the transaction's result or its refusal.
 [[nodiscard]] Result<RangeTxnResult> range_txn_result_of(const Answer& answer);
 
 }  // namespace cairn::kv

@@ -1,4 +1,4 @@
-// The traits that are too long to stand in their descriptions.
+// The request traits that are too long to be defined inline in their RequestTraits.
 #include "kv/requests/requests.h"
 
 #include <array>
@@ -102,7 +102,7 @@ bool list_auth_needs(AuthRequest::Action action, NeedList& list) {
   switch (action) {
     case Action::kStatus:
     case Action::kWhoAmI:
-    // With these two, users who are no administrators reach only their own tokens.
+    // Any user may list and revoke tokens, but non-administrators reach only their own.
     case Action::kListTokens:
     case Action::kRevokeToken:
       return true;

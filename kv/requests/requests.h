@@ -1,4 +1,4 @@
-// All descriptions. Include it only where every kind of request is visited; traits.h is cheaper.
+// Includes every request's description. Use it only to visit all kinds; traits.h is cheaper.
 #pragma once
 
 #include "kv/requests/admin_requests.h"

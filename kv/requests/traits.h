@@ -1,5 +1,5 @@
-// What the layers between a caller and a node's parts ask about a request. Every answer comes from
-// the request's description (description.h).
+// Queries the properties of any Request, for the layers between a caller and a node's services.
+// Every result comes from the request's RequestTraits (description.h).
 #pragma once
 
 #include <chrono>
@@ -26,7 +26,7 @@ enum class Subject : std::uint8_t {
   kOperation,    // switches something on this node, in any state
   kReport,       // tells what this node knows, in any state
   kBackup,       // begins a backup, on a node whose disk works
-  kBackupPiece,  // uses up a piece of a backup, so it is never sent twice; no limit refuses it
+  kBackupPiece,  // consumes a piece of a backup, so it is never resent; exempt from limits
 };
 
 /// The classes of requests for rate limits. Each lane has the whole allowance to itself. So a
@@ -34,11 +34,11 @@ enum class Subject : std::uint8_t {
 /// the cluster (hazard O7).
 enum class Lane : std::uint8_t { kData, kWait, kControl };
 
-/// How a node makes sure that an outsider was not checked against outdated rights.
+/// How a node makes sure that an external caller was not authorized against outdated rights.
 enum class PolicyCheck : std::uint8_t {
-  kEntry,   // the partition refuses an entry with an outdated stamp
-  kRead,    // the partition that was read had no newer rights afterwards
-  kBefore,  // a partition is asked first
+  kEntry,   // the partition refuses a log entry whose AuthStamp is outdated
+  kRead,    // after the read, the node checks that the partition has no newer rights
+  kBefore,  // the node confirms its copy of the rights with a partition first
   kNone,    // the call checks by itself, or shows only this node's state
 };
 
@@ -50,7 +50,7 @@ struct RoutingKey {
   std::uint64_t id = 0;  // of the lease, the partition or the node
 
   [[nodiscard]] static RoutingKey of_key(std::string_view key) { return {Kind::kKey, key}; }
-  /// Node 0 is whichever node is asked.
+  /// Routes to the given node, or to any node if `node` is 0.
   [[nodiscard]] static RoutingKey of_node(std::uint64_t node) {
     return {node == 0 ? Kind::kAny : Kind::kNode, {}, node};
   }
@@ -60,7 +60,7 @@ struct RoutingKey {
 /// need no further version.
 inline constexpr std::uint16_t kRequestsProtocol = 2, kAccessProtocol = 3, kTaggedProtocol = 4;
 
-/// Returns the name in lists of slow requests, such as "txn".
+/// Returns the request's name, such as "txn", as shown in lists of slow requests.
 [[nodiscard]] const char* name_of(const Request& request);
 [[nodiscard]] Subject subject_of(const Request& request);
 [[nodiscard]] Effect effect_of(const Request& request);
@@ -71,7 +71,7 @@ inline constexpr std::uint16_t kRequestsProtocol = 2, kAccessProtocol = 3, kTagg
 [[nodiscard]] PolicyCheck policy_check_of(const Request& request);
 /// Returns the lowest version of the native protocol whose nodes know what the request means.
 [[nodiscard]] std::uint16_t first_protocol_of(const Request& request);
-/// Returns false if no right allows the request.
+/// Adds the rights that the request needs to `needs`. Returns false if no right allows the request.
 [[nodiscard]] bool list_needs(const Request& request, NeedList& needs);
 void add_audit_acts(const Request& request, AuditRecord& record);
 /// These count the bytes of keys and values, for limits.
@@ -86,9 +86,9 @@ void add_audit_acts(const Request& request, AuditRecord& record);
 /// any other request.
 [[nodiscard]] std::chrono::milliseconds job_timeout_of(const Request& request);
 [[nodiscard]] bool asks_to_explain(const Request& request);
-/// Returns null if the request cannot wait.
+/// Returns the request's stop token, or null if this kind of request cannot wait.
 [[nodiscard]] std::stop_token* stop_token_of(Request& request);
-/// Does nothing to a request that cannot wait.
+/// Sets how long the request waits. Does nothing if this kind of request cannot wait.
 void set_wait(Request& request, std::chrono::milliseconds wait);
 void set_timeout(Request& request, Timeout timeout);
 

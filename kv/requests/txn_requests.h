@@ -58,7 +58,7 @@ struct FieldList<TxnOp> : FieldListOf<TxnOp, 8> {
 
 template <>
 struct FieldList<Txn> : FieldListOf<Txn, 8> {
-  static constexpr std::size_t kLocalMembers = 1;  // min_revision travels beside the request
+  static constexpr std::size_t kLocalMembers = 1;  // min_revision, which is sent separately
   static void list(auto& f, auto& x) {
     f(1, x.conditions);
     f(2, x.then);
@@ -103,8 +103,8 @@ struct FieldList<TxnResult> : FieldListOf<TxnResult, 5> {
 void audit_txn(const std::vector<Compare>& conditions, const std::vector<TxnOp>& then,
                const std::vector<TxnOp>& otherwise, AuditRecord& record);
 
-/// `Body` is a Txn or the TxnBody of a command. Both branches count, so that a refusal does not
-/// tell whether the conditions held.
+/// Lists the rights that a Txn or TxnBody needs. Both branches count, so that a refusal does not
+/// reveal whether the conditions held.
 template <class Body>
 [[nodiscard]] bool list_txn_needs(const Body& txn, NeedList& list) {
   return list.each("if", txn.conditions, list_compare_needs) &&

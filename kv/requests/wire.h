@@ -46,7 +46,7 @@ inline constexpr Type kTypeOf = Number<T> ? kNumber
                                 : List<T> ? kList
                                           : kStruct;
 
-/// Returns the integer that stands for a number.
+/// Converts a Number (integer, bool, enum, duration or Timeout) to the integer sent on the wire.
 template <Number T>
 constexpr auto integer_of(const T& value) {
   if constexpr (std::same_as<T, Timeout>)
@@ -114,7 +114,7 @@ class Writer {
     }
   }
 
-  /// Says whether the form had a place for every field that is set.
+  /// Says whether the wire form could represent every field that is set.
   [[nodiscard]] bool complete() const { return complete_; }
   [[nodiscard]] std::size_t size() const { return size_; }
   [[nodiscard]] std::string finish() {
@@ -194,7 +194,7 @@ class Writer {
   bool complete_ = true;
 };
 
-/// Reads hostile bytes. After the first fault, all that it reads is zero or empty.
+/// Decodes untrusted bytes. After the first error, every value read is zero or empty.
 template <WireForm Form>
 class Reader {
  public:
@@ -227,7 +227,7 @@ class Reader {
     if constexpr (Number<T>) {
       read_number(value);
     } else if constexpr (Text<T>) {
-      // Making a string is cheaper than assigning to one that has to grow.
+      // Construct a new string, which is cheaper than assigning to a string that has to grow.
       if (const std::string_view bytes = in_.take(integer<std::uint32_t>()); !bytes.empty())
         value = T(bytes);
     } else if constexpr (Optional<T>) {
@@ -247,7 +247,7 @@ class Reader {
     }
   }
 
-  /// Notes something that a newer build has written, and that must not be ignored.
+  /// Fails decoding, and records the unknown kind, field or enumerator that a newer build wrote.
   void unknown(const char* what, std::uint64_t number) {
     if (in_.ok()) unknown_ = std::string(what) + ' ' + std::to_string(number);
     fail();
@@ -277,7 +277,7 @@ class Reader {
     read(*made);
     value = made;
   }
-  /// A field that was not sent is zero, whatever default its struct gives it.
+  /// Zeroes a field that was not sent, whatever default its struct gives it.
   template <class T>
   void clear(T& field) {
     if constexpr (Number<T>) {
@@ -346,7 +346,7 @@ class Reader {
     return 0;
   }
 
-  /// Numbers must rise, so no field comes twice.
+  /// Reads the next tag. Fails unless field numbers rise, which rules out duplicate fields.
   void next_tag(std::uint64_t previous) {
     tag_ = varint();
     if (tag_ != 0 && tag_ >> kNumberShift <= previous >> kNumberShift) {
