@@ -1,4 +1,4 @@
-// How far a saga has come: the value, its text in the store, and the transitions between states.
+// A saga's progress record, its stored text form, and its state transitions.
 #pragma once
 
 #include <cstddef>
@@ -19,7 +19,7 @@ struct SagaRecord {
   std::uint32_t attempts = 0;
   std::string input{};
   std::string reason{};              // why a step failed
-  std::string trouble{};             // why the current call has to be made again
+  std::string trouble{};             // why the current call must be retried
   std::vector<std::string> steps{};  // the steps' names when the saga began
   std::map<std::string, std::string> results{};
 
@@ -29,17 +29,17 @@ struct SagaRecord {
   [[nodiscard]] bool under_way() const {
     return state == SagaState::kRunning || state == SagaState::kUndoing;
   }
-  /// Moves on by the answer of the current step, or of its undoing.
+  /// Advances the state, given the answer from running or undoing the current step.
   void advance(const SagaAnswer& answer, std::uint32_t attempts_max);
 
-  /// Returns lines of the form "name value", which people can read too.
+  /// Serializes the record as human-readable lines of the form "name value".
   [[nodiscard]] std::string text() const;
   /// Returns nothing if the text was not made by text().
   [[nodiscard]] static std::optional<SagaRecord> parse(std::string_view text);
 
  private:
   void undo_before(std::size_t failed);
-  std::size_t failed_ = 0;  // the step whose failure has the others undone
+  std::size_t failed_ = 0;  // the step whose failure started the rollback
 };
 
 }  // namespace cairn::kv

@@ -141,8 +141,8 @@ SagaAnswer Saga::call(const Held& held) {
   return answer;
 }
 
-/// Writes the state on top of the revision that it came from. If another program was faster, that
-/// program runs the saga, and the state that it leaves is returned.
+/// Stores the record with a compare-and-swap on its revision. If another program wrote first, that
+/// program runs the saga; this waits for it and returns the state that it leaves.
 Result<Saga::Held> Saga::save(Held next) {
   WriteOptions only_on_top;
   only_on_top.if_absent = next.revision == 0;
