@@ -42,8 +42,8 @@ template <class T>
   return std::move(verdict.refusal);
 }
 
-/// Sets the timeout of a call that has not begun to the time left until `deadline`. The time that
-/// the call asks to wait comes on top.
+/// Sets the timeout of a call that has not begun to the time left until `deadline`. Any time that
+/// the call asks to wait for a lock or for events is additional.
 template <class Call>
 void allow_until(Call& call, Micros deadline, Micros now) {
   call.allow(call.wait_left(), std::max<Micros>(deadline - now, std::chrono::milliseconds{1}));
@@ -134,8 +134,8 @@ class AuthorizedCall : public std::enable_shared_from_this<AuthorizedCall<Call>>
     Callback<Value> answer = [alive](Result<Value>&& result) {
       alive->answered(std::move(result));
     };
-    // A call without credentials is never repeated, since its caller cannot become a user. So it
-    // needs no copy.
+    // Run a call without credentials in place, without copying it. It is never retried, since its
+    // caller cannot become a user.
     if (!shows_credentials()) return run_routed(parts_, call_, pass, std::move(answer));
     call_.prepare(parts_);
     Call attempt = call_;
@@ -159,8 +159,8 @@ class AuthorizedCall : public std::enable_shared_from_this<AuthorizedCall<Call>>
     conclude(std::move(result));
   }
 
-  /// Updates the copy of the rights, and then checks the request again. `read` is the result of a
-  /// read. A write that comes here has taken no effect.
+  /// Updates the copy of the rights, and then authorizes the request again. `read` holds the result
+  /// if the request was a read. A write gets here only if it had no effect.
   void catch_up(std::optional<Value> read) {
     rights().count_judged_again();
     copy().catch_up(deadline(), [self = this->shared_from_this(),
@@ -229,7 +229,7 @@ void run_when_named(Services& parts, const std::shared_ptr<Call>& call, const Ca
                               });
 }
 
-/// Takes a call past the observers and the gate to its part.
+/// Shows a call to the observers, checks it at the gate, and runs it if it is admitted.
 template <class Call>
 void pass_gate(Services& parts, Call&& call, Caller&& who, Callback<typename Call::Value>&& done) {
   if (who.is_outsider())

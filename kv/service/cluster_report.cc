@@ -46,7 +46,7 @@ struct PeerViews {
     PartitionView& known =
         told.id < serving ? view.partitions[told.id] : view.emptied[told.id - serving];
     if (told.term < known.term) return;
-    told.wanted = std::move(known.wanted);  // These two fields come from this node's record.
+    told.wanted = std::move(known.wanted);  // Keep `wanted` and `intervals` from our record.
     told.intervals = std::move(known.intervals);
     known = std::move(told);
   }
@@ -206,7 +206,7 @@ ReshardingView resharding_view(const Services& parts) {
   if (const std::optional<Move>& move = state.move) {
     view.move = KeyMove{move->from, move->to, interval_views(move->ranges), move->copied_bytes};
     view.obstacle = move->obstacle;
-    // Only the giver's leader records an obstacle.
+    // A leaderless source partition is reported here, since only its leader records obstacles.
     if (!has_live_leader(parts, move->giver()))
       view.obstacle = "partition " + std::to_string(move->from) +
                       " has no leader: start the nodes that are down";

@@ -18,7 +18,7 @@ namespace cairn::kv {
 [[nodiscard]] PartitionSummary report_summary(const Services& parts);
 [[nodiscard]] LeaderHint report_leader(const Services& parts, std::optional<std::string_view> key);
 [[nodiscard]] LeaderHint report_leader_of(const Services& parts, raft::GroupId group);
-/// Adds what the leaders on other nodes say about their partitions within the timeout.
+/// Like report_cluster(), plus what remote leaders report about their partitions within `timeout`.
 void survey_cluster(Services& parts, std::chrono::milliseconds timeout, Callback<ClusterView> done);
 /// Answers a peer's query for those of the partitions that have a replica here.
 [[nodiscard]] std::vector<PartitionView> held_partitions(

@@ -15,7 +15,7 @@
 namespace cairn::kv {
 namespace {
 
-/// A scrape asks no other node, so a problem shows at the nodes that see it themselves.
+/// Adds the health gauges. A scrape asks no other node, so they count only what this node sees.
 void add_health_metrics(const Services& parts, const NodeStatus& status, Samples& out) {
   const health::Report report = health::assess(report_cluster(parts), {&status, 1});
   std::array<double, health::kTopicNames.size()> problems{};
@@ -42,7 +42,7 @@ std::vector<Sample> report_metrics(const Services& parts) {
   out.gauge("cairn_ready", "1 while this node is ready", status.not_ready.empty());
   for (const auto& [group, r] : parts.replicas) {
     if (group == kMetadataGroup || !r->leads()) continue;
-    if (group > parts.routes.partitions()) continue;  // It has left the map.
+    if (group > parts.routes.partitions()) continue;  // The partition has left the map.
     const LedPartition led = led_partition(parts, *r);
     out.gauge("cairn_failures_tolerated",
               "further nodes that may fail before the partition stops taking writes; -1: it has",

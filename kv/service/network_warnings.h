@@ -1,5 +1,4 @@
-// The warnings of a node's status about its links, its followers' catch-up and where leaders
-// belong.
+// Adds status warnings about a node's links, lagging followers and preferred leader placement.
 #pragma once
 
 #include <vector>

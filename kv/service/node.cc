@@ -1,4 +1,4 @@
-// Node's entry points. Each request is described to the gate and then handed to one part.
+// Node's entry points. Each request passes the gate and then goes to the service that handles it.
 #include "kv/service/node.h"
 
 #include <algorithm>
@@ -58,7 +58,7 @@ void give_result(const Callback<BatchResult>& done, const Answer& a) {
   done(BatchResult{a.revision, a.deleted, a.replayed});
 }
 
-/// Passes the observers and the gate with a request that ends at once, and returns the refusal.
+/// Runs a synchronous request past the observers and the gate. Returns the refusal, if any.
 std::optional<Error> pass_at_once(Services& parts, const Intent& what, const Caller& who) {
   if (who.is_outsider()) parts.access.copy.look();
   Callback<bool> done = [](const Result<bool>&) {};
@@ -82,7 +82,7 @@ TraceContext::Working time_and_trace(Services& parts, Timed what, Caller& who, C
   return parts.tracer.follow(std::move(trace), done);
 }
 
-/// Calls `done` when the replica here has applied a committed revision, or cannot.
+/// Calls `done` once the local replica has applied the committed `revision`, or the wait fails.
 void await_revision(Services& parts, raft::GroupId group, Revision revision, Micros deadline,
                     std::function<void()> done) {
   Replica* const replica = parts.replicas.find(group);
@@ -98,7 +98,7 @@ void await_revision(Services& parts, raft::GroupId group, Revision revision, Mic
 
 }  // namespace
 
-// --- beginning and end -------------------------------------------------------------------------
+// --- startup and shutdown ----------------------------------------------------------------------
 
 Node::Node(const NodeSeams& seams, Options options)
     : parts_(std::make_unique<Services>(seams, std::move(options),
@@ -214,7 +214,7 @@ void Node::remove_prefix(std::string prefix, RemovePrefixOptions options,
     position.remove_prefix(mark.size());
   }
   if (!mark.empty()) done = marking_cursor(mark, std::move(done));
-  // A cursor that does not decode points behind the last partition, which the gate refuses.
+  // Map an undecodable cursor to kNoPartition, so that the gate refuses it.
   ScanCursor cursor;
   if (!options.cursor.empty())
     cursor = decode_cursor(position).value_or(ScanCursor{kNoPartition, {}});
@@ -234,7 +234,7 @@ void Node::request(Request request, Callback<Reply> done, Caller who) {
   if (who.is_outsider() && (subject_of(request) == Subject::kOperation ||
                             std::holds_alternative<StatusRequest>(request)))
     parts_->access.copy.look();
-  // Cap the wait at a day. The gate refuses a longer wait for a lock; a wait for events is cut.
+  // Cap the wait at a day. This shortens a wait for events; the gate refuses a longer lock wait.
   const auto wait =
       std::clamp<std::chrono::milliseconds>(wait_of(request), {}, std::chrono::hours{24});
   if (const auto* txn = std::get_if<Txn>(&request)) name_revision(who, txn->min_revision);

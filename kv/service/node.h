@@ -1,8 +1,8 @@
-// One member of a cluster: identity, log, engine, its replicas of the groups placed on it, its
-// peers, and the ways of a write and a read through them. No thread, file, socket or clock of its
-// own: everything that touches the world comes in as a seam, so the simulator runs this very code.
+// One member of a cluster: its identity, log, engine, replicas and peers, and the write and read
+// paths through them. It owns no thread, file, socket or clock. All of those are injected through
+// NodeSeams, so the simulator runs this same code.
 //
-// Confined to the home executor, but for open(), which runs before the home executor serves.
+// Only the event loop uses a Node, except for open(), which runs before the loop serves it.
 #pragma once
 
 #include <functional>
@@ -48,10 +48,10 @@ class TickSchedule;
 
 class Node {
  public:
-  /// Takes the directory's lock, writes this boot's identity, and, if the cluster is founded, opens
-  /// log and engine and recovers. Synchronous. `options` have passed validate(). kCorrupt while the
-  /// directory is marked (kv/cluster/identity/quarantine.h): once `log` and then `scrub` have run
-  /// what was posted to them, open again, and the node begins anew.
+  /// Locks the directory, writes this boot's identity and, if the cluster is bootstrapped, opens
+  /// and recovers the log and engine. Synchronous. `options` must have passed validate(). Fails
+  /// with kCorrupt while the directory is marked (kv/cluster/identity/quarantine.h): let the `log`
+  /// and then the `scrub` executor run their tasks, and open again to start the node afresh.
   [[nodiscard]] static Result<std::shared_ptr<Node>> open(const NodeSeams& seams, Options options);
   ~Node();
   Node(const Node&) = delete;
@@ -61,22 +61,22 @@ class Node {
   [[nodiscard]] Result<void> start();
 
   // Every call that takes a Caller passes the gate (gate.h) first. A refused call without a
-  // callback does nothing and shows nothing.
-  // Each callback runs once, on the home executor; possibly inside the call.
+  // callback has no effect and reveals nothing. Each callback runs once, on the event loop,
+  // possibly before the call returns.
   void put(std::string key, std::string value, WriteOptions options, Callback<PutResult> done,
            Caller who = {});
   void remove(std::string key, WriteOptions options, Callback<RemoveResult> done, Caller who = {});
   void write(WriteBatch batch, WriteOptions options, Callback<BatchResult> done, Caller who = {});
-  /// Runs `submit`, which makes one write. If the node is alone and idle, it then logs, applies and
-  /// answers that write as far as it can without waiting for another thread. The node must not be
-  /// on the stack.
+  /// Runs `submit`, which makes one write. If the node is standalone and idle, it then logs,
+  /// applies and answers that write as far as it can without waiting for another thread. Must not
+  /// be called from within the node's own code or callbacks.
   void run_straight(const std::function<void()>& submit);
   void remove_prefix(std::string prefix, RemovePrefixOptions options,
                      Callback<RemovePrefixResult> done, Caller who = {});
   void get(std::string key, ReadOptions options, Callback<ReadResult> done, Caller who = {});
   void scan(ScanOptions options, Callback<ScanResult> done, Caller who = {});
   void request(Request request, Callback<Reply> done, Caller who = {});
-  /// Like request(), with the type of the reply.
+  /// Like request(), but passes `done` the request's own reply type.
   template <class Asked>
   void ask(Asked asked, Callback<typename Asked::Reply> done, Caller who = {}) {
     auto typed = [done = std::move(done)](Result<Reply> reply) {
@@ -84,17 +84,17 @@ class Node {
     };
     request(std::move(asked), std::move(typed), std::move(who));
   }
-  /// For the native door: a write, or an opened session, under the session that its client has (or
-  /// none), with what applying it answered. `partition` is ignored for a write. A command
-  /// with a session is sent on to the leader at most once and never numbered anew: after
-  /// kOutcomeUnknown its client may send it again. Only the program may submit a table's command.
+  /// Submits a native client's write or session opening, under the client's session if any. `done`
+  /// gets the result of applying it. `partition` is ignored for a write. A command with a session
+  /// is forwarded to the leader at most once and never renumbered, so its client may resend it
+  /// after kOutcomeUnknown. Only the embedding program may submit a kTable command.
   void client_command(Command&& command, std::uint32_t partition, Timeout timeout,
                       std::function<void(Result<Answer>)> done, Caller who = {});
   void client_command(const Command& command, std::uint32_t partition, Timeout timeout,
                       std::function<void(Result<Answer>)> done, Caller who = {}) {
     client_command(Command(command), partition, timeout, std::move(done), std::move(who));
   }
-  /// Like client_command(), and says where the time went.
+  /// Like client_command(), but also passes `done` the timing of each phase.
   void explained_command(Command command, std::uint32_t partition, Timeout timeout,
                          std::function<void(Result<Answer>, TimingPtr)> done, Caller who = {});
   void view(ReadOptions options, Callback<std::shared_ptr<const PartitionsView>> done,
@@ -103,70 +103,71 @@ class Node {
   void move_leader(std::uint32_t partition, std::uint64_t to, Timeout timeout,
                    Callback<std::uint64_t> done, Caller who = {});
 
-  /// These two ask a BeginBackupRequest and a BackupPieceRequest.
+  /// backup() submits a BeginBackupRequest, and backup_next() a BackupPieceRequest.
   void backup(Callback<std::uint64_t> done, Caller who = {});
   void backup_next(std::uint64_t handle, Callback<std::optional<std::string>> done,
                    Caller who = {});
 
   [[nodiscard]] std::vector<std::string> not_ready_reasons(Caller who = {}) const;
-  /// For a node alone: whether its start is over, even if it is not ready. It fails after a fault.
+  /// Says whether a standalone node has finished starting, even if not ready. Fails after a fault.
   [[nodiscard]] Result<bool> has_started() const;
   [[nodiscard]] ClusterView cluster(Caller who = {}) const;
-  /// Returns the gate's refusal of a report or a switch, if any. Observers see the question.
+  /// Returns the gate's refusal if the caller lacks `permission`. Request observers see this check.
   [[nodiscard]] std::optional<Error> permits(Permission permission, const Caller& who) const;
-  /// Like permits() for Permission::kInspect, but no observer sees it.
+  /// Like permits() for Permission::kInspect, but does not notify the request observers.
   [[nodiscard]] std::optional<Error> refuse_inspection(const Caller& who) const;
   /// Says whether the gate lets this caller see reports and the cluster map.
   [[nodiscard]] bool may_inspect(Caller who) const;
   /// Returns the id of the user whom the caller's credentials name, or 0 if they name none.
   [[nodiscard]] std::uint64_t user_of(const Caller& who) const;
   [[nodiscard]] PartitionSummary summary() const;
-  /// Without a key it names a leader only if there is one partition.
+  /// Returns the leader of the key's partition. Without a key, this works only with one partition.
   [[nodiscard]] LeaderHint leader_hint(std::optional<std::string_view> key) const;
   [[nodiscard]] LeaderHint leader_hint_of(raft::GroupId group) const;
   [[nodiscard]] const PartitionMap& partition_map() const;
-  /// Tells `done` whether the group's replica here has reached a read index that was asked for now.
+  /// Requests a read index, and tells `done` whether the group's local replica has reached it.
   void await_read_index(raft::GroupId group, Timeout timeout, std::function<void(bool)> done);
   [[nodiscard]] bool leads_a_partition() const;
   /// Says whether a load balancer should send requests here.
   [[nodiscard]] bool takes_requests() const;
-  /// Calls `done` once the first partition's replica here has applied the revision of a write that
-  /// this node has made, or cannot.
+  /// Calls `done` once the local replica of partition 0 has applied `written`, the revision of a
+  /// write made through this node, or once the wait has failed.
   void catch_up(Revision written, Timeout timeout, std::function<void()> done);
-  /// The native door keeps one map for all its clients, and asks may_inspect() for each.
+  /// Returns the cluster map without checking rights. The native protocol's server shares one map
+  /// among all its clients, and calls may_inspect() for each client.
   [[nodiscard]] ClusterMap cluster_map() const;
   /// Says whether a write may name a min_revision.
   [[nodiscard]] bool orders_writes() const;
   /// Returns the cluster's date, in milliseconds since 1970.
   [[nodiscard]] std::uint64_t date_ms() const;
-  /// Of a partition, as far as this node knows; 0: it does not.
+  /// Returns the partition's leader, or 0 if this node knows none.
   [[nodiscard]] raft::NodeId leader_of_partition(std::uint32_t partition) const;
   [[nodiscard]] RingView ring(std::string_view key, Caller who = {}) const;
   [[nodiscard]] std::vector<Sample> metrics(Caller who = {}) const;
   [[nodiscard]] NodeStatus status(Caller who = {}) const;
   [[nodiscard]] std::vector<SlowRequest> slow_requests(Caller who = {}) const;
-  /// Others lead from now on, as long as there are any; or no longer.
+  /// Turns draining on or off. A draining node leaves leadership to other nodes, if there are any.
   void drain(bool on, Caller who = {});
   [[nodiscard]] std::uint64_t id() const;
-  /// `edit` changes only options whose rows are live (kv/types/option_table.h).
+  /// Edits the options at run time. `edit` may change only live options (kv/types/option_table.h).
   void reconfigure(const std::function<void(Options&)>& edit);
   [[nodiscard]] BackupLedger& backup_ledger();
 
-  /// Finishes what is in flight (bounded), hands leadership over, flushes, writes the clean-stop
-  /// mark; then `done`, within about two seconds of the seams' clock. Requests meanwhile get
-  /// kShuttingDown.
+  /// Finishes requests in flight within a time limit, transfers leadership, flushes, and writes the
+  /// clean-stop marker. Calls `done` within about two seconds on NodeSeams::clock. Requests that
+  /// arrive meanwhile get kShuttingDown.
   void stop(std::function<void()> done);
-  /// After `done` of stop(): lets go of the directory and the transport. Until it is destroyed it
-  /// answers everything with kShuttingDown.
+  /// Releases the directory and the transport. Call it after stop() has completed. Until the node
+  /// is destroyed, it answers everything with kShuttingDown.
   void release();
-  /// A seam caught a broken invariant of ours: serve nothing any more.
+  /// Stops all service, because a NodeSeams implementation has caught a broken invariant.
   void fail(const std::string& what);
 
   // For tests and the simulator's oracles.
   void set_gate_rule(GateRule rule);
   void observe(RequestObserver& observer);
-  [[nodiscard]] Engine* engine();                   // null while unfounded
-  [[nodiscard]] const EventLog* event_log() const;  // likewise
+  [[nodiscard]] Engine* engine();                   // null until the cluster is bootstrapped
+  [[nodiscard]] const EventLog* event_log() const;  // null until the cluster is bootstrapped
   [[nodiscard]] const ClusterRecord& record() const;
   struct GroupStatus {
     raft::GroupId group = 0;
@@ -174,8 +175,8 @@ class Node {
     raft::Term term = 0;
     raft::Index commit = 0, applied = 0, start = 0, last = 0;
     bool leads = false, serves = false;  // serves: leads and has applied its own no-op
-    raft::NodeId member = 0;             // that this replica is; the leader above is one, too
-    bool diverged = false;               // quarantined: a majority's state is another
+    raft::NodeId member = 0;             // this replica's member id; `leader` is a member id too
+    bool diverged = false;               // quarantined: its state differs from the majority's
   };
   [[nodiscard]] std::vector<GroupStatus> groups() const;
   struct GroupGlance {
@@ -184,11 +185,12 @@ class Node {
     raft::Term term = 0;
     raft::NodeId leader = 0;
     raft::Index commit = 0, applied = 0, last = 0;
-    raft::Index config = 0;  // where the configuration stands that it acts by
+    raft::Index config = 0;  // log index of the configuration in effect
   };
-  /// The cheap part of groups(), for looking after each event; replaces what `out` holds.
+  /// Replaces `out` with a subset of groups() that is cheap enough to read after every event.
   void glance(std::vector<GroupGlance>& out) const;
-  /// What the group's log here begins with and holds, oldest first; it acts by the last one.
+  /// Returns the configuration at the start of the group's local log and those in the log, oldest
+  /// first. The last configuration is in effect.
   [[nodiscard]] std::vector<raft::ConfigEntry> configurations(raft::GroupId group) const;
 
  private:

@@ -32,9 +32,9 @@ Intent read_intent(Intent::Kind kind, const ReadOptions& options) {
           .fence = options.fence ? &*options.fence : nullptr};
 }
 
-/// Guards the `take` function of a watch. Batches that it takes do not end their request, so they
-/// skip the rights check of the answer. They are therefore offered only while that check would
-/// change nothing and no observer needs to see them.
+/// Restricts a watch's `take` callback. Batches delivered through `take` do not end the request, so
+/// they skip the rights check on the answer. `take` is therefore called only while that check would
+/// change nothing and no observer needs to see the batches.
 void guard_take(Services& parts, EventsRequest& asked, const AuthContext& pass) {
   const Options& options = parts.runtime.options();
   const auto recorded = [&options] {
@@ -109,7 +109,7 @@ void renew_if_allowed(Services& parts, LeaseRequest&& asked,
   parts.leases.answer({.id = id, .timeout = timeout}, std::move(inspected));
 }
 
-/// Returns a function that lists with the rights of `pass`, and stays valid when `pass` is gone.
+/// Returns a function that scans with the rights of `pass`, and may outlive `pass`.
 ScanFunction scan_as(Services& parts, const AuthContext& pass) {
   return [&parts, user = pass.user](ScanOptions&& options, Callback<ScanResult>&& done) {
     const Caller judged;
@@ -117,8 +117,8 @@ ScanFunction scan_as(Services& parts, const AuthContext& pass) {
   };
 }
 
-/// Opens a session in the partition. For a client that routes by the founding map, it is opened in
-/// all heirs of that partition, because the client uses one session for all their keys.
+/// Opens a session in the partition. If the client routes by the initial map, opens it in every
+/// group that now owns keys of that partition, since the client uses one session for all of them.
 void open_session(Services& parts, Command&& command, std::uint32_t partition, Timeout timeout,
                   Callback<Answer>&& done) {
   const std::uint32_t founded = parts.membership.record().partitions();
@@ -164,7 +164,7 @@ void CommandCall::run(Services& parts, const AuthContext& pass, Callback<Answer>
   if (command.kind == CommandKind::kOpenSession &&
       parts.routes.epoch() != PartitionMap::kFoundingEpoch)
     return open_session(parts, std::move(command), partition, timeout, std::move(done));
-  command.epoch = 0;  // This node routes it, whichever map the client used.
+  command.epoch = 0;  // This node routes the command, whichever map the client used.
   const raft::GroupId group = group_for(command, partition, parts.routes);
   parts.write_router.submit(group, std::move(command), parts.ticker.deadline_of(timeout),
                             std::move(done));
@@ -222,7 +222,7 @@ void ScanCall::run(Services& parts, const AuthContext& pass, Callback<Value>&& d
     parts.queries.scan(std::move(part), std::move(was_read), readable);
   };
   if (!pass.user || readable) return scan(std::move(options), std::move(done));
-  // Check the deadline and the node's state again before each part of the list is read.
+  // Check the deadline and the node's state again before scanning each readable subrange.
   const auto scan_part = [&parts, scan, deadline = parts.ticker.deadline_of(options.read.timeout)](
                              ScanOptions&& part, Callback<Value>&& was_read) {
     const Micros left = deadline - parts.runtime.now();

@@ -1,5 +1,5 @@
-// Each kind of call as a value that an AuthorizedCall can describe to the gate, hand to
-// a part, and hand to it again if rights have changed meanwhile.
+// One struct for each kind of call. An AuthorizedCall describes the struct to the gate, runs it,
+// and runs it again if rights have changed meanwhile.
 #pragma once
 
 #include <cstdint>
@@ -28,13 +28,13 @@ struct Services;
 struct AuthContext {
   const Caller& who;
   AuthStamp auth_stamp{};
-  /// Null if the caller may do everything.
+  /// The user whose rights restrict the call, or null if the caller may do everything.
   std::shared_ptr<const Principal> user{};
 };
 
 /// The default members of a call. Each kind of call hides those that it needs to change.
 struct CallDefaults {
-  /// Whether a read is made again under new rights, because they decide what it reads.
+  /// Whether a read is repeated after a change of rights, because the rights select what it reads.
   static constexpr bool kReadsAgain = false;
 
   [[nodiscard]] static raft::GroupId group_read() { return PolicyCopy::kAllGroups; }
@@ -42,11 +42,11 @@ struct CallDefaults {
   [[nodiscard]] static Micros wait() { return Micros{0}; }
   /// Returns the part of wait() that is left after allow().
   [[nodiscard]] static Micros wait_left() { return Micros{0}; }
-  /// Says whether the call follows moved keys by itself, and so must not be repeated for them.
+  /// Says whether the call itself handles keys that change partition, and so must not be retried.
   [[nodiscard]] static bool follows_keys() { return false; }
   /// Runs once, before a call that may be made several times.
   static void prepare(Services& /*parts*/) {}
-  /// Takes out of a result what the user may not see. Returns false if the call is to go on.
+  /// Removes from a result what the user may not see. Returns false if the call must run again.
   template <class T>
   [[nodiscard]] static bool conclude(const Principal& /*user*/, T& /*result*/, Micros /*waited*/) {
     return true;

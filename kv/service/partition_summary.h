@@ -1,4 +1,4 @@
-// What a node knows of its partitions without asking anybody.
+// What a node knows about its partitions without contacting other nodes.
 #pragma once
 
 #include <cstdint>
@@ -15,7 +15,7 @@ struct PartitionSummary {
   std::uint32_t partitions = 0;  // in the whole cluster
   std::uint64_t leader = 0;      // a node's id, or 0 if none is known
   std::uint64_t term = 0;
-  bool serves_reads = false;  // from its own state, without a quorum
+  bool serves_reads = false;  // the node can read its own state, without a quorum
   /// These four fields are 0 at a node without a replica.
   Revision revision = 0;
   Revision compacted = 0;  // see HistoryState

@@ -17,11 +17,11 @@ namespace cairn::kv {
 namespace {
 
 constexpr Micros kRecordTimeout = std::chrono::seconds{2};
-/// A leader suspends itself once a follower has been ahead of its log for this long. A follower
-/// that can tell by the terms that its entries differ has withdrawn by then.
+/// A leader suspends itself once a follower has been ahead of its log for this long. The delay lets
+/// a follower withdraw first, if it can tell from the terms that its entries differ.
 constexpr Micros kOutrunFor = std::chrono::milliseconds{1'500};
 
-/// Says whether a follower has committed entries behind the end of this leader's log.
+/// Says whether a follower has committed entries beyond the end of this leader's log.
 bool outruns_leader(const Replica& replica, const raft::Message& message) {
   const auto* ack = std::get_if<raft::AppendReply>(&message.body);
   return ack != nullptr && !ack->rejected && ack->index > replica.last() && replica.leads() &&
@@ -30,7 +30,7 @@ bool outruns_leader(const Replica& replica, const raft::Message& message) {
 
 }  // namespace
 
-/// No peer stores the boot of a suspended node, so its starts need not count.
+/// Calls announce_boot() before a hello, except on a suspended node, whose boot no peer stores.
 void PeerDispatch::before_hello(const std::function<void()>& go_on) {
   parts_.suspension.active() ? go_on() : parts_.directory.announce_boot(go_on);
 }
@@ -53,8 +53,8 @@ net::HelloReply PeerDispatch::reply_to_refused(const net::Hello& hello, Verdict 
 }
 
 void PeerDispatch::on_refused(NodeNumber peer, const net::PeerRefusal& refusal) {
-  // Only these refusals are sure to state whether access control is on. The others may follow a
-  // hello, which has stated it.
+  // Trust the refusal's access_control flag only if it is set or the verdict is kUnknownNode. Other
+  // refusals may omit the flag, and may follow a hello that has stated it.
   if (refusal.access_control || refusal.verdict == Verdict::kUnknownNode)
     parts_.access.stand_in.hear(peer, refusal.access_control);
   parts_.admission.on_refused(peer, refusal);

@@ -115,8 +115,8 @@ bool serve_get(Services& parts, const PeerRequest& asked) {
 bool serve_scan(Services& parts, const PeerRequest& asked) {
   auto scan = decode_scan_request(asked.body);
   if (!scan || !parts.life.serves_reads()) return false;
-  // Serve a pinned list even without a replica: the answer must say that the pin is gone, so that
-  // the list begins again.
+  // Serve a pinned scan even without a replica: the answer must say that the pin is gone, so that
+  // the scan restarts.
   const bool pinned =
       scan->pin.use == PinRequest::Use::kAdvance || scan->pin.use == PinRequest::Use::kResume;
   if (!pinned && !can_read(parts, scan->group)) return false;
@@ -184,7 +184,7 @@ bool serve_relayed(Services& parts, const PeerRequest& asked) {
   return true;
 }
 
-/// Serves the steps of requests across partitions that change nothing.
+/// Serves the read-only steps of operations that span partitions.
 bool serve_across(Services& parts, const PeerRequest& asked) {
   if (!parts.life.serves_reads()) return false;
   if (turned_away(parts, asked, {Intent::Kind::kCoordinate})) return true;
@@ -214,7 +214,7 @@ bool serve_quota(Services& parts, const PeerRequest& asked) {
 bool serve_backup(Services& parts, const PeerRequest& asked) {
   const auto backup = decode_backup_request(asked.body);
   if (!backup || !parts.life.serves_reads()) return false;
-  // Only a new stream without a cut needs the replica: cuts and begun streams outlive it.
+  // Only a new stream of the current state needs the replica: open streams and `cut`s outlive it.
   if (backup->cut == 0 && backup->sequence == 0 && !can_read(parts, backup->group)) return false;
   if (turned_away(parts, asked, {Intent::Kind::kBackupPiece})) return true;
   parts.backups.serve(asked.reply.peer, *backup, asked.reply);

@@ -25,8 +25,8 @@ Callback<T> as_reply(Callback<Reply>&& done) {
   };
 }
 
-// Each kind has an answer(), which takes the AuthContext if it depends on who asks. A kind that a
-// node without a replica passes to another node has an answer_peer() too.
+// Each kind of request has an answer(), which takes the AuthContext if the caller matters. A kind
+// that a node without a replica relays to another node has an answer_peer() too.
 
 // Transactions.
 void answer(Services& parts, Txn&& txn, const AuthContext& pass, Callback<Reply> done) {

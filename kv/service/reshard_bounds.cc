@@ -37,9 +37,9 @@ std::vector<NodeNumber> holders_of(const ClusterRecord& record, std::uint32_t pa
   return nodes;
 }
 
-/// Warns if a merge would take a partition over its limits of holdings or history. Fewer partitions
-/// then share the same load, each with the same limits. The estimate extrapolates from the
-/// partitions on this node.
+/// Warns if a merge would take a partition over its limits on history, leases, locks and the like.
+/// Fewer partitions then share the same load, each with the same limits. The estimate extrapolates
+/// from the partitions on this node.
 void warn_of_merged_bounds(const Services& parts, ReshardPlan& plan) {
   HoldingAmounts held{}, room{};
   std::uint64_t history_max = 0;
@@ -63,7 +63,7 @@ void warn_of_merged_bounds(const Services& parts, ReshardPlan& plan) {
       plan.warnings.push_back("a partition would hold about " + std::to_string(each) +
                               " of at most " + std::to_string(most) + " " + words + ": " + advice);
   };
-  // A session is in every partition that its client uses, so sessions do not add up.
+  // Sessions are not checked: each is in every partition that its client uses, so they do not sum.
   for (const HoldingKind kind :
        {kHeldIdempotencyKeys, kHeldAnswerBytes, kHeldLeases, kHeldLocks, kHeldLockBytes})
     check(held.at(kind), room.at(kind), kHoldingKinds.at(kind).words,
@@ -81,7 +81,7 @@ bool keeps_history(const Services& parts) {
   return parts.runtime.options().history.count() > 0;
 }
 
-/// What a giver deletes is not counted as free, since it takes a compaction to return the space.
+/// Keys that a source partition deletes do not count as freed: only a compaction returns the space.
 void add_disk_needs(const ClusterRecord& record, const PrefixUsage& all, bool history,
                     ReshardPlan& plan) {
   if (plan.moves.empty()) return;

@@ -8,13 +8,13 @@
 
 namespace cairn::kv {
 
-/// Says whether givers keep the past of the keys that they hand over.
+/// Says whether history is on, so that a partition keeps old versions of the keys it hands over.
 [[nodiscard]] bool keeps_history(const Services& parts);
 /// Adds to `plan` the disk space that each node needs. This function is pure, and slow for
 /// thousands of partitions.
 void add_disk_needs(const ClusterRecord& record, const PrefixUsage& all, bool history,
                     ReshardPlan& plan);
-/// Adds to `plan` the free space of those disks, and a warning for each limit that it would exceed.
+/// Adds the free space of each disk in `plan`, and a warning for each limit the plan would exceed.
 void add_warnings(const Services& parts, ReshardPlan& plan);
 
 }  // namespace cairn::kv

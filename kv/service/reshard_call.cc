@@ -14,9 +14,9 @@
 namespace cairn::kv {
 namespace {
 
-/// The estimate of the time assumes a modest machine that also serves clients.
+/// The rates used to estimate a plan's duration, for a modest machine that also serves clients.
 constexpr double kMovedBytesPerSecond = 10e6, kMovedKeysPerSecond = 50e3, kMovesPerSecond = 20;
-/// A scan is this many times as fast as a copy. Each move scans the whole of its giver.
+/// A scan is this many times as fast as a copy. Each move scans its whole source partition.
 constexpr double kScansPerCopy = 20;
 
 /// Estimates the bytes and the time of each move. Hashing spreads the keys evenly, so a move's
@@ -43,9 +43,9 @@ ReshardPlan estimated_plan(const PartitionMap& map, std::uint32_t count, const P
   return plan;
 }
 
-/// One ReshardRequest: reads the cluster's state, makes a plan, and records the new count. The
-/// reads get only a part of the time, and the call goes on without them, because a silent partition
-/// must not keep an operator from reversing a change.
+/// Handles one ReshardRequest: reads the cluster's state, makes a plan, and records the new count.
+/// The reads get only a part of the timeout, and their failure is ignored, because an unresponsive
+/// partition must not keep an operator from reversing a change.
 class ReshardCall : public std::enable_shared_from_this<ReshardCall> {
  public:
   ReshardCall(Services& parts, const ReshardRequest& asked, Callback<ReshardPlan> done)
@@ -138,8 +138,8 @@ class ReshardCall : public std::enable_shared_from_this<ReshardCall> {
         /*linearizable=*/false);
   }
 
-  /// Records the requested count, and answers with `made`. A node that has stopped working gets its
-  /// refusal from here too.
+  /// Records the requested partition count, and answers with `made`. If this node has stopped
+  /// working, admin.reshard() supplies the refusal.
   void record(ReshardPlan made = {}) {
     parts_.admin.reshard(asked_, deadline_,
                          [made = std::move(made),

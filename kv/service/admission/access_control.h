@@ -1,4 +1,4 @@
-// Owns this node's instances of the parts in kv/access, and connects them.
+// Owns and connects this node's access control components (kv/access).
 #pragma once
 
 #include <chrono>

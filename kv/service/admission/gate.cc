@@ -32,7 +32,7 @@ std::uint64_t data_bytes_of(const Command& command) {
         promised += put.key.size() + put.value_bytes;
     return promised;
   }
-  if (history_command_of(command)) return 0;  // a shorter history is a way out of a full disk
+  if (history_command_of(command)) return 0;  // shortening history can free a full disk
   if (is_range_txn_without_puts(command)) return 0;
   // Changes of rights count as no data, so that a token can be revoked on a nearly full disk.
   if (command.kind == CommandKind::kTable && command.table == kPolicyTable) return 0;
@@ -127,7 +127,7 @@ std::optional<Error> Gate::check_forwarded(const Intent& what) {
   if (what.command == nullptr) return std::nullopt;
   if (auto refused = refuse_changes(life_, membership_)) return refused;
   if (steers_handover(*what.command)) return std::nullopt;
-  if (ends_transactions(*what.command)) return std::nullopt;  // Its Prepare took the space.
+  if (ends_transactions(*what.command)) return std::nullopt;  // Prepare reserved the space.
   return take_space(is_lease_upkeep(*what.command) ? 0 : data_bytes_of(*what.command));
 }
 

@@ -1,6 +1,6 @@
-// The one gate that every request passes before a node acts on it, whichever protocol it came
-// through. The checks of rights, of the node's state, of time, of limits and of disk space stand
-// here, once.
+// Admission control: every request passes this gate before a node acts on it, whichever protocol it
+// came through. Rights, the node's state, timeouts, limits and disk space are checked here, in one
+// place.
 #pragma once
 
 #include <cstdint>
@@ -47,7 +47,7 @@ class Gate {
     if (sees_all) observers_.insert(observers_.begin(), &limiter);
     credentials_observer_ = sees_all ? nullptr : &limiter;
   }
-  /// Says whether announce() would show this caller's request to anybody.
+  /// Says whether announce() would show this caller's request to any observer.
   [[nodiscard]] bool is_observed(const Caller& who) {
     return !observers_.empty() ||
            (credentials_observer_ != nullptr && rights_.shows_wrong_credentials(who));

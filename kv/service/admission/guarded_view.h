@@ -13,7 +13,7 @@
 
 namespace cairn::kv {
 
-/// Shares the node's copy of the policy, and the date for tokens, with readers on any thread.
+/// Shares the node's access policy, and the date for token expiry, with readers on any thread.
 class PublishedPolicy {
  public:
   struct Moment {

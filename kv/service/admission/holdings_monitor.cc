@@ -10,15 +10,15 @@
 namespace cairn::kv {
 namespace {
 
-/// A room is reported as nearly full at this ratio. Fair sharing begins to refuse at 0.9, so the
-/// warning comes first.
+/// A shared capacity (Room) is reported as nearly full at this ratio. Fair sharing begins to refuse
+/// requests at 0.9, so the warning comes first.
 constexpr double kRoomNearlyFull = 0.8;
 constexpr double kRoomFineAgain = 0.7;
 constexpr Micros kRoomsLookEvery = std::chrono::seconds{1};
 constexpr std::size_t kHoldersShown = 10;     // the most users listed for each kind
 constexpr std::size_t kUserWarningsMax = 10;  // in one status, and in the log per check
 
-using Holder = std::pair<std::uint64_t, std::uint64_t>;  // a user, and what it holds
+using Holder = std::pair<std::uint64_t, std::uint64_t>;  // a user's id and the amount held
 
 std::vector<Holder> largest_holders(const std::map<std::uint64_t, std::uint64_t>& by_user) {
   std::vector<Holder> holders(by_user.begin(), by_user.end());
@@ -200,7 +200,7 @@ void HoldingsMonitor::add_status(const Principal* viewer, NodeStatus& status) co
       status.counts.emplace_back(room.words + " of user " + viewer->name, own->second);
     }
   }
-  // The cluster serves everybody else as usual, so none of these is urgent.
+  // Warnings about users near their limits are not urgent: all other users are served as usual.
   std::size_t shown = 0;
   for (const UserHolding& holding : users_near_limits(kRoomNearlyFull))
     if ((sees_all || holding.user == viewer->id) && ++shown <= kUserWarningsMax)

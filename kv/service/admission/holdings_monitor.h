@@ -38,12 +38,12 @@ class HoldingsMonitor {
         places_(std::move(places)) {}
 
   /// Refuses a watch or a lock request that would wait, if the user has used up its share of the
-  /// places for waiting requests.
+  /// slots for waiting requests.
   [[nodiscard]] std::optional<Error> admit(const Principal& user, const Request& request,
                                            Callback<Reply>& done);
 
-  /// Runs a few times a second. Logs when a room or a user comes close to its limit, and when it
-  /// has space again.
+  /// Runs a few times a second. Logs when a shared capacity or a user comes close to its limit, and
+  /// when usage has fallen again.
   void tick();
   /// Adds counts and warnings to `status`. `viewer` is null if the embedding program asks. Only
   /// administrators see what other users hold.
@@ -66,7 +66,7 @@ class HoldingsMonitor {
     [[nodiscard]] std::string warning() const;
   };
 
-  /// What one user holds of a kind that has a limit for each user.
+  /// One user's usage of a resource that has a per-user limit.
   struct UserHolding {
     std::uint64_t user = 0;
     std::string words, flag, where;

@@ -1,4 +1,4 @@
-// The gate's checks of what a request says about leases, locks and fences.
+// The gate's validation of lease requests, lock requests and fencing tokens.
 #pragma once
 
 #include <optional>

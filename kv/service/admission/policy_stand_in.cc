@@ -70,7 +70,7 @@ void PolicyStandIn::hear(NodeNumber peer, bool access_control) {
     peers_with_access_control_.insert(peer);
 }
 
-/// Says whether a partition's replica here has caught up, and so would hold any policy.
+/// Says whether a local partition replica has caught up, and so would have the policy if any.
 bool PolicyStandIn::has_current_partition() const {
   return needs_.life.works() && std::ranges::any_of(needs_.replicas.all(), [](const auto& one) {
            return one.first != kMetadataGroup && one.second->caught_up();

@@ -28,7 +28,7 @@ class PolicyStandIn {
   void recall();
   /// Keeps the policy on disk for recall(), unless it is there already.
   void remember(const std::shared_ptr<const Policy>& policy);
-  /// Notes what a peer has said about access control in its cluster.
+  /// Records whether a peer has reported that access control is on in its cluster.
   void hear(NodeNumber peer, bool access_control);
 
   /// Returns a request's refusal, if any. Is called only while the node's policy copy is empty.

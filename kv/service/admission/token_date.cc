@@ -16,14 +16,14 @@ namespace cairn::kv {
 namespace {
 
 /// The date is stored this long before a token expires, which is longer than an idle node sleeps. A
-/// restart within that time ends the token early.
+/// restart within that time makes the token expire early.
 constexpr std::uint64_t kStoredAheadMs = 3'000;
 constexpr std::uint64_t kDateToleranceMs = 1'000;
 constexpr Micros kTokenDateRetry = std::chrono::seconds{10};
 /// This suffix marks a stored date that no peer has confirmed.
 constexpr std::string_view kUnconfirmedSuffix = " unconfirmed";
 
-/// Says whether a majority has agreed on a date that is not behind the data.
+/// Says whether a majority has agreed on a date that is not behind the newest revision's timestamp.
 bool has_plausible_date(const ClusterClock& clock) {
   return clock.agreed_date_ms() + kDateToleranceMs >=
          kRevisionEpochMs + (clock.newest_revision() >> kRevisionCounterBits);
@@ -70,7 +70,7 @@ bool TokenDate::clocks_went_back() {
   const ClusterClock& clock = runtime_.cluster_clock();
   const std::uint64_t agreed_ms = clock.agreed_date_ms();
   if (agreed_ms == 0) return false;
-  // A step back is no correction if it comes from peers that started with their clocks behind.
+  // Ignore a backward step caused by peers that started with their clocks behind.
   return agreed_ms + kDateToleranceMs < std::exchange(last_agreed_ms_, agreed_ms) &&
          clock.offset() <= std::chrono::milliseconds{kDateToleranceMs};
 }
@@ -79,7 +79,7 @@ void TokenDate::store(std::uint64_t date_ms) {
   storing_ = true;
   is_ahead_ = false;
   const ClusterClock& clock = runtime_.cluster_clock();
-  // A date that was counted on from the stored date is only as certain as the stored date.
+  // A date extrapolated from the stored date is only as certain as the stored date.
   const bool is_unconfirmed = date_ms > clock.date_ms()
                                   ? is_unconfirmed_ && !has_plausible_date(clock)
                                   : !clock.is_confirmed();

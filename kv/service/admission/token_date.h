@@ -1,5 +1,5 @@
 // Keeps expired tokens expired when a node starts with its clock behind. It stores the date
-// whenever a token is about to expire, and the next start judges tokens by no earlier date.
+// whenever a token is about to expire; after a restart, expiry checks use at least that date.
 #pragma once
 
 #include <cstdint>

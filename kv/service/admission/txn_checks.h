@@ -1,4 +1,4 @@
-// The gate's checks of transactions and of what a write asks beyond its operations. Each refusal
+// The gate's checks of transactions, and of a write's requirements, leases and ttls. Each refusal
 // names the member at fault as the JSON form does, such as "then[2]".
 #pragma once
 

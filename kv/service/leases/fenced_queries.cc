@@ -9,7 +9,7 @@
 namespace cairn::kv {
 namespace {
 
-/// Removes the fence from `options`, and adapts them to the read between the fence's two checks.
+/// Removes and returns the fence, and makes the read between the fence's two checks linearizable.
 Fence take_fence(ReadOptions& options) {
   options.consistency = Consistency::kLinearizable;
   options.max_age = {};

@@ -1,5 +1,5 @@
-// Gets and lists that carry a fence. The holder of a lock reads to see what all earlier holders
-// wrote, so such a read is linearizable whatever it asks for.
+// Gets and scans that carry a fencing token. A lock's holder must see what all earlier holders
+// wrote, so such a read is linearizable whatever consistency it asks for.
 #pragma once
 
 #include <string>

@@ -12,8 +12,8 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::size_t kKeepAlivesGatheredMax = 131'072;
-/// The pause between two rounds grows by this much for each keep-alive of the last round, because
-/// an entry costs as much as a hundred keep-alives in it. A keep-alive that comes alone is sent at
+/// The pause between two batches grows by this much for each keep-alive in the last batch, because
+/// a log entry's overhead equals the cost of a hundred keep-alives. A lone keep-alive is sent at
 /// once.
 constexpr Micros kPausePerKeepAlive{500};
 constexpr Micros kKeepAlivePauseMax = std::chrono::milliseconds{100};
@@ -113,7 +113,8 @@ void KeepAlives::tick() {
   for (auto& [group, queue] : queues_) {
     for (Call& call : queue.gathered)
       if (call.done && call.deadline <= now) unsent.push_back(std::exchange(call.done, {}));
-    // Calls with the entry's own deadline wait for its result, which says whether it was proposed.
+    // Time out only the calls whose deadline is before the log entry's. The others wait for the
+    // entry's result, which says whether it was proposed.
     for (Call& call : queue.sent)
       if (call.done && call.deadline <= now && call.deadline < queue.sent_deadline)
         unanswered.push_back(std::exchange(call.done, {}));

@@ -28,7 +28,7 @@ class KeepAlives {
 
   KeepAlives(NodeRuntime& runtime, LeaseCalls& calls) : runtime_(runtime), calls_(calls) {}
 
-  /// Fails with kLeaseNotFound if the lease has ended.
+  /// Queues a renewal for the group's next batch. Fails with kLeaseNotFound if the lease has ended.
   void renew(raft::GroupId group, const Renewal& renewal, Micros deadline, Callback<Renewed> done);
   /// Fails the calls that are past their deadline.
   void tick();
@@ -46,10 +46,10 @@ class KeepAlives {
     std::vector<Call> sent;
     Micros sent_deadline{0};
     bool busy = false;     // an entry is in flight, or has just failed
-    bool hurried = false;  // a call has no time to wait for the next round
+    bool hurried = false;  // a queued call cannot wait for the next round
   };
 
-  /// Sends what has gathered in all partitions, and begins the next pause.
+  /// Sends the queued keep-alives of all partitions, and begins the next pause.
   void begin_round();
   void send(raft::GroupId group);
   void answered(raft::GroupId group, const Result<LeaseReport>& report);

@@ -19,7 +19,7 @@ constexpr Micros kMaintainWithin = std::chrono::seconds{5};
 constexpr Micros kPostponedRemovalPause = std::chrono::milliseconds{20};
 constexpr std::size_t kGatheredKeyBytesMax = 4u << 20;
 constexpr unsigned kMapsPerVisitMax = 1000;
-/// As the `since` of visit(), this selects the branches alone: no partition changes after it.
+/// Pass this as `since` to make visit() select only `branches`: no partition has a later epoch.
 constexpr std::uint32_t kOnlyBranches = UINT32_MAX;
 
 /// Asks a peer about a lease. Sent for the metadata group, it asks for the number of partitions.
@@ -129,8 +129,8 @@ void LeaseBranches::serve_peer(std::string_view body, Micros deadline, Callback<
   calls_.read_lease(asked->group, asked->id, deadline, was_read, asked->with_keys);
 }
 
-/// The branch is made first, then registered in the home, and only then made permanent. So the home
-/// knows every branch that has keys, and a branch that the home never hears of ends by itself.
+/// Creates the branch, registers it in the lease's home partition, and only then makes it
+/// permanent. So the home knows every branch that has keys, and an unregistered branch expires.
 void LeaseBranches::attach(raft::GroupId group, const LeaseStatus& home, bool was_there,
                            Micros deadline, Callback<void> done) {
   if (home.ended()) return end_branch(group, home, deadline, done);
@@ -189,7 +189,7 @@ void LeaseBranches::gather_keys(Lease lease, const std::vector<std::uint32_t>& p
   visit(partitions, kOnlyBranches, deadline, add_keys,
         [this, all, deadline, done = std::move(done)](const Result<void>& gathered) {
           if (!gathered) return done(gathered.error());
-          // Check that the lease still lives: if it has ended, some branches showed no keys.
+          // Check that the lease is still alive. If it has ended, the keys may be incomplete.
           read(named_home(all->id), all->id, false, deadline, [=](const Result<LeaseReport>& home) {
             if (!home) return done(home.error());
             home->leases.front().ended() ? done(lease_not_found()) : done(*all);

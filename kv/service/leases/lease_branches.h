@@ -27,12 +27,12 @@ class LeaseBranches {
                 LeaseCalls& calls)
       : runtime_(runtime), routes_(routes), levels_(levels), calls_(calls) {}
 
-  /// Says whether leases can have such branches in this cluster.
+  /// Says whether this cluster's leases can have branches that LeaseBranches manages.
   [[nodiscard]] bool in_use() const {
     return routes_.resharding() || (routes_.partitions() > 1 && levels_.allows_spanning());
   }
-  /// Says whether branches may exist. Other nodes may have heard of feature level 5 sooner, and
-  /// made some.
+  /// Says whether branches may exist. Other nodes may have learned of feature level 5 before this
+  /// node, and created branches.
   [[nodiscard]] bool may_exist() const {
     return routes_.partitions() > 1 && levels_.others_may_span();
   }
@@ -54,8 +54,8 @@ class LeaseBranches {
   /// Fails with kForbidden unless the user may delete the keys of all branches.
   void may_revoke(const LeaseStatus& home, AuthStamp auth_stamp, Micros deadline,
                   Callback<void> done);
-  /// Removes the keys of all branches of a lease that has ended, and gives the highest revision.
-  /// It also follows the keys that were handed over after the map of the epoch `since`.
+  /// Removes an ended lease's keys from all its branches, and passes the highest revision to
+  /// `done`. Also removes the keys that moved to other partitions after map epoch `since`.
   void end_branches(const LeaseStatus& home, std::uint32_t since, Micros deadline,
                     Callback<Revision> done);
   /// Repeats a step of a removal until no key is left in that group. Only the first step carries

@@ -35,27 +35,27 @@ class LeaseCalls {
         writes_(writes) {}
 
   /// Returns an error if no command may be sent now. Later steps of a request need this check,
-  /// because the gate has seen only the first.
+  /// because the gate has checked only the first step.
   [[nodiscard]] std::optional<Error> refuse_now() const {
     return refuse_changes(life_, membership_);
   }
-  /// Takes the command through the group's log, wherever its leader is. If the command is about a
-  /// lease, the report that reaches `done` is sure to contain that lease.
+  /// Submits the command to the group's leader, local or remote. If the command is about a lease,
+  /// the report that reaches `done` is sure to contain that lease.
   void send(raft::GroupId group, const LeaseCommand& command, Micros deadline, Done done,
             std::string idempotency_key = {});
 
   [[nodiscard]] Reads& reads() { return reads_; }
-  /// These two functions read this node's replica, linearizably.
+  /// read_lease() and read_lock() read this node's replica, linearizably.
   void read_lease(raft::GroupId group, LeaseId id, Micros deadline, Done done,
                   bool with_keys = true);
   void read_lock(raft::GroupId group, std::string name, Micros deadline, Done done);
-  /// Reads the size of the newest map from the metadata group's replica here, linearizably.
+  /// Reads the current partition count from the local replica of the metadata group, linearizably.
   void count_partitions(Micros deadline, Callback<std::uint32_t> done);
   [[nodiscard]] std::uint32_t founding_partitions() const {
     return membership_.record().partitions();
   }
 
-  /// Calls `done` after a while, or with an error when the node stops.
+  /// Calls `done` after `time`, or with an error when the node stops.
   void pause(Micros time, Callback<void> done);
   void end_all(const Error& error);
 

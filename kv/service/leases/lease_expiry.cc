@@ -10,20 +10,20 @@
 namespace cairn::kv {
 namespace {
 
-/// Lease time is written to the log at least this often, because time that is in no entry is lost
-/// with the leader.
+/// The lease clock is checkpointed to the log at least this often, because time since the last
+/// entry is lost when the leader fails.
 constexpr std::uint64_t kCheckpointMs = 600;
 constexpr Micros kTickTimeout = std::chrono::seconds{5};
-/// The least time between two rounds, which skips every second tick(). With many leases some timer
-/// is always due, mostly just to be set again.
+/// The minimum time between two rounds of expiry, so every second tick() is skipped. With many
+/// leases some timer is always due, mostly just to be rearmed.
 constexpr Micros kRoundsApart = std::chrono::milliseconds{150};
-/// A round has one tick, and one more for each such interval by which expiry has fallen behind.
-/// Writes run between two rounds, and each round costs a sync.
+/// A round proposes one tick entry, plus one for every kLagPerTickMs by which expiry lags. Client
+/// writes run between two rounds, and each round costs a sync.
 constexpr std::uint64_t kLagPerTickMs = 200;
 constexpr std::uint64_t kTicksAtOnceMax = 4;
 /// A round has up to this many ticks while clients write in bulk.
 constexpr std::uint64_t kTicksUnderLoad = 16;
-/// While expiry is behind, clients may write this much for each tick: a quarter of what it ends.
+/// While expiry lags, clients may write this much per tick: a quarter of what a tick can expire.
 constexpr WriteCost kWrittenPerTick{.bytes = 4U << 20, .records = kLeaseStepWork / 4};
 constexpr Micros kTickUnappliedFor = std::chrono::milliseconds{kCheckpointMs};
 
@@ -65,7 +65,7 @@ void LeaseExpiry::look_at(Replica& leader) {
   std::uint64_t ticks = backlog ? std::min(1 + lag_ms / kLagPerTickMs, kTicksAtOnceMax) : 1;
   if (ticks > 1 && timers.earliest_ms < round.began_ms && round.under_way == 0 && !round.writers)
     round.writers = pacer_.make_allowance(group, "keys expire faster than they can be removed");
-  // Keys that were set in bulk expire in bulk, so do not wait for the lag to grow.
+  // Add ticks for new timers before any lag builds up: keys that were set in bulk expire in bulk.
   const std::uint64_t added = timers.count - std::min(timers.count, round.timers);
   if (due) ticks = std::min(ticks + 2 * added / kLeaseStepWork, kTicksUnderLoad);
   round.timers = timers.count;
@@ -94,8 +94,8 @@ void LeaseExpiry::tick_ended(raft::GroupId group, bool applied) {
   if (--round.under_way > 0) return;
   Replica* const still = applied && life_.works() ? replicas_.find(group) : nullptr;
   if (still == nullptr) return round.writers.reset();
-  // Go on at once only with timers that were already due at this tick. With many leases some new
-  // timer is always due, and the ticks would never pause.
+  // Start the next round at once only for timers that were already due at this tick. With many
+  // leases some new timer is always due, and the ticks would never pause.
   const Timers::Shown left = storage_.engine().leases().timers(group);
   if (left.earliest_ms >= round.began_ms) round.writers.reset();
   if (left.earliest_ms <= left.now_ms) look_at(*still);

@@ -43,9 +43,9 @@ class LeaseExpiry {
   struct Round {
     std::uint64_t under_way = 0;
     Micros next_at{0};           // the earliest time for the next round, unless there is a backlog
-    std::uint64_t began_ms = 0;  // in lease time
-    std::uint32_t timers = 0;    // that the group had then
-    std::shared_ptr<WriteAllowance> writers;  // set while the rounds leave overdue timers behind
+    std::uint64_t began_ms = 0;  // the round's start, on the lease clock
+    std::uint32_t timers = 0;    // the group's timer count at the start
+    std::shared_ptr<WriteAllowance> writers;  // throttles writers while expiry falls behind
   };
 
   void look_at(Replica& leader);

@@ -46,9 +46,9 @@ raft::GroupId any_led_group(const Routes& routes, std::uint64_t random) {
   }
 }
 
-/// Wraps `done` of a repeated revocation, so that "not found" is checked with the lease's former
-/// home. A home may leave the map once its last lease is revoked, but its group keeps the first
-/// answer.
+/// Wraps `done` of a retried revocation, so that "not found" is checked with the lease's former
+/// home partition. That partition may leave the map once its last lease is revoked, but its group
+/// still has the first attempt's answer.
 void ask_former_home_if_absent(LeaseCalls& calls, const LeaseRequest& revoke, AuthStamp auth_stamp,
                                Micros deadline, Callback<Lease>& done) {
   done = [&calls, id = revoke.id, key = revoke.idempotency_key, auth_stamp, deadline,
@@ -144,12 +144,12 @@ void LeaseService::answer(LeaseRequest&& request, Callback<Lease>&& done, AuthSt
 void LeaseService::grant(LeaseRequest&& request, AuthStamp auth_stamp, Micros deadline,
                          Callback<Lease>&& done) {
   if (request.id != 0 && routes_.partitions() > 1) return done(chosen_id_refused());
-  // Place the lease by a key if there is one, so that a retry finds the first answer.
+  // Choose the partition by `near` or the idempotency key, so that a retry finds the first answer.
   const std::string& place = request.near.empty() ? request.idempotency_key : request.near;
   const raft::GroupId group =
       place.empty() ? any_led_group(routes_, runtime_.random()) : routes_.group_of(place);
-  // Count by the founding partitions, so that a retry has the same bytes under any map. A group
-  // that has had a handover knows its own partition.
+  // Hash over the cluster's initial partition count, so that a retry encodes the same command under
+  // any map. A group that has had a handover knows its own partition.
   const std::uint32_t partition =
       place.empty() ? partition_in(group)
                     : partition_at(hash_bytes(hashed_part(place), routes_.map().hash()),
@@ -240,8 +240,8 @@ void LeaseService::revoke(LeaseRequest&& request, AuthStamp auth_stamp, Micros d
           !first->has_branches && !first->more && first->leases.front().ended();
       if (was_one_step || !branches_.may_exist() || !routes_.known(home_group(id)))
         return done(revoked);
-      // A repeat looks further back: its first attempt may have begun under any earlier map, and
-      // the home may have forgotten its branches since.
+      // A retry searches from an earlier map epoch: its first attempt may have begun under any
+      // earlier map, and the home partition may have forgotten the lease's branches since.
       std::uint32_t since = epoch;
       if (revoked.replayed) since = first->has_branches ? 0 : PartitionMap::kFoundingEpoch;
       const auto rest =
@@ -262,9 +262,9 @@ void LeaseService::revoke(LeaseRequest&& request, AuthStamp auth_stamp, Micros d
   branches_.read(home_group(id), id, false, deadline, std::move(was_read));
 }
 
-/// Visits the branches of both `before` and a new read of the home. A branch may have been added
-/// since `before`. Or the home's leader may have ended all branches, and the answer must still have
-/// a revision that shows their keys gone.
+/// Ends the branches listed in `before` or in a fresh read of the home partition. The read finds
+/// branches added since `before`. `before` covers branches that the home's leader has already
+/// ended, since the answer's revision must show their keys as removed too.
 void LeaseService::revoke_branches(const LeaseStatus& before, std::uint32_t epoch, Lease revoked,
                                    Micros deadline, const Callback<Lease>& done) {
   auto was_read = [=, this](const Result<LeaseReport>& report) {
@@ -351,8 +351,8 @@ void LeaseService::bind(raft::GroupId group, LeaseId id, bool was_bound, Micros 
               });
 }
 
-/// The branch is made first, then named in the home, then confirmed. The home never names a second
-/// branch, so a step that arrives late cannot bring back a lease that has ended.
+/// Creates the branch, records it in the lease's home partition, then confirms it. The home never
+/// records a second branch, so a late step cannot revive a lease that has ended.
 void LeaseService::follow_home(raft::GroupId group, const LeaseStatus& lease, Micros deadline,
                                const Callback<void>& done) {
   const std::uint32_t partition = partition_in(group);

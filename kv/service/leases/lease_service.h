@@ -43,14 +43,14 @@ class LeaseService {
   void confirm_absence(LeaseId id, Micros deadline, Callback<T>& done);
   void grant(LeaseRequest&& request, AuthStamp auth_stamp, Micros deadline, Callback<Lease>&& done);
   void keep_alive(LeaseId id, Micros deadline, Callback<Lease>&& done);
-  /// Refuses a keep-alive that names another ttl than the lease has.
+  /// Renews the lease, but refuses if `ttl` differs from the lease's ttl.
   void keep_alive_for(LeaseId id, std::chrono::milliseconds ttl, Micros deadline,
                       Callback<Lease>&& done);
   void inspect(raft::GroupId group, LeaseId id, Micros deadline, Callback<Lease> done);
   void revoke(LeaseRequest&& request, AuthStamp auth_stamp, Micros deadline,
               Callback<Lease>&& done);
-  /// Revokes the lease, except in the branches that follow the home. The report is that of the
-  /// first step, with the revision of the last step.
+  /// Revokes the lease, except in the branches that LeaseBranches manages. `done` gets the first
+  /// step's report, with the last step's revision.
   void revoke_at_home(LeaseRequest&& request, AuthStamp auth_stamp, Micros deadline,
                       LeaseCalls::Done&& done);
   /// Ends the branches of a revoked lease. `before` is the home's status before the revocation, and

@@ -13,7 +13,7 @@
 namespace cairn::kv {
 namespace {
 
-/// A waiting inspection asks a quorum again this often, since a cut-off replica sees no change.
+/// A long poll on a lock repeats its quorum read this often: an isolated replica sees no change.
 constexpr std::chrono::seconds kInspectAgainAfter{2};
 constexpr Micros kAcquireAgainAfter = std::chrono::milliseconds{100};
 
@@ -25,7 +25,7 @@ LockState state_of(const std::string& name, const LeaseReport& report, bool gran
   return state;
 }
 
-/// Says whether the claim holds the lock, in a way that no other attempt can give back.
+/// Says whether the claim holds the lock, and cancelling another attempt cannot release it.
 bool is_granted(const Claim& claim, const LeaseReport& report) {
   const std::optional<Claim>& holder = report.lock.holder;
   return holder && holder->ticket == claim.ticket &&
@@ -40,7 +40,8 @@ Error wait_cancelled(Committed committed) {
   return {Errc::kCancelled, "the wait for the lock was cancelled", committed};
 }
 
-/// The outcome is unknown, because the lock may still be granted before the waiter's place lapses.
+/// Returns the error for a waiter whose place in the queue this node cannot renew. The outcome is
+/// unknown, because the lock may still be granted before that place expires.
 Error waiter_cut_off() {
   Error error = no_leader(
       "this node cannot keep the place in the lock's queue: wait at another node, with the same "
@@ -177,7 +178,7 @@ void LockService::acquire_answered(CallId id, const Result<LeaseReport>& report)
     if (!call->queued || code == Errc::kIdempotencyMismatch || code == Errc::kForbidden)
       return finish(id, report.error());
     if (!is_moved(report) && is_cut_off(*call)) return finish(id, waiter_cut_off());
-    // Keep trying. Lease time stands still without a leader, so the place may outlast the outage.
+    // Retry. The lease clock stops without a leader, so the queue entry may outlast the outage.
     call->asleep = true;
     if (is_moved(report)) return map_waits_.wait([this, id](bool /*again*/) { resume(id); });
     return runtime_.after(kAcquireAgainAfter, [this, id] { resume(id); });
@@ -194,8 +195,8 @@ void LockService::acquire_answered(CallId id, const Result<LeaseReport>& report)
   await_grant(id, *report);
 }
 
-/// The limit is at least twice the node's default timeout, even if the request's is shorter,
-/// because an ordinary election must not end a wait.
+/// A waiter counts as cut off after twice the request's timeout or twice the node's default
+/// timeout, whichever is longer, because an ordinary election must not end a wait.
 bool LockService::is_cut_off(const Call& call) const {
   const auto usual = runtime_.options().timeout;
   return runtime_.now() - call.placed_at >=
@@ -270,7 +271,7 @@ LockService::Call* LockService::find(CallId id) {
 void LockService::end_all(const Error& error) {
   while (!open_.empty()) {
     const auto& [id, call] = *open_.begin();
-    // The outcome of an acquisition is unknown: it may be granted before its place lapses.
+    // An acquisition's outcome is unknown: the lock may be granted before its queue entry expires.
     const bool acquires = call.request.action == LockRequest::Action::kAcquire;
     finish(id, acquires ? Error(Errc::kOutcomeUnknown, error.detail, Committed::kUnknown) : error);
   }

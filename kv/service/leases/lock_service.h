@@ -45,7 +45,7 @@ class LockService {
 
  private:
   using CallId = std::uint64_t;
-  /// An acquisition or an inspection.
+  /// A pending request to acquire or inspect a lock.
   struct Call {
     LockRequest request;
     Callback<LockState> done;
@@ -60,7 +60,7 @@ class LockService {
     std::optional<std::stop_callback<std::function<void()>>> on_stop;
   };
 
-  /// Refuses a renewal that names another ttl or value than the grant has.
+  /// Renews the lock, but refuses if the request's ttl or value differs from the grant's.
   void renew_if_unchanged(LockRequest&& request, AuthStamp auth_stamp, Callback<LockState>&& done);
   void as_holder(LockRequest&& request, AuthStamp auth_stamp, Callback<LockState>&& done);
   void inspect(CallId id);

@@ -31,7 +31,7 @@ void LockWaiters::await(raft::GroupId group, const std::string& name, Waiter wai
   const Waiter& added = lock.waiters.emplace(id, std::move(waiter)).first->second;
   const auto look_again = [this, name, id] { wake(name, id, false); };
   runtime_.after(time, look_again);
-  // Look again when the map changes: a replica that does not own the lock shows no change of it.
+  // Wake the waiter when the map changes: a group that does not own the lock never sees it change.
   const auto follow_lock = [this, look_again] {
     map_waits_.wait([look_again](bool again) {
       if (again) look_again();

@@ -1,5 +1,5 @@
-// Wakes the requests that wait for a lock when they should look at it again. With a replica on this
-// node it sees each change as it is applied, and reads the lock once for all waiters. Without a
+// Wakes the requests that wait for a lock when the lock may have changed. With a local replica,
+// this class sees each change as it is applied, and reads the lock once for all waiters. Without a
 // replica it asks another node.
 #pragma once
 
@@ -41,7 +41,7 @@ class LockWaiters {
   struct Watched {
     raft::GroupId group = 0;
     std::uint32_t changes = 0;          // LeaseReader::changes_of() before `report` was read
-    std::optional<LeaseReport> report;  // empty if the replica here cannot tell
+    std::optional<LeaseReport> report;  // empty if the lock cannot be read locally
     std::map<std::uint64_t, Waiter> waiters;
   };
 

@@ -14,8 +14,8 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::size_t kFactsMax = 4096;
-/// How long this node remembers a step. This is far below kFenceMemoryMs, so the partition does not
-/// forget a token before this node does.
+/// How long this node caches a completed step (a Fact). This is far below kFenceMemoryMs, so the
+/// partition does not forget a fencing token before this node does.
 constexpr Micros kFactLife = std::chrono::seconds{20};
 
 /// Turns the error of a step into that of the request, which was never sent and so took no effect.
@@ -49,8 +49,8 @@ struct Prerequisites::Job {
   Micros deadline{0};
   Callback<Answer> done;
   std::set<LeaseId> leases;  // the leases that are still to be bound
-  // What the steps have learned and the key's partition does not know. answer() uses these two
-  // fields to make a refusal more precise.
+  // Findings of the preparatory steps that the key's partition does not know. answer() uses
+  // `newest_token` and `lease_elsewhere` to make a refusal more precise.
   Revision newest_token = 0;
   bool lease_elsewhere = false;
 
@@ -103,9 +103,9 @@ void Prerequisites::bind_next(const std::shared_ptr<Job>& job) {
                  [job](Result<Answer> answer) { job->answer(std::move(answer)); });
 }
 
-/// The lock's own partition confirms the token, so an invented token raises no fence. The
-/// confirmation is valid for half of kFenceMemoryMs, counted from before it was asked for. So if
-/// `group` hears of a newer token meanwhile, it still remembers that token when a valid
+/// Has the lock's own partition confirm the token, so that a forged token cannot fence others out.
+/// The confirmation is valid for half of kFenceMemoryMs, counted from before it was requested. So
+/// if `group` learns a newer token meanwhile, it still remembers that token when a valid
 /// confirmation arrives.
 void Prerequisites::introduce(raft::GroupId group, const Fence& fence, Micros deadline,
                               Callback<Revision> done) {

@@ -42,8 +42,8 @@ class Prerequisites {
   void submit(raft::GroupId group, Command&& command, std::set<LeaseId> leases, Micros deadline,
               Callback<Answer> done);
 
-  /// Runs `read` once all `groups` have heard of the token, and passes its result on if none of
-  /// them has heard of a newer one afterwards. It fails with keys_moved() if the map changes
+  /// Runs `read` once all `groups` know the fencing token, and passes the result on if no group
+  /// knows a newer token afterwards. Fails with keys_moved() if the partition map changes
   /// meanwhile.
   template <class T>
   void fenced(const SelectGroups& groups, const Fence& fence, Micros deadline,
@@ -65,9 +65,9 @@ class Prerequisites {
 
  private:
   struct Job;
-  /// A step that was taken: a partition, a fencing token, its lock's name and the map's epoch, or a
-  /// partition and a lease with an empty name. A token counts as known only in that epoch, because
-  /// a handover may remove its fence.
+  /// A completed step: (group, fencing token, lock name, map epoch) for a token that the group
+  /// knows, or (group, lease id, "", 0) for a bound lease. A token counts as known only in that
+  /// epoch, because a handover may remove its fence.
   using Fact = std::tuple<raft::GroupId, std::uint64_t, std::string, std::uint32_t>;
 
   [[nodiscard]] static std::set<LeaseId> leases_of(const Command& command);
@@ -88,7 +88,7 @@ class Prerequisites {
   Writes& writes_;
   LeaseCalls& calls_;
   LeaseService& leases_;
-  std::map<Fact, Micros> known_;  // until when a step need not be taken again
+  std::map<Fact, Micros> known_;  // completed steps, each with its expiry time
 };
 
 }  // namespace cairn::kv

@@ -94,8 +94,8 @@ HistoryState merge_history(const std::vector<HistoryState>& parts, Revision comp
 Usage merge_usage(const std::vector<Usage>& parts, std::uint32_t limit) {
   Usage all;
   std::map<std::string_view, PrefixUsage> children;
-  // The merged list ends at the horizon: a part that was cut short says nothing about the children
-  // after its last.
+  // The merged list ends at `horizon`, the lowest last child of any truncated part, because that
+  // part's later children are unknown.
   std::optional<std::string_view> horizon;
   for (const Usage& part : parts) {
     all.total = {part.total.prefix, all.total.keys + part.total.keys,

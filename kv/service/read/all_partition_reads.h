@@ -1,6 +1,6 @@
-// Answers the requests that concern all partitions: how much history is kept, how much there is
-// below a prefix, and which leases and locks there are. Each partition is read linearizably, at a
-// moment of its own, here or on a node that has a replica.
+// Answers the requests that concern all partitions: history retention, usage under a prefix, and
+// lists of leases and locks. Each partition is read linearizably, here or on a node that has a
+// replica. The partitions share no common snapshot.
 #pragma once
 
 #include <atomic>
@@ -43,7 +43,7 @@ class AllPartitionReads {
 
   void history(const HistoryRequest& asked, Callback<HistoryState> done);
   void usage(const UsageRequest& asked, Callback<Usage> done);
-  /// `Asked` is LeaseListRequest or LockListRequest.
+  /// Lists the leases or locks of all partitions. `Asked` is LeaseListRequest or LockListRequest.
   template <class Asked>
   void list(const Asked& asked, Callback<typename Asked::Reply> done);
   /// Reads the state of all partitions' history. Only a `complete` read is sure to have the newest

@@ -13,15 +13,15 @@
 
 namespace cairn::kv {
 
-/// The last change of a key up to the revision.
+/// A key's last change up to the CutView's revision.
 struct LaterChange {
   std::optional<Item> item{};
   bool was_in_view = false;
 };
 using LaterChanges = std::map<std::string, LaterChange, std::less<>>;
 
-/// The changes apply only to the view's own revision. Reads of other revisions, and of the usage,
-/// go to the view below.
+/// Overlays `changes` on the view `below` for reads at `revision`. Reads at other revisions, and
+/// usage queries, go straight to `below`.
 class CutView final : public EngineView {
  public:
   CutView(std::shared_ptr<const EngineView> below, Revision revision,

@@ -34,12 +34,12 @@ bool is_plain_read(const ReadOptions& options) {
          (options.max_age.count() == 0 || (has_bound && options.max_age.count() > 0));
 }
 
-/// Counts are left to the loop, which queues them fairly with other reads.
+/// Says whether a scan may bypass the event loop. A count may not: the loop queues counts fairly.
 bool is_plain_list(const ScanOptions& options) {
   return is_plain_read(options.read) && !options.count_only;
 }
 
-/// Returns a revision that has all changes and that all groups have reached, if there is one.
+/// Returns the highest revision that all groups have reached, unless a group has a later change.
 std::optional<Revision> closed_in_all(const EngineView& view,
                                       const std::vector<GroupGrant>& grants) {
   Revision changed = 0, reached = UINT64_MAX;
@@ -79,7 +79,7 @@ std::optional<ScanResult> read_granted_page(const PartitionMap& map, const Engin
 
 }  // namespace
 
-/// Holds a slot for the length of one read. source() is null if the loop must serve the read.
+/// Holds a slot during one read. source() is null if the event loop must serve the read.
 class DirectReads::Reader {
  public:
   Reader(DirectReads& reads, const Caller& who, KnownGuest* known = nullptr,
@@ -104,7 +104,7 @@ class DirectReads::Reader {
     if (key.empty() || key.size() > source_->key_bytes_max) return false;
     return !is_restricted() || !refuse_needs(*guest_, {.kind = Intent::Kind::kGet, .key = key});
   }
-  /// Returns false if the user may read only a part of the range: the loop filters such a list.
+  /// Says whether the scan may run directly. The event loop serves a range that needs filtering.
   [[nodiscard]] bool may_list(const ScanOptions& options, const KeyRange& range) const {
     if (!source_->terms.serves_lists) return false;
     if (!is_restricted()) return true;
@@ -115,7 +115,7 @@ class DirectReads::Reader {
   [[nodiscard]] const ReadPermit* permit(raft::GroupId group) const {
     return group < source_->permits.size() ? source_->permits[group].get() : nullptr;
   }
-  /// Returns nothing unless every partition of the list may be read.
+  /// Returns a grant for each partition of the scan, or none unless all of them may be read.
   [[nodiscard]] std::vector<GroupGrant> grants(const ScanOptions& options) const {
     const Freshness fresh = freshness_of(options.read);
     std::vector<GroupGrant> all;
@@ -193,7 +193,7 @@ class DirectReads::Reader {
       known =
           std::make_shared<Principal>(resolve_principal(*source.policy, who_.login->credentials));
     guest_ = known.get();
-    // Leave a token to the loop: access control may be on without this node knowing yet.
+    // Leave callers with a token to the event loop: access control may be on, unknown to this node.
     if (guest_->unrestricted()) return who_.login->credentials.token.empty();
     return guest_->status_at(source.cluster_clock->token_date_ms()) == AuthStatus::kUser;
   }
@@ -205,7 +205,7 @@ class DirectReads::Reader {
   Slot* slot_ = nullptr;
   std::unique_lock<std::mutex> lock_;
   const ReadSource* source_ = nullptr;
-  const Principal* guest_ = nullptr;  // null for the program
+  const Principal* guest_ = nullptr;  // null for the embedding program
   std::chrono::microseconds begun_{0};
 };
 
@@ -268,8 +268,8 @@ std::optional<ReadResult> DirectReads::get(std::string_view key, const ReadOptio
   return grant ? reader.get(group, *grant, key, options) : std::nullopt;
 }
 
-/// The grant is taken before the read index. If it still holds after the read, then the replica
-/// that the read index confirmed is the replica that was read.
+/// Takes the ReadPermit's grant before the read index is requested. If the grant still holds after
+/// the read, the replica that was read is the same replica that the read index confirmed.
 std::optional<DirectReads::GetPlan> DirectReads::plan_get(std::string_view key,
                                                           const ReadOptions& options,
                                                           const Caller& who, KnownGuest& known) {
@@ -379,8 +379,8 @@ std::optional<ScanResult> DirectReads::later_page(const Reader& reader,
   return result;
 }
 
-/// Serves only the program, and only with one partition. Several partitions need a common revision,
-/// and a guest's view must follow changes of the guest's rights.
+/// Serves only the embedding program, and only with one partition. Several partitions need a common
+/// revision, and an external caller's view must follow changes of that caller's rights.
 void DirectReads::view(const ReadOptions& options, const Caller& who,
                        const std::function<void(std::shared_ptr<const PartitionsView>)>& lend) {
   if (!is_plain_read(options) || who.is_outsider()) return;
@@ -458,7 +458,7 @@ bool DirectReads::Walk::advance(Partition& partition) {
   if (++partition.position < partition.page.items.size() || !partition.page.more) return true;
   const Reader reader(reads_, who_);
   if (reader.source() == nullptr || !reader.may_list(options_, range_)) return false;
-  // If the permit is unchanged, so is the node, and drain() has not reset its views yet.
+  // An unchanged permit means that the node is the same, and drain() has not reset `view_` yet.
   const GroupGrant& own = grants_[static_cast<std::size_t>(&partition - partitions_.data())];
   if (!view_ || reader.permit(own.group) != own.permit.get()) return false;
   if (!read_page(partition, ***view_)) return false;

@@ -53,7 +53,7 @@ struct ReadSource {
     bool serves_lists = false;  // Views may be kept between pages.
     friend bool operator==(const Terms&, const Terms&) = default;
   };
-  /// The first page of a list, whose view the loop is to keep for the next pages.
+  /// The first page of a scan, whose view the event loop is to pin for the later pages.
   struct FirstPage {
     std::uint64_t list = 0;
     std::shared_ptr<const EngineView> view;
@@ -71,8 +71,8 @@ struct ReadSource {
   NodeNumber self = 0;
   std::size_t key_bytes_max = 0;
   std::chrono::microseconds slow_after{0};
-  /// These three functions post a task to the loop, unless the loop is far behind. In that case the
-  /// first two return false.
+  /// `pin`, `use_pins` and `on_slow` post a task to the event loop, unless the loop is far behind.
+  /// In that case `pin` and `use_pins` return false.
   std::function<bool(FirstPage)> pin;
   std::function<bool(std::uint64_t list, std::vector<raft::GroupId>, bool has_ended)> use_pins;
   std::function<void(const char* kind, raft::GroupId, ReadPath, std::chrono::microseconds, TraceId)>
@@ -86,10 +86,10 @@ class DirectReads {
   void publish(std::shared_ptr<const ReadSource> source);
   /// Waits for the running reads, and releases the engine. Call it after publish(nullptr).
   void drain();
-  /// Sends all reads to the loop for good.
+  /// Disables direct reads permanently, so that the event loop serves all reads.
   void disable() noexcept { disabled_ = true; }
-  /// From now on, sends guests to the loop if their rights were resolved before `revision`. Only
-  /// the event loop may call this.
+  /// From now on, leaves an external caller's reads to the event loop if its rights were resolved
+  /// before `revision`. Only the event loop may call this.
   void note_auth_revision(std::uint64_t revision);
 
   [[nodiscard]] std::optional<ReadResult> get(std::string_view key, const ReadOptions& options,
@@ -104,7 +104,7 @@ class DirectReads {
     /// The group's replica must first reach a read index that is asked for after plan_get().
     bool needs_read_index = false;
   };
-  /// The principal that a guest was last resolved to. A server keeps one for each of its guests.
+  /// The cached principal of an external caller. A server keeps one for each such caller.
   using KnownGuest = std::shared_ptr<const Principal>;
   [[nodiscard]] std::optional<GetPlan> plan_get(std::string_view key, const ReadOptions& options,
                                                 const Caller& who, KnownGuest& known);
@@ -114,8 +114,8 @@ class DirectReads {
   /// Returns the revision that the group has applied here, or 0 while there is no source.
   [[nodiscard]] Revision revision(raft::GroupId group);
 
-  /// Reads the first page of a list, or a later page of a list that recently began here. If the
-  /// list needs pins, `random` supplies its id.
+  /// Reads the first page of a scan, or a later page of a scan that recently began here. If the
+  /// scan must pin its view, `random` supplies the scan's id.
   [[nodiscard]] std::optional<ScanResult> scan(const ScanOptions& options, const Caller& who,
                                                std::uint64_t (*random)());
   /// Takes a lasting view for the embedding program, if it can, and passes the view to `lend`
@@ -123,8 +123,8 @@ class DirectReads {
   void view(const ReadOptions& options, const Caller& who,
             const std::function<void(std::shared_ptr<const PartitionsView>)>& lend);
 
-  /// Iterates over a range as it was at one moment. Between two calls it holds nothing that drain()
-  /// must wait for.
+  /// Iterates over a snapshot of a range. Between two calls it holds nothing that drain() must wait
+  /// for.
   class Walk {
    public:
     Walk(DirectReads& reads, const ScanOptions& options, const Caller& who);
@@ -160,7 +160,7 @@ class DirectReads {
     std::vector<GroupGrant> grants_;
     std::optional<std::list<std::unique_ptr<EngineView>>::iterator> view_;
     std::vector<Partition> partitions_;
-    std::vector<Partition*> heap_;  // those with items left; the last one has the current item
+    std::vector<Partition*> heap_;  // partitions with items left; back() has the current item
     Item item_;
     bool begun_ = false, broken_off_ = false;
   };
@@ -181,7 +181,7 @@ class DirectReads {
   [[nodiscard]] std::optional<ScanResult> later_page(const Reader& reader,
                                                      const ScanOptions& options);
 
-  /// A list whose first page was a direct read. The loop's pins own the view, and may drop it.
+  /// A scan whose first page was a direct read. The event loop owns the view, and may drop it.
   struct OpenList {
     std::uint64_t list = 0;
     std::uint64_t source = 0;  // the version of the ReadSource
@@ -197,7 +197,7 @@ class DirectReads {
     std::mutex mutex;  // guards the fields below
     std::uint64_t version = 0;
     std::shared_ptr<const ReadSource> source;
-    std::weak_ptr<const Login> login;  // the last guest; `principal` is its user
+    std::weak_ptr<const Login> login;  // the last external caller; `principal` is its user
     KnownGuest principal;
     std::atomic<std::uint64_t> answered{0};  // may be read without the mutex
   };

@@ -31,17 +31,17 @@ constexpr char kInitialCursorMark = 'i';
 constexpr std::size_t kInitialPageItemsMax = 1000;
 constexpr std::size_t kInitialItemBytesGuess = 1024;
 constexpr std::size_t kInitialItemOverhead = 128;
-/// The longest list moment that a cursor carries. A moment may name a node for each partition. If
-/// it is longer, it is left out, and the next page takes a new moment, whose newer items follow as
-/// changes.
+/// The size limit of the encoded ListMoment (the scan's snapshot) in a cursor. It may name a node
+/// for each partition. A longer one is omitted; the next page then takes a new snapshot, whose
+/// newer items are delivered as changes.
 constexpr std::size_t kInitialMomentBytesMax = 96;
 
-/// How far a watch has got among its initial items.
+/// A watch's position within its initial items.
 struct InitialCursor {
   std::string base{};       // the cursor from which the changes follow
   Revision newest = 0;      // the highest revision that a page was read at
-  std::uint32_t limit = 0;  // of the next page; 0 once the list has ended
-  std::string moment{};     // the list's cursor without its position
+  std::uint32_t limit = 0;  // the next page's item limit; 0 once the scan has ended
+  std::string moment{};     // the scan's cursor without its position
   std::string last_key{};
 
   [[nodiscard]] std::string encode() const {
@@ -133,8 +133,8 @@ class InitialRead : public std::enable_shared_from_this<InitialRead> {
     });
   }
 
-  /// Reads a watch's single key with a get. A list of a key without a tag would ask all partitions,
-  /// and its revision would not be that of the key's partition.
+  /// Reads a watch's single key with a get. A scan for a key without a {tag} would ask all
+  /// partitions, and its revision would not be that of the key's partition.
   void read_key() {
     if (!at_.last_key.empty()) return page_read({});
     parts_.queries.get(std::string(watch_.key), {.timeout = time_left()},

@@ -1,10 +1,10 @@
-// Answers a watch that begins with the present items (WatchOptions::initial). Each request brings
-// one page of a list, and its cursor holds all that the next request needs, on any node.
+// Answers a watch that begins with the current items (WatchOptions::initial). Each request returns
+// one page of a scan, and its cursor holds all that the next request needs, on any node.
 //
-// The items are those of one revision, the base, and the changes follow from there. If the list
-// cannot stay at that moment, because its pin is gone or rights cut it into parts, items that are
-// newer than the base are left out, and the initial batches go on with the changes up to the newest
-// revision that a page has seen. Either way they add up to one state, and no event comes twice.
+// The items are those of one revision, the base, and the changes follow from there. The scan may
+// lose that snapshot, because its pin is gone or rights split the range. In that case items newer
+// than the base are omitted, and the initial batches continue with the changes up to the newest
+// revision that a page has seen. Either way the batches add up to one state, without duplicates.
 #pragma once
 
 #include "cairn/kv/events.h"
@@ -32,7 +32,7 @@ struct InitialItemsNeeds {
 /// Says whether the watch has yet to be given all of its initial items.
 [[nodiscard]] bool awaits_initial_items(const WatchOptions& watch);
 
-/// `scan` must list with the caller's rights.
+/// Answers with the watch's next batch of initial items. `scan` must use the caller's rights.
 void read_initial_items(const InitialItemsNeeds& parts, EventsRequest&& asked, ScanFunction scan,
                         Callback<Reply>&& done);
 

@@ -44,7 +44,7 @@ List merge_entries(std::vector<List>& parts, std::uint32_t limit,
   std::map<std::string, Entry*> ordered;
   for (List& part : parts) {
     all.revision = std::max(all.revision, part.revision);
-    // A part that was cut short says nothing about the entries beyond its cursor.
+    // End at the lowest cursor of any truncated part, since that part's later entries are unknown.
     if (part.next && (!all.next || *part.next < *all.next)) all.next = part.next;
     for (Entry& entry : part.*entries) ordered.emplace(cursor_behind(entry), &entry);
   }

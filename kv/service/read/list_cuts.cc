@@ -13,8 +13,8 @@
 namespace cairn::kv {
 namespace {
 
-/// The most bytes that may change in one partition between the two rounds. With more, the list
-/// begins again.
+/// The most bytes that may change in a partition between taking its view and advancing that view to
+/// the common revision. If more have changed, the scan restarts.
 constexpr std::size_t kLaterChangesBytesMax = 32u << 20;
 
 Result<LaterChanges> later_changes(EventLog& log, const ListCuts::Frozen& frozen, Revision head,
@@ -83,7 +83,7 @@ void ListCuts::read_changes(const Frozen& frozen, Revision revision, Micros dead
 void ListCuts::advance(ScanRequest request, Micros deadline, Callback<PageReply> done) {
   const std::optional<Pins::Moment> pin = reads_.pins().find(request.pin.list, request.group);
   if (!pin) return done(pin_is_gone());
-  // Report a lost replica as a lost pin, so that the list begins again and asks another node.
+  // Report a lost replica as a lost pin, so that the scan restarts and asks another node.
   done = [this, group = request.group, done = std::move(done)](Result<PageReply> page) {
     !page&& reads_.lost_replica(group, page.error()) ? done(pin_is_gone()) : done(std::move(page));
   };

@@ -1,6 +1,6 @@
-// The second round of a list or a snapshot over several partitions. The first round has frozen each
-// partition at a moment of its own. The second round brings a frozen partition forward to the
-// revision that was chosen for all, with the changes that its event log has. Event loop only.
+// The second round of a scan or a snapshot over several partitions. The first round took a view of
+// each partition at a different time. The second round advances each view to the revision chosen
+// for all partitions, with the changes from the event log. Event loop only.
 #pragma once
 
 #include <memory>
@@ -21,7 +21,7 @@ class ListCuts {
     raft::GroupId group = 0;
     KeyRange range{};
     std::shared_ptr<const EngineView> view{};
-    Revision settled = 0;  // the view has every change of the range up to here
+    Revision settled = 0;  // the view has all changes in `range` up to this revision
   };
 
   /// `log` is null until the node has opened its data.
@@ -33,8 +33,8 @@ class ListCuts {
   /// with pin_is_gone() if the event log no longer has them, and with keys_moved() after a
   /// handover.
   void changes_upto(Frozen frozen, Revision revision, Micros deadline, Callback<LaterChanges> done);
-  /// Brings the pin of a list forward to `request.fresh.revision`, and reads the page again unless
-  /// it is unchanged.
+  /// Advances a scan's pinned view to `request.fresh.revision`, and reads the page again unless it
+  /// is unchanged.
   void advance(ScanRequest request, Micros deadline, Callback<PageReply> done);
 
  private:

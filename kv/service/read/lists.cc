@@ -20,24 +20,24 @@ struct Lists::Job {
   ListSize size = ListSize::kLarge;
   Readable readable;
   std::vector<raft::GroupId> groups;
-  ListMoment moment;  // with a holder for each group, or nobody
+  ListMoment moment;  // the scan's snapshot; names each group's pin holder, or kNobody
   Micros deadline{0};
   Callback<ScanResult> done;
-  unsigned moments_left = 8;      // A moment may be lost between its two rounds.
+  unsigned moments_left = 8;      // snapshot attempts left; a pin may be lost between rounds
   bool met_transactions = false;  // A partition has shown that the cluster is at feature level 5.
 };
 
 namespace {
 
-/// Says whether the list must show exactly one revision: every change up to it, and none later.
+/// Says whether the scan must show exactly one revision: every change up to it, and none later.
 bool is_cut(const ReadOptions& read, std::size_t groups) {
   if (freshness_of(read).is_linearizable()) return true;
   return groups == 1 && read.revision == 0 && read.consistency != Consistency::kEventual;
 }
 
-/// Raises the list's revision to the newest change that any page shows. A page names the revision
-/// before an undecided transaction, but may show later changes. A read that asks for at least the
-/// list's revision must see those changes again.
+/// Raises the scan's revision to the newest change that any page shows. A page reports the revision
+/// before an undecided transaction, but may show later changes. A later read that asks for at least
+/// the scan's revision must see those changes too.
 void name_newest_change(ListMoment& moment, const std::vector<PageReply>& pages) {
   const auto shows_more = [](const PageReply& page) { return page.last_change > page.revision; };
   if (std::ranges::none_of(pages, shows_more)) return;
@@ -56,8 +56,8 @@ bool Lists::pins_parts(const ScanOptions& options, const KeySet& readable) const
          !decode_list_cursor(options.cursor).value_or(ListCursor{}).moment.past;
 }
 
-/// The size of a list is not known beforehand, and most lists are small. So if the memory for a
-/// large list is not free, this first tries a small one, and waits for memory only if that fails.
+/// If the memory for a large result is not free, first tries the scan with a small size limit, and
+/// waits for memory only if that fails. The size is not known in advance, but is usually small.
 void Lists::scan(ScanOptions&& options, Micros deadline, Callback<ScanResult>&& done,
                  Readable readable) {
   if (const auto range = range_of(options); !range) return done(range.error());
@@ -93,7 +93,7 @@ void Lists::start(ScanOptions&& options, ListSize size, Micros deadline, Readabl
     }
   }
   if (job->moment.past) options.read.revision = job->moment.revision;
-  // Keep the cursor's moment, unless the caller has seen something newer or now asks for the past.
+  // Resume the cursor's snapshot, unless the caller now needs a newer or a past revision.
   const bool resumes = job->moment.list != 0 &&
                        (job->moment.past || (options.read.revision == 0 &&
                                              options.read.min_revision <= job->moment.revision));
@@ -134,7 +134,7 @@ void Lists::begin_moment(const JobPtr& job) {
     std::exchange(job->done, nullptr)(std::move(result));
   };
   ScanOptions first = job->options;
-  if (job->readable) {  // Only pin: the first page may have hidden keys.
+  if (job->readable) {  // This read only pins the views, since its page may have hidden keys.
     first.limit = 1;
     first.keys_only = true;
     first.count_only = false;
@@ -171,10 +171,10 @@ void Lists::read_first_page(const JobPtr& job, std::size_t index, raft::GroupId 
     if (!reply) return done(std::move(reply));
     const NodeNumber holder = reply->from != 0 ? reply->from : runtime_.self();
     if (reply->pinned) job->moment.holders[index] = holder;
-    // Release the pin if the list has failed in another partition meanwhile.
+    // Release the pin if the scan has failed in another partition meanwhile.
     if (reply->pinned && !job->done) reads_.finish_list(elsewhere(holder), job->moment.list);
-    // For the past, the replica's epoch may be older than the map's, since every replica knows what
-    // it owned then. It must not be newer: an old map may lack the owner of the other keys.
+    // For a past revision, the replica's epoch may be older than the map's, since it knows which
+    // keys it owned then. It must not be newer: an old map may lack the owner of the other keys.
     const bool fits = job->moment.past ? reply->epoch <= known.epoch : reply->epoch == known.epoch;
     fits ? done(std::move(reply)) : done(keys_moved());
   };
@@ -194,7 +194,7 @@ void Lists::cut_at_one_revision(const JobPtr& job, const EngineView::Range& rang
     return done(std::move(pages));
   }
   job->met_transactions = true;
-  // This node had not heard of the new level, so it has pinned nothing and must begin again.
+  // Restart if nothing was pinned, which happens when this node did not know the new feature level.
   if (job->moment.list == 0) return done(pin_is_gone());
   std::vector<PartitionProgress> progress;
   progress.reserve(pages.size());
@@ -232,7 +232,7 @@ void Lists::cut_at_one_revision(const JobPtr& job, const EngineView::Range& rang
 
 PageSource Lists::pinned_pages(const JobPtr& job, Micros timeout) {
   const Freshness fresh{.revision = job->options.read.revision};
-  // Copy the moment: one failure begins a new moment while other partitions are still being asked.
+  // Copy job->moment, since one failure replaces it while other partitions are still being asked.
   return [=, this, moment = job->moment](std::size_t index, raft::GroupId group,
                                          EngineView::Range range, Callback<PageReply> page) {
     const NodeNumber holder = elsewhere(moment.holders[index]);
@@ -253,7 +253,7 @@ void Lists::read_pins(const JobPtr& job, Micros timeout, Callback<ScanResult> do
 }
 
 void Lists::resume_moment(const JobPtr& job) {
-  // Wait only half of the time for the pins' holders, so that the rest is left for a new moment.
+  // Give the nodes with the pins half of the time, to leave the rest for taking a new snapshot.
   const Micros timeout = runtime_.now() + (job->deadline - runtime_.now()) / 2;
   read_pins(job, timeout, [this, job](Result<ScanResult> result) {
     if (result) return answer(*job, std::move(*result));

@@ -1,11 +1,11 @@
-// Reads a list over its partitions, page after page at one moment. The nodes that serve the first
-// page pin the views that they read, and the cursor names those nodes. If any pin is gone, the list
-// goes on at a new moment in all partitions, so that no page mixes two moments. A linearizable list
-// takes a second round, which brings all its pins to one revision (list_cuts.h).
+// Runs a paginated scan over its partitions, with all pages from one snapshot (ListMoment). The
+// nodes that serve the first page pin their views, and the cursor names those nodes. If any pin is
+// gone, the scan continues from a new snapshot of all partitions, so no page mixes two snapshots. A
+// linearizable scan takes a second round, which advances all pins to one revision (list_cuts.h).
 //
-// A list of the present asks only the partitions that own keys. An empty partition gets keys only
-// at a revision above their giver's freeze, and the giver has closed the list's revision before
-// that. So a watch from the list's revision misses nothing.
+// A scan of the current state asks only the partitions that own keys. An empty partition receives
+// keys only at a revision above their freeze in the source partition, which by then takes no new
+// write at or below the scan's revision. So a watch from the scan's revision misses nothing.
 #pragma once
 
 #include <functional>
@@ -27,7 +27,7 @@ namespace cairn::kv {
 
 class Lists {
  public:
-  /// Reads a partition's page at the present, or at the revision that the request names.
+  /// Reads a partition's page from the current state, or at the revision that the request names.
   using ReadPage = std::function<void(ScanRequest, Micros, Callback<PageReply>)>;
 
   Lists(NodeRuntime& runtime, const Routes& routes, const FeatureLevels& levels, Reads& reads,
@@ -42,7 +42,7 @@ class Lists {
   using Readable = std::shared_ptr<const KeySet>;
 
   /// Says whether scan() must be given the user's `readable` keys, so that the readable parts of
-  /// the range are all read at one moment.
+  /// the range are all read from one snapshot.
   [[nodiscard]] bool pins_parts(const ScanOptions& options, const KeySet& readable) const;
   /// Reads one page. With `readable` it pins the whole range, but reads only those keys.
   void scan(ScanOptions&& options, Micros deadline, Callback<ScanResult>&& done, Readable readable);
@@ -63,7 +63,7 @@ class Lists {
   void read_pins(const JobPtr& job, Micros timeout, Callback<ScanResult> done);
   void answer(Job& job, ScanResult result);
   void finish(const Job& job);
-  /// Returns `holder`, or kNobody if that is this node, which is how Reads names it.
+  /// Returns `holder`, or kNobody if `holder` is this node. Reads takes kNobody to mean this node.
   [[nodiscard]] NodeNumber elsewhere(NodeNumber holder) const;
 
   NodeRuntime& runtime_;

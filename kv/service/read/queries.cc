@@ -28,7 +28,7 @@ constexpr int kViewAttempts = 8;
 std::optional<Error> check_max_age(const ReadOptions& options) {
   if (options.max_age.count() == 0) return std::nullopt;
   if (options.max_age.count() < 0) return Error(Errc::kBadRequest, "max_age is negative");
-  // The other levels are fresher than any max_age asks.
+  // Refuse max_age only for eventual and causal reads. All other consistency levels satisfy it.
   if (options.consistency != Consistency::kEventual && options.consistency != Consistency::kCausal)
     return std::nullopt;
   return Error(Errc::kBadRequest, "an eventual or causal read has no max_age: use kBounded");

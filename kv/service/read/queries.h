@@ -1,4 +1,4 @@
-// Spreads the reads that have passed the gate over the partitions that they concern.
+// Routes the gets, scans and views that have passed the gate to their partitions.
 #pragma once
 
 #include <functional>
@@ -19,7 +19,7 @@
 
 namespace cairn::kv {
 
-/// Shows the partitions of `map` as `view` has them.
+/// Wraps an engine view as a PartitionsView that routes keys by `map`.
 [[nodiscard]] std::shared_ptr<const PartitionsView> local_view(
     std::shared_ptr<const EngineView> view, const PartitionMap& map);
 
@@ -38,7 +38,7 @@ class Queries {
  private:
   using ViewDone = Callback<std::shared_ptr<const PartitionsView>>;
 
-  /// Freezes all partitions, and brings each forward to one revision.
+  /// Takes a view of all partitions, and advances each partition to one common revision.
   void freeze_at_one_revision(Micros deadline, int attempts_left, const ViewDone& done);
   void get_past(raft::GroupId group, const std::string& key, const Freshness& fresh,
                 Micros deadline, Callback<ReadResult> done);
@@ -47,8 +47,8 @@ class Queries {
   void get_from_former_owner(const std::string& key, const Freshness& fresh, Micros deadline,
                              Callback<ReadResult> done);
   void page(ScanRequest request, Micros deadline, Callback<PageReply> done);
-  /// Runs `read` at a revision. If the partition has not reached the revision, this closes the
-  /// revision there and reads again.
+  /// Runs `read` at `revision`. If the partition has not reached that revision, advances the
+  /// partition to it with close_for_read(), and reads again.
   template <class T>
   void read_past(raft::GroupId group, Revision revision, Micros deadline,
                  std::function<void(Callback<T>)> read, Callback<T> done);

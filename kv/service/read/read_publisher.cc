@@ -10,7 +10,7 @@ namespace {
 
 constexpr unsigned kReaderTasksMax = 256;
 
-/// Wraps a task for the loop. The wrapper returns false, and posts nothing, if too many wait there.
+/// Returns a function that posts `task` to the event loop, or returns false if too many are queued.
 template <class Task>
 auto bounded_post(const NodeRuntime& runtime, const std::shared_ptr<std::atomic<unsigned>>& posted,
                   Task task) {
@@ -59,7 +59,7 @@ bool ReadPublisher::is_current(const ReadSource& source) const {
     return replica.first < source.permits.size() &&
            source.permits[replica.first] == replica.second->read_permit();
   };
-  // The permit of a replica that has left is blocked for good, so it may stay in the list.
+  // Ignore entries of `source.permits` for removed replicas: those permits are blocked permanently.
   return source.terms == terms() && source.policy == needs_.policy.shared() &&
          source.map.epoch() == needs_.routes.epoch() &&
          source.slow_after == needs_.runtime.options().slow_request &&
@@ -100,8 +100,8 @@ std::shared_ptr<const ReadSource> ReadPublisher::make_source() {
   return source;
 }
 
-/// Pins the view of a first page that was read directly. If a pin is not kept, the list goes on at
-/// a new moment, as it does when a pin has expired.
+/// Pins the view of a first page that was read directly. If a pin is not kept, the scan continues
+/// from a new snapshot, as it does when a pin has expired.
 void ReadPublisher::keep_pins(const ReadSource::FirstPage& page) {
   if (!needs_.life.works()) return;
   const Micros waited = needs_.runtime.now() - page.begun;

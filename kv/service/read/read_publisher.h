@@ -38,7 +38,7 @@ class ReadPublisher {
 
   explicit ReadPublisher(const Needs& needs);
 
-  /// Nothing is published before the node has started.
+  /// Starts publishing. Call it once the node has started; until then refresh() does nothing.
   void start();
   /// Publishes a new source if the node has changed. Each tick calls this, which is soon enough for
   /// a change that allows more reads. A change that forbids reads, such as keys moving to another

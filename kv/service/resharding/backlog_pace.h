@@ -1,5 +1,5 @@
-// Holds the steps of a handover back while a database is behind, so that the rest of its write
-// buffer is left to the clients. Pure.
+// Delays the steps of a handover while a database has a flush or merge backlog, so that the rest of
+// its write buffer is left to the clients. Does no I/O.
 #pragma once
 
 #include <chrono>

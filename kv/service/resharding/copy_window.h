@@ -1,5 +1,5 @@
-// How many chunks of a handover may be in flight. The window grows while they only cross a long
-// link, and shrinks once they queue, since the clients' writes would wait behind them. Pure.
+// Limits the chunks of a handover in flight. The window grows while their delay is only link
+// latency, and shrinks once they queue, since client writes would wait behind them. Does no I/O.
 #pragma once
 
 #include <algorithm>

@@ -14,10 +14,10 @@ namespace cairn::kv {
 namespace {
 
 constexpr Micros kHandoverStepWithin = std::chrono::seconds{5};
-/// A chunk gets more time, because the whole copy is lost with it.
+/// The timeout for storing a chunk. It is longer, because one failed chunk aborts the whole copy.
 constexpr Micros kChunkStoredWithin = std::chrono::seconds{30};
-/// Clients may write this much between two chunks while the copy keeps up with them. After the scan
-/// it is less, since what they write last is copied while the keys are frozen.
+/// Clients may write this much between two chunks while the copy keeps up with them. The smaller
+/// limit applies after the scan, since the last writes are copied while the keys are frozen.
 constexpr WriteCost kWrittenPerChunk{.bytes = 8U << 20, .records = 32'768};
 constexpr WriteCost kWrittenBeforeFreeze{.bytes = 1U << 20, .records = 8192};
 constexpr std::size_t kAcceptedChunkBytesMax = 2U << 20;
@@ -30,9 +30,9 @@ constexpr Micros kRoomAnswerWithin = std::chrono::milliseconds{300};
 constexpr Micros kObstaclePause = std::chrono::milliseconds{500};
 constexpr Micros kLeftoversPause = std::chrono::milliseconds{20};
 constexpr Micros kDrainPause = std::chrono::milliseconds{2};
-/// The giver refuses transactions on the keys for at most this long, and then admits them again.
+/// To drain transactions on the moving keys, the source refuses new ones for at most this long.
 constexpr Micros kDrainingMax = std::chrono::milliseconds{150};
-/// While keys are frozen, a step waits at most this long for a lease's home or a busy log.
+/// While keys are frozen, a step waits at most this long for a lease's partition or a busy log.
 constexpr Micros kFrozenWaitMax = std::chrono::seconds{1};
 constexpr std::size_t kBranchesAtOnce = 512;
 constexpr std::size_t kBranchedLeasesKept = 262'144;
@@ -87,7 +87,7 @@ void Handover::send(std::uint32_t partition, HandoverCommand command, Answered a
       needs_.runtime.now() + within,
       while_running([this, partition, may_overtake, command = std::move(command),
                      answered = std::move(answered)](const Result<Answer>& answer) {
-        // Retry on a busy log, to save the copy, unless keys have been frozen for long.
+        // Retry on overload rather than abort the copy, unless keys have been frozen for too long.
         const Micros now = needs_.runtime.now();
         if (!answer && answer.error().code == Errc::kOverloaded &&
             now < freezing_since_.value_or(now) + kFrozenWaitMax)
@@ -169,7 +169,7 @@ std::map<NodeNumber, std::uint64_t> Handover::disk_needs() const {
   // Tables may be compressed, so the copy can outgrow the estimate.
   const std::uint64_t rest =
       copied_bytes_ > expected ? kRoomCheckedEvery : expected - copied_bytes_;
-  // The giver's history gets a copy of each key before a compaction drops the original.
+  // With history on, the source needs space too: it copies each key before the original is dropped.
   const std::uint64_t past =
       engine->maintenance(move_.giver()).history.window.count() > 0 ? expected : 0;
   std::map<NodeNumber, std::uint64_t> needs;
@@ -222,8 +222,9 @@ void Handover::check_room() {
   }
 }
 
-/// The final catch-up rounds are not paced: they must keep up with the writers, and are short.
-/// While changes pile up, a backlog counts one degree less, and the writers wait with the copy.
+/// Reads the next chunk once the receiver's disk backlog allows. The final catch-up rounds are not
+/// delayed: they are short, and must keep up with the writers. While changes pile up, the backlog
+/// counts as one level milder, and writers get no new allowance while the copy waits.
 void Handover::pace_chunk() {
   using enum DiskLoad::Backlog;
   DiskLoad::Backlog backlog = needs_.backlog_at(move_.receiver());
@@ -273,8 +274,8 @@ void Handover::branch_leases(const std::shared_ptr<HandoverSource::Chunk>& chunk
     if (home_of(id) != move_.to && !branched_.contains(id)) lacking.insert(id);
   }
   if (lacking.empty()) return send_chunk(std::move(*chunk));
-  // Put off the freeze while many leases lack a branch. Changes gather during the many rounds that
-  // they take, and the keys would be frozen while those changes are copied.
+  // Postpone the freeze while many leases lack a branch at the receiver. Changes pile up during the
+  // many rounds that create the branches, and would have to be copied while the keys are frozen.
   if (frozen_at_ == 0 && chunk->caught_up && lacking.size() > kBranchesAtOnce)
     chunk->caught_up = ++freezes_put_off_ > kFreezesPutOffMax;
   const auto for_each_lease = [count = lacking.size(), to = move_.receiver()](const PartitionMap&) {
@@ -296,8 +297,8 @@ void Handover::branch_leases(const std::shared_ptr<HandoverSource::Chunk>& chunk
                    {.awaits_all = true, .running_max = kBranchesAtOnce, .attempts_max = 1});
 }
 
-/// Gives the lease a branch at the receiver, with one retry. If the lease ends between the steps,
-/// they fail at once, and the retry finds it ended.
+/// Gives the lease a branch at the receiver, with one retry. If the lease ends midway, the first
+/// attempt fails at once, and the retry finds that the lease has ended.
 void Handover::branch_lease(LeaseId id, bool may_repeat, const Callback<void>& done) {
   const Micros deadline =
       needs_.runtime.now() + (freezing_since_ ? kFrozenWaitMax : kHandoverStepWithin);
@@ -317,7 +318,7 @@ void Handover::send_chunk(HandoverSource::Chunk&& chunk) {
   if (giver == nullptr || !giver->serves()) return end(no_leader());
   percent_ = chunk.percent;
   pace_writers(chunk);
-  // Freeze after too many rounds, since some changes, such as expiry, cannot be slowed down.
+  // Force the freeze after too many rounds, as some changes, such as expiry, cannot be throttled.
   if (frozen_at_ == 0 && chunk.scanned_all && ++catch_up_rounds_ > kCatchUpRoundsMax)
     chunk.caught_up = true;
   // The last chunk must be small: the summaries and a large value might not fit into one entry.
@@ -339,7 +340,7 @@ void Handover::send_chunk(HandoverSource::Chunk&& chunk) {
        [this](const HandoverStatus& receiver, Revision) { conclude(receiver); });
 }
 
-/// The receiver takes chunks only in the order of their numbers.
+/// Sends a chunk and tracks it until it is stored. The receiver accepts chunks only in order.
 void Handover::send_copy(HandoverCommand command) {
   const std::uint64_t number = command.chunk;
   unstored_[number].reset();
@@ -354,7 +355,8 @@ void Handover::send_copy(HandoverCommand command) {
   send(move_.to, std::move(command), std::move(stored), unstored_.begin()->first != number);
 }
 
-/// The keys are frozen, and then accepted, only when all earlier chunks are stored.
+/// Resends the oldest chunk if it was refused, or takes the next step if the window has room.
+/// kFreeze and kAccept are sent only once all earlier chunks are stored.
 void Handover::go_on() {
   if (!done_) return;
   if (!unstored_.empty())
@@ -366,8 +368,8 @@ void Handover::go_on() {
   step_after_chunk(sent.caught_up, sent.busy);
 }
 
-/// While clients write, the copy pauses after each chunk for as long as the chunk took. It does not
-/// check for disk space while the giver refuses transactions on the keys.
+/// Schedules the step after a chunk. While clients write, the copy pauses for as long as the chunk
+/// took. Disk space is not checked while the source partition refuses transactions on the keys.
 void Handover::step_after_chunk(bool caught_up, bool busy) {
   if (frozen_at_ != 0) return read_chunk();
   if (caught_up) return freeze();
@@ -396,7 +398,7 @@ void Handover::freeze() {
   });
 }
 
-/// Tells the giver what the receiver has decided.
+/// Tells the source partition to release the keys if the receiver accepted them, or else to cancel.
 void Handover::conclude(const HandoverStatus& receiver) {
   const Revision accepted = receiver.accepted;
   send(move_.from,
