@@ -14,8 +14,8 @@
 namespace cairn::kv {
 namespace {
 
-/// Refuses fields that the action does not use. They narrow what is given or taken, so ignoring
-/// them would do too much.
+/// Refuses fields that the action does not use. The caller meant them to narrow the action, so
+/// ignoring them would grant or revoke too much.
 std::optional<Error> refuse_unused_fields(const AuthRequest& asked) {
   using enum AuthRequest::Action;
   const auto is = [&asked](auto... actions) { return ((asked.action == actions) || ...); };
@@ -35,7 +35,7 @@ constexpr std::size_t kAuthChangesOfUsersMax = 16;
 constexpr Micros kSpreadGrace = std::chrono::seconds{1};
 constexpr Micros kFloorRaiseTimeout = std::chrono::seconds{5};
 
-/// Returns the revision that a partition is at, if that is why it refused a change.
+/// Returns the partition's auth revision if it refused a change for a mismatch of revisions.
 std::optional<std::uint64_t> other_revision_in(const Result<Answer>& answer) {
   if (!answer || (answer->error != Errc::kRevisionMismatch && auth_floor_in(*answer) == 0))
     return std::nullopt;
@@ -113,15 +113,16 @@ void AuthService::propose() {
   if (makes_token(job.asked.action))
     editor.fresh_token = make_token([this] { return needs_.runtime.random(); });
   Result<Edited> edited = edit_policy(copy_.policy(), job.asked, editor);
-  // An error or an edit without effect also goes to partition 0, as a change without records. The
-  // error is valid only if the copy was current, and the edit may follow an attempt that stopped
-  // half way.
+  // Send even a failed or no-op edit to partition 0, as an empty change. An error is valid only if
+  // this node's policy was current, and a no-op may be the retry of a change that has reached only
+  // some partitions.
   const PolicyPtr policy =
       edited ? std::make_shared<const Policy>(std::move(edited->policy)) : copy_.shared();
   const Result<AuthState> reply = edited ? Result<AuthState>(edited->reply) : edited.error();
   const PolicyChange change = change_between(copy_.policy(), *policy);
   Command command = policy_command(change);
-  // Below kEarlyUsersLevel, such a change would make partitions refuse the writes in flight.
+  // Changing the policy while access control is off needs kEarlyUsersLevel. Below that level, the
+  // change would make partitions refuse the writes in flight.
   if (!policy->enabled && !copy_.policy().enabled && policy->revision != change.base)
     command.level = kEarlyUsersLevel;
   if (*user != nullptr) attach_auth_stamp(command, auth_stamp_of(**user));
@@ -140,7 +141,7 @@ void AuthService::proposed(const PolicyChange& change, const PolicyPtr& policy,
     const Micros deadline = changes_.front().deadline;
     copy_.hear(needs_.routes.leader(ordering_group()), *theirs);
     if (*theirs > change.base) return copy_.catch_up(deadline, again);
-    // A restore or a recovery can leave partition 0 behind the others.
+    // Partition 0 is behind, as a restore or a recovery can leave it, so send it the whole policy.
     return raise(ordering_group(), whole_policy(copy_.policy()), copy_.shared(), deadline, again);
   }
   if (!answer) return finish(reply ? answer.error() : change_not_begun(answer.error()));

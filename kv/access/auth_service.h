@@ -24,7 +24,7 @@
 
 namespace cairn::kv {
 
-/// Only the event loop uses it.
+/// Answers AuthRequests and replicates policy changes. Only the event loop uses this class.
 class AuthService {
  public:
   struct Needs {
@@ -33,7 +33,7 @@ class AuthService {
     const LocalReplicas& replicas;
     LocalData& data;
     Rights& rights;
-    /// Takes a command through a group's log, wherever its leader is.
+    /// Submits a command to a group's log, whichever node leads the group.
     std::function<void(raft::GroupId, Command&&, Micros, Callback<Answer>)> submit;
   };
 
@@ -56,11 +56,11 @@ class AuthService {
   [[nodiscard]] raft::GroupId ordering_group() const {
     return needs_.routes.map().group_of_partition(0);
   }
-  /// Checks the job against the copy. Returns the job's user, or null if everything is allowed.
+  /// Checks the caller's rights. Returns the user, or null if the caller may do everything.
   [[nodiscard]] Result<const Principal*> user_of(const Job& job);
   void read(const Job& job);
 
-  // These work on the first change in the queue.
+  // These functions are the steps of the change at the front of `changes_`.
   void begin_change();
   void propose();
   void proposed(const PolicyChange& change, const PolicyPtr& policy, const Result<AuthState>& reply,
@@ -70,7 +70,7 @@ class AuthService {
   /// Sends the policy to each partition from `first` on. `done` gets the first failure, or success.
   void spread(const PolicyChange& change, const PolicyPtr& policy, std::uint32_t first,
               Callback<void> done);
-  /// Gives the group `policy` or a newer one: by `change` if that fits, else by the whole policy.
+  /// Brings the group up to at least `policy`. Sends `change`, then the whole policy if needed.
   void raise(raft::GroupId group, const PolicyChange& change, const PolicyPtr& policy,
              Micros deadline, Callback<void> done);
 
@@ -80,7 +80,8 @@ class AuthService {
   bool changing_ = false;
 
   std::uint64_t seen_revision_ = 0;  // the copy's revision as tick() last saw it
-  Micros lagging_after_{0};  // until then, spreading is left to the node that made the change
+  /// Until this time, tick() leaves lagging partitions to the node that made the change.
+  Micros lagging_after_{0};
   std::set<raft::GroupId> raising_;
 };
 

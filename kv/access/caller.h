@@ -1,4 +1,4 @@
-// Who asks a node for something.
+// Identifies the caller of a request: the embedding program, a client, a peer or a guest.
 #pragma once
 
 #include <cstdint>
@@ -19,20 +19,20 @@ struct Login {
   explicit Login(Credentials shown) : credentials(std::move(shown)) {}
 
   const Credentials credentials;
-  /// Only the gate uses it, on the event loop.
+  /// The cached user for `credentials`. Only the gate uses this field, on the event loop.
   std::shared_ptr<const Principal> principal;
 };
 
-/// What a protocol may ask for when its own rules differ from the store's.
+/// Per-call options for a protocol whose rules differ from the store's.
 struct CallTerms {
-  /// The request is a further step of a call that the limits have admitted. Its bytes are counted,
-  /// but it is no new request, and only the limit of waits can refuse it.
+  /// The request continues a call that admission control has already accepted. Its bytes count, but
+  /// it does not count as a new request, and only the limit on waiting requests can refuse it.
   bool is_admitted = false;
-  /// Refuses events, or a lease's keys, that the user may see in part, instead of filtering them.
+  /// Refuses a reply with events or lease keys that the user may not read, instead of filtering it.
   bool all_or_nothing = false;
   /// The request's writes get revisions above this one, as with WriteOptions::min_revision.
   std::uint64_t min_revision = 0;
-  /// A thread of the program waits for the answer, as in AuthStamp.
+  /// A thread of the embedding program blocks on the answer; see AuthStamp::blocks_thread.
   bool blocks_thread = false;
 };
 

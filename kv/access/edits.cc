@@ -37,7 +37,7 @@ std::vector<Grant> administrator_grants() {
   return {{.read = true, .write = true, .lease = true, .admin = true}};
 }
 
-/// An invalid name is never quoted in the error, since it may be a token in the wrong place.
+/// Validates a user or role name. The error does not quote it, since it may be a misplaced token.
 std::optional<Error> check_auth_name(std::string_view name) {
   const auto allowed = [](char c) {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
@@ -91,7 +91,7 @@ class PolicyEdit {
       : before_(before), asked_(asked), editor_(editor), policy_(before) {}
 
   Result<Edited> run() && {
-    // A policy of revision 0 has no records to compare.
+    // Use a revision above 0, or records_of() would return no records to compare.
     policy_.revision = std::max(before_.revision, kNoPolicyYet);
     policy_.roles[std::string(kAdminName)] = administrator_grants();
     const PolicyRecords old_records = records_of(policy_);
@@ -164,8 +164,8 @@ class PolicyEdit {
     return std::nullopt;
   }
 
-  /// Lists the existing users and tokens in the reply. Anybody could have made them, so whoever
-  /// turns access control on must see them.
+  /// Lists the existing users and tokens in the reply. Anybody could create them while access
+  /// control was off, so whoever turns it on must see them.
   void name_what_comes_into_force() {
     for (const auto& [id, user] : before_.users)
       if (user.name != kAdminName) reply_.users.push_back(user);
@@ -262,7 +262,7 @@ class PolicyEdit {
       policy_.tokens.erase(ended.begin()->second);
   }
 
-  /// A user who is no administrator does not learn whether another user's token exists.
+  /// Revokes a token. A non-administrator does not learn whether another user's token exists.
   std::optional<Error> revoke_token() {
     const Principal* const user = editor_.user;
     const bool only_own = user != nullptr && !user->administrator;
@@ -276,8 +276,8 @@ class PolicyEdit {
     return Error(Errc::kForbidden, "only an administrator may revoke the tokens of others");
   }
 
-  /// Refuses a change that nobody could undo. That takes an administrator with a token, an
-  /// administrator who has just shown a certificate, or the program, which needs no credentials.
+  /// Refuses a change that would lock out all administrators. One must keep a valid token, unless
+  /// the caller stays an administrator by certificate, or is the embedding program.
   std::optional<Error> refuse_lockout() const {
     if (!policy_.enabled) return std::nullopt;
     const auto administers = [this](const auto& user) {

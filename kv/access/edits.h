@@ -24,7 +24,6 @@ struct Edited {
   AuthState reply;
 };
 
-/// Says whether the action makes a token.
 [[nodiscard]] bool makes_token(AuthRequest::Action action);
 /// Carries out an action for which is_change() holds. The gate has checked the rights.
 [[nodiscard]] Result<Edited> edit_policy(const Policy& before, const AuthRequest& asked,

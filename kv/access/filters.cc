@@ -20,10 +20,10 @@
 namespace cairn::kv {
 namespace {
 
-/// A page reads no further part once it holds this many bytes.
+/// A page reads no further sub-range once it holds this many bytes.
 constexpr std::size_t kPartedPageBytesMax = 1u << 20;
 
-/// One page of a list whose range has gaps.
+/// Builds one page of a scan from the sub-ranges ("parts") that the user may read.
 class PartedList : public std::enable_shared_from_this<PartedList> {
  public:
   PartedList(ScanOptions&& options, std::vector<KeyRange> parts, ScanFunction scan,
@@ -33,10 +33,10 @@ class PartedList : public std::enable_shared_from_this<PartedList> {
         scan_(std::move(scan)),
         done_(std::move(done)) {}
 
-  /// `left` is the part of the range that lies beyond the cursor.
+  /// Starts reading. `left` is what remains of the range beyond the cursor.
   void start(const KeyRange& left) {
     std::erase_if(parts_, [&](const KeyRange& part) { return intersection(part, left).empty(); });
-    // Scan an empty range all the same, to get the revision from which a watch can continue.
+    // If no part remains, scan an empty range to get the revision from which a watch can continue.
     if (parts_.empty()) parts_.push_back({key_after(left.start), key_after(left.start)});
     if (!options_.reverse) std::reverse(parts_.begin(), parts_.end());
     if (!options_.cursor.empty()) {
@@ -51,7 +51,7 @@ class PartedList : public std::enable_shared_from_this<PartedList> {
   }
 
  private:
-  /// A scan may answer inside its call, so this is a loop and not a recursion.
+  /// Scans the next parts. A scan may call back synchronously, so this loops instead of recursing.
   void read_parts() {
     again_ = true;
     if (std::exchange(looping_, true)) return;
@@ -69,7 +69,7 @@ class PartedList : public std::enable_shared_from_this<PartedList> {
   }
 
   void part_read(Result<ScanResult>&& read) {
-    // Retry without the cursor's moment: after rights change, it may name other partitions' pins.
+    // Retry without the cursor's snapshot: after rights change, it may be of other partitions.
     const bool has_moment = !options_.cursor.empty() && options_.cursor != position_;
     if (!read && read.error().code == Errc::kBadRequest && has_moment) {
       options_.cursor = position_;
@@ -103,7 +103,7 @@ class PartedList : public std::enable_shared_from_this<PartedList> {
   std::vector<KeyRange> parts_;  // in reverse order of reading
   const ScanFunction scan_;
   const Callback<ScanResult> done_;
-  std::string position_;  // the cursor without its moment
+  std::string position_;  // the cursor without its snapshot
   ScanResult page_{.served = {ReadPath::kReadIndex, std::chrono::milliseconds{0}},
                    .filtered = true};
   std::size_t bytes_ = 0;
@@ -221,7 +221,7 @@ std::optional<Error> narrow_to_own_leases(const Principal& user, LeaseListReques
 void skip_hidden_locks(const Principal& user, LockListRequest& asked) {
   KeyRange left = range_of_prefix(asked.prefix);
   if (!asked.cursor.empty()) {
-    if (!left.contains(asked.cursor)) return;  // The list refuses such a cursor.
+    if (!left.contains(asked.cursor)) return;  // The lock listing refuses this cursor later.
     left.start = key_after(asked.cursor);
   }
   const std::vector<KeyRange> parts = user.readable.within(left);

@@ -14,13 +14,13 @@ namespace cairn::kv {
 
 using ScanFunction = std::function<void(ScanOptions&&, Callback<ScanResult>&&)>;
 
-/// Answers a list from the parts of its range that are in `readable`; `scan` never sees another
-/// key. The parts show one moment only if `scan` does. Whether the answer is `filtered` depends on
-/// the rights alone, so it tells nothing of hidden keys.
+/// Scans only the sub-ranges that are in `readable`, so `scan` never sees another key. The
+/// sub-ranges share one snapshot only if `scan` provides one. The answer's `filtered` flag depends
+/// on the rights alone, so it reveals nothing about hidden keys.
 void scan_readable(const KeySet& readable, ScanOptions&& options, ScanFunction scan,
                    Callback<ScanResult>&& done);
 
-/// Says whether scan_readable() would read several parts.
+/// Says whether scan_readable() would split the scan into several sub-ranges.
 [[nodiscard]] bool has_gaps(const KeySet& readable, const ScanOptions& options);
 
 /// Leaves out the events, the keys of a lease, and the leases, locks and quotas that the user may
@@ -38,8 +38,8 @@ void filter_reply(const Principal& user, const Request& asked, Reply& reply);
 /// Moves the cursor to just before the next name that the user may read.
 void skip_hidden_locks(const Principal& user, LockListRequest& asked);
 
-/// Takes the last deleted key out of the cursor. The keys before it are gone, so the next step
-/// finds the same place.
+/// Removes the last deleted key from the cursor, so that the user cannot read it. The keys before
+/// it are deleted, so the next step still resumes at the same place.
 void hide_last_key(RemovePrefixResult& result);
 
 }  // namespace cairn::kv

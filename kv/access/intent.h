@@ -16,7 +16,7 @@
 
 namespace cairn::kv {
 
-/// Points into the request, and is valid only during the gate's call.
+/// Describes a request to the gate. It points into the request, and is valid only during the check.
 struct Intent {
   enum class Kind : std::uint8_t {
     kWrite,
@@ -26,10 +26,12 @@ struct Intent {
     kGet,
     kScan,
     kView,
-    kBackup,       // these six carry a Request, by its Subject (requests/traits.h), as kInspect may
-    kBackupPiece,  // a peer sends this kind in a form of its own
+    /// kBackup to kDrain carry a Request, and kInspect may. The Request's Subject
+    /// (requests/traits.h) decides the kind.
+    kBackup,
+    kBackupPiece,  // peers use a separate wire format for this kind
     kRequest,
-    kAdmin,  // a peer has a form of its own for this too
+    kAdmin,  // peers use a separate wire format for this kind
     kCompact,
     kDrain,       // draining and the log level
     kInspect,     // readiness, status, metrics, the cluster and the ring
@@ -42,7 +44,7 @@ struct Intent {
   std::string_view key{};             // kGet
   const ScanOptions* scan = nullptr;  // kScan, unless a peer forwards it
   Revision min_revision = 0;          // kGet, kScan, kView
-  std::uint32_t partition = 0;        // where the caller names one
+  std::uint32_t partition = 0;        // set if the caller names a partition
   const Request* request = nullptr;
   const Fence* fence = nullptr;  // kGet, kScan, kView
 };

@@ -22,7 +22,7 @@ bool list_requirement_needs(const WriteBatch::Requirement& requirement, NeedList
   return list.add(NeedList::kRead, NeedList::kKey, requirement.key);
 }
 
-/// A conditional write also needs the read right, because its refusal tells the key's revision.
+/// Lists a write's rights. A condition needs `read` too, since a refusal reveals the revision.
 bool list_write_needs(const Command& command, NeedList& list) {
   const Condition& condition = command.condition;
   const bool looks = command.return_previous || condition.if_absent || condition.if_revision != 0 ||
@@ -33,8 +33,8 @@ bool list_write_needs(const Command& command, NeedList& list) {
                    list_operation_needs);
 }
 
-/// The switches in this file have no default and end in `return false`, so a new kind is refused
-/// until somebody has said what it needs, and the compiler points that out.
+/// Lists the rights that a command needs. The switches in this file have no default and end in
+/// `return false`, so a new kind causes a compiler warning and is refused until it is listed.
 bool list_command_needs(const Command& command, NeedList& list) {
   if (command.fence) list.fence(*command.fence);
   list.each("require", command.requirements, list_requirement_needs);

@@ -12,8 +12,8 @@
 
 namespace cairn::kv {
 
-/// Calls `visit` with each need. A request without needs is open to every user. Returns false for
-/// an unknown request, which is open to nobody.
+/// Calls `visit` with each right that the request needs. If it needs none, every user may make it.
+/// Returns false for an unknown request, which no user may make.
 [[nodiscard]] bool for_each_need(const Intent& what, const std::function<void(const Need&)>& visit);
 
 /// Returns kForbidden for the first need that the user does not meet. The error names no key.

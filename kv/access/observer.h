@@ -1,5 +1,5 @@
-// The seam at which limits and the audit log see each request that a node takes from the program or
-// from a client. Requests of peers are not shown, since the node that took them has shown them.
+// The interface through which limits and the audit log observe each request from the program or a
+// client. Requests from peers are left out, since the node that first received them observed them.
 #pragma once
 
 #include <cstdint>
@@ -48,8 +48,8 @@ class RequestObserver {
   struct Verdict {
     /// The first refusal by any observer is the request's answer, whatever the caller's rights are.
     std::optional<Error> refusal{};
-    /// If set, it runs once, just before the caller is answered, even after a refusal. It is
-    /// dropped without running only when the node is destroyed.
+    /// An optional callback that runs once, just before the caller is answered, even after a
+    /// refusal. It is dropped without running only when the node is destroyed.
     After after{};
   };
 
@@ -58,8 +58,8 @@ class RequestObserver {
   [[nodiscard]] virtual Verdict before(const RequestInfo& request) = 0;
   /// Returns why the observer refuses all requests now, or "". The node is not ready meanwhile.
   [[nodiscard]] virtual std::string obstacle() const { return {}; }
-  /// Returning false promises that the observer neither refuses nor records a successful read of
-  /// such a caller. Only then may the read run on the caller's thread, where no observer sees it.
+  /// Returns false if the observer neither refuses nor records successful reads by this kind of
+  /// caller. Only in that case may a read run on the caller's thread, bypassing the observers.
   [[nodiscard]] virtual bool must_see_reads(Caller::Kind /*caller*/) const { return true; }
 };
 

@@ -38,7 +38,7 @@ std::shared_ptr<const Policy> decode_whole_policy(std::string_view bytes) {
   return change && change->whole ? policy_of_records(change->puts) : nullptr;
 }
 
-// --- what is known -----------------------------------------------------------------------------
+// --- known revisions ---------------------------------------------------------------------------
 
 void PolicyCopy::adopt(std::shared_ptr<const Policy> policy) {
   if (!policy || policy->revision <= policy_->revision) return;
@@ -216,7 +216,7 @@ void PolicyCopy::begin_confirmation() {
   confirming_ = true;
   if (groups.empty() || !needs_.life.works()) return end_round({});
   const Micros deadline = needs_.runtime.now() + kPolicyTimeout;
-  // The answer to any read brings the partition's auth revision along, whatever the key.
+  // Read an arbitrary key, since the answer to any read carries the partition's auth revision.
   for (const raft::GroupId group : groups) {
     needs_.reads.get(group, std::string(1, '\0'), {}, deadline,
                      [this, round, end_round](const Result<ReadResult>& read) {
@@ -228,7 +228,7 @@ void PolicyCopy::begin_confirmation() {
   }
 }
 
-// --- time and the end --------------------------------------------------------------------------
+// --- periodic work and shutdown ----------------------------------------------------------------
 
 void PolicyCopy::tick() {
   pursue();

@@ -1,8 +1,8 @@
 // This node's copy of the policy, and how it is kept current. It is read from the replicas here, or
 // fetched from a peer that is known to have a newer one. It only ever moves forward.
 //
-// A change is answered only once every partition has it. So any one partition that is read
-// linearizably tells whether the copy has all changes that were answered.
+// A policy change is acknowledged only once every partition has it. So a linearizable read of any
+// one partition shows whether the copy has all acknowledged changes.
 #pragma once
 
 #include <chrono>
@@ -28,7 +28,7 @@ namespace cairn::kv {
 /// Returns null unless the bytes are a change that holds a whole policy.
 [[nodiscard]] std::shared_ptr<const Policy> decode_whole_policy(std::string_view bytes);
 
-/// Only the event loop uses it.
+/// Caches the newest known policy. Only the event loop uses this class.
 class PolicyCopy {
  public:
   struct Needs {
@@ -47,7 +47,7 @@ class PolicyCopy {
   static constexpr raft::GroupId kAllGroups = kMetadataGroup;
 
   explicit PolicyCopy(const Needs& needs) : needs_(needs) {}
-  /// Sets the function that runs whenever the copy has moved forward.
+  /// Sets the callback that runs whenever a newer policy is adopted.
   void on_change(std::function<void()> changed) { changed_ = std::move(changed); }
 
   /// Sets the function that runs at once for each newer revision that this node hears of or adopts.
@@ -58,11 +58,11 @@ class PolicyCopy {
     return *policy_;
   }
   [[nodiscard]] const std::shared_ptr<const Policy>& shared() const { return policy_; }
-  /// Takes a policy that some partition has applied, if it is newer.
+  /// Replaces the copy with `policy` if that is newer. Some partition must have applied `policy`.
   void adopt(std::shared_ptr<const Policy> policy);
   /// Adopts the policy of a local replica, if that is newer than the copy.
   void look();
-  /// Notes a revision that `from` has seen; `from` may be nobody.
+  /// Records that the node `from` has seen this auth revision. `from` may be raft::kNobody.
   void hear(NodeNumber from, std::uint64_t revision);
   /// Returns the highest revision that this node knows of. It is at least the auth revision of
   /// every earlier read of the group, here or at a peer.
@@ -73,12 +73,12 @@ class PolicyCopy {
   /// Calls `done` once the copy has every change that was answered before this call, or after about
   /// half a second if no partition answers. Concurrent calls share a round of reads.
   void confirm(std::function<void()> done);
-  /// Calls `done` once the peers that answer quickly have this copy's revision.
+  /// Announces this copy's revision to the peers, and calls `done` once each has it or times out.
   void tell_peers(std::function<void()> done);
   /// Answers RequestKind::kPolicy: the side with the older revision takes the other's policy.
   void serve(NodeNumber from, std::string_view body, Callback<std::string> done);
 
-  /// Runs a few times a second.
+  /// Fetches a newer policy if there is one, and flushes it. Runs a few times a second.
   void tick();
   void end_all(const Error& error);
 
@@ -109,7 +109,7 @@ class PolicyCopy {
   bool asking_ = false;
   bool timer_set_ = false;
 
-  std::vector<std::function<void()>> unconfirmed_;  // they wait for the next round
+  std::vector<std::function<void()>> unconfirmed_;  // confirm() callbacks for the next round
   bool confirming_ = false;
 
   Micros next_maintenance_{0};

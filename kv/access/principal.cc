@@ -33,7 +33,7 @@ void become_user(const Policy& policy, const User& user, Principal& principal) {
   principal.administrator = is_administrator(policy, user);
 }
 
-/// A token names its user by id, so it does not pass to a later user of that name (hazard A12).
+/// Resolves a token's user by id, so that a later user of that name cannot use it (hazard A12).
 void show_token(const Policy& policy, const StoredToken& token, Principal& principal) {
   principal.token_id = token.id;
   principal.expires_ms = token.expires_ms;

@@ -18,7 +18,7 @@ namespace cairn::kv {
 enum class AuthStatus : std::uint8_t {
   kUnrestricted,  // access control is off
   kUser,
-  kMissing,  // the rest are the reasons for kUnauthenticated
+  kMissing,  // this and the following are the reasons for kUnauthenticated
   kUnknownToken,
   kUnknownCertificate,
   kExpired,
@@ -34,7 +34,7 @@ struct Principal {
   std::uint64_t expires_ms = std::numeric_limits<std::uint64_t>::max();
 
   KeySet readable{}, writable{}, leasable{};
-  std::vector<std::string> administered{};  // prefixes
+  std::vector<std::string> administered{};  // the prefixes on which the user has `admin`
   bool administrator = false;               // `administered` has the empty prefix
   bool backs_up = false;
   /// The leases whose keys were found to be within `leasable`. Only the event loop uses it.

@@ -19,7 +19,7 @@
 
 namespace cairn::kv {
 
-/// Only the event loop uses it.
+/// Authenticates and authorizes callers. Only the event loop uses this class.
 class Rights {
  public:
   /// Counts the refusals that callers were given.
@@ -32,10 +32,10 @@ class Rights {
       : copy_(copy), date_ms_(std::move(date_ms)) {}
 
   using Judge = std::function<std::optional<Error>(const Intent&, const Caller&)>;
-  /// Lets `judge` decide about outsiders for as long as the copy is empty.
+  /// Sets the function that authorizes clients and guests while this node has no policy.
   void judge_without_policy(Judge judge) { stand_in_ = std::move(judge); }
 
-  /// Returns who an outsider is. The reference lasts until the next call.
+  /// Returns the principal of a client or guest. The reference is valid until the next call.
   [[nodiscard]] const std::shared_ptr<const Principal>& principal_of(const Caller& who);
   [[nodiscard]] AuthStatus status_of(const Principal& principal) const {
     return principal.token_id != 0 ? principal.status_at(date_ms_()) : principal.status;
@@ -61,7 +61,7 @@ class Rights {
   Counters counters_;
 };
 
-/// Returns what the commands of a principal carry.
+/// Returns the AuthStamp to attach to this principal's commands.
 [[nodiscard]] AuthStamp auth_stamp_of(const Principal& principal);
 [[nodiscard]] inline bool is_about_rights(const Error& error) {
   return error.code == Errc::kUnauthenticated || error.code == Errc::kForbidden;

@@ -1,4 +1,4 @@
-// What observers are told of the size of requests and of their results.
+// Computes the sizes of requests and results for RequestObservers.
 #pragma once
 
 #include <cstdint>
@@ -22,13 +22,13 @@ namespace cairn::kv {
 [[nodiscard]] ResponseInfo response_info_of(const ScanResult& result);
 [[nodiscard]] ResponseInfo response_info_of(const RemovePrefixResult& result);
 [[nodiscard]] ResponseInfo response_info_of(const Reply& reply);
-/// Other results have neither keys nor a revision.
+/// The fallback for result types that have neither keys nor a revision.
 template <class T>
 [[nodiscard]] ResponseInfo response_info_of(const T& /*result*/) {
   return {};
 }
 
-/// Tells `after` how a request ended. The refusal in an answer counts as an error.
+/// Calls `after` with the request's outcome. An Answer that holds a refusal counts as an error.
 template <class T>
 void tell_departure(const RequestObserver::After& after, const Result<T>& result) {
   std::optional<Error> error;

@@ -23,8 +23,8 @@ Secret make_token(const std::function<std::uint64_t()>& random) {
   return token;
 }
 
-/// Uses OpenSSL's low-level functions, which only compute and cannot fail. The newer interface
-/// reads a configuration file and takes locks, which a node must not do behind its seams.
+/// Hashes with OpenSSL's low-level SHA-256 functions, which cannot fail. The newer interface reads
+/// a configuration file and takes locks, which a node may do only through its injected interfaces.
 TokenDigest digest_of_token(std::string_view text) {
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wdeprecated-declarations"

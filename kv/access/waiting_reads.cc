@@ -34,7 +34,7 @@ void WaitingReads::review() {
     std::optional<Error> refusal = rights_.refuse(what, waiting.who);
     if (!refusal) continue;
     refused.emplace_back(id, std::move(*refusal));
-    // The part that answers hears of the stop in a later turn of the loop.
+    // The request's handler is notified of the stop in a later turn of the event loop.
     waiting.stop.request_stop();
   }
   for (auto& [id, refusal] : refused) end(id, std::move(refusal));

@@ -1,5 +1,5 @@
 // Ends the watches and other long polls of users who lose their rights or whose tokens expire while
-// they wait. Their answers would be refused anyway; this tells them at once and frees their place.
+// they wait. Their answers would be refused anyway; this fails them at once and frees their slots.
 #pragma once
 
 #include <cstdint>
@@ -15,7 +15,7 @@
 
 namespace cairn::kv {
 
-/// Only the event loop uses it.
+/// Tracks the long polls in flight. Only the event loop uses this class.
 class WaitingReads {
  public:
   explicit WaitingReads(Rights& rights) : rights_(rights) {}
@@ -38,7 +38,7 @@ class WaitingReads {
   void end(std::uint64_t id, Result<Reply> result);
 
   Rights& rights_;
-  std::map<std::uint64_t, Waiting> waiting_;  // bounded by the parts that answer them
+  std::map<std::uint64_t, Waiting> waiting_;  // bounded by the requests' handlers
   std::uint64_t last_id_ = 0;
 };
 
