@@ -10,7 +10,7 @@
 
 namespace cairn::kv {
 
-/// Adds an act for each key that the request names, but no more than `acts_max`.
+/// Adds an entry to `record.acts` for each key that the request names, up to `acts_max`.
 void describe_acts(const Intent& what, std::size_t acts_max, AuditRecord& record);
 void describe_outcome(const ResponseInfo& end, AuditRecord& record);
 

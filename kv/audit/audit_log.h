@@ -1,5 +1,5 @@
-// The queue between a node's loop and its audit sink. The loop only appends to memory. Another
-// thread writes the queued lines, and offers again whatever the sink does not take.
+// The queue between a node's event loop and its audit sink. The loop only appends to memory.
+// Another thread writes the queued lines, and retries whatever the sink did not accept.
 #pragma once
 
 #include <chrono>
@@ -28,14 +28,14 @@ struct AuditSeams {
   std::function<void(const LogLine&)> log{};
 };
 
-/// It belongs to the event loop, and both executors must stop before it is destroyed.
+/// Only the event loop uses this class. Both executors must stop before it is destroyed.
 class AuditLog {
  public:
   AuditLog(AuditSeams seams, AuditOptions options, std::uint64_t node);
 
   [[nodiscard]] const AuditOptions& options() const { return options_; }
-  /// Returns the error for a new request if its lines could not be written now, and the operator
-  /// wants no request served without lines. A refused request is only counted.
+  /// With AuditFailure::kRefuse, returns the error for a new request while the sink fails or the
+  /// queue is full. Such a refusal is counted, but gets no audit line.
   [[nodiscard]] std::optional<Error> refusal();
   /// Says whether new requests are refused because the sink fails.
   [[nodiscard]] bool refuses() const { return is_strict() && !failure_.empty(); }
@@ -87,7 +87,7 @@ class AuditLog {
   std::uint64_t requests_ = 0;
   std::uint64_t lines_ = 0, bytes_written_ = 0, failures_ = 0;
   std::uint64_t lost_ = 0, refused_ = 0;  // requests without lines
-  /// How many of those an audit.gap line has reported.
+  /// How much of `lost_` and `refused_` the audit.gap lines have reported so far.
   std::uint64_t lost_told_ = 0, refused_told_ = 0;
 };
 

@@ -17,11 +17,11 @@ class AuditSink {
   };
 
   virtual ~AuditSink() = default;
-  /// Takes as many bytes as it can. The next call begins with the bytes that were left.
+  /// Writes as many bytes as possible. The next call begins with the bytes that were not written.
   virtual Written write(std::string_view lines) = 0;
-  /// Makes durable what it has taken. Returns what went wrong, or nothing.
+  /// Makes the written bytes durable. Returns an error message, or "" on success.
   virtual std::string sync() = 0;
-  /// Closes and reopens the sink's target. Returns what went wrong, or nothing.
+  /// Closes and reopens the sink's target. Returns an error message, or "" on success.
   virtual std::string reopen() { return {}; }
 };
 

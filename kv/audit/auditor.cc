@@ -8,8 +8,8 @@
 namespace cairn::kv {
 namespace {
 
-/// A request that had no effect gets no more lines than this, unless it was forbidden. Otherwise a
-/// stranger's few large requests could rotate the whole log away.
+/// The most audit lines for a request that failed without effect, unless with kForbidden. Without
+/// this limit, a few large unauthenticated requests could rotate the whole log away.
 constexpr std::size_t kActsOfARefusal = 16;
 
 const char* protocol_of(const RequestInfo& request) {
@@ -30,14 +30,14 @@ AuditFields who_asks(const RequestInfo& request) {
   return who;
 }
 
-/// Says whether the request is served while the audit log fails. Such requests touch no key, and an
-/// operator needs them most then.
+/// Says whether the request is served even while the audit log cannot be written. Such requests
+/// touch no key, and an operator needs them most during a failure.
 bool is_operating(Intent::Kind kind) {
   return kind == Intent::Kind::kInspect || kind == Intent::Kind::kDebug ||
          kind == Intent::Kind::kDrain;
 }
 
-/// Says whether the request gets no line when it succeeds. A backup has a line for its beginning.
+/// Says whether a successful request of this kind is not logged. A backup is logged at its start.
 bool is_routine(Intent::Kind kind) {
   return kind == Intent::Kind::kInspect || kind == Intent::Kind::kOpenSession ||
          kind == Intent::Kind::kBackupPiece;
@@ -50,14 +50,14 @@ bool is_empty_poll(const ResponseInfo& end) {
 
 }  // namespace
 
-// `acts_max_` is more than the members of any request that passes the gate.
+// `acts_max_` exceeds the number of conditions and operations in any request that the gate accepts.
 Auditor::Auditor(AuditLog& log, const Options& options)
     : log_(log), acts_max_(3 * options.batch_operations_max + 4096) {}
 
 RequestObserver::Verdict Auditor::before(const RequestInfo& request) {
   const Intent::Kind kind = request.what.kind;
-  // Inspections get no line, unless the credentials are wrong. Health probes have no credentials,
-  // and would fill the log with refusals of details.
+  // Do not log inspections unless the credentials are wrong. Health probes have no credentials, so
+  // they are denied the details, and those denials would fill the log.
   if (kind == Intent::Kind::kInspect && !request.wrong_credentials) return {};
   if (!is_operating(kind))
     if (auto refusal = log_.refusal()) return {.refusal = std::move(refusal)};

@@ -1,5 +1,5 @@
-// The audit log's place at the gate: it decides which requests get lines, and which are refused
-// while lines cannot be written.
+// The RequestObserver that feeds the audit log. It decides which requests are logged, and which are
+// refused while the log cannot be written.
 #pragma once
 
 #include <cstddef>
