@@ -37,7 +37,7 @@ class BackupInput {
  private:
   [[nodiscard]] std::optional<std::size_t> read_source(std::span<char> out);
   [[nodiscard]] bool read_beginning();
-  /// Leaves the buffer empty at the end of the source.
+  /// Decodes the next frame into `buffer_`, which stays empty at the end of the source.
   [[nodiscard]] bool read_frame();
 
   const BackupBytes& source_;

@@ -14,7 +14,7 @@ HashInterval founding_interval(std::uint32_t partition, std::uint32_t count) {
           partition + 1 >= count ? UINT64_MAX : partition_start(partition + 1, count) - 1};
 }
 
-/// Infers the founding number of partitions from the intervals of those that have had no handover.
+/// Infers the cluster's initial partition count from the partitions that have had no handover.
 std::uint32_t founding_count(const std::vector<std::uint32_t>& untouched,
                              const HashRanges& theirs) {
   for (std::uint32_t count = untouched.back() + 1; count < kPartitionsMax && !theirs.empty();
@@ -64,7 +64,7 @@ std::optional<PartitionMap> BackupMap::at(const BackupHeader& header, Revision r
   std::vector<PartitionMap::Partition> all;
   std::vector<std::uint32_t> untouched;
   HashRanges covered;
-  // Handovers whose other side has left the map.
+  // The handovers that only one partition records, because the other has left the map.
   std::set<std::pair<Revision, std::uint64_t>> one_sided;
   std::uint32_t epoch = PartitionMap::kFoundingEpoch;
   for (std::uint32_t p = 0; p < header.partitions; ++p) {

@@ -14,7 +14,7 @@ namespace cairn::kv {
 
 class BackupMap {
  public:
-  /// Takes any record of the backup. Its key begins with the space.
+  /// Keeps a backup record if it is an Ownership. `key` begins with the byte of its key space.
   void note(std::uint32_t partition, std::string_view key, std::string_view value);
 
   /// Says whether no handover ever began, so that the map is still the founding map.
@@ -23,12 +23,12 @@ class BackupMap {
   [[nodiscard]] Revision accepted(std::uint32_t partition) const;
   /// Says whether some partition stores items that it does not own.
   [[nodiscard]] bool has_foreign_items() const;
-  /// Returns the map at a revision, or nullopt if the partitions do not cover all keys then.
+  /// Returns the map at `revision`, or nullopt if the partitions did not cover all keys at it.
   [[nodiscard]] std::optional<PartitionMap> at(const BackupHeader& header,
                                                Revision revision = UINT64_MAX) const;
 
  private:
-  /// Returns the partition's ownership once its latest handover has ended.
+  /// Returns the partition's ownership, with a frozen handover completed or rolled back.
   [[nodiscard]] Ownership settled(std::uint32_t partition) const;
 
   std::map<std::uint32_t, Ownership> ownerships_;
