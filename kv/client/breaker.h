@@ -13,7 +13,7 @@ class Breaker {
  public:
   using Micros = std::chrono::microseconds;
 
-  /// What an attempt showed of the node or partition. A refusal of the request itself is kWorks.
+  /// The health of the node or partition, as an attempt showed it. Refusing bad input is kWorks.
   enum class Sign : std::uint8_t { kWorks, kFails, kNothing };
 
   /// `options` must outlive the breaker.
@@ -25,7 +25,7 @@ class Breaker {
   void begin() { ++under_way_; }
   /// Ends the attempt that began at `began`. Returns true if that opens a closed breaker.
   bool end(Sign sign, Micros began, Micros now);
-  /// Ends the pause, because there is news such as a new leader.
+  /// Ends the pause early, for example because the partition has a new leader.
   void hasten() { paused_until_ = Micros{0}; }
 
   [[nodiscard]] bool closed() const { return window_ == 0; }
@@ -48,7 +48,7 @@ class Breaker {
   double window_ = 0;  // attempts that may be in flight; 0 means any number
   Micros pause_{0};
   Micros paused_until_{0};
-  Micros narrowed_at_{0};  // Attempts from before this moment tell nothing new.
+  Micros narrowed_at_{0};  // when the window last shrank; earlier attempts are ignored
   Micros turned_away_at_{0};
 };
 

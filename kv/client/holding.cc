@@ -1,5 +1,5 @@
-// Calls and breakers: what an attempt shows of its node and its partition, and the calls that wait
-// because a breaker turned them away.
+// Reports the outcome of each attempt to the circuit breakers of its node and its partition, and
+// queues the calls that a breaker has rejected.
 #include <chrono>
 #include <utility>
 
@@ -9,9 +9,9 @@ namespace cairn::kv::client {
 
 using Sign = Breaker::Sign;
 
-/// Returns what an error shows of the node and of the partition. A node that reports a partition
-/// without a quorum is itself working, and a node that stops says nothing of its partitions. So one
-/// bad partition does not keep calls from the others.
+/// Maps an error to health signs for the node's and the partition's breakers. A missing quorum does
+/// not count against the node, and a stopping node does not count against the partition. So one bad
+/// partition does not block calls to the others.
 Core::Signs Core::signs_of(const Error& answer) {
   switch (answer.code) {
     case Errc::kNoLeader:
@@ -52,8 +52,8 @@ void Core::hold(const CallPtr& call) {
   final_failure(call, std::move(refusal));
 }
 
-/// Routes the held calls, newest first: the oldest would take the little room there is, and then
-/// time out.
+/// Routes the calls that breakers held back, newest first. The oldest calls would fill a breaker's
+/// small window, and then time out.
 void Core::route_held() {
   for (auto& [lane, calls] : held_) {
     if (calls.size() > 2 * under_way_)

@@ -16,7 +16,7 @@
 namespace cairn::kv::client {
 namespace {
 
-/// A longer wait for events is cut to this. A longer wait for a lock is refused by the node.
+/// The longest wait. A longer wait for events is clamped; the node refuses a longer one for a lock.
 constexpr std::chrono::milliseconds kLongestWait = std::chrono::hours{24};
 
 Effect effect_under(const std::string& idempotency_key) {
@@ -110,7 +110,7 @@ CallPtr request_call(Request request) {
 bool fit_to_protocol(Call& call, std::uint16_t protocol) {
   if (!call.general) return protocol >= door::protocol_needed(call.request);
   if (protocol >= kTaggedProtocol) return true;
-  // Decode the bytes again, because GeneralRequest::request may no longer be whole.
+  // Decode the encoded request, because keep_first_member() may have cut GeneralRequest::request.
   std::string& bytes = std::get<door::Coded>(call.request.body).bytes;
   const Result<Request> whole = request_from(bytes);
   if (!whole || protocol < first_protocol_of(*whole)) return false;

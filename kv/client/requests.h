@@ -1,4 +1,4 @@
-// Makes a Call of each thing that a program can ask, and says whether it may be sent twice.
+// Builds the Call for each kind of client request, and sets whether it may be sent twice.
 #pragma once
 
 #include <string>

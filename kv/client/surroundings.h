@@ -1,4 +1,4 @@
-// The seam for a client's time and randomness. Tests swap it to run a whole Client in virtual time.
+// The client's sources of time and randomness. Tests replace them to run a Client in virtual time.
 #pragma once
 
 #include <cstdint>
