@@ -15,8 +15,8 @@ class Membership {
   explicit Membership(NodeNumber self) : self_(self) {}
 
   void adopt(const ClusterRecord& record) { record_ = record; }
-  /// Looks this directory up in the record. If it has no place there, it counts as removed and
-  /// remains the member that it was in `generation`.
+  /// Sets the member id from the cluster record. If the record lacks this `incarnation` of the data
+  /// directory, the node counts as removed and keeps its member id of `generation`.
   void take_place(std::uint64_t incarnation, std::uint32_t generation) {
     const ClusterNode* me = record_.node(self_);
     const bool mine = me != nullptr && me->incarnation == incarnation;
@@ -29,15 +29,15 @@ class Membership {
   [[nodiscard]] NodeNumber self() const { return self_; }
   /// Returns the cluster record, whose epoch is 0 until this node belongs to a cluster.
   [[nodiscard]] const ClusterRecord& record() const { return record_; }
-  /// The member that this node is, or was, in every group.
+  /// Returns this node's Raft member id, which is the same in all groups and stays after removal.
   [[nodiscard]] raft::NodeId member() const { return member_; }
   [[nodiscard]] raft::NodeId active_member() const { return removed_ ? raft::kNobody : member_; }
   [[nodiscard]] bool removed() const { return removed_; }
-  /// Whether the record wants a replica of the group on this node.
+  /// Says whether the cluster record assigns a replica of the group to this node.
   [[nodiscard]] bool wants(raft::GroupId group) const { return record_.wants(group, member_); }
 
-  /// Returns the node's member id, or kNobody if the node is unknown or its directory has not been
-  /// met yet.
+  /// Returns the node's member id, or kNobody if the cluster record lacks the node or the
+  /// incarnation of its data directory.
   [[nodiscard]] raft::NodeId member_of(NodeNumber node) const {
     const ClusterNode* known = record_.node(node);
     return known == nullptr || known->incarnation == 0 ? raft::kNobody : known->member();

@@ -1,5 +1,5 @@
-// The file in which a node keeps the last users, roles and tokens that it has seen. It outlasts the
-// node's replicas and the setting aside of its data.
+// The file in which a node keeps the last users, roles and tokens that it has seen. The file
+// survives when the node's replicas are removed or its data are quarantined.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +19,7 @@ struct LastPolicy {
 /// Returns nullopt if there is no such file.
 [[nodiscard]] Result<std::optional<LastPolicy>> read_last_policy(wal::FileSystem& files,
                                                                  const std::string& dir);
-/// The file is durable when this returns.
+/// Writes the file and makes it durable.
 [[nodiscard]] Result<void> write_last_policy(wal::FileSystem& files, const std::string& dir,
                                              const LastPolicy& last);
 

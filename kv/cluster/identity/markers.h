@@ -19,13 +19,13 @@ enum class Marker {
   kUnannouncedBoot,   // Identity::boot_name() of a boot that has sent no hello
 };
 
-/// Returns nullopt if there is none. Errors: kCorrupt, kNewerFormat and kIo.
+/// Returns the marker's text, or nullopt if it is absent. Errors: kCorrupt, kNewerFormat and kIo.
 [[nodiscard]] Result<std::optional<std::string>> read_marker(wal::FileSystem& files,
                                                              const std::string& dir, Marker marker);
-/// The changes of these three functions are durable when they return.
+/// Writes a marker. Writing, renaming and removing are all durable when the function returns.
 [[nodiscard]] Result<void> write_marker(wal::FileSystem& files, const std::string& dir,
                                         Marker marker, std::string_view text);
-/// Renaming needs no free space. Reading `to` afterwards gives kCorrupt.
+/// Renames a marker, which needs no free disk space. Reading `to` afterwards gives kCorrupt.
 [[nodiscard]] Result<void> rename_marker(wal::FileSystem& files, const std::string& dir,
                                          Marker from, Marker to);
 [[nodiscard]] Result<void> remove_marker(wal::FileSystem& files, const std::string& dir,

@@ -33,11 +33,11 @@ void plain_fields(auto& f, OfType<Move> auto& x) {
 namespace {
 
 constexpr std::uint16_t kVersion = 1;
-/// It appends a RecordExtension.
+/// The format version in which a RecordExtension follows the record.
 constexpr std::uint16_t kExtendedVersion = 2;
-/// It appends a HealingExtension instead.
+/// The format version in which a HealingExtension follows the record.
 constexpr std::uint16_t kHealingVersion = 3;
-/// It is Move::percent, followed by a whole record of an earlier version.
+/// The format version that holds Move::percent, followed by a whole record of an earlier version.
 constexpr std::uint16_t kProgressVersion = 4;
 
 bool printable(std::string_view text) {
@@ -91,7 +91,7 @@ bool valid_resharding(const ClusterRecord& record) {
   return !state.move || (state.wanted != 0 && valid_move(record, *state.map, *state.move));
 }
 
-/// What feature level 5 adds to the record. Without partitions there is no map.
+/// What feature level 5 adds to the cluster record. Empty `partitions` means that no map is stored.
 struct RecordExtension {
   Resharding state{};
   std::uint32_t map_epoch = 0;
@@ -104,10 +104,10 @@ struct RecordExtension {
   }
 };
 
-/// What kHealingLevel adds to that.
+/// What kHealingLevel adds to the RecordExtension.
 struct HealingExtension {
   RecordExtension earlier{};
-  std::vector<NodeNumber> vacated{};  // rising
+  std::vector<NodeNumber> vacated{};  // in ascending order
   friend void plain_fields(auto& f, OfType<HealingExtension> auto& x) { f(x.earlier, x.vacated); }
 };
 
@@ -155,7 +155,7 @@ bool decode_extension(std::uint16_t version, std::string_view bytes, ClusterReco
   return record.level() != kFirstLevel;
 }
 
-/// Those of `placed` that vote, then those that only learn, as members.
+/// Builds a group from the member ids of `voters` and of the learners among `with_learners`.
 WantedGroup wanted_group(const ClusterRecord& record, const std::vector<raft::NodeId>& voters,
                          const std::vector<raft::NodeId>& with_learners) {
   WantedGroup group;
@@ -172,8 +172,8 @@ std::vector<raft::NodeId> first_nodes(const std::vector<PlacementNode>& nodes) {
   return first;
 }
 
-/// Leaves out the vacated nodes if the rest suffices. Otherwise it leaves out those of them that
-/// hold nothing, as far as it can, so that no replica moves from one dead node to another.
+/// Returns `nodes` without the vacated ones, if the rest suffices. Otherwise it drops as many empty
+/// vacated nodes as it can, so that no replica moves from one dead node to another.
 std::vector<PlacementNode> usable_nodes(const std::vector<PlacementNode>& nodes,
                                         const ClusterRecord& record, const ReplicaTable& present,
                                         const auto& suffice) {

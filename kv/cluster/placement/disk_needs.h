@@ -9,7 +9,7 @@ namespace cairn::kv {
 
 /// A node keeps as much space free as its tables take, up to this limit, so that it can merge them.
 inline constexpr std::uint64_t kMergedBytesMax = 256ull << 20;
-/// The log holds at most this much of a copy, since it is trimmed after each flush.
+/// The most bytes of copied data in the Raft log, which is trimmed after each flush.
 inline constexpr std::uint64_t kLoggedCopyBytesMax = 256ull << 20;
 
 /// Returns the space for `stored` bytes in the database, `logged` of which pass through the log.

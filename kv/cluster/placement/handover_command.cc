@@ -2,7 +2,7 @@
 
 namespace cairn::kv {
 
-/// The bytes begin as those of a StampRequest without a modulus.
+/// The encoding begins like a StampRequest with modulus 0, so stamp_request_in() can read it.
 void plain_fields(auto& f, OfType<HandoverCommand> auto& x) {
   std::uint64_t no_modulus = 0;
   f(x.at_least, no_modulus, x.kind, x.epoch, x.attempt, x.peer, x.moving, x.owned, x.chunk,

@@ -13,18 +13,18 @@
 
 namespace cairn::kv {
 
-/// How far a group is with its latest handover.
+/// The phase of a group's latest handover.
 enum class HandoverPhase : std::uint8_t {
   kIdle,       // no attempt is running here
   kGiving,     // the giver serves the keys while they are copied
-  kDraining,   // it also refuses to prepare further transactions on them
-  kFrozen,     // it no longer serves them, and does not know yet whether the receiver does
-  kReceiving,  // the receiver stores copies, which nobody sees
+  kDraining,   // the giver also refuses to prepare new transactions on the keys
+  kFrozen,     // the giver has stopped serving the keys, and awaits the receiver's outcome
+  kReceiving,  // the receiver stores copies, which clients cannot see yet
   kDone,
   kCancelled,
 };
 
-/// A record of the giver. Its key begins after the space, and it has no value if it was removed.
+/// A record copied from the giver. `key` lacks the space byte; `value` is unset for a deletion.
 struct CopiedRecord {
   std::uint8_t space = 0;
   std::string key{};
@@ -41,8 +41,8 @@ struct TableSummary {
 
 struct HandoverCommand {
   enum class Kind : std::uint8_t {
-    kOffer,    // giver: begins an attempt, which the revision of this entry names
-    kExpect,   // receiver: shuts earlier attempts out, and takes copies once it has no leftovers
+    kOffer,    // giver: begins an attempt, whose id is the revision of this entry
+    kExpect,   // receiver: fences earlier attempts, and takes copies once its clean-up is done
     kResume,   // giver: serves the keys again, after kExpect has shown that they were not accepted
     kCopy,     // receiver: stores `records`
     kFreeze,   // giver: stops serving the keys once no transaction is prepared on them
@@ -63,7 +63,7 @@ struct HandoverCommand {
   HashRanges owned{};
   /// Only kCopy and kAccept use these fields. The chunks of an attempt are numbered from 0.
   std::uint64_t chunk = 0;
-  std::uint64_t giver_lease_ms = 0;  // the giver had reached this lease time at the read
+  std::uint64_t giver_lease_ms = 0;  // the giver's lease time when it read `records`
   std::vector<CopiedRecord> records{};
   std::vector<TableSummary> summaries{};  // kAccept
   Revision accepted = 0;                  // kRelease

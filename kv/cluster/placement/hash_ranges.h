@@ -19,12 +19,12 @@ struct HashInterval {
   friend void plain_fields(auto& f, OfType<HashInterval> auto& x) { f(x.first, x.last); }
 };
 
-/// The functions below expect and return intervals that rise and do not overlap.
+/// The functions below expect and return sorted intervals that do not overlap.
 using HashRanges = std::vector<HashInterval>;
 
 [[nodiscard]] bool is_ordered(const HashRanges& ranges);
 [[nodiscard]] bool has_position(const HashRanges& ranges, std::uint64_t position);
-/// Returns the union. Intervals that touch are merged.
+/// Returns the union of `a` and `b`. Adjacent intervals are merged.
 [[nodiscard]] HashRanges joined(HashRanges a, const HashRanges& b);
 [[nodiscard]] HashRanges without(const HashRanges& a, const HashRanges& b);
 /// Returns the part of the circle that the intervals cover, from 0 to 1.
@@ -38,8 +38,8 @@ struct HashedKeys {
     return has_position(ranges, hash_bytes(hashed_part(key), hash));
   }
   [[nodiscard]] bool is_everything() const { return ranges == HashRanges{{0, UINT64_MAX}}; }
-  /// A range counts as one position if it is one key or lies within a {tag}. Any other range may
-  /// have keys anywhere on the circle.
+  /// These say whether all, or any, of the keys may hash into `ranges`. A single key or a range
+  /// within one {tag} has one hash. Any other range may have keys anywhere on the circle.
   [[nodiscard]] bool contains_all(const KeyRange& keys) const;
   [[nodiscard]] bool contains_any(const KeyRange& keys) const;
   [[nodiscard]] bool valid() const { return hash.id == kHashXxh3 && is_ordered(ranges); }

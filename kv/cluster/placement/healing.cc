@@ -15,9 +15,10 @@ using Voters = std::vector<raft::NodeId>;
 
 /// With replacement off, a vacated node must be up for this long before it is trusted again.
 constexpr milliseconds kSteadyWhileOff = std::chrono::seconds{10};
-/// After this many times `replace_after`, a step no longer waits for nodes that flap or never came.
+/// Nodes that flap or never joined delay healing by at most this multiple of `replace_after`.
 constexpr int kPutOffFactorMax = 2;
-/// A cluster with more data was upgraded or restored, and nobody expects its replicas to move.
+/// The most data in a cluster that counts as new. A cluster with more was upgraded or restored, and
+/// nobody expects its replicas to move.
 constexpr std::uint64_t kNewClusterBytesMax = 64ull << 20;
 
 constexpr const char* kNoMajority = "their groups have no majority";
@@ -41,7 +42,7 @@ void set_vacated(ClusterRecord& record, NodeNumber id, bool vacated) {
   std::ranges::find(record.nodes, id, &ClusterNode::id)->vacated = vacated;
 }
 
-/// Answers the planner's questions about the facts.
+/// Queries on the cluster record and the HealingFacts, for the planner.
 class Outlook {
  public:
   Outlook(const ClusterRecord& record, const HealingFacts& facts) : now(record), facts(facts) {}
@@ -54,14 +55,14 @@ class Outlook {
     const auto up = std::ranges::count_if(voters, [this](auto m) { return health(m).up; });
     return up - (std::ssize(voters) / 2 + 1);
   }
-  /// A blocked group always counts as having a majority: it has a leader, and its actual voters are
-  /// not the wanted voters.
+  /// Says whether a majority of the group is up. A blocked group always counts as having one, since
+  /// it has a leader and its actual voters differ from those in the record.
   [[nodiscard]] bool has_majority(std::size_t group) const {
     const GroupHealth::State state = facts.groups[group].state;
     return state == GroupHealth::State::kBlocked ||
            (state != GroupHealth::State::kLeaderless && spare(now.groups[group].voters) >= 0);
   }
-  /// Returns how much longer other nodes may put off the step that concerns `node`.
+  /// Returns how much longer trouble on other nodes may delay the healing step for `node`.
   [[nodiscard]] milliseconds may_wait(NodeNumber node) const {
     return std::max(kPutOffFactorMax * facts.replace_after - health(node).for_time,
                     milliseconds{0});
@@ -125,8 +126,8 @@ class Replacement {
     moves_any_ = true;
   }
 
-  /// Gives an idle group the voters of its serving partition, so that both fail only together.
-  /// Returns false if that does not apply.
+  /// Gives an idle group the same voters as a serving partition, so that it never fails alone.
+  /// Returns false if the group is not idle, or if one of those voters is down.
   bool follow_serving(std::size_t group, Voters& voters) const {
     const std::size_t busy = next_.busy_partitions();
     if (group <= std::max<std::size_t>(busy, next_.partition_map().serving())) return false;
@@ -165,8 +166,8 @@ class Replacement {
     return true;
   }
 
-  /// Ranks a node as a taker, the lowest first. Nodes at which moves were stuck come last, the most
-  /// recently stuck at the very end. Just before them come nodes that have failed recently.
+  /// Ranks a node as the target for a replica; lower is better. Nodes at which moves were stuck
+  /// come last, the most recently stuck at the very end, preceded by nodes that failed recently.
   [[nodiscard]] std::tuple<milliseconds, bool, std::size_t> rank_of(NodeNumber node) {
     const NodeHealth& health = outlook_.health(node);
     return {-health.stuck_ago.value_or(milliseconds::max()),
@@ -185,9 +186,9 @@ class Replacement {
     }));
   }
 
-  /// Lets the metadata group go on without the dead voter, if enough voters remain. The group is
-  /// wider than a partition, and a dead voter only raises its majority. Four voters in three zones
-  /// do not survive the loss of every zone, so in that case one more voter is dropped.
+  /// Lets the metadata group go on without the dead voter, if enough voters remain. It has more
+  /// voters than a partition, and a dead voter only raises its quorum. Four voters in three zones
+  /// do not survive the loss of the fullest zone, so in that case one more voter is dropped.
   bool shrink(Voters& voters) const {
     const std::vector<PlacementNode> left = members_among(voters);
     if (!suffice_for_metadata(left, members_, next_.replicas)) return false;
@@ -217,8 +218,8 @@ class Replacement {
     }
   }
 
-  /// Notes an obstacle. The last one is kept, since a partition's obstacle matters more than that
-  /// of the metadata group, which comes first.
+  /// Records why a replica cannot move. The last reason wins, since a partition's reason matters
+  /// more than that of the metadata group, which is handled first.
   void stays(const char* why) { obstacle_ = why; }
 
   const Outlook& outlook_;
@@ -226,7 +227,7 @@ class Replacement {
   ClusterRecord next_;
   std::vector<PlacementNode> members_;  // the voting nodes, up or not
   std::map<NodeNumber, std::size_t> held_, led_;
-  std::map<NodeNumber, std::uint64_t> taken_;  // bytes
+  std::map<NodeNumber, std::uint64_t> taken_;  // the bytes newly assigned to each node
   bool moves_any_ = false;
   std::string obstacle_;
 };
@@ -236,7 +237,7 @@ class Planner {
   Planner(const ClusterRecord& now, const HealingFacts& facts)
       : outlook_(now, facts), now_(now), facts_(facts) {}
 
-  /// Replacements go first, since they restore what a failure has taken.
+  /// Builds the plan. Replacing dead nodes has priority, since that restores lost redundancy.
   HealingPlan all() && {
     for (const ClusterNode& node : now_.nodes)
       if (!outlook_.health(node.id).up && node.state != ClusterNode::State::kLeaving)
@@ -259,8 +260,8 @@ class Planner {
       plan_.prospects.push_back(consider_replacing(node));
   }
 
-  /// Plans the node's stuck moves again, at once: they have had their time already, and nothing is
-  /// lost by giving them up.
+  /// Redirects the moves that are stuck at `node` to other nodes. There is no further delay, since
+  /// the moves have waited long enough and abandoning them loses nothing.
   void consider_stuck(const ClusterNode& node) {
     if (facts_.replace_after.count() == 0 || !facts_.level_reached ||
         std::ranges::count(facts_.groups, node.id, &GroupHealth::stuck) == 0)

@@ -18,7 +18,7 @@ struct NodeHealth {
   bool up = true;
   std::chrono::milliseconds for_time{0};  // how long it has been up, or down, without a break
   std::optional<std::chrono::milliseconds> failed_ago{};  // when it last went down
-  std::optional<std::uint64_t> room{};                    // on its disk, for copies
+  std::optional<std::uint64_t> room{};                    // free disk bytes for new replicas
   std::optional<std::chrono::milliseconds> stuck_ago{};   // when a move to it last did not advance
 };
 
@@ -42,7 +42,7 @@ struct HealingFacts {
   std::vector<GroupHealth> groups{};
 };
 
-/// What becomes of a node that is down or vacated.
+/// The healing status of a node that is down or vacated.
 struct Prospect {
   enum class State : std::uint8_t {
     kOff,
@@ -54,13 +54,13 @@ struct Prospect {
   };
   NodeNumber node = 0;
   State state = State::kOff;
-  std::string reason{};  // what it waits for besides time, if anything
+  std::string reason{};  // what healing waits for besides `due_in`, if anything
   std::chrono::milliseconds due_in{0};
 };
 
 struct HealingPlan {
   std::vector<Prospect> prospects{};
-  std::optional<ClusterRecord> next{};  // Each such record concerns one node.
+  std::optional<ClusterRecord> next{};  // the record to propose, which heals one node
   NodeNumber passed_over = 0;           // the stuck node whose moves `next` plans again, or 0
 };
 [[nodiscard]] HealingPlan plan_healing(const ClusterRecord& now, const HealingFacts& facts);

@@ -9,18 +9,18 @@
 namespace cairn::kv {
 namespace {
 
-/// A width on the circle, in steps of 2^16 positions, so that the whole circle and differences fit.
+/// A length on the hash circle, in units of 2^16 positions so that the whole circle fits an int64.
 using Width = std::int64_t;
 constexpr unsigned kWidthShift = 16;
 constexpr Width kCircleWidth = Width{1} << (64 - kWidthShift);
-/// A grain is an equal share divided by this. No cut leaves less than a grain, which bounds the
-/// number of intervals in the map.
+/// A grain, the smallest piece that a cut may leave, is a partition's equal share divided by this
+/// number. The minimum size bounds the number of intervals in the map.
 constexpr std::uint32_t kGrainsInShare = 16;
 static_assert(std::size_t{kGrainsInShare} * kPartitionsMax <= PartitionMap::kIntervalsMax);
-/// The map is tidied while its intervals outnumber the circle's grains by more than this.
+/// Intervals are merged while the map has over this many more of them than the circle has grains.
 constexpr std::size_t kSpareIntervals = 64;
 
-/// Both ends are rounded alike, so the widths of the parts add up to that of the whole.
+/// Returns an interval's width. Both ends are rounded alike, so its parts add up to the whole.
 Width width_of(const HashInterval& interval) {
   const auto steps = [](std::uint64_t at) { return static_cast<Width>(at >> kWidthShift); };
   return (interval.last == UINT64_MAX ? kCircleWidth : steps(interval.last + 1)) -
@@ -47,8 +47,8 @@ class MovePlanner {
       for (const HashInterval& interval : map.partitions()[p].intervals) add(p, interval);
   }
 
-  /// Returns the next move, if any. A move between partitions that stay is smaller than their
-  /// difference, so the sequence of moves ends.
+  /// Returns the next move, if any. A move between remaining partitions is smaller than the
+  /// difference of their widths, so the sequence of moves terminates.
   [[nodiscard]] std::optional<Move> next() const {
     if (owned_.size() > count_) return emptying(static_cast<std::uint32_t>(owned_.size() - 1));
     const std::uint32_t from = staying_.rbegin()->second, to = staying_.begin()->second;

@@ -30,8 +30,8 @@ class PartitionMap {
 
   struct Partition {
     raft::GroupId group = kNoGroup;
-    /// A partition that has given all its keys away stays in the map for a while, because it is
-    /// still the home of leases and keeps the past of those keys.
+    /// The hashes that the partition owns. A partition with none stays in the map for a while,
+    /// because it still holds lease records and the history of its former keys.
     HashRanges intervals{};
     /// The epoch and the revision of the partition's last handover.
     std::uint32_t epoch = kFoundingEpoch;
@@ -89,8 +89,8 @@ class PartitionMap {
     std::vector<Partition> partitions;
     std::vector<std::uint32_t> partition_by_group;
     std::vector<Arc> arcs;  // sorted
-    /// The circle is cut into as many equal buckets as there are arcs, and each holds the arc at
-    /// its start. In a founding map that is its only arc, so a lookup never has to search.
+    /// A lookup table with one equal slice of the circle for each arc. Each bucket holds the arc at
+    /// its start. In a cluster's initial map that is its only arc, so a lookup never searches.
     std::vector<Arc> buckets;
     std::uint32_t serving = 0;
     Revision complete_from = 0;

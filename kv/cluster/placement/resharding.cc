@@ -5,7 +5,7 @@
 namespace cairn::kv {
 namespace {
 
-/// At most this many groups are founded ahead, so a withdrawn request leaves few idle groups.
+/// At most this many groups are created in advance, so a cancelled resharding leaves few idle ones.
 constexpr std::uint32_t kGroupsAhead = 32;
 
 std::vector<PartitionMap::Partition> partitions_of(const PartitionMap& map) {
@@ -28,8 +28,8 @@ bool found_groups(ClusterRecord& record, std::uint32_t partitions, const NodeIsU
   return true;
 }
 
-/// Begins the next move or ends the change, and returns false if neither is possible now. No move
-/// begins during a change of members, which ends only while the record is unchanged.
+/// Begins the next move or ends the resharding, and returns false if neither is possible now. No
+/// move begins during a membership change, which can finish only while the record is unchanged.
 bool take_next_step(ClusterRecord& record, const NodeIsUp& is_up) {
   Resharding& state = record.resharding;
   if (state.wanted == 0 || state.move) return false;
@@ -88,7 +88,7 @@ std::optional<ClusterRecord> with_next_step(const ClusterRecord& now, const Node
   return next;
 }
 
-/// A cancelled handover uses its epoch up too, because the epoch names it in the groups' logs.
+/// Raises the map's epoch even for a cancelled handover, since the epoch is its id in the logs.
 ClusterRecord with_move_ended(const ClusterRecord& now, Revision accepted, const NodeIsUp& is_up) {
   ClusterRecord next = now;
   ++next.epoch;

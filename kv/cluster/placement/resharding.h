@@ -22,7 +22,7 @@ namespace cairn::kv {
 /// a majority of it is up, since a group that never elects a leader could neither cancel its
 /// handover nor change its members.
 using NodeIsUp = std::function<bool(const ClusterNode&)>;
-/// Begins the next handover, or ends the change. Returns nullopt if there is nothing to do now.
+/// Begins the next handover, or ends the resharding. Returns nullopt if there is nothing to do now.
 [[nodiscard]] std::optional<ClusterRecord> with_next_step(const ClusterRecord& now,
                                                           const NodeIsUp& is_up = {});
 /// Ends the running handover, and takes the next step. `accepted` is 0 if it was cancelled.

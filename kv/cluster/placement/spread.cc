@@ -36,7 +36,7 @@ class Spreader {
         held_(nodes.size()),
         led_(nodes.size()) {}
 
-  /// Gives each row its width, and adds the rows to the load.
+  /// Trims or fills each row to `width_` replicas, and counts them in `held_`.
   void complete(std::span<Row> rows) {
     for (const Row& row : rows)
       for (const std::size_t node : row) ++held_[node];
@@ -49,8 +49,8 @@ class Spreader {
     }
   }
 
-  /// Evens out the replicas. Nodes above the average give first, so that hardly any node both gives
-  /// and takes.
+  /// Balances the replicas. Nodes above the average lose replicas first, so that hardly any node
+  /// both loses and gains some.
   void even_replicas(std::span<Row> rows) {
     const std::size_t average = rows.size() * width_ / held_.size();
     for (const std::size_t kept : {average + 1, average, std::size_t{0}}) {
@@ -128,8 +128,8 @@ class Spreader {
     std::iter_swap(row.begin(), std::ranges::find(row, node));
   }
 
-  /// Takes one leadership from `start`, along the shortest chain of rows that ends at a node which
-  /// leads at least two fewer.
+  /// Moves one leadership from `start` to a node that leads at least two groups fewer, by changing
+  /// the leaders along the shortest chain of rows between the two nodes.
   bool pass_lead_on(std::span<Row> rows, std::size_t start) {
     if (std::ranges::min(led_) + 1 >= led_[start]) return false;
     std::vector<std::vector<Row*>> rows_of(led_.size());

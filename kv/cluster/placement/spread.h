@@ -1,4 +1,4 @@
-// Placement that begins with the present table and changes little of it. It is pure.
+// Pure functions that balance replicas over nodes with few changes to the current placement.
 #pragma once
 
 #include <cstddef>
@@ -24,8 +24,8 @@ namespace cairn::kv {
 [[nodiscard]] std::size_t replicas_per_zone(const std::vector<PlacementNode>& nodes,
                                             std::size_t width);
 
-/// Says whether a metadata group on `some` of `all` nodes is as wide as a partition, and survives
-/// the loss of a node or a zone if a group on all nodes would.
+/// Says whether a metadata group on `some` of `all` nodes has as many replicas as a partition, and
+/// survives the loss of a node or a zone if a group on all nodes would.
 [[nodiscard]] bool suffice_for_metadata(const std::vector<PlacementNode>& some,
                                         const std::vector<PlacementNode>& all,
                                         std::size_t replicas);
