@@ -12,7 +12,7 @@ namespace cairn::kv {
 /// revision of every policy, so a node that has not heard of the first policy cannot bypass it.
 inline constexpr std::uint64_t kNoPolicyYet = 1;
 
-/// Overwrites whatever the command's sender has put in these fields.
+/// Sets the command's auth fields, overwriting whatever its sender has put there.
 inline void attach_auth_stamp(Command& command, const AuthStamp& auth_stamp) {
   command.principal = auth_stamp.principal;
   command.auth_revision = auth_stamp.auth_revision;
@@ -20,7 +20,7 @@ inline void attach_auth_stamp(Command& command, const AuthStamp& auth_stamp) {
   command.node_session = auth_stamp.principal != 0 && command.session.client == 0;
 }
 
-/// Returns the auth revision that a partition has asked for with this refusal, or else 0.
+/// Returns the partition's auth revision if it refused an outdated AuthStamp, or else 0.
 [[nodiscard]] inline std::uint64_t auth_floor_in(const Error& error) {
   return error.code == Errc::kForbidden ? error.revision : 0;
 }

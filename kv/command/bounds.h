@@ -22,8 +22,8 @@ namespace cairn::kv {
   return std::max(bounds.start.size(), bounds.end.size()) <= kTxnEndBytesMax;
 }
 
-/// Refuses bounds that are too long or outside the prefix. The latter were most likely meant as the
-/// rest of a key, and would select all keys of the prefix or none.
+/// Refuses bounds that are too long or outside the prefix. A bound outside the prefix was most
+/// likely meant as a suffix, and would select all keys of the prefix or none.
 [[nodiscard]] std::optional<Error> check_bounds(std::string_view prefix, const auto& bounds) {
   if (!bounds_fit(bounds))
     return Error(Errc::kKeyTooLarge,

@@ -29,7 +29,7 @@
 
 namespace cairn::kv {
 
-/// The table's address in a command of kind kTable.
+/// The id of the two-phase commit table in a command of kind kTable.
 inline constexpr std::uint8_t kCommitTable = 8;
 
 /// Names one attempt at a transaction. `begun` is a revision from about when the attempt began.
@@ -41,17 +41,17 @@ struct TxnId {
 
 inline constexpr std::uint32_t kWholeValue = UINT32_MAX;
 
-/// The size of a page's items. An answer has room for this and the bounds of the page's ranges.
+/// The most bytes of items in a page. An answer has room for these and the bounds of their ranges.
 inline constexpr std::size_t kCommitPageBytes = 8u << 20;
 /// The bytes of staged pages that a partition keeps. This is twice what one transaction may read,
 /// because a page also holds items that prove unneeded.
 inline constexpr std::size_t kStagedBytesMax = 128u << 20;
 
-/// What a participant must tell of a key, or of the first `limit` keys of a range.
+/// A read that a participant must answer: one key, or the first `limit` keys of a range.
 struct WantedRead {
   KeyRange range{};
   std::uint32_t limit = 0;        // 0 asks for the one key `range.start`
-  std::uint32_t value_bytes = 0;  // how much of the beginning of each value
+  std::uint32_t value_bytes = 0;  // how many leading bytes of each value to return
 };
 
 /// A put that the transaction makes in one of its branches.
@@ -65,7 +65,7 @@ struct Prepare {
   /// The id of the first attempt. Of two transactions that conflict, the lower id waits.
   TxnId priority{};
   raft::GroupId decider = 0;
-  /// The participant has the attempt aborted if it stays undecided for this long.
+  /// The participant requests an abort if the attempt stays undecided for this long.
   std::uint32_t timeout_ms = 0;
   /// This is the attempt's only Prepare, so the attempt holds no lock while it waits for one.
   bool alone = false;
@@ -123,21 +123,21 @@ struct Participant {
   Revision prepared = 0;  // the revision of its Prepare
 };
 
-/// Asks the leader for a certain kind of revision. Decisions take odd revisions, and each partition
-/// takes different ones. In a cluster of several partitions all other entries take even revisions.
-/// So no other entry in any partition has a decision's revision.
+/// Constrains the revision that the leader gives an entry. Decisions take odd revisions, from a
+/// different residue class in each partition. In a cluster of several partitions all other entries
+/// take even revisions. So no other entry in any partition has a decision's revision.
 struct StampRequest {
   Revision at_least = 0;
   std::uint32_t modulus = 0;  // a power of two; 0 unless the entry is a decision
   std::uint32_t remainder = 0;
 };
 
-/// How an attempt differs from the usual protocol, after an earlier attempt has hit a limit that
-/// the transaction as a whole may not exceed.
+/// Variations of the protocol for a retry. They are used after an attempt has hit a size or quota
+/// limit, although the transaction as a whole may be within it.
 struct AttemptTerms {
   /// The Prepares only lock, and each Decide asks for the next page of items until it has enough.
   bool paged = false;
-  /// The deciding partition checks the quotas for all, so a removal anywhere makes room.
+  /// The deciding partition checks quotas for all participants, so a removal in any makes room.
   bool pools_quotas = false;
   /// A shortfall_answer(). If it is set, the attempt locks nothing and only waits until the
   /// deciding partition's share of the quota is large enough.
@@ -159,7 +159,7 @@ struct Decide {
   std::vector<std::uint32_t> own_uses{};
 };
 
-/// The partition gives up its share of this quota, and refuses rounds with a lower ballot.
+/// A quota whose share the partition gives up. It then refuses quota commands below `ballot`.
 struct ForfeitedShare {
   std::string prefix{};
   Revision ballot = 0;
@@ -182,7 +182,7 @@ struct Decision {
   Revision revision = 0;
   std::vector<raft::GroupId> groups{};
   std::vector<Outcome> outcomes{};  // one for each group
-  /// These prefixes belong to every outcome. A paged attempt names them instead of their keys.
+  /// Prefixes that every participant removes. A paged attempt lists them instead of their keys.
   std::vector<std::string> removed_prefixes{};
 
   /// Returns what a Finish must carry to `groups[index]`.
@@ -193,15 +193,15 @@ struct Decision {
   }
 };
 
-/// Carries outcomes to a participant, or has decisions forgotten. With neither, it only closes the
-/// revision `at_least`.
+/// Delivers outcomes to a participant, or deletes the decisions in `forget`. With neither, it only
+/// ensures that no new write gets a revision at or below `at_least`.
 struct Finish {
   Revision at_least = 0;
   std::vector<Outcome> outcomes{};
   std::vector<Revision> forget{};
 };
 
-/// Aborts an attempt, unless it was decided before: then the answer has Answer::more.
+/// Aborts an attempt. If the attempt is already decided, the answer has Answer::more set instead.
 struct Abort {
   TxnId id{};
 };
@@ -232,7 +232,7 @@ using CommitCommand = std::variant<Prepare, Finish, Abort, Gather, Stage>;
 /// Says whether the command only ends prepared transactions. A full disk or a busy log must not
 /// refuse such a command, because a Prepare has promised that it can finish.
 [[nodiscard]] bool ends_transactions(const Command& command);
-/// Says whether a coordinator has sent the command. A coordinator must be told of any conflict.
+/// Says whether the command comes from a two-phase commit coordinator, which must see any conflict.
 [[nodiscard]] inline bool is_step_of_commit(const Command& command) {
   return is_commit_command(command) || !command.decide.empty();
 }
@@ -250,14 +250,14 @@ using CommitCommand = std::variant<Prepare, Finish, Abort, Gather, Stage>;
 [[nodiscard]] std::string encode_stage(const Stage& stage);
 [[nodiscard]] std::optional<Stage> decode_stage(std::string_view bytes);
 
-/// The point at which a Decide ran out of the items that it was given.
+/// The first item that a Decide needed from another partition and was not given.
 struct MissingItems {
   std::uint32_t use = 0;  // the position among the command's key uses
   std::string from{};     // the first missing key of that use
 };
 
-/// Why a command met the locks of an undecided transaction, lost its own, or lacks items. Such an
-/// answer is kept neither by a session nor under an idempotency key.
+/// Reports that a command hit the locks of an undecided transaction, lost its own locks, or lacks
+/// items. Such an answer is cached neither in a session nor under an idempotency key.
 struct Conflict {
   enum class Kind : std::uint8_t {
     kLocked,   // the other fields describe the transaction that holds the lock

@@ -14,7 +14,7 @@
 namespace cairn::kv {
 
 inline constexpr std::uint8_t kConfigTable = 28;
-/// Replicas must agree on these two, so they change only with a feature level.
+/// Replicas must agree on the next two limits, so they change only with a feature level.
 inline constexpr std::uint64_t kConfigVersionsKept = 100;
 inline constexpr std::size_t kConfigRecordBytesMax = 16u << 10;
 

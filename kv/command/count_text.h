@@ -1,4 +1,4 @@
-// Counts in messages.
+// Formats a count with its noun, for messages.
 #pragma once
 
 #include <cstdint>

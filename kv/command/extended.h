@@ -10,15 +10,15 @@
 namespace cairn::kv::wire {
 
 [[nodiscard]] bool extensions_fit(const kv::Command& command);
-/// Returns the words that write_extensions() takes.
+/// Returns how many Cap'n Proto words write_extensions() needs.
 [[nodiscard]] std::size_t extension_words(const kv::Command& command);
-/// Returns the place for the body.
+/// Writes the extensions, and returns the builder for the body that they wrap.
 [[nodiscard]] Command::Body::Builder write_extensions(const kv::Command& command,
                                                       Extended::Builder out);
-/// The command's operations must have been read already.
+/// Reads the extensions into `command`, whose operations must have been read already.
 [[nodiscard]] bool read_extensions(Extended::Reader in, kv::Command& command);
 
-/// These do the same for Command::decide, which wraps the extensions and the body.
+/// These functions measure, write and read Command::decide, which wraps extensions and body.
 [[nodiscard]] std::size_t decide_words(const kv::Command& command);
 [[nodiscard]] Command::Body::Builder write_decide(const kv::Command& command, Decide::Builder out);
 [[nodiscard]] Command::Body::Reader read_decide(Decide::Reader in, kv::Command& command);

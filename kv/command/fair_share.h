@@ -1,4 +1,4 @@
-// How users share a bounded capacity without any setting.
+// The rule that shares a bounded capacity fairly among users, without configuration.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
-// Feature levels number what a log entry may say and what applying it does. A group begins at level
-// 1 and rises by a log entry once every member supports a higher level
+// A feature level is a version of the log entries' format and effects. A group begins at level 1
+// and rises by a log entry once every member supports a higher level
 // (kv/node/peers/feature_levels.h). What a released level means never changes.
 #pragma once
 
@@ -16,8 +16,8 @@ inline constexpr FeatureLevel kRevisionSetsLevel = 2;
 inline constexpr FeatureLevel kCoordinationLevel = 3;
 /// Adds users, roles, tokens and quotas.
 inline constexpr FeatureLevel kAccessLevel = 4;
-/// kv/FORMAT.md lists what these add. Code names a feature by its alias, here or beside the
-/// feature.
+/// kv/FORMAT.md lists what levels 5 to 8 add. Code uses an alias for each feature, defined below or
+/// beside the feature.
 inline constexpr FeatureLevel kFifthLevel = 5;
 inline constexpr FeatureLevel kSixthLevel = 6;
 inline constexpr FeatureLevel kSeventhLevel = 7;
@@ -31,7 +31,7 @@ inline constexpr FeatureLevel kSpanningLevel = kFifthLevel;
 inline constexpr FeatureLevel kTxnExtensionsLevel = kFifthLevel;
 /// RangeRead and RangeTxn serve etcd's API.
 inline constexpr FeatureLevel kRangeTxnLevel = kFifthLevel;
-/// A lease may have a branch in any partition.
+/// A lease may have keys in any partition, each of which keeps a branch record of the lease.
 inline constexpr FeatureLevel kLeaseBranchesLevel = kFifthLevel;
 /// A client may choose a lease's id.
 inline constexpr FeatureLevel kChosenLeaseIdLevel = kFifthLevel;
@@ -45,7 +45,7 @@ inline constexpr FeatureLevel kForgottenTokensLevel = kFifthLevel;
 inline constexpr FeatureLevel kCompactionLevel = kFifthLevel;
 /// A partition records the gaps in its revisions.
 inline constexpr FeatureLevel kRevisionGapsLevel = kFifthLevel;
-/// Records name their user, and what a user holds is bounded.
+/// Leases, locks and similar records name their user, and count against per-user limits.
 inline constexpr FeatureLevel kHoldingsLevel = kFifthLevel;
 /// Users can be added before access control is on.
 inline constexpr FeatureLevel kEarlyUsersLevel = kFifthLevel;
@@ -65,7 +65,7 @@ inline constexpr FeatureLevel kPlacementSettingsLevel = kSixthLevel;
 inline constexpr FeatureLevel kBackgroundSyncLevel = kSixthLevel;
 /// A prefix delete and a transaction's list may have a `start` and an `end`.
 inline constexpr FeatureLevel kPrefixBoundsLevel = kSeventhLevel;
-/// A transaction may carry a result, which its idempotency key keeps.
+/// A transaction may carry a result, which is stored under its idempotency key.
 inline constexpr FeatureLevel kTxnResultLevel = kSeventhLevel;
 /// A database may keep large values in files beside its tables.
 inline constexpr FeatureLevel kValueFilesLevel = kSeventhLevel;

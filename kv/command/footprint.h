@@ -16,12 +16,12 @@ namespace cairn::kv {
 
 enum class TxnPart : std::uint8_t { kConditions, kThen, kOtherwise };
 
-/// One condition, requirement or operation. Its views are valid during the visit.
+/// The keys that one condition, requirement or operation uses. Valid only during the visit.
 struct KeyUse {
   std::string_view key{};
   const KeyRange* range = nullptr;  // if set, `key` is unused
   std::uint32_t limit = 0;          // how many keys of the range the outcome can depend on
-  std::uint32_t read_bytes = 0;     // how many leading bytes of each value it can depend on
+  std::uint32_t read_bytes = 0;     // how many leading bytes of each value affect the outcome
   bool writes = false;
   bool puts = false;
   std::size_t value_bytes = 0;
@@ -33,8 +33,8 @@ struct KeyUse {
 /// repeats. Other commands have none.
 [[nodiscard]] std::optional<std::string_view> deciding_key_of(const Command& command);
 
-/// Visits nothing unless the command is a write, a transaction or a step of a prefix delete. The
-/// order is operations and then requirements, or the conditions and then the two branches.
+/// Visits the key uses of a write, a transaction or a step of a prefix delete; other commands have
+/// none. The order is operations and then requirements, or conditions and then the two branches.
 void for_each_key_use(const Command& command, const std::function<void(const KeyUse&)>& visit);
 
 struct Footprint {

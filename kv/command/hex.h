@@ -11,7 +11,7 @@ namespace cairn::kv {
 
 inline constexpr std::string_view kHexDigits = "0123456789abcdef";
 
-/// Returns all 16 digits.
+/// Returns `number` as 16 hexadecimal digits, with leading zeros.
 [[nodiscard]] inline std::string padded_hex(std::uint64_t number) {
   std::string text(16, '0');
   for (std::size_t i = text.size(); number != 0; number >>= 4) text[--i] = kHexDigits[number & 15];

@@ -10,7 +10,7 @@
 
 namespace cairn::kv {
 
-/// The first key spaces of the two tables, which are their addresses.
+/// The ids of the history table and the usage table. A table's id is its first key space.
 inline constexpr std::uint8_t kHistoryTable = 2;
 inline constexpr std::uint8_t kUsageTable = 11;
 
@@ -18,11 +18,11 @@ inline constexpr std::chrono::milliseconds kHistoryWindowMax = std::chrono::hour
 
 struct HistoryCommand {
   enum class Kind : std::uint8_t {
-    kExpire = 1,   // removes some of what is due
+    kExpire = 1,   // removes a batch of expired history
     kChange = 2,   // a request has chosen `settings`
     kSuggest = 3,  // `settings` are a node's options, and hold unless a request has chosen others
     kClose = 4,    // this entry and all later ones get `revision` or more
-    // These need feature level 5.
+    // The following kinds need feature level 5.
     kCompact = 5,   // drops the history before `revision`
     kMarkEtcd = 6,  // the cluster serves etcd clients; `settings` replace a window below 10 min
     kUnmarkEtcd = 7,
@@ -36,7 +36,7 @@ struct HistoryCommand {
 /// Returns nullopt unless `command` is a well-formed command of the history table.
 [[nodiscard]] std::optional<HistoryCommand> history_command_of(const Command& command);
 
-/// Builds the command that counts some more of the items from before the counters existed.
+/// Builds the command that counts the next batch of items that predate the usage counters.
 [[nodiscard]] Command count_usage_command();
 
 }  // namespace cairn::kv

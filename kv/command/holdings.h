@@ -1,5 +1,5 @@
-// Holdings are what users make a partition keep besides items. This file has their kinds, their
-// bounds, and the command of the table that counts them (kv/FORMAT.md, docs/limits.md).
+// Holdings are per-user resources other than items, such as leases and locks. This file has their
+// kinds, their limits, and the command of the table counting them (kv/FORMAT.md, docs/limits.md).
 #pragma once
 
 #include <array>
@@ -17,7 +17,7 @@ namespace cairn::kv {
 
 class ByteReader;
 
-/// The table's address in a command of kind kTable.
+/// The id of the holdings table in a command of kind kTable.
 inline constexpr std::uint8_t kHoldingsTable = 24;
 
 /// The fields of Holdings, in their order.
@@ -58,10 +58,10 @@ using HoldingAmounts = std::array<std::uint64_t, kHoldingKinds.size()>;
 /// The most leases, and the most locks, in a partition. Replicas must agree on it.
 inline constexpr std::uint64_t kHeldRecordsMax = 10'000'000;
 
-/// The bound that refuses a request.
+/// Which limit caused a request to be refused.
 enum class HoldingBound : std::uint8_t {
   kPartition,  // the capacity that all users share
-  kShare,      // the rest of that capacity is kept for other users
+  kShare,      // the user's fair share of the partition's capacity
   kUser,       // LimitOptions::held_per_user
 };
 inline constexpr std::array kHoldingBoundNames{"partition", "share", "user"};
@@ -84,12 +84,12 @@ void append_holding_limits(std::string& out, const HoldingLimits& limits);
 [[nodiscard]] HoldingLimits read_holding_limits(ByteReader& in);
 
 /// Builds the command that sets the limits, removes expired idempotency records, and counts records
-/// from before the table existed. It takes one step of each, and Answer::more asks for the next.
+/// that predate the holdings table. It does one batch of each; Answer::more asks for another.
 [[nodiscard]] Command holdings_command(const HoldingLimits& limits);
 
-/// Returns kOverloaded with the names of the kind and the bound as its member.
+/// Returns a kOverloaded answer whose Answer::member names the kind and the bound.
 [[nodiscard]] Answer no_room_answer(HoldingKind kind, HoldingBound bound);
-/// Returns the sentence for an answer of no_room_answer(), and nothing for any other.
+/// Returns the error message for a no_room_answer(), or nullopt for any other answer.
 [[nodiscard]] std::optional<std::string> no_room_text(const Answer& answer);
 
 }  // namespace cairn::kv

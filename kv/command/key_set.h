@@ -18,7 +18,7 @@ class KeySet {
   [[nodiscard]] bool contains(std::string_view key) const { return around(key) != nullptr; }
   /// Says whether the set has every key of the range.
   [[nodiscard]] bool covers(const KeyRange& range) const;
-  /// These two say whether the set has any key of the argument.
+  /// Both overloads say whether the set has any key of the argument.
   [[nodiscard]] bool overlaps(const KeyRange& range) const;
   [[nodiscard]] bool overlaps(const KeySet& other) const;
   [[nodiscard]] const std::vector<KeyRange>& ranges() const { return ranges_; }

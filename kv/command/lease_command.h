@@ -16,14 +16,14 @@
 
 namespace cairn::kv {
 
-/// The table's address in a command of kind kTable.
+/// The id of the table of leases and locks in a command of kind kTable.
 inline constexpr std::uint8_t kLeaseTable = 12;
 
-// Replicas must agree on these, so they change only with a feature level.
+// Replicas must agree on the following limits, so they change only with a feature level.
 inline constexpr std::size_t kRenewalsMax = 1024;
 inline constexpr std::size_t kLockValueBytesMax = 64u << 10;
 inline constexpr std::size_t kLockWaitersMax = 4096;
-/// A waiter that is not heard of for this long, or for its ttl if that is less, loses its place.
+/// A lock's waiter is dequeued unless it is renewed within this time, or its ttl if that is less.
 inline constexpr std::uint32_t kPlaceLifeMs = 3000;
 /// A partition remembers the newest token of a lock that it does not hold for this long after it
 /// last saw the token.
@@ -33,14 +33,14 @@ inline constexpr std::uint32_t kFenceMemoryMs = 120'000;
 [[nodiscard]] constexpr bool is_long_lease_ttl(std::uint64_t ms) {
   return ms > static_cast<std::uint64_t>(kTtlMax.count());
 }
-/// These write and read such a time. It is a u32; if that is 2^32 - 1, the time follows as a u64.
+/// These write and read a lease's ttl. It is a u32; if that is 2^32 - 1, the ttl follows as a u64.
 void append_lease_ttl(std::string& out, std::uint64_t ms);
 [[nodiscard]] std::uint64_t read_lease_ttl(ByteReader& in);
 
 /// Who holds a lock or waits for it.
 struct Claim {
   std::uint64_t ticket = 0;   // the same for all attempts at one request
-  std::uint64_t attempt = 0;  // the attempt that was heard last
+  std::uint64_t attempt = 0;  // the attempt that was received last
   bool retried = false;       // there was another attempt
   std::uint32_t ttl_ms = 0;
   std::string value{};
@@ -48,7 +48,7 @@ struct Claim {
 void append_claim(std::string& out, const Claim& claim);
 [[nodiscard]] bool read_claim(ByteReader& in, Claim& claim);
 
-/// Renews a lease in its home for its whole ttl; or, if `branch` is set, that branch for `life_ms`.
+/// Renews a lease in its home partition for its ttl or, if `branch` is set, a branch for `life_ms`.
 struct Renewal {
   LeaseId id = 0;
   Revision branch = 0;
@@ -57,7 +57,7 @@ struct Renewal {
 
 struct LeaseCommand {
   enum class Kind : std::uint8_t {
-    kTick = 1,     // ends a bounded part of what is due by the entry's lease time
+    kTick = 1,     // expires a bounded number of the records that are due
     kGrant,        // `ttl_ms`, perhaps `id` and may_move()
     kKeepAlive,    // `renewals`
     kRevoke,       // `id`, continues_revocation()
@@ -67,8 +67,8 @@ struct LeaseCommand {
     kLeave,        // `name`, `claim`, gives_back()
     kRenewLock,    // `name`, and the token in `revision`
     kRelease,      // as kRenewLock
-    kHearOfToken,  // as kRenewLock; a new token is believed only before the lease time `until_ms`
-    // From feature level 5 on a lease may have a branch in any partition. All of these name `id`.
+    kHearOfToken,  // as kRenewLock; a new token is accepted only before lease time `until_ms`
+    // From feature level 5 on a lease may have a branch in any partition. These kinds use `id`.
     kAddBranch,     // at its home: notes that `partition` has a branch
     kFollowHome,    // at a branch that kPrepare made at `revision`: it lives until its home ends it
     kEndBranch,     // at a branch: removes some of its keys; has_expired()
@@ -95,7 +95,7 @@ struct LeaseCommand {
   [[nodiscard]] bool continues_revocation() const { return flag; }
   /// kAcquire: the claim waits if the lock is held.
   [[nodiscard]] bool queues() const { return flag; }
-  /// kLeave: the command also gives back a grant that nobody was told of.
+  /// kLeave: the command also releases the lock if no caller was notified of the grant.
   [[nodiscard]] bool gives_back() const { return flag; }
   /// kEndBranch: the lease has expired, and was not revoked.
   [[nodiscard]] bool has_expired() const { return flag; }
@@ -107,13 +107,13 @@ struct LeaseCommand {
   }
 };
 
-/// Which keys a lease is for.
+/// Whether a lease is live, and which partition has its keys.
 enum class LeaseState : std::uint8_t {
-  kUnbound,    // its first key will decide
-  kHere,       // those of this partition
-  kElsewhere,  // those of another partition, where it has a branch
-  kPrepared,   // none yet: it is a branch that its home has not confirmed
-  kRevoked,    // these two have ended, though some keys may still await their removal
+  kUnbound,    // no partition yet: the first key will decide
+  kHere,       // the keys are in this partition
+  kElsewhere,  // the keys are in another partition, where the lease has a branch
+  kPrepared,   // a branch without keys, which the lease's home has not confirmed yet
+  kRevoked,    // kRevoked and kExpired have ended, though keys may still await removal
   kExpired,
 };
 
@@ -124,7 +124,7 @@ struct LeaseStatus {
   std::uint64_t remaining_ms = 0;
   std::uint32_t partition = 0;  // kElsewhere
   Revision branch = 0;
-  /// The partitions of the branches that follow this home. Only a read sets this and `granted_by`.
+  /// The other partitions with a branch of this lease. Only a read sets this and `granted_by`.
   std::vector<std::uint32_t> branches{};
   std::uint64_t granted_by = 0;
 
@@ -140,7 +140,7 @@ struct LockStatus {
   [[nodiscard]] Revision held_token() const { return holder ? token : 0; }
 };
 
-/// Returns what a caller is told of a lock.
+/// Converts a LockStatus to the LockState that callers see.
 [[nodiscard]] LockState lock_state_of(std::string_view name, const LockStatus& lock);
 
 /// The state of leases or a lock after a command, or at a read.
@@ -148,7 +148,7 @@ struct LeaseReport {
   std::uint64_t now_ms = 0;  // lease time
   std::vector<LeaseStatus> leases{};
   LockStatus lock{};
-  // These are not encoded: they come from the enclosing Answer, or from a read.
+  // The fields below are not encoded: they come from the enclosing Answer, or from a read.
   Revision revision = 0;
   bool more = false;
   bool replayed = false;
@@ -172,14 +172,14 @@ struct LeaseReport {
 [[nodiscard]] Command lease_table_command(const LeaseCommand& command);
 /// Returns nullopt unless the bytes are a command within the limits.
 [[nodiscard]] std::optional<LeaseCommand> decode_lease_command(std::string_view bytes);
-/// Returns the kind of a command to this table without decoding it, else nullopt.
+/// Returns the kind of a lease command without decoding it, or nullopt for any other command.
 [[nodiscard]] std::optional<LeaseCommand::Kind> lease_kind_of(const Command& command);
 /// Says whether the command only renews or ends an existing lease or lock. A full disk or a busy
 /// log must not refuse it, or leases would run out for that reason alone (hazard O7).
 [[nodiscard]] bool is_lease_upkeep(const Command& command);
 
 [[nodiscard]] std::string encode_report(const LeaseReport& report);
-/// Returns the report in an answer of the table, or the refusal.
+/// Decodes the report in the answer to a lease command, or returns the answer's error.
 [[nodiscard]] Result<LeaseReport> report_of(const Result<Answer>& answer);
 
 }  // namespace cairn::kv

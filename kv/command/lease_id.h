@@ -10,7 +10,7 @@ namespace cairn::kv {
 
 inline constexpr unsigned kLeaseHomeBits = 12;
 
-/// Drops the revision's highest bits, so that the id is also positive as a signed number.
+/// Builds a lease's id. Drops the revision's highest bits, so the id is positive as an int64 too.
 [[nodiscard]] constexpr LeaseId lease_id(Revision granted, std::uint32_t home) {
   return ((granted << kLeaseHomeBits) | home) & (~LeaseId{0} >> 1);
 }
@@ -19,13 +19,13 @@ inline constexpr unsigned kLeaseHomeBits = 12;
   return static_cast<std::uint32_t>(id & ((LeaseId{1} << kLeaseHomeBits) - 1));
 }
 
-/// In a cluster of one partition a client may choose the id, which then names no home.
+/// Returns the lease's home partition. With one partition, a client may have chosen any id.
 [[nodiscard]] constexpr std::uint32_t home_of(LeaseId id, std::uint32_t partitions) {
   return partitions == 1 ? 0 : home_of(id);
 }
 
-/// Returns the group of a home or a branch. A partition's group is the same in every map, and the
-/// group of a branch need not be in the map.
+/// Returns the Raft group of a partition without consulting a map. The group is the same in every
+/// map, and a lease may have a branch in a group that is not in the map.
 [[nodiscard]] constexpr std::uint32_t partition_group(std::uint32_t partition) {
   return partition + 1;
 }

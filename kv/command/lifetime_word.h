@@ -1,6 +1,6 @@
-// One 64-bit word says how an item ends, wherever items are stored or passed between nodes: it is
-// 0, the id of a lease, or from feature level 5 on a ttl in milliseconds with the highest bit set.
-// No lease gets an id that looks like a ttl, so an item without a ttl has the same bytes as at
+// One 64-bit word says how an item expires, wherever items are stored or passed between nodes: it
+// is 0, the id of a lease, or from feature level 5 on a ttl in milliseconds with the highest bit
+// set. No lease gets an id that looks like a ttl, so an item without a ttl has the same bytes as at
 // earlier levels.
 #pragma once
 

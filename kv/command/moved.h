@@ -11,7 +11,7 @@
 
 namespace cairn::kv {
 
-/// The address of the table that hands keys over, in a command of kind kTable.
+/// The id of the handover table in a command of kind kTable.
 inline constexpr std::uint8_t kHandoverTable = 26;
 
 /// Releases up to 0.3.0 recognise the refusal by this sentence, so it must stay.
@@ -44,8 +44,8 @@ template <class T>
 }
 
 /// Says whether the command sets what all partitions must agree on: rights, quotas or history. A
-/// group refuses it if the sender's map lacks one of the group's handovers, and so perhaps a
-/// partition.
+/// group refuses it if the sender's map predates the group's last handover, because that map may
+/// lack a partition.
 [[nodiscard]] bool concerns_all_partitions(const Command& command);
 
 }  // namespace cairn::kv

@@ -28,7 +28,7 @@ void plain_fields(auto& f, OfType<KeyRange> auto& x) {
   f(x.start, x.end);
 }
 
-/// A text or a list whose count has another width: `f(counted<std::uint16_t>(x.name))`.
+/// A string or vector whose length prefix is not 32 bits: `f(counted<std::uint16_t>(x.name))`.
 template <class Count, class T>
 struct CountedField {
   T& value;
@@ -42,7 +42,7 @@ struct PlainWriter {
   std::string& out;
 
   void operator()(const auto&... fields) { (write(fields), ...); }
-  /// Says whether a further part follows that has no count before it.
+  /// Says whether optional trailing fields follow. They have no count or flag before them.
   static bool goes_on(bool is_needed) { return is_needed; }
 
  private:
@@ -78,7 +78,7 @@ struct PlainWriter {
   }
 };
 
-/// Reads a plain form from hostile bytes. A list grows only by elements that were really read.
+/// Decodes the plain form from untrusted bytes. A vector grows only by elements that were read.
 class PlainReader {
  public:
   explicit PlainReader(std::string_view bytes) : in_(bytes) {}

@@ -17,9 +17,9 @@
 
 namespace cairn::kv {
 
-/// The table's address in a command of kind kTable, and its key space.
+/// The id of the policy table in a command of kind kTable, which is also its key space.
 inline constexpr std::uint8_t kPolicyTable = 19;
-/// The limit on the keys and values of all records together.
+/// The limit on the total bytes of the keys and values of all policy records.
 inline constexpr std::size_t kPolicyBytesMax = 2u << 20;
 inline constexpr std::size_t kAuthNameBytesMax = 64;
 inline constexpr std::size_t kTokenNoteBytesMax = 256;
@@ -65,7 +65,7 @@ inline constexpr std::string_view kPolicyHeadKey = "h";
 [[nodiscard]] std::string user_record_key(std::uint64_t id);
 [[nodiscard]] std::string role_record_key(std::string_view name);
 
-/// A policy of revision 0 has no records.
+/// Encodes a policy as records. A policy of revision 0 has none.
 [[nodiscard]] PolicyRecords records_of(const Policy& policy);
 /// Adds a record to a policy. If the record is malformed, returns false and the policy is unusable.
 [[nodiscard]] bool add_policy_record(std::string_view key, std::string_view value, Policy& policy);

@@ -15,7 +15,7 @@
 namespace cairn::kv {
 
 inline constexpr std::uint8_t kQuotaTable = 22;
-/// A partition with this many quotas becomes the home of no more. Replicas must agree on it.
+/// A partition with this many quotas refuses to be the home of another. Replicas must agree on it.
 inline constexpr std::size_t kQuotasMax = 4096;
 inline constexpr std::uint64_t kUnlimited = UINT64_MAX;
 
@@ -28,8 +28,8 @@ struct Volume {
 inline constexpr std::uint64_t Volume::*kMeasures[] = {&Volume::keys, &Volume::bytes};
 inline constexpr Volume kAnyVolume{kUnlimited, kUnlimited};
 
-/// Returns the name of the bound that `used` would pass by growing, or null if it would pass none.
-/// A measure that does not grow passes nothing, however far beyond its bound it is.
+/// Returns the name of the limit that `used` plus `growth` would exceed, or null. Keys or bytes
+/// that do not grow are not checked, even if they are already over their limit.
 [[nodiscard]] const char* bound_passed(const Volume& used, const Volume& growth,
                                        const Volume& bound);
 
@@ -41,13 +41,13 @@ struct QuotaRecord {
   State state = State::kSettled;
   Revision ballot = 0;
   Volume limit = kAnyVolume;  // for all partitions together
-  Volume share = kAnyVolume;  // up to which this partition may grow
+  Volume share = kAnyVolume;  // the part of `limit` that this partition may use
   Volume used{};              // in this partition
   /// While older items are being counted: the first key that `used` does not cover, after the
   /// prefix.
   std::optional<std::string> uncounted{};
 
-  /// What the partition is about to hand over. It is counted in steps, like `used`.
+  /// The usage and share that the partition is about to hand over, counted in steps like `used`.
   struct Leaving {
     Volume used{}, share{};
     std::optional<std::string> uncounted{};
@@ -67,13 +67,13 @@ using QuotaRecords = std::map<std::string, QuotaRecord>;  // by prefix
 /// A command with a ballot below the record's is refused with kTxnConflict.
 struct QuotaCommand {
   enum class Kind : std::uint8_t {
-    // These go to the home, and make their revision the ballot.
+    // The next three kinds go to the quota's home partition. Their revision becomes the ballot.
     kSet = 1,  // `volume` is the limit
     kRemove,
     kBegin,
-    // These go to every partition of the prefix.
+    // The remaining kinds go to every partition of the prefix.
     kCount,   // takes `volume` as the limit, and counts some older items
-    kFreeze,  // does the same, and gives the share up
+    kFreeze,  // like kCount, and also gives up the partition's share
     kGrant,   // takes `volume` as the share
     kDrop,
   };
@@ -82,7 +82,7 @@ struct QuotaCommand {
   std::string prefix{};
   Revision ballot = 0;
   Volume volume{};
-  /// KCount and kFreeze then create no record, so a late command revives no quota.
+  /// If set, kCount and kFreeze create no record, so a late command cannot revive a removed quota.
   bool at_home = false;
   std::uint32_t epoch = 0;  // of the sender's map; travels in the Command
 };
@@ -99,7 +99,7 @@ struct Shortfall {
   return answer.error == Errc::kOverloaded && !answer.record.empty();
 }
 [[nodiscard]] std::optional<Shortfall> shortfall_of(const Answer& answer);
-/// `bound` is what bound_passed() returned for the limit of the quota on `prefix`.
+/// Builds the refusal for the quota on `prefix`. `bound` is what bound_passed() returned.
 [[nodiscard]] Answer quota_exceeded_answer(std::string_view bound, std::string_view prefix,
                                            const Volume& limit);
 

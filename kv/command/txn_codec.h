@@ -1,5 +1,5 @@
-// The byte forms of a transaction's body and of its results (kv/FORMAT.md), and the way from an
-// answer to a TxnResult.
+// Encodes a transaction's body and its results (kv/FORMAT.md), and converts an Answer to a
+// TxnResult.
 #pragma once
 
 #include <cstddef>
@@ -33,15 +33,15 @@ namespace cairn::kv {
 }
 /// Says whether the transaction may write, or has an idempotency key, a fence or a result.
 [[nodiscard]] bool needs_log_entry(const Txn& txn);
-/// Returns how errors name a member, such as "then[2]".
+/// Returns the name of a condition or operation in errors, such as "then[2]".
 [[nodiscard]] std::string member_name(std::string_view part, std::size_t index);
 
-/// Says whether a command may carry this body, whatever a node's options say.
+/// Says whether the body is within the format's limits, which do not depend on a node's options.
 [[nodiscard]] bool well_formed(const TxnBody& txn);
 /// Returns the first key or prefix that the transaction names, whose partition it is sent to.
 [[nodiscard]] std::string_view first_key_of(const TxnBody& txn);
 [[nodiscard]] std::size_t encoded_size(const TxnBody& txn);
-/// `out` has room for encoded_size() bytes.
+/// Encodes `txn` into `out`, which must have room for encoded_size() bytes.
 void encode_txn(const TxnBody& txn, char* out);
 [[nodiscard]] std::string encode_txn(const TxnBody& txn);
 /// Decodes into `into`, reusing its buffers. The result may still not be well_formed().
@@ -55,7 +55,7 @@ void append_result(std::string& record, const TxnOpResult& result);
 /// Says whether this is the answer of a transaction whose conditions held.
 [[nodiscard]] bool txn_succeeded(const Answer& answer);
 
-/// Returns what the answer to a kTxn command means to its sender, which may be a refusal.
+/// Converts the answer to a kTxn command into a TxnResult or an error.
 [[nodiscard]] Result<TxnResult> txn_result_of(const Answer& answer);
 
 }  // namespace cairn::kv

@@ -1,5 +1,5 @@
-// A node's session carries all the writes that it forwards to a partition, and on a long link
-// thousands of them are in flight.
+// A larger window for the sessions of nodes. Such a session carries all writes that a node forwards
+// to a partition, and on a high-latency link thousands of them are in flight.
 #pragma once
 
 #include <cstdint>
