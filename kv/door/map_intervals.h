@@ -10,7 +10,7 @@
 
 namespace cairn::kv::door {
 
-/// Counts the intervals to send to a client, which computes those of a founding map itself.
+/// Counts the intervals to send to a client: 0 for the initial map, which the client computes.
 [[nodiscard]] inline std::size_t intervals_to_tell(const PartitionMap& map) {
   if (map.epoch() <= PartitionMap::kFoundingEpoch) return 0;
   std::size_t count = 0;

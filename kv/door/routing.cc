@@ -23,7 +23,7 @@ ClusterMap as_founded(const ClusterMap& map) {
       map.cluster_id, map.epoch, PartitionMap::founding(count, now.hash()), map.doors, {}};
   for (std::uint32_t p = 0; p < count; ++p) {
     founded.partitions.push_back(map.partitions[now.owner_of_position(partition_start(p, count))]);
-    // Put the epoch above the term: clients trust the highest term, and a new owner's may be lower.
+    // Put the epoch in the high bits: clients trust the highest term, and a new owner's may lag.
     founded.partitions.back().term += std::uint64_t{now.epoch()} << 32;
   }
   founded.orders_writes = map.orders_writes;
@@ -36,7 +36,7 @@ std::uint32_t partition_for(const Request& request, const ClusterMap& map) {
     return command->requirements.empty() ? 0
                                          : partition_of_key(command->requirements.front().key, map);
   }
-  // A get of the past goes where lists go, since a list may have pinned its revision there.
+  // Route a get at a past revision like a scan, since a scan may have pinned the revision there.
   if (const auto* get = std::get_if<Get>(&request.body))
     return get->read.revision == 0 ? partition_of_key(get->key, map) : 0;
   if (const auto* open = std::get_if<OpenSession>(&request.body)) return open->partition;

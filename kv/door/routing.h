@@ -18,7 +18,7 @@ inline constexpr std::uint16_t kReshardingProtocol = 4;
 /// requests for the other keys.
 [[nodiscard]] ClusterMap as_founded(const ClusterMap& map);
 
-/// Both return 0 for a request that has no partition of its own.
+/// Both overloads return the request's partition, or 0 if it concerns no particular partition.
 [[nodiscard]] std::uint32_t partition_for(const Request& request, const ClusterMap& map);
 [[nodiscard]] std::uint32_t partition_for(const kv::Request& request, const ClusterMap& map);
 
