@@ -9,8 +9,8 @@ namespace cairn::kv {
 namespace {
 
 /// Returns the group's current generation. A generation is removed only after the switch to the
-/// next was published, so a read is whole if the generation is unchanged afterwards. The same holds
-/// for handed-over keys and the epoch.
+/// next was published, so a read is valid if the generation is unchanged afterwards. Likewise,
+/// handed-over keys are removed only after the new epoch was published.
 std::uint64_t published_generation(const Group& group) {
   return group.published.generation.load(std::memory_order_acquire);
 }

@@ -11,7 +11,7 @@
 
 namespace cairn::kv {
 
-/// These two implement Engine::get() and Engine::records().
+/// The next two functions implement Engine::get() and Engine::records().
 [[nodiscard]] EngineResult<std::optional<Item>> read_newest_item(const Database& database,
                                                                  const Group& group,
                                                                  std::string_view key,

@@ -1,8 +1,8 @@
 // The partition's copy of users, roles and tokens. Its revision is the lowest auth revision that
 // the partition accepts: a command that was allowed by older rights takes no effect (hazard A5).
 //
-// The table comes after the sessions, so that the repeat of a command that took effect still gets
-// its answer. It comes before all other tables, so that a refused command learns nothing from them.
+// Commands reach this table after the sessions, so that the retry of an applied command still gets
+// its answer. They reach it before all other tables, so a refused command learns nothing from them.
 #include "kv/engine/access/access_table.h"
 
 #include <cstddef>
@@ -27,7 +27,7 @@ namespace {
 
 static_assert(Space{kPolicyTable} == Space::kPolicy);
 
-/// One check skips at most this many records of keys that have left a lease, and then refuses.
+/// lease_stays_within() skips at most this many stale records of a lease's keys, and then refuses.
 /// Replicas must agree on the number, so it changes only with a feature level.
 constexpr std::size_t kDetachedKeysPassedMax = 10'000;
 
@@ -80,8 +80,8 @@ class AccessTable final : public Table {
   }
 
   EngineResult<std::string> summary(Applying& entry) override;
-  /// Adopts the giver's rights, because the last change of rights may have been sent by a map that
-  /// lacked the receiver.
+  /// Adopts the giver's policy, because the last policy change may have been routed by a partition
+  /// map that lacked the receiver.
   EngineResult<void> inherit(Applying& entry, std::string_view summary) override {
     if (std::optional<PolicyChange> whole = decode_policy_change(summary))
       change(entry, std::move(*whole));
@@ -91,7 +91,7 @@ class AccessTable final : public Table {
  private:
   Answer change(Applying& entry, PolicyChange&& change);
   void remove(const std::string& key, Changes& changes);
-  /// Publishes the floor before the batch is written, so no reader sees data newer than the floor.
+  /// Publishes the auth revision before the batch is written, so no reader sees newer data first.
   void set_floor(std::uint64_t revision);
   Answer refused_at_floor(Errc code) const;
   /// Checks the user's rights on a lease's keys. Only the entry that revokes the lease can do that,

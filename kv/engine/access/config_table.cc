@@ -50,7 +50,7 @@ class ConfigTable final : public Table {
   }
 
  private:
-  /// An empty value removes the record.
+  /// Writes a record and updates the state hash. An empty value removes the record.
   EngineResult<void> replace(Applying& entry, const std::string& key, std::string_view value) {
     const auto stored = entry.read_record(prefix_ + key);
     if (!stored) return stored.error();

@@ -1,4 +1,4 @@
-// How the engine tells what its entries do to items. The event log of kv/watch implements it.
+// The interface to which the engine reports item changes. The event log of kv/watch implements it.
 #pragma once
 
 #include <cstdint>
@@ -15,7 +15,7 @@ struct ChangeView {
   std::string_view value{};  // empty if the item was removed
   Revision revision = 0;
   Revision replaced = 0;  // the key's mod revision before; 0 if it was absent
-  /// These two describe the item that was put, or the one that was removed.
+  /// `create_revision` and `version` are those of the item that was put or removed.
   Revision create_revision = 0;
   std::uint64_t version = 0;
   LeaseId lease = 0;  // of the item that was put
@@ -25,8 +25,8 @@ struct ChangeView {
   bool has_previous = false;
   std::string_view previous_value{};
   LeaseId previous_lease = 0;
-  /// The revision of the entry that made a late write, or 0 for every other change. A transaction
-  /// that another partition has decided writes late: in an entry above its own revision.
+  /// The revision of the entry that made a late write, or 0 for other changes. A write is late if
+  /// another partition decided its transaction, so that the entry's revision is above `revision`.
   Revision late_at = 0;
 
   /// Returns the revision of the entry that made the change. These rise along a group's log.

@@ -1,5 +1,5 @@
-// A group's state as it is just before its first entry above some revision. A backup sets one in
-// every partition, at the same revision, and so shows one moment of the whole cluster.
+// A group's state just before its first entry above some revision. A backup sets a cut point in
+// every partition, at the same revision, and so gets a consistent snapshot of the whole cluster.
 #pragma once
 
 #include <atomic>
@@ -16,18 +16,18 @@ class CutPoint {
   explicit CutPoint(Revision revision) : revision_(revision) {}
 
   [[nodiscard]] Revision revision() const { return revision_; }
-  /// Keeps the state at the cut. The apply thread calls this before it writes a later entry.
+  /// Keeps the database snapshot at the cut. The apply thread calls this before a later write.
   void pass(Moment moment) {
     const std::lock_guard lock(mutex_);
     if (!moment_) moment_ = std::move(moment);
   }
-  /// Returns null until pass() has been called.
+  /// Returns the database snapshot at the cut, or null until pass() has been called.
   [[nodiscard]] Moment moment() const {
     const std::lock_guard lock(mutex_);
     return moment_;
   }
-  /// Notes that the group has applied all entries up to the revision. The point then also passes
-  /// when the group is removed, so it outlives its replica.
+  /// Notes that the group has applied all entries up to the revision. Removing the group then calls
+  /// pass() too, so that the snapshot outlives the replica.
   void set_complete() { complete_ = true; }
   [[nodiscard]] bool is_complete() const { return complete_; }
 

@@ -16,8 +16,8 @@ class EvictedNames {
  public:
   explicit EvictedNames(std::size_t bytes_max) : word_count_(bytes_max / sizeof(std::uint64_t)) {}
 
-  /// The first name allocates the filter. calloc() zeroes its pages only as they are touched;
-  /// zeroing them at once would pause all members at the same entry.
+  /// Adds a key's hash, and allocates the filter on first use. calloc() zeroes pages only as they
+  /// are touched; zeroing them all at once would pause all replicas at the same entry.
   void add(const Hash128& name) noexcept {
     if (is_empty_ && word_count_ != 0)
       words_.reset(static_cast<std::uint64_t*>(std::calloc(word_count_, sizeof(std::uint64_t))));

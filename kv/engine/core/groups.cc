@@ -27,7 +27,7 @@ EngineResult<StateHash> load_state_hash(Database& database, const Schema& schema
   EngineResult<StateHash> counted = count_state_hash(database, schema, id, record.generation);
   if (!counted) return counted;
   if (*found) counted->odd_at = StateHash::decode_odd(bytes, record);
-  RecordBatch batch;  // that it need not be counted at every start
+  RecordBatch batch;  // Store the hash, so that it is not recomputed at every start.
   batch.put(state_hash_key(id), counted->encode(record));
   if (auto done = database.write(batch, {}); !done) return done.error();
   return counted;
@@ -135,13 +135,13 @@ void Group::publish_time() {
 
 void Group::publish() {
   publish_time();
-  // Before the revision, so that whoever sees the revision of a freeze also sees the freeze.
+  // Publish the ownership before the revision, so whoever sees a freeze's revision sees the freeze.
   published.ownership.set(ownership);
   // The generation also precedes the revision: whoever sees the revision at which keys arrived must
   // read the generation that has them.
   published.generation.store(record.generation, std::memory_order_release);
   late_in_batch.clear();
-  // Below kReshardingLevel even a plain batch can be refused, for the epoch of its map.
+  // Require kReshardingLevel, since below it even a plain batch can be refused for its map's epoch.
   published.takes_plain_batches.store(record.level >= kReshardingLevel && quota_check == nullptr &&
                                           !ownership && undecided.prepared().empty(),
                                       std::memory_order_release);

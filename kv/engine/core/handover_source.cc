@@ -14,7 +14,7 @@ constexpr std::size_t kChangedKeysMax = 500'000;
 constexpr std::size_t kChangedBytesPerChunk = 2U << 20;
 /// A chunk scans at most this much, which bounds its time if few of the keys are moving.
 constexpr std::size_t kScannedBytesPerChunk = 8U << 20;
-/// Writers that outrun the copy may write this part of what it gets done.
+/// Writers that outrun the copy are throttled to one byte for this many bytes of its progress.
 constexpr std::uint64_t kCopiedPerWritten = 4;
 
 void add_to_chunk(std::string_view key, std::optional<std::string> value,
@@ -32,7 +32,7 @@ void HandoverSource::note(const RecordBatch& batch) {
   for (std::size_t i = 0; i < batch.size(); ++i) note(batch[i].key, batch[i].bytes);
 }
 
-/// Only items have borrowed bytes, and their keys alone say whether they move.
+/// Notes a changed key. Ignores borrowed bytes: only items have them, and items move by key alone.
 void HandoverSource::note(std::string_view full_key, RecordBytes value) {
   if (!full_key.starts_with(prefix_) || changed_.size() > kChangedKeysMax) return;
   const std::string_view key = full_key.substr(prefix_.size());
@@ -113,8 +113,8 @@ EngineResult<std::uint64_t> HandoverSource::scan(const Moment& moment, std::size
   return passed;
 }
 
-/// Returns the record with its value, or nothing if the cursor has failed. The cursor reads ahead
-/// in the value files, which pays only if many of the keys are moving.
+/// Returns the record with its value, or nullopt if the cursor has failed. If few keys are moving,
+/// it reads the value directly, since the cursor's read-ahead in the value files would be wasted.
 std::optional<std::string> HandoverSource::whole_record(Cursor& cursor) const {
   if (cursor.record_bytes() != cursor.value().size() && 3 * taken_ < scanned_) {
     std::string record(cursor.value());
@@ -125,8 +125,8 @@ std::optional<std::string> HandoverSource::whole_record(Cursor& cursor) const {
   return std::string(cursor.value());
 }
 
-/// Updates the estimates. Of the records that have come or gone, `share_behind` are taken to lie
-/// behind the scan.
+/// Updates the record counts that estimate progress. `share_behind` is the fraction of the added or
+/// removed records that is assumed to lie in the range already scanned.
 void HandoverSource::count_records(const Moment& moment, const GroupRecord& head,
                                    double share_behind) {
   if (count_items_ == nullptr) return;
@@ -136,8 +136,8 @@ void HandoverSource::count_records(const Moment& moment, const GroupRecord& head
   records_behind_ += share_behind * (records - std::exchange(records_, records));
 }
 
-/// Shifts the log times in the chunk's records, because the receiver has another log time. The
-/// giver's present becomes the date of the attempt, which the receiver knows too.
+/// Shifts the log times in the chunk's records, because the receiver's log time differs. The
+/// giver's current time maps to the timestamp of the attempt, which the receiver knows too.
 EngineResult<void> HandoverSource::retime(const Moment& moment, const GroupRecord& head,
                                           Chunk& chunk) const {
   if (!head.timeline.begun()) return {};

@@ -18,8 +18,8 @@
 
 namespace cairn::kv {
 
-/// A step of the clean-up after a handover looks at this much. Replicas must agree on these, so
-/// they change only with a feature level.
+/// The most records and bytes that one clean-up step visits after a handover. Replicas must agree
+/// on these limits, so they change only with a feature level.
 inline constexpr std::size_t kCleanedRecordsPerStep = 2048, kCleanedBytesPerStep = 2U << 20;
 
 class HandoverSource {
@@ -58,7 +58,7 @@ class HandoverSource {
   /// kCompacted if too many changes have piled up. One thread at a time may call it, while the
   /// engine lives.
   [[nodiscard]] EngineResult<Chunk> next(std::size_t bytes);
-  /// Chunk::percent needs this. Call it before next().
+  /// Sets the item counter from which Chunk::percent is estimated. Call this before next().
   void count_items_with(ItemCounter counter) { count_items_ = counter; }
   /// Says whether a full chunk's worth has been written since the last one. Any thread may call it.
   [[nodiscard]] bool has_many_changes() const;
@@ -66,7 +66,7 @@ class HandoverSource {
  private:
   void note(std::string_view full_key, RecordBytes value);
   EngineResult<void> read_changed(const Moment& moment, Chunk& chunk);
-  /// Returns the bytes of the records that it has passed.
+  /// Continues the scan, adding moving records to `chunk`. Returns the bytes that it has visited.
   EngineResult<std::uint64_t> scan(const Moment& moment, std::size_t bytes, Chunk& chunk);
   std::optional<std::string> whole_record(Cursor& cursor) const;
   void count_records(const Moment& moment, const GroupRecord& head, double share_behind);
@@ -83,9 +83,9 @@ class HandoverSource {
   std::set<std::string, std::less<>> to_read_;
   std::string read_last_;
   bool scan_is_due_ = false;  // Changes filled the last chunk, so the next chunk scans.
-  /// The scan owes twice the bytes that are written, so it overtakes a client that appends keys.
+  /// Bytes still to scan: two for each byte written, so the scan overtakes a client that appends.
   std::uint64_t owed_bytes_ = 0;
-  std::uint64_t scanned_ = 0, taken_ = 0;    // records
+  std::uint64_t scanned_ = 0, taken_ = 0;    // records visited, and records copied
   double records_ = 0, records_behind_ = 0;  // estimates: all, and those that the scan has passed
   ItemCounter count_items_ = nullptr;
   std::uint8_t percent_ = 0;

@@ -1,9 +1,9 @@
 // Counts what each user holds in a group, and decides whether there is room for more. The tables
 // that keep such records report each of them here.
 //
-// From level 5 on the counts are replicated, in the records of tables/holdings.cc, because counting
-// millions of records at every start would take too long. Sessions are all in memory, so their
-// counts are not stored. Only the apply thread uses the ledger, except for report().
+// From level 5 on the counts are replicated, in the records of usage/holdings_table.cc, because
+// counting millions of records at every start would take too long. Sessions are all in memory, so
+// their counts are not stored. Only the apply thread uses the ledger, except for report().
 #pragma once
 
 #include <cstddef>
@@ -27,10 +27,10 @@ class HoldingLedger {
   HoldingLedger(StateHash& hash, std::uint32_t sessions_max)
       : hash_(hash), sessions_max_(sessions_max) {}
 
-  // --- for the tables that keep what is counted
-  /// Says whether the group has the table of holdings. Until then nothing is refused here.
+  // --- for the tables whose records are counted
+  /// Says whether the group has the holdings table. Without it, the ledger enforces no limit.
   [[nodiscard]] bool active() const { return active_; }
-  /// Notes that the record with this key now holds `after` instead of `before`.
+  /// Updates the accounts for a record that now counts as `after` instead of `before`.
   void change(Space space, std::string_view key, const Holding& before, const Holding& after);
   /// Changes the count of a kind whose counts are not stored.
   void add_in_memory(std::uint64_t principal, HoldingKind kind, std::int64_t amount);
@@ -44,7 +44,7 @@ class HoldingLedger {
   [[nodiscard]] std::optional<HoldingBound> obstacle(std::uint64_t principal, HoldingKind kind,
                                                      std::uint64_t wanted, std::uint64_t used,
                                                      std::uint64_t room) const;
-  /// Counts a refusal and returns its answer, which must not be kept for repeats.
+  /// Counts a refusal and returns its answer, which must not be cached for retries.
   [[nodiscard]] Answer refuse(HoldingKind kind, HoldingBound bound);
 
   // --- for the table of holdings, and the group
@@ -66,12 +66,12 @@ class HoldingLedger {
  private:
   struct Account {
     HoldingAmounts amounts{};
-    std::uint64_t word = 0;  // its word in the state hash; 0 while it has no record
+    std::uint64_t word = 0;  // what the account adds to the state hash; 0 without a record
   };
 
   [[nodiscard]] HoldingAmounts room() const;
   void move(const Holding& holding, bool adds);
-  /// Brings the head's word in the state hash up to date.
+  /// Updates the state hash for the head record.
   void hash_head();
   [[nodiscard]] bool has_head_record() const;
 

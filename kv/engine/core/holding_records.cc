@@ -12,7 +12,7 @@ constexpr std::uint8_t kHoldingsForm = 1;
 constexpr char kHoldingAccountTag = 'u';
 constexpr std::array kStoredHoldings{kHeldIdempotencyKeys, kHeldAnswerBytes, kHeldLeases,
                                      kHeldLocks, kHeldLockBytes};
-/// Each lock counts for this much more than its name and value.
+/// The bytes charged for each lock in addition to its name and value.
 constexpr std::size_t kLockOverheadBytes = 32;
 
 template <class Record>

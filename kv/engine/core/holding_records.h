@@ -1,5 +1,5 @@
-// What each stored record counts for among its user's holdings, and the byte forms of the table
-// that sums them up (kv/FORMAT.md). Replicas must agree on all of it.
+// How much each stored record counts against its user's limits, and the encodings of the holdings
+// table, which keeps the sums (kv/FORMAT.md). Replicas must agree on both.
 #pragma once
 
 #include <array>
@@ -26,12 +26,12 @@ struct Holding {
   friend bool operator==(const Holding&, const Holding&) = default;
 };
 
-/// `key` is the idempotency record's key, which begins with the principal.
+/// Returns what an idempotency record counts as. Its `key` begins with the principal.
 [[nodiscard]] Holding idempotency_holding(std::string_view key, std::size_t record_bytes);
 [[nodiscard]] Holding lease_holding(std::uint64_t principal);
-/// A lock that is not `claimed` is only remembered as a fence, and counts only by its bytes.
+/// Returns what a lock counts as. Unless `claimed`, it is just a fence and counts only in bytes.
 [[nodiscard]] Holding lock_holding(std::uint64_t principal, bool claimed, std::size_t bytes);
-/// Returns nothing for a malformed record.
+/// Returns what a stored record counts as, or nullopt if it is malformed.
 [[nodiscard]] std::optional<Holding> holding_of_record(Space space, std::string_view key,
                                                        std::string_view value);
 
@@ -51,8 +51,8 @@ struct HoldingsHead {
 [[nodiscard]] std::optional<HoldingsHead> decode_holdings_head(std::string_view bytes);
 
 [[nodiscard]] std::string holding_account_key(std::uint64_t principal);
-/// Leaves out what sessions hold. Returns an empty string if the rest is 0, since such an account
-/// has no record.
+/// Encodes an account without its session counts. Returns an empty string if all other counts are
+/// 0, since such an account has no record.
 [[nodiscard]] std::string encode_holding_account(const HoldingAmounts& amounts);
 [[nodiscard]] std::optional<Holding> decode_holding_account(std::string_view key,
                                                             std::string_view value);

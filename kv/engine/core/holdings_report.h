@@ -1,4 +1,4 @@
-// What the users of one group hold, as other threads see it.
+// A copy of one group's per-user resource counts, for threads other than the apply thread.
 #pragma once
 
 #include <array>
@@ -19,7 +19,7 @@ struct HoldingsReport {
   /// The capacity that all users share; 0 for idempotency keys, whose limit is in each command.
   HoldingAmounts room{};
   std::map<std::uint64_t, HoldingAmounts> by_principal{};  // only if it was asked for
-  bool counting = false;  // Records from before the table existed are still being counted.
+  bool counting = false;  // Records that predate the holdings table are still being counted.
   std::uint64_t first_expiry_ms = 0;  // the earliest expiry of an idempotency record, or 0
   HoldingRefusals refused{};          // since the engine was opened
 };

@@ -9,11 +9,11 @@
 namespace cairn::kv {
 namespace {
 
-/// A record that was read for its metadata is kept for history up to this size.
+/// The largest record that is cached for the history table after being read for its metadata.
 constexpr std::size_t kReadRecordKeptMax = 4096;
 
-/// Says whether the replaced item came by a handover. This group's events then lack its put, and
-/// its watchers may not have asked here for replaced items yet.
+/// Says whether the replaced item arrived by a handover. If so, this group has no event for its
+/// put, and the key's watchers may not have asked this group for previous values yet.
 bool was_put_elsewhere(const Group& group, const ChangeView& change) {
   if (!group.ownership) return false;
   const std::vector<Ownership::Change>& all = group.ownership->changes;
@@ -67,7 +67,7 @@ EngineResult<MetadataTable::Entry*> ItemStore::look_up(Group& group, std::string
     entry = &table_.add(name);
     *entry = *prior;
   }
-  // Note only what a replay would have to read. It needs no read for a key beyond the greatest.
+  // Log the metadata only if a replay would have to read it. Keys above the greatest need no read.
   if (entry->present() ? entry->mod_revision <= group.noted_upto
                        : !group.greatest_key || key <= *group.greatest_key)
     priors_.note(finder, *entry);
@@ -153,8 +153,8 @@ void ItemStore::tell_sink(Group& group, ChangeView change, const MetadataTable::
   change.version = (present ? before.version : 0) + (change.removed ? 0 : 1);
   if (!group.late_in_batch.empty() && change.revision < group.record.last_revision)
     change.late_at = group.record.last_revision;
-  // Read the previous item only if the database has it. If this batch wrote it, the sink was just
-  // told of that write.
+  // Read the previous item only if the database has it. If this batch wrote the item, the sink has
+  // just received that write.
   const bool stored =
       present && before.mod_revision <= group.published.revision.load(std::memory_order_relaxed) &&
       std::ranges::count(group.late_in_batch, before.mod_revision) == 0;

@@ -65,18 +65,18 @@ class ItemStore {
   }
   /// Returns a key's metadata with the effects of this batch. Reads the database on a miss.
   EngineResult<MetadataTable::Entry*> look_up(Group& group, std::string_view key);
-  /// Does the same for a key whose record a cursor has just read.
+  /// Like look_up() above, but on a miss uses `record`, which a cursor has just read.
   EngineResult<MetadataTable::Entry*> look_up(Group& group, std::string_view key,
                                               std::string_view record);
   /// Says whether this batch may have changed the key.
   [[nodiscard]] bool maybe_unwritten(const Group& group, std::string_view key);
-  /// Says whether look_up(), put() and remove() of this key would read no table.
+  /// Says whether look_up(), put() and remove() of this key would need no database read.
   [[nodiscard]] bool changes_from_memory(const Group& group, std::string_view key);
   /// Reads an item that is present and that this batch has not changed.
   EngineResult<Item> read_item(Group& group, std::string_view key);
 
-  /// `entry` is what look_up() returned for the key. `lifetime` is the lease or ttl, as
-  /// lifetime_word() encodes it.
+  /// Puts an item. `entry` is what look_up() returned for the key. `lifetime` is the lease or ttl,
+  /// as lifetime_word() encodes it.
   void put(Group& group, Revision revision, std::string_view key, std::string_view value,
            MetadataTable::Entry& entry, std::uint64_t lifetime = 0);
   /// Removes an item that is present.
@@ -93,7 +93,7 @@ class ItemStore {
   [[nodiscard]] Vacated& vacated() { return vacated_; }
   /// Returns the error of a put() or remove() that could not read what it replaced.
   [[nodiscard]] const boost::system::error_code& failure() const { return failure_; }
-  /// Runs when a batch has been written.
+  /// Trims the cache of recent records. Runs after a batch has been written.
   void trim() { recent_.trim(); }
   [[nodiscard]] const RecentRecords& recent_records() const { return recent_; }
   [[nodiscard]] std::size_t recent_records_bytes() const { return recent_.bytes(); }
@@ -110,8 +110,8 @@ class ItemStore {
   EngineResult<MetadataTable::Entry> read_metadata(Group& group, std::string_view key);
   EngineResult<MetadataTable::Entry> metadata_of(std::string_view key,
                                                  std::string_view record) const;
-  /// Tells the group's observers of a change. `record` is the new one, or empty for a removal.
-  /// Unless the group needs replaced records, it may lack its value.
+  /// Notifies the group's observers of a change. `record` is the new record, or empty for a
+  /// removal. It may lack its value unless Group::needs_replaced is set.
   void tell(Group& group, ItemUpdate update, std::string_view record);
   std::string_view replaced_record(Group& group, const ItemUpdate& update,
                                    const MetadataTable::Name& name);

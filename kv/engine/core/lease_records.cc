@@ -19,7 +19,7 @@ std::string begin_timed(const TimedRecord& record, std::uint64_t owner = 0) {
   return out;
 }
 
-/// `owner` is null for a record that cannot have one.
+/// Reads the fields that all timed records share. `owner` is null for types without an owner.
 bool read_timed(ByteReader& in, TimedRecord& record, std::uint64_t* owner = nullptr) {
   const auto form = in.le<std::uint8_t>();
   record.deadline_ms = in.le<std::uint64_t>();

@@ -17,8 +17,8 @@
 
 namespace cairn::kv {
 
-/// Every lifetime is longer by this much, so that it does not seem to end early: the group counts
-/// from the stamp of the entry, but the client counts from the answer.
+/// The grace period added to every ttl, so that it does not seem to end early: the group counts
+/// from the entry's timestamp, but the client counts from the answer.
 inline constexpr std::uint64_t kLifeGraceMs = 250;
 
 /// The base of every record that expires. Each has exactly one timer. A renewal moves only the
@@ -51,9 +51,9 @@ struct LeaseRecord : TimedRecord {
   std::string walk_from;  // where a sweep or the removal of the lease's keys resumes
   /// The user who granted the lease, or 0. Only the home has it, from feature level 5 on.
   std::uint64_t granted_by = 0;
-  /// Set in a branch that lives as long as its home. Its deadline only says when to ask the home.
+  /// Set in a branch that lives as long as the lease's home. Its deadline is when to poll the home.
   bool follows_home = false;
-  /// Set in a home: the partitions whose branches follow it. The home stays until all have ended.
+  /// In the home record: the partitions with a branch. The record stays until all branches end.
   std::vector<std::uint32_t> branches;
 
   [[nodiscard]] bool ended() const { return state >= LeaseState::kRevoked; }
@@ -72,7 +72,7 @@ struct KeyLifeRecord : TimedRecord {
   static constexpr Space kSpace = Space::kKeyLife;
   Revision mod_revision = 0;
 
-  /// Counts for nothing, because quotas bound the key instead.
+  /// Returns no holding, because quotas limit keys instead.
   [[nodiscard]] static Holding holding(std::string_view /*key*/) { return {}; }
   /// Returns the rest of the ttl of an item that still exists, which is never 0.
   [[nodiscard]] std::chrono::milliseconds left_of(std::chrono::milliseconds ttl,
@@ -121,7 +121,7 @@ struct WaiterRecord : TimedRecord {
 /// Returns the key of a lease, of a waiter (ticket and name), or of a lease's key (id and key).
 [[nodiscard]] std::string numbered_key(std::uint64_t number, std::string_view rest = {});
 
-/// The value of a record in Space::kLeaseKey: the revision that attached the key.
+/// Encodes the value of a record in Space::kLeaseKey: the revision that attached the key.
 [[nodiscard]] std::string encode_revision(Revision revision);
 [[nodiscard]] std::optional<Revision> decode_revision(std::string_view bytes);
 

@@ -56,7 +56,7 @@ std::optional<std::set<raft::GroupId>> hashed_groups(leveldb::DB& database) {
   return hashed;
 }
 
-/// Opens LevelDB so that it changes nothing, and returns what `look` finds there.
+/// Opens the database read-only, and returns the result of calling `look` on it.
 template <class Look>
 auto look_into(wal::FileSystem& files, const std::string& directory, Look look) {
   const ReadOnlyDb database(files, directory);

@@ -50,7 +50,7 @@ struct MetadataLoad::Reading : std::enable_shared_from_this<Reading> {
     });
   }
 
-  /// Reads the next items. A read error is left for the write or the scrub that meets it to report.
+  /// Reads the next items. On a read error it gives up, and leaves reporting to a write or a scrub.
   void step() {
     std::vector<LoadedItem> items;
     Cursor cursor(database, space_prefix(group, generation, Space::kCurrent), nullptr, false,
@@ -83,11 +83,11 @@ struct MetadataLoad::Reading : std::enable_shared_from_this<Reading> {
   const std::uint64_t generation;
   wal::Executor* const reader;
 
-  std::mutex step_mutex;  // guards the next two, and is taken first
+  std::mutex step_mutex;  // guards `is_closed` and `next_key`; is taken before `mutex`
   bool is_closed = false;
   std::string next_key;
 
-  std::mutex mutex;  // guards the rest
+  std::mutex mutex;  // guards the fields below
   std::deque<LoadedItem> loaded;
   State state = State::kLoading;
   bool is_queued = false;

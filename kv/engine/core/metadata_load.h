@@ -1,5 +1,5 @@
-// Loads the metadata of a group's items into the table, so that writes after a start soon stop
-// reading it key by key. Another thread reads the records, and the apply thread adds the keys that
+// Preloads a group's items into the MetadataTable, so that writes after a start soon stop reading
+// metadata key by key. Another thread reads the records, and the apply thread adds the keys that
 // the table lacks. That is safe until the table first evicts, because until then it has every key
 // that changed after its record was read. Later keys go to the table's filter of evicted names.
 #pragma once
@@ -18,7 +18,7 @@ namespace cairn::kv {
 /// Only the apply thread uses it. End the load if items are written without the metadata table.
 class MetadataLoad {
  public:
-  /// Without a `reader`, advance() reads by itself.
+  /// The reads run on `reader`, or inside advance() if `reader` is null.
   MetadataLoad(const Database& database, MetadataTable& table, raft::GroupId group,
                std::uint64_t generation, wal::Executor* reader);
   /// Waits for a read step that is running. Steps that are still queued do nothing.

@@ -65,8 +65,8 @@ EngineResult<OwnershipPtr> read_ownership(const Database& database, const Moment
   return std::make_shared<const Ownership>(std::move(*ownership));
 }
 
-/// A step of a request over several partitions needs a map that is right about this group. Any
-/// other command only needs its own keys, so a handover does not hold it up.
+/// A step of a multi-partition request is misrouted if its map predates this group's last handover.
+/// For other commands the group only has to own the keys, so a handover does not delay them.
 bool is_misrouted(const Command& command, const Ownership& ownership) {
   const bool outdated = command.epoch != 0 && command.epoch < ownership.epoch;
   if (is_prepare(command))

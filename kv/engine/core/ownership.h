@@ -45,8 +45,8 @@ struct Ownership {
 
   /// The keys that the group serves now: neither frozen keys nor copies that are not accepted.
   HashedKeys owned{};
-  /// The epoch of the last handover that changed `owned`. A map is right about this group if its
-  /// partition has the same epoch.
+  /// The epoch of the last handover that changed `owned`. A partition map is up to date for this
+  /// group if the group's partition has the same epoch there.
   std::uint32_t epoch = PartitionMap::kFoundingEpoch;
   Handover handover{};  // the latest
   /// The group still stores records of keys that it neither owns nor hands over.
@@ -66,7 +66,8 @@ struct Ownership {
   [[nodiscard]] bool is_leftover(std::string_view key) const {
     return !owned.contains(key) && !in_transit(key);
   }
-  /// Fails with kCompacted below `known_from`, and with kMoved while the answer is undecided.
+  /// Returns the keys owned at `revision`. Fails with kCompacted below `known_from`, and with
+  /// kMoved if the answer depends on the outcome of a frozen handover.
   [[nodiscard]] EngineResult<HashedKeys> owned_at(Revision revision) const;
 };
 
@@ -78,7 +79,7 @@ using OwnershipPtr = std::shared_ptr<const Ownership>;
 
 [[nodiscard]] std::string encode_ownership(const Ownership& ownership);
 [[nodiscard]] std::optional<Ownership> decode_ownership(std::string_view bytes);
-/// Returns null if the group has no Ownership. `head` is the group's record at `moment`.
+/// Reads the Ownership, or null if there is none. `head` must come from the snapshot `moment`.
 [[nodiscard]] EngineResult<OwnershipPtr> read_ownership(const Database& database,
                                                         const Moment& moment, raft::GroupId group,
                                                         const GroupRecord& head);
@@ -86,10 +87,10 @@ using OwnershipPtr = std::shared_ptr<const Ownership>;
 /// Says whether the command was routed by a map that is outdated for this group.
 [[nodiscard]] bool is_misrouted(const Command& command, const Ownership& ownership);
 
-/// Shows a group's ownership to any thread. Without an Ownership, a read costs one atomic load.
+/// Publishes a group's ownership to all threads. Without an Ownership, a read is one atomic load.
 class PublishedOwnership {
  public:
-  /// Only the apply thread calls it.
+  /// Publishes `ownership`. Only the apply thread calls this.
   void set(const OwnershipPtr& ownership) {
     if (ownership == value_) return;
     const std::lock_guard lock(mutex_);
@@ -102,7 +103,7 @@ class PublishedOwnership {
     const std::lock_guard lock(mutex_);
     return value_;
   }
-  /// Takes no lock, so that readers on many threads do not slow each other down.
+  /// Returns the epoch without locking, so that readers on many threads do not contend.
   [[nodiscard]] std::uint32_t epoch() const { return epoch_.load(std::memory_order_acquire); }
 
  private:

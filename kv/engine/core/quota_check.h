@@ -1,4 +1,4 @@
-// How the table of items asks the table of quotas before it writes.
+// The interface through which the items table checks quotas before it writes.
 #pragma once
 
 #include <cstddef>

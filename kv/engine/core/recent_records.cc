@@ -10,7 +10,7 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::size_t kIdleBatchesMax = 65'536;
-/// What the index and the allocator take for a slot.
+/// The memory overhead of the index and the allocator for each slot.
 constexpr std::size_t kSlotOverheadBytes = 64;
 
 }  // namespace

@@ -2,8 +2,8 @@
 // without reading the database. It is filled only for groups that keep history.
 //
 // Like the metadata table, this cache never affects a result. It evicts only in trim(), because it
-// has the only copy of a batch's records until the batch is written. A record is found only
-// together with its word in the state hash, so a stale record is never returned.
+// has the only copy of a batch's records until the batch is written. A lookup must also match the
+// record's hash (its `word` in the state hash), so a stale record is never returned.
 #pragma once
 
 #include <atomic>
@@ -19,15 +19,15 @@
 
 namespace cairn::kv {
 
-/// Only the apply thread uses it, except for bytes().
+/// A cache of recently written records. Only the apply thread uses it, except for bytes().
 class RecentRecords {
  public:
   using Name = MetadataTable::Name;
 
   explicit RecentRecords(std::size_t bytes_max) : bytes_max_(bytes_max) {}
 
-  /// Returns the key's record if it is cached with this word, or else null. The pointer is valid
-  /// until the next change.
+  /// Returns the key's record if it is cached and its hash is `word`, or else null. The pointer is
+  /// valid until the next change.
   [[nodiscard]] const std::string* find(const Name& name, std::uint64_t word) const;
   /// Prefetches the records of these keys, so that their cache misses overlap.
   void fetch(std::span<const Name> names) const;

@@ -1,4 +1,4 @@
-// The list of replicated tables. It passes each question about a record to the record's table.
+// The list of replicated tables. It dispatches each operation on a record to the record's table.
 #pragma once
 
 #include <string_view>
@@ -8,7 +8,7 @@
 
 namespace cairn::kv {
 
-/// All keys given to these functions begin with their space, as in a snapshot.
+/// All keys given to this class begin with the byte of their key space, as in a snapshot.
 class Schema {
  public:
   /// Commands pass the tables in this order. Throws std::logic_error if two tables claim one space
@@ -27,7 +27,7 @@ class Schema {
   void hash(std::string_view key, std::string_view value, StateHash& hash) const;
   /// Adds the record to its table's count, if the table counts such records.
   void count(std::string_view key, TableCounts& counts) const;
-  /// Says whether handovers look through the key's space.
+  /// Says whether handovers scan the key space that `key` is in.
   [[nodiscard]] bool is_walked(std::string_view key) const;
   /// Says whether a handover of these keys copies the record.
   [[nodiscard]] bool copies(std::string_view key, std::string_view value,
@@ -39,7 +39,7 @@ class Schema {
   [[nodiscard]] EngineResult<std::optional<std::string>> walk_copied(
       const Database& database, const Moment& moment, const std::string& generation,
       const std::string& from, const RecordVisitor& visit) const;
-  /// Returns null if no table has the space.
+  /// Returns the table that owns the key space, or null.
   [[nodiscard]] const TableType* owner(Space space) const;
 
  private:

@@ -39,7 +39,7 @@ struct Applying {
   const Database& database;    // lacks what is in `changes`
   Changes& changes;
   ItemStore& items;
-  /// A table sets this when it refuses for now: the answer is not kept for repeats of the command.
+  /// A table sets this for a temporary refusal, so that the answer is not cached for retries.
   bool may_repeat = false;
   std::size_t next_table = 0;
   /// The quotas have been checked for the whole of a transaction across partitions.
@@ -49,7 +49,7 @@ struct Applying {
   [[nodiscard]] bool is_for(Space space) const {
     return command.kind == CommandKind::kTable && Space{command.table} == space;
   }
-  /// Returns what the following tables answer, or kBadRequest if none of them knows the command.
+  /// Passes the command to the next tables. Returns their answer, or kBadRequest if none knows it.
   EngineResult<Answer> pass_on();
   /// Reads a record that was stored with Changes::put_record(), in this batch or earlier.
   [[nodiscard]] EngineResult<std::optional<std::string>> read_record(std::string_view key) const;
@@ -68,8 +68,8 @@ struct Applying {
   return answer;
 }
 
-/// One table of one generation of a group. It toggles the word of every record that it adds or
-/// removes in the group's StateHash. Only the apply thread uses it.
+/// One table of one generation of a group. It XORs the hash ("word") of every record that it adds
+/// or removes into the group's StateHash. Only the apply thread uses it.
 class Table {
  public:
   virtual ~Table() = default;
@@ -82,7 +82,7 @@ class Table {
   virtual EngineResult<void> introduce(const Database& /*database*/) { return {}; }
   /// Answers the command, or returns entry.pass_on(). It may act before and after that call.
   virtual EngineResult<Answer> apply(Applying& entry) = 0;
-  /// Removes a bounded number of records whose time is over. Runs before every command.
+  /// Removes a bounded number of expired records. Runs before every command.
   virtual void expire(Applying& /*entry*/) {}
   /// Returns the number of records in its first space, if its type is `counted`.
   [[nodiscard]] virtual std::uint32_t count() const { return 0; }
@@ -135,16 +135,16 @@ struct TableRecord {
 
 /// The properties of a table that depend on no group. Its functions may be called on any thread.
 struct TableType {
-  Space first_space{};  // also the table's address in a command of kind kTable
+  Space first_space{};  // also the table's id in a command of kind kTable
   Space last_space{};
   /// A group below this level does not have the table.
   FeatureLevel since = kFirstLevel;
-  /// The group's head keeps Table::count(), and a snapshot must have exactly that many records.
+  /// If set, the GroupRecord stores Table::count(), and a snapshot must have exactly that count.
   bool counted = true;
   std::unique_ptr<Table> (*make)(Group& group) = nullptr;
   /// Says whether a record from a snapshot or a backup is well formed. The bytes are hostile.
   bool (*accepts)(const TableRecord& record) = nullptr;
-  /// Toggles a record's word in a hash, exactly as apply did. The record may be damaged.
+  /// XORs a record's hash into `hash`, exactly as apply() did. The record may be damaged.
   void (*hash)(const TableRecord& record, StateHash& hash) = nullptr;
   /// The spaces that a handover looks through, and which of their records the receiver needs. A
   /// record that was removed is shown with an empty value. All other records stay with the giver.
@@ -156,8 +156,8 @@ struct TableType {
   /// Records of the first space whose keys begin with `later_keys` need the level `later_since`.
   std::string_view later_keys{};
   FeatureLevel later_since = kFirstLevel;
-  /// Adds `by_ms`, modulo 2^64, to the log times in a record that leaves for another log time. The
-  /// order of the keys stays. It is null if the table has no such times to keep.
+  /// Adds `by_ms`, modulo 2^64, to the log times in a record that moves to a group with another log
+  /// time. It preserves the order of keys. It is null if the table has no such times to keep.
   void (*retime)(Space space, std::string& key, std::string& value, std::uint64_t by_ms) = nullptr;
 };
 

@@ -85,7 +85,7 @@ Revision Timeline::first_misdated(const Step& step, std::uint64_t back_ms) const
                                   [&](const Mark& mark) { return !is_ahead(mark.revision, mark); });
   if (sound == marks_.rbegin()) return step.date;
   const Mark& first = *std::prev(sound);
-  // The jump itself may have been noticed, or its mark may have been merged.
+  // The clock's forward jump may already be in `misdated_`, or its mark may have been merged.
   if (misdated_.contains(first.revision) && !is_ahead(misdated_.from, first)) return misdated_.from;
   if (sound != marks_.rend()) return is_ahead(first.before, first) ? sound->revision : first.before;
   return step.last_change > step.date ? 0 : minus(step.last_change, span_of(back_ms));

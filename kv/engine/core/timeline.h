@@ -1,8 +1,8 @@
-// A group's log time, which ends its retention windows, and when its recent revisions were made.
+// Tracks a group's log time, the clock of its retention windows, and maps recent revisions to it.
 //
 // Log time is lease time (kv/node/replication/lease_time.h) plus a constant, so no wall clock moves
-// it. Revisions keep pace with it while the clocks are right. A mark notes where they did not.
-// kv/FORMAT.md has the rules; replicas must agree on them.
+// it. The timestamps in revisions keep pace with it while the clocks are right, and a Mark records
+// each divergence. kv/FORMAT.md has the rules; replicas must agree on them.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +19,7 @@ namespace cairn::kv {
 /// Below this level, the date in a revision serves as log time.
 inline constexpr FeatureLevel kTimelineLevel = kSixthLevel;
 
-/// A range of revisions whose dates do not tell when they were made; empty if both ends are 0.
+/// A range of revisions whose wall-clock timestamps are unreliable; empty if both ends are 0.
 struct Misdated {
   Revision from = 0;
   Revision until = 0;
@@ -31,7 +31,7 @@ struct Misdated {
 
 class Timeline {
  public:
-  /// Where a group stands after an entry.
+  /// A group's revision and lease time after an entry.
   struct Position {
     Revision revision = 0;
     std::uint64_t lease_ms = 0;

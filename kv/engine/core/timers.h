@@ -1,5 +1,5 @@
 // What a group keeps in memory about the timers of its leases and locks. The timers themselves are
-// records (lease_records.h); nothing here decides what an entry does, except their number.
+// records (lease_records.h). Of the fields here, only `count` affects what an entry does.
 #pragma once
 
 #include <array>
@@ -16,13 +16,13 @@ class Timers {
  public:
   // Only the apply thread uses the following.
   std::uint32_t count = 0;
-  /// No timer is set for an earlier lease time. It is 0 after a start, until a timer has been read.
+  /// A lower bound on all timers, in lease time. It is 0 after a start, until a timer is read.
   std::uint64_t earliest_ms = 0;
 
   /// Notes that a lock has another holder, or none.
   void lock_changed(std::string_view name) { changed_ |= std::uint64_t{1} << bucket_of(name); }
   void all_locks_changed() { changed_ = ~std::uint64_t{0}; }
-  /// Shows the timers' state to other threads. Call it once the batch is written.
+  /// Publishes the timers' state to other threads. Call it once the batch is written.
   void publish(std::uint64_t now_ms) {
     shown_now_ms_.store(now_ms, std::memory_order_relaxed);
     shown_count_.store(count, std::memory_order_relaxed);

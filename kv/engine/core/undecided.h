@@ -23,7 +23,7 @@
 
 namespace cairn::kv {
 
-/// The room that a prepared put may come to need under a quota.
+/// The quota that is reserved for a prepared put, in case it commits.
 struct ReservedGrowth {
   std::string key{};
   std::uint64_t keys = 0;
@@ -66,7 +66,7 @@ class UndecidedTxns {
   }
   /// Says whether there is a prepared transaction or a decision.
   [[nodiscard]] bool any() const { return any_; }
-  /// No state that can be read is newer than this.
+  /// Returns an upper bound on the revision of any state that can be read.
   [[nodiscard]] Revision known_upto() const { return known_upto_; }
   [[nodiscard]] bool is_prepared(Revision prepared) const;
   [[nodiscard]] Prepared copy_prepared() const;
@@ -77,7 +77,7 @@ class UndecidedTxns {
 
   [[nodiscard]] const Prepared& prepared() const { return prepared_; }
   [[nodiscard]] const Decisions& decisions() const { return decisions_; }
-  /// Returns the transaction with the highest priority among those whose locks are in the way.
+  /// Returns the highest-priority transaction whose locks conflict with `footprint`, or null.
   [[nodiscard]] const PreparedTxn* in_the_way_of(const Footprint& footprint) const;
   [[nodiscard]] bool locks(std::string_view key) const;
   [[nodiscard]] bool keeps_lease(LeaseId lease) const;
@@ -103,7 +103,7 @@ class UndecidedTxns {
   [[nodiscard]] std::optional<PendingWriter> find_writer(const KeyRange& range, Revision at) const;
 
   std::atomic<Revision> known_upto_{0};
-  std::atomic<Revision> quiet_since_{0};  // nothing was prepared in any state from here on
+  std::atomic<Revision> quiet_since_{0};  // no transaction is prepared from this revision on
   std::atomic<bool> any_{false};
 
   mutable std::mutex mutex_;  // The apply thread takes it only to change the fields below.

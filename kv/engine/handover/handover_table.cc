@@ -14,7 +14,8 @@
 namespace cairn::kv {
 namespace {
 
-// Replicas must agree on this, so it changes only with a feature level.
+// How many intervals Ownership::changes keeps. Replicas must agree on the number, so it changes
+// only with a feature level.
 constexpr std::size_t kChangedIntervalsKept = 16'384;
 
 constexpr std::string_view kHandoverProgressKey = "p";
@@ -62,7 +63,7 @@ class HandoverTable final : public Table {
   [[nodiscard]] const Ownership::Handover& handover() const { return group_.ownership->handover; }
   [[nodiscard]] bool is_superseded(const HandoverCommand& command) const;
   [[nodiscard]] bool has_valid_records(const HandoverCommand& command) const;
-  /// Changes the ownership, and tells the tables if that has changed the phase.
+  /// Changes the ownership, and calls each table's phase_changed() if the phase has changed.
   template <class Edit>
   EngineResult<void> edit(Applying& entry, Edit change);
   EngineResult<void> take_step(Applying& entry, const HandoverCommand& command,
@@ -214,8 +215,8 @@ EngineResult<void> HandoverTable::expect(Applying& entry, Revision attempt) {
     if (auto done = abandon(entry, Phase::kIdle); !done) return done;
   return edit(entry, [attempt](Ownership& state) {
     state.handover.attempt = attempt;
-    // Receive only once all leftovers are gone: a leftover would come back to life if the giver has
-    // deleted its key since.
+    // Receive only once all leftover records are cleaned up. Otherwise a key that the giver has
+    // deleted in the meantime would reappear.
     if (!state.has_leftovers) state.handover.phase = Phase::kReceiving;
   });
 }

@@ -43,7 +43,7 @@ class GapTable final : public Table {
     toggle_word();
     stored_.empty() ? entry.changes.remove(key_) : entry.changes.put(key_, stored_);
     publish();
-    // Count this as a change: lists are read at the last change, which must not be a lost revision.
+    // Count this as a change: scans read at `last_change`, which must not lie in a gap.
     group_.record.last_change = group_.record.last_revision;
     return entry.applied();
   }

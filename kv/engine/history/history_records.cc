@@ -13,7 +13,7 @@ namespace {
 
 constexpr std::uint8_t kHistoryHeadForm = 1;
 constexpr std::uint8_t kLongHistoryHeadForm = 2;
-/// In an index key a zero byte is followed by one of these.
+/// In an index key, a zero byte is followed by kEndOfKey or kZeroInKey.
 constexpr char kEndOfKey = '\x00';
 constexpr char kZeroInKey = '\xff';
 /// The flags of an old item that was handed over, which always has an index entry.

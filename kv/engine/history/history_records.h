@@ -41,7 +41,7 @@ struct HistoryHead {
   [[nodiscard]] bool on() const { return settings.window.count() > 0; }
   [[nodiscard]] bool empty() const { return first == next; }
   [[nodiscard]] bool needs_fifth_level() const { return compacted != 0 || serves_etcd; }
-  /// Returns where the window begins, if it were longer by `slack_ms`.
+  /// Returns the revision at which the retention window, extended by `slack_ms`, begins.
   [[nodiscard]] Revision window_start(const GroupRecord& group, std::uint64_t slack_ms = 0) const;
   /// Returns the oldest revision that can be read in a group with this head.
   [[nodiscard]] Revision oldest(const GroupRecord& group) const;
@@ -59,8 +59,8 @@ struct OldItem {
   Revision replaced = 0;
   std::string_view key;
   std::string_view record;  // as it stood in Space::kCurrent
-  /// The item was cleaned up after a handover. It takes no more space than before, so it does not
-  /// count in HistoryHead::bytes, where it would push out what clients have replaced.
+  /// Set if the clean-up after a handover removed the item. It takes no more space than before, so
+  /// it does not count in HistoryHead::bytes, where it would evict the history of clients' writes.
   bool handed_over = false;
 };
 void append_old_item(std::string& out, const OldItem& item);

@@ -27,7 +27,7 @@ static_assert(Space{kHistoryTable} == Space::kOldItem);
 
 // Replicas must agree on these constants, so they change only with a feature level.
 
-/// These bound what one entry removes. The long step is for a history above its limit in bytes.
+/// Limits on the history that one entry expires. The long step applies above the limit in bytes.
 constexpr std::size_t kExpiryStep = 1024;
 constexpr std::size_t kLongExpiryStep = 16 * kExpiryStep;
 constexpr std::uint64_t kExpiryStepBytes = 32u << 20;
@@ -35,14 +35,14 @@ constexpr std::uint64_t kExpiryStepBytes = 32u << 20;
 /// one only when it is kExpirySlackMs overdue, and a step frees up to kSpareBytesMax extra.
 constexpr std::uint64_t kExpirySlackMs = 1000;
 constexpr std::uint64_t kSpareBytesMax = 256u << 10;
-/// If one entry replaces more than this, history begins again after the entry, because an entry's
+/// If one entry replaces more bytes than this, the history before it is dropped, because an entry's
 /// writes must fit one batch in memory.
 constexpr std::uint64_t kKeptPerEntryBytesMax = 64u << 20;
 /// A block is closed once it reaches this size, like a block of LevelDB's tables.
 constexpr std::size_t kHistoryBlockBytes = 4096;
 /// One in this many versions of a key has an index entry, which bounds the steps of a reader.
 constexpr std::uint64_t kIndexedVersions = 16;
-/// While the cluster serves etcd clients, only a request makes the window shorter than this.
+/// The shortest window while the cluster serves etcd clients, unless a request sets a shorter one.
 constexpr std::chrono::milliseconds kEtcdWindowMin = std::chrono::minutes{10};
 
 /// Returns what an old item in a block adds to the state hash. `item_word` is what it added while
@@ -62,8 +62,8 @@ std::uint64_t word_in_block(const OldItemReader& reader) {
                        StateHash::word_of_record(StateHash::key_hash(item.key), item.record));
 }
 
-/// Says whether a transferred item may be one that the group gave away, rather than a copy that no
-/// client has seen. The last change tells, since a group receives nothing until it has cleaned up.
+/// Says whether a transferred item may be one that the group gave away, not an unaccepted copy. The
+/// last ownership change decides, since a group receives nothing until it has cleaned up.
 bool may_have_been_given(const Ownership& ownership, std::string_view key) {
   return !ownership.changes.empty() && !ownership.changes.back().gained &&
          !ownership.in_transit(key);
@@ -140,13 +140,13 @@ class HistoryTable final : public Table, public ItemObserver {
   const std::string items_prefix_;
   const std::string index_prefix_;
   HistoryHead head_;
-  std::uint64_t word_ = 0;  // the head's word in the state hash; 0 without a head record
+  std::uint64_t word_ = 0;  // what the head record adds to the state hash; 0 without one
   bool unsaved_ = false;
   /// The block that still grows. It is written once per batch, and only its size closes it, so
   /// blocks do not depend on how entries are batched.
   std::string open_;
   bool open_unsaved_ = false;
-  /// The database holds everything up to this applied index, because reads_database() asked.
+  /// The applied index at the last prepare(). The database holds all entries up to it.
   std::optional<raft::Index> settled_at_;
   /// `kept_bytes_` counts the old items kept for the entry after the applied index `kept_after_`.
   raft::Index kept_after_ = 0;
@@ -243,14 +243,14 @@ void HistoryTable::item_changed(const ItemUpdate& update, Changes& changes) {
   if (!head_.on() || !update.before.present()) return;
   if (update.transferred && !may_have_been_given(*group_.ownership, update.key)) return;
   const bool in_block = group_.record.level >= kHistoryBlocksLevel;
-  // A landmark gets an index entry. A reader needs that to find a key that is gone, to skip most of
-  // a long history, and to find a late write, which is not stored at its own revision.
+  // Late writes, removals and every kIndexedVersions-th version are landmarks, which are indexed.
+  // So readers find writes stored after their own revision and deleted keys, and skip versions.
   const bool late = !group_.late_in_batch.empty() && update.revision < group_.record.last_revision;
   const Revision position = late ? group_.record.last_revision : update.revision;
   const bool landmark =
       late || !update.after.present() || update.before.version % kIndexedVersions == 0;
-  // Nobody can see an item that its own entry replaces, so it is kept only as a landmark that leads
-  // to its predecessor.
+  // No reader can see an item that one entry both puts and replaces. Keep it only if it is a
+  // landmark, whose index entry leads to the previous version.
   if (update.before.mod_revision >= update.revision && !(in_block && landmark)) return;
   if (kept_after_ != group_.record.applied) {
     kept_after_ = group_.record.applied;
@@ -314,10 +314,10 @@ EngineResult<void> HistoryTable::expire_some(Applying& entry) {
   std::uint64_t removed_bytes = 0;
   Cursor cursor(entry.database, items_prefix_, nullptr, false, Cursor::Begin::kNowhere);
   seek_old_item(cursor, head_.first_replaced, head_.first);
-  // The cursor lacks only what other tables have replaced in this very entry.
+  // The cursor sees all old items except those that other tables have replaced in this entry.
   bool stopped = false;
   while (!stopped && cursor.valid() && !head_.empty()) {
-    // If those items have filled the open block, stop. The next step finds it under its new key.
+    // Stop if this entry has filled the open block. The next step finds it under its new key.
     const bool moved = cursor.key() == kOpenBlockKey && first_in_block(open_) != head_.first;
     const std::uint64_t first = head_.first;
     OldItemReader reader(cursor.key(), cursor.value());
@@ -369,7 +369,7 @@ void HistoryTable::cut_record(const Cursor& record, bool whole, Applying& entry)
   entry.changes.put(key_, value_);
 }
 
-/// These two build a key of the database in `key_`.
+/// item_key() and index_key() build a database key in `key_`.
 std::string_view HistoryTable::item_key(std::uint64_t sequence) {
   key_.assign(items_prefix_);
   append_be(key_, sequence);
@@ -383,7 +383,7 @@ std::string_view HistoryTable::index_key(const OldItem& item, std::uint64_t sequ
 }
 
 void HistoryTable::toggle(Space space, std::string_view full_key, std::string_view value) {
-  // Both prefixes are equally long.
+  // This also strips `index_prefix_`, which is as long as `items_prefix_`.
   const std::string_view key = full_key.substr(items_prefix_.size());
   group_.hash.toggle_other(StateHash::record_word(space, key, value));
 }

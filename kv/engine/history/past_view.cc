@@ -102,7 +102,7 @@ EngineResult<std::optional<OldItems::Link>> OldItems::find(std::string_view key,
   append_index_key(first_after, key, revision_ + 1, 0);
   std::optional<OldItemPlace> place;
   Revision written = 0;
-  // Skip the index entry of a late write if that write had happened by the revision.
+  // Skip the index entries of late writes whose own revision is at or below `revision_`.
   for (index_.seek(first_after);; index_.next()) {
     if (auto done = index_.status(); !done) return done.error();
     place = index_.valid() ? decode_index_key(index_.key()) : std::nullopt;

@@ -1,5 +1,5 @@
-// Reads a group as it was at an earlier revision, from its items and its history at one moment of
-// the database. Any thread may use these.
+// Reads a group as it was at an earlier revision, from its items and its history in one snapshot of
+// the database. Any thread may use these functions.
 #pragma once
 
 #include <cstdint>
@@ -15,7 +15,7 @@
 
 namespace cairn::kv {
 
-/// Returns nullopt if the group never had history. `prefix` is the prefix of its Space::kOldItem.
+/// Reads the head under the group's Space::kOldItem `prefix`; nullopt if it never had history.
 [[nodiscard]] EngineResult<std::optional<HistoryHead>> read_history_head(const Database& database,
                                                                          const Moment& moment,
                                                                          const std::string& prefix);
@@ -50,14 +50,14 @@ class OldItems {
   OldItems(const Database& database, const Moment& moment, raft::GroupId group,
            std::uint64_t generation, Revision revision);
 
-  /// Returns where read() begins, or nullopt if the key had no item then. `present` is the item
-  /// that the key has now, if it has one.
+  /// Returns the link at which read() begins, or nullopt if the key was absent at `revision_`.
+  /// `present` is the key's current item, if any.
   [[nodiscard]] EngineResult<std::optional<Link>> find(std::string_view key,
                                                        const std::optional<Later>& present);
-  /// Does what find() does, given that the index has no entry for the key between the revision and
-  /// `item`. The key was not removed in that time, so it existed then unless it was created later.
+  /// Like find(), for a key with no index entry between `revision_` and `item`. Such a key was not
+  /// removed in between, so it existed at `revision_` unless it was created later.
   [[nodiscard]] std::optional<Link> before(const Later& item) const;
-  /// Follows the key back from what find() returned, and returns the record that it had then.
+  /// Follows the key's versions back from `link`, and returns its record at `revision_`.
   [[nodiscard]] EngineResult<std::string> read(std::string_view key, Link link);
 
  private:
@@ -82,8 +82,8 @@ class PastCursor {
   [[nodiscard]] const std::string& key() const { return key_; }
   /// Says whether the key had an item at the range's revision.
   [[nodiscard]] bool existed() const { return unchanged_ || link_.has_value(); }
-  /// Returns the record of that item, valid until the next call. With `keys_only` it may hold the
-  /// value's place in a value file instead of the value.
+  /// Returns the key's record at the range's revision, valid until the next call. With `keys_only`
+  /// it may hold the value's place in a value file instead of the value.
   [[nodiscard]] EngineResult<std::string_view> record();
 
  private:

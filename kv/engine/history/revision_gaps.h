@@ -1,6 +1,6 @@
-// Revisions that a restore or a recovery has cut out of a partition's past. The former cluster may
-// have given them to writes that this one never had, so a watch or a read must not take them for
-// its own.
+// Revisions that a restore or a recovery has cut out of a partition's history. The former cluster
+// may have used them for writes that this cluster never had, so watches and reads must not treat
+// them as revisions of this cluster.
 //
 // Restore and recovery note a gap in each directory that they make, outside the replicated state,
 // so a gap needs no feature level. The next command closes the gap, alike on every replica. From
@@ -27,10 +27,10 @@ namespace cairn::kv {
 struct RevisionGap {
   /// The partition has every write of the former cluster up to here.
   Revision known = 0;
-  /// The partition's revision before its first command in the new cluster. Answers name it, so it
-  /// is not part of the gap.
+  /// The partition's revision before its first command in the new cluster. Clients get this
+  /// revision in answers, so it is not part of the gap.
   Revision resumed = 0;
-  /// The revision of that command, or 0 while the gap is open.
+  /// The revision of the first command in the new cluster, or 0 while the gap is open.
   Revision until = 0;
 
   /// Says whether `revision` is in the gap. `last` is the partition's present revision. If a
@@ -50,7 +50,7 @@ using RevisionGaps = std::vector<RevisionGap>;
 /// merged into one gap, which also covers the revisions between them.
 [[nodiscard]] RevisionGaps merge_gaps(RevisionGaps gaps, const RevisionGaps& more);
 
-/// The table has one record, and none while it has no gaps.
+/// The key space and key of the gaps table's only record, which is absent while there are no gaps.
 inline constexpr Space kGapSpace{31};
 inline constexpr std::string_view kGapKey = "g";
 [[nodiscard]] EngineResult<RevisionGaps> read_shared_gaps(const Database& database,

@@ -272,7 +272,7 @@ void hash_item(const TableRecord& record, StateHash& hash) {
 TableType items_table() {
   return {.first_space = Space::kCurrent,
           .last_space = Space::kCurrent,
-          .counted = false,  // The group's head has never held the number of items.
+          .counted = false,  // The GroupRecord does not store the number of items.
           .make = make_table<Items>,
           .accepts = accepts_item,
           .hash = hash_item,

@@ -1,5 +1,5 @@
-// Finds the records of leases in a space whose keys begin with a lease's id. Leases that end
-// together were often granted together, and a step to the next record costs a fraction of a search.
+// Finds the records of leases in a key space whose keys begin with a lease's id. Leases that end
+// together were often granted together, and next() is much cheaper than a seek.
 #pragma once
 
 #include <optional>

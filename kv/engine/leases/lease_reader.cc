@@ -15,7 +15,7 @@
 namespace cairn::kv {
 namespace {
 
-/// A group as of one moment.
+/// A group's state in one snapshot of the database.
 struct FrozenGroup {
   const Database& database;
   Moment moment;
@@ -58,7 +58,7 @@ EngineResult<FrozenGroup> freeze_group(const Database& database, raft::GroupId g
   return FrozenGroup{database, moment, group, *head, *ownership};
 }
 
-/// Lists the keys whose items still have the revision that attached them.
+/// Lists the lease's keys, skipping those that were rewritten or removed since they were attached.
 EngineResult<void> list_attached(const FrozenGroup& group, LeaseId id, std::size_t keys_max,
                                  LeaseReport& report) {
   constexpr std::size_t kBytesMax = 4u << 20;

@@ -27,14 +27,14 @@ class LeaseReader {
   /// See Timers::changes_of().
   [[nodiscard]] std::uint32_t changes_of(raft::GroupId group, std::string_view lock) const;
 
-  /// Reports one lease with up to `keys_max` of its keys, all as of one moment.
+  /// Reports one lease with up to `keys_max` of its keys, all from one snapshot of the database.
   [[nodiscard]] boost::system::result<LeaseReport> lease(raft::GroupId group, LeaseId id,
                                                          std::size_t keys_max) const;
-  /// Fails with kMoved unless the group owns the name.
+  /// Reports one lock. Fails with kMoved unless the group owns the lock's name.
   [[nodiscard]] boost::system::result<LeaseReport> lock(raft::GroupId group,
                                                         std::string_view name) const;
-  /// These return the group's part of a list. If there is more, `next` is the last key that was
-  /// looked at: a lock's name, or a lease's id as numbered_key() writes it.
+  /// These return a page of the group's leases or locks. If there are more, `next` is the last key
+  /// that was visited: a lock's name, or a lease's id as numbered_key() writes it.
   [[nodiscard]] boost::system::result<LeaseList> list(raft::GroupId group,
                                                       const LeaseListRequest& asked) const;
   [[nodiscard]] boost::system::result<LockList> list(raft::GroupId group,

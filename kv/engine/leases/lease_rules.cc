@@ -20,9 +20,9 @@ constexpr std::uint64_t kPreparedLongerMs = 60'000;
 constexpr std::size_t kValueBytesPerWork = 16u << 10;
 /// An expiry that a prepared transaction holds up is tried again after this time.
 constexpr std::uint64_t kPostponedMs = 50;
-/// An ended home reminds its leader at this interval that its branches must be ended.
+/// How often an ended lease reminds the leader to end its branches in other partitions.
 constexpr std::uint64_t kBranchesAgainMs = 1000;
-/// A branch has its leader check on the home this often, in case a recovery has separated them.
+/// How often a branch has its leader poll the lease's home, in case a recovery has separated them.
 constexpr std::uint64_t kAskHomeEveryMs = 300'000;
 /// A receiver remembers for this long how a lease has ended, for the lease's keys still in transit.
 constexpr std::uint64_t kEndRememberedMs = 10'000;
@@ -60,7 +60,7 @@ EngineResult<Answer> LeaseRules::grant(const LeaseCommand& command) {
   return answer_with(id, *lease);
 }
 
-/// Only the order of the log decides between a keep-alive and the lease's end (hazards K3, K4).
+/// Renews leases. Log order alone decides a race between a renewal and an expiry (hazards K3, K4).
 EngineResult<Answer> LeaseRules::keep_alive(const LeaseCommand& command) {
   LeaseReport report;
   report.leases.reserve(command.renewals.size());

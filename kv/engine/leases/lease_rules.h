@@ -25,7 +25,7 @@ class LeaseRules {
 
   EngineResult<Answer> grant(const LeaseCommand& command);
   EngineResult<Answer> keep_alive(const LeaseCommand& command);
-  /// Sets Answer::more if keys are left. The database must hold all earlier entries.
+  /// Revokes a lease; sets Answer::more if keys are left. The database must hold earlier entries.
   EngineResult<Answer> revoke(const LeaseCommand& command);
   EngineResult<Answer> prepare(const LeaseCommand& command);
   EngineResult<Answer> bind(const LeaseCommand& command);
@@ -46,14 +46,14 @@ class LeaseRules {
   [[nodiscard]] Answer answer_with(LeaseId id, const LeaseRecord& lease) const;
   /// Takes the next step in removing the keys of a lease that has ended.
   EngineResult<Answer> remove_keys(LeaseId id, LeaseRecord& lease);
-  /// Answers a step of a removal. The removal continues until its sender's map shows where this
-  /// group's keys have gone.
+  /// Answers one step of removing a lease's keys. Answer::more stays set while the sender's map is
+  /// outdated, since keys may have moved to another group.
   [[nodiscard]] Answer removal_answer(LeaseId id, const LeaseRecord& lease, bool more,
                                       bool waits) const;
-  /// Says whether all the lease's keys in this group are copies, which only the giver may remove.
+  /// Says whether all the lease's keys here are handover copies, which only the giver may remove.
   [[nodiscard]] bool has_only_copies(std::string_view id, const LeaseRecord& lease) const;
   void end_lease(LeaseRecord& lease, LeaseState how) const;
-  /// Says whether a lock keeps the key from being removed now.
+  /// Says whether a prepared transaction has locked the key, so that its removal must wait.
   [[nodiscard]] bool must_postpone(std::string_view key);
   [[nodiscard]] bool awaits_transactions(std::string_view id, const LeaseRecord& lease) const;
   /// Visits some keys of the lease. Then stores the lease, or removes it if it has ended and has no

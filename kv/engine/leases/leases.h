@@ -18,12 +18,12 @@
 
 namespace cairn::kv {
 
-/// At most one of the two is set. With neither the key lives until it is removed.
+/// How a key expires. At most one of `lease` and `ttl_ms` is set; with neither, it never expires.
 struct KeyLifetime {
   LeaseId lease = 0;
   std::uint64_t ttl_ms = 0;
-  /// `ttl_ms` is the rest of the key's present ttl. Its deadline stays, since one that was computed
-  /// anew would move with each write.
+  /// If set, `ttl_ms` is what remains of the key's ttl, and the stored deadline is kept. A
+  /// recomputed deadline would drift with each write.
   bool keeps_deadline = false;
 };
 

@@ -1,9 +1,9 @@
 // The table of leases, of keys with a ttl, and of locks with their fences. All its records live in
 // the database, so a start reads none of them.
 //
-// Only a tick ends anything, and a tick names no records: it ends whatever is due at the lease time
-// of its own entry. So a deposed leader's tick either never commits, or sees every renewal that was
-// answered before it (hazard K3).
+// Only a kTick command expires records, and it lists none: it expires whatever is due at the lease
+// time of its own entry. So a deposed leader's tick either never commits, or sees every renewal
+// that was acknowledged before it (hazard K3).
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
@@ -29,7 +29,7 @@ static_assert(Space{kLeaseTable} == Space::kTimer);
 static_assert(Space::kLease < Space::kKeyLife && Space::kKeyLife < Space::kLock &&
               Space::kLock < Space::kLockWaiter);
 
-/// A tick has one budget for keys with a ttl, and another for leases and locks.
+/// From this level on, a tick has one work budget for keys with a ttl and one for leases and locks.
 constexpr FeatureLevel kTwoBudgetsLevel = kEighthLevel;
 
 class LeaseTable final : public Table {
@@ -82,7 +82,7 @@ class LeaseTable final : public Table {
   Timers& timers_;
   /// All timers with keys below this one have fired. That stays true: no timer is set for the past.
   std::string rung_below_;
-  /// Likewise, only the timers of keys with a ttl are left before this time.
+  /// All lease and lock timers before this time have fired; only timers of keys with a ttl remain.
   std::uint64_t only_keys_before_ms_ = 0;
 };
 
@@ -203,8 +203,8 @@ EngineResult<Answer> LeaseTable::tick(Applying& entry) {
       reached_ms = std::min(timer->at_ms, now_ms);
       break;
     }
-    // Skip this millisecond's keys. That must not count as work, since a replica that has just
-    // started skips more often than the others.
+    // The budget for keys is spent, so skip this millisecond's key timers. Skipping must not count
+    // as work, since a replica that has just started skips more often than the others.
     cursor.seek(
         std::max(timer_key(timer->at_ms, Space::kLock, {}), numbered_key(only_keys_before_ms_)));
   }

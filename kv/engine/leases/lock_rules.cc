@@ -9,7 +9,7 @@
 namespace cairn::kv {
 namespace {
 
-/// Says whether `asked` is a further attempt at the request behind `known`, and if so notes that.
+/// Says whether `asked` is a retry of the claim `known`, and if so records the attempt in `known`.
 bool repeats(const Claim& asked, Claim& known) {
   if (asked.value != known.value || asked.ttl_ms != known.ttl_ms) return false;
   known.retried = known.retried || asked.attempt != known.attempt;
@@ -67,12 +67,12 @@ EngineResult<Answer> LockRules::leave(const LeaseCommand& command) {
   auto lock = records_.read<LockRecord>(command.name);
   if (!lock) return lock.error();
   if (lock->holder && lock->holder->ticket == claim.ticket) {
-    // Take the lock back only if no other attempt may have been told of the grant and rely on it.
+    // Release the lock only if no other attempt may have learned of the grant and rely on it.
     const bool only_attempt = lock->holder->attempt == claim.attempt && !lock->holder->retried;
     if (command.gives_back() && only_attempt) {
       if (auto done = hand_over(command.name, *lock); !done) return done.error();
     } else if (!command.gives_back() && lock->holder->attempt != claim.attempt) {
-      lock->holder->retried = true;  // this attempt is told of the grant too
+      lock->holder->retried = true;  // this attempt learns of the grant too
       records_.write(command.name, *lock);
     }
     return answer_with(*lock);

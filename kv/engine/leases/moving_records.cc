@@ -53,7 +53,7 @@ bool needs_newer_map(const Applying& entry, const LeaseCommand& command) {
       if (command.id != 0)
         return outdated || !state.owned.is_everything() ||
                (phase != HandoverPhase::kIdle && phase < HandoverPhase::kDone);
-      // A keyed grant needs the newest map, by which a repeat would look for the first answer.
+      // A grant with an idempotency key needs the newest map, so that a retry finds its answer.
       return state.owned.ranges.empty() || (outdated && !entry.command.idempotency_key.empty());
     case Kind::kRevoke:
     case Kind::kMayRevoke:
@@ -85,7 +85,7 @@ EngineResult<void> MovingRecords::drop_if_leftover(const TableRecord& record) {
   return store({static_cast<std::uint8_t>(record.space), std::string(record.key)});
 }
 
-/// The deadline cannot come early, because the giver's time was read before this entry's stamp.
+/// The new deadline is never early, because the giver's time was read before this entry's time.
 template <class Record>
 EngineResult<Record> MovingRecords::converted(std::string_view bytes, const Record& own) const {
   Record record;

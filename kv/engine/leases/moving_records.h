@@ -17,9 +17,9 @@ namespace cairn::kv {
 /// Says whether the command could get a wrong answer about a lease or a lock, because of the map
 /// that has routed it. The group must have an Ownership.
 [[nodiscard]] bool needs_newer_map(const Applying& entry, const LeaseCommand& command);
-/// Says whether the sender may be wrong about whether this group has the lock.
+/// Says whether the sender's partition map may be wrong about whether this group owns the lock.
 [[nodiscard]] bool may_misplace_lock(const Applying& entry, std::string_view name);
-/// Says whether the sender may take this group for the only one, and so for a lease's home.
+/// Says whether an outdated map may show this group as the only one, and so as every lease's home.
 [[nodiscard]] bool may_misplace_leases(const Applying& entry);
 
 class MovingRecords {

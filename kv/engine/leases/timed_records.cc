@@ -2,8 +2,8 @@
 
 namespace cairn::kv {
 
-/// The pause grows while a handover stands still. Only the giver caps it: a copy that is long
-/// overdue is gone at the giver.
+/// The retry delay grows while a handover is stalled. Only the giver caps the delay, since a record
+/// whose copy is long overdue at the receiver is already gone at the giver.
 std::uint64_t TimedRecords::after_transit(std::uint64_t due_ms) const {
   constexpr std::uint64_t kShortestMs = 200, kLongestAtGiverMs = 1000;
   const std::uint64_t pause = std::max(kShortestMs, (now_ms() - due_ms) / 4);

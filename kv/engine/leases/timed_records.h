@@ -38,12 +38,12 @@ class TimedRecords {
     return group_.ownership && group_.ownership->in_transit(key);
   }
   [[nodiscard]] bool receiving() const { return group_.ownership && group_.ownership->receiving(); }
-  /// Returns when to look again at a record that is due but in transit.
+  /// Returns when to retry the expiry of a record that is due but is being handed over.
   [[nodiscard]] std::uint64_t after_transit(std::uint64_t due_ms) const;
 
-  /// Returns the refusal for a full partition, which is not kept for repeats.
+  /// Returns the refusal for a full partition, which is not cached for retries.
   [[nodiscard]] Answer no_room() const;
-  /// Returns such a refusal if the command's user may not hold `wanted` instead of `replaced`.
+  /// Returns an uncached refusal if holding `wanted` instead of `replaced` would exceed a limit.
   [[nodiscard]] std::optional<Answer> refusal_to_hold(const Holding& wanted,
                                                       const Holding& replaced = {}) const;
   /// Returns the user to record as the owner of new records: nobody (0) below feature level 5.
@@ -61,7 +61,7 @@ class TimedRecords {
     if (!*bytes) return Record();
     return decode<Record>(key, **bytes);
   }
-  /// Does the rest of read() for a caller that has found the stored bytes itself.
+  /// Like read(), but decodes stored bytes that the caller has already fetched.
   template <class Record>
   [[nodiscard]] EngineResult<Record> decode(std::string_view key, std::string_view bytes) const {
     Record record;

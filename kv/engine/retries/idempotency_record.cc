@@ -17,7 +17,7 @@ struct RepeatRoute {
     kAnyGroup,   // an attempt at a transaction, whose next attempt may begin with another key
   };
   To to = To::kSameGroup;
-  /// A position in the default hash, since a group does not know the seed before a handover.
+  /// The key's hash with the default seed, since a group learns the real seed only in a handover.
   std::uint64_t position = 0;
   friend void plain_fields(auto& f, OfType<RepeatRoute> auto& x) { f(x.to, x.position); }
 };

@@ -15,19 +15,19 @@ struct IdempotencyRecord {
   std::uint64_t expiry_ms = 0;
   std::string answer;
   raft::GroupId origin = 0;  // the group that executed the request, or 0 for this one
-  /// The principal and the idempotency key; empty if they are the record's own key.
+  /// The key of the chain's first record (principal and idempotency key); empty in that record.
   std::string chain{};
 };
 
 [[nodiscard]] std::string encode_idempotency(const IdempotencyRecord& record);
 [[nodiscard]] std::optional<IdempotencyRecord> decode_idempotency(std::string_view bytes);
 
-/// Returns the route that repeats of the command take, or "" if the command does not tell.
+/// Encodes where retries of the command are routed. Returns "" if it has no key to route by.
 [[nodiscard]] std::string repeat_route_of(const Command& command);
 /// Encodes an answer with the route in a field that the answer does not use. So the record keeps
 /// the form of feature level 1, and does not raise the level of a backup.
 [[nodiscard]] std::string encode_with_route(Answer& answer, std::string route);
-/// Takes the route out of a kept answer.
+/// Removes and returns the route that encode_with_route() put into a stored answer.
 std::string take_repeat_route(Answer& kept);
 
 /// Says whether a repeat of the record's request may be routed to the new owner of these keys.

@@ -70,8 +70,8 @@ void append_extensions(std::string& form, const Command& command) {
   append_le(form, command.fence->token);
 }
 
-/// Hashes what makes two requests the same. All attempts of a transaction count as one request, and
-/// so do the kDropBranches of a revocation, whichever revision they carry.
+/// Hashes the fields that identify a request. All attempts of a transaction count as one request,
+/// and so do the kDropBranches of a revocation, whichever revision they carry.
 Hash128 request_hash(const Command& command) {
   if (command.txn.attempt) return hash128("attempt");
   if (lease_kind_of(command) == LeaseCommand::Kind::kDropBranches) return hash128("revoked");
@@ -112,7 +112,7 @@ struct RecordChain {
   };
   std::vector<Link> links{};
   std::string free_suffix{};  // the key for a further record
-  bool replaces = false;      // An expired record had that key.
+  bool replaces = false;      // An expired record was removed from `free_suffix`.
 };
 
 std::string next_in_chain(std::string_view suffix) {
@@ -123,7 +123,7 @@ std::string next_in_chain(std::string_view suffix) {
   return next;
 }
 
-/// Returns the answer for a repeat, or nullopt if the command is no repeat. Another group's step of
+/// Returns the stored answer for a retry, or nullopt if the command is new. Another group's step of
 /// a prefix delete does not count, since each group takes its own step.
 EngineResult<std::optional<Answer>> first_answer(const RecordChain& chain, const Hash128& request,
                                                  const Applying& entry) {
@@ -289,7 +289,7 @@ std::optional<std::pair<HoldingKind, HoldingBound>> IdempotencyTable::obstacle(
   if (const auto bound =
           holdings_.obstacle(command.principal, kHeldIdempotencyKeys, 1, count_, keys_max))
     return std::pair(kHeldIdempotencyKeys, *bound);
-  // Ask for one byte, since the answer's size is not known yet. The last answer may pass the bound.
+  // Check room for one byte, since the answer's size is unknown. One answer may exceed the limit.
   if (const auto bound = holdings_.obstacle(command.principal, kHeldAnswerBytes, 1))
     return std::pair(kHeldAnswerBytes, *bound);
   return std::nullopt;
@@ -304,8 +304,8 @@ EngineResult<Answer> IdempotencyTable::apply_keyed(Applying& entry) {
   if (!first) return first.error();
   if (*first) return std::move(**first);
   if (const auto full = chain->replaces ? std::nullopt : obstacle(command)) {
-    // Ending a lease or a lock must succeed, so upkeep runs without a record. A repeat is then told
-    // that the lease or lock is gone.
+    // Ending a lease or a lock must succeed, so run the command without an idempotency record. A
+    // retry then gets the answer that the lease or lock is gone.
     if (holdings_.active() && is_lease_upkeep(command)) return entry.pass_on();
     entry.may_repeat = true;
     return holdings_.refuse(full->first, full->second);
@@ -354,16 +354,17 @@ void IdempotencyTable::append(RecordChain& chain, IdempotencyRecord record, Appl
   add(chain.free_suffix, record, entry.changes);
 }
 
-/// Stores a copy as a normal record, which counts at once and outlives a failed handover. That is
-/// safe because a record is true in any group.
+/// Stores a copy as a normal record, which takes effect at once and outlives a failed handover.
+/// That is safe because a request's stored answer is correct in any group.
 EngineResult<void> IdempotencyTable::take_copy(Applying& entry, const CopiedRecord& copy,
                                                std::uint64_t /*giver_lease_ms*/) {
   const Ownership::Handover& handover = entry.group.ownership->handover;
-  // The giver's log time is this or later.
+  // The attempt's timestamp is a lower bound on the giver's log time.
   const std::uint64_t giver_ms = handover.attempt >> kRevisionCounterBits;
   std::optional<IdempotencyRecord> record = decode_idempotency(copy.value.value_or(""));
   if (!record || record->expiry_ms <= giver_ms) return {};
-  // Without a timeline, log time may be about to catch up with the giver's.
+  // Convert the expiry to this group's log time. Without a timeline, that time may be about to jump
+  // to the giver's, so count from the later of the two.
   const bool has_timeline = entry.group.record.timeline.begun();
   record->expiry_ms += (has_timeline ? entry.now_ms : std::max(entry.now_ms, giver_ms)) - giver_ms;
   if (record->origin == 0) record->origin = handover.peer;
