@@ -54,8 +54,8 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall<Call>> {
   const std::shared_ptr<RequestTrace> trace_ = parts_.runtime.trace().sampled();
 };
 
-/// Says whether a call may take so many steps that a change of partitions can begin, and reach a
-/// freeze, before the call ends.
+/// Says whether a call may take so many steps that resharding can begin, and freeze keys for their
+/// move, before the call ends.
 template <class Call>
 [[nodiscard]] bool may_outlast_map(const Call& call, const Routes& routes) {
   if constexpr (std::same_as<Call, GetCall>)
@@ -67,9 +67,9 @@ template <class Call>
     return routes.groups() > 1 || call.wait().count() != 0;
 }
 
-/// Runs the call, which consumes it, and repeats it if its keys move. A repeat needs a copy, so the
-/// most frequent calls are not repeated until this node has heard of a change of partitions. If
-/// such a call meets moved keys anyway, its caller is told to try again.
+/// Runs `call`, consuming it, and retries it if its keys move. A retry needs a copy of the call, so
+/// the most frequent calls are retried only once this node knows of a resharding. If their keys
+/// move before that, they fail with a retryable error.
 template <class Call>
 void run_routed(Services& parts, Call& call, const AuthContext& pass,
                 Callback<typename Call::Value>&& done) {

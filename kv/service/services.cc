@@ -139,7 +139,7 @@ void Services::find_newest_revision(Micros deadline, Callback<Revision> done) {
 void Services::find_newest_given(Micros deadline, Callback<Revision> done) {
   ticker.wake_after(1);
   if (auto refused = refuse_changes(life, membership)) return done(std::move(*refused));
-  // Nodes of older releases cannot answer a survey, but any read tells a partition's revision.
+  // Fallback for older releases, which lack kProgress: any read returns a partition's revision.
   const auto read_each = [this, deadline, done] {
     const auto read = [this, deadline](std::size_t, raft::GroupId group, Callback<ReadResult> one) {
       reads.get(group, std::string(1, '\0'), {}, deadline, std::move(one));

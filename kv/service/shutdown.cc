@@ -144,9 +144,9 @@ void Shutdown::on_withdrawn(const Error& error) {
   parts_.direct_reads.refresh();
   parts_.storage.stop_commits();
   for (const auto& [group, replica] : parts_.replicas) replica->resign();
-  parts_.driver.process_ready();  // sends the hand-over; nothing is written any more
+  parts_.driver.process_ready();  // sends the leadership transfers; writes nothing any more
   end_all_calls(parts_, error);
-  // The connections close only after those messages have left.
+  // Close the connections after a delay, so that the leadership transfers are sent first.
   parts_.runtime.set_timer(kFarewell, [this] { parts_.links.stop(); });
 }
 

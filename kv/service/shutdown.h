@@ -1,4 +1,4 @@
-// The order in which a node's parts end: at a stop, when it is faulted, and when it fails.
+// Stops a node's parts in order: at shutdown, after a storage fault, and after a fatal error.
 #pragma once
 
 #include <functional>
@@ -14,7 +14,7 @@ class Shutdown final : private Lifecycle::Observer {
   explicit Shutdown(Services& parts) : parts_(parts) { parts.life.attach(*this); }
 
   void stop(std::function<void()> done);
-  /// Runs at each tick while the node is stopping. Every step has a deadline.
+  /// Takes the next shutdown step if it is due. Runs at each tick, and every step has a deadline.
   void advance();
   /// Releases the transport and the directory. Call it after the stop.
   void release();

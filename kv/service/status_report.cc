@@ -17,8 +17,8 @@
 namespace cairn::kv {
 namespace {
 
-/// A replica that has lacked an entry for this long counts as unable, because it would hold up the
-/// writes that depend on it.
+/// A replica that lags by more than this does not count towards fault tolerance, because it would
+/// delay the writes that need it for a quorum.
 constexpr Micros kBehindMax = std::chrono::seconds{5};
 
 /// Returns how many more of these voters may fail, or -1 if no majority is up.
@@ -74,8 +74,8 @@ void add_cut_off_warning(const Services& parts, std::vector<NodeWarning>& warnin
                         true});
 }
 
-/// Warns of ports that are open to all. The stand-in is asked too, because a node without a copy of
-/// the policy may still know that its cluster has access control.
+/// Warns of ports without access control. `stand_in` is checked too, because a node without a copy
+/// of the access policy may still know that its cluster has access control.
 void add_open_ports_warning(const Services& parts, std::vector<NodeWarning>& warnings) {
   std::string text = open_ports_warning(parts.runtime.options());
   if (!text.empty() && !parts.access.copy.shared()->enabled &&
@@ -83,7 +83,7 @@ void add_open_ports_warning(const Services& parts, std::vector<NodeWarning>& war
     warnings.push_back({std::move(text)});
 }
 
-/// Adds the warnings, and the counts and the backup that some of them are about.
+/// Adds the warnings to `status`, with the resource counts and the backup status they refer to.
 void add_findings(const Services& parts, const Principal* viewer, NodeStatus& status) {
   const Options& options = parts.runtime.options();
   add_cut_off_warning(parts, status.warnings);
@@ -104,8 +104,8 @@ void add_findings(const Services& parts, const Principal* viewer, NodeStatus& st
   if (options.config_handler) options.config_handler->add_warnings(status.warnings);
 }
 
-/// Says whether a new cluster is still spreading its replicas over the zones. A cluster is founded
-/// without zones. Its second record has them, and its third ends the moves.
+/// Says whether a new cluster is still spreading its replicas over the zones. The cluster record
+/// has no zones at epoch 1 and gets them at epoch 2. Epoch 3 ends the moves.
 bool awaits_zones(const Services& parts) {
   const ClusterRecord& record = parts.membership.record();
   if (!parts.life.running() || parts.runtime.options().zone.empty() ||
@@ -118,9 +118,8 @@ bool awaits_zones(const Services& parts) {
                            : record.epoch == 2 && record.has_zones() && !record.settled();
 }
 
-/// Adds a reason for each group whose leader this node does not reach, and which it therefore
-/// cannot serve. Without a replica it may not know the leader, and then goes by its links to the
-/// group's voters.
+/// Adds a not-ready reason for each group whose leader this node cannot reach. A node without a
+/// replica of the group may not know the leader, and then checks its links to the group's voters.
 void add_unreachable_leaders(const Services& parts, std::vector<std::string>& reasons) {
   if (!parts.life.works() || !parts.links.networked()) return;
   const LinkGraph& graph = parts.link_monitor.graph();
@@ -210,8 +209,8 @@ bool takes_requests(const Services& parts) {
   const std::size_t reasons = report_not_ready(parts).size();
   const bool cannot_write = parts.life.lacks_room();
   if (!cannot_write && !parts.disk.low()) return reasons == 0;
-  // A database that waits for space has also fenced the node, which then hears no peer. It
-  // still serves reads if it is alone.
+  // A node whose database has run out of space has also disconnected from its peers. It still
+  // serves reads if it is the only node.
   const std::vector<ClusterNode>& nodes = parts.membership.record().nodes;
   if (parts.life.withdrawn())
     return cannot_write && nodes.size() == 1 && parts.life.serves_reads() &&
@@ -273,7 +272,7 @@ NodeStatus report_status(Services& parts, const Caller& who) {
 std::vector<raft::NodeId> unable_members(const Services& parts, const Replica& replica) {
   const raft::Status status = replica.core().status();
   std::vector<raft::NodeId> unable;
-  // A leader commits without its own disk, but then needs one follower more.
+  // Count the leader as unable if its disk lags: it can still commit, but needs one more follower.
   if (replica.behind_since(status.durable) > kBehindMax || parts.stalls.stalled())
     unable.push_back(parts.membership.member());
   for (const raft::PeerStatus& peer : status.peers) {

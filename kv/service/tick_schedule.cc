@@ -16,9 +16,9 @@ namespace {
 constexpr std::uint64_t kTicksPerExpiry = 2;
 constexpr std::uint64_t kTicksPerLeaseLook = 10;
 constexpr std::uint64_t kTicksPerUpkeep = 20;
-constexpr std::uint64_t kTicksUntilUnused = 100;  // on a node alone that gets no requests
+constexpr std::uint64_t kTicksUntilUnused = 100;  // without requests, until a single node idles
 constexpr std::uint64_t kTicksPerIdleUpkeep = 200;
-constexpr std::uint64_t kTicksPerIdleLook = 800;  // at the disk and the directory
+constexpr std::uint64_t kTicksPerIdleLook = 800;  // between disk and directory checks when idle
 constexpr std::uint64_t kTicksPerGossip = 100;
 constexpr std::uint64_t kTicksPerDiskLook = 5;
 constexpr std::uint64_t kTicksPerDirectoryLook = 40;
@@ -63,7 +63,7 @@ void maintain_without_disk(Services& parts) {
   parts.resolver.tick();
 }
 
-/// Trims the logs, proposes what a leader proposes by itself, and runs the engine's background
+/// Trims the logs, proposes the leaders' maintenance commands, and runs the engine's background
 /// work.
 void maintain_with_disk(Services& parts) {
   maintain_logs(parts);
@@ -90,7 +90,7 @@ void TickSchedule::tick() {
   const std::uint64_t now = parts_.ticker.ticks();
   const std::uint64_t before = std::exchange(last_tick_, now);
   const auto comes = [now, before](std::uint64_t every) { return now / every != before / every; };
-  if (parts_.life.failed()) {  // a core that threw must not be used again
+  if (parts_.life.failed()) {  // a Raft core that threw must not be used again
     if (parts_.life.stopping()) shutdown_.advance();
     return;
   }
@@ -103,7 +103,7 @@ void TickSchedule::tick() {
     parts_.lease_expiry.tick();
     parts_.keep_alives.tick();
   }
-  // A node that has slept has written nothing, so it looks at its disk less often.
+  // Check the disk less often after skipped ticks, since an idle node has written nothing.
   const std::uint64_t look = now - before > 1 ? kTicksPerUpkeep : kTicksPerDiskLook;
   const bool looks = life.running() && (!is_unused(parts_) || comes(kTicksPerIdleLook));
   if (looks && comes(look)) parts_.disk_monitor.look();

@@ -1,5 +1,6 @@
-// One attempt at a handover, made by the giver's leader. It ends at the first failure, and the next
-// attempt finds out from both groups how far this attempt got. Event loop only.
+// One attempt to move keys from one partition (the giver) to another, run by the giver's leader. It
+// ends at the first failure, and the next attempt asks both groups how far this attempt got. Only
+// the event loop uses this class.
 #pragma once
 
 #include <cstdint>
@@ -44,7 +45,7 @@ class Handover : public std::enable_shared_from_this<Handover> {
     WritePacer& pacer;
     Micros write_timeout;  // A step may queue behind writes that take this long.
 
-    /// Returns the worst backlog of the nodes that store the group.
+    /// Returns the worst flush or merge backlog among the nodes that store the group.
     [[nodiscard]] DiskLoad::Backlog backlog_at(raft::GroupId group) const;
     [[nodiscard]] bool has_room_here(std::uint64_t bytes) const {
       return bytes < disk.room_for_copies().value_or(UINT64_MAX);
@@ -85,14 +86,14 @@ class Handover : public std::enable_shared_from_this<Handover> {
   void expect();
   void clean_receiver();
   void begin_copy();
-  /// Returns what the rest of the copy, and the clean-up after it, need of each node's disk.
+  /// Returns the disk space that each node needs for the rest of the copy and the clean-up.
   [[nodiscard]] std::map<NodeNumber, std::uint64_t> disk_needs() const;
   void check_room();
   /// Reads the next chunk once the receiver's databases have caught up with the last ones.
   void pace_chunk();
   void read_chunk();
   void pace_writers(const HandoverSource::Chunk& chunk);
-  /// Sends the chunk once each of its leases has a branch at the receiver, or has ended.
+  /// Sends the chunk once each lease of its keys is registered at the receiver, or has ended.
   void branch_leases(const std::shared_ptr<HandoverSource::Chunk>& chunk);
   void branch_lease(LeaseId id, bool may_repeat, const Callback<void>& done);
   void send_chunk(HandoverSource::Chunk&& chunk);
@@ -121,7 +122,7 @@ class Handover : public std::enable_shared_from_this<Handover> {
   std::map<std::uint64_t, std::optional<HandoverCommand>> unstored_;
   CopyWindow window_;
   BacklogPace pace_;
-  std::shared_ptr<WriteAllowance> writers_;  // of the giver; set with `source_`
+  std::shared_ptr<WriteAllowance> writers_;  // throttles the giver's writes; set with `source_`
   bool outrun_ = false;
   std::uint8_t percent_ = 0;
   struct SentChunk {

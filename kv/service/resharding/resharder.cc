@@ -22,9 +22,9 @@ constexpr Micros kRestForEachPartition{500};
 /// A round of the clean-up has at most this many steps.
 constexpr unsigned kCleaningStepsMax = 8;
 
-/// Returns the pause before the next handover, which is 0 for most. A request over all partitions
-/// begins again with each new map, and small handovers can follow each other faster than it visits
-/// many partitions. An occasional pause lets it finish.
+/// Returns the pause before the next handover, which is usually 0. A request over all partitions
+/// restarts with each new partition map, so a quick series of small handovers could starve the
+/// request. An occasional pause lets it finish.
 Micros rest_before_handover(const ClusterRecord& record) {
   if ((record.resharding.moves_done + 1) % kHandoversBetweenRests != 0) return {};
   return kRestForEachPartition * static_cast<Micros::rep>(record.groups.size());
@@ -44,7 +44,7 @@ void Resharder::tick() {
   if (handover_ && (!move || handover_->epoch() != epoch || !leads(move->giver()) ||
                     handover_->cancels() != move->cancelled))
     handover_.reset();
-  // Also wait while a newer record is being stored, which this node's own proposal may have made.
+  // Also wait while a newer cluster record is being stored, which may be this node's own proposal.
   if (!waited_for() || !needs_.life.works() || records_.learning() > record.epoch) return;
   const bool may_propose = !proposing_ && runtime_.now() >= next_proposal_;
   const auto is_up = [this](const ClusterNode& node) {
@@ -99,7 +99,7 @@ void Resharder::report_progress(const Move& move) {
   const std::uint64_t copied = handover_ ? handover_->copied_bytes() : 0;
   if (now.obstacle.empty() && copied == 0) now.obstacle = failure_;
   now.obstacle.resize(std::min(now.obstacle.size(), kObstacleBytesMax));
-  // Record no progress during a change of members, which ends only while the record is unchanged.
+  // Record no progress during a membership change, which needs a stable cluster record to finish.
   if (membership_.record().settled() && now.obstacle.empty()) {
     now.copied_bytes = copied;
     if (needs_.data.shared_engine()->level(move.giver()) >= kMoveProgressLevel)
@@ -135,7 +135,7 @@ void Resharder::reconcile() {
     propose(without_last_partition(membership_.record()));
 }
 
-/// Returns the number of steps in the next round, and slows the writers if that is too few.
+/// Returns the number of steps in the next clean-up round. Throttles writes if the clean-up lags.
 unsigned Resharder::plan_round(Cleaning& cleaning) const {
   const WriteCost written = cleaning.writers->take_written();
   cleaning.owed_steps +=
@@ -152,8 +152,8 @@ unsigned Resharder::plan_round(Cleaning& cleaning) const {
   return steps;
 }
 
-/// Removes the group's leftovers in rounds. Unless the writers outrun it, it pauses after each
-/// round for as long as the round took, so that clients keep most of the apply thread.
+/// Deletes, in rounds, the keys that the group no longer owns. Unless writes outrun it, it pauses
+/// after each round for as long as the round took, to leave clients most of the apply thread.
 void Resharder::clean_up(raft::GroupId group) {
   const OwnershipPtr ownership =
       leads(group) ? needs_.data.shared_engine()->ownership(group) : nullptr;
@@ -162,7 +162,7 @@ void Resharder::clean_up(raft::GroupId group) {
   if (!cleaning.writers)
     cleaning.writers = needs_.pacer.make_allowance(
         group, "keys that have moved to another partition are still being removed");
-  // Pace the steps too: with history, each step writes as much as it deletes.
+  // Wait while the disks have a backlog: with history on, a step writes as much as it deletes.
   if (cleaning.pace.holds_back(needs_.backlog_at(group), runtime_.now())) {
     cleaning.writers->lift();
     return needs_.runtime.after(BacklogPace::kLookEvery, [this, group] { clean_up(group); });
@@ -180,9 +180,9 @@ void Resharder::clean_up(raft::GroupId group) {
                          ended);
 }
 
-/// Says whether the last partition can leave the map. A partition without keys stays while it has
-/// leases, decisions or readable history. It also stays, and so is shown, until its replicas have
-/// followed its keys to their nodes.
+/// Says whether the last partition can be removed from the map. A partition without keys stays
+/// while it has leases, transaction decisions or readable history. It also stays, visible to
+/// operators, until its replicas have moved to the nodes that now store its keys.
 bool Resharder::is_last_partition_unused() {
   const PartitionMap::Partition& last = needs_.routes.map().partitions().back();
   if (last_changed_.first != last.changed_at) last_changed_ = {last.changed_at, runtime_.now()};

@@ -1,5 +1,5 @@
-// Brings the partitions to the number that the cluster record wants. Each node does the part of the
-// groups that it leads. Event loop only.
+// Splits or merges partitions until their number is what the cluster record asks for. Each node
+// does the work for the groups that it leads. Only the event loop uses this class.
 #pragma once
 
 #include <cstdint>
@@ -23,7 +23,7 @@ class Resharder {
   void tick();
   /// Says whether a change of partitions is in progress. Otherwise tick() has nothing urgent to do.
   [[nodiscard]] bool waited_for() const { return membership_.record().resharding.wanted != 0; }
-  /// Looks for leftovers and for an empty partition.
+  /// Starts deleting keys that have moved away, and removes the last partition if it is unused.
   void reconcile();
   void stop() { handover_.reset(); }
   void add_metrics(Samples& out) const;
@@ -35,7 +35,8 @@ class Resharder {
   struct Cleaning {
     BacklogPace pace;
     std::shared_ptr<WriteAllowance> writers;
-    /// The clean-up looks at twice what is written, so it overtakes a client that appends keys.
+    /// The clean-up steps still due. Writes add twice their size, so the clean-up overtakes a
+    /// client that appends keys.
     double owed_steps = 0;
     unsigned under_way = 0;
   };
@@ -59,10 +60,10 @@ class Resharder {
   std::shared_ptr<Handover> handover_;
   /// The epoch of the last handover that ended, and the revision at which it was accepted.
   std::pair<std::uint32_t, Revision> ended_{};
-  /// When the last partition's keys changed, and when this node heard of that.
+  /// The revision at which the last partition last gained or lost keys, and when this node saw it.
   std::pair<Revision, Micros> last_changed_{};
   std::string failure_;           // why the last attempt failed
-  std::uint32_t seen_epoch_ = 0;  // of the last handover that this node was to make
+  std::uint32_t seen_epoch_ = 0;  // the map epoch of the last handover assigned to this node
   Micros next_attempt_{0}, next_report_{0}, next_proposal_{0};
   bool proposing_ = false;
   std::map<raft::GroupId, Cleaning> cleaning_;

@@ -19,8 +19,8 @@
 namespace cairn::kv {
 namespace {
 
-/// A close is tried again, because a change of leader between two steps may leave the entry with an
-/// ordinary stamp.
+/// The number of times that a kClose entry is proposed. One attempt may not be enough: after a
+/// change of leader, the entry may get an ordinary revision below the requested one.
 constexpr int kCloseAttempts = 2;
 
 Error of_the_future() {
@@ -85,8 +85,8 @@ void ClosedRevisions::survey(Micros deadline, Callback<Survey> done) {
   begin_survey();
 }
 
-/// Starts a survey for the callers that wait, unless a survey is running. They cannot share that
-/// survey, because it began before they asked.
+/// Starts querying all partitions for the waiting callers, unless a survey is running. They cannot
+/// share a running survey, because it began before they asked and may be stale.
 void ClosedRevisions::begin_survey() {
   if (next_survey_.empty() || std::exchange(survey_under_way_, true)) return;
   surveying_ = std::exchange(next_survey_, {});
@@ -177,8 +177,8 @@ void ClosedRevisions::close_for_read(raft::GroupId group, Revision revision, Mic
   close_if_given(group, revision, deadline, std::move(done));
 }
 
-/// Closes a revision that is ahead of this node's clock, if some partition has reached it.
-/// Revisions can run ahead of a clock after a change of leader.
+/// Advances the group to a revision ahead of this node's clock, if some partition has reached that
+/// revision. Revisions can run ahead of a clock after a change of leader.
 void ClosedRevisions::close_if_given(raft::GroupId group, Revision revision, Micros deadline,
                                      Callback<Revision> done) {
   needs_.read_history(deadline, [this, group, revision, deadline,
@@ -212,9 +212,9 @@ bool ClosedRevisions::cannot_write(const Replica* here) const {
   return here != nullptr && (here->last_word() || (here->leads() && needs_.life.lacks_room()));
 }
 
-/// Has the local replica promise that the revision is closed, if it cannot write. The promise must
-/// survive a crash. A restart renews it for the highest revision on the node's disk, so the
-/// revision must have been applied by a group whose only member is this node.
+/// Has a local replica that cannot write promise to commit nothing more at or below `revision`. The
+/// promise must survive a crash. A restart renews it for the highest revision on the node's disk,
+/// so `revision` must have been applied by a group whose only member is this node.
 bool ClosedRevisions::promise(raft::GroupId group, Revision revision) {
   if (!needs_.life.serves_reads()) return false;
   Replica* const here = needs_.replicas.find(group);
@@ -288,8 +288,8 @@ void ClosedRevisions::close_everywhere(std::optional<Revision> wanted, Micros de
   });
 }
 
-/// During a change of partitions, checks that all partitions have reached the revision. A partition
-/// that this node has not heard of may have got keys before their giver was closed.
+/// During resharding, checks that all partitions have reached the revision. A partition unknown to
+/// this node may have received keys before their previous owner reached the revision.
 void ClosedRevisions::confirm_closed(Revision revision, Micros deadline,
                                      const Callback<Revision>& done) {
   if (!needs_.routes.resharding()) return done(revision);
@@ -305,7 +305,7 @@ bool ClosedRevisions::waited_for() const {
          std::ranges::any_of(closing_, [](const auto& one) { return one.second.under_way; });
 }
 
-/// Fails the callers whose deadline has passed, which may be earlier than that of a shared step.
+/// Fails the callers whose own deadline has passed. The request that they share may run longer.
 void ClosedRevisions::tick() {
   const auto is_late = [now = needs_.runtime.now()](const auto& one) {
     return one.deadline <= now;

@@ -1,10 +1,10 @@
-// Closes revisions, so that a read at a closed revision always gives the same answer, and finds a
-// revision at which all partitions can be read. Callers that ask at about the same time share the
+// Makes revisions final ("closes" them), so that a read at such a revision always gives the same
+// answer, and finds a revision at which all partitions can be read. Concurrent callers share the
 // work. Only the event loop uses this class.
 //
 // A revision is closed in a partition once an entry with at least that revision is committed there,
-// because every later entry is stamped higher still. Only undecided transactions can then write at
-// or below it. A partition that has not come so far gets an entry for the purpose.
+// because every later entry gets a higher revision. Only undecided transactions can then write at
+// or below it. A partition that is behind gets a log entry just to raise its revision.
 #pragma once
 
 #include <cstdint>
@@ -25,7 +25,7 @@
 
 namespace cairn::kv {
 
-/// How far a partition has come.
+/// A partition's current revision, and the revisions of its latest changes.
 struct PartitionProgress {
   Revision revision = 0;
   Revision last_change = 0;
@@ -34,8 +34,8 @@ struct PartitionProgress {
   Revision last_removal = 0;  // at least 1; 0 from a peer of an earlier release
 };
 
-/// Returns a revision that has every change of these partitions, and that as many of them as
-/// possible have reached. So a cluster at rest needs no entries to close it again.
+/// Returns a revision that includes every change of these partitions, and that as many of them as
+/// possible have reached. Repeated reads of an idle cluster then need no further log entries.
 [[nodiscard]] Revision common_revision(const std::vector<PartitionProgress>& partitions);
 
 class ClosedRevisions {
@@ -59,28 +59,28 @@ class ClosedRevisions {
 
   explicit ClosedRevisions(const Needs& needs) : needs_(needs) {}
 
-  /// Asks every partition, linearizably. It fails with keys_moved() if the map lacks a handover.
+  /// Reads every partition's progress, linearizably. Fails with keys_moved() if the map is stale.
   void survey(Micros deadline, Callback<Survey> done);
-  /// Asks one partition, linearizably.
+  /// Reads one partition's progress, linearizably.
   void ask(raft::GroupId group, Micros deadline, Callback<PartitionProgress> done);
-  /// Closes a revision that some partition has reached. It fails with kDiskFull if the group can
-  /// commit nothing.
+  /// Advances the group to `revision`, so that new writes get higher revisions. Some partition must
+  /// have reached `revision`. Fails with kDiskFull if the group can commit nothing.
   void close(raft::GroupId group, Revision revision, Micros deadline, Callback<void> done);
   /// Like close(), but a partition that cannot write an entry may instead promise to write nothing
   /// more at or below the revision. Its state is then final up to the revision without having
   /// reached it.
   void close_or_promise(raft::GroupId group, Revision revision, Micros deadline,
                         Callback<void> done);
-  /// Closes a revision that a client has named, at any feature level. Returns a committed revision
-  /// of the group that is at least as high, and may not be applied here yet. Fails with kBadRequest
-  /// if neither this node's clock nor any partition has reached the named revision.
+  /// Advances the group to a revision that a client wants to read, at any feature level. Returns a
+  /// committed revision of the group that is at least as high, and may not be applied here yet.
+  /// Fails with kBadRequest if neither this node's clock nor any partition has reached `revision`.
   void close_for_read(raft::GroupId group, Revision revision, Micros deadline,
                       Callback<Revision> done);
-  /// Closes `wanted`, or by default the present revision, in every partition, and returns the
-  /// closed revision. Fails with kBadRequest if no partition has reached `wanted`.
+  /// Advances every partition to `wanted`, or by default to the cluster's current revision, and
+  /// returns that revision. Fails with kBadRequest if no partition has reached `wanted`.
   void close_everywhere(std::optional<Revision> wanted, Micros deadline, Callback<Revision> done);
 
-  /// Answers a peer's survey for the group that `body` names.
+  /// Answers a peer's request for the PartitionProgress of the group that `body` names.
   void serve_peer(std::string_view body, Micros deadline, Callback<std::string> done);
 
   void tick();

@@ -11,8 +11,8 @@
 namespace cairn::kv {
 namespace {
 
-/// A write may name a revision this far ahead of the date. The dates of two nodes may differ by
-/// this much, and it is too little to misdate a write.
+/// How far a write's min_revision may be ahead of the cluster's clock. This covers the skew between
+/// two nodes, and is too little to give the write a misleading timestamp.
 constexpr std::uint64_t kWriteLeadMs = 500;
 constexpr std::size_t kNamedWaitersMax = 16'384;
 
@@ -26,7 +26,7 @@ Error never_given(Revision revision, bool by_write) {
 }  // namespace
 
 bool NamedRevisions::orders_writes() {
-  // The identity remembers the level on a node without replicas.
+  // A node without replicas knows the feature level from its stored identity.
   orders_writes_ = orders_writes_ || levels_.agreed() >= kOrderedWritesLevel ||
                    !directory_.identity().lacks_level(kOrderedWritesLevel);
   return orders_writes_;
@@ -60,7 +60,7 @@ void NamedRevisions::surveyed(Waiter& waiter, const Result<Revision>& newest) {
   if (newest) runtime_.cluster_clock().saw(*newest);
   if (take(waiter.named)) return std::exchange(waiter.done, nullptr)({});
   if (!newest) return std::exchange(waiter.done, nullptr)(newest.error());
-  // A write waits for the date to reach its revision, if that takes at most half of its time.
+  // A write waits for the clock to reach min_revision, if that takes at most half the time left.
   const auto timeout_ms = std::max(waiter.deadline - runtime_.now(), Micros{0}).count() / 2000;
   const Revision reached = revision_at(runtime_.date_ms() + static_cast<std::uint64_t>(timeout_ms));
   if (!waiter.named.by_write || waiter.named.revision > reached)

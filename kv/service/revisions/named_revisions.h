@@ -1,8 +1,9 @@
 // Checks the `min_revision` of a request, which is a revision that its sender has seen. A write is
 // then stamped above that revision, and a read waits for it.
 //
-// A revision that is far ahead of all that this node knows may be invented, or another cluster's.
-// Stamping above it would misdate every later write, so the partitions are asked first.
+// A revision far ahead of any that this node knows may be made up, or from another cluster.
+// Revisions encode time, so exceeding it would misdate all later writes. Such a revision is first
+// checked against the partitions.
 #pragma once
 
 #include <functional>
@@ -16,8 +17,8 @@
 
 namespace cairn::kv {
 
-/// From this level on a write may name a revision. An older leader would ignore the revision of a
-/// forwarded write.
+/// The feature level from which a write may carry a min_revision. An older leader would ignore that
+/// field in a forwarded write.
 inline constexpr FeatureLevel kOrderedWritesLevel = kSixthLevel;
 
 /// Only the event loop uses this class.
@@ -33,7 +34,7 @@ class NamedRevisions {
         levels_(levels),
         find_newest_(std::move(find_newest)) {}
 
-  /// Says whether the request may go on at once.
+  /// Says whether the request's min_revision, if any, is acceptable without asking the partitions.
   [[nodiscard]] bool accepts(const Intent& what, const Caller& who) {
     return (what.min_revision == 0 && who.terms.min_revision == 0) || take(named_by(what, who));
   }

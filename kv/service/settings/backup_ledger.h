@@ -26,15 +26,16 @@ class BackupLedger {
                ConfigService& config)
       : life_(life), runtime_(runtime), stalls_(stalls), config_(config) {}
 
-  /// `every` is 0 without a schedule. `failure` is empty unless this node's last attempt failed.
+  /// Records the backup interval (0 without a schedule) and this node's failed attempts. `failure`
+  /// is empty unless the last attempt failed.
   void set_schedule(std::chrono::milliseconds every, std::uint64_t failures, std::string failure);
   [[nodiscard]] BackupStatus status() const;
   /// Says whether the last backup is at least `time` old, or there is none. While the cluster's
   /// date is in doubt, this counts only the time that this node has itself seen pass.
   [[nodiscard]] bool is_older_than(std::chrono::milliseconds time) const;
-  /// Replaces the status. `next.version` must be the version of the status that is replaced. Fails
-  /// with kRevisionMismatch if another node came first. It fails on a stalled node too, so that the
-  /// node's claim expires.
+  /// Replaces the status by compare-and-swap: `next.version` must be the current version, or the
+  /// call fails with kRevisionMismatch. It also fails on a stalled node, so that the node's claim
+  /// on the next backup expires.
   void replace(const BackupStatus& next, Callback<void> done);
 
   void add_status(NodeStatus& out) const;

@@ -151,13 +151,13 @@ void ConfigService::adopt(const ConfigVersion& version) {
 
 void ConfigService::tick() {
   if (handler() == nullptr || polling_) return;
-  // Ask a peer if the local replica is unreadable: it may stay so if it is leaving or has diverged.
+  // Ask a peer if the local replica is unreadable: a leaving or diverged replica may never recover.
   const Micros now = needs_.runtime.now();
   if (has_caught_up()) {
     const Revision revision = needs_.storage.engine().revision(group());
     if (std::exchange(read_at_, revision) == revision) return;
   } else if (now < next_poll_ || needs_.reads.reads_here(group()) ||
-             !needs_.levels.allows_spanning()) {  // peers could not read the request
+             !needs_.levels.allows_spanning()) {  // older peers could not decode the request
     return;
   }
   next_poll_ = now + kConfigPollEvery;
@@ -197,8 +197,8 @@ void ConfigService::attempt(const ChangePtr& change) {
        });
 }
 
-/// Checks the change against `state` and proposes it. The table accepts only the successor of that
-/// state's version, so a concurrent change makes this begin again.
+/// Checks the change against `state` and proposes it. The settings table accepts only the next
+/// version after `state`, so a concurrent change causes a retry.
 void ConfigService::propose(const ChangePtr& change, const ConfigState& state) {
   const auto values =
       config_values_after(change->asked, state, handler()->effective(state.history));

@@ -38,11 +38,11 @@ class ConfigService {
   [[nodiscard]] const BackupStatus& backup_status() const { return backup_; }
   /// Says whether the cluster has a setting for scheduled backups.
   [[nodiscard]] bool sets_backups() const { return sets_backups_; }
-  /// Fails with kRevisionMismatch unless `next` follows the version in the table.
+  /// Stores `next`. Fails with kRevisionMismatch unless its version follows the stored version.
   void replace_backup_status(const BackupStatus& next, Callback<void> done);
   [[nodiscard]] bool leads() const;
 
-  /// Does nothing without Options::config_handler.
+  /// Polls for new settings and passes them to Options::config_handler, if there is a handler.
   void tick();
 
  private:

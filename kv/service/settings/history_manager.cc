@@ -16,14 +16,14 @@ namespace cairn::kv {
 namespace {
 
 constexpr Micros kTaskTimeout = std::chrono::seconds{5};
-/// The pause between two tasks of a group. Without it, each of a trickle of writes would be
-/// followed by an entry that expires it.
+/// The pause between two maintenance commands of a group. Without it, sparse writes would each need
+/// a log entry of their own to expire them.
 constexpr Micros kTaskPause = std::chrono::seconds{1};
-/// Expired idempotency records get an entry of their own after this long. While clients write,
-/// their entries remove such records well within this time.
+/// A log entry is proposed just to remove idempotency records once they have been expired for this
+/// long. While clients write, their entries remove such records much sooner.
 constexpr std::uint64_t kSweepAfterMs = 5000;
-/// An idle group with running windows writes its log time this often. A change of leader loses the
-/// log time since the last entry, which makes the windows end that much later.
+/// How often an idle group logs its elapsed time while a retention window is running. A change of
+/// leader loses the time since the last entry, which makes the windows end that much later.
 constexpr std::uint64_t kLogTimeKeptEveryMs = 600'000;
 constexpr std::uint64_t kDateBackMs = 2000;
 /// The status warns if revisions are further ahead than this. A restore puts them a minute ahead.
@@ -40,7 +40,7 @@ std::optional<Command> holdings_task(const Engine& engine, raft::GroupId group,
   return holdings_command(wanted);
 }
 
-/// Says whether an idle group needs an entry to bring its timeline's time or date up to date.
+/// Says whether an idle group needs a log entry to update the elapsed time or date that it stores.
 bool timeline_lags(const Engine& engine, raft::GroupId group, const GroupMaintenance& maintenance,
                    std::uint64_t now_ms, std::uint64_t date_ms) {
   const GroupTime& time = maintenance.time;
@@ -103,7 +103,8 @@ void HistoryManager::before_proposal(Replica& leader, const Command& command) {
     leader.stamp_from(asked->revision);
 }
 
-/// A node without Options::history suggests nothing, so that it never discards what is kept.
+/// Proposes this node's history options for the group, once per term. A node without
+/// Options::history proposes nothing, so that it never discards existing history.
 void HistoryManager::suggest_settings(Replica& leader) {
   const HistorySettings wanted{runtime_.options().history, runtime_.options().history_bytes_max};
   const raft::GroupId group = leader.group();
@@ -125,7 +126,7 @@ void HistoryManager::propose_limits(Replica& leader) {
   const HoldingLimits wanted =
       wanted_holding_limits(runtime_.options().limits, held.limits, held.total);
   const bool in_force = held.limits == wanted;
-  // Until the leader serves, entries that it has yet to apply may still change the limits.
+  // A new leader's unapplied entries may still change the limits, so check again once it serves.
   if (in_force && !leader.serves() && wanted == HoldingLimits()) return;
   duty.limits_in = leader.core().term();
   if (!in_force || !leader.serves())

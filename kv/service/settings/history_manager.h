@@ -1,7 +1,7 @@
-// The leader of a partition maintains its history and usage without being asked. It proposes the
-// settings of Options::history, has old items removed while nobody writes, has items counted that
-// are older than the counters, ends the gap after a restore or a recovery, and stamps above the
-// revisions that are to be closed. It maintains the table of holdings in the same way.
+// Background maintenance by a partition's leader. It proposes the settings of Options::history,
+// expires old versions while nobody writes, counts the items that predate the usage counters, and
+// ends the revision gap after a restore or a recovery. It also raises the leader's revision for
+// kClose commands, and maintains the table of per-user resources (holdings).
 #pragma once
 
 #include <chrono>
@@ -28,7 +28,7 @@ class HistoryManager {
                  NodeStorage& storage, const ReplicaSet& replicas, FeatureLevels& levels,
                  ReplicaHost& driver);
 
-  /// Runs a few times a second.
+  /// Proposes any maintenance that is due in the groups led here. Runs a few times a second.
   void tick();
   void options_changed() {
     for (auto& [group, duty] : duties_) duty.suggested_in = duty.limits_in = 0;
@@ -42,7 +42,7 @@ class HistoryManager {
  private:
   struct Duty {
     raft::Term suggested_in = 0;
-    raft::Term limits_in = 0;  // the term for which the limits of holdings are settled
+    raft::Term limits_in = 0;  // the term in which per-user limits were proposed or confirmed
     bool busy = false;         // a maintenance command is in flight
     Micros rests_until{0};
   };

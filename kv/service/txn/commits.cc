@@ -34,8 +34,8 @@ std::set<raft::GroupId> groups_of_tags(const Command& command, const PartitionMa
   return groups;
 }
 
-/// Adds a hint to the error of a large transaction. If its pages have used up its time, the error
-/// looks as if a leader had not answered.
+/// Adds a hint to the error of a large transaction. If sending its data in pages used up the
+/// timeout, the plain error would suggest that a leader had not answered.
 Error with_hint_at_size(Error error) {
   if (is_moved(error)) return error;  // The call is repeated, and its size is not the cause.
   if (error.code == Errc::kOutcomeUnknown || error.code == Errc::kNoLeader)
@@ -155,7 +155,7 @@ void Commits::take(const RunPtr& run, Coordinator::End&& ended) {
   close_tags(run, std::move(*ended.answer));
 }
 
-/// Closes the transaction's revision in the partitions of its tags, and then answers. Any later
+/// Advances the partitions of the transaction's {tag}s to its revision, and then answers. Any later
 /// write under one of those tags must get a higher revision, which the locks ensure only for the
 /// transaction's own keys.
 void Commits::close_tags(const RunPtr& run, Answer answer) {
@@ -191,7 +191,7 @@ void Commits::end(const RunPtr& run, Result<Answer> answer) {
   std::exchange(run->done, nullptr)(std::move(answer));
 }
 
-/// Ends the runs that pause. The other runs wait for a log entry, and end when that wait ends.
+/// Fails the transactions that are backing off. The others end when their pending proposal ends.
 void Commits::end_all(const Error& error) {
   for (const auto& [id, run] : std::exchange(pausing_, {})) end(run, error);
 }

@@ -1,5 +1,5 @@
-// Runs the coordinators of the commands that this node takes across partitions: it sends what they
-// ask for, and gives them the answers and the time. Event loop only.
+// Drives a two-phase-commit Coordinator for each cross-partition command at this node: sends its
+// requests, and feeds it the answers and the time. Only the event loop uses this class.
 #pragma once
 
 #include <cstddef>

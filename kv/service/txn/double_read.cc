@@ -16,7 +16,7 @@
 namespace cairn::kv {
 namespace {
 
-/// The items that both rounds have found.
+/// Serves a transaction's reads from the items that were the same in both read rounds.
 class TwiceReadItems final : public TxnSource {
  public:
   boost::system::result<KeyStamps> stamps(std::string_view key) override {
@@ -84,7 +84,7 @@ class DoubleRead : public std::enable_shared_from_this<DoubleRead> {
         gets_(std::move(gets)),
         done_(std::move(done)) {}
 
-  /// The first round keeps no values. It shows how much memory the second has to reserve.
+  /// Runs both read rounds. The first keeps no values, and measures the memory for the second.
   void start() {
     read_all(&DoubleRead::measure, [this](std::vector<TxnResult>&& first) {
       first_ = std::move(first);
@@ -115,7 +115,7 @@ class DoubleRead : public std::enable_shared_from_this<DoubleRead> {
     return [groups = groups_](const PartitionMap&) { return groups; };
   }
 
-  /// `arrived` sees the answer of each partition before it is kept.
+  /// Reads the keys in all partitions. Passes each answer to `arrived`, and then all to `then`.
   void read_all(void (DoubleRead::*arrived)(std::size_t, TxnResult&),
                 std::function<void(std::vector<TxnResult>&&)> then) {
     const auto self = shared_from_this();
@@ -177,7 +177,7 @@ class DoubleRead : public std::enable_shared_from_this<DoubleRead> {
     needs_.closed_revisions.close(groups_[index], from_, needs_.deadline, done);
   }
 
-  /// Takes a step in each partition, and goes on with `then`.
+  /// Runs `step` for each partition, and calls `then` once all have succeeded.
   void visit_all(void (DoubleRead::*step)(std::size_t, const Callback<void>&),
                  void (DoubleRead::*then)()) {
     const auto self = shared_from_this();

@@ -1,7 +1,7 @@
-// Answers a transaction that only reads single keys of several partitions, without locks. It reads
-// the keys twice, linearizably. If none has changed in between, there was a moment at which all had
-// these items. The answer names a revision of that moment, so a partition that has not yet reached
-// the last change of these keys closes it with one log entry.
+// Answers a read-only transaction on single keys of several partitions, without locks. It reads the
+// keys twice, linearizably. If none has changed in between, the items form a consistent snapshot.
+// The answer carries a revision of that snapshot, so a partition whose revision is below the last
+// change of these keys is advanced with one log entry.
 #pragma once
 
 #include <functional>

@@ -21,7 +21,7 @@ class RangeService {
 
   void answer(RangeRead&& asked, Micros deadline, Callback<RangePage> done);
   void answer(RangeTxn&& txn, AuthStamp auth_stamp, Micros deadline, Callback<RangeTxnResult> done);
-  /// These two functions read the local replica, for this node or for a peer that has no replica.
+  /// Both overloads read the local replica, for this node or for a peer that has no replica.
   void read_here(const RangeRead& asked, Micros deadline, Callback<RangePage> done);
   void read_here(RangeTxn&& txn, Micros deadline, Callback<RangeTxnResult> done);
 
@@ -39,8 +39,8 @@ class RangeService {
   FeatureLevels& levels_;
   Reads& reads_;
   Writes& writes_;
-  /// The counts of the keys that remained after recent pages. A later page counts only the keys
-  /// that its list has passed since, perhaps at other nodes, so a paged list takes linear time.
+  /// Caches how many keys remained after recent pages of paginated scans. A later page counts only
+  /// the keys passed since then, perhaps at other nodes, so a whole scan takes linear time.
   std::deque<CountedRange> rests_;
 };
 

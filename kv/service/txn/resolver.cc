@@ -13,7 +13,7 @@ namespace {
 constexpr Micros kResolveStepWithin = std::chrono::seconds{2};
 constexpr Micros kForgetAfter = std::chrono::milliseconds{50};
 constexpr Micros kAskAgainAfter = std::chrono::milliseconds{500};
-/// A Finish gathers outcomes up to this size. A larger outcome is sent alone.
+/// A Finish command batches transaction outcomes up to this size. A larger outcome is sent alone.
 constexpr std::size_t kFinishBytesMax = 1u << 20;
 constexpr unsigned kFinishesUnderWayMax = 4;  // to one participant
 constexpr std::size_t kAbortsUnderWayMax = 1024;
@@ -104,8 +104,8 @@ void Resolver::deliver(raft::GroupId participant) {
          });
 }
 
-/// Queues each decision that has reached all participants to be forgotten. That happens at a
-/// revision above all its Finishes, so a backup that lacks the decision has the Finishes.
+/// Queues for deletion each commit decision that has reached all participants. The deletion is
+/// ordered after all its Finish entries, so a backup that lacks the decision has those entries.
 void Resolver::delivered(const std::vector<Delivery>& deliveries, Revision at) {
   for (const auto& [open, index] : deliveries) {
     open->finished_at = std::max(open->finished_at, at);
@@ -165,9 +165,9 @@ void Resolver::look_at_prepared(const Replica& replica, const UndecidedTxns& und
   }
 }
 
-/// Asks the deciding partition to abort the transaction, and then releases its locks here. If it
-/// was already decided, that partition's leader delivers the decision. If it was also finished here
-/// and forgotten meanwhile, the release finds nothing to do.
+/// Asks the deciding partition to abort the transaction, and then releases its locks here. If the
+/// transaction was already decided, that partition's leader delivers the decision. If it was also
+/// finished here and its decision deleted meanwhile, the release is a no-op.
 void Resolver::have_aborted(raft::GroupId group, const PreparedTxn& txn) {
   ++aborting_;
   const auto asked = [this, group, prepared = txn.prepared](const Answer* /*released*/) {

@@ -1,7 +1,7 @@
-// Finishes transactions across partitions, in the groups that this node leads. It delivers their
-// decisions and then has the decisions forgotten. It also has a transaction aborted that stays
-// prepared for too long. It works only from replicated state, so the next leader continues its
-// work. Only the event loop uses this class.
+// Completes two-phase commits in the groups that this node leads. It delivers each decision to the
+// participants and then deletes it, and aborts transactions that stay prepared for too long. It
+// works only from replicated state, so the next leader continues its work. Only the event loop uses
+// this class.
 #pragma once
 
 #include <cstddef>
@@ -44,7 +44,7 @@ class Resolver {
   void add_metrics(Samples& out) const;
 
  private:
-  /// A decision that is being delivered.
+  /// A commit decision that is being delivered to its participants.
   struct Open {
     raft::GroupId decider = 0;
     raft::Term term = 0;
@@ -54,7 +54,7 @@ class Resolver {
   };
   struct Delivery {
     std::shared_ptr<Open> open;
-    std::size_t index = 0;  // of the participant
+    std::size_t index = 0;  // the participant's position in Decision::groups
   };
   struct Outbox {
     std::deque<Delivery> waiting;
@@ -66,7 +66,7 @@ class Resolver {
     bool asking = false;
   };
   struct GroupState {
-    raft::Term term = 0;  // the term in which the decisions up to `taken_upto` were taken up
+    raft::Term term = 0;  // the term in which decisions up to `taken_upto` were queued
     Revision taken_upto = 0;
     Finish to_forget;
     bool forgetting = false;

@@ -38,8 +38,8 @@ void Transactions::read_here(raft::GroupId group, TxnBody&& txn, Micros deadline
 void Transactions::answer(Txn&& txn, Micros deadline, Callback<Reply> done, AuthStamp auth_stamp) {
   const bool writes = needs_log_entry(txn);
   Command command = txn_command(txn);
-  // If the cluster is below the command's level, even a read goes through the log. That either
-  // raises the level, or says which node holds it back.
+  // If the cluster is below the command's feature level, even a read goes through the log. That
+  // either raises the level, or reports which node prevents the upgrade.
   const bool logged = writes || levels_.reached() < level_of(command);
   attach_auth_stamp(command, auth_stamp);
   const raft::GroupId group = routes_.group_of(first_key_of(command.txn));
@@ -52,7 +52,7 @@ void Transactions::answer(Txn&& txn, Micros deadline, Callback<Reply> done, Auth
                     return done(keys_moved());
                   done(txn_reply(std::move(result)));
                 });
-  // If other transactions keep it from reading, it goes through the log and queues with them.
+  // Keep the command: if the read conflicts with other transactions, it is retried via the log.
   const auto kept = std::make_shared<Command>(std::move(command));
   auto was_read = [=, this, done = std::move(done)](Result<std::optional<TxnResult>> result) {
     if (!result) return done(result.error());

@@ -1,7 +1,7 @@
-// Answers declared transactions that have passed the gate. A transaction that may write, or that
-// carries an idempotency key or a fence, is one log entry, or a two-phase commit if it spans
-// partitions. Any other is read like a linearizable get, or if it spans partitions, is read twice
-// where that is enough (double_read.h).
+// Executes Txn requests that have passed admission. A transaction that may write, or that carries
+// an idempotency key or a fencing token, is one log entry, or a two-phase commit if it spans
+// partitions. A read-only transaction runs like a linearizable get. Across partitions it first
+// tries to read twice without locks (double_read.h).
 #pragma once
 
 #include "cairn/kv/item.h"
@@ -26,7 +26,7 @@ class Transactions {
         closed_revisions_(closed_revisions),
         router_(router) {}
 
-  /// The reply is a TxnResult.
+  /// Executes the transaction, and calls `done` with a TxnResult.
   void answer(Txn&& txn, Micros deadline, Callback<Reply> done, AuthStamp auth_stamp = {});
   /// Reads for a peer that has no replica of the group to read from.
   void answer_peer(raft::GroupId group, Txn&& txn, Micros deadline, Callback<TxnResult> done);

@@ -1,5 +1,5 @@
-// What the writers of a partition may write until a background job takes its next step. A job that
-// grants less than each step gets done ends under any load. Pure.
+// A budget for a partition's writes until a background job takes its next step. A job that grants
+// less than each step processes finishes under any load. The class does no I/O.
 #pragma once
 
 #include <algorithm>
@@ -22,7 +22,7 @@ class WriteAllowance {
   /// `why` ends the sentence "writes are slowed down, because".
   explicit WriteAllowance(const char* why) : why_(why) {}
 
-  /// Replaces the last grant. What a large write took beyond that counts against the new one.
+  /// Sets a new budget. Any overdraft of the previous budget counts against it.
   void grant(WriteCost amount, Time now) {
     if (!granted_at_) used_ = {};
     used_.bytes -= std::min(used_.bytes, granted_.bytes);
@@ -30,9 +30,9 @@ class WriteAllowance {
     granted_ = amount;
     granted_at_ = now;
   }
-  /// Lets the writers go until the next grant.
+  /// Removes the limit on writes until the next grant().
   void lift() { granted_at_.reset(); }
-  /// Lifts an old grant, so that a job which makes no progress holds nobody up.
+  /// Removes a limit older than kHoldsFor, so that a stuck job does not block writes.
   void lift_if_stale(Time now) {
     if (granted_at_ && now - *granted_at_ > kHoldsFor) lift();
   }

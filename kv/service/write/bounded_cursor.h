@@ -15,7 +15,8 @@
 
 namespace cairn::kv {
 
-/// Begins a cursor with bounds. No plain cursor does, so a release without bounds refuses it.
+/// The first byte of a cursor with bounds. No plain cursor starts with it, so a release that does
+/// not support bounds refuses the cursor.
 inline constexpr char kBoundedCursorLead = 'b';
 
 /// Returns the prefix of every cursor of a delete with these bounds, or "" without bounds.

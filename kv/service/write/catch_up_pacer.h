@@ -1,4 +1,4 @@
-// Holds the writers of a partition to the rate at which a returning member catches up
+// Throttles a partition's writes to the rate at which a returning replica catches up
 // (kv/node/replication/catch_up.h).
 #pragma once
 
@@ -16,7 +16,7 @@ class CatchUpPacer {
   CatchUpPacer(const NodeRuntime& runtime, const Upkeep& upkeep, WritePacer& pacer)
       : runtime_(runtime), upkeep_(upkeep), pacer_(pacer) {}
 
-  /// Grants the writes of the time since the last call.
+  /// Gives each throttled group a write budget for the time since the last call.
   void tick();
 
  private:

@@ -12,11 +12,11 @@ namespace {
 constexpr std::size_t kConflictsWaitingMax = 4096;
 constexpr std::size_t kConflictBytesMax = 64u << 20;
 constexpr Micros kConflictWaitMax = std::chrono::milliseconds{100};
-/// A claim lasts this long, which exceeds both its sender's pause and the time between two ticks of
-/// the lease table.
+/// How long a blocked command reserves its keys against younger transactions. This exceeds both the
+/// sender's retry pause and the time between two ticks of the lease table.
 constexpr Micros kClaimLasts = std::chrono::milliseconds{250};
-/// A transaction that has blocked others for this long counts as stalled, and commands no longer
-/// claim keys behind it. Such claims would make others wait that share no key with it.
+/// A transaction that has blocked others for this long counts as stalled. The commands that it
+/// blocks then reserve no keys, which would delay commands unrelated to the stalled transaction.
 constexpr Micros kStalledAfter = std::chrono::milliseconds{500};
 
 }  // namespace
@@ -65,7 +65,7 @@ std::optional<Answer> ConflictQueue::judge_newcomer(raft::GroupId group, const C
     if (claim.until > runtime_.now() && claim.by.footprint.conflicts_with(newcomer.footprint))
       return conflict_answer({.priority = priority});
   }
-  queue->second.claims.erase(newcomer.priority);  // The claim was kept for this attempt.
+  queue->second.claims.erase(newcomer.priority);  // This retry uses up its own reservation.
   return std::nullopt;
 }
 
@@ -114,7 +114,7 @@ void ConflictQueue::look(raft::GroupId group) {
     }
     --size_;
     bytes_ -= waiting.write.command.size();
-    // Keep the claim only for a transaction, since nothing else returns with the same priority.
+    // Keep the keys reserved only for a transaction: nothing else retries with the same priority.
     if (dies || priority.begun == 0) queue.claims.erase(priority);
     blocked || dies ? give_back(std::move(waiting)) : propose_again(*leader, std::move(waiting));
   }

@@ -1,10 +1,10 @@
-// The commands that a leader has applied without effect, because an undecided transaction had
-// locked one of their keys. It proposes them again when the lock is gone. Event loop only.
+// Queues the commands that had no effect because an undecided transaction had locked one of their
+// keys. The leader proposes them again when the lock is gone. Only the event loop uses this class.
 //
-// A command that holds locks elsewhere waits only for a younger transaction, and is otherwise
-// returned to its sender, so there is no deadlock. A waiting command has a claim on its keys, which
-// turns younger transactions away, so it does not starve. No command waits here for long: its
-// sender tries again, and meanwhile holds neither locks nor a sequence number of its session.
+// Wait-die prevents deadlock: a command that holds locks elsewhere waits only for a younger
+// transaction, and is otherwise returned to its sender. To avoid starvation, a waiting command
+// reserves (claims) its keys against younger transactions. Waits are short: the sender then
+// retries, and meanwhile holds neither locks nor a sequence number of its session.
 #pragma once
 
 #include <cstddef>
@@ -28,7 +28,7 @@ class ConflictQueue {
   ConflictQueue(const Runtime& runtime, const LocalReplicas& replicas, const LocalData& data)
       : runtime_(runtime), replicas_(replicas), data_(data) {}
 
-  /// Takes a command whose answer is a conflict.
+  /// Queues a write that hit a conflict, or returns it to its sender if it may not wait.
   void hold(BlockedWrite&& write);
   /// Returns a conflict answer for a Prepare that must not overtake a waiting command.
   [[nodiscard]] std::optional<Answer> turn_away(raft::GroupId group, const Command& command) {
@@ -68,7 +68,7 @@ class ConflictQueue {
   struct GroupQueue {
     std::multimap<TxnId, Waiting> waiting;
     std::map<TxnId, Claim> claims;
-    std::map<Revision, Micros> holders;  // since when each transaction has been in the way
+    std::map<Revision, Micros> holders;  // when each lock holder first blocked a command
   };
 
   [[nodiscard]] Contender contender_of(const Command& command);

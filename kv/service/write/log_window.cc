@@ -4,13 +4,14 @@
 
 namespace cairn::kv {
 
-/// If a sync takes long whatever its size, a narrow window would only cost throughput.
+/// Returns the target commit latency. It rises if even small commits are slow, because a narrow
+/// window would then only cost throughput.
 LogWindow::Time LogWindow::target() const {
   return std::clamp(2 * unloaded_latency_, kTarget, 3 * kTarget) + round_trip_;
 }
 
-/// A group that much later writes have overtaken waits for its own followers and not for the disk,
-/// so its writes are in no other group's way.
+/// Returns the uncommitted bytes ahead of a new write of `group`. Skips other groups that much
+/// later writes have overtaken: they wait for their own followers, not for the shared disk.
 std::uint64_t LogWindow::bytes_ahead_of(raft::GroupId group) const {
   std::uint64_t bytes = 0;
   for (const auto& [id, one] : groups_)
@@ -20,7 +21,7 @@ std::uint64_t LogWindow::bytes_ahead_of(raft::GroupId group) const {
 
 bool LogWindow::has_room(raft::GroupId group, Time now) const {
   const auto own = groups_.find(group);
-  // Let an idle group try now and then, to find out whether it overtakes the others.
+  // Admit an idle group's write now and then, to probe whether it commits faster than the others.
   if (own == groups_.end() && now - last_proposed_at_ >= kTarget / 2) return true;
   const bool is_overdue = own != groups_.end() && now - own->second.writes.front().at > target();
   return bytes_ahead_of(group) < (is_overdue ? kBytesMin : window_);
@@ -34,7 +35,8 @@ void LogWindow::proposed(raft::GroupId group, raft::Index index, std::uint64_t b
   last_proposed_at_ = now;
 }
 
-/// A timely commit shows only that the log is at least so fast, so it never narrows the window.
+/// Resizes the window by the measured latency. A commit within the target gives only a lower bound
+/// on the log's speed, so it never shrinks the window.
 void LogWindow::committed(raft::GroupId group, raft::Index index, Time now) {
   const auto own = groups_.find(group);
   if (own == groups_.end() || own->second.writes.front().index > index) return;

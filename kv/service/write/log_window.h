@@ -1,6 +1,6 @@
-// Bounds the uncommitted writes of a node's leaders to what the log commits in about half a second,
-// be it the disks or the links that set its speed. So a renewal never waits behind much more than
-// that. The groups share one window, because they share the disk. Pure.
+// Limits the uncommitted bytes of a node's leaders to what the disks and links can commit in about
+// half a second, so that a lease renewal never queues for much longer. The groups share one window,
+// because they share the disk. The class does no I/O.
 #pragma once
 
 #include <chrono>
@@ -17,13 +17,13 @@ class LogWindow {
  public:
   using Time = std::chrono::microseconds;
 
-  /// Says whether a write may ignore the window: it is small, and so few entries are uncommitted
-  /// with it that they would be little even if all had its size.
+  /// Says whether a write may bypass the window: `uncommitted` entries of its size would fill at
+  /// most half of the smallest window.
   [[nodiscard]] static bool is_negligible(std::uint64_t bytes, std::uint64_t uncommitted) {
     return bytes * uncommitted <= kBytesMin / 2;
   }
 
-  /// The time that a commit spends on a long link is no sign of a queue.
+  /// Sets the network round trip, which is added to the target latency because it is not queueing.
   void set_round_trip(Time round_trip) { round_trip_ = round_trip; }
   [[nodiscard]] bool has_room(raft::GroupId group, Time now) const;
   void proposed(raft::GroupId group, raft::Index index, std::uint64_t bytes, Time now);
@@ -33,18 +33,19 @@ class LogWindow {
 
   [[nodiscard]] bool empty() const { return groups_.empty(); }
   [[nodiscard]] std::vector<raft::GroupId> groups() const;
-  /// Returns how long the slower of the recent commits took.
+  /// Returns a decaying maximum of the recent commit latencies.
   [[nodiscard]] Time latency() const { return latency_; }
 
  private:
   static constexpr Time kTarget = std::chrono::milliseconds{500};
-  /// The largest window leaves room for renewals below CoreOptions::uncommitted_bytes_max.
+  /// The window's bounds. The maximum leaves room for lease renewals below
+  /// CoreOptions::uncommitted_bytes_max.
   static constexpr std::uint64_t kBytesMin = 256U << 10, kBytesMax = 24U << 20;
 
   struct Write {
     raft::Index index = 0;
     std::uint64_t bytes = 0;
-    std::uint64_t queued_bytes = 0;  // its own and those that were ahead of it
+    std::uint64_t queued_bytes = 0;  // `bytes` plus the bytes queued ahead of this write
     Time at{0};
   };
   struct Uncommitted {
@@ -58,7 +59,7 @@ class LogWindow {
   std::map<raft::GroupId, Uncommitted> groups_;
   std::uint64_t window_ = 2U << 20;  // a guess until a commit has been timed
   Time round_trip_{0}, latency_{0};
-  Time unloaded_latency_{0};  // of a commit with little ahead of it
+  Time unloaded_latency_{0};  // the commit latency with an almost empty queue
   Time last_proposed_at_{0};
   Time newest_committed_{0};  // when the newest of the committed writes was proposed
 };

@@ -19,7 +19,7 @@ void PrefixDelete::start(Command first_step, std::uint32_t partition, PrefixPass
 }
 
 void PrefixDelete::take_step() {
-  // The group of a partition that has left the map still keeps the answers of its steps.
+  // Address the group directly: even if its partition has left the map, it can replay its answers.
   submit_(partition_ + 1, step_,
           [self = shared_from_this()](const Result<Answer>& answer) { self->step_ended(answer); });
 }
@@ -60,8 +60,8 @@ bool PrefixDelete::advance(const Answer& answer) {
   return pass_.positions_done != 0;
 }
 
-/// Starts again at partition 0, with a new idempotency key, so that no group takes its second step
-/// for a repeat of its first.
+/// Starts again at partition 0. Uses a new idempotency key, so that no group mistakes the new pass
+/// for a retry of the previous pass.
 void PrefixDelete::begin_another_pass() {
   partition_ = 0;
   pass_ = {};

@@ -1,9 +1,9 @@
-// A prefix delete on its way through the partitions, with one atomic step in each.
+// Deletes a prefix partition by partition, with one atomic step in each.
 //
-// A pass uses the map of its first step, and ends when its steps have covered the whole hash range.
-// If it meets a group that has had a handover since, keys may have moved to a partition that it has
-// passed, so another pass begins. Only the steps' answers steer it, so a repeat takes the same
-// steps and gets the same answers.
+// A pass uses the partition map of its first step, and ends when its steps have covered the whole
+// hash range. If a group has been resharded since, keys may have moved to a partition already
+// visited, so another pass begins. Only the steps' answers decide what comes next, so a retried
+// request takes the same steps and gets the same answers.
 #pragma once
 
 #include <cstdint>
@@ -36,10 +36,10 @@ class PrefixDelete : public std::enable_shared_from_this<PrefixDelete> {
  private:
   void take_step();
   void step_ended(const Result<Answer>& answer);
-  /// Returns false if no step is left.
+  /// Moves on to the step that follows `answer`. Returns false if no step is left.
   bool advance(const Answer& answer);
   void begin_another_pass();
-  /// Returns where a partition of the founding map begins. The end of the circle is 0 again.
+  /// Returns a partition's first hash in the initial map. Past the last partition it wraps to 0.
   [[nodiscard]] std::uint64_t founding_start(std::uint32_t partition) const;
   /// Reports what has been deleted, with a cursor for the rest.
   void answer_so_far();

@@ -1,6 +1,6 @@
-// Opens one session in several groups, for a client that knows only the founding partitions. Later
-// handovers copy the session to the receiver. A group never opens a session for a numbered write,
-// since it could not tell a new session from one that has expired.
+// Opens one session in several groups, for a client that knows only the initial partition map.
+// Later handovers copy the session along with the keys. A group never opens a session implicitly on
+// a write, since it could not distinguish a new session from an expired one.
 #pragma once
 
 #include <cstddef>

@@ -15,27 +15,27 @@ namespace {
 constexpr std::size_t kPacedWritesMax = 65'536;
 /// The writes that wait may take a quarter of the memory, within these bounds.
 constexpr std::uint64_t kPacedBytesMin = 16u << 20, kPacedBytesMax = 64u << 20;
-/// Unless merges are behind, the queue also takes the burst that a replica would have gathered.
+/// Extra queue space unless merges are behind. It equals a replica's buffer for batching proposals.
 constexpr std::uint64_t kPacedBurstBytes = 32u << 20;
 /// The longest Wait::kBrief. A node or a client resends a write after a second without an answer.
 constexpr Micros kBriefWaitMax = std::chrono::milliseconds{500};
 /// A write stops waiting this long before its deadline. If it entered the log later, it might end
 /// with an unknown outcome.
 constexpr Micros kLeftForCommit = std::chrono::milliseconds{500};
-/// Behind a slow log it stops earlier, by a multiple of the log's latency up to this bound.
+/// With a slow log, the margin before the deadline is three commit latencies, up to this bound.
 constexpr Micros kLeftForSlowCommitMax = std::chrono::seconds{3};
-/// Every burst waits a little for the log, so a shorter wait causes no warning.
+/// Waits shorter than this cause no warning, because every burst waits a little for the log.
 constexpr Micros kNoticeableWait = std::chrono::milliseconds{250};
 constexpr const char* kLogIsSlow = "the disks or links of the log cannot take writes any faster";
 /// A step of a prefix delete counts as this many records.
 constexpr std::uint64_t kRecordsOfPrefixDelete = 1000;
-/// Writers may be this many seconds ahead of the rate. This must be longer than a tick.
+/// The burst that the rate limit allows, in seconds of writing. It must be longer than a tick.
 constexpr double kBurstSeconds = 0.04;
 /// An item takes about this much of the write buffer besides its key and its value.
 constexpr std::uint64_t kRecordOverheadBytes = 128;
-/// A command that costs more than this is not taken for a step of a lock.
+/// A larger command is never treated as acquiring or releasing a lock.
 constexpr std::uint64_t kLockStepBytesMax = 2048;
-/// Limits the lock steps that skip the queue: they take at least this long to fill a write buffer.
+/// Limits the rate of lock writes that skip the queue to one write buffer in this time.
 constexpr Micros kLockStepsFillBufferIn = std::chrono::seconds{100};
 constexpr Micros kLockStepsBurst = std::chrono::seconds{1};
 
@@ -54,7 +54,7 @@ WriteCost cost_of(const Command& command) {
   const std::size_t records =
       std::max<std::size_t>(command.operations.size() + command.txn.members(), 1) +
       (command.idempotency_key.empty() ? 0 : 2);
-  // The keys of a table's command are still encoded, so their number is guessed from its size.
+  // The keys in `command.record` are still encoded, so estimate their number from its size.
   const std::uint64_t unseen =
       command.kind == CommandKind::kRemovePrefix
           ? kRecordsOfPrefixDelete
@@ -162,7 +162,7 @@ const char* WritePacer::obstacle_to(const Replica& leader, WriteCost cost, raft:
   for (auto [at, end] = allowances_.equal_range(leader.group()); at != end; ++at) {
     const std::shared_ptr<WriteAllowance> allowance = at->second.lock();
     if (!allowance) continue;
-    // While entries wait to be applied, the job's next step may just be queued behind them.
+    // Expire the limit only if all entries are applied: the job's next step may be among them.
     if (leader.applied() == leader.commit()) allowance->lift_if_stale(runtime_.now());
     if (allowance->is_used_up()) return allowance->why();
   }
@@ -187,7 +187,7 @@ void WritePacer::follow_log() {
     const Replica* const leader = replicas_.find(group);
     const bool leads = leader != nullptr && leader->leads();
     if (leads) log_.committed(group, leader->commit(), runtime_.now());
-    // A write that was admitted here may still have been refused on its way into the log.
+    // Forget the writes that cannot commit here: an admitted write may never have reached the log.
     if (!leads || leader->commit() == leader->last_proposed()) log_.forget(group);
   }
 }
@@ -230,7 +230,7 @@ void WritePacer::hold(raft::GroupId group, WriteCost cost, Wait wait, Micros dea
   }
   Micros until = deadline - std::min(kLeftForCommit, (deadline - now) / 2);
   if (wait == Wait::kBrief) until = std::min(until, now + kBriefWaitMax);
-  // The writes that fill the window may have been committed since the last tick.
+  // Check again at once: the writes that fill the window may have committed since the last tick.
   if (queue.empty() && queue.obstacle == kLogIsSlow) tick_soon();
   queue.held[wait == Wait::kBrief ? 1 : 0].push_back(
       {cost, now, until, deadline, std::move(resume)});
@@ -274,7 +274,7 @@ void WritePacer::release(raft::GroupId group, Queue& queue, double seconds,
   }
 }
 
-/// The writes are resumed last, because their callbacks may submit new writes.
+/// Releases or times out the queued writes. Their callbacks run last, as they may submit writes.
 void WritePacer::tick() {
   const Micros now = runtime_.now();
   const double seconds =
@@ -314,8 +314,8 @@ void WritePacer::tick() {
       continue;
     }
     Error refusal = write_more_slowly(why_slowed());
-    // The reason makes a node forward its write again. Behind a slow log, even the next refusal
-    // could then come after the deadline, which would leave the outcome unknown.
+    // Clear the reason near the deadline, since it makes the forwarding node retry. With a slow
+    // log, even the next refusal could come after the deadline and leave the outcome unknown.
     if (last_obstacle_ == kLogIsSlow &&
         write.deadline - now < left_for_commit(log_) + kBriefWaitMax)
       refusal.reason = ErrorReason::kNone;

@@ -54,12 +54,12 @@ class WritePacer {
   /// Queues a write for which must_wait() returned a cost. `resume` runs once, and within this call
   /// only if the queue is full.
   void hold(raft::GroupId group, WriteCost cost, Wait wait, Micros deadline, Resume resume);
-  /// Notes that a write has its answer, so that the next one need not wait for a tick.
+  /// Call this when a write completes, so that the next queued write need not wait for a tick.
   void answered() {
     if (size_ != 0 && !log_.empty()) tick_soon();
   }
 
-  /// Makes an allowance that the group's writers keep to for as long as the caller holds it.
+  /// Creates a budget that limits the group's writes for as long as the caller holds the pointer.
   [[nodiscard]] std::shared_ptr<WriteAllowance> make_allowance(raft::GroupId group,
                                                                const char* why);
   void grant(WriteAllowance& allowance, WriteCost amount);
@@ -78,21 +78,21 @@ class WritePacer {
     Resume resume;
   };
   struct Queue {
-    /// The long waits and the brief waits. The two are served alternately, or the brief waits would
-    /// always expire.
+    /// Two queues, for long waits and for Wait::kBrief. They are served alternately, or the brief
+    /// waits would always time out.
     std::array<std::deque<Held>, 2> held;
     std::size_t served = 0;
     double debt = 0;                 // bytes that were written ahead of the rate
-    const char* obstacle = nullptr;  // what the writes last waited for; null for the rate
+    const char* obstacle = nullptr;  // why the writes last waited; null for the merge rate limit
 
     [[nodiscard]] bool empty() const { return held[0].empty() && held[1].empty(); }
   };
 
-  /// Says whether the command may be a step of a lock, and the rate of such steps allows it now.
+  /// Says whether the command skips the queue as a likely lock or unlock. These are rate-limited.
   [[nodiscard]] bool passes_as_lock(const Command& command, std::uint64_t cost);
-  /// Each group with a queue gets the same share of a limit.
+  /// Returns one group's rate in bytes per second: the groups with a queue share `limit` equally.
   [[nodiscard]] double share_of(const WriteLimit& limit) const;
-  /// Returns why the log or an allowance admits no such write now, or null.
+  /// Returns why the log window or a WriteAllowance blocks this write now, or null if none does.
   [[nodiscard]] const char* obstacle_to(const Replica& leader, WriteCost cost, raft::Index index);
   /// Counts a write that is about to be proposed at this index.
   void admit(const Replica& leader, WriteCost cost, raft::Index index);
@@ -117,9 +117,9 @@ class WritePacer {
   std::size_t size_ = 0;
   std::uint64_t bytes_ = 0, delayed_ = 0, paced_ = 0, refused_ = 0;
   Micros ticked_at_{0};
-  Micros locks_paid_at_{0};              // when the lock steps so far will be within their rate
-  WriteLimit last_limit_;                // the last limit that a write waited for
-  const char* last_obstacle_ = nullptr;  // null if a write last waited for that limit
+  Micros locks_paid_at_{0};  // when the lock writes so far will be within their rate limit
+  WriteLimit last_limit_;    // the last limit that a write waited for
+  const char* last_obstacle_ = nullptr;  // null if a write last waited for `last_limit_`
   std::optional<Micros> waited_at_, refused_at_;
   Steady<bool> slowed_{false, std::chrono::seconds{3}};
 };

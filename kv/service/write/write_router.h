@@ -1,5 +1,6 @@
-// Decides which way a write takes to the log: by two-phase commit if it spans partitions, after
-// steps in other partitions if it may need a lease or a fence there, and otherwise directly.
+// Routes a write to the log. It uses two-phase commit if the write spans partitions. If the write
+// may depend on a lease or a fencing token in another partition, the steps for those come first.
+// Any other write is submitted directly.
 #pragma once
 
 #include <functional>
@@ -23,7 +24,7 @@ class WriteRouter {
   WriteRouter(const Routes& routes, Writes& writes, Detours detours)
       : routes_(routes), writes_(writes), detours_(std::move(detours)) {}
 
-  /// `group` is that of the command's first key, or the one to which it is addressed.
+  /// Routes the command. `group` owns the command's first key, or is its explicit target.
   void submit(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer> done) {
     if (spans_partitions(command, routes_.map()))
       return detours_.across_partitions(std::move(command), deadline, std::move(done));

@@ -16,7 +16,7 @@ namespace {
 /// has not waited for a leader here.
 constexpr std::uint32_t kRelayRetryMs = 20;
 
-/// Says whether a busy log must take the command all the same.
+/// Says whether the command must be accepted even when the log is overloaded.
 bool must_pass(const Command& command) {
   return is_lease_upkeep(command) || ends_transactions(command) || steers_handover(command);
 }
@@ -37,7 +37,7 @@ void Writes::submit(raft::GroupId group, Command&& command, Micros deadline,
   const bool follows_keys =
       command.kind == CommandKind::kRemovePrefix ||
       (command.kind == CommandKind::kTable && concerns_all_partitions(command));
-  // A command with an epoch was planned for one particular map.
+  // Do not retry a command with an epoch: it is valid only for that version of the partition map.
   if (!follows_keys || command.epoch != 0)
     return submit_once(group, std::move(command), deadline, std::move(done));
   map_waits_.repeat<Answer>(
@@ -135,8 +135,8 @@ void Writes::propose_for_peer(NodeNumber from, std::uint64_t id, const WriteRequ
         switch (result.kind) {
           case ProposeResult::Kind::kAnswer:
             answer = std::move(result.answer);
-            // An etcd port answers only when its node has applied the write too. Other nodes can
-            // wait for the next append or heartbeat, which saves a message each way.
+            // Announce the commit to a node with an etcd port, which answers only after applying
+            // it. Others can wait for the next append or heartbeat, saving a message each way.
             if (Replica* const leader = links_.serves_etcd(from) ? replicas_.find(group) : nullptr)
               leader->announce_commit(from);
             break;
@@ -181,7 +181,7 @@ void Writes::not_proposed(raft::GroupId group, Micros deadline, const ProposeRes
                      Committed::kUnknown)));
     return;
   }
-  // It never takes effect as proposed, so it may be sent again, to whoever leads now.
+  // The proposal can never take effect, so the command may be resent to the current leader.
   if (auto refused = refuse_changes(life_, membership_)) return done(std::move(*refused));
   if (runtime_.now() < deadline && again && again->session.client == 0)
     return forwarder_.submit(group, std::move(*again), deadline, done);

@@ -1,4 +1,4 @@
-// Takes commands that have passed the gate to their partition's log, here or on its leader.
+// Submits admitted commands to their partition's log, locally or by forwarding to the leader.
 #pragma once
 
 #include <cstdint>
@@ -51,9 +51,9 @@ class Writes {
         pacer_(pacer),
         map_waits_(map_waits) {}
 
-  /// Takes the command to the group's log. A command without an epoch gets that of the present map.
-  /// A command that concerns_all_partitions() or deletes a prefix waits for a handover here; any
-  /// other may be told that its keys have moved.
+  /// Submits the command to the group's log. A command without an epoch gets the current map's. A
+  /// command that concerns_all_partitions() or deletes a prefix waits here while keys move. Any
+  /// other command may fail because its keys have moved.
   void submit(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer> done);
   /// Proposes a peer's write here or refuses it, and replies. It is never forwarded again.
   void serve_peer(NodeNumber from, std::uint64_t id, const WriteRequest& write,
@@ -65,21 +65,21 @@ class Writes {
  private:
   void submit_once(raft::GroupId group, Command&& command, Micros deadline,
                    Callback<Answer>&& done);
-  /// These two functions propose a write that need not wait in the pacer, or has finished waiting.
+  /// propose() and propose_for_peer() propose a write that the WritePacer has let through.
   void propose(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer>&& done);
   void propose_for_peer(NodeNumber from, std::uint64_t id, const WriteRequest& write,
                         const Command& command, Micros deadline);
   /// Returns the conflict or the error of a write that the leader here must not propose now.
   [[nodiscard]] std::optional<Result<Answer>> refusal_at_leader(raft::GroupId group,
                                                                 const Command& command);
-  /// Sets in a command with an idempotency key how long its answer is kept for repeats.
+  /// If the command has an idempotency key, sets how long its answer is kept for retries.
   void keep_answer(Command& command) const;
   void not_proposed(raft::GroupId group, Micros deadline, const ProposeResult& result,
                     const Callback<Answer>& done);
   /// Handles a command that met a lock and had no effect: sends it again, unless its sender will.
   void met_lock(raft::GroupId group, Micros deadline, ProposeResult&& result,
                 const Callback<Answer>& done);
-  /// Turns a conflict into an error that names the partition for which the lock waits.
+  /// Converts a lock conflict into an error that names the lock holder's deciding partition.
   [[nodiscard]] Result<Answer> told_to_client(Result<Answer> answer) const;
   /// Forwards a command that has its client's sequence number to the leader, once and unchanged. If
   /// its outcome is unknown, the client repeats it under the same number.
