@@ -18,7 +18,7 @@ constexpr Time kLookAtNodesEvery{100'000};
 constexpr Time kAnswerLostAfter{800'000};
 /// A cluster that has been steady for kAvailableWithin must also answer calls with this timeout.
 constexpr Time kSteadyAnswersWithin = std::chrono::seconds{1};
-/// Within this time after its work hangs, a node is not ready and has handed its partitions over.
+/// A node whose I/O hangs must report not ready and give up its leaderships within this time.
 constexpr Time kStallShowsWithin = std::chrono::seconds{13};
 /// A leader relies for this long on what a follower has reported of its merges.
 constexpr Time kMergeReportHoldsFor = std::chrono::seconds{1};
@@ -44,7 +44,7 @@ bool Availability::reach_each_other(NodeId a, NodeId b) const {
   return !is_broken(a, b) && !is_held_up(a, b);
 }
 
-/// Returns the sound nodes, dropping the node with the most broken links until no link is broken.
+/// Returns healthy nodes that all reach each other, by repeatedly dropping the worst-connected.
 std::set<NodeId> Availability::sound_and_connected() {
   for (NodeId node = 1; node <= world_.nodes(); ++node) {
     if (world_.failures().empty() && world_.stuck_for(node) > kStallShowsWithin &&
@@ -76,7 +76,7 @@ std::set<NodeId> Availability::sound_and_connected() {
 
 bool Availability::are_majority(const std::set<NodeId>& nodes, const Scope& scope) const {
   const ClusterRecord& record = newest_record(world_);
-  // A node that has come back with an empty directory is another member.
+  // Compare member ids, since a node that returns with an empty directory is a new Raft member.
   const auto is_there = [&](raft::NodeId voter) {
     const ClusterNode* const node = record.node(node_of(voter));
     return node != nullptr && node->member() == voter && nodes.contains(node->id);
@@ -142,8 +142,8 @@ bool Availability::reaches_majority(NodeId node, raft::GroupId group, HeldUp hel
   return config != nullptr && suffice(config->voters) && suffice(config->voters_outgoing);
 }
 
-/// Removes the nodes that do not reach a leader of the scope which other nodes may follow. Returns
-/// false if such a leader is not sound, lacks a majority, or does not reach another such leader.
+/// Removes from `nodes` those that cannot reach a leader in `scope` that may still have followers.
+/// Returns false if such a leader is unhealthy, lacks a majority, or cannot reach another leader.
 bool Availability::excuse_by_leaders(std::set<NodeId>& nodes, const Scope& scope) {
   if (nodes.size() == world_.running().size()) return true;
   auto led = leaders(scope);
@@ -167,9 +167,9 @@ bool Availability::excuse_by_leaders(std::set<NodeId>& nodes, const Scope& scope
   return true;
 }
 
-/// Checks that no voter is linked better than a leader with broken links, since only then may that
-/// leader excuse calls for long. A link that is held up may or may not work, so it counts for the
-/// leader and against the other voter.
+/// Checks that no voter is better connected than a leader with broken links. Only then may calls
+/// keep failing because of that leader. A congested link may or may not work, so it counts as
+/// working for the leader and as broken for the other voter.
 void Availability::judge_leaders() {
   if (broken_.empty() || record_changes_ || !links_have_settled()) return;
   std::vector<NodeId> nodes = world_.running();
@@ -202,7 +202,7 @@ void Availability::judge_leaders() {
 void Availability::find_servers(Servers& servers, std::set<NodeId> nodes, const Scope& scope) {
   const bool is_served = are_majority(nodes, scope) && excuse_by_leaders(nodes, scope);
   if (!is_served) nodes.clear();
-  // A node cannot tell that its link to a leader is held up, for as long as something arrives.
+  // Exempt nodes with a congested link to a leader: they cannot notice while data still arrives.
   const auto awaits_leader = [&](NodeId node) {
     return !held_up_.empty() && std::ranges::any_of(leaders(scope), [&](const auto& leader) {
       return is_held_up(node, leader.first);
@@ -278,8 +278,8 @@ void Availability::on_group(const GroupEvent& event) {
     deposed_at_[event.node][event.group] = event.at;
 }
 
-/// Looks at the nodes when a frame is delivered, which is outside of any node's call. Heartbeats
-/// never cease, so this needs no timer, which would change the run.
+/// Samples the nodes' state when a frame is delivered, since no node's code is running then.
+/// Heartbeats never stop, so this needs no timer, which would change the run.
 void Availability::on_ended(const FrameEnded& event) {
   if (!event.delivered) return;
   if (plan_.reshards()) needed_.note_map(newest_record(world_));
@@ -330,8 +330,8 @@ void Availability::on_client(const ClientEvent& event) {
   if (event.error != nullptr) judge(call, event, owing);
 }
 
-/// Says whether the call was owed an answer. A call with a short timeout is owed one only by a
-/// steady cluster, since it gives up before it can show whether the nodes stay sound.
+/// Says whether the cluster was required to serve the call. With a short timeout, only a stable
+/// cluster is, since the call ends too soon to show whether the nodes stay healthy.
 bool Availability::is_owed(const JudgedCall& call, Time timeout, const Servers& servers) const {
   if (!servers.nodes.contains(call.node)) {
     const auto ready = servers.ready_since.find(call.node);
@@ -342,8 +342,8 @@ bool Availability::is_owed(const JudgedCall& call, Time timeout, const Servers& 
   } else if (timeout >= kAvailableWithin) {
     return servers.since <= std::max(call.at, world_.now() - kAvailableWithin);
   }
-  // Short calls are excused where transactions span partitions or keys or replicas move: waiting
-  // for those may take longer.
+  // Calls with a short timeout may fail if transactions span partitions, or while keys or replicas
+  // move, since the wait for those may exceed the timeout.
   return timeout >= kSteadyAnswersWithin && !plan_.spans_partitions() && !record_changes_ &&
          std::max(changed_at_, servers.changed_at) + kAvailableWithin <= call.at;
 }
@@ -363,7 +363,7 @@ bool Availability::met_limit(const JudgedCall& call) const {
 /// session makes it safe to repeat a write whose answer is lost. A leader's own proposals have no
 /// session, and a jump of the clocks may end a session at any time.
 bool Availability::may_have_lost_write(const JudgedCall& call) const {
-  // A repeat that meets a limit does not show what became of the first attempt.
+  // A retry that is refused by a limit does not reveal the outcome of the first attempt.
   if (met_limit(call)) return true;
   if (changed_at_ >= call.at && may_have_waited_for_merges(call)) return true;
   if (call.repeatable) return false;
@@ -373,8 +373,8 @@ bool Availability::may_have_lost_write(const JudgedCall& call) const {
   return answer_is_lost && happened_during(call, session_missed_at_);
 }
 
-/// A leader paces a group's writes by its own merges, by those of each voter that leads another
-/// partition, and by those of a majority. The merges of any other node excuse nothing.
+/// Says whether slow merges may have throttled the write. Only the merges of the leader, of voters
+/// that lead another partition, and of a majority can throttle a group.
 bool Availability::may_have_waited_for_merges(const JudgedCall& call) const {
   if (plan_.merge_bytes_per_second == 0 || call.uses.access == KeyAccess::kReads) return false;
   const Time from = call.at - kMergeReportHoldsFor;
@@ -417,8 +417,8 @@ void Availability::judge(const JudgedCall& call, const ClientEvent& end, const S
     if (error.committed == Committed::kNo && may_have_waited_for_merges(call)) return;
   }
   if (owing == nullptr || code < Errc::kOverloaded || code > Errc::kOutcomeUnknown) return;
-  // Overload is excused only at a limit, or while a node that has just returned has a backlog. No
-  // run asks more than its nodes can do.
+  // Allow kOverloaded only at a configured limit, or while a node that has just returned has a
+  // backlog. No run generates more load than its nodes can handle.
   if (code == Errc::kOverloaded &&
       (met_limit(call) || world_.now() < owing->since + kAvailableWithin))
     return;

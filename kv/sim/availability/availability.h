@@ -1,6 +1,6 @@
-// The oracle of refusals. It follows which nodes could serve, by the state of machines, disks and
-// links. It fails the run if such a node refuses a call for lack of a leader, of time or of a disk.
-// Only the groups that the call needs count (needed_groups.h).
+// The availability oracle. It tracks which nodes could serve, from the state of machines, disks and
+// links. It fails the run if such a node fails a call for lack of a leader, with a timeout or with
+// a disk error. Only the groups that the call needs count (needed_groups.h).
 #pragma once
 
 #include <cstdint>
@@ -18,12 +18,12 @@
 
 namespace cairn::kv::sim {
 
-/// The promise of docs/guarantees.md: 15 of the shortest election timeouts.
+/// The recovery time that docs/guarantees.md promises: 15 minimum election timeouts.
 inline constexpr Time kAvailableWithin = std::chrono::milliseconds{300} * 15;
 
 /// Within this time after a link breaks, leaders have moved and a node that cannot serve says so.
 inline constexpr Time kSilentLinkShowsWithin = std::chrono::seconds{5};
-/// The same for a link that is slow or loses packets.
+/// Like kSilentLinkShowsWithin, for a link that is slow or loses packets.
 inline constexpr Time kPoorLinkShowsWithin = std::chrono::seconds{10};
 
 class Availability final : public Observer {
@@ -31,22 +31,21 @@ class Availability final : public Observer {
   Availability(World& world, const Plan& plan, const Ledger& ledger, const Nemesis& nemesis)
       : world_(world), plan_(plan), ledger_(ledger), nemesis_(nemesis), needed_(world) {}
 
-  /// Returns the nodes that must serve any call: they are sound, reach each other, and are a
-  /// majority of every group. It is empty if there are no such nodes, or if their failures would be
-  /// excused.
+  /// Returns the nodes that must serve any call: they are healthy, reach each other, and are a
+  /// majority of every group. The set is empty if there are no such nodes, or if the state of a
+  /// leader allows their calls to fail.
   [[nodiscard]] const std::set<NodeId>& serving();
   /// Returns serving(), and the nodes that have broken links but still say that they are ready.
   [[nodiscard]] std::set<NodeId> serving_or_ready();
-  /// Says whether nothing has changed for as long as the nodes may take to act on broken links.
+  /// Says whether the cluster has been stable long enough for the nodes to react to broken links.
   [[nodiscard]] bool links_have_settled() const { return settled_at() <= world_.now(); }
   /// Says whether these nodes have a majority of the voters of each group of the scope.
   [[nodiscard]] bool are_majority(const std::set<NodeId>& nodes, const Scope& scope = {}) const;
-  /// Counts the calls that were owed an answer, whether they got it or not.
+  /// Counts the calls that the cluster was required to serve, whether it did or not.
   [[nodiscard]] std::uint64_t judged() const { return judged_; }
-  /// Counts the judged calls that were owed an answer only because their node said it was ready.
+  /// Counts the calls that had to be served only because their node reported ready.
   [[nodiscard]] std::uint64_t judged_by_readiness() const { return judged_by_readiness_; }
-  /// Counts the judged calls that were owed an answer although a group that they do not need might
-  /// have failed.
+  /// Counts the calls that had to be served although a group that they do not need may have failed.
   [[nodiscard]] std::uint64_t judged_by_partition() const { return judged_by_partition_; }
   /// Counts the writes that were refused because merges were behind.
   [[nodiscard]] std::uint64_t paced() const { return paced_; }
@@ -62,7 +61,7 @@ class Availability final : public Observer {
   /// The nodes that must serve the calls of one scope.
   struct Servers {
     std::set<NodeId> nodes;
-    std::map<NodeId, Time> ready_since;  // of other sound nodes, while the scope is served
+    std::map<NodeId, Time> ready_since;  // of healthy nodes not in `nodes`, if the scope is up
     Time since{0};                       // when a node last joined `nodes`
     Time changed_at{0};                  // when `nodes` last changed
   };
@@ -83,22 +82,22 @@ class Availability final : public Observer {
   [[nodiscard]] bool excuse_by_leaders(std::set<NodeId>& nodes, const Scope& scope);
   void judge_leaders();
   void find_servers(Servers& servers, std::set<NodeId> nodes, const Scope& scope);
-  /// A new scope starts with the history of the scope of all groups, which holds for any subset.
+  /// Returns the scope's Servers. A new scope starts as a copy of `all_`, valid for any subset.
   const Servers& servers_of(const Scope& scope);
   [[nodiscard]] bool is_owed(const JudgedCall& call, Time timeout, const Servers& servers) const;
   [[nodiscard]] static bool happened_during(const JudgedCall& call, const TimeByGroup& times);
   [[nodiscard]] bool met_limit(const JudgedCall& call) const;
   [[nodiscard]] bool may_have_lost_write(const JudgedCall& call) const;
   [[nodiscard]] bool may_have_waited_for_merges(const JudgedCall& call) const;
-  /// `owing` is null if the call was owed no answer.
+  /// Fails the run if the call's error is unjustified. `owing` is null if no node had to serve it.
   void judge(const JudgedCall& call, const ClientEvent& end, const Servers* owing);
 
   World& world_;
   const Plan& plan_;
   const Ledger& ledger_;
   const Nemesis& nemesis_;
-  std::set<NodeId> caught_up_;   // were ready, and have been sound ever since
-  std::set<NodeId> were_ready_;  // the same, ignoring what has happened to their links
+  std::set<NodeId> caught_up_;   // nodes that were ready, and healthy and connected ever since
+  std::set<NodeId> were_ready_;  // like `caught_up_`, but ignoring link faults
   std::set<std::pair<NodeId, NodeId>> broken_, held_up_;  // directed links
   Servers all_;
   std::map<Scope, Servers> by_scope_;
@@ -114,8 +113,8 @@ class Availability final : public Observer {
   TimeByGroup table_full_at_;  // when an entry was last refused for want of room in a table
   Time quota_full_at_{0};
   TimeByGroup session_missed_at_;              // when a write last found its session expired
-  std::map<std::uint64_t, JudgedCall> begun_;  // by call
-  std::vector<Node::GroupGlance> groups_;      // reused
+  std::map<std::uint64_t, JudgedCall> begun_;  // the calls in flight, by call number
+  std::vector<Node::GroupGlance> groups_;      // scratch buffer of leaders()
   std::uint64_t judged_ = 0, judged_by_readiness_ = 0, judged_by_partition_ = 0, paced_ = 0;
 };
 

@@ -1,6 +1,6 @@
-// An epilogue in which single links break for good: one way or both, for large packets only, or by
-// becoming slow. Availability then judges where the leaders go, and the nodes that say they are
-// ready.
+// A final phase of a run in which single links fail permanently: in one or both directions, for
+// large packets only, or by becoming slow. The Availability oracle then checks where leadership
+// moves, and that the nodes which report ready do serve.
 #pragma once
 
 #include "kv/sim/availability/availability.h"
@@ -9,7 +9,7 @@
 
 namespace cairn::kv::sim {
 
-/// Returns false if the cluster was not sound enough to begin.
+/// Breaks links and makes calls. Returns false if the cluster was not healthy enough to begin.
 [[nodiscard]] bool play_broken_links(World& world, const Plan& plan, Availability& availability);
 
 }  // namespace cairn::kv::sim

@@ -43,7 +43,7 @@ class Losses {
     world_.run_for(seconds{3});
     const Roster roster = newest_roster(world_);
     const std::set<NodeId> sound = availability_.serving();
-    // Skip the act during an operator's change, or without majorities: nothing would move.
+    // Skip this phase during a membership change, or without majorities: no replica would move.
     if (sound.empty() || !roster.settled ||
         world_.node(*sound.begin()).status().feature_level < kHealingLevel)
       return 0;
@@ -63,7 +63,8 @@ class Losses {
   [[nodiscard]] bool go_on() const { return world_.failures().empty(); }
   NodeId any_left() { return left_[random_.next() % left_.size()]; }
 
-  /// Checks throughout that the node is not replaced, since it might soon get its share back.
+  /// Crashes and restarts the node repeatedly. Checks throughout that it is not replaced, since a
+  /// replaced node might have its replicas back by the end.
   void flap(NodeId node) {
     const auto is_vacated = [&] { return newest_record(world_).node(node)->vacated; };
     for (int i = 0; i < kFlaps && go_on(); ++i) {
@@ -75,7 +76,7 @@ class Losses {
     }
   }
 
-  /// Gives up the nodes that the run's faults have left broken, or with replicas on their way.
+  /// Isolates the nodes that are still broken or catching up, and waits until they are replaced.
   std::size_t give_up_unsound(const Roster& roster, const std::set<NodeId>& sound) {
     for (const NodeId node : roster.nodes) {
       if (sound.contains(node) || node > world_.nodes()) continue;
@@ -86,8 +87,8 @@ class Losses {
     return lost_.size();
   }
 
-  /// Takes a node away. Meanwhile another node may restart again and again, or hang while it is to
-  /// take replicas.
+  /// Crashes, isolates or hangs a node, and waits until it is replaced. Meanwhile another node may
+  /// restart repeatedly, or hang when it should take over replicas.
   void lose(NodeId node) {
     const std::uint64_t way = random_.between(1, 4);
     if (way == 4)

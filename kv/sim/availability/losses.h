@@ -1,4 +1,4 @@
-// The last act of runs in which the cluster replaces dead nodes by itself.
+// The final phase of runs in which the cluster replaces dead nodes automatically.
 #pragma once
 
 #include <cstddef>
@@ -10,14 +10,14 @@
 
 namespace cairn::kv::sim {
 
-/// Lets one node flap, which must move nothing. Then takes nodes away one after the other while
-/// there is a spare, and each must leave every group. At last they return, and must get their
-/// shares back (`HEALING`). `availability` judges calls of every kind meanwhile. Nobody else may
-/// start nodes. Returns how many nodes were lost.
+/// Makes one node flap, which must move no replica. Then fails nodes one by one while there is a
+/// spare, and each must be replaced in every group. Finally they return, and must get their share
+/// of replicas back (`HEALING`). `availability` checks calls of every kind meanwhile. Nobody else
+/// may start nodes. Returns how many nodes were lost.
 std::size_t play_losses(World& world, const Plan& plan, Availability& availability,
                         const Ledger& ledger);
 
-/// Says whether no node is vacated, and every group has the voters that the record wants.
+/// Says whether no node is marked as replaced, and all groups have the cluster record's voters.
 [[nodiscard]] bool placement_rests(World& world, const Ledger& ledger);
 
 }  // namespace cairn::kv::sim

@@ -43,8 +43,8 @@ void NeededGroups::widen(JudgedCall& call) const {
   }
 }
 
-/// Adds the key's owners. A new owner also brings in the metadata group, through which nodes learn
-/// of it.
+/// Adds the groups that own the key to the call's scope. If the owner changes, adds the metadata
+/// group too, through which nodes learn of the change.
 void NeededGroups::add_owners(JudgedCall& call, const std::string& key) const {
   const PartitionMap& map = maps_.back();
   const raft::GroupId owner = map.group_of(key);
@@ -58,8 +58,8 @@ void NeededGroups::add_owners(JudgedCall& call, const std::string& key) const {
   if (asked != owner) call.scope.insert({kMetadataGroup, asked});
 }
 
-/// Adds the deciders of the key's locks on any replica. A replica that lags may still hold a lock
-/// that its leader has released, and reads wait for that lock.
+/// Adds the deciding group of each transaction that locks the key on any replica. A lagging replica
+/// may still hold a lock that its leader has released, and reads wait for that lock.
 void NeededGroups::add_deciders(JudgedCall& call, const std::string& key) const {
   const raft::GroupId owner = maps_.back().group_of(key);
   for (const NodeId node : world_.running()) {

@@ -1,4 +1,4 @@
-// Finds the groups that a call needs, so that the trouble of any other group excuses nothing.
+// Finds the groups that a call needs. A fault in any other group must not make the call fail.
 //
 // A call needs the partitions of the keys that it names. It needs further groups only for a cause
 // that the cluster's state has shown during the call: a lock on one of those keys, a move of it, or
@@ -24,7 +24,7 @@ using Scope = std::set<raft::GroupId>;
   return scope.empty() || scope.contains(group);
 }
 
-/// A call that has begun. Its scope only grows.
+/// A call in flight. Groups are added to its `scope`, and never removed.
 struct JudgedCall {
   Time at{0};
   NodeId node = 0;
@@ -41,7 +41,7 @@ class NeededGroups {
  public:
   explicit NeededGroups(World& world) : world_(world) {}
 
-  /// Call it with every partition map, so that the former owners of a key are known.
+  /// Records the partition map. Call it for every map, so that a key's former owners are known.
   void note_map(const ClusterRecord& record);
   [[nodiscard]] JudgedCall begin(const ClientEvent& event);
   /// Adds the groups that the call may be waiting for now.

@@ -13,7 +13,7 @@ namespace cairn::kv::sim {
 
 namespace {
 
-/// An outage's calls are numbered apart from those of the plain clients and the workloads.
+/// The first call number of an outage, far above those of the plain clients and the workloads.
 constexpr std::uint64_t kFirstOutageCall = 2'000'000'000;
 constexpr Time kOutageStrikesWithin{150'000};
 /// Calls begin for this long after the outage has struck, which outlasts the elections.
@@ -151,7 +151,7 @@ class Outage {
                      {key, other});
       case 8:
       case 9:
-        // A transaction that is fetched in pages may hold its keys for longer than a call waits.
+        // Skip if transactions are paged: they may then lock their keys beyond a call's timeout.
         if (plan_.commit_page_bytes != 0) return;
         return await(
             "txn", world_.request(at, Txn{.then = {TxnOp::put(key, "v"), TxnOp::put(other, "v")}}),
@@ -179,7 +179,7 @@ class Outage {
     }
   }
 
-  /// Without keys, the call may need every group.
+  /// Reports the call's start and end to the observers. Without `keys`, it may need every group.
   template <class T>
   void await(const char* what, const CallPtr<T>& call, std::vector<std::string> keys = {},
              bool repeatable = false) {
@@ -190,7 +190,7 @@ class Outage {
                             .repeatable = repeatable,
                             .under_quota = has_quota_,
                             .uses = {std::move(keys), kAccessOf<T>}};
-    ClientEvent keyed = begin;  // `begin` is copied later, so it must not hold the key's view.
+    ClientEvent keyed = begin;  // `begin` is captured below, where a view of the key would dangle.
     if (begin.uses.keys.size() == 1) keyed.key = begin.uses.keys.front();
     tell(keyed);
     waiting_at_.insert(call->at);
@@ -225,7 +225,7 @@ class Outage {
   bool all_features_ = false, has_quota_ = false;
   std::uint64_t last_call_ = kFirstOutageCall;
   std::multiset<NodeId> waiting_at_;
-  // Calls at victims outlive this object.
+  // Disables the callbacks of calls at failed nodes, which outlive this object.
   const std::shared_ptr<bool> over_ = std::make_shared<bool>();
 };
 

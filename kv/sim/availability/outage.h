@@ -1,4 +1,4 @@
-// The last act of some runs: a minority fails for good while requests of every kind are in flight.
+// The final phase of some runs: a minority fails permanently with all kinds of requests in flight.
 #pragma once
 
 #include "kv/sim/availability/availability.h"
@@ -7,12 +7,12 @@
 
 namespace cairn::kv::sim {
 
-/// Freezes, kills, or cuts off one or both ways, as many nodes as every group can spare, a leader
-/// first. The calls have the default timeout, and `availability` judges them. Nobody may start
-/// nodes meanwhile. Returns false if the cluster can spare no node.
+/// Pauses, kills or disconnects (in one or both directions) as many nodes as every group can spare,
+/// starting with a leader. `availability` checks the calls, which have the default timeout. Nobody
+/// may start nodes meanwhile. Returns false if the cluster can spare no node.
 bool play_outage(World& world, const Plan& plan, Availability& availability);
 
-/// Makes such calls for `span` at the nodes that must serve, and waits for their answers.
+/// Makes random calls for `span` at the nodes that must serve, and waits for their answers.
 void play_calls(World& world, const Plan& plan, Availability& availability, Time span);
 
 }  // namespace cairn::kv::sim

@@ -50,7 +50,7 @@ class Spares {
         world_.crash(take_one(), CrashKind::kPower);
     }
     const std::size_t killed = before - sound_.size();
-    // A part that hangs while it has no work harms nobody, so its node may be all that is left.
+    // The node with hung I/O may be the only survivor: a hang in an idle component does no harm.
     if (sound_.empty() && hung_ != 0) sound_.push_back(hung_);
     for (const std::string& key : keys_)
       if (!writes(key))
@@ -91,8 +91,8 @@ class Spares {
     if (both_ways) world_.network().cut(other, node);
   }
 
-  /// Assesses either one node's status, as the console does, or those of all nodes that answer, as
-  /// kvctl does.
+  /// Builds the health report either from one node's status, as the console does, or from all nodes
+  /// that answer, as kvctl does.
   health::Report report_of(const ClusterView& view) {
     std::vector<NodeStatus> statuses{world_.node(view.node).status()};
     if (chance(random_, 500)) return health::assess(view, statuses);
@@ -141,7 +141,7 @@ std::size_t kill_spares(World& world, Availability& availability) {
   // Let earlier faults of the links end first, or their end would heal a part of the impairment.
   world.run_for(std::chrono::seconds{3});
   const std::set<NodeId> sound = availability.serving();
-  // Skip the act during a change of members, which may turn a spare into a voter that is needed.
+  // Skip this phase during a membership change, which may make a spare node a needed voter.
   if (sound.empty() || !newest_record(world).settled()) return 0;
   return Spares(world, sound).play();
 }

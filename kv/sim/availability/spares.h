@@ -1,4 +1,4 @@
-// The last act of some runs: it tests the number of failures that the cluster says it tolerates.
+// The final phase of some runs: tests the number of failures that the cluster claims to tolerate.
 #pragma once
 
 #include "kv/sim/availability/availability.h"
@@ -6,9 +6,9 @@
 
 namespace cairn::kv::sim {
 
-/// Leaves one node half broken for ten seconds, and asks how many more nodes or zones may fail. It
-/// kills that many, and then every partition must take a write (`TOLERANCE`). Nobody may start
-/// nodes meanwhile. Returns how many it has killed.
+/// Impairs at most one node, waits 13 s, and asks how many more nodes or zones may fail. Kills that
+/// many, after which every partition must accept a write (`TOLERANCE`). Nobody may start nodes
+/// meanwhile. Returns the number of nodes killed.
 std::size_t kill_spares(World& world, Availability& availability);
 
 }  // namespace cairn::kv::sim

@@ -1,4 +1,4 @@
-// The nemesis sets wall clocks wrong.
+// The faults of the nemesis that make wall clocks jump.
 #include "kv/sim/faults/nemesis.h"
 
 namespace cairn::kv::sim {
@@ -29,8 +29,8 @@ bool Nemesis::jump_wall_clock(NodeId node, raft::Random& random) {
   if (is_judged && world_.now() < clocks_rest_until_) return false;
   auto ms = static_cast<std::int64_t>(random.between(0, 40'000'000)) - 20'000'000;
   if (chance(random, 500)) ms /= 1'000;
-  // Far jumps need the newest level: below it, windows end by revisions, and the simulator's
-  // windows are a month long.
+  // Large jumps need the newest feature level. Below it, retention windows follow revisions and
+  // thus the wall clock, and the simulator's windows are only a month long.
   if (is_judged || (plan_.levels == Levels::kNewest && chance(random, 500)))
     ms = far_off_ms(random);
   if (is_judged && chance(random, 250)) ms = 0;
@@ -46,7 +46,7 @@ bool Nemesis::jump_wall_clock(NodeId node, raft::Random& random) {
     world_.set_wall_offset(node, ms);
     told(Fault::kWallJump, node, how);
   } else if (chance(random, is_judged ? 600 : 150)) {
-    // Leave the clocks alone for a while, since the nodes follow only a step that lasts.
+    // Leave the clocks alone for a while, since the nodes adopt only a clock jump that persists.
     clocks_rest_until_ = world_.now() + span(random, seconds{1}, seconds{20});
     set_wall_clocks(ms);
     told(Fault::kWallJump, 0, how);

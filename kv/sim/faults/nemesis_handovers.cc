@@ -1,5 +1,5 @@
-// Faults that wait for a step of a handover, and then strike one of the three leaders that it
-// needs.
+// Faults that wait for a given step of a key handover, and then crash or isolate the leader of the
+// giving, the receiving or the metadata group.
 #include <array>
 #include <utility>
 
@@ -50,7 +50,7 @@ void Nemesis::spring(const Ambush& ambush) {
   const std::optional<Move> move = newest_record(world_).resharding.move;
   if (ended_ || !move) return;
   raft::Random& random = streams_.at(ambush.fault).random;
-  // The giver's leader drives the handover, so it is struck twice as often.
+  // The giver's leader drives the handover, so it is chosen twice as often.
   const std::array targets{std::pair{move->giver(), "giver"}, std::pair{move->giver(), "giver"},
                            std::pair{move->receiver(), "receiver"},
                            std::pair{kMetadataGroup, "metadata"}};

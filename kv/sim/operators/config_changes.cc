@@ -33,7 +33,7 @@ class ConfigChanges::Handler final : public ConfigHandler {
 
 std::shared_ptr<ConfigHandler> ConfigChanges::new_handler(NodeId node) {
   applied_[node] = 0;
-  // Only a node with a handler reads the table, which has the status of backups too.
+  // kClocks needs the backup status in the settings table, which only nodes with a handler read.
   const bool reads_table = plan_.changes_config || plan_.workloads.contains(WorkloadKind::kClocks);
   return reads_table ? std::make_shared<Handler>(*this, node) : nullptr;
 }

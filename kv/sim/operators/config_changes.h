@@ -1,4 +1,4 @@
-// An operator who changes a setting of the cluster now and then, and the oracle of settings.
+// Simulates an operator who changes cluster settings, and checks that the nodes apply them.
 #pragma once
 
 #include <cstdint>
@@ -17,11 +17,11 @@ class ConfigChanges {
   ConfigChanges(World& world, const Plan& plan)
       : world_(world), plan_(plan), random_(world.random("config-changes")) {}
 
-  /// Returns the handler for the life that the node begins, or null if the run sets nothing.
+  /// Returns the handler for a node that is starting, or null if the run uses no settings.
   [[nodiscard]] std::shared_ptr<ConfigHandler> new_handler(NodeId node);
   void begin();
   void stop() { stopped_ = true; }
-  /// Fails the run unless the ready ones among `nodes` soon have the last answered version.
+  /// Fails the run unless each ready node in `nodes` soon applies the last acknowledged version.
   void expect_applied(const std::set<NodeId>& nodes);
 
   [[nodiscard]] std::uint64_t answered() const { return answered_; }
@@ -38,7 +38,7 @@ class ConfigChanges {
   bool stopped_ = false;
   std::uint64_t answered_ = 0, newest_answered_ = 0;
   std::map<std::uint64_t, std::vector<ConfigValue>> versions_;
-  std::map<NodeId, std::uint64_t> applied_;  // the version in the node's present life
+  std::map<NodeId, std::uint64_t> applied_;  // the version applied since the node's last start
 };
 
 }  // namespace cairn::kv::sim

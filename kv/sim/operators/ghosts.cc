@@ -10,8 +10,8 @@ using std::chrono::milliseconds;
 using std::chrono::seconds;
 
 constexpr const char* kKey = "after the recovery";
-/// Ghosts must hear of the survivor within this time. A node that has started asks the others why
-/// they do not dial after 0.1 s, and again every 2 s; links may be slow.
+/// The abandoned members (ghosts) must learn of the survivor within this time. A node probes peers
+/// that have not connected 0.1 s after its start, and again every 2 s; links may be slow.
 constexpr Time kHeardWithin = seconds{5};
 constexpr Time kHauntsFor = seconds{5};
 constexpr Time kReadyWithin = seconds{60};
@@ -42,7 +42,7 @@ bool Ghosts::survivor_goes_on() {
     for (const NodeId ghost : ghosts_) (void)world_.start(ghost);
     world_.run_for(seconds{2});
   }
-  // The survivor may run already, by a restart that the nemesis planned before it was dismissed.
+  // The survivor may be running already, if the nemesis had scheduled a restart before it stopped.
   const bool started = world_.running(survivor_) || world_.start(survivor_).has_value();
   const auto serves = [this] { return world_.node(survivor_).not_ready_reasons().empty(); };
   if (started && world_.run_until(serves, kReadyWithin) && put(survivor_, "survivor")) return true;
@@ -70,7 +70,7 @@ void Ghosts::ghosts_return() {
       return world_.fail("GHOST: node " + std::to_string(ghost) + " took a write");
 }
 
-/// Returns a ghost that leads a group and serves, or 0.
+/// Returns an abandoned member that still leads a group and serves, or 0.
 NodeId Ghosts::haunted() {
   for (const NodeId ghost : ghosts_) {
     if (!world_.running(ghost)) continue;

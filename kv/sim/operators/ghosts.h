@@ -16,8 +16,8 @@ class Ghosts {
  public:
   explicit Ghosts(World& world) : world_(world), chance_(world.random("ghosts")) {}
 
-  /// Plays that story, and fails the world if anything is wrong. All nodes must run, be connected
-  /// and have the same state. Observers that know only one cluster must have been dismissed.
+  /// Runs the scenario, and fails the run on any violation. All nodes must be running, connected
+  /// and in the same state. Observers that assume a single cluster must have been removed.
   void haunt();
 
  private:

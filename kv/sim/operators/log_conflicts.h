@@ -30,8 +30,8 @@ class LogConflicts {
     }
   }
 
-  /// Says whether the replica leads without entries that a follower has acknowledged, or was
-  /// offered an entry in a committed place that it is not known to have there.
+  /// Says whether the replica leads without entries that a follower has acknowledged, or was sent
+  /// an entry for a committed index that is not known to match its own entry there.
   [[nodiscard]] bool has_conflict(NodeId node, const Node::GroupStatus& replica) {
     const Log& log = logs_[{node, replica.group}];
     const auto differs = [&](const std::pair<raft::Index, raft::Term>& entry) {

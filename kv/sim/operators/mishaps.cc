@@ -19,7 +19,7 @@ using std::chrono::seconds;
 
 constexpr const char* kMarkKey = "mishap";
 
-/// Each step returns false once it has failed the world.
+/// Runs the operator mistakes in random order. Each step returns false if it has failed the run.
 class Mishaps {
  public:
   explicit Mishaps(World& world) : world_(world), chance_(world.random("mishaps")) {}
@@ -73,7 +73,7 @@ class Mishaps {
   }
 
   bool move_to(const std::string& address) {
-    world_.run_for(seconds{2});  // Let the victim learn of its last move.
+    world_.run_for(seconds{2});  // Let the victim learn of its last address change.
     world_.crash(victim_, CrashKind::kProcess);
     world_.set_address(victim_, address);
     world_.start_all();

@@ -54,7 +54,7 @@ Reshards::Reshards(World& world, const Plan& plan, Ledger& ledger)
 
 // --- the operator
 
-/// Some requests follow so soon that the handovers of the previous one are still running.
+/// Schedules resharding requests, some so soon that the previous resharding is still running.
 void Reshards::begin() {
   if (!plan_.reshards()) return;
   const Time longest = chance(random_, 350) ? Time(150'000) : 2 * plan_.reshard_every;
@@ -212,8 +212,8 @@ std::string unfinished_resharding(World& world, const std::set<NodeId>& healed) 
   if (state.move)
     return "group " + std::to_string(state.move->giver()) + " still hands over to group " +
            std::to_string(state.move->receiver()) + " (" + state.move->obstacle + ")";
-  // A resharding may wait: new partitions need all nodes, and so may a change of members, which
-  // goes first.
+  // Resharding may be blocked by a node that is down: new partitions need all nodes, and so may a
+  // membership change, which must finish first.
   const auto is_healed = [&healed](const ClusterNode& node) { return healed.contains(node.id); };
   const bool may_wait = !record.settled() || (state.wanted >= record.groups.size() &&
                                               !std::ranges::all_of(record.nodes, is_healed));

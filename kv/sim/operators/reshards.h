@@ -1,5 +1,5 @@
-// An operator who changes the number of partitions again and again, and the oracles of maps and
-// handovers.
+// Simulates an operator who keeps changing the number of partitions, and checks the resulting
+// partition maps and key handovers.
 #pragma once
 
 #include <cstdint>

@@ -46,7 +46,7 @@ class Rollbacks final : public Observer {
     pass(kLearnsWithin + std::chrono::milliseconds{200});
     expect_no_reads();
     if (cut_off_ != 0) world_.rejoin(std::exchange(cut_off_, 0));
-    // Nodes that knew better may forget it now, and those that were behind come back before them.
+    // Crash some nodes, which may then forget evidence of the rollback. Stale nodes restart first.
     std::vector<NodeId> down;
     for (NodeId id = 1; id <= members_; ++id)
       if (!world_.running(id)) down.push_back(id);
@@ -128,7 +128,7 @@ class Rollbacks final : public Observer {
     raft::Index index = 0;
   };
   struct Frame {
-    LifeId life = 0;  // of the sender
+    LifeId life = 0;  // the sender's process instance
     std::vector<Promise> promises;
   };
   using Position = std::pair<raft::Term, raft::Index>;
@@ -216,7 +216,7 @@ class Rollbacks final : public Observer {
     return nodes;
   }
 
-  /// Each restart adds to the node's log, which soon is as long as the peers remember.
+  /// Restarts the node repeatedly. This grows its log to the length that its peers remember.
   void restart_often(NodeId id) {
     for (std::uint64_t count = chance_.between(0, 12); count > 0; --count) {
       world_.crash(id, CrashKind::kProcess);
@@ -263,7 +263,7 @@ class Rollbacks final : public Observer {
     }
   }
 
-  /// Lets time pass, and watches who learns of a loss and who sets data aside.
+  /// Advances time, and checks which nodes detect their rollback and which set their data aside.
   void pass(Time span) {
     constexpr Time kStep = std::chrono::milliseconds{100}, kNoticed = std::chrono::seconds{3};
     for (; span > Time(0); span -= kStep) {
@@ -290,9 +290,9 @@ class Rollbacks final : public Observer {
     });
   }
 
-  /// Says whether the node is ready, apart from diverged replicas of misled groups, each of which
-  /// is one reason not to be ready. A forgotten vote can give a term two leaders, and only the
-  /// hashes tell their entries apart.
+  /// Says whether the node is ready, ignoring diverged replicas of groups in `misled_`. Each such
+  /// replica adds one not-ready reason. A vote lost in the rollback can give a term two leaders,
+  /// and only the hashes distinguish their entries.
   bool serves(NodeId id) {
     const auto has_diverged = [this](const Node::GroupStatus& replica) {
       return replica.diverged && misled_.contains(replica.group);
@@ -322,7 +322,7 @@ class Rollbacks final : public Observer {
     return reasons;
   }
 
-  /// Takes the operator's step that the nodes ask for.
+  /// Runs `kvctl recover`, which the nodes must be asking for, and says whether the cluster heals.
   bool recovers() {
     const std::string reasons = all_reasons();
     for (const NodeId id : told_)
@@ -339,7 +339,7 @@ class Rollbacks final : public Observer {
     return heals() || fail(0, "the recovered cluster does not serve:" + all_reasons());
   }
 
-  /// Leaves out the directory that a refusal names, if it is empty or holds one of two histories.
+  /// Excludes the directory that recover() refused, if it is empty or has a conflicting history.
   bool leaves_out(const RefusedDirectory& refused) {
     const bool is_misled = refused.contradicted_in && misled_.contains(*refused.contradicted_in);
     for (NodeId id = 1; id <= members_; ++id)
@@ -418,7 +418,7 @@ class Rollbacks final : public Observer {
     return call->answer.value_or(Result<T>(Error(Errc::kTimeout)));
   }
 
-  /// Returns 0 for a node that is down, suspended or without replicas.
+  /// Returns the node's Raft member id, or 0 if it is down, suspended or without replicas.
   raft::NodeId member_of(NodeId id) {
     if (!world_.running(id)) return 0;
     const auto groups = world_.node(id).groups();
@@ -444,17 +444,18 @@ class Rollbacks final : public Observer {
   raft::Random chance_ = world_.random("rollbacks");
   const std::vector<WantedGroup> groups_ = newest_record(world_).groups;
   const PartitionMap map_ = newest_record(world_).partition_map();
-  std::map<NodeId, raft::NodeId> former_;  // the member that each node was
+  std::map<NodeId, raft::NodeId> former_;  // each node's Raft member id before the rollback
   std::map<NodeId, std::vector<DiskSnapshot>> snapshots_;
   std::map<NodeId, DiskSnapshot> restored_;
   std::map<std::uint64_t, Frame> in_flight_;
-  /// What each node has promised to each life of a peer.
+  /// The highest term and index that each node has voted in or acknowledged, by peer process.
   std::map<std::pair<LifeId, NodeId>, std::map<raft::GroupId, Promise>> promised_;
-  /// When each node first heard from each life of a peer.
+  /// When each node first heard from each process instance of a peer.
   std::map<std::pair<NodeId, NodeId>, std::map<LifeId, Time>> met_;
   std::map<std::pair<NodeId, raft::GroupId>, Position> reached_;  // before the rollback
   std::map<std::tuple<raft::GroupId, raft::Term, NodeId>, Candidacy> candidacies_;
-  std::map<raft::GroupId, std::set<NodeId>> misled_;  // the forgetful voters of its leaders
+  /// By group, the nodes that elected a leader with a vote that only their rollback allowed.
+  std::map<raft::GroupId, std::set<NodeId>> misled_;
   LogConflicts conflicts_;
   NodeId cut_off_ = 0;
   std::set<NodeId> told_, emptied_, left_out_;

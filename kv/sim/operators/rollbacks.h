@@ -1,10 +1,10 @@
-// Any set of disks goes back, each to a snapshot of its own, in the cluster that a run has left
-// behind. Nodes fail between the snapshots, and fail or are cut off after the rollback.
+// Rolls a random set of disks back, each to its own snapshot, at the end of a run. Nodes crash
+// between the snapshots, and crash or are cut off after the rollback.
 //
 // A peer *knows better* than a rolled-back node if its directory has met a later start of that
 // node, or if it has run ever since it got a vote or an acknowledgement that the snapshot lacks. A
 // group is *misled* if it gets a leader by a vote that the voter would have refused without its
-// rollback. The world fails with "ROLLBACK" if
+// rollback. The run fails with "ROLLBACK" if
 // - such a node sends that peer a Raft message, or runs beside it without learning of its loss;
 // - it votes or serves as its former member after it has learned of it, also after a restart;
 // - a sound node is suspended without having met another history of a misled group, or a replica
@@ -25,13 +25,13 @@
 namespace cairn::kv::sim {
 
 struct RollbackOutcome {
-  std::size_t detected = 0;  // nodes that have learned of their loss
-  std::size_t excused = 0;   // lost writes that were excused
+  std::size_t detected = 0;  // nodes that detected their rollback
+  std::size_t excused = 0;   // acknowledged writes whose loss was permitted
   std::size_t left_out = 0;  // directories that the recovery has refused
   bool recovered = false;    // An operator was needed.
 };
 
-/// The nodes from 1 to `members` must all run, and there must be no nemesis.
+/// Runs the rollback scenario. Nodes 1 to `members` must all be running, with no nemesis.
 RollbackOutcome play_rollbacks(World& world, NodeId members);
 
 }  // namespace cairn::kv::sim

@@ -33,7 +33,7 @@ void Upgrades::begin() {
 void Upgrades::replace_one() {
   const NodeId node = random_.between(1, plan_.nodes);
   if (old_.contains(node)) return replace(node, kNewestLevel);
-  // Rolling back is safe while some other member has never offered the new level.
+  // Rolling back is safe while some other member has never advertised the new feature level.
   if (!never_offered_.empty() && chance(random_, 300)) return replace(node, plan_.old_level);
   replace(*old_.begin(), kNewestLevel);
 }

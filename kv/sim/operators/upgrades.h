@@ -1,6 +1,6 @@
-// Mixed feature levels: an operator who upgrades nodes and rolls them back while faults strike, and
-// the oracle of levels. An older build is played by a node that offers only an older level; like
-// such a build it stops at any entry, snapshot or database of a higher level.
+// Simulates an operator who upgrades and downgrades nodes during faults, and checks the feature
+// levels. An older build is simulated by a node that advertises only an older level; like such a
+// build, it stops at any entry, snapshot or database of a higher level.
 #pragma once
 
 #include <cstdint>
@@ -39,8 +39,8 @@ class Upgrades final : public Observer {
   World& world_;
   const Plan& plan_;
   raft::Random random_;
-  std::set<NodeId> old_;            // run an old build now, or will at their next start
-  std::set<NodeId> never_offered_;  // have been members, and old, since the founding
+  std::set<NodeId> old_;            // nodes that run an old build now, or from their next start
+  std::set<NodeId> never_offered_;  // initial members that have only ever run the old build
   std::uint64_t replacements_ = 0;
 };
 

@@ -64,7 +64,7 @@ class BackupItemReader final : public BackupVisitor {
   }
 
  private:
-  /// Frozen keys are the giver's until the receiver has accepted them.
+  /// Says whether the partition owns the key. A moving key changes owner when the receiver accepts.
   [[nodiscard]] bool is_owner(std::uint32_t partition, const std::string& key) const {
     const auto serves = [&key](const auto& one) { return one.second.owned.contains(key); };
     const auto own = ownerships_.find(partition);

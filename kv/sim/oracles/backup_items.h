@@ -1,4 +1,4 @@
-// What a restore must make of a backup, computed independently of the restore's code.
+// Computes the items that restoring a backup must produce, independently of the restore code.
 #pragma once
 
 #include <string>

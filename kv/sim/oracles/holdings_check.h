@@ -1,4 +1,4 @@
-// The oracle for the table of holdings: its accounts must be what the records add up to.
+// Checks that the per-user resource counters (holdings) equal the sums of the stored records.
 #pragma once
 
 #include <string>
@@ -7,7 +7,7 @@
 
 namespace cairn::kv::sim {
 
-/// Returns what is wrong with the accounts of a group, or nothing. Nobody may apply meanwhile.
+/// Describes a wrong counter of the group, or returns "". No entry may be applied meanwhile.
 [[nodiscard]] std::string check_holdings(const Engine& engine, raft::GroupId group);
 
 }  // namespace cairn::kv::sim

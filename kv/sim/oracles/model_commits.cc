@@ -1,4 +1,4 @@
-// The entries of two-phase commit in the model of one group.
+// Applies the log entries of two-phase commit to the model of one group.
 #include <algorithm>
 #include <utility>
 
@@ -12,7 +12,7 @@ void Model::learn_remote_items(const Command& command) {
   if (command.decide.empty()) return;
   const std::optional<Decide> decide = decode_decide(command.decide);
   if (!decide) return;
-  // A key may come several times, each with as much of its value as needed there. Keep the longest.
+  // A key may appear several times, with its value cut to different lengths. Keep the longest.
   const auto learn = [this](const RemoteItem& remote) {
     Item& known = remote_[remote.item.key];
     if (known.value.size() <= remote.item.value.size()) known = remote.item;
@@ -42,8 +42,8 @@ void Model::note_decision(raft::Index index, const Stamp& stamp, const Command& 
   decisions_.push_back({index, stamp.revision, std::move(txn)});
 }
 
-/// Counts a conflict by its kind. A command that holds no lock waits, and so does the older of two
-/// transactions.
+/// Counts a conflict by its wait-die outcome. A command waits if it holds no lock, or is older than
+/// the lock's holder.
 void Model::count_conflict(const Command& command, const Conflict& conflict) {
   if (conflict.kind == Conflict::Kind::kAborted) {
     if (!conflict.missing) ++probes_["commit-decided-too-late"];

@@ -1,4 +1,4 @@
-// Handovers in the model of one group, and the model of keys that go from group to group.
+// Applies key handovers to the model of one group, and models keys that move between groups.
 #include <algorithm>
 #include <utility>
 

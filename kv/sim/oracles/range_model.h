@@ -14,7 +14,7 @@ namespace cairn::kv::sim {
 struct RangeTxnEffect {
   bool lacks_key = false;  // the transaction must fail with kKeyNotFound
   RangeOpResult result;    // in the form of a nested transaction's result
-  /// As in TxnEffect.
+  /// The changed keys, in order, each with its new item, or nullopt if it is removed.
   std::vector<std::pair<std::string, std::optional<Item>>> writes;
 };
 

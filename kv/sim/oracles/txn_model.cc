@@ -24,7 +24,7 @@ std::optional<std::int64_t> decimal_in(const std::string& value) {
   return error == std::errc() && stop == end ? std::optional(number) : std::nullopt;
 }
 
-/// Returns nothing if it meets a value that is no number before the outcome is certain.
+/// Compares each value as a number. Returns nullopt if a non-number comes before any mismatch.
 std::optional<bool> holds_for_numbers(const Compare& compare, const std::vector<Item>& scope) {
   for (const Item& item : scope) {
     const std::optional<std::int64_t> number = decimal_in(item.value);

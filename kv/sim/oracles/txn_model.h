@@ -1,5 +1,5 @@
-// What a transaction must do to a state and answer, computed from the public contract alone,
-// independently of the engine's code.
+// Computes a transaction's expected writes and result from the public contract alone, independently
+// of the engine's code.
 #pragma once
 
 #include <map>
@@ -17,7 +17,7 @@ using Items = std::map<std::string, Item>;
 struct TxnEffect {
   std::optional<Errc> error;  // if set, nothing is written
   TxnResult result;
-  /// The keys that it changes, in order, each with its new item or with none if it is removed.
+  /// The changed keys, in order, each with its new item, or nullopt if it is removed.
   std::vector<std::pair<std::string, std::optional<Item>>> writes;
 };
 

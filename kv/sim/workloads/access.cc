@@ -1,9 +1,8 @@
-// An administrator who makes tokens and ends them, and users who write and read with tokens that
-// may just be ending. Once the end of a token has been answered, nothing that was sent with the
-// token is committed, no linearizable read with it begins and succeeds, and no read with it sees
-// what was committed later (hazard A5). Showing no token counts as a token that `auth init` ends.
-// Every second user has rights on only two parts of each area, which cut that user's lists into
-// ranges.
+// An administrator creates and revokes tokens, while users write and read with them. Once a
+// revocation has been acknowledged, nothing that was sent with the token is committed, no
+// linearizable read with it begins and succeeds, and no read with it sees what was committed later
+// (hazard A5). Anonymous access counts as a token that `auth init` revokes. Every second user has
+// rights on only two prefixes of each key area, which split that user's scans into ranges.
 #include <algorithm>
 #include <array>
 #include <deque>
@@ -39,10 +38,10 @@ class AccessWorkload final : public Workload {
     Caller who{};
     std::uint64_t token_id = 0;
     bool usable = false;
-    std::optional<Time> ending{};  // when its end was first asked for
-    std::optional<Time> ended{};   // when that was answered
+    std::optional<Time> ending{};  // when the token's revocation was first requested
+    std::optional<Time> ended{};   // when the revocation was acknowledged
     std::vector<Grant> grants{};
-    // When each life of a node first accepted a write with the token.
+    // When each node process first accepted a write with the token.
     std::map<LifeId, Time> known{};
 
     [[nodiscard]] bool covers(const std::string& key) const {
@@ -55,7 +54,7 @@ class AccessWorkload final : public Workload {
     if (actor.number == 0) return administer(actor);
     KeyArea& area = pick_area(actor);
     if (actor.number == 1) return scribble(actor, area);
-    // Half of the calls show the token that is the next to end, or the one that has just ended.
+    // Half of the calls use the token that is revoked next, or the token that was just revoked.
     const std::size_t back = chance(actor.random, 500) ? actor.random.between(1, 2) : 0;
     const std::size_t oldest = chance(actor.random, 100) ? 0 : next_to_end_ + 1;
     Badge& badge = badges_[std::min(oldest - std::min(back, oldest), badges_.size() - 1)];
@@ -124,8 +123,8 @@ class AccessWorkload final : public Workload {
 
   // --- the users
 
-  /// Checks a refusal. Only a node that has not heard of a valid token may refuse it, which cannot
-  /// happen in a calm run.
+  /// Checks a refusal. Only a node that has not learned of a valid token may refuse it, which
+  /// cannot happen in a run without faults.
   template <class T>
   void judge_refusal(const Span& span, const Badge& badge, const Result<T>& result) {
     if (badge.ended && *badge.ended > span.begin) reached("access-ended-during-a-call");
@@ -215,7 +214,7 @@ class AccessWorkload final : public Workload {
           reached("access-entries-refused");
   }
 
-  std::deque<Badge> badges_;  // they end in this order
+  std::deque<Badge> badges_;  // in the order in which they are revoked
   std::size_t next_to_end_ = 0;
 };
 

@@ -1,6 +1,6 @@
-// Clients that load large batches of puts, which a node alone answers before it has applied them.
-// An answered batch must be in the log with its revision and all its keys, and a read that begins
-// after the answer must see it. Meanwhile a quota comes and goes, under which batches are refused.
+// Clients write large batches of puts, which a single-node cluster acknowledges before applying. An
+// acknowledged batch must be in the log with its revision and all its keys, and later reads must
+// see it. Meanwhile a quota that refuses the batches is repeatedly set and removed.
 #include <cstddef>
 #include <string>
 
@@ -37,8 +37,8 @@ class BulkWorkload final : public Workload {
           [this, &actor](const Span&, const Result<Quotas>&) { rest(actor); });
   }
 
-  /// Each batch has one new key, so that a quota refuses the batch. Some batches are too large to
-  /// be applied on the loop, so that reads can come before they are applied.
+  /// Writes a batch. It has one new key, so that a quota refuses it. Some batches are too large to
+  /// be applied on the event loop, so that reads can arrive before they are applied.
   void load(Actor& actor, KeyArea& area) {
     const std::string value = new_value();
     WriteBatch batch;

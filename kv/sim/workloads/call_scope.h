@@ -1,4 +1,5 @@
-// A call needs only the partition of its area's {tag}, unless its workload says otherwise.
+// Helpers that tell the availability oracle which groups a call needs. By default, a call needs
+// only the partition of its KeyArea's {tag}.
 #pragma once
 
 #include <string>
@@ -9,18 +10,18 @@
 
 namespace cairn::kv::sim {
 
-/// Returns the area with which to await a call that may need other groups too.
+/// Returns a KeyArea for Workload::await() that marks the call as possibly needing any group.
 [[nodiscard]] inline KeyArea and_other_groups(const KeyArea& area, bool needs_them = true) {
   return {needs_them ? "" : area.prefix, area.group};
 }
 
-/// Returns the area with which to await a call that uses only the present items of these keys.
+/// Returns a KeyArea for Workload::await() that marks the call as using only these current items.
 [[nodiscard]] inline KeyArea only_keys(const KeyArea& area, std::vector<std::string> keys) {
   return {.prefix = area.prefix, .group = area.group, .uses = CallUses{std::move(keys)}};
 }
 
-/// Does the same for the keys of a transaction. A transaction that names a prefix may use any
-/// partition.
+/// Like only_keys(), for the keys of a transaction. Returns `area` unchanged if the transaction
+/// uses a prefix or a range, which may lie in any partition.
 [[nodiscard]] inline KeyArea keys_of(const KeyArea& area, const Txn& txn) {
   std::vector<std::string> keys;
   for (const Compare& condition : txn.conditions) {
@@ -36,7 +37,7 @@ namespace cairn::kv::sim {
   return only_keys(area, std::move(keys));
 }
 
-/// Returns the area with which to await a call that carries a token.
+/// Returns a KeyArea for Workload::await() that adds the metadata group, for a call with a token.
 [[nodiscard]] inline KeyArea and_metadata_group(const KeyArea& area) {
   return {.prefix = area.prefix,
           .group = area.group,

@@ -1,6 +1,6 @@
-// Clients of a cluster whose wall clocks are wrong by up to a year. The cluster's windows are
-// short, and last as long as they should by true time. A read by time is right or refused. A
-// minority of clocks, or a brief step, changes neither revisions nor the schedule of backups.
+// Clients of a cluster whose wall clocks are wrong by up to a year. The short retention windows
+// must last as configured, in true time. A read by time must be right or refused. A minority of
+// wrong clocks, or a brief jump, must change neither revisions nor the backup schedule.
 #include "kv/service/settings/backup_ledger.h"
 #include "kv/sim/workloads/call_scope.h"
 #include "kv/sim/workloads/workload.h"
@@ -14,7 +14,7 @@ using std::chrono::seconds;
 
 /// This long after the faults, the clocks are right and every node follows them.
 constexpr Time kDatesAreRight = seconds{13};
-/// The history may end this much later than its window, because a timeline has few marks.
+/// History may outlast its window by this much, since only a few revisions have their time stored.
 constexpr Time kHistoryLate = seconds{6};
 constexpr std::size_t kReadsByTime = 4;
 
@@ -50,12 +50,12 @@ class ClockWorkload final : public Workload {
   }
 
   [[nodiscard]] Time window() const { return plan().options.idempotency_window; }
-  /// Says whether both calls are in one term. A group's time stands still only between two leaders.
+  /// Says whether both calls are in one Raft term. A group's log time pauses only between leaders.
   [[nodiscard]] bool has_one_term(const Span& first, const Span& last) const {
     const auto term = [&](raft::Index index) {
       return scene().ledger.entry(first.group, index).entry.term;
     };
-    // The ledger learns of a commit just before it gets the entries.
+    // Clamp to the log's size: the ledger learns of a commit just before it gets the entries.
     raft::Index end = last.commit_at_end;
     const auto& logs = scene().ledger.committed();
     if (const auto log = logs.find(first.group); log != logs.end())

@@ -92,8 +92,8 @@ ClusterModel::ClusterModel(const std::map<raft::GroupId, Model>& models, const L
         }
         change.written_at = time_at(change.written);
         change.decided_at = time_at(change.decided);
-        // Ignore an answer from before the decision: it was for another partition's entry with the
-        // same even revision.
+        // Ignore an answer from before the decision. It belongs to another partition's entry, since
+        // even-numbered revisions are not unique across partitions.
         const auto answer = answers.find(made.revision);
         if (answer != answers.end() && answer->second >= change.decided_at)
           change.answered_at = answer->second;

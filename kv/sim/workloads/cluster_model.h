@@ -21,7 +21,7 @@ using KeyRanges = std::vector<KeyRange>;
 
 [[nodiscard]] KeyRange only_key(const std::string& key);
 [[nodiscard]] KeyRange keys_below(const std::string& prefix);
-/// Returns the keys of the conditions and of these branches.
+/// Returns the keys that the transaction's conditions and the selected branches use.
 [[nodiscard]] KeyRanges keys_named(const Txn& txn, bool then, bool otherwise);
 [[nodiscard]] bool is_among(const KeyRanges& ranges, const std::string& key);
 
@@ -35,8 +35,8 @@ class ClusterModel {
 
   struct Change : Model::Change {
     Place written{};
-    Place decided{};  // differs from `written` for a late write
-    /// The moments at which those two entries were committed, and at which the writer was told.
+    Place decided{};  // differs from `written` if another partition decided the write
+    /// When the entries `written` and `decided` were committed, and when the client got its answer.
     Time written_at{0}, decided_at{0}, answered_at = Time::max();
 
     [[nodiscard]] std::string text() const;
@@ -47,9 +47,9 @@ class ClusterModel {
   ClusterModel(const std::map<raft::GroupId, Model>& models, const Ledger& ledger,
                const std::string& prefix, std::span<const std::pair<Time, Revision>> answered);
 
-  /// Returns where the logs do not fit together, or where a decision differs from what its
-  /// transaction does to the state just below its revision. This is checked whether or not a client
-  /// was answered.
+  /// Returns the inconsistencies between the logs, and the commit decisions that differ from
+  /// running their transaction on the state just below their revision. These are checked whether or
+  /// not a client was answered.
   [[nodiscard]] const std::vector<std::string>& failures() const { return failures_; }
 
   [[nodiscard]] const std::map<std::string, Versions>& keys() const { return keys_; }
@@ -70,12 +70,12 @@ class ClusterModel {
   /// Checks that the entry at `decided` has made exactly the writes of `effect`, in any partitions.
   [[nodiscard]] std::string check_writes(const TxnEffect& effect, Place decided,
                                          Revision revision) const;
-  /// Checks that items that always shared a partition show its state after some entry of its log.
+  /// Checks that the `seen` items which always shared a partition match one of its past states.
   [[nodiscard]] std::string check_partition_states(const KeyRange& range,
                                                    std::span<const Item> seen) const;
 
  private:
-  /// Keys have the same route if they have always been in the same group.
+  /// The log entries that moved a key. Keys that always shared a group have the same route.
   using Route = std::vector<Place>;
 
   [[nodiscard]] Route route_of(const Change& change) const;

@@ -1,7 +1,7 @@
-// Clients that grant, renew, abandon and revoke leases, and put keys under them or with a ttl of
-// their own. The oracle measures by the simulator's true time, which no node has: nothing ends
-// before the time that its client was promised (hazards K3, K4 and K5), everything ends within the
-// stated bound after that time (K6), and a key ends only with the lease of its last put (K7).
+// Clients that grant, renew, abandon and revoke leases, and put keys with a lease or their own ttl.
+// The oracle uses the simulator's true time, which no node knows. Nothing may expire before the
+// promised time (hazards K3, K4 and K5), everything must expire within the stated bound after that
+// time (K6), and a key expires only with the lease of its last put (K7).
 #include <algorithm>
 #include <array>
 #include <set>
@@ -28,16 +28,16 @@ class LeaseWorkload final : public Workload {
   static constexpr std::size_t kActors = 3;
   static constexpr std::chrono::milliseconds kLongest{3'000};
 
-  /// What clients know of a lease, or of the life of a key with a ttl.
+  /// What clients know about the lifetime of a lease, or of a key with a ttl.
   struct Life {
     KeyArea* area = nullptr;
-    LeaseId id = 0;  // 0 for a key's own life
+    LeaseId id = 0;  // 0 for a key with its own ttl
     Time ttl{0};
     Time began{0};
-    Time promised{0};                  // it must last until this time
-    std::optional<Time> renewed{};     // upper bound of its last renewal; empty if unknown
+    Time promised{0};                  // the earliest time at which expiry is allowed
+    std::optional<Time> renewed{};     // latest possible time of the last renewal, if known
     std::optional<Time> revoked{};     // the start of a revocation that may have happened
-    std::optional<Span> known_gone{};  // the first answer that said it was gone
+    std::optional<Span> known_gone{};  // the first call that showed the lease to be gone
   };
   using LifePtr = std::shared_ptr<Life>;
 
@@ -163,8 +163,8 @@ class LeaseWorkload final : public Workload {
     return keys;
   }
 
-  /// Puts a key that ends with `life`, or that stays if it is null. Half of the keys are put again
-  /// and again, and the others are left alone until they end.
+  /// Puts a key with the lease or ttl of `life`, or a permanent key if `life` is null. Half of the
+  /// keys are overwritten repeatedly, and the others are left alone until they expire.
   void put(Actor& actor, KeyArea& area, const LifePtr& life) {
     const std::string value = new_value();
     const bool alone = life && chance(actor.random, 500);
@@ -187,7 +187,7 @@ class LeaseWorkload final : public Workload {
     await(actor, "put", area, world().put(actor.at, key, value, options), then, refusals);
   }
 
-  // --- the ends of keys. No client of this workload removes a key.
+  // --- checks of key expiry. No client of this workload removes a key.
 
   void judge_together(const Models& models) override {
     for (const KeyArea& area : areas()) {

@@ -1,5 +1,5 @@
-// Clients that list page by page while others write. In each partition all pages of one moment show
-// the same state, and a list keeps its first moment for as long as nothing happens to its node.
+// Clients run paginated scans while others write. In each partition, all pages of one snapshot must
+// show the same state, and a scan must keep its first snapshot while its node has no fault.
 #include <algorithm>
 
 #include "kv/sim/workloads/call_scope.h"
@@ -19,12 +19,12 @@ class ListWorkload final : public Workload {
  private:
   struct Listing {
     ScanOptions options;
-    // These describe the previous page.
+    // The previous page's last key, its revision, and the node process that served it.
     std::string last_key{};
     Revision revision = 0;
     LifeId life = 0;
 
-    /// For each area, the indexes whose state fits all pages since the list took its moment.
+    /// For each area, the log indexes whose state matches all pages of the scan's current snapshot.
     std::map<std::string, std::vector<raft::Index>> moments{};
   };
   using ListingPtr = std::shared_ptr<Listing>;
@@ -77,7 +77,7 @@ class ListWorkload final : public Workload {
     if (later) reached(pinned ? "list-pages-of-first-moment" : "list-pages-of-new-moment");
     if (pinned && (!later || seen.revision != listing.revision))
       fail(span, "says that it keeps the list's moment, and has another revision");
-    // Moments are pinned once every node knows of level 3, which takes far less than 3 s.
+    // Scans pin their snapshot once all nodes know of feature level 3, which takes well under 3 s.
     const bool may_pin = plan().levels == Levels::kNewest && span.begin > std::chrono::seconds{3};
     const bool undisturbed =
         plan().calm || (world().nodes() == 1 && life == listing.life && world().all_ready());
@@ -85,7 +85,7 @@ class ListWorkload final : public Workload {
       fail(span, "has given up the list's moment without a reason");
   }
 
-  /// Says whether pins have met their bound of memory on some node.
+  /// Says whether any node has evicted a scan's pinned snapshot to stay within its memory limit.
   [[nodiscard]] bool has_evicted_pins() {
     for (const NodeId node : world().running())
       for (const Sample& sample : world().node(node).metrics())
@@ -98,7 +98,7 @@ class ListWorkload final : public Workload {
     expect(span, [listing, &area, span, seen, after = listing->last_key](const Model& model) {
       std::vector<raft::Index>& moments = listing->moments[area.prefix];
       if (seen.served.path != ReadPath::kPinned) {
-        // The revision of a list over several partitions is the highest of theirs.
+        // A scan over several partitions reports only the highest of their revisions.
         const bool alone = listing->options.prefix == area.prefix;
         moments.clear();
         for (raft::Index index = span.commit_at_begin; index <= span.commit_at_end; ++index)
@@ -114,7 +114,7 @@ class ListWorkload final : public Workload {
     });
   }
 
-  /// Compares the area's part of the keys that the page covers.
+  /// Checks the page's items in `area` against the model's state at `index`.
   static std::string check_page(const ScanOptions& options, const std::string& after,
                                 const ScanResult& seen, const KeyArea& area, const Model& model,
                                 raft::Index index) {

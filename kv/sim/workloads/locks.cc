@@ -1,7 +1,7 @@
-// Clients that queue for a lock and work on a guarded key under its fence. Some holders pause
-// beyond their ttl and then go on as if nothing had happened. By true time no two holders overlap,
-// tokens rise, the queue keeps its order, whoever has given up never gets the lock (hazard K2), and
-// no older holder gets past a fence (K1).
+// Clients that queue for a lock and access a key with its fencing token. Some holders pause beyond
+// their ttl and then carry on. The oracle checks, in true time, that no two holders overlap, tokens
+// rise, the queue keeps its order, a client that has given up never gets the lock (hazard K2), and
+// stale tokens are refused (K1).
 #include <algorithm>
 
 #include "kv/sim/workloads/call_scope.h"
@@ -25,18 +25,18 @@ class LockWorkload final : public Workload {
   /// One request for a lock, and all that is known of what became of it.
   struct Claim {
     KeyArea& area;
-    KeyArea& guarded;  // where its fence is used
+    KeyArea& guarded;  // the keys accessed with the fencing token
     std::string value;
     std::chrono::milliseconds ttl;
     Time begun{0};
     Span asked{};
-    bool gave_up = false;            // its client was told that it does not get the lock
-    Revision token = 0;              // as anybody saw it
-    Time promised{0};                // it holds the lock until this time, unless released
-    std::optional<Time> renewed{};   // upper bound of its last renewal; empty if unknown
+    bool gave_up = false;            // the request definitely ended without the lock
+    Revision token = 0;              // the fencing token, as seen by any client
+    Time promised{0};                // the lock is held until this time, unless released
+    std::optional<Time> renewed{};   // latest possible time of the last renewal, if known
     std::optional<Time> released{};  // the start of a release that may have happened
   };
-  /// A fenced call that succeeded, or a fenced write that may have.
+  /// A call with a fencing token: a read that succeeded, or a write that may have.
   struct Passage {
     const Claim& claim;
     Span span;
@@ -77,7 +77,7 @@ class LockWorkload final : public Workload {
       if (result) reached("lock-wait-over");
       if (refused_with(result, Errc::kCancelled)) reached("lock-cancelled");
       claim.gave_up = result || !may_have_happened(result);
-      // Count it as released: the node gives back a grant whose client has gone.
+      // Count the lock as released: the node releases a lock whose client has gone.
       claim.released = span.begin;
       rest(actor);
     };
@@ -108,7 +108,7 @@ class LockWorkload final : public Workload {
     await(actor, "inspect", area, world().request(actor.at, request), then);
   }
 
-  /// Records a token's claim, and checks that no answer names a holder known to be replaced.
+  /// Records the holder's token, and checks that the holder was not replaced before the call.
   void seen(const KeyArea& area, const Span& span, const LockState& state) {
     if (!state.held) return;
     const auto claim = std::ranges::find(claims_, state.value, &Claim::value);
@@ -255,7 +255,7 @@ class LockWorkload final : public Workload {
     return committed_at(claim.area.group, model.index_of(claim.token));
   }
 
-  /// Returns the first entry that holds the claim's value, which is its place in the queue.
+  /// Returns the first log index with the request's value, which is its place in the lock's queue.
   [[nodiscard]] raft::Index queued_at(const Claim& claim, const Model& model) const {
     for (raft::Index index = claim.asked.commit_at_begin + 1; index <= model.last(); ++index) {
       const CommittedEntry& committed = scene().ledger.entry(claim.area.group, index);
@@ -277,16 +277,15 @@ class LockWorkload final : public Workload {
     const raft::Index queued = queued_at(next, model);
     if (queued < model.index_of(next.token)) reached("lock-handed-over");
     if (!released && queued < model.index_of(next.token)) reached("lock-expired");
-    // A waiter whose own time ran out may have lost its place.
+    // Skip the order check if the waiter's ttl ran out, since it may have lost its place.
     if (granted_at(before, model) >= next.asked.begin + next.ttl) return;
     if (queued < model.index_of(before.token)) reached("lock-order-judged");
     if (queued < queued_at(before, model))
       fail(next.asked, "was overtaken by a request that came later");
   }
 
-  /// Checks that no older token passes once the partition has heard of a newer token. It has heard
-  /// of a token once a call with it has passed there, or from the grant on if the lock is in that
-  /// partition.
+  /// Checks that a partition accepts no fencing token once it knows a newer token. It knows a token
+  /// after accepting a call with it, or from the grant on if the lock is in that partition.
   void judge_fences(const KeyArea& area, const std::map<Revision, const Claim*>& holders,
                     const Models& models) {
     const KeyArea& guarded = areas().front();

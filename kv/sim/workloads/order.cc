@@ -1,6 +1,6 @@
-// Clients whose writes follow from what they have seen in another partition. The later write has
-// the higher revision if both pass one node, if it names the earlier revision, or if they share a
-// tag. Causal lists of a tag show nothing above their revision, and never go back.
+// Clients whose writes causally follow a call in another partition. The later write must get the
+// higher revision if both go through one node, if it sets min_revision, or if they share a {tag}.
+// Causal scans of a tag must show nothing above their revision, and never go back in time.
 #include "kv/sim/workloads/call_scope.h"
 #include "kv/sim/workloads/workload.h"
 

@@ -1,6 +1,6 @@
-// Clients that read the past and change how much of it is kept. A read at a revision gives what the
-// whole log says of that revision, so no later write changes it. It is refused only where the
-// settings allow that.
+// Clients that read old revisions and change the history settings. A read at a revision must match
+// the final log's state at that revision, so no later write changes it. A read may be refused only
+// if the settings allow that.
 #include <algorithm>
 #include <array>
 
@@ -20,11 +20,11 @@ class PastWorkload final : public Workload {
         changes_settings_(raft::Random(world().random("past-settings")).next() % 2 == 0) {}
 
  private:
-  /// What the cluster has said that it keeps, while nobody changes the settings.
+  /// The history that the cluster has reported to keep. It holds until the settings change.
   struct Promise {
     Revision oldest = 0;
     std::chrono::milliseconds window{0};
-    std::uint64_t changes = 0;  // the changes of settings that had been asked for before
+    std::uint64_t changes = 0;  // the value of `changes_` at the time of the report
   };
 
   void act(Actor& actor) override {
@@ -38,7 +38,7 @@ class PastWorkload final : public Workload {
     what <= 16 ? get(actor, area, options) : list(actor, area, options);
   }
 
-  /// Picks the revision of a write, mostly of a recent one, or one just beside it.
+  /// Picks the revision of a write, usually a recent write, plus or minus at most 1.
   static Revision pick_revision(Actor& actor, const KeyArea& area) {
     const std::size_t reach = chance(actor.random, 600) ? 8 : area.answered.size();
     const std::size_t back = actor.random.next() % std::min(reach, area.answered.size());
@@ -86,8 +86,8 @@ class PastWorkload final : public Workload {
     await(actor, "list of the past", area, world().scan(actor.at, scan), then, {Errc::kCompacted});
   }
 
-  /// Lists all partitions at about the present time. No entry may have reached that revision yet,
-  /// and afterwards no entry may get that revision or a lower one.
+  /// Scans all partitions at a revision near the current time. The logs may not have reached that
+  /// revision yet, and afterwards no entry may get that revision or a lower one.
   void list_by_the_clock(Actor& actor, KeyArea& area) {
     const Time when =
         world().now() + between(actor.random, Time(0), Time(2'000'000)) - Time(500'000);
@@ -119,13 +119,13 @@ class PastWorkload final : public Workload {
     if (error.revision != 0 && error.revision <= revision)
       fail(span, "is refused, though the oldest revision that it names is not newer");
     if (!promise || promise->changes != changes_ || revision < promise->oldest) return;
-    // The revision is that of a write, or just beside it. A clock may run a little fast.
+    // Measure the age from the write within 1 of `revision`, allowing for a slightly fast clock.
     const Time lasted = span.end - area.begun.lower_bound(revision - 1)->second;
     const Time left = promise->window - lasted - lasted / 1000 - std::chrono::milliseconds{2};
     if (left <= Time(0)) return;
     if (plan().levels == Levels::kNewest) return fail(span, "is refused within the window");
-    // Below the newest level, revisions count as time, including a former owner's, so resharding
-    // runs are skipped.
+    // Below the newest feature level, history expires by revisions, including those of a key's
+    // former partition. So skip the check in runs that reshard.
     if (plan().reshards()) return;
     expect(span, [=](const Model& model) {
       const auto age = time_of(model.revision_at(span.commit_at_end)) - time_of(revision);
@@ -166,7 +166,7 @@ class PastWorkload final : public Workload {
 
   const bool changes_settings_;
   std::uint64_t changes_ = 0;
-  bool unsure_ = false;  // a change whose fate is unknown may take effect at any time
+  bool unsure_ = false;  // a settings change with an unknown outcome may still take effect
   std::optional<Promise> promise_;
 };
 

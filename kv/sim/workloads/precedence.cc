@@ -42,7 +42,7 @@ class PrecedenceGraph {
     std::size_t to = 0;
     const char* reason = "";
   };
-  /// A vertex without a name is a moment of real time.
+  /// A call or a write, or, if `name` is empty, a point in real time.
   struct Vertex {
     std::string name;
     std::vector<Edge> edges;
@@ -79,8 +79,8 @@ class PrecedenceGraph {
     }
   }
 
-  /// Adds the edges of real time. A chain of moments stands for all pairs of calls of which one
-  /// ended before the other began.
+  /// Adds the real-time edges. A chain of vertices, one for each end time, replaces the edges from
+  /// each call to all calls that began after it ended.
   void link_real_time(std::span<const AnsweredCall> calls, std::span<const std::size_t> vertices) {
     std::map<Time, std::size_t> moments;
     for (const AnsweredCall& call : calls) moments[call.end] = 0;
@@ -96,7 +96,7 @@ class PrecedenceGraph {
     }
   }
 
-  /// Sorts topologically. Only the vertices on or behind a cycle keep any predecessors.
+  /// Returns each vertex's in-degree after a topological sort: nonzero only on or after a cycle.
   [[nodiscard]] std::vector<std::size_t> predecessors_left() const {
     std::vector<std::size_t> waiting(vertices_.size());
     for (const Vertex& vertex : vertices_)

@@ -17,7 +17,7 @@ struct AnsweredCall {
   Time begin{0}, end{0};
   KeyRanges keys;
   Revision saw = 0;                            // the call saw its keys as of this revision
-  std::optional<ClusterModel::Place> decided;  // its entry, if it has written
+  std::optional<ClusterModel::Place> decided;  // the call's log entry, if it wrote anything
 };
 
 /// Describes a cycle, or returns an empty string if some serial order agrees with real time.

@@ -1,6 +1,5 @@
 // Clients that fill and empty a prefix with a quota. Its keys are in all partitions, which must
-// keep passing their shares to each other. At no moment do they hold more keys together than the
-// quota allows.
+// keep redistributing their shares of the quota. Their total number of keys must never exceed it.
 #include <algorithm>
 #include <string>
 #include <utility>

@@ -1,5 +1,5 @@
-// Clients that ask what etcd's clients ask: nested transactions over ranges, lists that go from
-// node to node, compactions, and a lease with an id of their own choice.
+// Clients that send etcd-style requests: nested transactions over ranges, paginated reads that
+// switch nodes, compactions, and a lease with a client-chosen id.
 #include <algorithm>
 #include <array>
 

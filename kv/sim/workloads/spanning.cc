@@ -13,8 +13,8 @@ SpanningWorkload::SpanningWorkload(Scene& scene, const char* oracle, const std::
 }
 
 bool SpanningWorkload::excuses(const Span& span, const Error& error) const {
-  // kCrossPartition is excused until the cluster reaches its level: a calm cluster does so in far
-  // less than 3 s, and any other once it is healed.
+  // Allow kCrossPartition until the cluster reaches kSpanningLevel. That takes well under 3 s in a
+  // run without faults, and otherwise happens once the faults have ended.
   if (error.code == Errc::kCrossPartition)
     return !span.may_span && (!plan().calm || span.begin < std::chrono::seconds{3});
   return (!plan().calm && error.code == Errc::kTxnConflict) || Workload::excuses(span, error);

@@ -25,11 +25,11 @@ class SpanningWorkload : public Workload {
   SpanningWorkload(Scene& scene, const char* oracle, const std::string& folder, std::size_t actors,
                    std::initializer_list<const char*> probes);
 
-  /// Judges what no single answer shows, after the checks of all answers.
+  /// Checks properties of the whole history, after the checks of the single answers.
   virtual void judge_cluster(const ClusterModel&) {}
   void expect_of_cluster(const Span& span, ClusterCheck check);
 
-  /// Makes a write of a random kind, mostly to several partitions, and rests.
+  /// Makes a random write, usually to several partitions, and schedules the actor's next action.
   void write_anywhere(Actor& actor);
   [[nodiscard]] KeyArea& area() { return areas().front(); }
   /// Returns the revision of each key's newest put by write_anywhere() that was answered.

@@ -1,6 +1,6 @@
-// Clients that put keys of all partitions under one lease, or with a ttl, plainly and in
-// transactions. By the simulator's true time no key ends early and each one ends in time. A revoke
-// answers when all keys are gone, and a lease that was seen gone takes no further key.
+// Clients that put keys of all partitions under one lease, or with a ttl, by puts and transactions.
+// In the simulator's true time, no key may expire early or late. A revoke must answer only when all
+// keys are gone, and a lease that was reported gone must accept no further key.
 #include <algorithm>
 #include <array>
 
@@ -26,19 +26,19 @@ class SpanningLeaseWorkload final : public SpanningWorkload {
   static constexpr std::size_t kActors = 3;
   static constexpr std::chrono::milliseconds kLongest{2'000};
 
-  /// What clients know of a lease, or of the life of a key with a ttl.
+  /// What clients know about the lifetime of a lease, or of a key with a ttl.
   struct Life {
-    LeaseId id = 0;  // 0 for a key's own life
+    LeaseId id = 0;  // 0 for a key with its own ttl
     std::chrono::milliseconds ttl{0};
-    Time promised{0};                  // it must last until this time
-    std::optional<Time> renewed{};     // upper bound of its last renewal; empty if unknown
+    Time promised{0};                  // the earliest time at which expiry is allowed
+    std::optional<Time> renewed{};     // latest possible time of the last renewal, if known
     std::optional<Time> revoked{};     // the start of a revocation that may have happened
-    std::optional<Span> known_gone{};  // the first answer that said it was gone
+    std::optional<Span> known_gone{};  // the first call that showed the lease to be gone
   };
   using LifePtr = std::shared_ptr<Life>;
 
   void act(Actor& actor) override {
-    // Below feature level 5 a lease is for one partition, and promises less.
+    // Wait for feature level 5. Below it, a lease covers one partition and has weaker guarantees.
     if (!has_spanned()) return span_all_partitions(actor);
     LifePtr& own = own_.at(actor.number);
     const std::uint64_t what = actor.random.between(1, 100);
@@ -162,7 +162,7 @@ class SpanningLeaseWorkload final : public SpanningWorkload {
     });
   }
 
-  /// Half of the keys are put again and again, and the others are left alone until they end.
+  /// Builds a put. Half of the keys are overwritten repeatedly; the others are left to expire.
   TxnOp new_put(Actor& actor, const LifePtr& life) {
     const std::string value = new_value();
     const bool alone = life && chance(actor.random, 500);
@@ -173,7 +173,7 @@ class SpanningLeaseWorkload final : public SpanningWorkload {
     return op;
   }
 
-  /// Puts keys that end with `life`, or that stay if it is null.
+  /// Puts keys with the lease or ttl of `life`, or permanent keys if `life` is null.
   void put(Actor& actor, const LifePtr& life) {
     const TxnOp first = new_put(actor, life);
     const auto then = [this, &actor, life, key = first.key](const Span& span, const auto& result) {
@@ -217,7 +217,7 @@ class SpanningLeaseWorkload final : public SpanningWorkload {
     await(actor, "txn", area(), world().request(actor.at, txn), then);
   }
 
-  // --- the ends of keys. No client of this workload removes a key.
+  // --- checks of key expiry. No client of this workload removes a key.
 
   void judge_cluster(const ClusterModel& model) override {
     for (const auto& [key, versions] : model.keys()) {
@@ -236,9 +236,9 @@ class SpanningLeaseWorkload final : public SpanningWorkload {
     }
   }
 
-  /// Checks the time of a key's expiry, which may wait for the lease's home and for a transaction,
-  /// in any partition. So under faults the bound counts from the healing, and allows for a Prepare
-  /// to time out.
+  /// Checks when a key expired. Expiry may wait for the lease's partition, and for a transaction in
+  /// any partition. So in a run with faults, the bound counts from the end of the faults, and
+  /// allows for a Prepare to time out.
   std::string check_end(const Life& life, const Change& put, const Change& end) {
     const Time ended = end.written_at;
     if (life.revoked && *life.revoked <= ended) return {};

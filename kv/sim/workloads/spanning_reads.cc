@@ -1,7 +1,7 @@
-// Clients that list, count, take views and backups, and read the past of all partitions while
-// others write. Each answer is the cluster's state at its revision. Until the first transaction
-// across partitions is decided, the cluster may be below feature level 5 and need not show a single
-// moment.
+// Clients that scan, count, take views and backups, and read old revisions of all partitions while
+// others write. Each answer must be the cluster's state at its revision. Until the first
+// transaction across partitions is decided, the cluster may be below feature level 5 and need not
+// show a consistent snapshot.
 #include <algorithm>
 
 #include "kv/sim/oracles/backup_items.h"
@@ -24,7 +24,7 @@ class SpanningReadWorkload final : public SpanningWorkload {
   struct Listing {
     ScanOptions options;
     KeyRange rest;                 // the keys that no page has covered yet
-    std::optional<Span> moment{};  // the page that took the present moment
+    std::optional<Span> moment{};  // the call that took the scan's current snapshot
     Revision revision = 0;
   };
 
@@ -80,7 +80,7 @@ class SpanningReadWorkload final : public SpanningWorkload {
     };
     std::vector<Errc> refusals;
     if (past != 0) refusals.push_back(Errc::kCompacted);
-    // Below feature level 5, a leader closes no revision that is far ahead of its own.
+    // Below feature level 5, a leader refuses to advance to a revision far ahead of its own.
     if (past != 0 && !has_spanned()) refusals.push_back(Errc::kBadRequest);
     await(actor, past != 0 ? "list of the past" : "list", area(),
           world().scan(actor.at, listing.options), then, refusals);
@@ -162,7 +162,7 @@ class SpanningReadWorkload final : public SpanningWorkload {
 
   // --- views and backups
 
-  /// A node that lacks a replica may refuse these calls.
+  /// Returns the errors with which a node that lacks a replica may refuse a view or a backup.
   [[nodiscard]] std::vector<Errc> refusals_without_replicas() {
     if (plan().calm && world().nodes() <= plan().replicas) return {};
     return {Errc::kBadRequest, Errc::kConfiguration, Errc::kNoLeader};

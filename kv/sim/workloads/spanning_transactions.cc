@@ -25,7 +25,7 @@ class SpanningTransactionWorkload final : public SpanningWorkload {
   static constexpr int kTries = 4;
   static constexpr std::uint64_t kAccounts = 5;
 
-  /// One request, over all the times that it is sent.
+  /// The state of one request across all its retries.
   struct PendingTask {
     Txn txn{};
     std::vector<std::string> receipts{};  // the logs may hold at most one of these values
@@ -52,7 +52,7 @@ class SpanningTransactionWorkload final : public SpanningWorkload {
     send(actor, task);
   }
 
-  // --- what all requests share
+  // --- helpers for all kinds of request
 
   /// Records one attempt, and returns the span of all the task's attempts so far.
   template <class T>
@@ -63,7 +63,7 @@ class SpanningTransactionWorkload final : public SpanningWorkload {
     return span.since(*task.first);
   }
 
-  /// Checks an answer. Empty results mean that the caller is not told the results.
+  /// Checks an answer. `seen.results` is empty for requests that return no per-operation results.
   void expect_answer(const Txn& txn, const Span& span, const TxnResult& seen) {
     for (const TxnOpResult& result : seen.results) {
       if (result.item) last_seen_[result.item->key] = *result.item;
@@ -128,9 +128,9 @@ class SpanningTransactionWorkload final : public SpanningWorkload {
     return items;
   }
 
-  /// Checks that some state no older than the call gives the refusal. A refusal closes no revision,
-  /// so a partition with a slow clock may afterwards write below the revisions that the refusal has
-  /// seen.
+  /// Checks that some state no older than the call produces the error. A refusal does not advance
+  /// the partitions' revisions, so a partition with a slow clock may afterwards write below the
+  /// revisions that the refused transaction saw.
   void expect_refusal(const Txn& txn, const Span& span, Errc code) {
     reached("spanning-txn-refused");
     expect_of_cluster(span, [txn, span, code](const ClusterModel& model) -> std::string {
@@ -270,7 +270,7 @@ class SpanningTransactionWorkload final : public SpanningWorkload {
           {Errc::kRevisionMismatch});
   }
 
-  // --- any transaction. A prefix or a range locks in every partition, so most name single keys.
+  // --- random transactions. Most use single keys, since a prefix or range locks in all partitions.
 
   Compare any_condition(Actor& actor) {
     raft::Random& random = actor.random;
@@ -347,7 +347,7 @@ class SpanningTransactionWorkload final : public SpanningWorkload {
       if (refused) expect_refusal(task->txn, whole, result.error().code);
       if (result) expect_answer(task->txn, whole, *result);
       if (result && result->replayed) reached("spanning-txn-replayed");
-      // A client whose answer came may send the transaction again all the same.
+      // Sometimes resend even after a success, to test the idempotency key.
       const bool again = result ? chance(actor.random, 300) : !refused;
       if (task->txn.idempotency_key.empty() || !again || task->tries == kTries) {
         expect_at_most_once(task, whole);
@@ -360,7 +360,7 @@ class SpanningTransactionWorkload final : public SpanningWorkload {
           {Errc::kNotANumber, Errc::kOutOfRange});
   }
 
-  // --- the bank
+  // --- transfers between bank accounts
 
   std::string account(std::uint64_t number) {
     return area().prefix + "bank/" + std::to_string(number % kAccounts);

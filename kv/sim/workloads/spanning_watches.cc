@@ -1,6 +1,6 @@
-// Clients that watch keys of all partitions while others write, and take their positions from node
-// to node. A batch must hold exactly the cluster's changes between its position and the revision
-// that it names, in revision order. Within one revision the order of different keys is free.
+// Clients that watch keys of all partitions while others write, and resume their watches at other
+// nodes. A batch must hold exactly the cluster's changes between the watch's position and the
+// batch's revision, in revision order. Within one revision, keys may come in any order.
 #include <algorithm>
 #include <array>
 #include <tuple>
@@ -69,12 +69,12 @@ class SpanningWatchWorkload final : public SpanningWorkload {
     bool watching = false;
     WatchOptions options;
     KeyRange range;
-    std::optional<Revision> position;  // empty until the watch has a place among the changes
-    WatchEvents told;                  // the events so far of the revision that the cursor is in
+    std::optional<Revision> position;  // empty until the watch's start revision is known
+    WatchEvents told;                  // the events received so far of the cursor's revision
     std::optional<Items> initial;      // the initial items so far, while they arrive
   };
 
-  /// Says whether a watcher has yet to be told of the last put of its keys.
+  /// Says whether a watcher has yet to receive the last put of its keys.
   [[nodiscard]] bool owes(const Actor& actor) const override {
     if (actor.number >= kWatchers) return false;
     const Watcher& watcher = watchers_.at(actor.number);
@@ -139,7 +139,7 @@ class SpanningWatchWorkload final : public SpanningWorkload {
     const auto then = [this, &actor, &watcher](const Span& span, const Result<EventBatch>& result) {
       rest(actor);
       if (refused_with(result, Errc::kCompacted)) compacted(watcher, span);
-      // A watch that was refused below feature level 5 has not begun, and is owed nothing.
+      // Reset a watch that was compacted, or that never began because the feature level is below 5.
       if (refused_with(result, Errc::kCompacted) ||
           (refused_with(result, Errc::kCrossPartition) && !watcher.position))
         watcher = {};
@@ -177,7 +177,7 @@ class SpanningWatchWorkload final : public SpanningWorkload {
     if (!batch.events.empty() && watcher.options.key.empty()) worked(area());
     if (std::string wrong = check_order_and_cursors(watcher.options, batch.events); !wrong.empty())
       fail(span, wrong);
-    // Where a watch from now on begins is the node's choice.
+    // Without a position, the node chooses the start revision, so infer it from the batch.
     const bool from_now = !watcher.position;
     const Revision after = watcher.position.value_or(
         batch.events.empty() ? batch.revision : revision_of_event(batch.events.front()) - 1);
@@ -196,7 +196,7 @@ class SpanningWatchWorkload final : public SpanningWorkload {
     go_on_behind(actor, watcher, batch, events);
   }
 
-  /// Checks that a watch from now on shows no write answered before, and skips no later write.
+  /// Checks that a watch without a start revision begins after earlier writes, before later ones.
   static std::string check_beginning(const ClusterModel& model, const Span& span,
                                      const KeyRange& range, Revision after) {
     for (const ClusterModel::Change& change : model.between(0, after))
@@ -205,8 +205,8 @@ class SpanningWatchWorkload final : public SpanningWorkload {
     return check_present(model, span, range, after);
   }
 
-  /// Continues by the batch's cursor, by its revision, or by an event's cursor, like a client that
-  /// has lost the rest of a stream.
+  /// Chooses where the watch resumes: at the batch's cursor, at its revision, or at an event's
+  /// cursor, like a client that has lost the rest of a stream.
   void go_on_behind(Actor& actor, Watcher& watcher, const EventBatch& batch,
                     const WatchEvents& events) {
     watcher.position = watcher.options.after = batch.revision;
@@ -226,8 +226,8 @@ class SpanningWatchWorkload final : public SpanningWorkload {
       if (revision_of_event(events[i]) == revision) watcher.told.push_back(events[i]);
   }
 
-  /// Checks a kCompacted. Watchers share a search among the peers, so a call's length does not show
-  /// which peers it reached.
+  /// Checks that kCompacted is justified. It examines only the asked node's event log: watchers
+  /// share a search among peers, so a call's duration does not show which peers it reached.
   void compacted(const Watcher& watcher, const Span& span) {
     reached("spanning-watch-compacted");
     if (!events_may_be_gone(std::nullopt, watcher.position.value_or(0)))

@@ -1,6 +1,6 @@
-// Clients of transactions. Each answer must be what the transaction gives on the state just before
-// its place in the log, and that place lies within the call: together this is strict
-// serializability. The accounts of a bank must add up to zero whatever the log says.
+// Clients that run transactions. Each answer must match running the transaction on the state just
+// before its log entry, and that entry must commit during the call. Together this is strict
+// serializability. Independently of the log, the accounts of a bank must add up to zero.
 #include <algorithm>
 #include <array>
 #include <cstdlib>
@@ -77,7 +77,7 @@ class TransactionWorkload final : public Workload {
   static constexpr int kTries = 4;
   static constexpr std::uint64_t kAccounts = 3;
 
-  /// One transaction, over all the times that it is sent.
+  /// The state of one transaction across all its retries.
   struct PendingTask {
     KeyArea& area;
     Txn txn{};
@@ -99,9 +99,9 @@ class TransactionWorkload final : public Workload {
     send(actor, task);
   }
 
-  // --- any transaction
+  // --- random transactions
 
-  /// Compares with what some client saw last, so that equality is common.
+  /// Returns a random condition. It uses the last item seen by any client, so equality is common.
   Compare any_condition(Actor& actor, const KeyArea& area) {
     raft::Random& random = actor.random;
     Compare compare{.key = pick_key(actor, area)};
@@ -113,7 +113,7 @@ class TransactionWorkload final : public Workload {
     compare.number = numbers.at(static_cast<std::size_t>(compare.field));
     if (compare.field == Compare::Field::kValue) compare.value = seen.value;
     if (compare.field == Compare::Field::kValue && chance(random, 400)) {
-      // Compilers evaluate arguments in different orders, so one call must not draw twice.
+      // Draw this number first: the order in which arguments are evaluated differs by compiler.
       const auto number = static_cast<std::int64_t>(random.between(0, 8)) - 6;
       compare = Compare::value_as_number(chance(random, 900) ? area.prefix + "n" : compare.key,
                                          compare.relation, number);
@@ -178,7 +178,7 @@ class TransactionWorkload final : public Workload {
       if (refused_with(result, Errc::kNotANumber) || refused_with(result, Errc::kOutOfRange))
         expect_refusal(*task, whole, result.error());
       if (result) expect_answer(task->txn, task->area, whole, *result);
-      // A client whose answer came may send the transaction again all the same.
+      // Sometimes resend even after a success, to test the idempotency key.
       const bool again = result ? chance(actor.random, 300) : is_trouble(result.error());
       if (!keyed || !again || task->tries == kTries) return finish(actor, task, whole);
       reached("txn-sent-again");
@@ -230,7 +230,7 @@ class TransactionWorkload final : public Workload {
     rest(actor);
   }
 
-  // --- the bank
+  // --- transfers between bank accounts
 
   /// Reads the accounts and then writes two of them if neither has changed. Every attempt goes
   /// under one idempotency key, so the money moves once even if an attempt's fate is unknown.

@@ -1,5 +1,5 @@
-// Clients that ask how many keys and bytes there are below a prefix. The counters must say what
-// counting the items says, at some moment of the call.
+// Clients that ask how many keys and bytes there are below a prefix. The answer must match a count
+// of the items at some point during the call.
 #include <algorithm>
 #include <array>
 

@@ -1,7 +1,7 @@
-// Clients that watch while others write, and take their positions from node to node. A batch must
-// hold exactly the changes that the whole log has between its position and the revision that it
-// names. So events are ordered, unique and complete, those of a revision come together, and
-// progress never runs ahead of them (hazards K8 and K9).
+// Clients that watch while others write, and resume their watches at other nodes. A batch must hold
+// exactly the final log's changes between the watch's position and the batch's revision. So events
+// are ordered, unique and complete, those of a revision come together, and progress reports never
+// run ahead of them (hazards K8 and K9).
 #include <algorithm>
 #include <array>
 
@@ -21,7 +21,7 @@ bool is_watched(const WatchOptions& watch, const Model::Change& change) {
   return change.key >= watch.start && change.key < watch.end;
 }
 
-/// Returns the changes that a batch must tell, with revisions above `after` and up to `until`.
+/// Returns the changes that a batch must contain, with revisions above `after` and up to `until`.
 std::vector<Model::Change> changes_owed(const WatchOptions& watch, const Model& model,
                                         Revision after, Revision until) {
   std::vector<Model::Change> owed;
@@ -85,11 +85,11 @@ class WatchWorkload final : public Workload {
   struct Watcher {
     KeyArea* area = nullptr;  // null before its first watch
     WatchOptions options;
-    std::optional<Revision> position;  // empty while it watches from now on
+    std::optional<Revision> position;  // empty until the watch's start revision is known
     NodeId told_by = 0;
   };
 
-  /// Says whether a watcher has yet to be told of the last write.
+  /// Says whether a watcher has yet to receive the last write.
   [[nodiscard]] bool owes(const Actor& actor) const override {
     if (actor.number >= kWatchers) return false;
     const Watcher& watcher = watchers_.at(actor.number);
@@ -102,7 +102,7 @@ class WatchWorkload final : public Workload {
     if (!watcher.area || (!stopped() && chance(actor.random, 80))) watch_anew(actor, watcher);
     // At the end, use full batches: tiny ones could not carry a long backlog in the time left.
     if (stopped()) watcher.options.bytes_max = WatchOptions().bytes_max;
-    // A slow watcher falls behind what nodes hold in memory.
+    // Pause one watcher at times, so that it needs events that nodes no longer hold in memory.
     if (actor.number == 0 && !scene().healed_at && chance(actor.random, 100))
       return after(between(actor.random, Time(0), Time(2'000'000)),
                    [this, &actor] { rest(actor); });
@@ -128,8 +128,8 @@ class WatchWorkload final : public Workload {
     options.latest = !options.only && !options.previous && chance(random, 200);
     if (chance(random, 400)) options.bytes_max = random.between(1, 400);
     if (area.answered.empty() || chance(random, 300)) return;
-    // Skip revision 0, which a delete gets in a partition without changes: it asks for the oldest
-    // event kept.
+    // Skip revision 0, which a delete gets in a partition without changes. A watch after 0 would
+    // start at the oldest event kept.
     if (const Revision after = area.answered[random.next() % area.answered.size()].second)
       watcher.position = options.after = after;
   }
@@ -155,7 +155,7 @@ class WatchWorkload final : public Workload {
 
   void told(Actor& actor, Watcher& watcher, const Span& span, const EventBatch& batch) {
     count(watcher, span, batch);
-    // Where a watch from now on begins is the node's choice.
+    // Without a position, the node chooses the start revision, so infer it from the batch.
     const Revision after = watcher.position.value_or(
         batch.events.empty() ? batch.revision : batch.events.front().item.mod_revision - 1);
     if (!watcher.position && after < watcher.area->newest_before(span.begin))
@@ -177,7 +177,7 @@ class WatchWorkload final : public Workload {
     if (std::ranges::any_of(batch.events, &kv::Event::expired)) reached("watch-expiries");
   }
 
-  /// Checks that in a calm run an event wakes its watcher long before the wait is over.
+  /// Checks that, in a run without faults, an event wakes its watcher well before the poll ends.
   [[nodiscard]] std::string check_prompt(const Span& span, const EventBatch& batch,
                                          const Model& model) const {
     if (!plan().calm || batch.events.empty()) return {};
@@ -187,8 +187,8 @@ class WatchWorkload final : public Workload {
     return late > Time(400'000) ? "was woken " + in_ms(late) + " after its event" : "";
   }
 
-  /// Continues by the batch's cursor, by its revision, or by an event's cursor, like a client that
-  /// has lost the rest of a stream.
+  /// Chooses where the watch resumes: at the batch's cursor, at its revision, or at an event's
+  /// cursor, like a client that has lost the rest of a stream.
   void go_on_behind(Actor& actor, Watcher& watcher, const EventBatch& batch) {
     watcher.position = watcher.options.after = batch.revision;
     watcher.options.cursor.clear();
@@ -231,7 +231,8 @@ class WatchWorkload final : public Workload {
                : 0;
   }
 
-  /// Returns a member whose replica has retired, and whose events reach up to a present replica's.
+  /// Returns a former replica's node that has the events from `position` up to those that a current
+  /// replica keeps, or 0.
   NodeId former_holder(raft::GroupId group, Revision position) {
     Revision kept_from = UINT64_MAX;
     std::vector<NodeId> others;

@@ -13,7 +13,7 @@ namespace cairn::kv::sim {
 
 namespace {
 
-/// The calls of workloads are numbered apart from those of the plain clients.
+/// The first call number of the workloads, far above those of the plain clients.
 constexpr std::uint64_t kFirstWorkloadCall = 1'000'000'000;
 
 std::string item_text(const std::optional<Item>& item) {
@@ -72,7 +72,8 @@ void Workload::begin() {
   for (Actor& actor : actors_) rest(actor);
 }
 
-/// The tags differ from seed to seed, since some parts of the hash ring hardly ever move.
+/// Has the ledger track each area across resharding. The tags vary with the seed, since some parts
+/// of the hash ring hardly ever move.
 void Workload::follow_areas() {
   for (KeyArea& area : areas_) {
     if (const std::size_t end = area.prefix.find('}'); end != std::string::npos)
@@ -198,7 +199,7 @@ void Workload::close(Actor& actor, Span& span, const std::optional<Error>& error
   if (!error) return tell(span, kOk);
   tell(span, error->committed == Committed::kNo ? kRefused : kUnknown, &*error);
   if (std::ranges::count(refusals, error->code) != 0) return;
-  // Even a calm cluster takes a moment to reach its level, and may have no room for further keys.
+  // These errors occur even without faults: before the feature level is reached, or at a key limit.
   const bool in_calm = error->code == Errc::kUpgradePending || error->code == Errc::kOverloaded;
   const bool allowed = is_trouble(*error) && (!plan().calm || in_calm);
   if (!allowed && !excuses(span, *error)) fail(span, error->message());
@@ -249,9 +250,9 @@ Time Workload::committed_at(raft::GroupId group, raft::Index index) const {
   return scene_.ledger.entry(group, index).at;
 }
 
-/// The promise is 2 s and 0.1 % of the ttl, plus the time without a leader and 1 s for each change
-/// of leader. A new leader counts only once it has applied its log, since nobody can renew a lease
-/// before. While faults strike, a long silence of the log counts as time without a leader.
+/// Expiry may be late by 2 s and 0.1 % of the ttl, plus the time without a leader and 1 s for each
+/// change of leader. A new leader counts only once it has applied its log, since nobody can renew a
+/// lease before. During faults, a long gap between commits counts as time without a leader.
 Time Workload::latest_end(raft::GroupId group, Time from, Time ttl, Time until) const {
   Time latest = from + ttl + ttl / 1000 + std::chrono::seconds{2};
   // A key that moves may depend on the leaders of any group, one after the other.
@@ -282,7 +283,7 @@ Time Workload::delay_by_leaders(raft::GroupId group, Time from, Time until) cons
 }
 
 bool Workload::events_may_be_gone(std::optional<raft::GroupId> group, Revision position) const {
-  // Where keys move, their events may lie in any group.
+  // In runs that reshard, a snapshot of any group counts, since a key's events may be in any group.
   const auto covers_it = [&](const auto& snapshot) {
     return (!group || plan().reshards() || snapshot.first == *group) && position <= snapshot.second;
   };
@@ -292,7 +293,7 @@ bool Workload::events_may_be_gone(std::optional<raft::GroupId> group, Revision p
          std::ranges::any_of(scene_.snapshots_upto, covers_it);
 }
 
-/// Excludes nodes whose disk has had a fault: their log may learn of a gap only from a read.
+/// Returns false after a disk fault, since the event log may not notice a gap until it is read.
 bool Workload::holds_events(NodeId node, raft::GroupId group, Revision position) {
   if (scene_.struck_disks.contains(node) || node > world().nodes() || !world().running(node))
     return false;

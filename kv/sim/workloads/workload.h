@@ -1,6 +1,5 @@
 // A workload is a few simulated clients of one feature together with the oracle of that feature.
-// Each answer leaves a check behind, and the checks are run at the end against the model of the
-// log.
+// Each answer registers a check, which runs at the end against the model of the log.
 #pragma once
 
 #include <cstdint>
@@ -44,8 +43,8 @@ struct Scene {
 };
 
 /// A prefix with a {tag}, so that all keys below it are in one partition. Only the area of a
-/// SpanningWorkload has no tag, and its `group` means nothing. Where keys move, `group` names a
-/// lineage.
+/// SpanningWorkload has no tag, and its `group` means nothing. In runs that reshard, `group` is an
+/// id from Ledger::follow() that stands for whichever group owns the tag at the time.
 struct KeyArea {
   std::string prefix;
   raft::GroupId group = 0;
@@ -67,11 +66,11 @@ struct Span {
   raft::GroupId group = 0;
   Time begin{0}, end{0};
   raft::Index commit_at_begin = 0, commit_at_end = 0;
-  /// The call may span partitions: when it began, its node had the level for that, and all groups
-  /// had been seen with it.
+  /// Set if the call may span partitions: when it began, its node was at kSpanningLevel, and all
+  /// groups had been seen at that level.
   bool may_span = false;
 
-  /// Returns this span as the last attempt of an operation that began with `first`.
+  /// Returns this span extended back to the start of `first`, the operation's first attempt.
   [[nodiscard]] Span since(const Span& first) const;
   [[nodiscard]] std::string text() const;
 };
@@ -85,18 +84,18 @@ class Workload {
   Workload& operator=(const Workload&) = delete;
   virtual ~Workload() = default;
 
-  /// Sets the clients to work. The cluster is founded and all of its nodes run.
+  /// Starts the clients. The cluster must be bootstrapped, with all of its nodes running.
   void begin();
   /// Lets each client finish what it is doing.
   void stop() { stopped_ = true; }
   [[nodiscard]] bool idle() const { return at_work_ == 0; }
   /// Says whether the feature has worked in each of the workload's areas since the faults ended.
   [[nodiscard]] bool served() const;
-  /// Says whether the feature waits for the newest level, which a member that is down holds back.
+  /// Says whether the workload needs the newest feature level, which a member that is down blocks.
   [[nodiscard]] virtual bool needs_newest_level() const { return false; }
   /// Returns how long the cluster must run on after the last call before it is judged.
   [[nodiscard]] virtual Time aftermath() const { return Time(0); }
-  /// Fails the world for each answer that was wrong.
+  /// Runs the registered checks, and fails the run for each wrong answer.
   void judge(const Models& models);
   [[nodiscard]] const char* oracle() const { return oracle_; }
 
@@ -105,31 +104,31 @@ class Workload {
     std::size_t number = 0;
     NodeId at = 1;
     raft::Random random{0};
-    bool failed = false;  // its last call met trouble
+    bool failed = false;  // the last call failed, so the actor backs off
   };
 
-  /// `oracle` is the prefix of the workload's failure messages, and `folder` that of its keys. A
-  /// probe is listed even if it is never reached.
+  /// `oracle` is the prefix of the workload's failure messages, and `folder` the prefix of its
+  /// keys. `probes` names its coverage counters, which are reported even if they stay 0.
   Workload(Scene& scene, const char* oracle, const std::string& folder, std::size_t actors,
            std::initializer_list<const char*> probes);
 
-  /// Does one thing, with any number of calls, and then calls rest().
+  /// Performs the actor's next action, with any number of calls, and then calls rest().
   virtual void act(Actor& actor) = 0;
   /// Says whether the actor must go on although the workload was stopped.
   [[nodiscard]] virtual bool owes(const Actor&) const { return false; }
   /// Says whether the workload's calls use the history, the events or the leases of their keys.
   /// Keys that have moved leave those with their former owners.
   [[nodiscard]] virtual bool needs_former_owners() const { return true; }
-  /// Judges what no single answer shows.
+  /// Checks properties of the whole history, which no single answer shows.
   virtual void judge_together(const Models&) {}
   /// Says whether any call of this workload may fail in this way, beyond what is_trouble() allows.
   [[nodiscard]] virtual bool excuses(const Span&, const Error& error) const;
-  /// Replaces the tagged areas by this one. Only constructors call it.
+  /// Replaces the default key areas by `area`. Only constructors call it.
   void use_only(KeyArea area);
 
   /// Waits for a call that was just made at the actor's node, and then calls
-  /// `then(const Span&, const Result<T>&)`. After trouble the actor turns to another node. An error
-  /// that is no trouble fails the run unless it is one of the `refusals`.
+  /// `then(const Span&, const Result<T>&)`. An error outside `refusals` makes the actor pick a node
+  /// anew, and fails the run unless is_trouble() or excuses() allows it.
   template <class T, class Then>
   void await(Actor& actor, const char* what, const KeyArea& area, const CallPtr<T>& call, Then then,
              std::vector<Errc> refusals = {}) {
@@ -142,7 +141,7 @@ class Workload {
   }
   void rest(Actor& actor);
   void after(Time pause, std::function<void()> then);
-  /// Makes a write of a random kind in the area, and rests.
+  /// Makes a random write in the area, and then schedules the actor's next action.
   void scribble(Actor& actor, KeyArea& area);
 
   void expect(const Span& span, Check check) { checks_.emplace_back(span, std::move(check)); }
@@ -155,17 +154,17 @@ class Workload {
   [[nodiscard]] KeyArea& pick_area(Actor& actor);
   [[nodiscard]] static std::string pick_key(Actor& actor, const KeyArea& area);
   void pick_node(Actor& actor);
-  /// Returns a value that no other write of the run has, and that is no part of another.
+  /// Returns a value that is unique in the run, and is not a substring of any other value.
   [[nodiscard]] std::string new_value();
   /// Returns the moment at which the first node knew that the entry was committed.
   [[nodiscard]] Time committed_at(raft::GroupId group, raft::Index index) const;
-  /// Returns the latest moment at which something may end whose ttl began no later than `from`,
-  /// given the leaders that the group had until `until`.
+  /// Returns the latest allowed expiry time for a ttl that began no later than `from`, given the
+  /// group's changes of leader up to `until`.
   [[nodiscard]] Time latest_end(raft::GroupId group, Time from, Time ttl, Time until) const;
 
-  /// Says whether events may be missing: if the nodes keep few of them, if a snapshot of `group`
-  /// (or of any group, without one) reaches beyond the watcher's position, or after trouble with a
-  /// disk.
+  /// Says whether events after `position` may be missing: the nodes keep few events, a replica of
+  /// `group` (of any group, if nullopt) has installed a snapshot that covers `position`, or a disk
+  /// has had a fault.
   [[nodiscard]] bool events_may_be_gone(std::optional<raft::GroupId> group,
                                         Revision position) const;
   /// Says whether the node is a replica that holds all of the group's events after `position`.
@@ -217,7 +216,7 @@ template <class T>
 /// Formats a time for a failure's text.
 [[nodiscard]] std::string in_ms(Time time);
 
-// These return what is wrong, or an empty string.
+// The check_ functions below return what is wrong, or an empty string.
 
 /// Checks that the state after entry `index`, the answer's source, was current during the call.
 [[nodiscard]] std::string check_fresh(const Span& span, const Model& model, raft::Index index);

@@ -10,8 +10,8 @@
 namespace cairn::kv::sim {
 namespace {
 
-/// Says whether the level is held back by a member that is down. A damaged node is not started
-/// again, and an upgrade cannot end without it.
+/// Says whether a member that is down keeps the feature level from rising. A damaged node is not
+/// restarted, and an upgrade cannot finish without it.
 bool level_waits_for_dead_member(World& world) {
   const auto runs = [&world](NodeId id) { return id <= world.nodes() && world.running(id); };
   const auto is_upgraded = [&world](NodeId id) {
@@ -25,7 +25,7 @@ bool level_waits_for_dead_member(World& world) {
 }  // namespace
 
 Workloads::Workloads(World& world, const Plan& plan, Ledger& ledger) : scene_{world, plan, ledger} {
-  // These are in the order of WorkloadKind.
+  // The workload factories, in the order of WorkloadKind.
   static constexpr std::array kMakers{make_transaction_workload,
                                       make_past_workload,
                                       make_list_workload,
@@ -107,7 +107,7 @@ void Workloads::await_transactions() {
   constexpr std::chrono::seconds kTimeout{30};
   World& world = scene_.world;
   if (!scene_.plan.spans_partitions()) return;
-  // Require two clean looks in a row, because a replica that is just applying an entry is skipped.
+  // Require two clean checks in a row, because a check skips replicas with unapplied entries.
   const Time deadline = world.now() + kTimeout;
   for (int clean = 0; clean < 2 && world.failures().empty();) {
     const std::string unfinished = find_unfinished();

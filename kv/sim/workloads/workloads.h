@@ -1,4 +1,4 @@
-// Runs all workloads that a run's plan names, from their first call to their judgement.
+// Runs all workloads in a run's plan, from their first call to their final checks.
 #pragma once
 
 #include <cstdint>
@@ -17,14 +17,14 @@ class Workloads final : public Observer {
   Workloads(World& world, const Plan& plan, Ledger& ledger);
 
   void begin();
-  /// Clients may ask this node too.
+  /// Adds a node to those that clients may call.
   void also(NodeId node) { scene_.nodes.push_back(node); }
-  /// The faults have ended and these nodes are healed. Fails the world unless every feature works
-  /// again soon, and every call gets its answer.
+  /// Stops the workloads after the faults have ended. Fails the run unless every feature soon works
+  /// again at the `healed` nodes, and every call gets its answer.
   void serve_and_stop(const std::set<NodeId>& healed);
   /// Lets time pass until everything with a ttl must have ended.
   void await_aftermath();
-  /// Fails the world unless every transaction across partitions is soon finished and forgotten.
+  /// Fails the run unless all cross-partition transactions soon finish and their records are gone.
   void await_transactions();
   void judge(const Models& models);
   void on_fault(const FaultEvent& event) override;

@@ -1,5 +1,5 @@
-// Calls that arrive at random at a given rate, whether or not earlier ones have been answered.
-// Unlike clients that wait for their answers, they show how long a call waits for its round.
+// An open-loop load: calls arrive at random at a given rate, without waiting for earlier answers.
+// Unlike closed-loop clients, it shows how long a call waits for the next batch to begin.
 #pragma once
 
 #include <algorithm>
@@ -12,7 +12,7 @@
 
 namespace cairn::kv::sim {
 
-/// What became of the calls of one run.
+/// The latencies and failures of the calls of one run_arrivals().
 struct Arrivals {
   std::vector<Time> latencies;  // of the calls that succeeded, ascending
   std::size_t failed = 0;

@@ -1,5 +1,5 @@
-// Links with a rate. A connection hands its link one slice at a time, so a large frame holds up
-// what follows on its own connection, and only shares the link with other connections.
+// Simulates links with limited bandwidth. A connection sends one slice at a time, so a large frame
+// blocks later frames of its own connection, but only shares bandwidth with other connections.
 #include <algorithm>
 #include <numeric>
 
