@@ -9,7 +9,8 @@
 namespace cairn::kv {
 namespace {
 
-/// A run of deleted keys is reported if passing it took so many steps. A jump counts as several.
+/// A run of tombstones is reported as garbage if skipping it took at least this many steps. A seek
+/// past a known run counts as kStepsPerJump steps.
 constexpr std::uint64_t kStepsPerReportedRun = 64;
 constexpr std::uint64_t kStepsPerJump = 24;
 constexpr std::size_t kFetchedAheadBytes = 256;
@@ -60,7 +61,7 @@ void Cursor::next() {
   const ReadAhead ahead;
   buffered_ ? tables_->next() : step(Way::kUp);
   settle(Way::kUp);
-  // The next records follow in the same block, which is seldom in the processor's cache.
+  // Prefetch the next records, which follow in the same block and are seldom in the CPU cache.
   if (valid_) fetch_memory(value_.data() + value_.size() + kFetchedAheadBytes, value_.size() + 64);
 }
 
@@ -76,9 +77,9 @@ void Cursor::place(Way way, std::string_view key) {
   way == Way::kUp ? tables_->seek(key) : tables_->seek_below(key);
 }
 
-/// Everybody who stands at the present key leaves it.
+/// Advances each underlying iterator that is positioned at the current key.
 void Cursor::step(Way way) {
-  // The present key of a scan is mostly the tables' own, which spares comparing its bytes.
+  // Compare pointers first: in a scan, `key_` usually points at the table iterator's own key.
   const auto is_present = [this](std::string_view key) {
     return key.data() == key_.data() || key == key_;
   };
@@ -143,7 +144,8 @@ bool Cursor::pick_nearest(Way way) {
   return valid_ && removed;
 }
 
-/// Deleted keys lie in the write buffer, which keeps them in place while the moment lives.
+/// Skips a run of tombstones. The views `first` and `last` stay valid, because they point into the
+/// write buffer, which the cursor's snapshot keeps in place.
 void Cursor::pass_deleted(Way way) {
   const std::string_view first = key_;
   std::string_view last;
@@ -159,7 +161,7 @@ void Cursor::pass_deleted(Way way) {
       ++steps;
     }
   } while (pick_nearest(way));
-  // After an error the tables may have live keys that the walk has not seen.
+  // Do not report the run after a read error: the tables may have live keys that were missed.
   if (steps < kStepsPerReportedRun || !moment_->reports || !passed()) return;
   database_.garbage_.saw_run({std::string(std::min(first, last)), key_after(std::max(first, last))},
                              moment_->buffer.at);

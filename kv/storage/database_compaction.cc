@@ -19,14 +19,15 @@ namespace {
 
 /// Bounds the search for a range's end. It is longer than any key of the database.
 constexpr std::size_t kRangeEndBytesMax = 8u << 10;
-/// A sweep takes about so many samples of this size, at least the stride apart.
+/// A sweep takes about kSweepSamples samples of the tables, at least kSweepStrideBytesMin apart.
 constexpr std::uint64_t kSweepSamples = 256, kSweepSampleBytes = 256u << 10;
 constexpr std::uint64_t kSweepStrideBytesMin = 1u << 20, kSweepStepBytes = 16u << 20;
-/// LevelDB measures a range only to within a block of each table that it begins or ends in.
+/// The error allowed in LevelDB's size estimate of a range: up to a block per table at either end.
 constexpr std::uint64_t kRangeSizeErrorBytes = 64u << 10;
 
-/// The first byte of CompactionStep::next. Moving values leaves garbage in the value files, and
-/// collecting those leaves outdated places in the tables, hence the order.
+/// The compaction phases, stored as the first byte of CompactionStep::next. They run in this order
+/// because moving values leaves garbage in the value files, and collecting that garbage leaves
+/// stale value pointers in the tables.
 constexpr char kPlacingPhase = '1', kCollectingPhase = '2', kMergingPhase = '3';
 
 KeyRange keys_from(const std::string& start, const std::optional<std::string>& end = std::nullopt) {
@@ -40,8 +41,8 @@ std::uint64_t table_bytes_between(leveldb::DB& db, leveldb::Slice from, leveldb:
   return bytes;
 }
 
-/// Finds the key that lies about `bytes` of tables after `from`; none if less is left. It bisects
-/// over the tables' indexes, because an iterator would skip the deleted keys that take the room.
+/// Returns the key about `bytes` of table data after `from`, or nullopt if less is left. It bisects
+/// the tables' indexes, because an iterator would skip deleted keys, which also take space.
 std::optional<std::string> end_of_range(leveldb::DB& db, const std::string& from,
                                         std::uint64_t bytes) {
   if (table_bytes_between(db, from, slice(kPastAllKeys)) <= bytes) return std::nullopt;
@@ -136,7 +137,8 @@ bool Database::between_flushes(const std::function<void()>& work) {
   return (env_->has_executor() ? flusher_.between_rounds(run) : run()).ok();
 }
 
-/// A snapshot that the DeletionGuard held for split keys has kept garbage. A flush ends it.
+/// Compacts the range. If a snapshot held by the DeletionGuard kept garbage alive, flushes to
+/// release that snapshot and compacts again.
 leveldb::Status Database::compact_tables(leveldb::Slice begin, leveldb::Slice end,
                                          const std::set<std::string>& touched_keys) {
   const auto compact_once = [&] { return compact_range(*db_, begin, end, touched_keys); };
@@ -147,7 +149,7 @@ leveldb::Status Database::compact_tables(leveldb::Slice begin, leveldb::Slice en
   return flusher_.between_rounds(compact_once);
 }
 
-/// The range may begin within a table of the bottom level, so its first key is touched as well.
+/// Compacts `keys`. Also rewrites the start key, as the range may begin in a bottom-level table.
 EngineResult<void> Database::compact(const KeyRange& keys) {
   if (failed() || !env_->has_executor()) return EngineError::kFailed;
   const std::uint64_t unseen = garbage_.batches_before_views();
@@ -188,7 +190,8 @@ EngineResult<TableSurvey> Database::survey(const KeyRange& keys, std::uint64_t b
   return found;
 }
 
-/// Compacts the range from which values have left at once, so that they are not stored twice.
+/// Moves misplaced values between the tables and the value files. If many bytes left the tables,
+/// compacts the range at once, so that the values are not stored twice.
 EngineResult<CompactionStep> Database::place_values(const std::string& from, std::uint64_t bytes) {
   if (placement().threshold == 0 && values_.empty()) return CompactionStep();
   EngineResult<TableSurvey> found =
@@ -264,7 +267,7 @@ EngineResult<std::optional<std::string>> Database::sweep(const std::string& from
     step = place_values(from, kSweepStepBytes);
   } else if (seeks_garbage && table_bytes(keys_from(from, sample->next)) >
                                   sample->needed_bytes * 3 / 2 + kRangeSizeErrorBytes) {
-    flusher_.run_round();  // Compression begins with a flush.
+    flusher_.run_round();  // Newly allowed compression takes effect only at a flush.
     step = merge_tables(from, kSweepStepBytes);
   } else if (const auto& next = sample->next) {
     const std::uint64_t stride = std::max(all_table_bytes() / kSweepSamples, kSweepStrideBytesMin);
