@@ -1,5 +1,6 @@
-// The giver's sessions at the receiver of a handover. Their records arrive in any order and keep
-// changing, so they are kept apart from the receiver's sessions until the receiver accepts.
+// The receiving group's copies of the giving group's sessions during a handover of keys. Their
+// records arrive in any order and keep changing, so they are kept apart from the receiver's
+// sessions until the receiver accepts.
 #pragma once
 
 #include <cstdint>
@@ -33,7 +34,8 @@ class SessionCopies {
 
   const std::string prefix_;
   StateHash& hash_;
-  std::map<std::string, std::uint64_t> words_;  // by the giver's space and key, so heads are first
+  /// State hash words by the giver's space and key, so session heads sort before answers.
+  std::map<std::string, std::uint64_t> words_;
 };
 
 }  // namespace cairn::kv

@@ -19,8 +19,8 @@ struct SessionRecord {
   std::uint64_t principal = 0;
   std::uint64_t active_ms = 0;
   std::uint64_t acknowledged = 0;
-  /// For these keys the session counts as expired. Their owner lacked the session at a handover,
-  /// and so may have forgotten which of its commands were executed.
+  /// For these keys the session counts as expired. Their group lacked the session at a handover,
+  /// and so may have forgotten which of the session's commands were executed.
   HashRanges excluded{};
 };
 
@@ -29,7 +29,7 @@ struct SessionRecord {
 [[nodiscard]] std::string session_suffix(std::uint64_t client);
 [[nodiscard]] std::uint64_t session_word(std::uint64_t client, const SessionRecord& head);
 
-/// Says whether a record of the table belongs to SessionCopies.
+/// Says whether a record of the sessions table belongs to SessionCopies.
 [[nodiscard]] inline bool is_session_copy(Space space, std::string_view key) {
   return space == Space::kSessionAnswer &&
          (key.size() == 1 + kSessionKeyBytes || key.size() == 1 + kSessionAnswerKeyBytes);

@@ -20,7 +20,7 @@
 namespace cairn::kv {
 namespace {
 
-/// An entry expires up to this many sessions. It opens at most one, so expiry keeps up.
+/// Sessions that one log entry may expire. An entry opens at most one session, so expiry keeps up.
 constexpr int kExpiredSessionsPerEntryMax = 2;
 
 class Sessions final : public Table {
@@ -59,8 +59,8 @@ class Sessions final : public Table {
     kReplay,        // executed before: stored_answer() has the answer
     kUnknown,       // no such session, or it expired: never execute
     kStale,         // at or below what the client acknowledged: never execute, nobody waits for it
-    kMalformed,     // numbers that contradict each other
-    kBeyondWindow,  // too many unacknowledged: not now
+    kMalformed,     // the sequence is 0, or not above the stamp's `acknowledged`
+    kBeyondWindow,  // too many unacknowledged commands: the client must retry later
   };
   struct Stored {
     std::uint64_t sequence = 0;
@@ -81,10 +81,10 @@ class Sessions final : public Table {
   /// Opens or refreshes a session, or returns why it cannot.
   std::optional<Answer> open(std::uint64_t client, std::uint64_t principal, std::uint64_t now_ms,
                              Changes& changes);
-  /// Makes room for one more session, or returns the bound that is in the way.
+  /// Makes room for one more session, or returns the limit that prevents it.
   std::optional<HoldingBound> make_room(std::uint64_t principal, std::uint64_t now_ms,
                                         Changes& changes);
-  /// Judges a stamped command and notes the client as active and what it acknowledged.
+  /// Classifies a command by its stamp. Also records the client's activity and acknowledgement.
   Verdict check(const SessionStamp& stamp, std::uint64_t principal, std::uint64_t window,
                 std::uint64_t now_ms, Changes& changes);
   /// Stores the answer of a command that check() called new.
@@ -118,13 +118,13 @@ auto after(Answers& answers, std::uint64_t sequence) {
                           [](std::uint64_t s, const auto& stored) { return s < stored.sequence; });
 }
 
-/// Passes a command on unless an outdated map routed it. This check follows the session's check,
-/// because a repeat must get its stored answer in any epoch.
+/// Passes a command to the next table unless a stale partition map routed it. This check follows
+/// the session's check, because a repeat must get its stored answer in any epoch.
 EngineResult<Answer> in_epoch(Applying& entry) {
   const OwnershipPtr& ownership = entry.group.ownership;
   if (!ownership) {
-    // Below level 5 the epochs must match. From then on any map is right about a group that has had
-    // no handover.
+    // Below feature level 5 the command's epoch must match the group's. From level 5 on, every
+    // partition map routes correctly to a group that has had no handover.
     const GroupRecord& head = entry.group.record;
     const std::uint32_t epoch = entry.command.epoch;
     if (head.level >= kReshardingLevel || epoch == 0 || epoch == head.epoch) return entry.pass_on();
@@ -134,8 +134,9 @@ EngineResult<Answer> in_epoch(Applying& entry) {
   EngineResult<Answer> answer =
       is_misrouted(entry.command, *ownership) ? moved_answer() : entry.pass_on();
   if (!answer || !answer->wrong_epoch) return answer;
-  // A node's session keeps the refusal: the node repeats the command under a new number, so a late
-  // copy of the old number must fail even if the keys have come back. A client reuses its number.
+  // Store the refusal only in a node's session. A node retries under a new sequence number, so a
+  // delayed copy with the old number must fail even if the keys have moved back. A client retries
+  // under the same number.
   answer->set_kept_by_session(entry.command.node_session);
   entry.may_repeat = !entry.command.node_session;
   return answer;
@@ -328,12 +329,12 @@ std::optional<Answer> Sessions::open(std::uint64_t client, std::uint64_t princip
                                      std::uint64_t now_ms, Changes& changes) {
   auto at = sessions_.find(client);
   if (at != sessions_.end() && idle(at->second, now_ms)) {
-    remove(at, changes);  // what it knew is void, as if expire() had come to it
+    remove(at, changes);  // Drop the expired session, as expire() would.
     at = sessions_.end();
   }
   if (at != sessions_.end()) {
     if (at->second.head.principal != principal) return refused_with(Errc::kBadRequest);
-    // A client that still opens its session has sent no command in it.
+    // No key needs excluding: a client that is still opening its session has sent no command in it.
     at->second.head.excluded.clear();
     touch(at, now_ms);
     head_changed(at);

@@ -104,7 +104,7 @@ bool has_item_with_ttl(const Answer& answer) {
          });
 }
 
-/// Returns a level that can read an answer which a session or an idempotency key keeps.
+/// Returns a feature level that can decode an answer stored for a session or an idempotency key.
 FeatureLevel level_of_stored_answer(std::string_view stored) {
   const auto answer = decode_answer(stored);
   if (!answer) return kFirstLevel;
@@ -118,7 +118,7 @@ FeatureLevel level_of_stored_answer(std::string_view stored) {
 }
 
 /// Returns a level that can read all answers that a group at `level` keeps, and at least `needed`.
-/// There may be millions, so the walk ends once none of them could raise the level.
+/// There may be millions, so the scan ends once no answer could raise the level.
 EngineResult<FeatureLevel> level_with_answers(Cursor& cursor, FeatureLevel level,
                                               FeatureLevel needed) {
   const FeatureLevel highest = level >= kLongLeasesLevel ? kLongLeasesLevel
@@ -174,17 +174,18 @@ EngineResult<FeatureLevel> level_needed(const Database& database, const Moment& 
       read_history_head(database, moment, space_prefix(group, record.generation, Space::kOldItem));
   if (!history) return history.error();
   if (*history && (*history)->needs_fifth_level()) needed = std::max(needed, kCompactionLevel);
-  // A restore to a time must know which times the revisions cannot tell.
+  // Keep the timeline: a point-in-time restore must know which revisions a wrong clock has dated.
   if (*history && (*history)->on() && record.timeline.misdated().until != 0)
     needed = std::max(needed, kTimelineLevel);
-  // From level 5 on a lease may name its granter, and an item with a ttl records that.
+  // Leases and keys with a ttl need level 5, from which on a lease may record who granted it and an
+  // item records its ttl.
   for (const Space timed : {Space::kLease, Space::kKeyLife}) {
     if (record.level < kItemTtlLevel) break;
     seek(timed);
     if (auto done = cursor.status(); !done) return done.error();
     if (cursor.valid() && space() == timed) needed = std::max(needed, kItemTtlLevel);
   }
-  // An old item in a block of the history may record a ttl, also after its key has ended.
+  // History blocks need kItemTtlLevel: an old item may record a ttl even after its key is gone.
   if (record.level >= kItemTtlLevel) {
     const std::string blocks = static_cast<char>(Space::kOldItem) + std::string(kBlockKeyPrefix);
     cursor.seek(blocks);
@@ -218,14 +219,15 @@ EngineResult<std::unique_ptr<SnapshotSource>> take_backup_source(const Database&
                                                                  std::uint64_t cluster,
                                                                  raft::GroupId group,
                                                                  const CutPoint* cut) {
-  // Take the present moment first: if the cut has no moment afterwards, the present is not beyond
-  // the cut.
+  // Take a database snapshot before asking `cut` for its own. If `cut` has none yet, the group had
+  // not passed the cut's revision when our snapshot was taken.
   Moment moment = database.moment();
   if (Moment passed = cut != nullptr ? cut->moment() : nullptr) moment = std::move(passed);
   const EngineResult<GroupRecord> record = read_group(database, moment, group);
   if (!record) return record.error();
   if (cut != nullptr && record->last_revision > cut->revision()) return EngineError::kSuperseded;
-  // A group that owns only some keys needs a cut, so that a backup agrees on who owns a key.
+  // A group that owns only some keys needs a CutPoint, so that all groups in the backup agree on
+  // who owns each key.
   const EngineResult<OwnershipPtr> ownership = read_ownership(database, moment, group, *record);
   if (!ownership) return ownership.error();
   if (cut == nullptr && *ownership && !(*ownership)->owned.is_everything())

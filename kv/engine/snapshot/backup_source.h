@@ -16,7 +16,7 @@ namespace cairn::kv {
 [[nodiscard]] EngineResult<FeatureLevel> backup_level_of(const Database& database,
                                                          const Schema& schema, raft::GroupId group);
 
-/// Returns the snapshot that the group would give if it were at that level.
+/// Returns a snapshot of the group, encoded at the level that backup_level_of() gives.
 [[nodiscard]] EngineResult<std::unique_ptr<SnapshotSource>> take_backup_source(
     const Database& database, const Schema& schema, std::uint64_t cluster, raft::GroupId group,
     const CutPoint* cut);

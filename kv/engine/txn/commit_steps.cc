@@ -54,8 +54,8 @@ Answer refused_at(Errc code, std::string member) {
   return refusal;
 }
 
-/// Answers a Decide that lacks items. A paged attempt is asked for them; any other attempt begins
-/// again as a paged one.
+/// Answers a Decide that lacks items. If the attempt sends items in pages (`terms.paged`), the
+/// answer names the missing items. Any other attempt must restart in paged mode.
 Answer ask_for(const MissingItems& missing, const Decide& decide, Applying& entry) {
   if (!decide.terms.paged)
     return again_on({.paged = true, .pools_quotas = decide.terms.pools_quotas}, entry);

@@ -1,4 +1,4 @@
-// What the entries of two-phase commit do to items. commit_table.cc keeps their records.
+// Applies the log entries of two-phase commit to items. commit_table.cc keeps their records.
 #pragma once
 
 #include <span>

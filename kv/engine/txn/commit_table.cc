@@ -2,9 +2,9 @@
 // decisions that were made here, the attempts that were aborted here, and the pages that were
 // staged here. All are in memory too.
 //
-// The table comes after those that answer repeats and check rights and fences, and before the
-// items. So no write gets past a lock, and a repeat gets its first answer without waiting for a
-// lock.
+// A command reaches this table after the tables that answer retries and check rights and fences,
+// and before the items table. So no write gets past a lock, and a retry gets its first answer
+// without waiting for a lock.
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
@@ -32,7 +32,7 @@ namespace {
 
 static_assert(Space{kCommitTable} == Space::kPrepared);
 
-// Replicas must agree on these, so they change only with a feature level.
+// Replicas must agree on these limits, so they change only with a feature level.
 constexpr std::size_t kPreparedMax = 4096;
 constexpr std::size_t kPreparedRecordBytesMax = kCommandBytesMax - (1u << 20);
 constexpr std::size_t kDecisionsMax = 65'536;
@@ -57,7 +57,7 @@ class CommitTable final : public Table {
         prepare != nullptr ? prepare->reads : std::get<Gather>(*command).reads, group_, items);
   }
 
-  /// Holds up a freeze while a moving key is locked, so no undecided transaction ever has to move.
+  /// Delays a handover's freeze while a moving key is locked, so undecided transactions never move.
   EngineResult<std::string> obstacle_to(Applying& /*entry*/, HandoverPhase wanted) override {
     if (wanted != HandoverPhase::kFrozen) return std::string();
     for (const auto& [revision, txn] : undecided_.prepared())
@@ -169,7 +169,7 @@ std::optional<Answer> CommitTable::conflict(Applying& entry, const Footprint& fo
 }
 
 EngineResult<Answer> CommitTable::carry_out(Applying& entry, const Prepare& prepare) {
-  // Refuse a known nonce. The session has already answered any true repeat of a live Prepare.
+  // Refuse a known nonce. A real retry of a live Prepare was answered by the sessions table.
   if (prepared_by_nonce_.contains(prepare.id.nonce)) return no_room_for_now(entry);
   PreparedTxn txn{prepare.id,      prepare.priority,   entry.revision,
                   prepare.decider, prepare.timeout_ms, footprint_of(prepare)};
@@ -214,7 +214,8 @@ EngineResult<Answer> CommitTable::decide(Applying& entry) {
   return answer;
 }
 
-/// A repeated outcome finds no Prepare with its revision, and so does nothing.
+/// Applies the outcomes and drops the decisions in `finish.forget`. A duplicate outcome finds no
+/// Prepare with its revision, and so does nothing.
 EngineResult<Answer> CommitTable::carry_out(Applying& entry, const Finish& finish) {
   if (entry.revision < finish.at_least) return no_room_for_now(entry);
   for (const Outcome& outcome : finish.outcomes) {
@@ -270,7 +271,8 @@ void CommitTable::drop_pages(std::uint64_t nonce, Changes& changes) {
   });
 }
 
-/// Drops old pages and attempts. An entry adds one at most, so dropping one of each keeps up.
+/// Expires the oldest attempt's staged pages and the oldest abort record. A log entry adds at most
+/// one page or abort record, so expiry keeps up.
 void CommitTable::expire(Applying& entry) {
   if (staged_.empty() && aborted_.empty()) return;
   const Revision old = group_.record.revision_ago(kAttemptsKeptMs);
@@ -330,7 +332,7 @@ TableType commit_table() {
           .make = make_table<CommitTable>,
           .accepts = accepts_commit_record,
           .hash = hash_whole_record,
-          // Attempts can be left out: no coordinator of the old cluster reaches the new cluster.
+          // A backup may omit attempts: their coordinators never reach a restored cluster.
           .dispensable = [](const TableRecord& record) { return record.space == Space::kAttempt; }};
 }
 

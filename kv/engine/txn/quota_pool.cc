@@ -110,15 +110,15 @@ EngineResult<std::optional<Answer>> pool_quotas(Applying& entry, const Decide& d
       entry.may_repeat = true;
       return std::optional(quota_exceeded_answer(bound, prefix, record.limit));
     }
-    // A quota that is not held here is either a tag's, which lies wholly in one participant, or not
-    // in force.
+    // Skip a quota that this partition has no record of. Either its prefix has a {tag}, and so lies
+    // wholly in one participant, or the quota is not in force.
     if (!quota.held_here) continue;
     if (bound_passed(record.used, growth, record.share) != nullptr)
       terms.claim = shortfall_answer({prefix, growth});
     if (change.remote) forfeits.push_back({prefix, quota.highest_ballot + 1});
   }
-  // With a claim the attempt begins again instead of waiting, because a round that shares out the
-  // quota would count what the attempt's own Prepares have reserved.
+  // If the share is too small, restart the attempt instead of waiting: a round that redistributes
+  // the quota would count what the attempt's own Prepares have reserved.
   if (terms.claim) return std::optional(again_on(std::move(terms), entry));
   for (const ForfeitedShare& share : forfeits) {
     entry.group.quota_check->forfeit(share);

@@ -19,9 +19,9 @@ namespace cairn::kv {
 /// with again_on().
 [[nodiscard]] Answer answer_claim(Applying& entry, AttemptTerms terms);
 
-/// Returns the refusal of the writes of all partitions. If there is none, the partitions forfeit
-/// their shares of the quotas concerned: this one now, and the others with their outcomes, which
-/// must have their writes already.
+/// Checks the writes of all partitions against the quotas, and returns the refusal, if any. If the
+/// writes fit, the partitions forfeit their shares of those quotas: this partition now, and the
+/// others when they apply their outcomes. The outcomes in `remote` must already hold their writes.
 [[nodiscard]] EngineResult<std::optional<Answer>> pool_quotas(
     Applying& entry, const Decide& decide, const std::vector<IntendedWrite>& writes,
     RemoteKeys& remote);

@@ -66,7 +66,7 @@ EngineResult<Answer> apply_range_txn(Applying& entry) {
                                               range_txn_visits_max(entry.group.record.level));
   if (!plan) return plan.error();
   EngineResult<Answer> answer = apply_plan(entry, items, std::move(*plan));
-  // Name no member: the write may be nested, and so have no position in the outermost branch.
+  // Do not name the failed operation: a nested write has no index in the outermost branch.
   if (answer && answer->error == Errc::kLeaseNotFound) answer->member.clear();
   return answer;
 }

@@ -5,7 +5,7 @@
 
 namespace cairn::kv {
 
-/// The database must hold all earlier entries.
+/// Applies the entry's RangeTxn. All earlier log entries must have been written to the database.
 [[nodiscard]] EngineResult<Answer> apply_range_txn(Applying& entry);
 
 }  // namespace cairn::kv

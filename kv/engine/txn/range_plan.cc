@@ -149,7 +149,7 @@ class RangePlanner {
     if (!walked) fail(walked.error());
   }
 
-  /// These two count work against the limits, and return false once a limit is passed.
+  /// count_read() and count_visit() add to the work done, and return false beyond its limits.
   bool count_read(const Item& item) {
     read_bytes_ += item.key.size() + item.value.size();
     if (read_bytes_ > kTxnReadBytesMax) refuse(Errc::kTooLarge);

@@ -30,11 +30,11 @@ class RangeReader {
   RangeReader(raft::GroupId group, const RangeRead& asked, std::optional<CountedRange> wider,
               std::size_t page_bytes = kRangePageBytes);
 
-  /// Returns nothing while there are further steps to take.
+  /// Does one bounded step of the read. Returns nullopt while more steps remain.
   [[nodiscard]] std::optional<Result<void>> step(const EngineView& view);
 
   [[nodiscard]] RangePage& page() { return page_; }
-  /// Returns the counted range after the page, if a list in key order can continue there.
+  /// Returns the counted range after the page, if a scan in key order can continue there.
   [[nodiscard]] std::optional<CountedRange> rest() const;
 
  private:
@@ -52,7 +52,7 @@ class RangeReader {
   RangePage page_;
   std::size_t bytes_ = 0;
   std::uint64_t visited_ = 0;
-  std::uint64_t passed_ = 0;  // the keys of the span up to the page's last item
+  std::uint64_t passed_ = 0;  // the number of keys in the span up to the page's last item
 };
 
 class RangeTxnReader {
@@ -62,7 +62,7 @@ class RangeTxnReader {
   RangeTxnReader(const RangeTxnReader&) = delete;
   RangeTxnReader& operator=(const RangeTxnReader&) = delete;
 
-  /// Returns nothing while there are further steps to take.
+  /// Does one bounded step of the read. Returns nullopt while more steps remain.
   [[nodiscard]] std::optional<Result<void>> step(const EngineView& view);
   [[nodiscard]] RangeTxnResult take_result();
 
@@ -74,7 +74,7 @@ class RangeTxnReader {
     std::size_t conditions_held = 0;
   };
 
-  /// Each of these three takes one bounded part of the level's work.
+  /// advance(), compare() and read() each do one bounded step of the transaction in `level`.
   [[nodiscard]] Result<void> advance(const EngineView& view, Level& level);
   [[nodiscard]] Result<void> compare(const EngineView& view, Level& level);
   [[nodiscard]] Result<void> read(const EngineView& view, const RangeOp& op, Level& level);

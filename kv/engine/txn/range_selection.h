@@ -25,7 +25,7 @@ class RangeSelection {
  public:
   explicit RangeSelection(const RangeQuery& query) : query_(query) {}
 
-  /// Items come in any order. Returns false once the selected items are too large for an answer.
+  /// Adds a candidate, in any order. Returns false once the selection is too large for an answer.
   [[nodiscard]] bool offer(Item&& item);
   /// Moves the items out, in the order of the query. Returns false if they are too large.
   [[nodiscard]] bool finish(std::vector<Item>& items, bool& more);

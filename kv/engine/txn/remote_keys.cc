@@ -54,7 +54,8 @@ RemoteKeys::RemoteKeys(const Command& command, const Decide& decide,
   add_page(gathered_, items_, whole);
   for (const Gathered* page : staged) add_page(*page, items_, whole);
   whole_ = KeySet(std::move(whole));
-  // The sort is stable, since two copies may differ in their remaining ttl and replicas must agree.
+  // The sort is stable, so that all replicas keep the same copy of an item: two copies may differ
+  // in their remaining ttl.
   std::ranges::stable_sort(items_, {}, [](const RemoteItem* remote) {
     return std::pair(key_of_remote(remote), -std::ssize(remote->item.value));
   });

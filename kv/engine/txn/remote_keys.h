@@ -17,7 +17,8 @@
 
 namespace cairn::kv {
 
-/// Reading an item that has not arrived fails, and missing() then names the item.
+/// A TxnSource over local and remote items. Reading a remote item that has not arrived fails, and
+/// missing() then names the item.
 class RemoteKeys final : public TxnSource {
  public:
   /// `own` has the items of the deciding partition.
@@ -30,7 +31,7 @@ class RemoteKeys final : public TxnSource {
   boost::system::result<void> walk(const KeyRange& range, const Visitor& visit) override;
   [[nodiscard]] bool keeps_ttls() const override { return true; }
 
-  /// Returns null for a key of the deciding partition.
+  /// Returns the key's remote item, or null for a key of the deciding partition.
   [[nodiscard]] const RemoteItem* find(std::string_view key) const;
   [[nodiscard]] const std::optional<MissingItems>& missing() const { return missing_; }
   [[nodiscard]] bool has_ended(const RemoteItem& of, LeaseId lease) const;
@@ -46,7 +47,7 @@ class RemoteKeys final : public TxnSource {
   using Items = std::vector<const RemoteItem*>;
 
   struct Member {
-    std::optional<std::string_view> key{};  // unset if the member uses a range
+    std::optional<std::string_view> key{};  // unset if the condition or operation uses a range
     std::uint32_t read_bytes = 0;
     bool is_own = false;
   };
@@ -54,7 +55,8 @@ class RemoteKeys final : public TxnSource {
   [[nodiscard]] Items::const_iterator first_from(std::string_view key) const;
   /// Returns the first key of the range from which items may be missing.
   [[nodiscard]] std::optional<std::string> unknown_in(const KeyRange& range) const;
-  /// Notes the item as missing unless enough of its value has arrived for the current member.
+  /// Says whether enough of the value has arrived for the current condition or operation, and no
+  /// item is missing. A value that is too short is recorded as missing.
   bool require_value(const RemoteItem& remote);
   void miss(std::string_view key);
 

@@ -24,8 +24,8 @@ KeyStamps stamps_in(const MetadataTable::Entry& entry) {
   return {entry.create_revision, entry.mod_revision, entry.version};
 }
 
-/// Says whether the conditions will hold, if the metadata in memory tells. No table changes an item
-/// in a transaction's entry before the transaction is planned.
+/// Predicts from cached metadata whether the conditions will hold, or returns nullopt. No table
+/// changes an item in a transaction's entry before the transaction is planned.
 std::optional<bool> foresee(const TxnBody& txn, const Group& group, ItemStore& items) {
   for (const Compare& compare : txn.conditions) {
     if (compare.scope != Compare::Scope::kKey || reads_value(compare)) return std::nullopt;
@@ -96,8 +96,8 @@ bool txn_reads_batch(const TxnBody& txn, const Group& group, ItemStore& items) {
   const bool then_reads = std::ranges::any_of(txn.then, operation_reads);
   const bool else_reads = std::ranges::any_of(txn.otherwise, operation_reads);
   if (then_reads == else_reads) return then_reads;
-  // Only one branch reads the batch, typically an `else` that gets the keys of the conditions. End
-  // the batch only if that branch may be taken.
+  // Only one branch depends on the unwritten batch, typically an `else` that gets the keys of the
+  // conditions. Have the batch written first only if that branch may be taken.
   return foresee(txn, group, items).value_or(then_reads) == then_reads;
 }
 
@@ -118,7 +118,7 @@ std::vector<IntendedWrite> intended_writes(const TxnPlan& plan) {
 
 EngineResult<Answer> apply_plan(Applying& entry, AppliedItems& items, TxnPlan&& plan) {
   for (const PlannedWrite& write : plan.writes) {
-    // A kept lease that has ended has yet to remove this key, and will.
+    // Skip a lease that the key keeps: if that lease has ended, it will still remove the key.
     if (write.lease == 0 || write.keeps_lifetime) continue;
     const auto refusal = check_lease(entry, write.lease);
     if (!refusal) return refusal.error();

@@ -17,7 +17,7 @@
 
 namespace cairn::kv {
 
-/// Says whether the transaction may read what only the batch under construction knows: a range, or
+/// Says whether the transaction may read changes that are still in the unwritten batch: a range, or
 /// the value of a key that the batch has changed. Revisions and versions come from memory.
 [[nodiscard]] bool txn_reads_batch(const TxnBody& txn, const Group& group, ItemStore& items);
 

@@ -55,7 +55,7 @@ class TxnPlanner {
   bool holds_of_item(const Compare& compare, const Item& item);
   /// Refuses the transaction if the value is no decimal 64-bit number.
   std::int64_t number_in(const Item& item);
-  /// Returns nothing for a removal.
+  /// Returns the item that the write produces, or nullopt for a removal.
   [[nodiscard]] std::optional<Item> item_after(const PlannedWrite& write) const;
   TxnOpResult carry_out(const TxnOp& op);
   void put(PlannedWrite write, const KeyStamps& before, TxnOpResult& result);
@@ -66,7 +66,7 @@ class TxnPlanner {
   KeyStamps stamps(std::string_view key);
   std::optional<Item> stored_item(std::string_view key);
   void walk(const KeyRange& range, const TxnSource::Visitor& visit);
-  /// These two count work against the limits, and return false once a limit is passed.
+  /// count_read() and count_visit() add to the work done, and return false beyond its limits.
   bool count_read(const Item& item);
   bool count_visit();
   /// Maps the keys that the branch has written so far to their places in the plan.
@@ -85,7 +85,7 @@ class TxnPlanner {
   std::size_t visits_ = 0;
   std::size_t read_bytes_ = 0;
   std::map<std::string_view, std::size_t> written_;
-  std::size_t indexed_ = 0;  // the number of writes in `written_`, which only reads need
+  std::size_t indexed_ = 0;  // the number of writes in `written_`, which reads fill lazily
 };
 
 boost::system::result<TxnPlan> TxnPlanner::plan(const TxnBody& txn) {
@@ -155,7 +155,7 @@ std::optional<Item> TxnPlanner::item_after(const PlannedWrite& write) const {
               .ttl = std::chrono::milliseconds(source_.keeps_ttls() ? write.ttl_ms : 0)};
 }
 
-/// The walk ends as soon as the outcome is certain.
+/// Evaluates a condition over a range, and stops reading as soon as the outcome is certain.
 bool TxnPlanner::holds_in(const KeyRange& range, const Compare& compare) {
   if (compare.field == Compare::Field::kCount) {
     std::uint64_t count = 0;

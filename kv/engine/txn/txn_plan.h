@@ -1,5 +1,5 @@
 // Works out what a transaction answers and what it writes, without changing anything. The writes
-// are made only if the whole plan stands, so a failed `add` or a limit leaves no trace.
+// are made only if all of the planning succeeds, so a failed `add` or a limit leaves no trace.
 //
 // Every limit is counted in keys and bytes of the state, never in what a cache happened to hold:
 // all replicas refuse the same transactions (hazard Z2).
@@ -41,8 +41,8 @@ class TxnSource {
   using Visitor = std::function<bool(Item&&)>;
 
   virtual ~TxnSource() = default;
-  /// Announces the member that the next calls are for. Positions count the conditions first, then
-  /// `then`, then `otherwise`.
+  /// Announces the condition or operation that the next calls are for. Positions count the
+  /// conditions first, then `then`, then `otherwise`.
   virtual void begin_member(std::size_t /*position*/) {}
   virtual boost::system::result<KeyStamps> stamps(std::string_view key) = 0;
   virtual boost::system::result<std::optional<Item>> item(std::string_view key) = 0;
@@ -59,7 +59,7 @@ struct PlannedWrite {
   LeaseId lease = 0;
   std::uint32_t ttl_ms = 0;
   std::size_t operation = 0;  // its index in the branch
-  /// `lease` or `ttl_ms` is what the key has already, and the key ends when it would have.
+  /// Set if the key keeps its current `lease` or `ttl_ms`, so that its expiry does not change.
   bool keeps_lifetime = false;
 };
 
@@ -67,10 +67,10 @@ struct PlannedWrite {
 struct TxnPlan {
   Answer answer;
   std::vector<PlannedWrite> writes;      // in order; none if the answer is a refusal
-  std::forward_list<std::string> texts;  // the keys and sums that the body does not hold
+  std::forward_list<std::string> texts;  // owns the keys and sums that are not in the body
 };
 
-/// `revision` is what the writes get and the answer names. Errors come only from `source`.
+/// Plans `txn`. Its writes and its answer get `revision`. Errors come only from `source`.
 [[nodiscard]] boost::system::result<TxnPlan> plan_txn(const TxnBody& txn, Revision revision,
                                                       TxnSource& source);
 

@@ -1,4 +1,4 @@
-// Answers a transaction that only reads from one frozen moment, without a log entry.
+// Answers a read-only transaction from a snapshot of the database, without a log entry.
 #pragma once
 
 #include "cairn/kv/error.h"

@@ -17,7 +17,7 @@
 namespace cairn::kv {
 namespace {
 
-/// These bound one step of counting. Replicas must agree on them.
+/// Limits on how much existing data one log entry counts. Replicas must agree on them.
 constexpr std::size_t kHoldingStepRecords = 4096;
 constexpr std::size_t kHoldingStepBytes = 4u << 20;
 

@@ -28,7 +28,8 @@ EngineResult<void> count_items(const Database& database, const Group& group,
   return cursor.status();
 }
 
-/// The leaving keys take along as much share as they use, so the shares still add up to the limit.
+/// Keys that are handed over take along as much of the quota's share as they use, so the
+/// partitions' shares still add up to the limit.
 void follow_phase(QuotaRecord& record, HandoverPhase before, HandoverPhase now) {
   if (!record.leaving) return;
   QuotaRecord::Leaving& leaving = *record.leaving;

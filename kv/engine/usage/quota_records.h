@@ -11,7 +11,7 @@
 
 namespace cairn::kv {
 
-/// Bounds what one entry counts. Replicas must agree on it.
+/// The keys and bytes that one log entry counts for quotas. Replicas must agree on this limit.
 inline constexpr Volume kQuotaCountStep{10'000, 4U << 20};
 
 /// Adds the items from `uncounted` on to `sum`, until `visited` reaches the bound of one step. Null

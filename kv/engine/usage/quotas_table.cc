@@ -64,7 +64,7 @@ class QuotaTable final : public Table, public ItemObserver, public QuotaCheck {
     std::string prefix;
     QuotaRecord record;
     Held* outer = nullptr;   // the innermost quota that encloses this prefix
-    std::uint64_t word = 0;  // in the state hash
+    std::uint64_t word = 0;  // the record's word in the state hash
     bool unsaved = false;
   };
   /// The volume of a command's written keys below one quota's prefix, before and after the command.
@@ -96,7 +96,7 @@ class QuotaTable final : public Table, public ItemObserver, public QuotaCheck {
   const std::string space_;
   std::map<std::string, Held, std::less<>> quotas_;
   std::vector<Held*> unsaved_;
-  bool commanded_ = false;  // this batch has a command of the table
+  bool commanded_ = false;  // this batch has a quota command or a handover's phase change
   std::string key_, scratch_;
 };
 
@@ -212,7 +212,7 @@ EngineResult<std::optional<Answer>> QuotaTable::refusal(Applying& entry,
     if (!refused && bound_passed(record.used, effect.growth(), record.share) != nullptr)
       refused = shortfall_answer({effect.quota->prefix, effect.growth()});
   }
-  // Do not keep a refusal: the same command and idempotency key may succeed once there is room.
+  // Do not store a refusal: the same command and idempotency key may succeed once there is room.
   if (refused) entry.may_repeat = true;
   return refused;
 }
@@ -336,7 +336,7 @@ std::uint64_t QuotaTable::word_of(const Held& quota) {
   return StateHash::record_word(Space::kQuota, key_, encoded(quota.record));
 }
 
-/// The result is valid until the next call.
+/// Encodes the record into `scratch_`. The result is valid until the next call.
 std::string_view QuotaTable::encoded(const QuotaRecord& record) {
   scratch_.clear();
   append_quota_record(scratch_, record);
@@ -361,7 +361,7 @@ void QuotaTable::publish() {
 
 // --- handovers ---------------------------------------------------------------------------------
 
-/// Holds up a freeze until the leaving keys are counted. Each attempt counts some more.
+/// Delays a handover's freeze until the moving keys are counted. Each call counts some more.
 EngineResult<std::string> QuotaTable::obstacle_to(Applying& entry, HandoverPhase wanted) {
   const HashedKeys& moving = group_.ownership->handover.keys;
   Volume visited;
@@ -406,8 +406,8 @@ EngineResult<std::string> QuotaTable::summary(Applying& /*entry*/) {
   return encode_quota_records(given);
 }
 
-/// Merges in the giver's quotas. A quota exists if its home has it. A group without keys drops its
-/// own records first, since they may be long out of date.
+/// Merges in the giver's quotas. A quota exists if its home partition has its record. A group
+/// without keys drops its own records first, since they may be long out of date.
 EngineResult<void> QuotaTable::inherit(Applying& entry, std::string_view summary) {
   const QuotaRecords given = decode_quota_records(summary).value_or(QuotaRecords());
   const HashedKeys &owned = group_.ownership->owned, &moving = group_.ownership->handover.keys;

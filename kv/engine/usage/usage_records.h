@@ -15,7 +15,7 @@ namespace cairn::kv {
 // Replicas must agree on which prefixes have a counter, so these change only with a feature level.
 inline constexpr std::size_t kUsageDepthMax = 6;
 inline constexpr std::size_t kUsagePrefixBytesMax = 256;
-inline constexpr std::uint32_t kUsageChildrenMax = 2048;  // of one counter
+inline constexpr std::uint32_t kUsageChildrenMax = 2048;  // child counters of one counter
 inline constexpr std::uint32_t kUsageCountersPerDepthMax = 8192;
 
 struct UsageCounter {
@@ -37,8 +37,8 @@ void store_usage_counter(const UsageCounter& counter, char* out);
 /// Returns the key of a countable prefix: its depth, then the prefix.
 [[nodiscard]] std::string usage_key(std::string_view prefix);
 
-/// The key of a record that exists while the items from before the table are being counted. Its
-/// value is the first item key that the counters do not cover yet.
+/// The key of a record that exists while the items that predate the usage table are being counted.
+/// Its value is the first item key that the counters do not cover yet.
 inline constexpr std::string_view kUsageProgressKey = "\xff";
 
 }  // namespace cairn::kv

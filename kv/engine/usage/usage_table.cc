@@ -32,7 +32,7 @@ namespace {
 
 static_assert(Space{kUsageTable} == Space::kUsage);
 
-/// These bound one step of counting. Replicas must agree on them.
+/// Limits on how much existing data one log entry counts. Replicas must agree on them.
 constexpr std::size_t kCountStepKeys = 10'000;
 constexpr std::size_t kCountStepBytes = 4u << 20;
 
@@ -58,7 +58,7 @@ class UsageTable final : public Table, public ItemObserver {
  private:
   /// A node without keys counts as absent. It stays in memory until the batch ends.
   struct Node {
-    std::string key;  // in the table's space
+    std::string key;  // the record's key in Space::kUsage
     UsageCounter counter;
     std::uint32_t children = 0;
     std::uint64_t word = 0;  // its word in the state hash; 0 while it has no keys
@@ -274,7 +274,7 @@ TableType usage_table() {
           .make = make_table<UsageTable>,
           .accepts = accepts_usage,
           .hash = hash_whole_record,
-          // A restored group counts its items again when its level rises.
+          // A backup may omit the counters: a restored group recounts when its feature level rises.
           .dispensable = [](const TableRecord&) { return true; }};
 }
 

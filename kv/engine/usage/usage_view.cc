@@ -16,7 +16,7 @@
 namespace cairn::kv {
 namespace {
 
-/// These bound the items that are read only to list the children, when the total is known.
+/// Limits on the items that are read just to list child prefixes, when a counter gives the total.
 constexpr std::uint64_t kListingKeysMax = 250'000;
 constexpr std::uint64_t kListingBytesMax = 128u << 20;
 /// Bounds the prefixes in one group's answer, which may travel in one frame.
@@ -163,7 +163,8 @@ EngineResult<void> UsageWalk::walk_items(Cursor* counters, std::uint64_t keys_ma
   return items.status();
 }
 
-/// `child` is what follows the prefix up to the next '/', or empty for keys that have none.
+/// Adds keys and bytes to the result. `child` is what follows the prefix up to the next '/', or
+/// empty for keys that have none.
 void UsageWalk::add(std::string_view child, std::uint64_t keys, std::uint64_t bytes) {
   if (!total_known_) {
     usage_.total.keys += keys;
