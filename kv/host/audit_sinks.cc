@@ -63,7 +63,7 @@ class SinkAtPath : public AuditSink {
     if (descriptor_ >= 0) ::close(std::exchange(descriptor_, -1));
     errno = error;
   }
-  /// Like write(2), but it waits a little for room.
+  /// Like write(2), but waits up to kSinkTimeoutMs for the descriptor to become writable.
   [[nodiscard]] ssize_t write_some(std::string_view bytes) const {
     for (;;) {
       const ssize_t written = ::write(descriptor_, bytes.data(), bytes.size());
@@ -81,7 +81,7 @@ class SinkAtPath : public AuditSink {
 };
 
 /// A sink that appends to a file. It checks its path before each write, so it follows a file that
-/// was moved, removed or truncated without being told.
+/// was moved, removed or truncated without needing reopen().
 class AuditFile final : public SinkAtPath {
  public:
   AuditFile(std::string path, const AuditOptions& options)
@@ -134,7 +134,7 @@ class AuditFile final : public SinkAtPath {
     return flush() && open();
   }
 
-  /// Ends half a line that a crash may have left, so that it does not spoil the next line.
+  /// Adds a newline after a partial line that a crash has left, so the next line stays intact.
   bool end_torn_line() {
     if (!may_end_in_a_line_ || !is_regular() || size() == 0) {
       may_end_in_a_line_ = false;
@@ -354,10 +354,10 @@ class AuditSyslog final : public SinkAtPath {
     return true;
   }
 
-  /// The number says facility authpriv and severity info. The daemon adds time and host.
+  /// Priority 86 means facility authpriv and severity info. The daemon adds time and host.
   const std::string head_ = "<86>cairn[" + std::to_string(::getpid()) + "]: ";
   std::string message_;
-  std::size_t sent_ = 0;  // of message_, on this connection
+  std::size_t sent_ = 0;  // bytes of message_ sent on this connection
   bool is_stream_ = false;
 };
 

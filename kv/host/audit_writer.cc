@@ -46,7 +46,7 @@ void AuditWriter::reopen(const Options& options) {
 
 void AuditWriter::close() {
   if (!log_) return;
-  // Close on the log's thread, which blocks the signals of a broken pipe and of a file size limit.
+  // Close on the log's thread, which blocks SIGPIPE and SIGXFSZ.
   thread_->post([this] { log_->close(); });
   thread_->stop(wal::ThreadExecutor::Queued::kFinish);
 }

@@ -29,7 +29,7 @@ class AuditWriter {
                                   std::string thread_name, wal::ThreadExecutor::OnBroken broken);
   /// Opens the sink again, and logs how that went. `options` are those of open().
   void reopen(const Options& options);
-  /// Writes what is left. The loop must have stopped.
+  /// Writes the queued lines and ends the log's thread. The loop must have stopped.
   void close();
   /// Returns null if there is no audit log.
   [[nodiscard]] RequestObserver* observer() const { return auditor_.get(); }

@@ -8,9 +8,9 @@
 
 namespace cairn::kv {
 
-/// Borrowing needs a store without a peer or client port, because a program's thread must not run
-/// TLS. It also needs an unlimited file size, because such a thread does not block the signal of
-/// that limit.
+/// The program's threads may run the loop's tasks only if the store has no peer or client port,
+/// because they must not run TLS. RLIMIT_FSIZE must also be unlimited, because they do not block
+/// SIGXFSZ.
 bool callers_may_borrow(const Options& options) {
   rlimit file_size{};
   return options.peer.empty() && options.client.empty() &&

@@ -30,7 +30,7 @@ void CallbackExecutor::run(std::function<void()>& task) const noexcept {
       if (log_ && !closed_)
         log_({LogLine::Level::kError, std::string("a callback threw: ") + what});
     } catch (...) {
-      return;  // There is no memory for the line.
+      return;  // There is no memory for the log line.
     }
   };
   const PlainCallScope outside(false);

@@ -1,7 +1,7 @@
 // Hands the embedding program's callbacks to Options::callback_executor.
 //
 // A callback is handed over if the program asked for it from one of its own threads. The callback
-// that a plain call waits for is not, because the executor may be that very caller. Nor are the
+// of a blocking call is not, because the blocked thread may be the executor's. Nor are the
 // callbacks of calls that are made on the loop, such as the HTTP server's and the renewals of a
 // lock.
 #pragma once

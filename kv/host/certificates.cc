@@ -14,8 +14,8 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::chrono::seconds kCertificateLook{1};
-/// Revocation lists get a shorter notice than certificates. They are short-lived, so with the
-/// longer notice the warning would never end.
+/// How long before a revocation list expires the warnings begin. Lists are short-lived, so with the
+/// longer notice of certificates the warning would never end.
 constexpr std::chrono::days kListExpiryNotice{7};
 constexpr std::chrono::hours kExpiryWarningEvery{24};
 /// Failed handshakes are logged at most this often, because anybody can cause them.

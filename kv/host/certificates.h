@@ -23,14 +23,14 @@ class Certificates {
   /// kConfiguration. The loop must stop before this object is destroyed.
   [[nodiscard]] Result<void> open(const Options& options, net::AsioLoop& loop);
 
-  /// These are null where there is no TLS.
+  /// Return the TLS context of the peer port or the client port, or null if that port has no TLS.
   [[nodiscard]] const std::shared_ptr<net::TlsContext>& peers() const { return sides_[0].context; }
   [[nodiscard]] const std::shared_ptr<net::TlsContext>& clients() const {
     return sides_[1].context;
   }
   void add_metrics(std::vector<Sample>& out) const;
   void add_warnings(std::vector<NodeWarning>& out) const;
-  /// Looks at the files now, and logs the outcome even if they are as before. Loop thread only.
+  /// Reloads the files now, and logs the outcome even if they are unchanged. Loop thread only.
   void reload();
 
  private:

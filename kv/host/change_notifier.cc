@@ -10,8 +10,8 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::chrono::milliseconds kChangeLookEvery{25};
-/// Each partition lengthens the interval by this much, so that the checks stay near a hundredth of
-/// the loop's time.
+/// Each partition lengthens the polling interval by this much, so that the checks stay near a
+/// hundredth of the loop's time.
 constexpr std::chrono::microseconds kChangeLookPerPartition{200};
 
 }  // namespace

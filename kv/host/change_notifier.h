@@ -1,5 +1,5 @@
-// Tells Options::on_change of changes of readiness, leaders and members. It compares the node's
-// state at short intervals, so it also sees a node that has failed or was opened again.
+// Calls Options::on_change when readiness, leaders or members change. It polls the node's state at
+// short intervals, so it also sees a node that has failed or was opened again.
 #pragma once
 
 #include <atomic>
@@ -12,7 +12,7 @@ namespace cairn::kv {
 
 class Host;
 
-/// Only the loop's thread uses it, or the opening thread before the loop runs.
+/// Only the loop's thread uses this class, or the opening thread before the loop runs.
 class ChangeNotifier {
  public:
   explicit ChangeNotifier(Host& host) : host_(host) {}

@@ -19,9 +19,9 @@ struct ClosingHosts {
   std::vector<std::weak_ptr<Host>> hosts;
 };
 
-/// Returns the process's list. It is never destroyed, because a static Store may stop during
-/// exit(). A forked child gets a list of its own, because the parent's mutex may be held there for
-/// ever.
+/// Returns the process's list of closing hosts. It is never destroyed, because a static Store may
+/// stop during exit(). A forked child gets a list of its own, because the parent's mutex may be
+/// held there for ever.
 ClosingHosts& closing_hosts() {
   static std::atomic<ClosingHosts*> of_process{new ClosingHosts};
   ClosingHosts* known = of_process;

@@ -1,4 +1,4 @@
-// Keeps calls of other threads from waking the loop while the node would only let them wait. A
+// Buffers other threads' calls, without waking the loop, while the node would delay them anyway. A
 // wake-up costs more than ten keep-alives, and keep-alives cost less when they are handled in a
 // row.
 #pragma once
@@ -21,7 +21,7 @@ class HeldCalls {
   explicit HeldCalls(net::AsioLoop& loop) : loop_(loop) {}
 
   /// Holds the tasks that are posted during `time`, and runs them at its end, before any timer that
-  /// is set later for the same moment. Loop thread only.
+  /// is set later for the same time. Loop thread only.
   void hold_for(std::chrono::microseconds time) {
     auto held = std::make_shared<Tasks>();
     loop_.call_after(time, [this, held] {

@@ -12,9 +12,9 @@
 
 namespace cairn::kv {
 
-/// Passes a watch's batches to the I/O thread. The node cannot wait to hear whether a batch is
-/// taken, so it goes on as if it were. A batch that is then not taken becomes the answer, as it
-/// would have on the loop, and the request is stopped.
+/// Passes a watch's batches to the I/O thread. The node cannot wait for the result of `take`, so it
+/// assumes that each batch is accepted. A batch that `take` rejects becomes the answer, as it would
+/// have on the loop, and the request is stopped.
 class IoThread::EventRelay : public std::enable_shared_from_this<EventRelay> {
  public:
   using Take = std::function<bool(const EventBatch&)>;
@@ -27,7 +27,7 @@ class IoThread::EventRelay : public std::enable_shared_from_this<EventRelay> {
 
   [[nodiscard]] std::stop_token stop_token() const { return stop_.get_token(); }
 
-  /// Runs on the node's loop.
+  /// Sends a batch to the I/O thread, or returns false if too much is queued. Node's loop only.
   [[nodiscard]] bool offer(const EventBatch& batch) {
     if (travelling_ >= kTravellingMax) return false;
     Reply copy = batch;
@@ -42,7 +42,7 @@ class IoThread::EventRelay : public std::enable_shared_from_this<EventRelay> {
     return true;
   }
 
-  /// Runs on the I/O thread. Answers after the first are dropped.
+  /// Completes the request, on the I/O thread. Answers after the first are dropped.
   void end(Result<Reply> answer) {
     take_.at_home() = nullptr;
     if (const auto done = std::exchange(done_.at_home(), nullptr)) done(std::move(answer));

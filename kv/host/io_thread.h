@@ -2,8 +2,8 @@
 // what one has for the other is sent, in order, at the end of its turn.
 //
 // Only values travel between the threads. A callback may hold a connection, so it runs and is
-// destroyed at home, on the I/O thread that made it. An I/O thread may wait for the node's loop,
-// but that loop never waits for an I/O thread.
+// destroyed on the I/O thread that made it. An I/O thread may wait for the node's loop, but that
+// loop never waits for an I/O thread.
 #pragma once
 
 #include <time.h>
@@ -84,7 +84,7 @@ class IoThread {
 
   // --- this thread
 
-  /// Has the node's loop run the task. `bytes` are 0, or what admit() has just taken.
+  /// Has the node's loop run the task. `bytes` are 0, or the size that admit() has just counted.
   void ask(wal::Task task, std::size_t bytes = 0);
   /// Counts a call with `bytes` of keys and values among those that wait for the node's loop, or
   /// refuses it.

@@ -22,7 +22,7 @@ struct IoThreads::Running {
   SummaryBoard board;
   TravellingAnswers answers;
   std::vector<IoThread*> known_to_loop;  // Only the node's loop uses it.
-  std::mutex mutex;                      // guards the two below
+  std::mutex mutex;                      // guards `threads` and `stopped`
   std::vector<std::unique_ptr<IoThread>> threads;
   bool stopped = false;
 };

@@ -1,4 +1,4 @@
-// The error of a store or client that the system would not give a thread, a descriptor or memory.
+// The error for a store or client that cannot get a thread, a file descriptor or memory.
 #pragma once
 
 #include <exception>

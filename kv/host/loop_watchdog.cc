@@ -70,7 +70,7 @@ bool LoopWatchdog::pause() {
 }
 
 bool LoopWatchdog::probe() {
-  // A loop that is blocked for about an election timeout costs the node its leaderships.
+  // Warn after about an election timeout: a loop blocked that long costs the node its leaderships.
   const std::chrono::milliseconds limit = std::clamp(options_.election_timeout, kHeldMin, kHeldMax);
   probe_waits_ = true;
   loop_.post([this] { probe_waits_ = false; });

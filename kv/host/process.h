@@ -1,4 +1,4 @@
-// What the system says of this process.
+// The resource usage and limits of this process.
 #pragma once
 
 #include <algorithm>

@@ -8,7 +8,7 @@ namespace {
 
 constexpr std::chrono::minutes kRefusalShownFor{5};
 
-/// Returns what the limit refuses, and what raises it.
+/// Returns two texts for a warning: what was refused, and the settings that raise the limit.
 std::pair<const char*, const char*> refusal_texts(RefusedAt limit) {
   switch (limit) {
     case RefusedAt::kHttpConnections:

@@ -20,12 +20,12 @@ enum class RefusedAt : std::uint8_t {
   kClientConnections,
 };
 
-/// Any thread may use it.
+/// Thread-safe.
 class RecentRefusals {
  public:
   using Time = std::chrono::steady_clock::time_point;
 
-  /// `most` is the limit that is in effect.
+  /// Records a refusal. `most` is the current value of the limit.
   void note(RefusedAt limit, std::size_t most, Time now = std::chrono::steady_clock::now());
   /// Adds a warning for each limit that has refused something in the last five minutes.
   void add_warnings(std::vector<NodeWarning>& out,

@@ -1,4 +1,4 @@
-// Lets a caller stay awake for an answer that is about to come.
+// Lets a caller spin instead of sleeping when its answer is about to arrive.
 #pragma once
 
 #include <algorithm>

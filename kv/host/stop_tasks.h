@@ -1,5 +1,5 @@
-// What a Store or a Client finishes before it stops, such as giving back its locks. It implements
-// Driver::before_stop().
+// The tasks that a Store or a Client finishes before it stops, such as releasing its locks. It
+// implements Driver::before_stop().
 #pragma once
 
 #include <chrono>

@@ -21,15 +21,15 @@ class IoThread;
 
 /// Returns false after Store::stop(), and in a forked child.
 [[nodiscard]] bool loop_runs(const Store& store);
-/// Tells peers and clients this address of the HTTP API, unless Options::http names one.
+/// Advertises this address of the HTTP API to peers and clients, unless Options::http is set.
 void announce_http(const Store& store, std::string address);
-/// The loop lives as long as the store.
+/// Returns the store's event loop, which lives as long as the store.
 [[nodiscard]] net::AsioLoop& loop_of(const Store& store);
 /// Returns null unless the store's clients speak TLS.
 [[nodiscard]] std::shared_ptr<net::TlsContext> client_tls_of(const Store& store);
-/// Has the node's status show a refusal at a server's limit, which is `most`.
+/// Records for the node's status that a server refused a client at `limit`, whose value is `most`.
 void note_refusal(const Store& store, RefusedAt limit, std::size_t most);
-/// See IoThreads::start(). They live as long as the store.
+/// See IoThreads::start(). The threads live as long as the store.
 [[nodiscard]] Result<std::vector<IoThread*>> io_threads_of(const Store& store, std::size_t count);
 
 // Called from any thread but the loop's, these five functions wait for the loop.
@@ -39,11 +39,12 @@ void run_on_loop(const Store& store, const std::function<void()>& callback);
 /// Returns the id of the user for whom a handle from Store::as() acts, or 0 if there is none.
 [[nodiscard]] std::uint64_t user_of(const Store& store);
 [[nodiscard]] bool leads_a_partition(const Store& store);
-/// Says whether the node is ready, or serves reads and deletes on a full disk like all the others.
+/// Says whether the node is ready, or lacks only disk space while no other node is better off. Such
+/// a node still serves reads and deletes.
 [[nodiscard]] bool takes_requests(const Store& store);
 [[nodiscard]] std::uint64_t date_ms_of(const Store& store);
 
-// These three are cheap enough for every request. Only the loop's thread may call them.
+// The next three functions are cheap enough for every request. Loop thread only.
 
 [[nodiscard]] PartitionSummary summary_of(const Store& store);
 [[nodiscard]] LeaderHint leader_hint(const Store& store, std::optional<std::string_view> key);

@@ -22,7 +22,7 @@ struct LeaderTable {
   PartitionMap map;
   std::vector<LeaderHint> by_partition;
 
-  /// Does what Node::leader_hint() does.
+  /// Returns the leader of the key's partition, like Node::leader_hint().
   [[nodiscard]] LeaderHint of(std::optional<std::string_view> key) const;
 };
 
@@ -35,7 +35,7 @@ struct NodeSummary {
 
 class SummaryBoard {
  public:
-  /// Only the node's loop may call it.
+  /// Publishes the node's summary if it has changed. Only the node's loop may call this.
   void refresh(const Node& node);
   /// Brings a thread's own copy up to date. It takes the lock only after a change.
   void copy_to(NodeSummary& copy) const {
@@ -50,7 +50,7 @@ class SummaryBoard {
   alignas(128) std::atomic<std::uint64_t> version_{0};
   alignas(128) mutable std::mutex mutex_;  // The loop takes it only to change published_.
   NodeSummary published_;
-  std::uint32_t looks_ = 0;  // Only the loop uses it.
+  std::uint32_t looks_ = 0;  // rotates the partitions that are compared; loop thread only
 };
 
 }  // namespace cairn::kv

@@ -19,10 +19,10 @@ using std::chrono::milliseconds;
 /// If gets take longer than this on average, they go to the node's loop: they are waiting for the
 /// disk, and would hold up the thread's other connections.
 constexpr std::chrono::nanoseconds kThreadGetMax = std::chrono::microseconds{200};
-/// Further gets go to the node's loop, which has its own bound.
+/// Limits the gets that wait for a read index. The rest go to the node's loop, with its own limit.
 constexpr std::size_t kWaitingGetsMax = 4096;
 
-/// Returns how long a get waits for its batch: at most a quarter of its time, rounded so that
+/// Returns how long a get waits for its batch: at most a quarter of its timeout, rounded so that
 /// similar timeouts share a batch. The rest is left for the loop, which may ask a peer, and which
 /// says why a get fails.
 milliseconds batch_timeout_of(milliseconds timeout) {

@@ -1,7 +1,6 @@
-// The gets of one I/O thread, which reads them itself (kv/service/read/direct_reads.h). The
-// linearizable gets of one turn of its loop first wait together for one read index per partition.
-// Anything unusual goes to the node's loop like any other call. Only that I/O thread uses this
-// class.
+// Serves gets directly on an I/O thread (kv/service/read/direct_reads.h). The linearizable gets of
+// one turn of its loop first wait together for one read index per partition. Anything unusual goes
+// to the node's loop like any other call. Only that I/O thread uses this class.
 #pragma once
 
 #include <chrono>
@@ -22,7 +21,7 @@ struct Principal;
 
 /// A caller on whose behalf an I/O thread calls the store.
 struct ThreadCaller {
-  Store store;                               // Any thread may use it.
+  Store store;                               // Thread-safe.
   std::shared_ptr<const Principal> known{};  // Only the I/O thread uses it.
 };
 
@@ -31,7 +30,7 @@ class ThreadGets {
   ThreadGets(Host& host, IoThread& thread);
   ~ThreadGets();
 
-  /// `done` runs on this thread, perhaps inside the call.
+  /// Reads the key. `done` runs on this thread, perhaps before get() returns.
   void get(const std::shared_ptr<ThreadCaller>& caller, std::string&& key, ReadOptions&& options,
            Callback<ReadResult>&& done);
   /// Asks for the read indexes of the gathered gets. Call this at the end of each turn of the loop.

@@ -30,7 +30,7 @@ class WaitingCalls {
 
  private:
   static constexpr std::uint64_t kBytesMaxAtLeast = 8u << 20;
-  static constexpr std::size_t kBytesOfACall = 512;  // its options, its task and its callback
+  static constexpr std::size_t kBytesOfACall = 512;  // overhead: options, task and callback
 
   const std::uint64_t bytes_max_;
   std::atomic<std::uint64_t> bytes_{0}, refused_{0};
