@@ -9,10 +9,10 @@ namespace cairn::kv {
 
 /// What a node does while its audit log cannot be written.
 enum class AuditFailure : std::uint8_t {
-  /// It refuses new requests with kFenced until the log takes lines again. Requests that are under
-  /// way finish, and their lines are kept in memory until then.
+  /// The node refuses new requests with kFenced until the log takes lines again. Requests that are
+  /// under way finish, and their lines are kept in memory until then.
   kRefuse,
-  /// It serves them, and counts the lines for which it has no room.
+  /// The node keeps serving requests, and counts the lines that it drops for lack of room.
   kContinue,
 };
 
@@ -27,8 +27,8 @@ struct AuditOptions {
   /// size of 0 leaves rotation to another program.
   std::uint64_t file_bytes_max = 100ull << 20;
   std::uint32_t files_kept = 10;
-  /// Bytes of lines that wait to be written, at least 4,096. Beyond them new requests are refused
-  /// with kOverloaded, or their lines are lost, as `on_failure` says.
+  /// The most bytes of lines that may wait to be written, at least 4,096. Beyond this limit new
+  /// requests are refused with kOverloaded, or their lines are lost, as `on_failure` says.
   std::size_t queue_bytes_max = 8u << 20;
 };
 

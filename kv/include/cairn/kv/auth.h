@@ -25,11 +25,11 @@ namespace cairn::kv {
 inline constexpr std::string_view kTokenPrefix = "cairn_";
 /// The name of the first user, and of the built-in role that has every right on all keys.
 inline constexpr std::string_view kAdminName = "admin";
-/// How long a token lasts unless its request says otherwise, and at most.
+/// The default and the longest lifetime of a token.
 inline constexpr std::chrono::milliseconds kTokenTtlUsual = std::chrono::days{90};
 inline constexpr std::chrono::milliseconds kTokenTtlMax = std::chrono::days{3650};
 
-/// What a caller has shown. A token outweighs a certificate, also if the token is refused.
+/// A caller's credentials. A token takes precedence over a certificate, even if it is refused.
 struct Credentials {
   Secret token{};
   /// The common name of a client certificate that has been verified. It names a user.
@@ -46,10 +46,10 @@ struct Grant {
   bool read = false;   // get, list, watch, compare and count keys; inspect locks
   bool write = false;  // put and delete keys
   bool lease = false;  // grant leases, put keys with a lease or a ttl, and take locks
-  /// On the empty prefix it administers the cluster: users, members, backups and history. On any
-  /// prefix it manages the quotas of longer prefixes.
+  /// On the empty prefix, the right to administer the cluster: users, members, backups and history.
+  /// On any prefix, the right to manage the quotas of longer prefixes.
   bool admin = false;
-  /// Take backups, which hold all keys. It needs the empty prefix.
+  /// The right to take backups. It needs the empty prefix, because a backup holds all keys.
   bool backup = false;
   friend bool operator==(const Grant&, const Grant&) = default;
 };
@@ -63,7 +63,7 @@ struct Role {
 
 struct User {
   std::string name{};
-  /// It is never used again, so a user who is removed and added again inherits no token.
+  /// Ids are never reused, so a user who is removed and added again inherits no token.
   std::uint64_t id = 0;
   std::vector<std::string> roles{};  // ordered
   friend bool operator==(const User&, const User&) = default;
@@ -79,12 +79,13 @@ struct TokenInfo {
   bool revoked = false;
 };
 
-/// Each action fills the lists that its comment names. A change fills in what it changed.
+/// The reply to an AuthRequest. A query fills the lists that it asks for, and a change fills in
+/// what it changed.
 struct AuthState {
   bool enabled = false;
   /// The auth revision, which rises with every change of users, roles and tokens.
   std::uint64_t auth_revision = 0;
-  /// False if it was so already, or if what was to be removed did not exist.
+  /// False if the requested state already held, or if what was to be removed did not exist.
   bool changed = false;
   std::vector<User> users{};
   std::vector<Role> roles{};
@@ -105,8 +106,8 @@ struct AuthRequest {
     kStatus,  // says whether access control is on; it needs no credentials
     kWhoAmI,  // the caller's user, roles and token; any user may ask
     /// Turns access control on, and returns a token of the user "admin" that lasts for `ttl`. It
-    /// fails with kUnchanged for an administrator if access control is on already. The users
-    /// and valid tokens that were made before are listed behind the new ones.
+    /// fails with kUnchanged for an administrator if access control is on already. The users and
+    /// valid tokens that were made before are listed after the new ones.
     kInit,
     kDisable,  // turns access control off; users and roles stay, and all tokens are revoked
     /// Like kInit, also if access control is on. Only the program that embeds a node may ask.
@@ -130,7 +131,7 @@ struct AuthRequest {
   std::string name{};
   std::vector<std::string> roles{};
   std::vector<Grant> grants{};
-  /// 0 means kTokenTtlUsual, and for kInit and kRestoreAdmin kTokenTtlMax.
+  /// The token's lifetime. 0 means kTokenTtlUsual, or kTokenTtlMax for kInit and kRestoreAdmin.
   std::chrono::milliseconds ttl{0};
   std::string note{};  // what the token is for, in at most 256 bytes
   std::uint64_t token_id = 0;
@@ -138,7 +139,7 @@ struct AuthRequest {
   bool explain = false;
 };
 
-/// What a caller needs for the calls of a Store that cannot return an error.
+/// The permission that a caller needs for the calls of a Store that cannot return an error.
 enum class Permission : std::uint8_t {
   kInspect,     // status, metrics, the cluster and the ring: any user has it
   kAdminister,  // slow requests, draining and the log level: `admin` on the empty prefix

@@ -10,18 +10,18 @@
 
 namespace cairn::kv {
 
-/// A backup under way: its bytes, piece by piece. Any thread, one call at a time; given up after a
-/// minute without one. Harmless after the store's stop().
+/// The bytes of a running backup, in pieces. Any thread may call it, one call at a time. The backup
+/// is abandoned after a minute without a call. The stream is safe to use after the store's stop().
 class BackupStream {
  public:
   virtual ~BackupStream() = default;
-  /// nullopt after the last piece. After an error the backup is over and what was read of it is not
-  /// whole.
+  /// Gives `done` the next piece, or nullopt after the last. An error ends the backup, and the
+  /// pieces read so far are an incomplete backup.
   virtual void async_next(Callback<std::optional<std::string>> done) = 0;
 };
 
 struct BackupOptions {
-  /// Compress it with Snappy. Restoring and verifying take both kinds, in this and later versions.
+  /// Compress the backup with Snappy. This and later versions restore and verify both forms.
   bool compress = false;
 };
 
@@ -32,7 +32,7 @@ struct BackupOptions {
 // KeyValue::backup() is made of the two requests below.
 
 struct BackupHandle {
-  std::uint64_t node = 0;  // the only one that can give its pieces
+  std::uint64_t node = 0;  // the only node that can serve the backup's pieces
   std::uint64_t handle = 0;
   Revision revision = 0;  // always 0; every reply has this member
   TimingPtr timing{};
@@ -40,7 +40,7 @@ struct BackupHandle {
 
 struct BeginBackupRequest {
   using Reply = BackupHandle;
-  std::uint64_t node = 0;  // 0 is the node that is asked, which for a Client is any
+  std::uint64_t node = 0;  // 0: the node that gets the request; a Client picks any node
   Timeout timeout{};
   bool explain = false;
 };
@@ -57,7 +57,7 @@ struct BackupPieceRequest {
   std::uint64_t node = 0;
   std::uint64_t handle = 0;
   bool abandon = false;  // end the backup, and take no piece
-  Timeout timeout{};     // how long a Client waits, if not for two minutes
+  Timeout timeout{};     // how long a Client waits; two minutes by default
   bool explain = false;
 };
 

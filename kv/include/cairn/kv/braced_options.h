@@ -1,7 +1,7 @@
-// What braces alone make where a call of <cairn/kv/async.h> takes options. Inside a co_await
-// expression gcc 12 destroys an aggregate twice, so these have the options' fields as types without
-// a destructor. Programs do not name them. tests/style/headers_test.py keeps their fields equal to
-// those of the plain options.
+// The types that a braced initializer creates when passed as options to <cairn/kv/async.h>. Inside
+// a co_await expression gcc 12 destroys an aggregate twice, so these have the options' fields as
+// types without a destructor. Programs do not name them. tests/style/headers_test.py keeps their
+// fields equal to those of the plain options.
 #pragma once
 
 #include <chrono>
@@ -116,7 +116,7 @@ struct BracedReadOptions {
   }
 };
 
-/// Stands for `.read = options` with options that have a name.
+/// Accepts `.read = options`, where `options` is a ReadOptions variable.
 class NamedReadOptions {
  public:
   NamedReadOptions() = default;

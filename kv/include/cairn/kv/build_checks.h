@@ -1,5 +1,5 @@
-// Catches compiler options of a program that do not go with the library. Programs do not include
-// this header themselves.
+// Catches compiler options of a program that are incompatible with the library. Programs do not
+// include this header themselves.
 #pragma once
 
 #include <version>
@@ -28,7 +28,8 @@
 namespace cairn::kv::detail {
 
 bool CAIRN_MATCHING_BUILD() noexcept;
-/// Each source file has one, and a linker that drops unused sections keeps its initialiser.
+/// Forces the link check from every source file. The initialiser survives even if the linker drops
+/// unused sections.
 [[maybe_unused]] static const bool kBuildsMatch = CAIRN_MATCHING_BUILD();
 
 }  // namespace cairn::kv::detail

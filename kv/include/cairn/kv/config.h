@@ -21,7 +21,7 @@ struct ConfigValue {
 };
 
 struct ConfigVersion {
-  std::uint64_t version = 0;          // 0 is the empty one with which a cluster begins
+  std::uint64_t version = 0;          // 0 is the empty version with which a cluster begins
   std::uint64_t time_ms = 0;          // since 1970
   std::string author{};               // the user, or the client's address without access control
   std::vector<ConfigValue> values{};  // all that are set, ordered by name
@@ -37,13 +37,13 @@ struct ConfigState {
   std::vector<ConfigVersion> versions{};     // newest first; only kHistory gives more than one
   std::vector<EffectiveSetting> settings{};  // all that can be set, on the node that answers
   bool changed = false;                      // this request has made a version
-  BackupStatus backup{};                     // The same table keeps it.
+  BackupStatus backup{};                     // stored in the same table as the settings
   Revision revision = 0;                     // always 0; every reply has this member
   TimingPtr timing{};
-  HistorySettings history{};  // what partition 0 keeps, whoever has set it
+  HistorySettings history{};  // partition 0's history settings, however they were set
 };
 
-/// Needs `admin` on all keys.
+/// Reads or changes the cluster's settings. Needs `admin` on all keys.
 struct ConfigRequest {
   using Reply = ConfigState;
   enum class Action : std::uint8_t { kGet, kHistory, kChange, kRollback };
@@ -51,23 +51,24 @@ struct ConfigRequest {
   Action action = Action::kGet;
   std::vector<ConfigValue> set{};          // kChange
   std::vector<std::string> unset{};        // kChange: each node's own value applies again
-  std::optional<std::uint64_t> version{};  // kRollback: a new version gets the values of this one
-  bool eventual = false;                   // kGet and kHistory: ask no quorum
+  std::optional<std::uint64_t> version{};  // kRollback: the version to copy into a new version
+  bool eventual = false;                   // kGet and kHistory: read without a quorum
   Timeout timeout{};
   bool explain = false;
 };
 
-/// Its functions run on the store's loop thread, and must neither block nor throw.
+/// Checks and applies settings. It runs on the store's loop, and must neither block nor throw.
 class ConfigHandler {
  public:
   virtual ~ConfigHandler() = default;
-  /// Refuses values that must not become a version. Otherwise it returns the settings of history
-  /// that they give, which the store passes on if "history" or "history_bytes_max" changes.
+  /// Validates the values of a new version. On success, returns the history settings that they
+  /// imply, which the store applies if "history" or "history_bytes_max" changes.
   [[nodiscard]] virtual Result<HistorySettings> check(const std::vector<ConfigValue>& values) = 0;
   /// Gets the present version once the node has caught up, and then each newer one that the node
   /// sees. It may call Store::reconfigure().
   virtual void apply(const ConfigVersion& version) = 0;
-  /// `history` is what holds now. A HistoryRequest may have set it without a version.
+  /// Returns the settings in effect on this node. `history` has the current history settings, which
+  /// a HistoryRequest may have changed without a new version.
   [[nodiscard]] virtual std::vector<EffectiveSetting> effective(
       const HistorySettings& history) const = 0;
   /// Adds to the node's status what is wrong with its settings.

@@ -37,7 +37,7 @@ class Driver {
                              Callback<RemovePrefixResult>&& done) = 0;
   virtual void get(std::string&& key, ReadOptions&& options, Callback<ReadResult>&& done) = 0;
   virtual void scan(ScanOptions&& options, Callback<ScanResult>&& done) = 0;
-  /// Later releases add kinds of request. Pass on, or refuse, those that you do not know.
+  /// Carries out a request. Later releases add kinds, so forward or refuse unknown kinds.
   virtual void request(Request&& request, Callback<Reply>&& done) = 0;
 
   /// Calls `done` after `delay`. It fails only when the driver has stopped for good.
@@ -46,23 +46,23 @@ class Driver {
   [[nodiscard]] virtual std::chrono::microseconds now() const = 0;
   /// Returns a random number for jitter and for names that must be unique.
   [[nodiscard]] virtual std::uint64_t random() = 0;
-  /// Returns how long a call may take that gives no timeout.
+  /// Returns the default timeout of a call.
   [[nodiscard]] virtual std::chrono::milliseconds timeout() const = 0;
 
   using Wake = std::function<void()>;
-  /// Calls `begin`, and returns once the function that `begin` was given has been called. Where the
-  /// caller must not wait, such as in a callback, it fails without calling `begin`.
+  /// Calls `begin` with a Wake function, and blocks until that function is called. Where the caller
+  /// must not block, such as in a callback, it fails without calling `begin`.
   [[nodiscard]] virtual Result<void> wait(const std::function<void(Wake)>& begin) = 0;
 
   /// Calls `task` on the driver's thread when a stop begins, or inside this call if one has begun.
   /// The driver then serves requests for a short time more, until the returned handle is dropped.
-  /// Locks are given back in this way. A driver that wraps another should pass the call on.
+  /// Locks are released in this way. A driver that wraps another should pass the call on.
   [[nodiscard]] virtual std::shared_ptr<void> before_stop(const std::function<void()>& /*task*/) {
     return nullptr;
   }
 
-  /// A plain read asks these first. They answer on the caller's thread, or return nothing to have
-  /// get() or scan() called.
+  /// Fast paths that a blocking read tries first. They answer on the caller's thread, or return
+  /// nullopt to fall back to get() or scan().
   [[nodiscard]] virtual std::optional<ReadResult> try_get(std::string_view /*key*/,
                                                           const ReadOptions& /*options*/) {
     return std::nullopt;
@@ -78,9 +78,9 @@ class Driver {
     return false;
   }
 
-  /// These two are for a driver that gives callbacks to an executor of the program. inner() is the
-  /// same driver without that, on which locks, watches and plain calls take their steps so that
-  /// they never wait for the program. Null means this one. hand_over() runs a task on the executor.
+  /// For a driver that runs callbacks on the program's executor. inner() returns the same driver
+  /// without the executor, or null to mean this driver. Locks, watches and blocking calls use it,
+  /// so that they never wait for the program. hand_over() runs a task on the executor.
   [[nodiscard]] virtual std::shared_ptr<Driver> inner() { return nullptr; }
   virtual void hand_over(std::function<void()>&& task) { task(); }
 
@@ -89,8 +89,8 @@ class Driver {
     return nullptr;
   }
 
-  /// Returns the queues in which its conflicting transactions take turns. Without them each pauses
-  /// at random. A driver that wraps another should pass the call on.
+  /// Returns the queues that order this driver's conflicting transactions. With null, each
+  /// transaction backs off at random. A driver that wraps another should forward the call.
   [[nodiscard]] virtual std::shared_ptr<RetryTurns> retry_turns() { return nullptr; }
 };
 

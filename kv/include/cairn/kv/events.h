@@ -19,12 +19,12 @@ struct Event {
   enum class Kind : std::uint8_t { kPut, kRemove };
 
   Kind kind = Kind::kPut;
-  /// Its mod revision is the event's revision. A removed item has no value.
+  /// The item's mod revision is the event's revision. A removed item has no value.
   Item item{};
-  std::optional<Item> previous{};  // if it was asked for and there was one
-  bool expired = false;            // it was removed because its lease or ttl had ended
-  /// A watch from it goes on behind this event. Of the changes of one revision only the last has
-  /// one, unless WatchOptions::cursor_per_event is set.
+  std::optional<Item> previous{};  // the item before the event, if requested and it existed
+  bool expired = false;            // the key was removed because its lease or ttl had ended
+  /// A watch that starts from this cursor resumes after this event. Only the last event of each
+  /// revision has a cursor, unless WatchOptions::cursor_per_event is set.
   std::string cursor{};
 };
 
@@ -35,17 +35,18 @@ struct WatchOptions {
   std::string prefix{};
   std::string start{};
   std::string end{};
-  /// Begin behind this revision; 0 begins with the oldest event kept. Empty: from now on.
+  /// Begin after this revision; 0 begins with the oldest event kept. Empty: from now on.
   std::optional<Revision> after{};
-  /// Begin behind a cursor that any node of this cluster gave. It outweighs `after`.
+  /// Resume from a cursor that any node of this cluster returned. It overrides `after`.
   std::string cursor{};
   bool previous = false;              // fill Event::previous
-  std::optional<Event::Kind> only{};  // leave out the other kind
-  bool latest = false;                // leave out events that the same batch would replace
+  std::optional<Event::Kind> only{};  // report only events of this kind
+  bool latest = false;                // omit events that a later event in the batch supersedes
   /// A batch ends with the revision that takes it past this many bytes, or past 4 MiB.
   std::size_t bytes_max = 256u << 10;
-  /// Begin with the present items as puts, in batches that have EventBatch::initial. It excludes
-  /// `after`. With a cursor the watch goes on where that stands, among these items or behind them.
+  /// Begin with the present items as puts, in batches that have EventBatch::initial. Cannot be
+  /// combined with `after`. With `cursor`, the watch resumes there, among these items or after
+  /// them.
   bool initial = false;
   /// Give every event a cursor, so that a watch can be resumed inside a transaction.
   bool cursor_per_event = false;
@@ -53,9 +54,9 @@ struct WatchOptions {
 
 struct EventBatch {
   std::vector<Event> events{};
-  Revision revision = 0;  // all events up to here have been told
-  std::string cursor{};   // goes on behind this batch
-  bool more = false;      // the batch met its bound, and further events are waiting
+  Revision revision = 0;  // all events up to this revision have been delivered
+  std::string cursor{};   // resumes the watch after this batch
+  bool more = false;      // the batch reached its size limit, and more events are waiting
   TimingPtr timing{};
   /// The batch belongs to the present items that WatchOptions::initial asks for. The last such
   /// batch has `more` false, and comes even if it is empty. The events up to it give exactly the
@@ -64,22 +65,22 @@ struct EventBatch {
   bool filtered = false;  // the user may read only a part of the watched keys
 };
 
-/// Asks for the next batch. It fails with kCompacted if events behind its position are no longer
-/// kept: read again then, and watch from the revision of that answer.
+/// Asks for the next batch. It fails with kCompacted if events after its position are no longer
+/// kept. In that case read the keys again, and watch from the revision of that read.
 struct EventsRequest {
   using Reply = EventBatch;
 
   WatchOptions watch{};
-  /// If there is no event for so long, or for 24 h, the answer is an empty batch with a newer
-  /// position.
+  /// How long to wait for an event, up to 24 h. Without an event, the answer is an empty batch with
+  /// a newer position.
   std::chrono::milliseconds wait{0};
-  Timeout timeout{};  // beyond `wait`
-  /// A stop ends the wait with kCancelled.
+  Timeout timeout{};  // in addition to `wait`
+  /// A stop request ends the wait with kCancelled.
   std::stop_token stop{};
   bool explain = false;
-  /// Saves a request for each batch. While the request waits, a Store may offer batches to this
-  /// function on its loop thread. If it returns true, the request waits on behind that batch;
-  /// otherwise the batch is the answer. A Client never calls it.
+  /// Streams batches without a new request for each. While the request waits, a Store may pass
+  /// batches to this function on its loop thread. If the function returns true, the request goes on
+  /// waiting for later events; otherwise the batch is the answer. A Client never calls it.
   std::function<bool(const EventBatch&)> take{};
   /// A stop of this token ends the wait with an answer: the events so far, or an empty batch at the
   /// newest revision that the node has applied, for which it asks no quorum. Only a Store heeds it,

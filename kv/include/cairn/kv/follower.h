@@ -25,24 +25,25 @@ struct FollowOptions {
   std::size_t bytes_max = 256u << 10;
 };
 
-/// Both are required. They run like callbacks, one call at a time, so the program's other threads
-/// need a lock to read the state. If one throws, the follower ends with an error.
+/// Both functions are required. They run like callbacks, one call at a time, so the program's other
+/// threads need a lock to read the state. If one throws, the follower ends with an error.
 struct FollowCallbacks {
-  /// Empties the state for a load: at first, and whenever the follower has fallen behind the events
-  /// that the cluster keeps.
+  /// Clears the program's state before a full load: at the start, and whenever the follower has
+  /// fallen behind the events that the cluster keeps.
   std::function<void()> reset{};
-  /// Applies events. A load comes in batches that have EventBatch::initial, and the state is whole
-  /// after the one without `more`. Each later batch holds whole revisions, in their order.
+  /// Applies events. A load comes in batches that have EventBatch::initial, and the state is
+  /// complete after the batch without `more`. Each later batch holds whole revisions, in their
+  /// order.
   std::function<void(const EventBatch&)> apply{};
 };
 
 struct FollowerStatus {
-  bool loaded = false;      // the state is whole, and no load is under way
+  bool loaded = false;      // the state is complete, and no load is under way
   Revision revision = 0;    // while `loaded`, the state is that of this revision
   std::uint64_t loads = 0;  // how often `reset` was called
 };
 
-/// Any thread may use it. It rides out elections and restarts of nodes, and may outlive its store.
+/// A follower is thread-safe, survives elections and node restarts, and may outlive its store.
 class Follower {
  public:
   /// Makes a follower that has ended.
@@ -53,17 +54,17 @@ class Follower {
   /// Cancels this follower, and takes over the other.
   Follower& operator=(Follower&& other) noexcept;
 
-  /// Waits until the state is whole and has every write that was answered before this call, and
-  /// returns its revision. It fails with kTimeout, with the errors of reads, or with what has ended
-  /// the follower. Without a `timeout` it waits for as long as a load makes progress.
+  /// Waits until the state is fully loaded and has every write that was answered before this call,
+  /// and returns its revision. It fails with kTimeout, with the errors of reads, or with what has
+  /// ended the follower. Without a `timeout` it waits for as long as a load makes progress.
   [[nodiscard]] Result<Revision> sync(Timeout timeout = {});
-  /// Likewise for all writes up to a revision, which may be that of any key. It fails with
+  /// Like sync(), for all writes up to a revision, which may be that of any key. It fails with
   /// kBadRequest if the cluster has not reached that revision.
   [[nodiscard]] Result<Revision> wait_for(Revision revision, Timeout timeout = {});
   void async_sync(Timeout timeout, Callback<Revision> done);
   void async_wait_for(Revision revision, Timeout timeout, Callback<Revision> done);
 
-  /// Returns how far the state is, or the error that has ended the follower. It never waits.
+  /// Returns the follower's progress, or the error that has ended the follower. It never waits.
   [[nodiscard]] Result<FollowerStatus> status() const;
 
   /// Ends the follower with kCancelled. Its callbacks are not called again, and if one is running

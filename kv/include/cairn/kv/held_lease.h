@@ -18,17 +18,17 @@ struct HeldLeaseOptions {
   /// How long the keys outlive a holder that dies, from 1 s to 10 years. The lease is renewed after
   /// each third of this time.
   std::chrono::milliseconds ttl = std::chrono::seconds{10};
-  /// As in KeyValue::grant_lease().
+  /// A key or {tag} in whose partition the lease is cheapest to use, as in KeyValue::grant_lease().
   std::string near{};
-  /// It is called once if the lease is lost before it is revoked, like LockOptions::on_lost. The
-  /// error is kLeaseNotFound if the cluster says so or no renewal succeeded within `ttl`, and
-  /// kShuttingDown if the store stops. A stop revokes the lease as soon as this has returned.
+  /// Called once if the lease is lost before it is revoked, like LockOptions::on_lost. The error is
+  /// kLeaseNotFound if the cluster says so or no renewal succeeded within `ttl`, and kShuttingDown
+  /// if the store stops. A stop revokes the lease as soon as on_lost has returned.
   std::function<void(const Error&)> on_lost{};
-  /// How long the grant may take, and so may the revocation, also in the destructor.
+  /// The timeout of the grant, and of the revocation, including that by the destructor.
   Timeout timeout{};
 };
 
-/// Any thread may use it. It may outlive its store, which revokes the lease when it stops.
+/// A HeldLease is thread-safe. It may outlive its store, which revokes the lease when it stops.
 class HeldLease {
  public:
   /// Makes an object that holds no lease.

@@ -20,7 +20,7 @@ namespace cairn::kv {
 /// strictly for each key. All writes of a transaction have one revision.
 using Revision = std::uint64_t;
 
-/// Returns the last revision of that millisecond, for reading the past by the clock.
+/// Returns the last revision of the millisecond of `time`, for reading the state as of that time.
 [[nodiscard]] Revision revision_of(std::chrono::system_clock::time_point time);
 /// Returns the time that a revision was stamped with.
 [[nodiscard]] std::chrono::system_clock::time_point time_of(Revision revision);
@@ -37,17 +37,17 @@ struct Item {
   Revision create_revision = 0;
   Revision mod_revision = 0;
   std::uint64_t version = 0;  // 1 when created, +1 with each put
-  LeaseId lease = 0;          // the lease that it ends with
-  /// The time that is left of its ttl, at least 1 ms; 0 if it has none. An item of an event or of
-  /// the past has the whole ttl that it was put with.
+  LeaseId lease = 0;          // the lease that the key is attached to, or 0
+  /// The remaining ttl, at least 1 ms; 0 if the item has no ttl. An item in an event or from a past
+  /// revision shows the full ttl that it was put with.
   std::chrono::milliseconds ttl{0};
 };
 
 enum class Consistency {
   kLinearizable,  // sees every write answered before the read began; one quorum round
-  kLease,         // likewise while clocks keep Options::lease_drift_ppm; at the leader, at once
-                  // while it holds a lease, else (also with leases off) by a quorum round
-  kEventual,      // what this node has applied, at once; a replica elsewhere answers likewise
+  kLease,         // like kLinearizable while clock drift is within Options::lease_drift_ppm;
+                  // the quorum round is skipped only at a leader that holds a lease
+  kEventual,      // sees what the answering replica has applied, without waiting
   kCausal,        // like kEventual, but never older than ReadOptions::min_revision; a Client sets
                   // that to the newest revision that it has seen
   kBounded,       // sees every write answered more than ReadOptions::max_age before the read began
@@ -58,8 +58,8 @@ enum class ReadPath : std::uint8_t {
   kReadIndex,  // after a quorum had confirmed the leader
   kLease,      // by the leader, while its lease held
   kLocal,      // from a replica's state, without asking anybody
-  kPinned,     // from the moment that an earlier page of the list was read at
-  kHistory,    // from the past
+  kPinned,     // from the snapshot that an earlier page of the scan was read from
+  kHistory,    // from the history of past revisions
 };
 
 /// Returns the name that the HTTP API uses, such as "read-index".
@@ -81,23 +81,23 @@ struct Fence {
 };
 
 /// How long a call may wait for its answer: any duration, up to 24 h, rounded up to milliseconds.
-/// What is left until a deadline may be given as it is (`deadline - now`): when it has passed the
-/// call fails at once with kTimeout, and nothing was done. 0, or not given: Options::timeout.
+/// `deadline - now` may be passed directly: a negative duration fails the call at once with
+/// kTimeout, and nothing is done. 0, the default, means Options::timeout.
 class Timeout {
  public:
   constexpr Timeout() = default;
   template <class Rep, class Period>
   constexpr Timeout(std::chrono::duration<Rep, Period> left) {    // NOLINT: converts
-    const std::chrono::duration<double, std::milli> wide = left;  // holds every duration
-    over_ = !(wide.count() >= 0);                                 // or it is no number
+    const std::chrono::duration<double, std::milli> wide = left;  // cannot overflow
+    over_ = !(wide.count() >= 0);                                 // also true for NaN
     if (!over_) time_ = wide < kMost ? std::chrono::ceil<std::chrono::milliseconds>(left) : kMost;
   }
-  /// The deadline has passed.
+  /// Says whether the deadline had already passed when this timeout was made.
   [[nodiscard]] constexpr bool over() const { return over_; }
   [[nodiscard]] constexpr std::chrono::milliseconds or_else(std::chrono::milliseconds usual) const {
     return over_ || time_.count() > 0 ? time_ : usual;
   }
-  /// As a number of milliseconds, 0 where none was given.
+  /// Returns the timeout in milliseconds, or 0 if none was given.
   constexpr operator std::chrono::milliseconds() const { return time_; }  // NOLINT: converts
 
  private:
@@ -119,18 +119,17 @@ struct ReadOptions {
   Revision revision = 0;
   /// A read with a fence is linearizable, whatever `consistency` says.
   std::optional<Fence> fence{};
-  /// Return with the answer where its time went.
+  /// Return a breakdown of the request's latency in the result's `timing`.
   bool explain = false;
-  /// `revision` comes from revision_of(). The read then fails with kBadRequest if a wrong clock has
-  /// dated the revisions of that time.
+  /// Set this if `revision` comes from revision_of(). The read then fails with kBadRequest if a
+  /// wrong clock has dated the revisions of that time.
   bool by_time = false;
 };
 
 /// A set of mod revisions, in which 0 stands for a key that does not exist.
 struct RevisionSet {
   std::vector<Revision> revisions{};  // at most 1,024
-  /// The set is every revision but those: `{.revisions = {0}, .all_but = true}` is "the key
-  /// exists".
+  /// Inverts the set: `{.revisions = {0}, .all_but = true}` is "the key exists".
   bool all_but = false;
 
   /// Says whether `revision` is in the set.
@@ -140,41 +139,41 @@ struct RevisionSet {
 /// The longest idempotency key, in bytes.
 inline constexpr std::size_t kIdempotencyKeyBytesMax = 256;
 
-/// Conditions are looked at when the write is applied; all that are given must hold, or it fails
-/// with kRevisionMismatch and nothing is written. Of a batch they ask the first key only;
-/// WriteBatch::require() asks any key.
+/// Conditions are checked when the write is applied. Unless all hold, the write fails with
+/// kRevisionMismatch and nothing is written. In a batch they apply to the first key only;
+/// WriteBatch::require() sets a condition on any key.
 struct WriteOptions {
-  /// Only if the key does not exist.
+  /// Write only if the key does not exist.
   bool if_absent = false;
-  /// Only if the key's mod revision is this one. 0 is no condition: where the key may be absent use
-  /// `require_revision`.
+  /// Write only if the key has this mod revision. 0 sets no condition, so use `require_revision` if
+  /// the key may be absent.
   Revision if_revision = 0;
-  /// Return the item as it was before. A batch refuses it.
+  /// Return the item as it was before. A batch refuses this option.
   bool return_previous = false;
   /// A retry with the same key within Options::idempotency_window gets the first answer. At most
   /// 256 bytes. Empty: none.
   std::string idempotency_key{};
   Timeout timeout{};
-  /// Only if the key is as it was read: its mod revision is this one, and 0 means that it does not
-  /// exist. Error::revision has the same form. Read, decide, write, and again if somebody was
-  /// faster:
+  /// Write only if the key has this mod revision, where 0 means that the key does not exist.
+  /// Error::revision has the same form. Use it for a read-modify-write, and retry if another writer
+  /// was faster:
   ///
   ///   auto item = store.get("n").value();
   ///   auto put = store.put("n", next(item), {.require_revision = item ? item->mod_revision : 0});
   std::optional<Revision> require_revision{};
-  /// Only if the key's mod revision is in this set.
+  /// Write only if the key's mod revision is in this set.
   std::optional<RevisionSet> require_revision_in{};
-  /// What is put ends with this lease. A put without `lease` and `ttl` takes the key off its lease.
-  /// A write that puts nothing refuses both.
+  /// Attaches the written keys to this lease. A put without `lease` and `ttl` detaches the key from
+  /// its lease. A write that puts nothing refuses both options.
   LeaseId lease = 0;
-  /// What is put ends after this time, from 1 s to 30 days. It excludes `lease`; 0 means never.
+  /// The written keys expire after this time, from 1 s to 30 days; 0 means never. Not with `lease`.
   std::chrono::milliseconds ttl{0};
   std::optional<Fence> fence{};
-  /// Return with the answer where its time went.
+  /// Return a breakdown of the request's latency in the result's `timing`.
   bool explain = false;
   /// The write gets a higher revision than this one, which comes from an earlier answer. A Store
-  /// and a Client see to that for their own answers. A revision that the cluster has not given may
-  /// fail with kFutureRevision.
+  /// and a Client do this automatically for their own answers. A revision that the cluster has not
+  /// given may fail with kFutureRevision.
   Revision min_revision = 0;
 };
 
@@ -182,8 +181,8 @@ struct PutResult {
   Revision revision = 0;
   std::uint64_t version = 0;
   bool created = false;
-  std::optional<Item> previous{};  // if asked for and there was one
-  bool replayed = false;           // the first answer to this idempotency key
+  std::optional<Item> previous{};  // the replaced item, if requested and it existed
+  bool replayed = false;           // this is a retry, answered from the idempotency key
   TimingPtr timing{};
 };
 
@@ -237,7 +236,7 @@ struct BatchResult {
 
 struct ReadResult {
   std::optional<Item> item{};
-  Revision revision = 0;  // newest applied in the key's partition
+  Revision revision = 0;  // the newest revision applied in the key's partition
   Served served{};
   TimingPtr timing{};
 };
@@ -251,19 +250,19 @@ struct ScanOptions {
   std::uint32_t limit = 100;  // 1 .. 10,000
   bool reverse = false;
   bool keys_only = false;
-  bool count_only = false;  // whole range, whatever the limit
+  bool count_only = false;  // only count the keys of the whole range, ignoring `limit`
   std::string cursor{};     // from ScanResult::next; same range, direction and revision
   ReadOptions read{};
-  /// Lets for_each() go on at a newer moment where it would fail with kCompacted. A scan() and a
-  /// walk by pages always do, since each page tells its revision.
+  /// Lets for_each() continue on a newer snapshot instead of failing with kCompacted. scan() and
+  /// for_each_page() always do so, since each page reports its revision.
   bool allow_changes = false;
 };
 
 struct ScanResult {
   std::vector<Item> items{};          // ordered by key across partitions
   std::optional<std::string> next{};  // pass as `cursor` to go on; none: the range is done
-  std::uint64_t count = 0;            // count_only
-  Revision revision = 0;              // its moment; in a weaker list the highest that was read
+  std::uint64_t count = 0;            // the number of keys, for count_only
+  Revision revision = 0;              // of the snapshot; in a weaker scan, the highest read
   Served served{};
   TimingPtr timing{};
   /// The user may not read all of the range, so the items and the count may lack keys.
@@ -279,16 +278,16 @@ struct KeyBounds {
 
 struct RemovePrefixOptions {
   std::uint32_t limit = 1000;  // keys deleted in this step, 1 .. 10,000
-  std::string cursor{};        // from the call before
+  std::string cursor{};        // RemovePrefixResult::next of the previous call
   Timeout timeout{};
   /// As in WriteOptions, kept by each partition: see RemovePrefixResult::replayed.
   std::string idempotency_key{};
-  /// Return with the answer where the time of its last step went.
+  /// Return a breakdown of the last step's latency in the result's `timing`.
   bool explain = false;
   /// Each step is refused if its partition has heard of a newer token.
   std::optional<Fence> fence{};
   Revision min_revision = 0;  // as in WriteOptions
-  /// As in KeyBounds. Give them again with each `cursor`.
+  /// Narrow the prefix to a range, as in KeyBounds. Pass both again with each `cursor`.
   std::string start{};
   std::string end{};
 };
@@ -297,9 +296,9 @@ struct RemovePrefixOptions {
 struct RemovePrefixResult {
   std::uint64_t deleted = 0;
   Revision revision = 0;
-  std::optional<std::string> next{};  // more may remain: go on with it
-  /// All of it was done before, under this idempotency key. A retry may also get further than the
-  /// first request did; where that one was, nothing is deleted twice.
+  std::optional<std::string> next{};  // set if keys may remain: pass it as `cursor`
+  /// Set if an earlier request with this idempotency key had done all of these steps. A retry may
+  /// also get further than the first request did, but repeats none of its deletes.
   bool replayed = false;
   TimingPtr timing{};
 };

@@ -25,24 +25,24 @@ struct IteratorOptions {
   bool keys_only = false;  // leave the values empty
 };
 
-/// It is for one thread at a time, and keeps its snapshot's view for as long as it lives. After an
-/// error it stays invalid, and status() tells the error.
+/// An iterator is for one thread at a time, and keeps its snapshot's view for as long as it lives.
+/// After an error it stays invalid, and status() returns the error.
 class Iterator {
  public:
   ~Iterator();
   Iterator(Iterator&&) noexcept;
   Iterator& operator=(Iterator&&) noexcept;
 
-  /// Says whether it stands at an item.
+  /// Says whether the iterator is positioned at an item.
   [[nodiscard]] bool valid() const;
-  /// Returns the error that made it invalid. Running off an end of the range is none.
+  /// Returns the error that made the iterator invalid. Running off the range is not an error.
   [[nodiscard]] Result<void> status() const;
 
   /// Goes to the first item of the range whose key is not below `key`.
   void seek(StringViewArg key);
   void seek_first();
   void seek_last();
-  /// These two do nothing while it is not valid.
+  /// next() and prev() do nothing while the iterator is invalid.
   void next();
   void prev();
 
@@ -55,8 +55,8 @@ class Iterator {
   struct Entry {
     std::string_view key, value;
   };
-  /// What a range-for uses. It goes on from where the iterator stands. A loop could not tell an
-  /// error from the end, so it throws Exception, as Result::value() does.
+  /// Supports range-for, starting at the iterator's current position. A loop could not tell an
+  /// error from the end, so an error throws Exception, as Result::value() does.
   class Position {
    public:
     using value_type = Entry;                // NOLINT(readability-identifier-naming)

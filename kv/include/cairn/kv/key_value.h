@@ -42,7 +42,7 @@ class Driver;
 /// store open, and answers with kShuttingDown once the store has stopped or is destroyed.
 class KeyValue {
  public:
-  /// Puts the calls on a driver (<cairn/kv/driver.h>), which must not be null.
+  /// Makes a handle that calls `driver` (<cairn/kv/driver.h>), which must not be null.
   explicit KeyValue(std::shared_ptr<Driver> driver) : driver_(std::move(driver)) {}
   KeyValue(const KeyValue&) noexcept = default;
   virtual ~KeyValue() = default;
@@ -57,10 +57,11 @@ class KeyValue {
                                       WriteOptions options = {});
   /// Deletes a key. It is no error if the key does not exist.
   [[nodiscard]] Result<RemoveResult> remove(StringViewArg key, WriteOptions options = {});
-  /// Applies a batch as a whole. One without operations and conditions succeeds with revision 0.
+  /// Applies a batch atomically. An empty batch without conditions succeeds with revision 0.
   [[nodiscard]] Result<BatchResult> write(const WriteBatch& batch, WriteOptions options = {});
-  /// Deletes some of the keys with a prefix, and says how to go on. An empty prefix means all keys.
-  /// RemovePrefixOptions::start and `end` narrow it to a range, such as the keys older than a date.
+  /// Deletes some of the keys with a prefix, and returns a cursor for the rest. An empty prefix
+  /// means all keys. RemovePrefixOptions::start and `end` narrow it to a range, such as the keys
+  /// older than a date.
   [[nodiscard]] Result<RemovePrefixResult> remove_prefix(StringViewArg prefix,
                                                          RemovePrefixOptions options = {});
 
@@ -75,12 +76,12 @@ class KeyValue {
   [[nodiscard]] Result<ScanResult> scan(ScanOptions options) const;
   /// Calls `visit` with each item of a range until it returns false, and returns how many it was
   /// given. ScanOptions::limit is the size of the pages, and the timeout is that of each page. A
-  /// linearizable walk shows one moment, or fails with kCompacted if that is lost on the way: drop
-  /// what it has visited then, and begin again. ScanOptions::allow_changes lets it go on instead.
+  /// linearizable scan reads one snapshot, and fails with kCompacted if that snapshot is lost:
+  /// discard the visited items and start again. ScanOptions::allow_changes lets it go on instead.
   [[nodiscard]] Result<std::uint64_t> for_each(ScanOptions options,
                                                const std::function<bool(const Item&)>& visit) const;
-  /// Likewise with each page, of which there is at least one, and returns how many pages it was
-  /// given. Unlike an item, a page tells its revision and whether rights have filtered it.
+  /// Like for_each(), but visits pages, at least one, and returns how many it visited. Unlike an
+  /// item, a page reports its revision and whether the user's rights have filtered it.
   [[nodiscard]] Result<std::uint64_t> for_each_page(
       ScanOptions options, const std::function<bool(const ScanResult&)>& visit) const;
 
@@ -109,24 +110,24 @@ class KeyValue {
   /// Loads a range of keys into the program's own state, and keeps that in step with them
   /// (<cairn/kv/follower.h>). It returns when the load has begun; Follower::sync() waits for it.
   [[nodiscard]] Result<Follower> follow(FollowOptions keys, FollowCallbacks callbacks) const;
-  /// Makes a lease for any keys. Those in the partition of the key or {tag} `near` cost least.
+  /// Grants a lease for any keys. Keys in the partition of `near`, a key or a {tag}, cost least.
   [[nodiscard]] Result<Lease> grant_lease(std::chrono::milliseconds ttl, StringViewArg near = {});
   /// Makes a lease that renews itself until it is destroyed (<cairn/kv/held_lease.h>).
   [[nodiscard]] Result<HeldLease> hold_lease(const HeldLeaseOptions& options = {});
-  /// Begins the lease's ttl again. It fails with kLeaseNotFound if the lease has ended.
+  /// Restarts the lease's ttl. It fails with kLeaseNotFound if the lease has ended.
   [[nodiscard]] Result<Lease> keep_alive(LeaseId lease);
   /// Returns the lease's remaining time and its keys.
   [[nodiscard]] Result<Lease> inspect_lease(LeaseId lease) const;
   /// Ends the lease and deletes its keys.
   [[nodiscard]] Result<Lease> revoke_lease(LeaseId lease);
-  /// Returns one page of the living leases.
+  /// Returns one page of the unexpired leases.
   [[nodiscard]] Result<LeaseList> list_leases(LeaseListRequest request = {}) const;
   /// Waits for a lock, which is granted in the order of asking (<cairn/kv/lock.h>).
   [[nodiscard]] Result<Lock> lock(StringViewArg name, LockOptions options = {});
   /// Runs `task` on this thread while it holds a lock, so that one program at a time runs it. If
-  /// the lock is lost, or the task fails for a reason that may pass, the call waits for the lock
-  /// again and starts the task anew. It ends when the task succeeds with the lock still held, with
-  /// any other error of the task or of lock(), or with kCancelled after LockOptions::stop.
+  /// the lock is lost, or the task fails with a transient error, the call waits for the lock again
+  /// and starts the task anew. It ends when the task succeeds with the lock still held, with any
+  /// other error of the task or of lock(), or with kCancelled after LockOptions::stop.
   [[nodiscard]] Result<void> run_with_lock(StringViewArg name, const LockedTask& task,
                                            const LockOptions& options = {});
   /// Returns who holds a lock, and how many wait for it.
@@ -150,7 +151,7 @@ class KeyValue {
   [[nodiscard]] Result<void> wait_for_replicas(std::uint32_t count, Timeout timeout = {}) const;
   /// Changes the number of partitions. It returns once the request is recorded.
   [[nodiscard]] Result<ReshardPlan> reshard(const ReshardRequest& request);
-  /// Gives a learner its votes. It fails with kNotCaughtUp while the learner is behind.
+  /// Promotes a learner to a voter. It fails with kNotCaughtUp while the learner is behind.
   [[nodiscard]] Result<MemberPlan> promote(std::uint64_t node, Timeout timeout = {});
   /// Hands the leadership of a partition to a voter that holds all of its log; done when it leads.
   [[nodiscard]] Result<void> move_leader(std::uint32_t partition, std::uint64_t to,
@@ -165,14 +166,14 @@ class KeyValue {
   /// kOverloaded, kNoLeader (no cluster yet), kFenced, kShuttingDown, kIo. A Client chooses the
   /// node with ask(CompactRequest{.node = id}).
   [[nodiscard]] Result<CompactResult> compact();
-  /// Makes a backup of the whole cluster at one linearizable moment, and hands it to `take` in
+  /// Makes a backup of the whole cluster from one linearizable snapshot, and hands it to `take` in
   /// pieces on this thread. `kvctl restore` makes a cluster of it. `take` returns false to end it
   /// (kBadRequest). The other errors are those of reads; after one, begin a new backup.
   [[nodiscard]] Result<void> backup(const std::function<bool(std::string_view)>& take);
 
   // Everything else.
 
-  /// Returns how much of the past is kept, after changing that if the request says so.
+  /// Returns how much history is kept, after applying any change that the request asks for.
   [[nodiscard]] Result<HistoryState> history(HistoryRequest request = {});
   /// Returns how many keys and bytes there are below a prefix.
   [[nodiscard]] Result<Usage> usage(UsageRequest request = {}) const;
@@ -207,9 +208,9 @@ class KeyValue {
   void async_for_each_page(ScanOptions options, std::function<bool(const ScanResult&)> visit,
                            Callback<std::uint64_t> done) const;
   void async_txn(Txn txn, Callback<TxnResult> done);
-  /// `function` runs like a callback, so it cannot wait for a read: it is left there, and run again
-  /// from its beginning when the answer has come. So read many keys with Transaction::get_many().
-  /// If it throws, the call ends with kBadRequest.
+  /// `function` runs like a callback, so it cannot block: a read unwinds it by an exception, and it
+  /// runs again from the start once the answer has arrived. So read many keys with
+  /// Transaction::get_many(). If it throws, the call ends with kBadRequest.
   CAIRN_NEEDS_EXCEPTIONS void async_transact(TransactFunction function, TransactOptions options,
                                              Callback<TransactResult> done);
   void async_update(StringArg key, UpdateFunction function, TransactOptions options,
@@ -238,7 +239,7 @@ class KeyValue {
                          Callback<std::uint64_t> done);
   void async_compare_states(const StateComparison& request, Callback<StateReport> done);
   void async_compact(Callback<CompactResult> done);
-  /// compressed() of <cairn/kv/backup_stream.h> compresses its stream.
+  /// To compress the stream, pass it to compressed() of <cairn/kv/backup_stream.h>.
   void async_backup(Callback<std::shared_ptr<BackupStream>> done);
   void async_request(Request request, Callback<Reply> done);
   template <class Asked>
@@ -258,7 +259,7 @@ class KeyValue {
 
   /// Returns the time of a clock that never goes back.
   [[nodiscard]] std::chrono::microseconds now() const;
-  /// Waits for so long. It fails with kShuttingDown if the store stops meanwhile.
+  /// Blocks for `time`. It fails with kShuttingDown if the store stops meanwhile.
   [[nodiscard]] Result<void> sleep(std::chrono::microseconds time);
   /// Like sleep(), with the result given to `done`.
   void async_sleep(std::chrono::microseconds time, Callback<void> done);
@@ -271,7 +272,7 @@ class KeyValue {
   [[nodiscard]] const std::shared_ptr<Driver>& driver() const { return driver_; }
 
  protected:
-  /// It is protected so that no assignment to a KeyValue& parts a store from its calls.
+  /// Protected, so that assigning through a KeyValue& cannot replace a store's driver.
   KeyValue& operator=(const KeyValue&) noexcept = default;
 
  private:
@@ -299,7 +300,7 @@ Callback<T> KeyValue::cancellable(const std::stop_token& stop, Committed committ
   };
   const auto race = std::make_shared<Race>();
   race->winner = std::move(done);
-  // The stop may come from any thread, and the answer belongs on the thread of the callbacks.
+  // A stop may come from any thread, so a zero sleep moves the answer to the callback thread.
   race->on_stop.emplace(stop, [kv = *this, weak = std::weak_ptr(race), committed]() mutable {
     kv.async_sleep({}, [weak, committed](const Result<void>& slept) {
       // A store that has stopped answers the call itself.

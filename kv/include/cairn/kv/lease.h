@@ -1,5 +1,5 @@
-// Leases, which end keys when nobody keeps them alive, and locks, which are held in the same way.
-// Neither ends before its time, whatever happens to leaders and clocks.
+// Leases, whose keys are deleted unless the lease is kept alive, and locks, which are held in the
+// same way. Neither expires early, whatever happens to leaders and clocks.
 #pragma once
 
 #include <chrono>
@@ -13,7 +13,7 @@
 
 namespace cairn::kv {
 
-/// The shortest and the longest life of a lock, or of a key with a ttl.
+/// The shortest and the longest ttl of a lock or a key.
 inline constexpr std::chrono::milliseconds kTtlMin = std::chrono::seconds{1};
 inline constexpr std::chrono::milliseconds kTtlMax = std::chrono::days{30};
 /// A lease lasts from kTtlMin to ten years. More than kTtlMax needs feature level 8.
@@ -23,8 +23,8 @@ struct Lease {
   LeaseId id = 0;
   std::chrono::milliseconds ttl{0};
   std::chrono::milliseconds remaining{0};
-  std::vector<std::string> keys{};  // only when it is inspected: the first 10,000
-  bool more = false;                // it has more keys than those
+  std::vector<std::string> keys{};  // kInspect only: the first 10,000 attached keys
+  bool more = false;                // the lease has more keys than `keys` lists
   Revision revision = 0;
   bool replayed = false;
   TimingPtr timing{};
@@ -37,11 +37,11 @@ struct LeaseRequest {
   enum class Action : std::uint8_t { kGrant, kKeepAlive, kInspect, kRevoke };
 
   Action action = Action::kInspect;
-  /// kGrant makes an id if this is 0. A chosen one needs a cluster of one partition, and fails with
-  /// kLeaseExists if it is taken. The 2^32 ids after 2^63 are reserved.
+  /// kGrant generates an id if this is 0. Choosing an id needs a cluster of one partition, and
+  /// fails with kLeaseExists if a lease has that id. The 2^32 ids after 2^63 are reserved.
   LeaseId id = 0;
-  std::chrono::milliseconds ttl{0};  // kGrant; kKeepAlive refuses another than that of the grant
-  /// kGrant: a hint that most of its keys will be in the partition of this key or {tag}.
+  std::chrono::milliseconds ttl{0};  // for kGrant; kKeepAlive refuses a different ttl
+  /// kGrant: a hint that most of the lease's keys will be in the partition of this key or {tag}.
   std::string near{};
   std::string idempotency_key{};
   Timeout timeout{};
@@ -49,24 +49,24 @@ struct LeaseRequest {
 };
 
 struct ListedWaiter {
-  std::string value{};     // what it said of itself, up to 256 bytes
-  bool truncated = false;  // it said more
+  std::string value{};     // the waiter's LockRequest::value, up to 256 bytes
+  bool truncated = false;  // the value was longer
 };
 
 /// A lock as it stands after a request.
 struct LockState {
   std::string name{};
   bool held = false;
-  bool granted = false;  // kAcquire and kRenew: the one who asked is the holder
+  bool granted = false;  // kAcquire and kRenew: the caller is the holder
   Revision token = 0;    // the revision of the holder's grant; 0 if nobody holds it
-  std::string value{};   // what the holder said of itself
+  std::string value{};   // the holder's LockRequest::value
   std::chrono::milliseconds ttl{0};
   std::chrono::milliseconds remaining{0};
   std::uint64_t waiting = 0;
   Revision revision = 0;
   TimingPtr timing{};
   bool replayed = false;  // an earlier request with this idempotency key got or released the lock
-  /// Only a LockList has them: the first 8 of those that are `waiting`, the next holder first.
+  /// The first 8 waiters, the next holder first. Filled only in a LockList.
   std::vector<ListedWaiter> waiters{};
 };
 
@@ -79,14 +79,14 @@ struct LockRequest {
 
   Action action = Action::kInspect;
   std::string name{};
-  std::string value{};                                       // kAcquire: who asks
+  std::string value{};                                       // kAcquire: describes the caller
   std::chrono::milliseconds ttl = std::chrono::seconds{10};  // kAcquire
-  /// kAcquire waits so long for the lock. kInspect waits so long while the lock's token is `token`.
+  /// How long kAcquire waits for the lock, or kInspect for the lock's token to differ from `token`.
   std::chrono::milliseconds wait{0};
   Revision token = 0;
   std::string idempotency_key{};
-  Timeout timeout{};  // beyond `wait`
-  /// A stop ends the wait with kCancelled and gives up the place in the queue.
+  Timeout timeout{};  // in addition to `wait`
+  /// A stop request ends the wait with kCancelled and gives up the place in the queue.
   std::stop_token stop{};
   bool explain = false;
 };
@@ -106,7 +106,7 @@ struct LeaseList {
   TimingPtr timing{};
 };
 
-/// Lists one page of the living leases. Each partition is read at a moment of its own.
+/// Lists one page of the unexpired leases. Each partition is read from its own snapshot.
 struct LeaseListRequest {
   using Reply = LeaseList;
 
@@ -125,7 +125,7 @@ struct LockList {
   bool filtered = false;  // the user may not read all of the prefix, so locks may be missing
 };
 
-/// Lists one page of the locks that are held. Each partition is read at a moment of its own.
+/// Lists one page of the locks that are held. Each partition is read from its own snapshot.
 struct LockListRequest {
   using Reply = LockList;
 

@@ -1,12 +1,12 @@
-// A lock that KeyValue::lock() has acquired. It is renewed in the background and given back by its
+// A lock that KeyValue::lock() has acquired. It is renewed in the background and released by its
 // destructor.
 //
 //   auto lock = store.lock("report").value();
 //   auto was = store.get("report/state", {.fence = lock.fence()}).value();
 //   store.put("report/state", next(was), {.fence = lock.fence()}).value();
 //
-// A holder that is paused can lose the lock before it notices. Only the fence keeps its writes out
-// then, so read and write with it what the lock protects.
+// A holder that is paused can lose the lock before it notices. Only the fence stops such a holder's
+// writes, so pass it with every read and write of the data that the lock protects.
 #pragma once
 
 #include <chrono>
@@ -29,28 +29,28 @@ struct LockOptions {
   std::optional<std::chrono::milliseconds> wait{};
   /// What others see of the holder, such as the address of an elected leader.
   std::string value{};
-  /// It is called once if the lock is lost before it is given back, like any callback of the store.
-  /// The error is kLockLost if the cluster says so or no renewal succeeded within `ttl`, and
-  /// kShuttingDown if the store stops. A stop gives the lock back as soon as this has returned.
+  /// Called once if the lock is lost before it is released, like any callback of the store. The
+  /// error is kLockLost if the cluster says so or no renewal succeeded within `ttl`, and
+  /// kShuttingDown if the store stops. A stop releases the lock as soon as on_lost has returned.
   std::function<void(const Error&)> on_lost{};
-  /// A stop ends the wait with kCancelled. It does nothing to a lock that was granted.
+  /// A stop request ends the wait with kCancelled. It does nothing to a lock that was granted.
   std::stop_token stop{};
-  /// How long the cluster may take to answer. With a `wait`, acquiring ends within the sum of the
-  /// two. Giving the lock back, also in the destructor, ends within this time. By default it is the
-  /// timeout of the store or client.
+  /// How long the cluster may take to answer. With a `wait`, acquiring ends within `wait` +
+  /// `timeout`. Releasing the lock, also in the destructor, ends within this time. By default it is
+  /// the timeout of the store or client.
   Timeout timeout{};
 };
 
-/// Any thread may use it. It may outlive its store, which gives the lock back when it stops.
+/// A Lock is thread-safe. It may outlive its store, which releases the lock when it stops.
 class Lock {
  public:
   /// Makes an object that holds no lock.
   Lock() = default;
-  /// Gives the lock back and waits for that, for LockOptions::timeout at most. It does not wait in
-  /// a callback, or after async_release().
+  /// Releases the lock and waits for that, for LockOptions::timeout at most. It does not wait in a
+  /// callback, or after async_release().
   ~Lock();
   Lock(Lock&&) noexcept = default;
-  /// Gives this lock back, and takes over the other.
+  /// Releases this lock, and takes over the lock of `other`.
   Lock& operator=(Lock&& other) noexcept;
 
   /// Returns the fencing token, which is higher than that of every earlier holder.
@@ -60,8 +60,8 @@ class Lock {
   /// Says whether the lock is still held, as far as this machine's clock can tell.
   [[nodiscard]] bool held() const;
 
-  /// Gives the lock back. It fails with kLockLost if the lock was lost before. After any other
-  /// error the lock ends with its ttl. LockOptions::on_lost is not called once this has returned.
+  /// Releases the lock. It fails with kLockLost if the lock was lost before. After any other error
+  /// the lock ends with its ttl. LockOptions::on_lost is not called once this has returned.
   [[nodiscard]] Result<void> release();
   /// Like release(), with the result given to `done`.
   void async_release(Callback<void> done);

@@ -1,4 +1,4 @@
-// What Options::on_change is told.
+// The argument of Options::on_change.
 #pragma once
 
 #include <cstdint>
@@ -23,7 +23,7 @@ struct NodeChange {
   bool members_changed = false;
 
   bool ready = false;
-  std::vector<std::string> not_ready{};  // why, a short line each
+  std::vector<std::string> not_ready{};  // the reasons, one short line each
   /// The leader of each partition, or 0 where none is known. Another node may lead by now, so work
   /// that only one program may do needs a lock.
   std::vector<std::uint64_t> leaders{};

@@ -33,7 +33,7 @@ inline constexpr std::uint64_t kKiB = 1024, kMiB = 1024 * kKiB, kGiB = 1024 * kM
                                kTiB = 1024 * kGiB;
 inline constexpr std::uint64_t kSecond = 1000, kMinute = 60 * kSecond, kHour = 60 * kMinute;
 
-// 0 is allowed too for these five, and means "none" or "not given".
+// The next five fields may also be 0, which means "none" or "not given".
 inline constexpr OptionRange kNodeId{kCount, 1, UINT32_MAX};
 inline constexpr OptionRange kPartitions{kCount, 1, 4096};
 inline constexpr OptionRange kLeaseDriftPpm{kCount, 1000, 200'000};
@@ -55,7 +55,7 @@ inline constexpr OptionRange kValueBytesMax{kBytes, 0, 8 * kMiB};
 inline constexpr OptionRange kBatchBytesMax{kBytes, 1, 8 * kMiB};
 inline constexpr OptionRange kBatchOperationsMax{kCount, 1, 65'536};
 inline constexpr OptionRange kTimeout{kMilliseconds, 1, 10 * kMinute};
-// Commands carry the window as 32 bits of milliseconds.
+// The window is limited because commands carry it as 32 bits of milliseconds.
 inline constexpr OptionRange kIdempotencyWindow{kMilliseconds, 1, kHour * 24 * 7};
 inline constexpr OptionRange kIdempotencyKeysMax{kCount, 0, 1'000'000'000};
 inline constexpr OptionRange kHistory{kMilliseconds, 0, kHour * 24 * 365};

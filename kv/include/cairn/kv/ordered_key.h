@@ -27,14 +27,14 @@
 namespace cairn::kv {
 namespace detail {
 
-/// An integer of up to 64 bits that is no character and no truth value.
+/// An integer type of up to 64 bits, other than bool and the character types.
 template <class T>
 concept KeyNumber = std::integral<T> && sizeof(T) <= 8 && !std::same_as<T, bool> &&
                     !std::same_as<T, char> && !std::same_as<T, wchar_t> &&
                     !std::same_as<T, char8_t> && !std::same_as<T, char16_t> &&
                     !std::same_as<T, char32_t>;
 
-/// Returns the byte that stands before the digits of this one, or 0 if it stands for itself.
+/// Returns the escape character that precedes the byte's hex digits, or 0 if it needs no escape.
 constexpr char key_escape_of(unsigned char byte) {
   if (byte <= '"') return '"';
   return byte >= 'z' && byte <= '}' ? 'z' : '\0';
@@ -80,7 +80,7 @@ bool take_key_part(std::string_view& rest, Number& number) {
 
 class OrderedKey {
  public:
-  /// The prefix is taken as it is.
+  /// Starts a key with `prefix`, which is not escaped.
   explicit OrderedKey(StringViewArg prefix = {}) : bytes_(prefix) {}
 
   /// Adds a string of any bytes.

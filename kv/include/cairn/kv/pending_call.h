@@ -46,8 +46,8 @@ class PendingCall : public std::enable_shared_from_this<PendingCall> {
   /// Returns the token that a cancellation stops.
   [[nodiscard]] std::stop_token stop_token() const { return stop_.get_token(); }
 
-  /// Wraps a function of the caller's so that it does not run after a cancellation. It may refer to
-  /// a coroutine's frame, so abandon() waits for a run that has begun.
+  /// Wraps a function of the caller's so that it does not run after a cancellation. The function
+  /// may refer to a coroutine's frame, so abandon() waits for a run that has begun.
   template <class Returned, class... Arguments>
   auto guard(std::function<Returned(Arguments...)> function) {
     if (function) {
@@ -124,8 +124,9 @@ boost::asio::execution_context* context_of(const Executor& executor) {
   }
 }
 
-// These give an answer to its handler, on the handler's executor. A cancellation can come while the
-// answer waits there, and `a || b` then discards it, so it must not carry a batch or a lock.
+// The hand_over() overloads call the handler, on its executor. A call may be cancelled while its
+// answer is queued there. Asio's `a || b` then discards the answer, which therefore must not
+// consume a watch's batch or hold a lock.
 
 template <class T, class Handler>
 void hand_over(Result<T> result, bool /*cancelled*/, Handler& handler) {
@@ -149,7 +150,7 @@ void hand_over(Result<Watch::Offer> offer, bool cancelled, Handler& handler) {
   cancelled ? give(call_cancelled()) : (*offer)(give);
 }
 
-/// A handler from the start of its call until its executor has it.
+/// Owns a completion handler from the start of its call until it is dispatched to its executor.
 template <class Handler>
 class PendingHandler final : public PendingCall {
  public:
@@ -180,7 +181,7 @@ class PendingHandler final : public PendingCall {
   template <class T>
   void answer(Result<T> result) {
     // The handler may have run before dispatch() is done with the executor. Until then the mutex
-    // and the registration hold back the end of its context, and the work keeps run() going.
+    // and the registration delay the context's destruction, and the work guard keeps run() going.
     const std::lock_guard lock(mutex_);
     if (!waiting_) return;
     const Registration until_dispatched = std::move(registration_);
@@ -194,8 +195,7 @@ class PendingHandler final : public PendingCall {
 
   void abandon() override {
     stop_.request_stop();
-    std::unique_ptr<Waiting>
-        dropped;  // Its destructors may wait for the store: not under the lock.
+    std::unique_ptr<Waiting> dropped;  // Destroyed after unlocking, as it may wait for the store.
     const std::lock_guard lock(mutex_);
     dropped = std::move(waiting_);
     registration_.reset();

@@ -1,5 +1,5 @@
 // Bounds on the keys and bytes below a prefix (docs/limits.md). A write that would make a prefix
-// grow beyond one fails with kQuotaExceeded. Deletes and writes that add nothing always pass.
+// grow beyond its quota fails with kQuotaExceeded. Deletes and writes that add nothing always pass.
 #pragma once
 
 #include <cstdint>
@@ -13,10 +13,10 @@ namespace cairn::kv {
 
 struct Quota {
   std::string prefix{};
-  /// An empty bound is none. Bytes are those of keys and values.
+  /// The limits; nullopt means unlimited. Bytes are those of keys and values.
   std::optional<std::uint64_t> keys_max{};
   std::optional<std::uint64_t> bytes_max{};
-  /// What is in use.
+  /// The current usage below the prefix.
   std::uint64_t keys = 0;
   std::uint64_t bytes = 0;
   bool settled = true;  // the last change is in force in every partition

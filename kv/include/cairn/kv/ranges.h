@@ -34,15 +34,15 @@ enum class ItemField : std::uint8_t {
 
 /// Which items of a span are wanted. Filters and order come before the limit.
 struct RangeQuery {
-  std::uint64_t limit = 0;  // 0 is none
+  std::uint64_t limit = 0;  // 0 means no limit
   /// Read the state at this revision; 0 reads the present. It can fail the request with kCompacted
   /// or kFutureRevision.
   Revision revision = 0;
-  ItemField order = ItemField::kKey;  // items that sort alike come by rising key
+  ItemField order = ItemField::kKey;  // ties are ordered by ascending key
   bool descending = false;
   bool keys_only = false;
   bool count_only = false;
-  /// These four bounds are inclusive, and 0 is none.
+  /// Filters on the items' revisions. The bounds are inclusive, and 0 sets no bound.
   Revision min_mod_revision = 0;
   Revision max_mod_revision = 0;
   Revision min_create_revision = 0;
@@ -55,13 +55,13 @@ struct RangePage {
   std::vector<Item> items{};
   std::uint64_t count = 0;  // of all keys in the span, whatever the limit and the filters say
   bool more = false;        // further items pass the filters
-  Revision revision = 0;    // the newest, also in a read of the past
+  Revision revision = 0;    // the newest revision, even when reading a past revision
   TimingPtr timing{};
 };
 
-/// Reads a span at one moment. In the order of keys a page ends after about 8 MiB, whatever its
-/// limit: go on behind its last key, at its revision. In any other order so large an answer is
-/// kTooLarge.
+/// Reads a span from one snapshot. In key order a page ends after about 8 MiB, whatever its limit:
+/// continue after its last key, at its revision. In any other order, an answer that large fails
+/// with kTooLarge.
 struct RangeRead {
   using Reply = RangePage;
 
@@ -72,8 +72,8 @@ struct RangeRead {
   bool explain = false;
 };
 
-/// Holds if it holds of every item in the span. A span without items is compared like one item
-/// whose numbers are 0, and no comparison of its value holds.
+/// A condition that must hold for every item in the span. A span without items is compared like one
+/// item whose numbers are 0, and no comparison of its value holds.
 struct RangeCondition {
   KeySpan keys{};
   ItemField field = ItemField::kVersion;  // any but kKey
@@ -87,18 +87,17 @@ struct RangeOp {
   enum class Kind : std::uint8_t { kRead, kPut, kRemove, kTxn };
 
   Kind kind = Kind::kRead;
-  KeySpan keys{};       // of kPut it is one key
+  KeySpan keys{};       // a single key for kPut
   RangeQuery query{};   // kRead
   std::string value{};  // kPut
   LeaseId lease = 0;    // kPut
-  /// kPut: these two fail the transaction with kKeyNotFound if the key is absent.
+  /// kPut: keep the key's value or lease. An absent key fails the transaction with kKeyNotFound.
   bool keep_value = false;
   bool keep_lease = false;
   bool return_previous = false;  // kPut and kRemove
-  /// kRemove: where the span is too large for one transaction, delete its first keys and say
-  /// `more`.
+  /// kRemove: if the span is too large for one transaction, delete its first keys and set `more`.
   bool partial = false;
-  std::vector<RangeCondition> conditions{};  // these three are kTxn's
+  std::vector<RangeCondition> conditions{};  // kTxn, as are `then` and `otherwise`
   std::vector<RangeOp> then{};
   std::vector<RangeOp> otherwise{};
 };
@@ -125,8 +124,8 @@ inline constexpr std::size_t kRangeTxnDepthMax = 16;
 
 /// All conditions, nested ones too, see the state before the first write, and reads see the writes
 /// before them. Deletes may overlap each other, but no key may be put twice, or put and deleted
-/// (kDuplicateKey). The limits of a Txn apply to all levels together (kTooLarge). But one that only
-/// reads may visit any number of keys, and one that writes may visit 100,000.
+/// (kDuplicateKey). The limits of a Txn apply to all levels together (kTooLarge). But a read-only
+/// RangeTxn may visit any number of keys, and one that writes may visit 100,000.
 struct RangeTxn {
   using Reply = RangeTxnResult;
 
@@ -135,7 +134,7 @@ struct RangeTxn {
   std::vector<RangeOp> otherwise{};
   Timeout timeout{};
   bool explain = false;
-  bool eventual = false;  // as in RangeRead; only for one that does not write
+  bool eventual = false;  // as in RangeRead; only for a read-only transaction
 };
 
 }  // namespace cairn::kv

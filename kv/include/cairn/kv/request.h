@@ -33,7 +33,7 @@ template <class... Asked>
 std::variant<typename Asked::Reply...> replies_to(const std::variant<Asked...>* request);
 }  // namespace detail
 
-/// A variant of the replies, each in the place of its request.
+/// A variant of the replies, each at the index of its request.
 using Reply = decltype(detail::replies_to(static_cast<const Request*>(nullptr)));
 
 }  // namespace cairn::kv

@@ -19,47 +19,47 @@
 
 namespace cairn::kv {
 
-/// Bytes read so far, of how many; 0: that is not known.
+/// Reports the bytes read so far and the total, which is 0 if unknown.
 using Progress = std::function<void(std::uint64_t done, std::uint64_t total)>;
 
 struct RestoreOptions {
-  std::string backup{};           // the file
+  std::string backup{};           // the path of the backup file
   std::string data_dir{};         // absent or empty, but for the lost+found of a fresh disk
   std::uint64_t node_id = 0;      // 0 with an empty `cluster`: a store of one node
   std::vector<Member> cluster{};  // the new cluster's members; the same list for each of them
   std::uint32_t replicas = 3;
-  /// Two restores of the same backup to the same members are two clusters if this differs.
+  /// Restores of one backup to the same members form distinct clusters if their tokens differ.
   std::string token{};
-  /// New revisions are above this one too; for clocks that were wrong.
+  /// New revisions will also exceed this revision. Use it after clocks were wrong.
   Revision revisions_past = 0;
   /// Frees all locks and makes their tokens stale. Like `token`, it is the same for all members.
   bool end_locks = false;
-  /// Items are as they were at this revision of its history; 0 is the moment of the backup.
+  /// Restores the items as of this revision in the backup's history; 0 restores the latest state.
   Revision at = 0;
   /// Leaves out users and tokens. Roles stay, and so does access control if it was on.
   bool without_users = false;
   /// The new cluster changes to this number of partitions when it starts; 0 keeps that of the
   /// backup.
   std::uint32_t partitions = 0;
-  /// `at` comes from revision_of(). It is then refused if a wrong clock has dated the revisions of
-  /// that time.
+  /// Set this if `at` comes from revision_of(). The restore is then refused if a wrong clock has
+  /// dated the revisions of that time.
   bool by_time = false;
 };
 
-/// What going back to RestoreOptions::at could not bring back.
+/// What a restore to the past revision RestoreOptions::at could not recover.
 struct RewindLosses {
-  std::uint64_t of_ended_leases = 0;  // keys that stay away
-  std::uint64_t of_unknown_ttl = 0;   // keys that are back, and have no ttl even if they had one
+  std::uint64_t of_ended_leases = 0;  // keys not restored, because their lease had ended
+  std::uint64_t of_unknown_ttl = 0;   // keys restored without the ttl that they may have had
 };
 
 struct Restored {
   std::uint64_t cluster_id = 0;
   std::uint32_t partitions = 0;           // of the cluster
   std::uint32_t partitions_here = 0;      // with a replica in this directory
-  std::uint64_t items = 0;                // in those
-  Revision revision = 0;                  // every new write gets a higher one
+  std::uint64_t items = 0;                // in this directory's partitions
+  Revision revision = 0;                  // every new write gets a higher revision
   std::uint64_t locks_held = 0;           // in all partitions, when the backup was taken
-  std::vector<std::string> lock_names{};  // of the first few of them
+  std::vector<std::string> lock_names{};  // the names of the first few held locks
   RewindLosses losses{};                  // in the partitions here
 };
 
@@ -76,7 +76,7 @@ struct BackupReport {
   std::uint32_t partitions = 0;
   std::uint64_t items = 0;
   std::uint64_t bytes = 0;
-  Revision revision = 0;    // of all partitions; 0 if each was read at its own
+  Revision revision = 0;    // common to all partitions; 0 if each was read at its own revision
   bool has_copies = false;  // Keys were moving between partitions, so `items` may count some twice.
 };
 
@@ -87,7 +87,7 @@ struct BackupReport {
 /// Damage in a data directory, and what to do about it.
 struct Finding {
   std::string file;
-  std::optional<std::uint64_t> offset;  // none: `what` says it, or the whole file is meant
+  std::optional<std::uint64_t> offset;  // unset if `what` gives it, or the whole file is meant
   std::string what;
   std::string advice;
 };
@@ -95,7 +95,7 @@ struct Finding {
 struct VerifiedGroup {
   std::uint32_t group = 0;
   std::uint64_t applied = 0;
-  std::uint64_t last = 0;     // of its log
+  std::uint64_t last = 0;     // the last index of the group's log
   std::uint64_t entries = 0;  // records of all spaces
   std::string digest;
   /// How the hash of its records compares with the one that the node kept while it applied them.
@@ -109,12 +109,12 @@ struct DirectoryReport {
   std::uint64_t tables = 0;
   std::uint64_t bytes = 0;  // of tables, value files and manifests read
   std::vector<VerifiedGroup> groups;
-  std::vector<std::string> notes;  // not wrong, worth knowing
+  std::vector<std::string> notes;  // observations that are not damage
   std::vector<Finding> findings;   // empty: all is well
   std::uint64_t value_files = 0;
 };
 
-/// Reads all of a data directory, and changes nothing. Damage is no error, but stands in the
+/// Reads all of a data directory, and changes nothing. Damage is not an error, but is listed in the
 /// report's findings. Errors: kLocked (a store has it open), kForeign (it is no data directory),
 /// kIo.
 [[nodiscard]] Result<DirectoryReport> verify_directory(const StringArg& directory);
@@ -126,16 +126,17 @@ struct ReadDirectoryOptions {
 struct DirectoryContents {
   std::uint64_t items = 0;  // that were visited
   /// One sentence for each thing that the items lack, such as the keys in a damaged block or in a
-  /// partition without a replica here. Of a walk that `visit` has ended it knows only what was
-  /// read. A member's directory may also lack later writes of its cluster, which it cannot tell.
+  /// partition without a replica here. If `visit` ends the scan early, only the part read is
+  /// covered. A member's directory may also lack later writes of its cluster, which cannot be
+  /// detected.
   std::vector<std::string> lacks{};
 };
 
 /// Calls `visit` with each item that a data directory has, sound or damaged, until it returns
-/// false, and changes nothing. Items are not ordered across partitions, nor behind damage. The ttl
-/// of an item with a lease is what that had left. Errors: kLocked (a store has it open), kForeign
-/// (it is no data directory), kNewerFormat, kCorrupt (nothing can be read), kIo, and kBadRequest
-/// without a function.
+/// false, and changes nothing. Items are not ordered across partitions, nor after damage. The ttl
+/// of an item with a lease is the lease's remaining time. Errors: kLocked (a store has it open),
+/// kForeign (it is no data directory), kNewerFormat, kCorrupt (nothing can be read), kIo, and
+/// kBadRequest without a function.
 [[nodiscard]] Result<DirectoryContents> read_directory(
     const StringArg& directory, const ReadDirectoryOptions& options,
     const std::function<bool(const Item&)>& visit);

@@ -1,6 +1,5 @@
-// A saga: steps in several places that belong together, where no transaction reaches over all of
-// them. Each step says how it is undone. When one fails, those before it are undone, the last
-// first.
+// A saga: a sequence of steps that no single transaction can cover. Each step says how it is
+// undone. When one fails, those before it are undone, the last first.
 //
 //   cairn::kv::Saga orders(store, "order",
 //                          {{"Reserve inventory", reserve, release},
@@ -9,9 +8,9 @@
 //   cairn::kv::SagaReport report = orders.run("4711", "two apples").value();
 //   if (report.state != cairn::kv::SagaState::kDone) std::cerr << report.reason << '\n';
 //
-// How far a saga has come stands in the store before the next step begins. If the program dies,
-// another one with the same steps goes on with it (take_over). So a step may run more than once,
-// and two programs may run it at the same time: whatever a step does it must do under
+// A saga's progress is stored before the next step begins. If the program dies, another program
+// with the same steps resumes the saga (take_over). So a step may run more than once, and two
+// programs may run it at the same time: whatever a step does it must do under
 // SagaCall::idempotency_key, which is the same each time. There is no isolation: others see what
 // the first steps did while the last ones are still to come.
 #pragma once
@@ -36,21 +35,21 @@ namespace cairn::kv {
 /// What a step knows when it is run or undone.
 struct SagaCall {
   std::string id{};     // of the saga
-  std::string step{};   // its own name
+  std::string step{};   // the name of this step
   std::string input{};  // what the saga was started with
-  /// What the steps before it gave back, by name; when it is undone, its own result as well.
+  /// The results of the earlier steps, by name. An undo also gets the result of its own step.
   std::map<std::string, std::string> results{};
-  /// For everything that the step does elsewhere: WriteOptions::idempotency_key, or the key that a
-  /// payment service asks for. Running and undoing a step have different ones.
+  /// The key for all side effects of the step: pass it as WriteOptions::idempotency_key, or to a
+  /// payment service, for example. Running and undoing a step have different keys.
   std::string idempotency_key{};
 };
 
 /// How a step, or undoing it, ended.
 struct SagaAnswer {
   enum class Kind {
-    kDone,    // it happened
-    kFailed,  // it did not happen and never will
-    kAgain,   // not now, or nobody knows: the same call is made again after a pause
+    kDone,    // the step took effect
+    kFailed,  // the step did not take effect and never will
+    kAgain,   // temporary failure or unknown outcome: the call is retried after a pause
   } kind = Kind::kDone;
   std::string text{};  // the result, or the reason
 
@@ -80,7 +79,7 @@ enum class SagaState {
   kRunning,
   kUndoing,
   kDone,    // all steps happened
-  kUndone,  // one failed, and those before it were undone
+  kUndone,  // a step failed, and the steps before it were undone
   kStuck,   // a step could not be undone: a person has to look, then retry() or settle()
 };
 
@@ -88,9 +87,9 @@ enum class SagaState {
 struct SagaReport {
   std::string id{};
   SagaState state = SagaState::kRunning;
-  std::string step{};          // under way or stuck; the one that failed, once all is undone
+  std::string step{};          // the current or stuck step; after kUndone, the step that failed
   std::string reason{};        // why it failed, or what it waits for
-  std::uint32_t attempts = 0;  // at the step under way, that ended with kAgain
+  std::uint32_t attempts = 0;  // calls of the current step that ended with kAgain
   std::map<std::string, std::string> results{};
 };
 
@@ -104,19 +103,18 @@ struct SagaEvent {
 };
 
 struct SagaOptions {
-  /// Calls of one step that end with kAgain before it is given up: then it is undone like those
-  /// before it. A step that cannot be undone after as many is stuck. 0 counts as 1, and more than
-  /// 1,000 as 1,000.
+  /// How often a step may return kAgain before it is given up and undone, like the steps before it.
+  /// If an undo returns kAgain this often, the saga is stuck. The value is clamped to 1 .. 1,000.
   std::uint32_t attempts_max = 10;
-  /// Pause before a call is made again; it doubles each time, up to the second one.
+  /// The pause before a retry starts at `pause_min` and doubles up to `pause_max`.
   std::chrono::milliseconds pause_min{100};
   std::chrono::milliseconds pause_max{5000};
-  /// A saga that has not moved for so long is taken to be abandoned by the program that drove it.
-  /// Longer than a step takes with its pauses.
+  /// A saga without progress for this long counts as abandoned by the program that ran it. Choose
+  /// more than a step takes, including its pauses.
   std::chrono::milliseconds abandoned_after{30'000};
   /// Called after each step on the thread that runs the saga. Must not throw.
   std::function<void(const SagaEvent&)> on_step{};
-  /// Waits for so long; a test puts its own clock here. Empty: SagaDatabase::sleep.
+  /// The function that sleeps, which a test may replace. If empty, SagaDatabase::sleep is used.
   std::function<void(std::chrono::milliseconds)> pause{};
 };
 
@@ -132,8 +130,8 @@ struct SagaDatabase {
   /// thread sleeps.
   std::function<Result<void>(std::chrono::milliseconds)> sleep{};
 
-  /// Of a KeyValue it keeps a handle, so the store or client may be moved or destroyed. Any other
-  /// database must outlive the saga.
+  /// Adapts `database`. For a KeyValue it keeps a handle, so the store or client may be moved or
+  /// destroyed. Any other database must outlive the saga.
   template <class Database>
   [[nodiscard]] static SagaDatabase of(Database& database) {
     if constexpr (std::derived_from<Database, KeyValue>) {
@@ -163,8 +161,8 @@ struct SagaDatabase {
   }
 };
 
-/// Sagas of one kind. Calls wait for their end and may be made on several threads at once. When
-/// the store or client stops, they end with kShuttingDown as soon as the step under way returns.
+/// Runs sagas of one kind. Calls block, and may be made on several threads at once. When the store
+/// or client stops, they end with kShuttingDown as soon as the step under way returns.
 ///
 /// A saga's state is the key `{saga/KIND/ID}`. Keys of yours that begin with it live in the same
 /// partition, so a WriteBatch of them needs no two-phase commit.
@@ -185,16 +183,16 @@ class Saga {
   /// run again.
   [[nodiscard]] Result<SagaReport> run(StringViewArg id, StringViewArg input = {});
 
-  /// Goes on with each saga of this kind that has not moved for `abandoned_after`, and waits for as
-  /// long to see which these are. Returns how they ended.
+  /// Resumes each saga of this kind that makes no progress for `abandoned_after`, and waits that
+  /// long to find them. Returns how those sagas ended.
   [[nodiscard]] Result<std::vector<SagaReport>> take_over();
 
-  /// Those that have not ended: under way, and stuck.
+  /// Returns the sagas that are in progress or stuck.
   [[nodiscard]] Result<std::vector<SagaReport>> unfinished();
 
   /// Tries again to undo the step that a saga is stuck at, then goes on.
   [[nodiscard]] Result<SagaReport> retry(StringViewArg id);
-  /// Takes that step for undone, since a person has done it, and goes on.
+  /// Marks the stuck step as undone, after a person has undone it, and resumes the saga.
   [[nodiscard]] Result<SagaReport> settle(StringViewArg id);
 
   /// Removes the state of a saga that has ended. Its id then counts as new. kBadRequest while it is

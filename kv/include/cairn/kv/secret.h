@@ -8,8 +8,8 @@
 
 namespace cairn::kv {
 
-/// It has no conversion to a string and no stream operator, so it reaches a log only through an
-/// explicit reveal(). Copies share their bytes, which are overwritten when the last copy ends.
+/// A Secret has no conversion to a string and no stream operator, so it reaches a log only through
+/// an explicit reveal(). Copies share their bytes, which are overwritten when the last copy ends.
 class Secret {
  public:
   /// Makes an empty secret.

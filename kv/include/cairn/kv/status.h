@@ -1,4 +1,4 @@
-// What a node says of itself to the people and programs that look after it: Store::status().
+// The status that a node reports to operators and monitoring programs: Store::status().
 #pragma once
 
 #include <chrono>
@@ -16,7 +16,7 @@ struct PeerStatus {
   std::uint64_t node = 0;
   std::string address{};  // "host:port" that is dialled
   bool up = false;
-  std::string trouble{};  // why it is not: "connection refused"; empty: up, or nothing known yet
+  std::string trouble{};  // why the peer is down: "connection refused"; empty if up or unknown
   std::chrono::microseconds round_trip{0};  // the shortest of the last half minute; 0: not known
 };
 
@@ -25,8 +25,8 @@ struct ReplicaStatus {
   std::uint64_t node = 0;
   bool votes = true;
   bool up = false;
-  std::uint64_t behind = 0;                 // entries of the log that it does not hold yet
-  std::chrono::milliseconds behind_for{0};  // how long it has not held all of the log
+  std::uint64_t behind = 0;                 // log entries that the replica lacks
+  std::chrono::milliseconds behind_for{0};  // how long the replica has been lagging
 };
 
 /// A partition that this node leads.
@@ -34,8 +34,8 @@ struct LedPartition {
   std::uint32_t partition = 0;
   bool metadata = false;  // the metadata group, which is no partition
   std::uint64_t term = 0;
-  /// Further nodes that may fail before it stops taking writes; -1: it has no majority now. A voter
-  /// that is silent, cannot write or is far behind counts as failed.
+  /// How many more nodes may fail before the partition stops taking writes; -1: it has no majority
+  /// now. A voter that is silent, cannot write or is far behind counts as failed.
   std::int64_t failures_tolerated = 0;
   std::vector<ReplicaStatus> replicas{};
 };
@@ -60,9 +60,9 @@ struct CompactResult {
 struct CompactRequest {
   using Reply = CompactResult;
   /// A Client sends the request to this node, and any other node refuses it with kUnknownNode. 0
-  /// is the node that is asked, which for a Client is any.
+  /// means the node that gets the request; a Client picks any node.
   std::uint64_t node = 0;
-  Timeout timeout{};  // how long a Client waits, if not for a day; the compaction goes on after it
+  Timeout timeout{};  // a Client's wait, one day by default; the compaction outlasts it
   bool explain = false;
 };
 
@@ -72,11 +72,10 @@ struct DrainResult {
   TimingPtr timing{};
 };
 
-/// Drains a node or ends that, as Store::drain() describes. The answer does not wait for new
-/// leaders.
+/// Starts or stops draining a node, as in Store::drain(). The answer does not wait for new leaders.
 struct DrainRequest {
   using Reply = DrainResult;
-  std::uint64_t node = 0;  // as in CompactRequest
+  std::uint64_t node = 0;  // the target node, as in CompactRequest
   bool on = true;
   Timeout timeout{};
   bool explain = false;
@@ -84,22 +83,23 @@ struct DrainRequest {
 
 /// Something that will shut users or peers out unless an operator acts.
 struct NodeWarning {
-  std::string text{};   // what it is, and what to do
-  bool urgent = false;  // It does so already.
+  std::string text{};   // the problem, and what to do about it
+  bool urgent = false;  // Users or peers are already shut out.
 };
 
 /// The cluster's last good backup on a schedule (docs/backups.md).
 struct BackupStatus {
-  std::uint64_t taken_ms = 0;  // when it was begun, since 1970; 0: there is none
-  std::uint64_t node = 0;      // whose disk has it
+  std::uint64_t taken_ms = 0;  // start time, since 1970; 0 if there is no backup
+  std::uint64_t node = 0;      // the node whose disk has the file
   std::string file{};
   std::uint64_t bytes = 0;
-  std::uint64_t writer = 0;   // the node that is writing the next one, or 0
+  std::uint64_t writer = 0;   // the node that is writing the next backup, or 0
   std::uint64_t version = 0;  // rises with each change, and every few seconds while a node writes
-  std::uint64_t first_due_ms = 0;  // since when the first one has been due; 0: nobody has tried
+  std::uint64_t first_due_ms = 0;  // when the first backup became due; 0 if no node has tried
 };
 
-/// What becomes of a node that is down, or whose replicas were made anew (Options::replace_after).
+/// The state of automatic replacement (Options::replace_after) for a node that is down, or whose
+/// replicas were rebuilt.
 struct HealingStatus {
   std::uint64_t node = 0;
   std::string state{};                  // "off" "blocked" "waiting" "moving" "vacated" "returning"
@@ -110,7 +110,7 @@ struct HealingStatus {
 struct NodeStatus {
   std::uint64_t node = 0;
   std::string version{};                 // of the program, "0.1.0"
-  std::vector<std::string> not_ready{};  // why, a short line each; empty: ready
+  std::vector<std::string> not_ready{};  // the reasons, one short line each; empty if ready
   bool draining = false;                 // Store::drain()
   std::chrono::milliseconds running_for{0};
   /// Own clock minus the median of all nodes'; positive: ahead.
@@ -120,9 +120,9 @@ struct NodeStatus {
   std::vector<LedPartition> leads{};
   std::vector<std::uint32_t> leaderless{};  // partitions with a replica here that know no leader
   std::vector<std::string> under_way{};     // "sends a snapshot of partition 3 to node 2"
-  /// What it holds for clients, by name: {"sessions", 12}.
+  /// Counts of what the node holds for clients, by name: {"sessions", 12}.
   std::vector<std::pair<std::string, std::uint64_t>> counts{};
-  /// The feature level that this node's data have reached, and the highest that it offers.
+  /// The feature level that this node's data have reached, and the highest that it supports.
   std::uint32_t feature_level = 0, feature_level_offered = 0;
   /// What makes the node refuse requests, or will: certificates that run out, for example.
   std::vector<NodeWarning> warnings{};
@@ -137,14 +137,14 @@ struct NodeStatus {
 /// Asks a node for what Store::status() returns.
 struct StatusRequest {
   using Reply = NodeStatus;
-  std::uint64_t node = 0;  // as in CompactRequest
+  std::uint64_t node = 0;  // the target node, as in CompactRequest
   Timeout timeout{};
   bool explain = false;
 };
 
 struct LogLevelResult {
   std::uint64_t node = 0;
-  std::string level{};    // the one that is in force now
+  std::string level{};    // the log level now in force
   Revision revision = 0;  // always 0; every reply has this member
   TimingPtr timing{};
 };
@@ -152,7 +152,7 @@ struct LogLevelResult {
 /// Reads a node's log level, or sets it as Store::set_log_level() does.
 struct LogLevelRequest {
   using Reply = LogLevelResult;
-  std::uint64_t node = 0;  // as in CompactRequest
+  std::uint64_t node = 0;  // the target node, as in CompactRequest
   std::string level{};     // "debug", "info", "warning" or "error"; empty changes nothing
   Timeout timeout{};
   bool explain = false;

@@ -1,4 +1,4 @@
-// Where the time of a request went.
+// A breakdown of a request's latency.
 #pragma once
 
 #include <chrono>
@@ -24,7 +24,7 @@ struct Timing {
   std::chrono::microseconds total{0};
 };
 
-/// It is null unless the request's options asked to `explain`.
+/// A reply's timing, which is null unless the request set `explain`.
 using TimingPtr = std::shared_ptr<const Timing>;
 
 /// A request that took longer than Options::slow_request.

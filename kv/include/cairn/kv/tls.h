@@ -6,19 +6,19 @@
 
 namespace cairn::kv {
 
-/// How strictly a node holds to TLS. A cluster goes through all three in turn, one node at a time,
-/// to turn TLS on without a pause.
+/// How strictly a node requires TLS. To enable TLS without downtime, take a cluster through kAllow,
+/// kPrefer and kRequire, one node at a time.
 enum class TlsMode : std::uint8_t {
-  kRequire,  // It takes no connection without TLS.
-  kPrefer,   // It takes connections with and without TLS, and dials its peers with it.
-  kAllow,    // It takes both, and dials its peers without it.
+  kRequire,  // Accepts only TLS connections.
+  kPrefer,   // Accepts TLS and plain connections, and dials peers with TLS.
+  kAllow,    // Accepts TLS and plain connections, and dials peers without TLS.
 };
 
 /// Paths of PEM files. A node reads them again when they change; its connections go on meanwhile.
 struct TlsOptions {
   /// This end's certificate, followed by any intermediate ones.
   std::string cert{};
-  /// Its private key, without a passphrase.
+  /// The certificate's private key, without a passphrase.
   std::string key{};
   /// The authorities whose certificates the other end may show, and their revocation lists.
   std::string ca{};

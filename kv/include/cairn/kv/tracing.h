@@ -19,7 +19,7 @@ struct TraceId {
   std::uint64_t low = 0;
 
   [[nodiscard]] bool empty() const { return (high | low) == 0; }
-  /// Returns 32 hex digits, or nothing if it is empty.
+  /// Returns 32 hex digits, or "" for an empty id.
   [[nodiscard]] std::string text() const;
   friend bool operator==(const TraceId&, const TraceId&) = default;
 };
@@ -36,7 +36,7 @@ struct TraceParent {
   /// Reads the value of a W3C `traceparent` header. Returns nothing if it is malformed.
   [[nodiscard]] static std::optional<TraceParent> parse(StringViewArg text);
   [[nodiscard]] bool empty() const { return trace_id.empty() || span_id == 0; }
-  /// Returns the value of the header, or nothing if it is empty.
+  /// Returns the value of the `traceparent` header, or "" if empty().
   [[nodiscard]] std::string text() const;
   friend bool operator==(const TraceParent&, const TraceParent&) = default;
 };
@@ -59,7 +59,7 @@ struct TraceSpan {
   std::optional<std::uint32_t> partition{};
   std::string_view error{};      // the name of the error; empty after a success
   std::string_view read_path{};  // of the phase "read"
-  bool unfinished = false;       // the request ended first
+  bool unfinished = false;       // the request ended before this span did
   std::uint32_t steps_omitted = 0;
 };
 

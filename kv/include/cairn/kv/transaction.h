@@ -52,14 +52,14 @@ concept Arithmetic = Whole<T> || std::floating_point<Promoted<T>>;
 
 }  // namespace detail
 
-/// When a key that a transaction writes ends, as in WriteOptions. By default it never does.
+/// When a key that a transaction writes expires, as in WriteOptions. By default it never does.
 struct Lifetime {
   LeaseId lease = 0;
   std::chrono::milliseconds ttl{0};
   bool keep_ttl = false;  // only for an add, as in TxnOp
 };
 
-/// All reads of one run see the same moment, and the run's own writes. Nothing is written before
+/// All reads of one run see the same snapshot, and the run's own writes. Nothing is written before
 /// the function has returned.
 ///
 /// An operation that cannot go on leaves the function by an exception of a private type, so the
@@ -70,7 +70,7 @@ class Transaction {
   Transaction(const Transaction&) = delete;
   Transaction& operator=(const Transaction&) = delete;
 
-  /// Returns the item, if the key exists. One that this run wrote has only its key, value and
+  /// Returns the item, if the key exists. An item that this run wrote has only its key, value and
   /// lease.
   [[nodiscard]] std::optional<Item> get(StringViewArg key);
   /// Returns the items of up to 1,024 keys, in the order of `keys`, for the cost of one round trip.
@@ -80,8 +80,8 @@ class Transaction {
   /// ends the call with kNotANumber.
   [[nodiscard]] std::int64_t number(StringViewArg key);
   /// Returns the items with this prefix in key order: all of them, or the first `limit`. The run
-  /// commits only if no key came, changed or went among them. The lists of one run can have up to
-  /// 5,000 items together (kTooLarge). Keys outside of `bounds` are not listed and cause no
+  /// commits only if no key was added, changed or removed among them. The lists of one run can have
+  /// up to 5,000 items together (kTooLarge). Keys outside of `bounds` are not listed and cause no
   /// conflict: `t.list("log/", 100, {.end = "log/2025"})`.
   [[nodiscard]] std::vector<Item> list(StringViewArg prefix,
                                        std::optional<std::uint32_t> limit = {},
@@ -106,12 +106,12 @@ class Transaction {
   Transaction& remove(StringViewArg key);
   /// Adds to a number without reading it, so that other writers of the key cause no conflict.
   Transaction& add(StringViewArg key, std::int64_t by);
-  /// Likewise, and gives the key a lifetime, which begins again with each such add. It replaces the
-  /// lifetime that this run gave the key before. With `keep_ttl`, a key that has a lifetime keeps
-  /// it.
+  /// Adds to a number and gives the key a lifetime, which restarts with each such add. It replaces
+  /// the lifetime that this run gave the key before. With `keep_ttl`, a key that has a lifetime
+  /// keeps it.
   Transaction& add(StringViewArg key, std::int64_t by, Lifetime lifetime);
-  /// Likewise for other types. A fraction ends the call with kNotANumber, and a number beyond
-  /// std::int64_t with kOutOfRange.
+  /// Adds a number of any other arithmetic type. A fraction ends the call with kNotANumber, and a
+  /// number beyond std::int64_t with kOutOfRange.
   template <detail::Arithmetic Number>
   Transaction& add(StringViewArg key, const Number& by, Lifetime lifetime = {}) {
     const auto number = +by;
@@ -139,32 +139,34 @@ class Transaction {
   Run& run_;
 };
 
-/// It may run several times, so it should change nothing outside of the Transaction.
+/// A transaction's body. It may run several times, so it should have no other side effects.
 using TransactFunction = std::function<void(Transaction&)>;
 
 struct TransactOptions {
   /// A repeat of the call with the same key writes nothing and gets the first result, whatever its
   /// function does. With a key, a commit whose outcome is unknown is sent again until the timeout.
-  /// The partition of the first key or prefix that the function reads keeps it, so every run must
-  /// begin with the same one, or with the same {tag}.
+  /// The partition of the first key or prefix that the function reads stores the idempotency key,
+  /// so every run must first read the same key or prefix, or use the same {tag}.
   std::string idempotency_key{};
-  /// It covers the whole call, with all attempts.
+  /// The timeout of the whole call, including all attempts.
   Timeout timeout{};
-  /// After so many conflicts, or when the time is over, the call fails with kTxnConflict.
+  /// After this many conflicts, or at the timeout, the call fails with kTxnConflict.
   std::uint32_t attempts_max = 100;
-  /// It applies to every read and to the commit.
+  /// The fence applies to every read and to the commit.
   std::optional<Fence> fence{};
-  /// A stop ends the call with kCancelled. Error::committed is kUnknown if a commit was under way.
+  /// A stop request ends the call with kCancelled. Error::committed is kUnknown if a commit was
+  /// under way.
   std::stop_token stop{};
 };
 
 struct TransactResult {
   bool committed = false;      // false: the function aborted
-  Revision revision = 0;       // of the commit; without writes, of the moment that was read
+  Revision revision = 0;       // of the commit; without writes, of the snapshot that was read
   std::uint32_t attempts = 0;  // one more than the conflicts
   bool replayed = false;       // this idempotency key had committed before
   /// What the run that committed gave to Transaction::result(), also if that was in an earlier
-  /// call. After an abort it is what the last run gave, which no key keeps.
+  /// call. After an abort it is what the last run gave, which is not stored under the idempotency
+  /// key.
   std::string result{};
 };
 
@@ -173,7 +175,7 @@ struct TransactResult {
 using UpdateFunction = std::function<std::optional<std::string>(const Item* was)>;
 
 struct UpdateResult {
-  std::optional<std::string> value{};  // what was written; of a repeat, what the first call wrote
+  std::optional<std::string> value{};  // the value written; for a retry, by the first call
   Revision revision = 0;
   std::uint32_t attempts = 0;
   bool replayed = false;

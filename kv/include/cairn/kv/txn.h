@@ -1,5 +1,5 @@
 // A declared transaction: conditions, and the operations to carry out if they hold or if not. All
-// of it happens at one moment, whatever partitions its keys are in.
+// of it happens atomically, whatever partitions its keys are in.
 //
 //   auto result = store.txn({.conditions = {Compare::value_is("a", "x")},
 //                            .then = {TxnOp::put("b", "1"), TxnOp::add("n", -1)},
@@ -33,7 +33,7 @@ inline constexpr std::size_t kTxnResultBytesMax = 1u << 20;
 /// its bytes only kNotEqual holds. An operand that the field does not use must be left empty or 0
 /// (kBadRequest otherwise).
 struct Compare {
-  /// kPrefix and kRange ask it of every key that exists there.
+  /// With kPrefix and kRange, the condition must hold for every existing key in the scope.
   enum class Scope : std::uint8_t { kKey, kPrefix, kRange };
   enum class Field : std::uint8_t {
     kCount,  // the number of keys in the scope, so 0 or 1 for a single key
@@ -79,7 +79,7 @@ struct Compare {
     compare.value = detail::digits_beyond_int64(number);
     return compare;
   }
-  /// A fraction would be cut off.
+  /// Refuses floating-point numbers, whose fraction would be cut off.
   template <std::floating_point Fraction>
   static Compare value_as_number(StringArg key, Relation relation, Fraction number) = delete;
   /// The key has this mod revision; 0 means that it does not exist.
@@ -117,7 +117,7 @@ struct TxnOp {
   /// Adds to a decimal 64-bit number; an absent key counts as 0. It can fail the transaction with
   /// kNotANumber or kOutOfRange. Like a put without a ttl, it makes the key permanent.
   [[nodiscard]] static TxnOp add(StringArg key, std::int64_t by);
-  /// Adds to a number, and lets the key end after `ttl` from now.
+  /// Adds to a number, and makes the key expire `ttl` from now.
   [[nodiscard]] static TxnOp add(StringArg key, std::int64_t by, std::chrono::milliseconds ttl);
   /// A number beyond std::int64_t fails the transaction with kOutOfRange.
   template <std::unsigned_integral Unsigned>
@@ -126,7 +126,7 @@ struct TxnOp {
     operation.value = detail::digits_beyond_int64(by);
     return operation;
   }
-  /// A fraction would be cut off.
+  /// Refuses floating-point numbers, whose fraction would be cut off.
   template <std::floating_point Fraction>
   static TxnOp add(StringArg key, Fraction by) = delete;
   template <std::floating_point Fraction>
@@ -139,7 +139,7 @@ struct TxnOp {
   [[nodiscard]] TxnOp keeping_ttl() const;
 };
 
-/// What one operation did. Each kind fills the fields that name it.
+/// The result of one operation. Each field's comment names the kinds of operation that fill it.
 struct TxnOpResult {
   TxnOp::Kind kind = TxnOp::Kind::kGet;
   std::uint64_t version = 0;   // kPut and kAdd
@@ -155,13 +155,13 @@ struct TxnResult {
   bool succeeded = false;  // the conditions held, so `results` are those of Txn::then
   Revision revision = 0;
   std::vector<TxnOpResult> results{};
-  bool replayed = false;  // the first answer to this idempotency key
+  bool replayed = false;  // this is a retry, answered from the idempotency key
   TimingPtr timing{};
   std::string result{};  // Txn::result of the transaction that succeeded
 };
 
-/// It has at most Options::batch_operations_max conditions and as many operations, and its prefixes
-/// and lists visit at most 10,000 keys (kTooLarge).
+/// A transaction has at most Options::batch_operations_max conditions and as many operations, and
+/// its prefixes and lists visit at most 10,000 keys (kTooLarge).
 struct Txn {
   using Reply = TxnResult;
 
@@ -172,8 +172,9 @@ struct Txn {
   std::string idempotency_key{};
   Timeout timeout{};
   std::optional<Fence> fence{};
-  /// This is one of several attempts under `idempotency_key`, which may differ from each other. The
-  /// key keeps only an answer whose conditions held, and gives it to every later attempt.
+  /// Marks this as one of several, possibly different, attempts under `idempotency_key`. Only an
+  /// answer whose conditions held is stored under the key, and every later attempt gets that
+  /// answer.
   bool attempt = false;
   bool explain = false;
   Revision min_revision = 0;  // as in WriteOptions

@@ -7,9 +7,9 @@
 //     for (const Event& event : batch.events) apply(event);
 //   }
 //
-// It holds one batch of about WatchOptions::bytes_max at most, and asks for the next one only when
-// that has been taken. EventBatch::more says that further events are waiting. A reader that falls
-// behind the events that the cluster keeps gets kCompacted.
+// A watch buffers one batch of about WatchOptions::bytes_max at most, and asks for the next one
+// only when that has been taken. EventBatch::more says that further events are waiting. A reader
+// that falls behind the events that the cluster keeps gets kCompacted.
 #pragma once
 
 #include <chrono>
@@ -24,17 +24,17 @@
 namespace cairn::kv {
 
 struct NextOptions {
-  /// After so long without an event the answer is an empty batch, or the error that kept the watch
-  /// from the cluster. Empty: it waits until there is an event.
+  /// How long to wait for an event; without limit if empty. When the time is up, the answer is an
+  /// empty batch, or the error that kept the watch from reaching the cluster.
   std::optional<std::chrono::milliseconds> wait{};
-  /// A stop ends this wait with kCancelled. The watch keeps its position.
+  /// A stop request ends this wait with kCancelled. The watch keeps its position.
   std::stop_token stop{};
   /// How long the cluster may take to answer beyond `wait`, so that the call ends within the sum of
   /// the two. By default it is the timeout of the store or client.
   Timeout timeout{};
 };
 
-/// Any thread may use it. It may outlive its store, and then answers with kShuttingDown.
+/// A Watch is thread-safe. It may outlive its store, and then answers with kShuttingDown.
 class Watch {
  public:
   /// Makes a watch that has ended.
@@ -52,16 +52,17 @@ class Watch {
   /// again.
   void async_next(NextOptions options, Callback<EventBatch> done);
 
-  /// A batch that has come. Calling it hands the batch to a function, on the caller's thread.
+  /// A received batch that is not consumed yet. Calling the Offer passes the batch to the given
+  /// function, on the caller's thread.
   using Offer = std::function<void(const Callback<EventBatch>&)>;
-  /// Like async_next(), but the watch moves on only when the offer is called. If it is dropped, the
-  /// batch stays for the next call. This is for adapters that pass an answer to another thread,
-  /// where it may no longer be wanted.
+  /// Like async_next(), but the watch advances only when the Offer is called. If the Offer is
+  /// dropped, the batch stays for the next call. This is for adapters that pass an answer to
+  /// another thread, where it may no longer be wanted.
   void async_offer(const NextOptions& options, Callback<Offer> done);
 
-  /// Returns the position behind the batches handed out so far, for WatchOptions::cursor. It is
+  /// Returns the position after the batches handed out so far, for WatchOptions::cursor. It is
   /// empty while the watch is still at the position that its options gave. A batch whose callback
-  /// has thrown does not count as handed out. Nor does one that the watch's callback is still
+  /// has thrown does not count as handed out. Nor does a batch that the watch's callback is still
   /// applying, except inside that callback. It never waits for the callback.
   [[nodiscard]] std::string cursor() const;
 

@@ -20,8 +20,8 @@ class Store;
 class TestCluster {
  public:
   /// Starts `nodes` (1 .. 7) durable members with ids 1 .. nodes and waits until they are ready.
-  /// `adjust` may change each one's options before it is opened. With Storage::kMemory a member
-  /// has its directory in memory, where that lasts as long as the cluster, also over a restart().
+  /// `adjust` may change each one's options before it is opened. With Storage::kMemory a member has
+  /// its directory in memory, which lasts as long as the cluster and survives restart().
   [[nodiscard]] static Result<TestCluster> start(std::size_t nodes,
                                                  const std::function<void(Options&)>& adjust = {});
   ~TestCluster();  // stops all, removes the directory
@@ -31,12 +31,12 @@ class TestCluster {
   [[nodiscard]] std::size_t size() const;
   /// The member with this id (1 .. size()); it must be running.
   [[nodiscard]] Store& node(std::uint64_t id);
-  /// Of all members' native ports, for <cairn/kv/client.h>, in the order of their ids.
+  /// Returns the members' native endpoints, for <cairn/kv/client.h>, in the order of their ids.
   [[nodiscard]] std::vector<std::string> client_endpoints() const;
   [[nodiscard]] bool running(std::uint64_t id) const;
-  /// Stops a member in order; its directory stays.
+  /// Shuts a member down cleanly, and keeps its directory.
   void stop(std::uint64_t id);
-  /// Starts it again.
+  /// Starts a member again from its directory.
   Result<void> restart(std::uint64_t id);
   Result<void> wait_ready(std::chrono::milliseconds timeout);
 
