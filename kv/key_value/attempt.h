@@ -19,7 +19,7 @@ namespace cairn::kv::calls {
 
 class Attempt {
  public:
-  /// Either the answer, or the reads that must be made and learned before there can be one.
+  /// Either the answer, or the reads that must be made and passed to learn() first.
   template <class T>
   using Lookup = Result<std::variant<T, std::vector<TxnOp>>>;
 
@@ -29,12 +29,12 @@ class Attempt {
   [[nodiscard]] Lookup<std::vector<Item>> list(std::string_view prefix,
                                                std::optional<std::uint32_t> limit,
                                                const KeyBounds& bounds) const;
-  /// Takes in the results of reads that saw the same state as the earlier ones, and guards them
-  /// too.
+  /// Records the results of reads, and adds guards for them. They must have seen the same state as
+  /// the earlier reads.
   void learn(const std::vector<TxnOp>& reads, std::vector<TxnOpResult> results);
-  /// Returns all reads that it has learned, in their order.
+  /// Returns all reads that were passed to learn(), in order.
   [[nodiscard]] const std::vector<TxnOp>& reads() const { return reads_; }
-  /// Says whether reads() have found the same items again.
+  /// Says whether `results`, from repeating reads(), hold the same items as the first time.
   [[nodiscard]] bool has_seen(std::vector<TxnOpResult> results) const;
 
   /// Notes a put, a remove or an add. All writes of a key are merged into one.
@@ -61,7 +61,7 @@ class Attempt {
 
   std::vector<TxnOp> reads_;
   std::map<std::string, std::optional<Item>, std::less<>> items_;
-  // by the start and the end of the range, and the limit
+  // The results of list reads, by the range's start and end and the limit.
   std::map<std::tuple<std::string, std::string, std::uint32_t>, Listing> listings_;
   std::vector<Compare> guards_;
   std::map<std::string, TxnOp, std::less<>> writes_;

@@ -1,5 +1,6 @@
-// A follower is a series of long polls with initial items. Unlike a watch it also takes note of
-// empty batches, and cuts its poll short while a barrier waits for progress.
+// A follower is a series of long polls with initial items. Unlike a watch it also tracks empty
+// batches, and cuts its poll short while a barrier (a sync() or wait_for() call) waits for
+// progress.
 #include "cairn/kv/follower.h"
 
 #include <algorithm>
@@ -72,7 +73,7 @@ class Follower::State : public std::enable_shared_from_this<State> {
  private:
   /// A poll ends after this time, so that a Client leaves a node that is cut off from its cluster.
   static constexpr std::chrono::milliseconds kLongPoll = std::chrono::seconds{10};
-  /// The wait of a poll after the previous poll has brought a barrier no nearer.
+  /// How long a poll waits if a barrier is pending and the previous poll made no progress.
   static constexpr std::chrono::milliseconds kShortPoll{10};
 
   struct Barrier {

@@ -41,7 +41,7 @@ Error lifetime_without_put() {
   return Error(Errc::kBadRequest, "only a put takes a lease or a ttl: leave them out of a delete");
 }
 
-/// Refuses on the thread of the callbacks, as the driver would.
+/// Fails a call on the callback thread, as the driver would.
 template <class T>
 void refuse_soon(KeyValue& kv, const Error& error, Callback<T> done) {
   kv.async_sleep({},
@@ -56,7 +56,7 @@ bool asks_nothing(const WriteBatch& batch, const WriteOptions& options) {
          !options.fence && !options.timeout.over();
 }
 
-/// The position of a walk among the pages of its range. `Visited` is Item or ScanResult.
+/// The state of a paginated scan. `Visited` is Item or ScanResult.
 template <class Visited>
 struct PageWalk {
   ScanOptions options;
@@ -70,8 +70,8 @@ struct PageWalk {
     return std::nullopt;
   }
 
-  /// Refuses a page that shows another moment if the walk must show only one. Items do not carry
-  /// their page's revision, so their visitor could not notice the change.
+  /// Refuses a page from another snapshot if the scan must read a single snapshot. Items do not
+  /// carry their page's revision, so their visitor could not notice the change.
   [[nodiscard]] std::optional<Error> refusal_of(const ScanResult& page) const {
     const Consistency level = options.read.consistency;
     const bool needs_one_moment =
@@ -110,7 +110,7 @@ template <class Visited>
 Result<std::uint64_t> walk_pages(const KeyValue& kv, ScanOptions options,
                                  const std::function<bool(const Visited&)>& visit) {
   PageWalk<Visited> walk{std::move(options), nullptr};
-  if (visit) walk.visit = std::cref(visit);  // A copy would lose the function's own state.
+  if (visit) walk.visit = std::cref(visit);  // By reference, so that `visit` keeps its state.
   if (auto refused = walk.refusal()) return std::move(*refused);
   if constexpr (std::is_same_v<Visited, Item>)
     if (kv.driver()->try_for_each(walk.options, visit, walk.visited)) return walk.visited;
@@ -323,7 +323,7 @@ void KeyValue::async_compact(Callback<CompactResult> done) {
   void KeyValue::async_##name(Parameter x, Callback<Answer> done) { \
     async_ask(__VA_ARGS__, std::move(done));                        \
   }
-// The same for a call that changes nothing.
+// Like CAIRN_CALL, for const methods.
 #define CAIRN_CONST_CALL(Answer, name, Parameter, ...)                    \
   Result<Answer> KeyValue::name(Parameter x) const {                      \
     return KeyValue(*this).ask(__VA_ARGS__);                              \

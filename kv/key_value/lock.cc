@@ -1,4 +1,4 @@
-// A lock that is acquired by requests, and then renewed and given back by a Renewer.
+// A lock that is acquired by requests, and then renewed and released by a Renewer.
 #include "cairn/kv/lock.h"
 
 #include <algorithm>
@@ -65,7 +65,7 @@ class Lock::State final : public calls::Renewer {
   }
 
   void enter_queue() {
-    // Under this name a repeated request keeps its place, or learns of its grant.
+    // Make an idempotency key, so that a retry keeps its place in the queue or learns of its grant.
     contender_ = "lock-" + std::to_string(driver().random());
     contender_ += "-" + std::to_string(driver().random());
     entered_at_ = driver().now();
@@ -124,7 +124,7 @@ class Lock::State final : public calls::Renewer {
   }
 
   /// Answers the caller at the deadline, because a node may need several steps to end a wait, each
-  /// with its own timeout. A grant that comes later is given back.
+  /// with its own timeout. A grant that comes later is released.
   void watch_deadline() {
     const calls::Micros left = give_up_at_ + kLateAnswerGrace - driver().now();
     kv_.async_sleep(std::min(left, kDeadlineTimerMax),
@@ -233,7 +233,7 @@ Result<Lock> KeyValue::lock(StringViewArg name, LockOptions options) {
 
 namespace {
 
-/// Returns nothing if the task is to be started again.
+/// Acquires the lock and runs the task once. Returns nullopt if the task must be started again.
 std::optional<Result<void>> run_task_once(KeyValue& kv, std::string_view name,
                                           const LockedTask& task, const LockOptions& options) {
   std::stop_source ends;

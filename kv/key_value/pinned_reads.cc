@@ -68,7 +68,7 @@ class PinnedResults : public std::enable_shared_from_this<PinnedResults> {
         missing_(reads.size()),
         done_(std::move(done)) {}
 
-  /// With a callback executor, several threads may call this at once.
+  /// Records one read's result. With a callback executor, several threads may call this at once.
   void take(std::size_t index, Result<TxnOpResult> result) {
     {
       const std::lock_guard lock(mutex_);
@@ -88,7 +88,8 @@ class PinnedResults : public std::enable_shared_from_this<PinnedResults> {
   }
 
  private:
-  /// An item of the past has its whole ttl. The present tells what is left, if it is unchanged.
+  /// Copies the remaining ttl of each unchanged item from `present`, because a read at a past
+  /// revision returns the full ttl.
   void count_down_ttls(std::vector<TxnOpResult>& present) {
     const auto newest = items_with_ttl(present);
     for (const auto& [key, item] : items_with_ttl(results_))
@@ -128,7 +129,7 @@ void release_pin(const KeyValue& kv, Pin pin) {
 void read_pinned(const KeyValue& kv, const std::vector<TxnOp>& reads, const ReadOptions& options,
                  Callback<std::vector<TxnOpResult>> done) {
   const auto all = std::make_shared<PinnedResults>(kv, reads, options.timeout, std::move(done));
-  // The last answer may change `reads` before this loop has ended.
+  // Read the size only once: the last callback may change `reads` before this loop has ended.
   for (std::size_t i = 0, count = reads.size(); i < count; ++i)
     read_one_pinned(kv, reads[i], options,
                     [all, i](Result<TxnOpResult> result) { all->take(i, std::move(result)); });

@@ -1,5 +1,5 @@
-// The reads of a transaction function at one revision, which writers cannot disturb. A list of all
-// keys pins that revision for about a minute, even where no history is kept.
+// The reads of a transaction function at one revision, which writers cannot disturb. An unfinished
+// paginated scan of all keys pins that revision for about a minute, even where no history is kept.
 #pragma once
 
 #include <optional>
@@ -11,12 +11,12 @@ namespace cairn::kv::calls {
 
 struct Pin {
   Revision revision = 0;
-  std::optional<ScanOptions> last_page{};  // It ends the list, unless its first page did.
+  std::optional<ScanOptions> last_page{};  // ends the pinning scan; unset if it had only one page
 };
 
 void pin_present(const KeyValue& kv, const ReadOptions& options, Callback<Pin> done);
 
-/// Ends the pin's list, so that it does not displace the pins of lists that are still being read.
+/// Finishes the pin's scan, so that it does not displace the pins of scans that are still running.
 void release_pin(const KeyValue& kv, Pin pin);
 
 /// Answers one or more gets and lists as a transaction would have at `options.revision`. It fails

@@ -58,7 +58,7 @@ void Renewer::renew() {
   send_renewal(renewal_interval(),
                [self = shared_from_this(), sent = driver().now()](const Result<void>& answer) {
                  const std::lock_guard lock(self->mutex_);
-                 // Ignore late answers: once false, held() must stay false. expire() does the rest.
+                 // Ignore late answers, so that held() stays false. expire() reports the loss.
                  if (self->held()) self->renewal_answered(sent, answer);
                });
 }
@@ -97,7 +97,7 @@ void Renewer::watch_for_stop() {
   });
 }
 
-/// Tells the holder of the loss before releasing, so that the next holder cannot begin earlier.
+/// Calls on_lost before releasing, so that the next holder cannot begin earlier.
 void Renewer::driver_stops() {
   const std::lock_guard lock(mutex_);
   driver_stops_ = true;

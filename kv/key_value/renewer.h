@@ -25,11 +25,11 @@ class Renewer : public std::enable_shared_from_this<Renewer> {
 
   [[nodiscard]] bool held() const;
 
-  // These are the calls of a handle, whose `renewer` is null if it holds nothing. They copy the
-  // pointer, because a callback that runs at once may destroy the handle.
+  // The release calls of a Lock or HeldLease handle, whose `renewer` is null if it holds nothing.
+  // Both functions copy the pointer, because a callback that runs at once may destroy the handle.
   [[nodiscard]] static Result<void> release(std::shared_ptr<Renewer> renewer);
   static void async_release(std::shared_ptr<Renewer> renewer, Callback<void> done);
-  /// Releases, and waits for that if this thread may wait.
+  /// Releases the lock or lease, ignoring errors. Waits for the answer if this thread may block.
   static void release_quietly(const std::shared_ptr<Renewer>& renewer) noexcept;
 
  protected:
@@ -56,7 +56,7 @@ class Renewer : public std::enable_shared_from_this<Renewer> {
   /// Begins to renew what was granted or renewed by a request that was sent at `since`. The caller
   /// holds the mutex.
   void begin_holding(Micros since);
-  /// Sends one release without retries, to spare others the rest of the ttl.
+  /// Sends one release without retries, so that others need not wait for the ttl to run out.
   void drop_grant(StopHandle handle);
 
   [[nodiscard]] Driver& driver() const { return *kv_.driver(); }

@@ -14,7 +14,7 @@ namespace cairn::kv {
 
 class RetryTurns {
  public:
-  /// A place in a key's queue. Its stop is requested when it reaches the front.
+  /// An entry in a key's queue. request_stop() signals that the entry has reached the front.
   using Place = std::stop_source;
 
   [[nodiscard]] bool has_queue(const std::string& key) const {
@@ -31,7 +31,7 @@ class RetryTurns {
     return queue.front();
   }
 
-  /// Does nothing if the place has left the queue already.
+  /// Removes the place from the key's queue, if it is still there, and wakes the front place.
   void leave(const std::string& key, const Place& place) {
     std::unique_lock lock(mutex_);
     const auto queue = queues_.find(key);

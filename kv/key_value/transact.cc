@@ -72,7 +72,7 @@ Transaction& Transaction::put(StringViewArg key, StringViewArg value, Lifetime l
   TxnOp operation = TxnOp::put(std::string(key), std::string(value));
   operation.lease = lifetime.lease;
   operation.ttl = lifetime.ttl;
-  operation.keep_ttl = lifetime.keep_ttl;  // The commit refuses it.
+  operation.keep_ttl = lifetime.keep_ttl;  // The commit refuses a put with keep_ttl.
   run_.write(std::move(operation));
   return *this;
 }

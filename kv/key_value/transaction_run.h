@@ -1,7 +1,8 @@
-// Optimistic transactions made of declared ones. The function never sees two moments: a read is a
-// Txn whose conditions check the reads before it, or else is made at a pinned revision. The commit
-// is a Txn whose conditions check all reads. A run pins a revision once it has made many reads, or
-// from its start if writers have kept it from reading. Runs that update the same key queue up.
+// Optimistic transactions built on Txn requests. The function always sees one consistent state: a
+// read is a Txn whose conditions check the reads before it, or else is made at a pinned revision.
+// The commit is a Txn whose conditions check all reads. A run pins a revision once it has made many
+// reads, or from its start if writers have kept it from reading. Runs that update the same key
+// queue up.
 #pragma once
 
 #include <algorithm>
@@ -35,13 +36,13 @@ struct Concluded {
   std::optional<Item> read_back;
 };
 
-/// Empty if there was a conflict, and the function must run again.
+/// The outcome of an attempt. Empty if there was a conflict, and the function must run again.
 using Verdict = std::optional<Concluded>;
 
 }  // namespace calls
 
 /// One call of transact(). Its steps follow each other, so it needs no lock, although the function
-/// of a plain call runs on another thread than the callbacks.
+/// of a blocking call runs on another thread than the callbacks.
 class Transaction::Run : public std::enable_shared_from_this<Run> {
  public:
   using Concluded = calls::Concluded;
@@ -86,7 +87,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
     driver_.after({}, step_when_done());
   }
 
-  /// Returns the answer of `look`, after the read that it may ask for.
+  /// Calls `look` on the attempt and returns its answer, after making any reads that it needs.
   template <class Look>
   auto look_up(Look look) {
     for (;;) {
@@ -105,7 +106,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   void write(TxnOp operation) {
     if (interrupted()) throw LeaveFunction();
     if (first_key_.empty()) first_key_ = operation.key;
-    may_pin_ = false;  // A commit must be based on the present.
+    may_pin_ = false;  // A retry that writes must read the latest state, not a pinned one.
     if (auto noted = attempt_.write(std::move(operation)); !noted) fail(noted.error());
   }
 
@@ -183,14 +184,14 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
     kv_.async_txn(std::move(txn), kv_.cancellable(options_.stop, if_cancelled, std::move(done)));
   }
 
-  /// Makes the reads that the function is waiting for. How they went is noted here, not told to
+  /// Sends the reads in `wanted_`. A failure or conflict is stored in this Run, not passed to
   /// `done`.
   void fetch(const Callback<void>& done) {
     if (attempt_.guards().empty()) first_key_ = wanted_.front().key;
     ++fetches_;
     if (pin_.revision != 0) return fetch_pinned(done);
     if (fetches_ < kFetchesBeforePin || !std::has_single_bit(fetches_)) return fetch_present(done);
-    // A partition that the function does not need may have no leader, so this gets little time.
+    // Allow a tenth of the time left: a pin needs even unrelated partitions to have a leader.
     pin_within(10, [self = shared_from_this(), done](const Result<void>& pinned) {
       pinned ? self->check_pin(done) : self->fetch_present(done);
     });
@@ -220,7 +221,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
     }
   }
 
-  /// A pin serves the rest of the run only if the earlier reads find the same items at it.
+  /// Repeats the earlier reads at the pinned revision, and drops the pin if their items differ.
   void check_pin(const Callback<void>& done) {
     read_pinned(attempt_.reads(), [self = shared_from_this(), done](Result<Results> again) {
       const bool same = again && self->attempt_.has_seen(std::move(*again));
@@ -228,7 +229,8 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
     });
   }
 
-  /// After an error the run goes on in the present, and meets the error there if that lasts.
+  /// Reads `wanted_` at the pinned revision. On an error it falls back to fetch_present(), which
+  /// reports the error if it persists.
   void fetch_pinned(const Callback<void>& done) {
     read_pinned(wanted_, [self = shared_from_this(), done](Result<Results> results) {
       if (!results) return self->fetch_present(done);
@@ -246,7 +248,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
                        kv_.cancellable(options_.stop, Committed::kNo, std::move(done)));
   }
 
-  /// Pins the present within one of so many equal shares of the time that is left.
+  /// Pins the current revision, with a timeout of 1 / `shares` of the remaining time.
   void pin_within(int shares, Callback<void> done) {
     const calls::Micros end = driver_.now() + (deadline_ - driver_.now()) / shares;
     auto was_pinned = [self = shared_from_this(), done = std::move(done)](Result<calls::Pin> pin) {
@@ -261,23 +263,24 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
 
   void unpin() { calls::release_pin(kv_, std::exchange(pin_, {})); }
 
-  /// A transaction goes to the partition of its first condition, which keeps the idempotency key.
+  /// Returns the key for the commit's first condition. A transaction is routed to that key's
+  /// partition, which stores the idempotency key.
   [[nodiscard]] const std::string& home_key() const {
     return first_key_.empty() ? options_.idempotency_key : first_key_;
   }
   [[nodiscard]] Compare always_true() const {
     return {.key = home_key(), .relation = Compare::Relation::kGreaterOrEqual};
   }
-  /// Says whether the transaction leaves something behind if it succeeds.
+  /// Says whether the transaction stores writes or a result if it succeeds.
   [[nodiscard]] static bool has_effect(const Txn& txn) {
     return !txn.then.empty() || !txn.result.empty();
   }
 
-  /// Decides what becomes of the attempt, once the function has ended.
+  /// Commits, retries or ends the attempt, once the function has ended.
   void conclude(Callback<Verdict> done) {
     if (conflict_) return retry(std::move(done));
-    // With an idempotency key, check for an earlier commit before reporting such a failure: a
-    // repeat can fail on the very values that the first call wrote.
+    // With an idempotency key, check for an earlier commit before reporting a failure that values
+    // caused: a retry can fail on the very values that the first call wrote.
     const bool by_values = failure_ && (thrown_ || failure_->code == Errc::kNotANumber ||
                                         failure_->code == Errc::kOutOfRange);
     if (failure_ && !(by_values && keyed())) return done(last_word(*failure_));
@@ -347,7 +350,8 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
     after(pause, std::move(done), [](const Callback<Verdict>& go_on) { go_on(Verdict()); });
   }
 
-  /// A partition that the function does not need may have no leader, so this gets half the time.
+  /// Pins a revision for the next attempt. This gets only half of the remaining time, because a
+  /// partition that the function does not need may have no leader.
   void begin_pinned(Callback<Verdict> done) {
     pin_within(2, [self = shared_from_this(), done = std::move(done)](const Result<void>& pinned) {
       if (!pinned && pinned.error().code == Errc::kCancelled)
@@ -367,7 +371,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   }
 
   /// Waits for the front of the key's queue. A call waits once, and stays at the front until it
-  /// ends. But a call that stays there for all of another's wait is removed from the queue.
+  /// ends. If the wait times out, the call that was at the front all that time is evicted.
   void await_earlier_runs(const std::string& key, Callback<Verdict> done) {
     const RetryTurns::Place first = turns_->join(key, queued_.emplace(Queued{key}).place);
     auto go_on = [self = shared_from_this(), key, first,
@@ -417,8 +421,8 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
     return Verdict(Concluded{{!aborted_, moment_, conflicts_ + 1, false, result_}, {}});
   }
 
-  /// Adjusts the final error while a commit may still arrive, because "not committed" is a promise
-  /// (hazard C2).
+  /// Marks the final error as Committed::kUnknown if a commit may still arrive, because "not
+  /// committed" is a promise (hazard C2).
   [[nodiscard]] Error last_word(Error error) const {
     if (!unsettled_ && !may_still_commit_) return error;
     if (error.code != Errc::kCancelled && error.committed != Committed::kUnknown)
@@ -441,17 +445,17 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   Callback<Concluded> done_;   // of an asynchronous call
 
   calls::Attempt attempt_;
-  std::vector<TxnOp> wanted_;  // the reads that the function was left for
+  std::vector<TxnOp> wanted_;  // the reads that the function is waiting for
   std::optional<Error> failure_;
   std::exception_ptr thrown_;  // what the function itself has thrown
   bool conflict_ = false;
   bool aborted_ = false;
   std::string result_;
   Revision moment_ = 0;
-  calls::Pin pin_;             // This run reads at its revision, or in the present if that is 0.
-  std::uint32_t fetches_ = 0;  // of this run
+  calls::Pin pin_;             // the revision that this run reads at; 0 reads the latest state
+  std::uint32_t fetches_ = 0;  // rounds of reads in this run
   bool began_pinned_ = false;
-  bool may_pin_ = true;  // The next run may begin at a pin.
+  bool may_pin_ = true;  // The next run may start at a pinned revision.
   using Place = RetryTurns::Place;
   struct Queued {
     std::string key;

@@ -49,13 +49,13 @@ template <class T>
   return [](const Result<T>&) {};
 }
 
-/// Returns the handle through which a call of several steps sends them (see Driver::inner()).
+/// Returns the handle for the internal requests of a multi-step call (see Driver::inner()).
 [[nodiscard]] inline KeyValue inner_of(const KeyValue& kv) {
   std::shared_ptr<Driver> inner = kv.driver()->inner();
   return inner ? KeyValue(std::move(inner)) : kv;
 }
 
-/// Wraps the program's callback of such a call, so that it runs where the program wants it to.
+/// Wraps the program's callback so that it runs on the program's executor, if there is one.
 template <class T>
 [[nodiscard]] Callback<T> handed_over(const std::shared_ptr<Driver>& driver, Callback<T> done) {
   if (!done) return or_dropped(std::move(done));
@@ -77,7 +77,7 @@ template <class T>
   return backoff(driver, failures, std::chrono::milliseconds{20}, std::chrono::milliseconds{500});
 }
 
-/// Says whether the cluster may get over this failure by itself. An upgrade takes an operator.
+/// Says whether the error may clear by itself. kUpgradePending does not: it needs an operator.
 [[nodiscard]] inline bool is_transient(const Error& error) {
   return error.code == Errc::kOutcomeUnknown ||
          (retryable(error.code) && error.code != Errc::kUpgradePending);

@@ -68,7 +68,7 @@ class Watch::State : public std::enable_shared_from_this<State> {
   std::string cursor() const {
     const std::lock_guard lock(cursor_mutex_);
     if (!before_running_batch_) return options_.cursor;
-    // Only the callback's own thread gets the lock.
+    // While the callback runs, try_to_lock succeeds only on its thread, which gets the new cursor.
     const std::unique_lock in_callback(mutex_, std::try_to_lock);
     return in_callback ? options_.cursor : *before_running_batch_;
   }
