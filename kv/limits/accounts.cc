@@ -10,7 +10,8 @@ namespace {
 /// The wait that is suggested when too many requests are in flight, since nobody knows when one
 /// will end.
 constexpr Meter::Time kUnderWayPause = std::chrono::milliseconds{100};
-/// Opening an account visits this many old ones. With several, the table shrinks after a burst.
+/// How many old accounts are checked for removal when an account is opened. Checking several lets
+/// the table shrink after a burst.
 constexpr int kAccountsVisitedPerOpening = 4;
 
 }  // namespace

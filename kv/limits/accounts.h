@@ -1,4 +1,4 @@
-// What each user or each address has asked of this node lately, in a table of bounded size.
+// Tracks the recent load of each user or address on this node, in a table of bounded size.
 #pragma once
 
 #include <array>
@@ -35,7 +35,7 @@ inline constexpr std::array kLimitFields{
 struct Charge {
   Lane lane = Lane::kData;
   std::uint64_t bytes = 0;
-  bool is_admitted = false;  // see CallTerms
+  bool is_admitted = false;  // a further step of an admitted call; see CallTerms
 };
 
 /// A limit that a request exceeds, and the time after which the request may try again.
@@ -68,8 +68,8 @@ class Account {
   std::array<Use, kLanes> lanes_{};
 };
 
-/// A bounded table of accounts. Accounts at rest are dropped as others are opened. When the table
-/// is full, the least recently used account is forgotten, so a burst of new callers causes no
+/// A bounded table of accounts. Idle accounts are dropped as others are opened. When the table is
+/// full, the least recently used account is forgotten, so a burst of new callers causes no
 /// refusals. The index is a tree and not a hash table, because clients choose the keys.
 class Accounts {
  public:
@@ -86,7 +86,7 @@ class Accounts {
   void set_allowance(const Allowance& allowance) { allowance_ = allowance; }
   [[nodiscard]] std::shared_ptr<Account> of(const Key& key, Meter::Time now);
   [[nodiscard]] std::size_t size() const { return index_.size(); }
-  /// Counts the accounts that were dropped before they had come to rest.
+  /// Returns how many accounts were evicted before they had become idle.
   [[nodiscard]] std::uint64_t forgotten() const { return forgotten_; }
 
  private:

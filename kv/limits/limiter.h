@@ -1,5 +1,5 @@
-// Holds each user and each address to its allowance (docs/limits.md). It sees requests at the gate,
-// so it covers every protocol. A request that it refuses is charged to nobody.
+// Enforces the Allowance of each user and each address (docs/limits.md). It sees requests at the
+// gate, so it covers every protocol. A request that it refuses is charged to nobody.
 #pragma once
 
 #include <array>
@@ -19,20 +19,20 @@ namespace cairn::kv {
 /// Returns the lane of a request, or nothing if it is never limited.
 [[nodiscard]] std::optional<Lane> lane_of(const Intent& what);
 
-/// Only the event loop uses it.
+/// Only the event loop uses this class.
 class Limiter final : public RequestObserver {
  public:
   /// The accounts of one kind of caller.
   struct Scope {
-    const char* name;     // in metrics
-    const char* subject;  // in refusals
+    const char* name;     // the label in metrics
+    const char* subject;  // the start of a refusal's message
     Accounts accounts;
     std::array<std::uint64_t, kLimitNames.size()> refused{};
   };
 
   /// `options` have been validated.
   Limiter(const LimitOptions& options, const net::Clock& clock);
-  /// Takes the allowances and the exempt addresses. What callers have used stays counted.
+  /// Updates the allowances and the exempt addresses. What callers have used stays counted.
   void set_limits(const LimitOptions& options);
 
   /// Says whether requests other than those with wrong credentials can be refused.
@@ -40,7 +40,7 @@ class Limiter final : public RequestObserver {
     return users_.accounts.limits() || addresses_.accounts.limits();
   }
   [[nodiscard]] Verdict before(const RequestInfo& request) override;
-  /// The program has neither a user nor an address, so it has no limit.
+  /// The embedding program has neither a user nor an address, so it has no limit.
   [[nodiscard]] bool must_see_reads(Caller::Kind caller) const override {
     return caller != Caller::Kind::kProgram;
   }
@@ -49,7 +49,7 @@ class Limiter final : public RequestObserver {
   }
 
  private:
-  /// Returns nothing for an address that is exempt or is no IP address.
+  /// Returns the account key of an address, or nullopt if it is exempt or is not an IP address.
   [[nodiscard]] std::optional<Accounts::Key> key_of(std::string_view address, bool exempts) const;
 
   const net::Clock& clock_;

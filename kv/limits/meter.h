@@ -21,7 +21,7 @@ class Meter {
     if (level <= highest) return Time{0};
     return Time(static_cast<Time::rep>((level - highest + rate - 1) / rate));
   }
-  /// The bucket may overflow. Later amounts then wait until the excess has leaked out.
+  /// Adds `amount`, even if the bucket overflows. Later amounts wait until the excess leaks out.
   void add(std::uint64_t amount, std::uint64_t rate, Time now) {
     if (rate == 0) return;
     level_ = std::min(level_at(now, rate) + amount * kMillion, kLevelMax);

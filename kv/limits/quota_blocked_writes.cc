@@ -31,7 +31,7 @@ void QuotaBlockedWrites::hold(BlockedWrite&& write) {
   if (idle) ask(name);
 }
 
-/// Asks for room for the first write only, since the quota may have room for it and not for all.
+/// Requests a larger share for the first waiting write only, since the quota may not fit them all.
 void QuotaBlockedWrites::ask(const LineName& name) {
   Line& line = lines_.at(name);
   line.asked_for = std::exchange(line.next, {});

@@ -14,7 +14,7 @@
 
 namespace cairn::kv {
 
-/// Only the event loop uses it.
+/// Only the event loop uses this class.
 class QuotaBlockedWrites {
  public:
   QuotaBlockedWrites(QuotaManager& manager, const Runtime& runtime, const LocalReplicas& replicas)
@@ -31,7 +31,7 @@ class QuotaBlockedWrites {
     BlockedWrite write;
     Volume growth;
   };
-  /// The writes that wait for one share. A line exists while a request for the share is in flight.
+  /// The writes that wait for one share. A Line exists while a request for the share is in flight.
   /// The answer may be older than the writes in `next`, so it must not refuse them.
   struct Line {
     std::vector<Waiting> asked_for, next;

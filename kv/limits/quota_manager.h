@@ -1,5 +1,5 @@
-// Runs the rounds of quotas, one at a time for each prefix. Every node that wants a round asks the
-// leader of the quota's home, so that rounds seldom overtake each other.
+// Runs the rounds that redistribute a quota among partitions, one at a time for each prefix. Nodes
+// ask the leader of the quota's home partition for a round, so that rounds seldom conflict.
 #pragma once
 
 #include <cstdint>
@@ -13,7 +13,7 @@
 
 namespace cairn::kv {
 
-/// Only the event loop uses it.
+/// Only the event loop uses this class.
 class QuotaManager {
  public:
   QuotaManager(const QuotaPartitions& partitions, Runtime& runtime, const LocalReplicas& replicas,
@@ -25,16 +25,16 @@ class QuotaManager {
         data_(data),
         map_waits_(map_waits) {}
 
-  /// Brings all partitions up to date with the quota's home, and gives `group` room for `growth` if
-  /// the quota has room. The answer has the quota, if it exists, with what all partitions used at
-  /// moments after this call.
+  /// Brings all partitions up to date with the quota's home partition, and gives `group` room for
+  /// `growth` if the quota has room. The answer has the quota, if it exists, with the usage of all
+  /// partitions, each read after this call began.
   void settle(const std::string& prefix, raft::GroupId group, const Volume& growth, Micros deadline,
               Callback<QuotaRecords> done);
   /// Answers a peer's request without forwarding it.
   void serve_peer(const QuotaAsk& ask, Micros deadline, Callback<QuotaRecords> done);
 
-  /// Ends the waits that are overdue, and takes up the changes that others have left unfinished.
-  /// Runs a few times a second.
+  /// Times out overdue waiters, and resumes quota changes that were left unfinished. Runs a few
+  /// times a second.
   void tick();
   void end_all(const Error& error);
   /// Counts the rounds that wrote to the logs.

@@ -23,18 +23,18 @@ struct QuotaAsk {
   enum class Kind : std::uint8_t {
     kRead,    // the record of the prefix in `group`
     kList,    // the records of the prefix and of all longer ones
-    kSettle,  // a round, if the prefix needs one or if `group` lacks room for `growth`
+    kSettle,  // redistribute the quota, if it is unsettled or `group` lacks room for `growth`
   };
   Kind kind = Kind::kRead;
   raft::GroupId group = 0;
   std::string prefix{};
   Volume growth{};
-  std::uint32_t epoch = PartitionMap::kFoundingEpoch;  // of the asker's map
+  std::uint32_t epoch = PartitionMap::kFoundingEpoch;  // of the sender's partition map
 };
 [[nodiscard]] std::string encode_quota_ask(const QuotaAsk& ask);
 [[nodiscard]] std::optional<QuotaAsk> decode_quota_ask(std::string_view bytes);
 
-/// Only the event loop uses it.
+/// Only the event loop uses this class.
 class QuotaPartitions {
  public:
   struct Needs {
@@ -42,7 +42,7 @@ class QuotaPartitions {
     const Routes& routes;
     LocalData& data;
     Reads& reads;
-    /// Takes a command to its partition's log.
+    /// Proposes a command to its partition's log.
     std::function<void(raft::GroupId, Command, Micros deadline, Callback<Answer>)> submit;
   };
   /// One result for each of the groups that were named, in their order.
@@ -59,19 +59,19 @@ class QuotaPartitions {
   /// Returns the groups that can hold keys with this prefix, the home first.
   [[nodiscard]] std::vector<raft::GroupId> groups_of(std::string_view prefix) const;
 
-  /// Sends a command to a group. A refusal by the table comes back as an error.
+  /// Sends a command to a group. A refusal by the quotas table comes back as an error.
   void send(raft::GroupId group, const QuotaCommand& command, Micros deadline,
             Callback<Answer> done) const;
   /// Sends each group its command, in parallel. `done` runs once all have ended.
   void send_each(const std::vector<raft::GroupId>& groups,
                  const std::function<QuotaCommand(raft::GroupId)>& command_for, Micros deadline,
                  Each<Answer> done) const;
-  /// Reads each group linearizably, at a moment of its own.
+  /// Reads each group linearizably. The groups do not share a snapshot.
   void read_each(const std::vector<raft::GroupId>& groups, QuotaAsk ask, Micros deadline,
                  Each<QuotaRecords> done) const;
   /// Reads the replica here, and never asks another node.
   void read_here(const QuotaAsk& ask, Micros deadline, Callback<QuotaRecords> done) const;
-  /// Does the same without waiting for the replica to be up to date.
+  /// Like read_here(), but does not wait for the replica to be up to date.
   void read_applied(const QuotaAsk& ask, Callback<QuotaRecords> done) const;
   /// Asks another node with a replica of `group`, preferably the leader.
   void ask_peer(raft::GroupId group, const QuotaAsk& ask, Micros deadline,

@@ -9,7 +9,7 @@
 
 namespace cairn::kv {
 
-/// Only the event loop uses it.
+/// Only the event loop uses this class.
 class QuotaService {
  public:
   QuotaService(const QuotaPartitions& partitions, QuotaManager& manager)

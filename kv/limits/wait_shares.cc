@@ -10,7 +10,7 @@ namespace cairn::kv {
 std::optional<Error> WaitShares::enter(std::uint64_t user, Kind kind, Places places,
                                        Callback<Reply>& done) {
   Counts& own = by_user_[user];
-  // If no place is left at all, the part that owns the places refuses the request instead.
+  // Enforce the user's fair share. If no slot is free at all, the slots' owner refuses instead.
   if (places.taken < places.max && exceeds_fair_share(own[kind], 1, places.max - places.taken)) {
     ++refused_[kind];
     return overloaded(kind == kWatcher

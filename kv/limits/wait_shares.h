@@ -1,5 +1,5 @@
-// Counts each user's watches and lock requests at this node, and keeps the last places for other
-// users. Only the event loop uses it.
+// Counts each user's watches and lock requests at this node, and reserves the last free slots for
+// other users. Only the event loop uses this class.
 #pragma once
 
 #include <array>
@@ -17,7 +17,7 @@ class WaitShares {
  public:
   enum Kind : std::uint8_t { kWatcher, kLockRequest };
   using Counts = std::array<std::uint64_t, 2>;
-  /// The places of one kind, and how many of them all users together have taken.
+  /// The slots for one kind of request: how many all users have taken, and how many there are.
   struct Places {
     std::uint64_t taken = 0, max = 0;
   };
