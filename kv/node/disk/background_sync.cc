@@ -66,7 +66,7 @@ void BackgroundSync::sync_now() {
         if (!*synced) return failed_(synced->error());
         is_syncing_ = false;
         durable_ = covered;
-        if (!has_timer_) sync_now();  // What was written meanwhile has waited for long enough.
+        if (!has_timer_) sync_now();  // The timer for any newer writes has already fired.
         release();
       });
 }

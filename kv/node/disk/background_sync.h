@@ -19,7 +19,7 @@
 
 namespace cairn::kv {
 
-/// The revisions of one second.
+/// How far commits may run ahead of the durable revision: one second's worth of revisions.
 inline constexpr Revision kUnsyncedRevisions = Revision{1000} << kRevisionCounterBits;
 
 class BackgroundSync {
@@ -38,9 +38,9 @@ class BackgroundSync {
   [[nodiscard]] bool lets_pass() const {
     return held_.empty() && appended_ < durable_ + kUnsyncedRevisions;
   }
-  /// Notes such a commit, which needs no guard().
+  /// Records a commit that lets_pass() allowed without guard(), and schedules a sync.
   void passed();
-  /// No `done` runs from now on.
+  /// Drops the commits that wait for a sync, without calling their `done`.
   void stop() { held_.clear(); }
 
  private:

@@ -12,7 +12,7 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::uint64_t kLowFlushBytes = 256u << 10;
-/// The database's files are added up this often while the disk has ample room.
+/// How often the database's size is measured while the disk has ample room.
 constexpr Micros kMeasureEvery = std::chrono::seconds{10};
 /// A step of a compaction merges a table with those that it overlaps in the next level. LevelDB
 /// ends a table when that overlap exceeds ten.
@@ -67,12 +67,13 @@ void DiskMonitor::seen(const DiskSpace& space, std::uint64_t table_bytes) {
   const std::uint64_t step_bytes =
       std::min(table_bytes - value_bytes,
                kTablesPerCompactionStep * table_file_bytes(write_buffer_bytes(runtime_.options())));
-  if (!storage_.is_transient())  // MemoryBudget limits such a store.
+  if (!storage_.is_transient())  // MemoryBudget limits a transient store.
     disk_.seen(space, storage_.engine().metrics().unflushed_bytes, table_bytes,
                database.backlog().level0_merge_bytes, step_bytes);
-  // The GarbageManager does this too, but a program may close its store before the first tick.
+  // Allow value copies here as well as in the GarbageManager, because a program may close its store
+  // before the first tick.
   if (!disk_.low()) database.allow_value_copies(true);
-  // Each flush lets the log be cut further.
+  // Flush early when disk space is low, since each flush lets more of the log be truncated.
   if (disk_.low() && !life_.withdrawn() &&
       storage_.engine().metrics().unflushed_bytes > kLowFlushBytes)
     storage_.start_flush();

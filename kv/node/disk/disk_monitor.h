@@ -19,7 +19,7 @@ class DiskMonitor {
 
   /// Begins a measurement, unless one is running.
   void look();
-  /// Makes the next look add up the database's files again.
+  /// Makes the next look() measure the database's size again.
   void forget_size() { measured_at_ = {}; }
   [[nodiscard]] const std::optional<DiskSpace>& space() const { return space_; }
   [[nodiscard]] std::uint64_t database_bytes() const { return database_bytes_; }

@@ -8,7 +8,8 @@ namespace {
 
 constexpr double kNoRateLimit = std::numeric_limits<double>::infinity();
 constexpr double kSpeedAveragedOverSeconds = 4;
-/// Under a steady overload, about this many write buffers wait in level 0 or exceed the targets.
+/// Under a steady overload, about this many write buffers wait in level 0 or exceed the levels'
+/// target sizes.
 constexpr double kBuffersInBacklog = 6;
 /// The backlog is assumed to take at most this long. A merge that drops deleted keys writes next to
 /// nothing, and its low measured speed must not stop the writers.
@@ -48,9 +49,9 @@ double MergePace::rate_by_merges(const MergeBacklog& backlog) const {
   return headroom * std::max(share_a_second, 1 / kBacklogSecondsMax);
 }
 
-/// The rate falls with the square of the room that is left, so that this room shrinks inversely
-/// with the time waited, not exponentially. A merge that takes many seconds then still leaves the
-/// writers a usable rate.
+/// The rate falls with the square of the write buffer's free room, so that this room shrinks
+/// inversely with the time waited, not exponentially. A merge that takes many seconds then still
+/// leaves the writers a usable rate.
 double MergePace::rate_by_buffer(const MergeBacklog& backlog) const {
   const double filled = static_cast<double>(backlog.waiting_bytes) / buffer_bytes_;
   if (filled <= kBufferSlowsAt) return kNoRateLimit;

@@ -1,5 +1,5 @@
 // Turns a database's merge backlog into the rate at which it can take writes without ever blocking
-// its apply thread. Pure.
+// its apply thread. It does no I/O.
 //
 // The rate is the lower of two. The first spreads what level 0 can still take over the time that
 // the backlog needs at the measured merge speed. The second falls to zero as the write buffer fills

@@ -54,7 +54,7 @@ Result<void> NodeDirectory::open_identity() {
       Identity::open(*seams.files, runtime_.options().data_dir, runtime_.self(), seams.random);
   if (!opened) return opened.error();
   identity_ = std::make_shared<Identity>(std::move(*opened));
-  // The first boot always counts, so that the node can tell it from the later ones.
+  // The first boot always counts as announced, so that the node can tell it from later boots.
   const bool has_peers = !runtime_.options().peer.empty() || !identity_->peers().empty();
   is_boot_announced_ = !has_peers || identity_->boot() == 1;
   if (!is_boot_announced_) identity_->mark_unannounced();
@@ -124,7 +124,7 @@ void NodeDirectory::finish_change(std::shared_ptr<Identity> changed, const Resul
   changes_.pop_front();
   if (!changes_.empty()) begin_change();
   done(result);
-  // Fault the node: with no later change written, a restarted peer would be refused for ever.
+  // Fault the node: if the identity cannot be updated, a restarted peer would be refused for ever.
   if (!result && result.error().code == Errc::kIo)
     life_.mark_faulted("this node's identity could not be written: " + result.error().detail);
 }

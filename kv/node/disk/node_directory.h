@@ -30,8 +30,9 @@ class NodeDirectory {
   /// Reads the identity, and durably records this boot in it.
   [[nodiscard]] Result<void> open_identity();
   [[nodiscard]] const Identity& identity() const { return *identity_; }
-  /// Calls `then` once a hello may name this boot: when no later start can take its place any more.
-  /// If the disk fails or hangs, `then` may be dropped, and the peers' next connection tries again.
+  /// Calls `then` once a hello to a peer may name this boot, which is when Marker::kUnannouncedBoot
+  /// is removed and no later start can replace the boot. If the disk fails or hangs, `then` may be
+  /// dropped, and the peers' next connection tries again.
   void announce_boot(std::function<void()> then);
   /// Founds a cluster of this node alone. It blocks, so it is called before the node runs.
   [[nodiscard]] Result<void> found_alone();

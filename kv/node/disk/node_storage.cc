@@ -195,7 +195,7 @@ void NodeStorage::maintain_events() {
     runtime_.log(LogLine::Level::kWarning,
                  "events could not be written or read (" + runtime_.options().data_dir +
                      "/events): watchers that need them ask other replicas");
-  // Events take at most half of the room that writes have left, so they never cause a refusal.
+  // Limit event files to half of the space left for writes, so they never cause a refused write.
   std::uint64_t room = std::numeric_limits<std::uint64_t>::max();
   if (disk_.line() != 0) {
     const std::uint64_t free = disk_.free() + metrics.file_bytes;
@@ -262,7 +262,7 @@ void NodeStorage::stop_commits() {
 }
 
 void NodeStorage::log_read_failed(const boost::system::error_code& code) {
-  // No failure: the read is queued behind a write that has no room yet. The core will ask again.
+  // ENOSPC is no fault: the read is queued behind a write that lacks space. Raft retries it.
   if (code == boost::system::errc::no_space_on_device) return;
   if (code == wal::WalError::kCorrupt) return events_.log_damaged(wal_->damage());
   life_.mark_faulted("the log could not be read: " + code.message());
@@ -295,7 +295,7 @@ void NodeStorage::mark_diverged(raft::GroupId group, raft::Index index) {
 void NodeStorage::start_flush() {
   if (flush_under_way_) return;
   // Do not flush to a full disk, which would fail the database. The log keeps what is unflushed,
-  // but can give up what the database has flushed by itself.
+  // but can be truncated up to what the database has flushed by itself.
   if (disk_.exhausted()) return note_flushed(engine_->database().flusher().flushed());
   flush([](bool) {}, FlushPace::kSteady);
 }
