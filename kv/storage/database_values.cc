@@ -9,8 +9,8 @@
 
 namespace cairn::kv {
 
-/// Reads a value from its file. A read without a moment is cheaper, but a flush may remove the file
-/// first. So a failed read is repeated with a moment, and only then is a failure damage.
+/// Reads a value from its value file. A read without a snapshot (`moment`) is cheaper, but a flush
+/// may remove the file first. Such a read is retried on a snapshot, where a failure means damage.
 EngineResult<bool> Database::load_value(std::string_view key, std::string* record,
                                         const Moment& moment) const {
   const leveldb::Status status = values_.reader().load(*record, ValueReader::Reading::kAlone);
@@ -19,8 +19,8 @@ EngineResult<bool> Database::load_value(std::string_view key, std::string* recor
   return get(key, record, this->moment());
 }
 
-/// While copies are not allowed, this also removes the files that ended views have freed, because
-/// nobody calls collect_values() then.
+/// While copying is disallowed, this also removes the value files that no snapshot pins any more,
+/// because nobody calls collect_values() in that state.
 void Database::allow_value_copies(bool allowed, std::optional<std::uint64_t> room) {
   values_.allow_copies(allowed, room);
   if (allowed) return;

@@ -1,5 +1,5 @@
-// The values that flushes have replaced or deleted since the start, so that the collection of their
-// files need not look them up. A dead value may be missing here, but a live one must never be in.
+// The file offsets of values that flushes have replaced or deleted since startup, so that garbage
+// collection need not look them up. The set may lack a dead value, but must never hold a live one.
 #pragma once
 
 #include <algorithm>
@@ -15,7 +15,7 @@ namespace cairn::kv {
 
 class DeadOffsets {
  public:
-  /// Half of the memory is left for the spare capacity of the lists.
+  /// Uses half of `bytes_max` for offsets, and leaves the rest for the vectors' spare capacity.
   explicit DeadOffsets(std::size_t bytes_max) : room_(bytes_max / 2 / sizeof(std::uint32_t)) {}
 
   void add(const ValuePlace& place) {

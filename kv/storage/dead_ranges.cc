@@ -11,7 +11,7 @@ namespace {
 using DeletedRuns = std::vector<DeletedRun>;
 
 constexpr std::size_t kDeletedRunsMax = 256;
-/// A run that puts have split more often is forgotten, instead of being cut into ever more pieces.
+/// A run of deleted keys is forgotten once puts have split it more than this many times.
 constexpr unsigned kRunSplitsMax = 8;
 
 template <class Runs>
@@ -134,7 +134,7 @@ std::weak_ptr<const std::uint64_t> DeadRangeIndex::begin_era(std::uint64_t batch
   auto changed = std::make_shared<DeadRanges>(*current_);
   std::weak_ptr<const std::uint64_t> ended =
       std::exchange(changed->era, std::make_shared<const std::uint64_t>(batches));
-  // Forget a run after two flushes: its deletions were in the write buffer's two tables.
+  // Forget a run after two flushes, by when both memtables that held its deletions are flushed.
   ++flushes_;
   std::erase_if(changed->runs, [this](const auto& run) { return run.flushes + 2 <= flushes_; });
   current_ = std::move(changed);

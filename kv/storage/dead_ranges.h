@@ -18,8 +18,7 @@
 namespace cairn::kv {
 
 /// A range in which LevelDB has no live key: strictly between `below` and `above`, where an empty
-/// key leaves that side open. Keys that the flushing table of the write buffer overrides do not
-/// count.
+/// key leaves that side open. Keys that are overridden by the memtable being flushed do not count.
 struct TableGap {
   std::string below, above;
 
@@ -37,25 +36,25 @@ struct DeletedRun {
   unsigned splits = 0;        // how often a put has split the run since
 };
 
-/// The dead ranges of one moment of the database. The object never changes.
+/// The key ranges without live keys in one snapshot of the database. The object is immutable.
 struct DeadRanges {
   TableGaps gaps;
   std::vector<DeletedRun> runs;  // sorted and disjoint
-  /// Shared by all moments between the same two flushes. It holds the number of batches that
-  /// LevelDB had then. While the era has an owner, LevelDB keeps what later batches deleted.
+  /// The number of batches in LevelDB, shared by all snapshots taken between the same two flushes.
+  /// While a snapshot holds this pointer, LevelDB keeps the records that later batches deleted.
   std::shared_ptr<const std::uint64_t> era = std::make_shared<const std::uint64_t>(0);
 
   /// Returns null if no run contains the key.
   [[nodiscard]] const DeletedRun* run_around(std::string_view key) const;
 };
 
-/// Keeps the newest DeadRanges true while the database changes. Any thread may call it. Its mutex
-/// may be taken under the write buffer's.
+/// Keeps the current DeadRanges correct while the database changes. It is thread-safe, and its
+/// mutex may be taken while the write buffer's mutex is held.
 class DeadRangeIndex {
  public:
   [[nodiscard]] std::shared_ptr<const DeadRanges> current() const;
 
-  /// Guards the write of a batch. It splits the runs at the batch's puts before those are visible.
+  /// A scope guard for writing a batch. It splits the runs at each put before the put is visible.
   class Writing {
    public:
     Writing(DeadRangeIndex& index, const RecordBatch& batch);
@@ -67,10 +66,10 @@ class DeadRangeIndex {
     DeadRangeIndex& index_;
   };
 
-  /// A run is added in three steps, so that no put slips through: claim its keys, check at a new
-  /// moment that they are absent, and end the claim. Returns false if there is a claim already.
+  /// Begins to add a run, or returns false if another claim is open. The caller then checks on a
+  /// new snapshot that the keys are absent, and calls end_claim(). So no concurrent put is missed.
   [[nodiscard]] bool claim(const KeyRange& keys);
-  /// `absent` is the part of the claim that has passed the check, if any has.
+  /// Ends the claim, and records as a run the claimed keys that proved to be `absent`, if any.
   void end_claim(std::optional<KeyRange> absent);
 
   void set_gaps(TableGaps gaps);
@@ -83,7 +82,7 @@ class DeadRangeIndex {
   mutable std::mutex mutex_;
   std::shared_ptr<const DeadRanges> current_ = std::make_shared<const DeadRanges>();
   const RecordBatch* writing_ = nullptr;
-  std::optional<KeyRange> claim_;  // a put into the claim moves its end down
+  std::optional<KeyRange> claim_;  // A put into this range truncates it at that key.
   std::uint64_t flushes_ = 0;
 };
 

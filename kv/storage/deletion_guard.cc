@@ -55,7 +55,7 @@ class DeletionGuard::GuardedIterator final : public LevelDbBase<leveldb::Iterato
   const std::unique_ptr<leveldb::Iterator> all_;
 };
 
-/// Its iterators must end before their snapshots.
+/// Wraps LevelDB so that the guard tracks its snapshots. An iterator must not outlive its snapshot.
 class DeletionGuard::GuardedDb final : public LevelDbBase<leveldb::DB> {
  public:
   GuardedDb(DeletionGuard& guard, std::unique_ptr<leveldb::DB> db)
@@ -79,7 +79,7 @@ class DeletionGuard::GuardedDb final : public LevelDbBase<leveldb::DB> {
     return status;
   }
 
-  /// An iterator keeps the tables that it began with, so later merges cannot mislead it.
+  /// Filters only if the snapshot hides keys now: an iterator pins its tables against later merges.
   leveldb::Iterator* NewIterator(const leveldb::ReadOptions& options) override {
     leveldb::ReadOptions own = options;
     const GuardedSnapshot* const snapshot = unwrap(own);
@@ -109,7 +109,7 @@ class DeletionGuard::GuardedDb final : public LevelDbBase<leveldb::DB> {
   }
 
  private:
-  /// Gives the options LevelDB's own snapshot, and returns the one that they had.
+  /// Replaces the GuardedSnapshot in `options` by LevelDB's own snapshot, and returns the former.
   static const GuardedSnapshot* unwrap(leveldb::ReadOptions& options) {
     const auto* snapshot = static_cast<const GuardedSnapshot*>(options.snapshot);
     if (snapshot != nullptr) options.snapshot = snapshot->snapshot;
@@ -128,7 +128,7 @@ std::unique_ptr<leveldb::DB> DeletionGuard::protect(std::unique_ptr<leveldb::DB>
   return guarded;
 }
 
-/// The held snapshot must end before LevelDB does, so merges are stopped first.
+/// Releases `held_` before LevelDB closes, and first stops the merges that it protects against.
 void DeletionGuard::close(leveldb::DB& db) {
   std::unique_lock lock(mutex_);
   if (db_ != &db) return;
@@ -165,7 +165,8 @@ bool DeletionGuard::hides(const GuardedSnapshot& snapshot, std::string_view key)
   });
 }
 
-/// A snapshot that is taken later sees all that the merge reads, so it causes no split.
+/// Holds the oldest open snapshot during a merge. A snapshot taken after this call sees all that
+/// the merge reads, so it cannot split a key.
 void DeletionGuard::before_work() noexcept {
   const std::lock_guard lock(mutex_);
   if (held_ && !held_->self) ++hindered_merges_;
@@ -190,7 +191,7 @@ bool DeletionGuard::needs_repair() const {
   return !split_.empty();
 }
 
-/// The deletions come first, so each snapshot either sees them or is examined.
+/// Writes the deletions first, so each snapshot either sees them or is checked for keys to hide.
 leveldb::Status DeletionGuard::repair() {
   std::unique_lock lock(mutex_);
   const std::set<std::string> keys = split_;

@@ -11,7 +11,7 @@
 // - Snapshots from before the new deletion do not see it. The guard remembers in which of them the
 //   key is absent, and hides the key from their reads.
 //
-// A start has no old snapshot to hold, so it repairs before the first merge (split_keys.h).
+// At startup there is no old snapshot to hold, so split_keys.h repairs before the first merge.
 #pragma once
 
 #include <leveldb/db.h>
@@ -31,27 +31,27 @@
 
 namespace cairn::kv {
 
-/// It must outlive the databases that protect() returns, and their background work.
+/// The guard must outlive the databases that protect() returns, and their background work.
 class DeletionGuard {
  public:
   /// Returns the database through which everybody must use `db`. An earlier instance must make no
   /// further merge, and needs_repair() must be false.
   [[nodiscard]] std::unique_ptr<leveldb::DB> protect(std::unique_ptr<leveldb::DB> db);
 
-  // --- where LevelDB's work runs
-  /// These two surround each piece of LevelDB's background work.
+  // --- the thread of LevelDB's background work
+  /// Call before_work() and after_work() around each of LevelDB's background tasks.
   void before_work() noexcept;
   void after_work() noexcept;
-  /// The running merge is about to record tables that split these keys.
+  /// Notes that the running merge is about to commit tables that split these keys.
   void note_split(std::set<std::string> keys);
   /// Writes the repairs to LevelDB's memtable, which must be flushed before the next merge.
   [[nodiscard]] leveldb::Status repair();
-  /// The flush that followed repair() is on disk.
+  /// Notes that the flush after repair() is on disk.
   void flushed() noexcept;
 
   // --- any thread
   [[nodiscard]] bool needs_repair() const;
-  /// Counts the pieces of work that kept garbage for a snapshot which only the guard still held.
+  /// Counts the background tasks that kept garbage for a snapshot which only the guard still held.
   [[nodiscard]] std::uint64_t hindered_merges() const { return hindered_merges_; }
 
  private:
@@ -80,16 +80,17 @@ class DeletionGuard {
 
   [[nodiscard]] const leveldb::Snapshot* open_snapshot(leveldb::DB& db);
   void release(const GuardedSnapshot& snapshot);
-  /// Ask after the read, because the repair and the next merge may both happen during it.
+  /// Says whether `key` must appear absent in `snapshot`. Call it after reading the key, because
+  /// the repair and the next merge may both happen during the read.
   [[nodiscard]] bool hides(const GuardedSnapshot& snapshot, std::string_view key) const;
   [[nodiscard]] leveldb::Status hide_where_absent(const std::set<std::string>& keys);
   void close(leveldb::DB& db);
 
-  mutable std::mutex mutex_;   // It is taken before LevelDB's, and never held during I/O.
+  mutable std::mutex mutex_;   // taken before LevelDB's mutex, and never held during I/O
   leveldb::DB* db_ = nullptr;  // the instance that merges
   boost::intrusive::list<GuardedSnapshot> open_;  // oldest first
   std::uint64_t last_id_ = 0;
-  std::shared_ptr<GuardedSnapshot> held_;  // during a merge, and while a key is split
+  std::shared_ptr<GuardedSnapshot> held_;  // kept open during a merge, and while a key is split
   std::set<std::string> split_;
   bool is_repaired_ = false;  // LevelDB's memtable has the repairs of `split_`.
   std::multimap<std::string, SnapshotRange, std::less<>> hidden_;

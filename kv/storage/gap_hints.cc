@@ -10,7 +10,7 @@
 namespace cairn::kv {
 namespace {
 
-/// The largest file that is read. It has room for the longest keys of all gaps.
+/// A larger hint file is ignored. The limit allows for keys of maximum length in all gaps.
 constexpr std::uint64_t kGapHintBytesMax = 16u << 20;
 
 }  // namespace

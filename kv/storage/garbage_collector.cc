@@ -17,12 +17,13 @@ constexpr std::uint64_t kGapMarksMin = 128;
 constexpr std::uint64_t kGapBytesMin = 16u << 10;
 constexpr std::uint64_t kMarkBytes = 32;
 constexpr std::size_t kTableGapsMax = 256;
-/// A gap has several probes, because puts may split it, and a piece without a probe is forgotten.
+/// The keys (probes) remembered per gap. Puts may split a gap, and a piece without a probe is lost.
 constexpr std::size_t kProbesPerGap = 4;
 constexpr std::size_t kReportedGapsMax = 64;
 constexpr std::uint64_t kGarbageBytesMin = 4u << 20;
 constexpr std::uint64_t kGarbageBytesMinWhileCalm = 256u << 10;
-/// Without hints, a start looks for gaps in about this many places, at least this far apart.
+/// Without a hint file, startup samples the tables for gaps: about kTableSamples keys, at least
+/// kTableSampleBytesMin apart.
 constexpr std::uint64_t kTableSamples = 64;
 constexpr std::uint64_t kTableSampleBytesMin = 256u << 10;
 constexpr std::uint64_t kSampledTableBytesMin = 1u << 20;
@@ -49,7 +50,7 @@ std::set<std::string> probes_in_runs(const Memtable& table) {
   return probes;
 }
 
-/// Returns nothing if the tables could not be read.
+/// Returns the range without live keys around `probe`, or nothing if the tables cannot be read.
 std::optional<SurveyedGap> gap_around(const Database& database, const Moment& moment,
                                       const std::string& probe) {
   SurveyedGap found;
@@ -136,8 +137,8 @@ std::set<std::string> GarbageCollector::take_reported() {
   return std::exchange(reported_, {});
 }
 
-/// Publishes the gaps from before the move together with those from after it. Both hold during the
-/// move, since readers see the moving records in the write buffer.
+/// Publishes the union of the gaps before and after the flush. Both sets are valid during the
+/// flush, since readers find the records being flushed in the write buffer.
 void GarbageCollector::before_move(std::uint64_t batches) {
   const WriteBuffer::Table moving = database_.moment()->buffer.moving;
   const std::set<std::string> fresh = probes_in_runs(*moving);
@@ -185,7 +186,7 @@ void GarbageCollector::count(std::uint64_t blocks, std::uint64_t marks) {
   if (marks != 0) marks_passed_.fetch_add(marks, std::memory_order_relaxed);
 }
 
-/// Allows only garbage that no moment can still read, since a compaction would keep anything else.
+/// Limits compaction to garbage that no snapshot can read, since LevelDB would keep the rest.
 GarbageMap::Terms GarbageCollector::terms(bool calm) const {
   const std::uint64_t bytes_min = calm ? kGarbageBytesMinWhileCalm : kGarbageBytesMin;
   const std::lock_guard lock(mutex_);

@@ -43,7 +43,7 @@ class GarbageCollector {
     map_.note(key, bytes, batches_ + 1);
     runs_.note(key);
   }
-  /// Notes about `bytes` of garbage at a key that no list will have to pass.
+  /// Notes about `bytes` of garbage at a key that no scan has to skip, so that it costs only space.
   void note_space(std::string_view key, std::uint64_t bytes) {
     map_.note(key, bytes, batches_ + 1);
   }
@@ -57,8 +57,8 @@ class GarbageCollector {
   void after_move(std::uint64_t batches);
 
   // --- any thread
-  /// Cursors report here. `keys` is a long run of deleted keys after batch number `at` of the write
-  /// buffer.
+  /// Cursors report through the next three functions. `keys` is a long run of deleted keys, as of
+  /// batch number `at` of the write buffer.
   void saw_run(const KeyRange& keys, std::uint64_t at);
   void saw_gap(const std::string& key);
   void count(std::uint64_t blocks, std::uint64_t marks);
@@ -69,8 +69,8 @@ class GarbageCollector {
   /// Takes one bounded step and waits for it. Returns false if nothing was left to do. It must not
   /// run on the background executor, nor concurrently with Database::compact().
   [[nodiscard]] bool step(bool calm);
-  /// Returns how many batches were flushed before the oldest open view. A compaction frees only
-  /// what these have replaced.
+  /// Returns how many batches were flushed before the oldest open snapshot. A compaction frees only
+  /// the records that those batches replaced.
   [[nodiscard]] std::uint64_t batches_before_views() const { return terms(false).batch; }
   [[nodiscard]] bool has_old_view() const {
     return batches_before_views() < *index_.current()->era;
@@ -81,7 +81,7 @@ class GarbageCollector {
   [[nodiscard]] GarbageMetrics metrics() const;
 
  private:
-  /// Finds the gaps around `probes_` and `fresh`. It must not overlap a move or another survey.
+  /// Finds the gaps around `probes_` and `fresh`. It must not overlap a flush or another survey().
   [[nodiscard]] TableGaps survey(const std::set<std::string>& fresh, bool with_moving,
                                  std::uint64_t batches);
   [[nodiscard]] GarbageMap::Terms terms(bool calm) const;

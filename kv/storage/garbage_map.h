@@ -66,7 +66,7 @@ class GarbageMap {
   void add_sample(std::string_view key, std::uint64_t batch);
   [[nodiscard]] std::optional<KeyRange> take_dead_range(const Terms& terms, const Tables& tables);
   [[nodiscard]] std::optional<KeyRange> take_samples(const Terms& terms, const Tables& tables);
-  /// These two need the mutex.
+  /// thin_out() and recount() require `mutex_` to be held.
   void thin_out();
   void recount();
 
@@ -76,7 +76,7 @@ class GarbageMap {
   std::map<std::string, Sample> samples_;
   std::vector<DeadRange> dead_ranges_;
   std::uint64_t flushed_ = 0;
-  std::optional<Terms> exhausted_;  // take() has found nothing on these terms
+  std::optional<Terms> exhausted_;  // the Terms for which take() last found nothing
 };
 
 }  // namespace cairn::kv

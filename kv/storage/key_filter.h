@@ -9,7 +9,7 @@
 
 namespace cairn::kv {
 
-/// One thread at a time may change it, while any thread asks.
+/// Allows one writer at a time, and any number of concurrent readers.
 class KeyFilter {
  public:
   void add(std::uint64_t hash) noexcept {

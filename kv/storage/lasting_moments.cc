@@ -21,12 +21,13 @@ struct KeyVersion {
   const Memtable::Value* value = nullptr;
 };
 
-/// Returns, for each of the ascending `moments`, the versions that no earlier moment sees.
+/// Groups the versions in `table` by the first snapshot that sees them. `moments` holds the
+/// snapshots' sequence numbers in ascending order.
 std::vector<std::vector<KeyVersion>> versions_by_moment(
     const Memtable& table, const std::vector<Memtable::Sequence>& moments) {
   std::vector<std::vector<KeyVersion>> versions(moments.size());
   for (const Memtable::Entry& entry : table) {
-    std::size_t taken = moments.size();  // the first moment that sees a newer version
+    std::size_t taken = moments.size();  // the first snapshot that sees a newer version
     for (const Memtable::Value* value = entry.newest; value != nullptr; value = value->older) {
       const auto first = static_cast<std::size_t>(
           std::ranges::lower_bound(moments, value->sequence) - moments.begin());
@@ -51,8 +52,8 @@ leveldb::Status write_versions(std::span<const KeyVersion> versions, leveldb::DB
   return db.Write(leveldb::WriteOptions(), &batch);
 }
 
-/// Returns `before` as a snapshot of LevelDB alone. Its gaps are dropped, since they do not hold
-/// for the newer tables. Its era is kept, so that compactions still wait for it.
+/// Returns a snapshot equal to `before` that reads only LevelDB. It drops the gaps, which are not
+/// valid for the newer tables, and keeps the era, so that compactions still wait for the snapshot.
 Moment in_tables_alone(const FrozenDatabase& before, leveldb::DB& db, ValueFiles::Pin values) {
   auto frozen = std::make_unique<FrozenDatabase>();
   frozen->buffer.at = before.buffer.at;
@@ -91,7 +92,7 @@ ParkedCursor LastingMoment::take_parked() const {
   return std::exchange(parked_, {});
 }
 
-/// Calls `freeze` under the lock, so a flush finds every moment taken before its table was sealed.
+/// Calls `freeze` under the lock, so a flush finds all snapshots taken before it sealed a memtable.
 std::shared_ptr<const LastingMoment> LastingMoments::add(const std::function<Moment()>& freeze) {
   const std::lock_guard lock(mutex_);
   auto moment = std::make_shared<LastingMoment>(freeze());

@@ -1,7 +1,7 @@
-// Moments that do not keep the write buffer in memory. A plain moment keeps the buffer's tables, so
-// a program with many snapshots would keep as many buffers. A lasting moment gives the tables up at
-// their flush: LevelDB gets the records in the order of these moments, and takes a snapshot at
-// each.
+// Long-lived database snapshots that do not pin the write buffer. A plain Moment pins the buffer's
+// memtables, so many snapshots would keep as many buffers in memory. A LastingMoment releases them
+// at their flush, which writes the records to LevelDB in snapshot order and takes a LevelDB
+// snapshot for each LastingMoment.
 #pragma once
 
 #include <leveldb/db.h>
@@ -20,21 +20,21 @@ namespace cairn::kv {
 class Cursor;
 struct FrozenDatabase;
 
-/// A cursor that is kept between two pages. It stands at the first key >= `from`.
+/// A cursor that is kept between two pages of a scan, positioned at the first key >= `from`.
 struct ParkedCursor {
   std::shared_ptr<Cursor> cursor;
   std::string from;  // includes the cursor's prefix
   bool fills_cache = false;
 };
 
-/// Any thread may use it.
+/// A database snapshot that a flush rebases from the write buffer onto LevelDB. It is thread-safe.
 class LastingMoment {
  public:
   using Frozen = std::shared_ptr<const FrozenDatabase>;
 
   explicit LastingMoment(Frozen frozen) : frozen_(std::move(frozen)) {}
 
-  /// Returns a moment to use for one read only. Every result shows the same keys.
+  /// Returns the underlying snapshot, to be held for one read only. All results show the same data.
   [[nodiscard]] Frozen get() const;
   void replace(Frozen same_keys);
   /// Keeps one cursor for the next page. replace() drops the cursor, because it holds write buffers
@@ -51,19 +51,19 @@ class LastingMoment {
 
 class LastingMoments {
  public:
-  /// Adds the moment of the present that `freeze` takes. Any thread may call it.
+  /// Registers the snapshot of the current state that `freeze` returns. Any thread may call it.
   [[nodiscard]] std::shared_ptr<const LastingMoment> add(
       const std::function<LastingMoment::Frozen()>& freeze);
-  /// Moves the records that lasting moments see to `db`, and bases these moments on `db` alone. The
-  /// background calls it before the rest of the buffer's table moves.
+  /// Writes the records that the registered snapshots see to `db`, and rebases those snapshots onto
+  /// `db`. The flush calls it in the background, before it writes the rest of the memtable.
   [[nodiscard]] leveldb::Status move_ahead(WriteBuffer& buffer, leveldb::DB& db,
                                            ValueMover& values);
-  /// Ends the parked cursors, which would keep the tables that a compaction replaces. Any thread
-  /// may call it.
+  /// Destroys the cursors kept between pages, which would pin the tables that a compaction
+  /// replaces. Any thread may call it.
   void drop_parked();
 
  private:
-  /// Returns the moments that see nothing newer than `table`, oldest first.
+  /// Removes and returns the snapshots that see nothing newer than `table`, oldest first.
   [[nodiscard]] std::vector<std::shared_ptr<LastingMoment>> take_within(const Memtable& table);
 
   std::mutex mutex_;

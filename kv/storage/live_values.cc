@@ -68,7 +68,7 @@ class LiveValueWalker {
       if (!is_placed(key, record)) continue;
       const ValuePlace place = place_in(record);
       if (place.file != walk_.number || place.offset < walked_bytes_) continue;
-      // LevelDB goes on behind a block that it cannot read, and may then show deleted keys.
+      // Stop at an error: LevelDB skips an unreadable block, and may then return deleted keys.
       if (!at->status().ok()) break;
       if (walk_.file == nullptr)
         needed_ = cause;

@@ -8,11 +8,12 @@
 namespace cairn::kv {
 namespace {
 
-// These three are constants of LevelDB.
+// The next three constants mirror values that are fixed in LevelDB.
 constexpr std::uint64_t kLevel0MergeFiles = 4;
 constexpr std::uint64_t kLevel1TargetBytes = 10u << 20;
 constexpr std::uint64_t kLevelGrowth = 10;
-/// Up to this multiple of its target size, a level is merged after a level 0 of eight tables.
+/// A level may reach this multiple of its target size before LevelDB merges it in preference to a
+/// level 0 of eight tables.
 constexpr std::uint64_t kLevelSlack = 2;
 
 }  // namespace
@@ -30,7 +31,7 @@ TableLevels parse_levels(const std::string& stats) {
   return levels;
 }
 
-/// A level's excess moves down, and rewrites the same share of the next level.
+/// Assumes that each level's excess is merged down, and rewrites the same share of the next level.
 std::uint64_t pending_merge_bytes(const TableLevels& levels) {
   bool overdue = levels.level0_files >= kLevel0MergeFiles;
   std::uint64_t moving = levels.bytes[0];

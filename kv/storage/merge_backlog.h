@@ -27,10 +27,11 @@ struct TableLevels {
 /// sizes. It is 0 while no merge is overdue.
 [[nodiscard]] std::uint64_t pending_merge_bytes(const TableLevels& levels);
 
-/// The first two fields also count any other work that flushes have to wait for.
+/// The backlog of LevelDB's merges. `pending_bytes` and `written_bytes` also count any other work
+/// that flushes have to wait for.
 struct MergeBacklog {
   std::uint64_t pending_bytes = 0;  // bytes that the background has yet to write
-  std::uint64_t written_bytes = 0;  // that the background has written since the database was opened
+  std::uint64_t written_bytes = 0;  // bytes written in the background since the database was opened
   std::uint64_t level0_files = 0;
   /// The bytes in the write buffer while the previous buffer is not flushed yet; otherwise 0.
   std::uint64_t waiting_bytes = 0;

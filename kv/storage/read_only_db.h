@@ -12,8 +12,8 @@
 
 namespace cairn::kv {
 
-/// Makes an instance on a LevelDbEnv refuse writes, begin no merge and remove no file. The sync of
-/// a log fails there, and LevelDB stops for good after such an error.
+/// Makes a LevelDB instance refuse writes, begin no merge and remove no file. It requests a log
+/// sync, which always fails on a LevelDbEnv, and LevelDB treats that error as permanent.
 inline void make_read_only(leveldb::DB& db) {
   leveldb::WriteOptions synced;
   synced.sync = true;
@@ -40,7 +40,7 @@ class ReadOnlyDb {
     if (status_.ok()) status_ = leveldb::DB::Open(options, directory, &opened);
     db_.reset(opened);
   }
-  /// LevelDB waits for the merge that it has scheduled, which fails at once.
+  /// Runs any scheduled merge, because LevelDB's destructor waits for it. The merge fails at once.
   ~ReadOnlyDb() { env_.drain(); }
   ReadOnlyDb(const ReadOnlyDb&) = delete;
   ReadOnlyDb& operator=(const ReadOnlyDb&) = delete;
@@ -48,7 +48,7 @@ class ReadOnlyDb {
   [[nodiscard]] const leveldb::Status& status() const { return status_; }
   /// Says whether something has failed for want of a file descriptor.
   [[nodiscard]] bool starved() const { return env_.health().starved(); }
-  /// The status must be OK.
+  /// Requires status() to be OK.
   [[nodiscard]] leveldb::DB& operator*() const { return *db_; }
 
  private:

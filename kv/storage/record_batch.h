@@ -1,5 +1,5 @@
-// The puts and deletions of one write to the database, in order. Unlike LevelDB's batch it can
-// refer to a value where that lies, so that only the write buffer copies it.
+// The puts and deletions of one write to the database, in order. Unlike LevelDB's batch, it can
+// refer to a value in the caller's memory, so that only the write buffer copies the value.
 #pragma once
 
 #include <cstddef>
@@ -19,7 +19,7 @@ struct RecordBytes {
 
 class RecordBatch {
  public:
-  /// Its views are valid until the batch changes.
+  /// One put or deletion. Its string views are valid until the batch changes.
   struct Change {
     std::string_view key;
     RecordBytes bytes;
@@ -34,8 +34,8 @@ class RecordBatch {
     text_.append(key).append(record.owned);
     borrowed_bytes_ += record.borrowed.size();
   }
-  /// `old_place` is where the tables have just shown the key's value, which spares the flush a
-  /// look-up. Its file is 0 if that is not known.
+  /// Adds a deletion. `old_place` is the old value's location in a value file, as just read from
+  /// LevelDB, which saves the flush a lookup. `old_place.file` is 0 if the location is unknown.
   void remove(std::string_view key, const ValuePlace& old_place = {}) {
     put(key, {});
     slots_.back().removes = true;
@@ -57,7 +57,7 @@ class RecordBatch {
             slot.removes,
             slot.old_place};
   }
-  /// Returns about what the records take in a table, which stores three lengths with each.
+  /// Estimates the records' size in a LevelDB table, which stores three lengths with each record.
   [[nodiscard]] std::size_t bytes() const { return text_.size() + borrowed_bytes_ + 3 * size(); }
 
  private:

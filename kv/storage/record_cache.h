@@ -20,11 +20,11 @@ class RecordCache {
   /// The cache takes no memory before the first record, and never more than `bytes_max`.
   explicit RecordCache(std::size_t bytes_max);
 
-  /// Returns the current era, which each flush ends. A reader takes it before asking the write
-  /// buffer, and gives it to keep().
+  /// Returns a counter that each flush increments. A reader reads it before searching the write
+  /// buffer, and passes it to keep().
   [[nodiscard]] Era era() const { return era_; }
   [[nodiscard]] bool find(std::string_view key, std::string* value);
-  /// Caches a record, unless the era has ended: LevelDB may have a newer record by then.
+  /// Caches a record, unless a flush has begun since `read_in`, which may have made it stale.
   void keep(std::string_view key, std::string_view value, Era read_in) noexcept;
 
   /// Before records move to LevelDB, call end_era(), and then forget() for each of their keys.
@@ -54,8 +54,8 @@ class RecordCache {
   }
   [[nodiscard]] bool has_room(Shard& shard) const noexcept;
 
-  const std::size_t buckets_;     // of each shard
-  const std::size_t ring_bytes_;  // of each shard
+  const std::size_t buckets_;     // buckets per shard
+  const std::size_t ring_bytes_;  // ring size per shard
   std::atomic<Era> era_{0};
   std::array<Shard, kShards> shards_;
 };

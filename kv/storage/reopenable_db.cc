@@ -88,7 +88,7 @@ leveldb::Status ReopenableDb::Get(const leveldb::ReadOptions& options, const lev
 }
 
 leveldb::Iterator* ReopenableDb::NewIterator(const leveldb::ReadOptions& options) {
-  // An iterator needs a snapshot, since only that keeps an instance open for longer than a call.
+  // Require a snapshot, because nothing else keeps a LevelDB instance open after this call returns.
   if (options.snapshot == nullptr)
     return leveldb::NewErrorIterator(leveldb::Status::NotSupported("an iterator needs a snapshot"));
   leveldb::ReadOptions own = options;

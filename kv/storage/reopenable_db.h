@@ -48,7 +48,7 @@ class ReopenableDb final : public LevelDbBase<leveldb::DB> {
   void CompactRange(const leveldb::Slice* begin, const leveldb::Slice* end) override;
 
  private:
-  /// Owns only the first instance. The second outlives its users, so they need no reference count.
+  /// An owning pointer for the first instance, non-owning for the second, which outlives its users.
   using Instance = std::shared_ptr<leveldb::DB>;
   struct InstanceSnapshot;
 

@@ -11,8 +11,8 @@
 
 namespace cairn::kv {
 
-/// A merge of deleted keys writes almost nothing, so its reads have to show that it advances. The
-/// reads that open a table may hold LevelDB's mutex, but are too few to reach a rest.
+/// A merge of deleted keys writes almost nothing, so its reads have to report its progress. The
+/// reads that open a table may hold LevelDB's mutex, but are too few to trigger a call of rest().
 class RestingTable final : public LevelDbBase<leveldb::RandomAccessFile> {
  public:
   RestingTable(std::unique_ptr<leveldb::RandomAccessFile> table, const LevelDbEnv& env)

@@ -10,7 +10,8 @@
 namespace cairn::kv {
 namespace {
 
-/// One in this many deletes is a probe. A cursor steps over as many in a fraction of a millisecond.
+/// One in this many deleted keys is sampled as a probe, from which a search for a run starts. A
+/// cursor skips this many keys in a fraction of a millisecond.
 constexpr std::uint64_t kDeletesPerProbe = 512;
 /// Bounds the waiting probes. One probe finds a whole run, so a finder that lags may drop some.
 constexpr std::size_t kRunProbesMax = 1024;

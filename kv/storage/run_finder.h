@@ -24,7 +24,7 @@ class RunFinder {
  public:
   explicit RunFinder(const Database& database) : database_(database) {}
 
-  /// Call it before the first write. Without an executor nothing is searched.
+  /// Sets the executor for searches; without one, none run. Call it before the first write.
   void run_on(wal::Executor& executor);
   /// Waits for a search that is running on the executor. Queued searches then do nothing.
   void close();
@@ -52,14 +52,14 @@ class RunFinder {
   const Database& database_;
   wal::Executor* executor_ = nullptr;
   std::shared_ptr<Link> link_;
-  // Only the apply thread uses these three.
+  // Only the apply thread uses the next three fields.
   std::uint64_t deletes_ = 0;
   std::vector<std::string> batch_probes_;
   std::string batch_last_;
 
   mutable std::mutex mutex_;  // guards the fields below
   std::set<std::string> probes_;
-  std::string last_deleted_;  // empty once it has been searched around
+  std::string last_deleted_;  // the key deleted last; search() clears it
   bool queued_ = false;
 };
 

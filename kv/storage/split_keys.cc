@@ -46,8 +46,8 @@ leveldb::Status probe_key(leveldb::DB& db, const leveldb::Snapshot* snapshot,
   return db.Get(options, key, &value);
 }
 
-/// Missing and damaged files are left to LevelDB, which names them in its own time. A key in a
-/// damaged block is skipped, so that the other keys can still be saved.
+/// Ignores missing and damaged files, which LevelDB reports itself later. A key in a damaged block
+/// is skipped, so that the other keys can still be repaired.
 leveldb::Status repair_split_keys(wal::FileSystem& files, const std::string& directory,
                                   LevelDbEnv& env) {
   Manifest manifest;

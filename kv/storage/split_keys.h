@@ -1,5 +1,5 @@
-// Repairs at a start the keys that neighbouring tables share, which a crash or an earlier release
-// may have left. deletion_guard.h explains the danger.
+// The startup repair of keys whose versions span two neighbouring tables. A crash or an earlier
+// release may have left such keys. deletion_guard.h explains the danger.
 #pragma once
 
 #include <leveldb/db.h>
@@ -15,8 +15,8 @@ namespace cairn::kv {
 [[nodiscard]] leveldb::Status probe_key(leveldb::DB& db, const leveldb::Snapshot* snapshot,
                                         const std::string& key);
 
-/// Call it before LevelDB is opened on `env`. It gives LevelDB a log that deletes each absent split
-/// key again. LevelDB makes a table of a log before its first merge, even if level 0 is full.
+/// Gives LevelDB a log that deletes each absent split key again. Call it before LevelDB is opened
+/// on `env`. LevelDB flushes a recovered log to a table before any merge, even if level 0 is full.
 [[nodiscard]] leveldb::Status repair_split_keys(wal::FileSystem& files,
                                                 const std::string& directory, LevelDbEnv& env);
 

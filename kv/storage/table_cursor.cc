@@ -8,8 +8,8 @@
 namespace cairn::kv {
 namespace {
 
-/// A move that reads this many blocks has passed a gap. A plain search reads fewer: a few blocks of
-/// each level and of each table in level 0.
+/// A seek or step that reads this many blocks has crossed a gap of deleted keys. A plain seek reads
+/// fewer: a few blocks of each level and of each table in level 0.
 constexpr std::uint64_t kUnknownGapBlocks = 64;
 
 thread_local std::uint64_t blocks_read_by_thread = 0;
@@ -43,7 +43,7 @@ std::unique_ptr<leveldb::Cache> counting_blocks(std::unique_ptr<leveldb::Cache> 
   return std::make_unique<BlockCountingCache>(std::move(cache));
 }
 
-/// Returns true if the move has passed a long gap.
+/// Runs `move` and counts the blocks that it reads. Returns true if it crossed a long unknown gap.
 template <class Move>
 bool TableCursor::measure(bool up, Move move) {
   const std::uint64_t before = blocks_read_by_thread;
@@ -58,8 +58,8 @@ bool TableCursor::measure(bool up, Move move) {
   return true;
 }
 
-/// A reader of the past seeks once for each key, and must not pass the same gap each time. A gap is
-/// learned only from the second long seek on, because finding its other end costs one more pass.
+/// Remembers the gap just crossed, since a historical read seeks once per key and would cross it
+/// each time. The first long seek is ignored, because finding a gap's other end costs another pass.
 void TableCursor::learn_gap(bool up) {
   if (!std::exchange(has_sought_far_, true) || !iterator_->status().ok()) return;
   const std::string here(valid_ ? key() : std::string_view());

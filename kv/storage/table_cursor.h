@@ -53,7 +53,7 @@ class TableCursor {
   /// Returns the gap that contains the keys right above `key`, or right below `bound`, or null.
   [[nodiscard]] const TableGap* gap_above(std::string_view key) const;
   [[nodiscard]] const TableGap* gap_below(std::string_view bound) const;
-  /// These two return false if the cursor has run off an end without moving the iterator.
+  /// Jump over `gap`. If that side of it is open, they return false and do not move the iterator.
   bool jump_up(const TableGap& gap);
   bool jump_down(const TableGap& gap);
   void step_back_from_seek();
@@ -63,7 +63,7 @@ class TableCursor {
   void learn_gap(bool up);
 
   const std::unique_ptr<leveldb::Iterator> iterator_;
-  const TableGaps* gaps_;  // the given ones, or `own_gaps_`
+  const TableGaps* gaps_;  // the constructor's `gaps`, or `own_gaps_`
   TableGaps own_gaps_;
   bool has_sought_far_ = false;
   bool valid_ = false;

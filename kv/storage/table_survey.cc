@@ -10,7 +10,7 @@
 namespace cairn::kv {
 namespace {
 
-/// A table has a sequence number, lengths and bits of the filter for each record.
+/// The overhead of a record in a LevelDB table: its sequence number, lengths and filter bits.
 constexpr std::size_t kTableBytesPerRecord = 12;
 
 class TableSurveyor {
@@ -81,7 +81,7 @@ class TableSurveyor {
 
 }  // namespace
 
-/// The status is checked at each record, because behind a damaged block LevelDB shows old records.
+/// Checks the status at each record, since LevelDB may return stale records after a damaged block.
 leveldb::Status survey_tables(leveldb::Iterator& at, std::string_view end, std::uint64_t bytes_max,
                               const PlacementRule& rule, ValueReader& values, TableSurvey* survey) {
   TableSurveyor surveyor(rule, values, *survey);

@@ -28,8 +28,8 @@ struct TableSurvey {
   std::uint64_t bytes_to_files = 0, bytes_to_tables = 0;
 };
 
-/// Walks from the position of `at` to `end`, or until the records and the values that would join
-/// them reach `bytes_max`. The files that the records point into must be pinned.
+/// Scans from `at` to `end`, or until the records, plus the values that should move into the
+/// tables, reach `bytes_max`. The value files that the records point into must be pinned.
 [[nodiscard]] leveldb::Status survey_tables(leveldb::Iterator& at, std::string_view end,
                                             std::uint64_t bytes_max, const PlacementRule& rule,
                                             ValueReader& values, TableSurvey* survey);

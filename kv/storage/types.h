@@ -28,7 +28,7 @@ struct EngineOptions {
   std::uint32_t sessions_max = 4096;             // per group; replicated limits, same on all nodes
   std::uint32_t session_answers_max = 1024;      // per session, unacknowledged
   std::uint64_t session_idle_ms = 600'000;       // a session expires after this much idle log time
-  std::uint64_t session_yields_ms = 30'000;      // likewise, then it makes room where all are taken
+  std::uint64_t session_yields_ms = 30'000;      // idle time before a new session may evict one
   int open_files_max = 512;
   /// Adopts a database of another cluster, whose node moves to this cluster (kvctl recover).
   bool takes_over = false;
@@ -69,12 +69,12 @@ enum class EngineError {
 };
 boost::system::error_code make_error_code(EngineError e) noexcept;
 
-/// kAtOnce: somebody waits for it. kSteady: it takes its time while there is room for what is
-/// written meanwhile.
+/// How fast a flush runs. kAtOnce is for a flush that a caller waits for. kSteady is throttled as
+/// long as there is room for new writes.
 enum class FlushPace { kAtOnce, kSteady };
 
 struct GarbageMetrics {
-  std::uint64_t bytes = 0;  // of deleted records that no compaction has been asked for
+  std::uint64_t bytes = 0;  // size of deleted records whose compaction is not yet requested
   /// The part of `bytes` whose deletion is still in the write buffer.
   std::uint64_t unflushed_bytes = 0;
   std::uint64_t compactions = 0;
@@ -85,8 +85,8 @@ struct GarbageMetrics {
 
 struct ValueFileMetrics {
   std::uint64_t files = 0, bytes = 0, live_bytes = 0;
-  std::uint64_t retired_bytes = 0;  // of collected files that a view still keeps on the disk
-  // These are counted since the database was opened.
+  std::uint64_t retired_bytes = 0;  // size of collected files that a snapshot still pins
+  // The counters below start at 0 when the database is opened.
   std::uint64_t written_bytes = 0;
   std::uint64_t relocated_bytes = 0;  // the written bytes that were copied from collected files
   std::uint64_t reads = 0;            // calls to the file system, for gets and scans

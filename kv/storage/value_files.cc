@@ -15,16 +15,16 @@ namespace {
 using namespace std::string_view_literals;
 
 constexpr std::string_view kValueFileKeys = "\0Vf"sv, kValueGenerationKeys = "\0Vg"sv;
-/// This key sorts last in the list, so a walk over the list never runs into the deleted keys that
-/// may follow.
+/// Stores the next file number. It sorts last among the value files' metadata keys, so a scan of
+/// them stops here and never runs into the deleted keys that may follow.
 constexpr std::string_view kNextValueFileKey = "\0Vn"sv;
 
 /// A file below this fraction of a write buffer is small. Small files are joined once there are
 /// kSmallValueFilesMax of them.
 constexpr std::uint64_t kSmallValueFileShare = 16, kSmallValueFilesMax = 32;
-/// A flush looks through at most this many times the bytes that it may copy.
+/// A flush garbage-collects files of at most this many times the bytes that it may copy.
 constexpr std::uint64_t kCollectedPerCopied = 4;
-/// A file is collected once one byte in so many is dead.
+/// A value file is collected once 1/N of it is dead: under load, when idle, and when space is low.
 constexpr std::uint64_t kDeadShareUsual = 2, kDeadShareCalm = 3, kDeadShareOnLowDisk = 16;
 /// The collection is overdue once the dead bytes exceed the live ones by this much.
 constexpr std::uint64_t kOverdueDeadBytes = 4u << 20;
@@ -50,7 +50,7 @@ leveldb::ReadOptions checked_reads(const leveldb::Snapshot* snapshot) {
   leveldb::ReadOptions options;
   options.verify_checksums = true;
   options.snapshot = snapshot;
-  // Only the scrub has a snapshot, and it reads everything.
+  // Only the scrub passes a snapshot. It reads everything, so it must not fill the block cache.
   options.fill_cache = snapshot == nullptr;
   return options;
 }
@@ -153,8 +153,8 @@ ValueFiles::Pin ValueFiles::pin() const {
   return pin_;
 }
 
-/// A dropped file stays while a pinned snapshot may point into it. A snapshot sees all the moves
-/// before its pin, and perhaps a part of the next move.
+/// A dropped file stays while a pinned snapshot may point into it. A snapshot sees all the flushes
+/// before its pin, and perhaps a part of the next flush.
 bool ValueFiles::is_removable(const ValueFile& file, std::uint64_t flushes) const {
   if (file.dropped_in > flushes) return false;
   return std::ranges::none_of(older_pins_, [&file](const auto& weak) {
@@ -169,7 +169,7 @@ bool ValueFiles::has_removable(std::uint64_t flushes) const {
                              [&](const auto& one) { return is_removable(one.second, flushes); });
 }
 
-/// A removal need not be durable, since a start removes the file again.
+/// Does not sync the removals, since startup removes any unlisted file again.
 void ValueFiles::remove_dropped(std::uint64_t flushes) {
   std::vector<std::uint64_t> removable;
   {
@@ -179,7 +179,7 @@ void ValueFiles::remove_dropped(std::uint64_t flushes) {
   }
   for (const std::uint64_t number : removable) {
     const leveldb::Status status = env_.RemoveFile(reader_.path_of(number));
-    env_.rest();  // This also shows that the background advances.
+    env_.rest();  // This also reports the background thread's progress.
     if (!status.ok() && !status.IsNotFound()) continue;
     reader_.forget(number);
     const std::lock_guard lock(mutex_);
@@ -330,14 +330,14 @@ std::uint64_t ValueFiles::small_files() const {
       recorded_.files, [this](const auto& one) { return is_small(one.second); }));
 }
 
-/// Says whether the disk has room for a copy of so many bytes, and as much again for the table of
-/// their places. While a view keeps collected files, more copies would take space and free none.
+/// Says whether the disk has room to copy `live_bytes`, and as much again for the table that points
+/// to them. While a snapshot pins collected files, more copies would take space and free none.
 bool ValueFiles::fits(std::uint64_t live_bytes) const {
   return !room_ || live_bytes == 0 || (2 * live_bytes <= *room_ && totals_.retired_bytes == 0);
 }
 
-/// Says whether even a flush that somebody waits for must collect. A program that closes its store
-/// soon after opening it makes no other flushes.
+/// Says whether garbage collection is so far behind that even a flush with a waiting caller must do
+/// it. A program that closes its store soon after opening it makes no other flushes.
 bool ValueFiles::is_overdue() const {
   return room_ || totals_.bytes > 2 * totals_.live_bytes + kOverdueDeadBytes ||
          small_files() >= 2 * kSmallValueFilesMax;

@@ -1,7 +1,7 @@
 // The list of value files: how much of each is live, and when a file may be removed.
 //
-// The list is stored in LevelDB. A flush changes it in the same batches as the places of the
-// values, so the list and the places agree in every snapshot of LevelDB and after every crash.
+// The list is stored in LevelDB. A flush changes it in the same batches as the records that point
+// into the files, so the two agree in every snapshot of LevelDB and after every crash.
 //
 // The counts of live bytes only say which files are worth collecting. A wrong count wastes space or
 // work, but loses no value, because each entry that no flush has replaced is looked up before its
@@ -34,7 +34,7 @@ namespace cairn::kv {
 struct ValueFile {
   std::uint64_t bytes = 0, live_bytes = 0;
   std::uint64_t threshold = 0;  // No value in the file is smaller.
-  // These are not stored. Flushes are numbered from 1 since the database was opened.
+  // The fields below are not persisted. The first two are flush numbers, from 1 at each open.
   std::uint64_t created_in = 0, dropped_in = 0;
   bool must_go = false;  // The file is collected however little of it is dead.
   bool is_damaged = false;
@@ -48,7 +48,7 @@ struct RecordedValueFiles {
 };
 [[nodiscard]] leveldb::Status read_value_files(leveldb::DB& db, RecordedValueFiles* recorded);
 
-/// Sets `*record` to what LevelDB has for the item, and `*place` to its place if it has one.
+/// Reads an item's record from LevelDB, and sets `*place` if the record points into a value file.
 [[nodiscard]] leveldb::Status look_up_place(leveldb::DB& db, const leveldb::Snapshot* snapshot,
                                             std::string_view key, std::string* record,
                                             std::optional<ValuePlace>* place);
@@ -61,7 +61,7 @@ class ValueFiles {
 
   /// Reads the list, and checks that its files exist. Call it before any other function.
   [[nodiscard]] leveldb::Status open(leveldb::DB& db);
-  /// Removes the files that a crash has left. The database must have proved sound by then.
+  /// Removes unlisted value files that a crash left. Call it once the database has proved sound.
   void remove_unrecorded();
   [[nodiscard]] ValueReader& reader() { return reader_; }
   /// Says whether a value of that size can be in a file, now or after the next flush.
@@ -71,33 +71,33 @@ class ValueFiles {
   /// snapshot; no flush may begin between the two.
   using Pin = std::shared_ptr<const std::uint64_t>;
   [[nodiscard]] Pin pin() const;
-  /// These look for and remove dropped files, given that the first `flushes` flushes are durable.
+  /// Find and delete dropped files that nothing needs once the first `flushes` flushes are durable.
   [[nodiscard]] bool has_removable(std::uint64_t flushes) const;
   void remove_dropped(std::uint64_t flushes);
   /// Runs remove_dropped() in the background.
   void post_removal(std::uint64_t flushes);
 
-  // --- the flush, while it moves records
+  // --- called by a flush while it writes records to LevelDB
   [[nodiscard]] bool empty() const { return empty_; }
   /// Adds a file and returns its number. `threshold` is 0 if it takes values from collected files.
   [[nodiscard]] std::uint64_t create(std::uint64_t threshold);
   void count_added(std::string_view key, const ValuePlace& place);
   void count_dead(std::string_view key, const ValuePlace& place);
   void note_moved_out(std::uint64_t file);
-  /// Says whether no live value has left the file, so that a place read earlier is still true.
+  /// Says whether no live value has left the file, so that an earlier ValuePlace is still valid.
   [[nodiscard]] bool keeps_places(std::uint64_t file) const;
-  /// Returns the sizes of the files to collect now, in proportion to what the flush has moved.
+  /// Picks files to collect, in proportion to the bytes flushed. Maps their numbers to their sizes.
   [[nodiscard]] std::map<std::uint64_t, std::uint64_t> choose(std::uint64_t moved_bytes);
   /// Takes a file off the list, once no record of LevelDB points into it.
   void drop(std::uint64_t file);
-  /// Adds the changes of the list since the last call.
+  /// Adds to `batch` the changes to the list of value files since the last call.
   void record_changes(leveldb::WriteBatch& batch);
   void end_move();
 
   // --- collection
-  /// Until copies are allowed, a flush drops only the files from which nothing has to be copied.
-  /// A `room` means that the disk is low. Less garbage is then worth collecting, but the copies of
-  /// one flush must fit into so many bytes.
+  /// Sets whether garbage collection may copy live values. If not, a flush drops only wholly dead
+  /// files. `room` is set when disk space is low: files with less garbage are then collected too,
+  /// but the copies of one flush must fit into `room` bytes.
   void allow_copies(bool allowed, std::optional<std::uint64_t> room);
   [[nodiscard]] bool has_ample_room() const;
   /// Says whether a file is worth collecting. `calm` means that nobody writes, so that less garbage
@@ -119,9 +119,9 @@ class ValueFiles {
   /// the error.
   [[nodiscard]] std::optional<FileFault> check(leveldb::DB& db, const leveldb::Snapshot* snapshot,
                                                std::uint64_t file);
-  /// Marks a file for collection because of damage that no key needs.
+  /// Marks a file for collection because it has damage that affects no live value.
   void note_unneeded(std::uint64_t file, const FileFault& fault);
-  /// Describes that damage, once for each file.
+  /// Returns and clears the descriptions of the damage passed to note_unneeded(), one per file.
   [[nodiscard]] std::vector<std::string> take_unneeded_damage();
   [[nodiscard]] std::vector<std::string> names() const;
   [[nodiscard]] std::uint64_t live_bytes(std::string_view generation_prefix) const;
@@ -131,7 +131,7 @@ class ValueFiles {
   enum class Effort { kNoCopies, kUsual, kThorough };
   using Files = std::map<std::uint64_t, ValueFile>;
 
-  // These need the mutex.
+  // The functions below require `mutex_` to be held.
   [[nodiscard]] std::vector<const Files::value_type*> due(Effort effort) const;
   [[nodiscard]] bool is_removable(const ValueFile& file, std::uint64_t flushes) const;
   [[nodiscard]] bool is_small(const ValueFile& file) const;
@@ -155,7 +155,7 @@ class ValueFiles {
   std::set<std::uint64_t> changed_files_;
   std::set<std::string, std::less<>> changed_generations_;
   Files dropped_, unrecorded_;
-  Pin pin_ = std::make_shared<const std::uint64_t>(0);  // holds the number of moves that have ended
+  Pin pin_ = std::make_shared<const std::uint64_t>(0);  // holds the number of finished flushes
   std::vector<std::weak_ptr<const std::uint64_t>> older_pins_;
   std::optional<Effort> requested_;
   std::vector<std::string> unneeded_damage_;

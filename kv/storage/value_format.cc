@@ -19,7 +19,7 @@ constexpr std::size_t kValueEntryHeadBytes = kValueChecksumBytes + 4 + 4;
 /// A trailer ends with the value's size, its hash and the form.
 constexpr std::size_t kTrailerEndBytes = 4 + 16 + 1;
 
-/// The place is the checksum's seed, so that sound bytes in the wrong place count as damaged.
+/// Seeds the checksum with the file number and offset, so that misplaced bytes count as damaged.
 std::uint64_t checksum_at(const ValuePlace& place, std::string_view bytes) {
   constexpr int kOffsetBits = 36;
   return hash64(bytes, (place.file << kOffsetBits) ^ place.offset);

@@ -1,7 +1,7 @@
 // The bytes of value files, and of the records that point into them (kv/FORMAT.md).
 //
-// This is all that the storage knows of items: which keys are theirs, and that their records are a
-// value and a trailer. A placed record has the value's place instead of the value.
+// The storage layer knows only which keys belong to items, and that an item's record is a value
+// plus a trailer. A "placed" record holds a pointer into a value file instead of the value.
 #pragma once
 
 #include <cstddef>
@@ -26,7 +26,7 @@ inline constexpr std::size_t kPlacedRecordBytes = 8 + 8 + 4 + kItemTrailerBytes;
 [[nodiscard]] inline bool is_item_key(std::string_view key) {
   return key.size() > kGenerationPrefixBytes && key[0] == 1 && key[kGenerationPrefixBytes] == 1;
 }
-/// `record` must be an item's.
+/// Says whether `record`, which must be an item's, points into a value file.
 [[nodiscard]] inline bool is_placed(std::string_view record) {
   return record.size() == kPlacedRecordBytes && record.back() == kPlacedItemForm;
 }
@@ -42,7 +42,7 @@ struct ValuePlace {
 
 /// Says whether `record` is a whole item whose value matches its trailer.
 [[nodiscard]] bool is_sound_item(std::string_view record);
-/// Returns the record that points to `place`. `record` is the item's present one, whole or placed.
+/// Returns a record that points to `place`, with the trailer of the item's current `record`.
 [[nodiscard]] std::string placed_record(const ValuePlace& place, std::string_view record);
 [[nodiscard]] ValuePlace place_in(std::string_view placed);
 [[nodiscard]] std::size_t value_size_in(std::string_view placed);
@@ -63,22 +63,22 @@ struct FiledValue {
 /// Returns the entry to append to a file whose size is `file_bytes`.
 [[nodiscard]] FiledValue filed_value(std::uint64_t file, std::uint64_t file_bytes,
                                      std::string_view key, std::string_view bytes);
-/// Returns what stands before and after the value's bytes.
+/// Return the bytes that precede and follow the value in its file entry.
 [[nodiscard]] std::string entry_head(const FiledValue& value);
 [[nodiscard]] std::string entry_tail(const FiledValue& value);
 /// Returns how much of its file an entry takes.
 [[nodiscard]] std::uint64_t entry_bytes(std::string_view key, const ValuePlace& place);
 
-/// Says whether `read` is the bytes of that place, followed by their checksum.
+/// Says whether `read` holds the value stored at `place`, followed by a matching checksum.
 [[nodiscard]] bool ends_with_checksum(const ValuePlace& place, std::string_view read);
 [[nodiscard]] FileFault damaged_value(const ValuePlace& place);
 
-/// Turns `read`, the bytes and checksum at the place of `placed`, into the item's whole record.
+/// Converts `read`, the value and checksum that `placed` points to, into the item's full record.
 /// Returns false if the bytes are damaged.
 [[nodiscard]] bool make_whole_record(std::string_view placed, std::string& read);
 
-/// Checks the first `bytes` of a file, and shows each entry to `visit` until that returns false.
-/// It goes on behind a damaged value, and ends at any other fault.
+/// Checks the first `bytes` of a file, and calls `visit` with each entry until it returns false.
+/// The check continues past a damaged value, and stops at any other fault.
 [[nodiscard]] std::optional<FileFault> check_value_file(
     const wal::File& file, std::uint64_t number, std::uint64_t bytes,
     const std::function<bool(const FiledValue&)>& visit = nullptr);

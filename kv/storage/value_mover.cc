@@ -165,7 +165,7 @@ leveldb::Status ValueMover::commit_if_full() {
   return status;
 }
 
-/// Flushes the file before the batch, since readers may follow a place as soon as LevelDB has it.
+/// Flushes the file before the batch, since readers may follow a pointer as soon as LevelDB has it.
 leveldb::Status ValueMover::commit() {
   if (file_)
     if (auto status = file_->Flush(); !status.ok()) return status;

@@ -1,9 +1,9 @@
-// The part of a flush that concerns value files. It writes large values to a new file and gives
-// LevelDB their places, counts the values that have died, and collects files that are mostly dead.
+// The part of a flush that concerns value files. It writes large values to a new file and pointers
+// to them into LevelDB, counts dead values, and garbage-collects files that are mostly dead.
 //
-// A flush is LevelDB's only writer, so a place that the flush has looked up cannot change under it.
-// A value is in its file before LevelDB has its place, and the file is synced before the table that
-// holds this place is begun. The log covers everything until then.
+// A flush is LevelDB's only writer, so a pointer that it has looked up cannot change under it. A
+// value is in its file before LevelDB has the pointer, and the file is synced before the table that
+// holds the pointer is begun. The log covers everything until then.
 #pragma once
 
 #include <leveldb/db.h>
@@ -40,9 +40,9 @@ class ValueMover {
 
   /// Lets flushes that hold this batch or later ones write value files. Any thread may call it.
   void allow_from(std::uint64_t batch) { allowed_from_ = std::min(allowed_from_.load(), batch); }
-  /// Returns the rule of the next flush. Any thread may call this function and the next.
+  /// Returns the next flush's placement rule. rule() and move_with_next_flush() are thread-safe.
   [[nodiscard]] PlacementRule rule() const;
-  /// Has the next flush move these values, unless they have changed their side by then.
+  /// Makes the next flush move these values into or out of value files, if still misplaced.
   void move_with_next_flush(std::vector<MisplacedValue> values);
 
   /// Begins the flush that holds the first `batches` batches.
@@ -73,7 +73,7 @@ class ValueMover {
   leveldb::Status move(const MisplacedValue& value);
   leveldb::Status move_misplaced();
   leveldb::Status release(const Memtable::Entry& entry);
-  /// Adds `bytes` to the open file, and their place with the trailer of `record` to the batch.
+  /// Appends `bytes` to the open file, and batches a pointer to them with the trailer of `record`.
   leveldb::Status append(std::string_view key, std::string_view bytes, std::string_view record);
   leveldb::Status collect(std::uint64_t number, std::uint64_t bytes);
   leveldb::Status commit();

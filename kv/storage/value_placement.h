@@ -23,8 +23,8 @@ struct PlacementRule {
   [[nodiscard]] bool is_large(std::size_t bytes) const {
     return threshold != 0 && bytes >= threshold;
   }
-  /// Says whether a value's place depends on its neighbours. A threshold below the default asks for
-  /// files whatever space they take.
+  /// Says whether a value of this size stays in the tables if it compresses well with its
+  /// neighbours. With a threshold below the default, values go to files whatever space they take.
   [[nodiscard]] bool may_share_block(std::size_t bytes) const {
     return compresses && threshold >= 1024 && bytes >= threshold && bytes < kTableBlockBytes;
   }
@@ -40,8 +40,8 @@ struct PlacementRule {
 class SimilaritySample {
  public:
   static constexpr std::size_t kRunValues = 128;
-  /// Values stay in the tables from this gain on. A stored value moves only if the gain is beyond
-  /// it by the margin, so that no value moves back and forth.
+  /// Values stay in the tables if gain() is at least kGainMin. A stored value moves only if gain()
+  /// is more than kGainMargin past that threshold, so that no value moves back and forth.
   static constexpr double kGainMin = 1.25, kGainMargin = 0.1;
 
   [[nodiscard]] bool is_full() const { return block_.size() >= kTableBlockBytes; }

@@ -9,7 +9,7 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::size_t kValueWindowBytesMax = 64u << 10;
-/// These two bound the windows that one thread keeps.
+/// Limits on the total size and the number of one thread's read-ahead windows.
 constexpr std::size_t kValueWindowsBytesMax = 2u << 20;
 constexpr std::size_t kValueWindowsMax = 4096;
 
@@ -19,7 +19,7 @@ struct ValueWindow {
   std::unique_ptr<char[]> bytes;
 };
 
-/// The windows belong to a thread and not a cursor, since a scan takes a new cursor for each page.
+/// The read-ahead windows of a thread. They are not per cursor, as a scan takes a cursor per page.
 struct ValueWindows {
   std::uint64_t version = 0;
   std::size_t bytes = 0;
@@ -88,7 +88,7 @@ leveldb::Status ValueReader::read(std::uint64_t file, std::uint64_t offset, char
   return {};
 }
 
-/// Reads through a window, which grows while the reads of its file follow each other up or down.
+/// Reads through a read-ahead window, which grows while reads are sequential in either direction.
 leveldb::Status ValueReader::read_ahead(const ValuePlace& place, char* out, std::size_t* bytes) {
   ValueWindows& all = value_windows;
   if (all.version != version_ || all.bytes > kValueWindowsBytesMax ||
@@ -107,7 +107,7 @@ leveldb::Status ValueReader::read_ahead(const ValuePlace& place, char* out, std:
     if (!follows || size < 2 * *bytes) return read(place.file, begin, out, bytes);
     const std::uint64_t from = downwards ? end - std::min<std::uint64_t>(end, size) : begin;
     auto piece = std::make_unique_for_overwrite<char[]>(size);
-    // The window may cover a bad place that this value does not touch.
+    // If the read-ahead fails, read only the value: the damage may be elsewhere in the window.
     if (!read(place.file, from, piece.get(), &size).ok() || from + size < end)
       return read(place.file, begin, out, bytes);
     window = {from, from + size, std::move(piece)};

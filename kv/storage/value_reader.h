@@ -23,12 +23,12 @@ class ValueReader {
 
   /// kAhead reads ahead, for scans: the keys of one flush lie in order in its file.
   enum class Reading { kAlone, kAhead };
-  /// Replaces a placed record by the whole record, and checks the value. Only a moment keeps the
-  /// file from being removed, so without a moment a Corruption is no proof of damage.
+  /// Replaces a record that points into a value file by the full record, and verifies the value.
+  /// Only a snapshot pins the file, so without a snapshot a Corruption is no proof of damage.
   [[nodiscard]] leveldb::Status load(std::string& record, Reading reading);
 
   [[nodiscard]] std::string path_of(std::uint64_t file) const;
-  /// Opens the file for the caller alone. A missing file is a Corruption.
+  /// Opens the file, bypassing the cache of open files. A missing file is a Corruption.
   [[nodiscard]] leveldb::Status open(std::uint64_t file, std::unique_ptr<wal::File>* opened) const;
   /// Closes a file that has been removed.
   void forget(std::uint64_t file);
@@ -43,8 +43,8 @@ class ValueReader {
   const std::string directory_;
   DiskHealth& health_;
   const std::unique_ptr<leveldb::Cache> open_files_;
-  /// Tells threads when to drop their windows. It is unique among readers, and changes with each
-  /// removal of a file.
+  /// A change makes threads drop their read-ahead windows. The value is unique among readers, and
+  /// changes with each removal of a file.
   std::atomic<std::uint64_t> version_;
   std::atomic<std::uint64_t> reads_{0};
 };
