@@ -22,7 +22,7 @@ namespace {
 
 constexpr std::size_t kFoundersMax = 256;
 
-/// `what` has the names of other options in backquotes, so that kvd can show them as flags.
+/// Returns the error for a bad option. `what` backquotes other options, which kvd shows as flags.
 Error wrong(std::string_view field, std::string_view what) {
   return Error(Errc::kConfiguration, std::string(field).append(": ").append(what));
 }
@@ -102,7 +102,7 @@ std::optional<Error> wrong_storage(const Options& o) {
   }
   if (o.storage > Storage::kBackgroundSync)
     return wrong("storage", "must be kDurable, kMemory or kBackgroundSync");
-  // An earlier release would take the end of such a log for damage.
+  // Refuse older feature levels: their releases would mistake the log's unsynced tail for damage.
   if (o.storage == Storage::kBackgroundSync && o.feature_level != 0 &&
       o.feature_level < kBackgroundSyncLevel)
     return wrong("feature_level", "must be 0, or at least 6, with Storage::kBackgroundSync");
@@ -182,7 +182,7 @@ std::optional<Error> wrong_tls_modes(const Options& o) {
 
 }  // namespace
 
-/// It stands here because the library of the cluster record links this one.
+/// Defined here because the library of the cluster record depends on this library.
 bool valid_zone(std::string_view zone) {
   return zone.size() <= 63 && std::ranges::all_of(zone, [](char c) {
            return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
@@ -230,7 +230,7 @@ Result<void> validate(const Options& options) {
   if (auto error = wrong_storage(options)) return *error;
   if (auto error = wrong_identity(options)) return *error;
   if (auto error = wrong_tls_modes(options)) return *error;
-  Options copy = options;  // Rows can write their fields.
+  Options copy = options;  // option_table() needs a mutable object.
   if (auto checked = option_table(copy).check(); !checked) return checked;
   if (options.election_timeout < 4 * options.heartbeat)
     return wrong("election_timeout", "must be at least 4 heartbeats");

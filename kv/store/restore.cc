@@ -16,7 +16,7 @@
 namespace cairn::kv {
 namespace {
 
-/// The errors of a restore name the flags of `kvctl restore`.
+/// Replaces the flags of `kvctl restore` in an error message by the fields of RestoreOptions.
 Error naming_restore_options(Error error) {
   constexpr std::pair<std::string_view, const char*> kNames[] = {{"--at ", "at "},
                                                                  {"--at,", "at,"},

@@ -23,7 +23,7 @@ using std::chrono::milliseconds;
 constexpr milliseconds kLookAgain{2};
 constexpr milliseconds kWaitLongest = std::chrono::years{100};
 
-/// Looks again and again, by timers of the loop, until the node is ready or the time is up.
+/// Polls the node on an event loop timer until it is ready or the timeout expires.
 class ReadyWait : public std::enable_shared_from_this<ReadyWait> {
  public:
   ReadyWait(Host& host, milliseconds timeout, Callback<void> done)
@@ -96,11 +96,11 @@ void Store::stop() {
 }
 
 void Store::Impl::stop() const {
-  // The copies outlive a callback that destroys the Store meanwhile.
+  // Copy the pointers, because a callback may destroy the Store during this call.
   const std::shared_ptr<Host> stopping = host;
   const std::shared_ptr<StopTasks> tasks = stop_tasks;
   if (auto run_tasks = tasks->begin()) stopping->loop().post(std::move(run_tasks));
-  // The loop cannot wait for itself. There the tasks still run first, and the node drains them.
+  // Do not wait on the loop's own thread. The tasks still run first, and the node drains them.
   if (!stopping->loop().on_loop_thread()) tasks->await_end();
   stopping->stop();
 }
@@ -173,7 +173,7 @@ std::size_t waiting_bytes(const Request& request) {
   return std::holds_alternative<Txn>(request) ? payload_bytes(request) : 0;
 }
 
-/// Options have none.
+/// Options add nothing to the size of a queued call.
 std::size_t waiting_bytes(const auto& /*options*/) {
   return 0;
 }
@@ -183,14 +183,15 @@ struct WakeLatch {
   void operator()() const { latch->set(true); }
 };
 
-/// Says whether `done` only wakes a plain call. A driver of the program may have wrapped either.
+/// Says whether `done` only wakes the thread of a blocking call. It is false if an application's
+/// driver has wrapped the callback or its wake function.
 template <class T>
 bool only_wakes(const Callback<T>& done) {
   const auto* const plain = done.template target<calls::PlainCallback<T>>();
   return plain != nullptr && plain->wake.template target<WakeLatch>() != nullptr;
 }
 
-/// These are the calls that take little time and stack, so that their callers may run them.
+/// Says whether a write takes so little time and stack that it may run on the caller's thread.
 template <class T, class First, class... Others>
 bool is_brief_write(const First& first, const Others&... /*others*/) {
   if constexpr (std::is_same_v<First, Request>) return std::holds_alternative<Txn>(first);
@@ -198,8 +199,8 @@ bool is_brief_write(const First& first, const Others&... /*others*/) {
          std::is_same_v<T, BatchResult>;
 }
 
-/// Has the loop call `(node.*Method)(arguments..., done, who)`. A plain call is never refused here,
-/// since its thread waits, nor is one without a payload, such as the renewal of a lock.
+/// Runs `(node.*Method)(arguments..., done, who)` on the loop, unless too many calls are queued.
+/// Blocking calls and calls without a payload, such as a lock renewal, are exempt from that limit.
 template <auto Method, class T, class... Arguments>
 void call_node(const Store::Impl& store, Committed if_dropped, Callback<T>& done,
                Arguments&... arguments) {
@@ -220,7 +221,7 @@ void call_node(const Store::Impl& store, Committed if_dropped, Callback<T>& done
   };
   if (!is_plain_write) return store.async<T>(if_dropped, std::move(done), std::move(begin));
   auto answer = std::make_shared<OneAnswer<T>>(std::move(done), if_dropped, store.host.get(), true);
-  // A write that another thread runs has met other writes, and had better share a batch with them.
+  // If another thread runs this write, there are concurrent writes, so let it share their batch.
   store.host->run_plain_write([host = store.host.get(), caller = std::this_thread::get_id(),
                                submit =
                                    store.task_of(std::move(answer), std::move(begin))]() mutable {
@@ -271,7 +272,7 @@ void Store::Impl::request(Request&& request, Callback<Reply>&& done) {
   if (const auto* lease = std::get_if<LeaseRequest>(&request); lease && is_plain_keep_alive(*lease))
     return keep_alive(lease->id, std::move(done));
   if (auto* events = std::get_if<EventsRequest>(&request); events && events->take) {
-    // The node needs the verdict at once, so it cannot be deferred to the loop's thread.
+    // Call `take` inline, not deferred to the loop's thread: the node needs its result at once.
     events->take = [h = host.get(), no_borrowing = host->loop().forbid_borrowing(),
                     take = std::move(events->take)](const EventBatch& batch) {
       bool taken = false;
@@ -301,7 +302,7 @@ Result<void> Store::Impl::wait(const std::function<void(Wake)>& begin) {
   return {};
 }
 
-// --- what is to be seen ------------------------------------------------------------------------
+// --- status and metrics ------------------------------------------------------------------------
 
 std::vector<std::string> Store::not_ready_reasons() const {
   return impl_->look<std::vector<std::string>>({"the store has stopped"}, [this](const Node& node) {

@@ -66,8 +66,8 @@ Result<void> Store::backup(const std::function<bool(std::string_view)>& take,
 Result<void> Store::backup_to_file(const StringArg& file, const BackupOptions& options) {
   wal::PosixFileSystem files;
   const std::string partial = file + ".partial";
-  // The lock keeps a second call from writing into the same file. A lock that is not in place is on
-  // a file that its previous holder has just renamed or removed.
+  // Lock the partial file against a concurrent backup. in_place() is false if the previous holder
+  // of the lock has just renamed or removed the file.
   const auto lock = files.lock(partial);
   if (!lock && lock.error() != boost::system::errc::resource_unavailable_try_again)
     return outcome_at(partial, lock.error());

@@ -31,7 +31,7 @@ std::shared_ptr<RevocableView> Store::Impl::try_view(const ReadOptions& options)
 bool Store::Impl::try_for_each(ScanOptions& options, const std::function<bool(const Item&)>& visit,
                                std::uint64_t& visited) {
   if (is_sampled()) return false;
-  // Copy both, because the visitor may destroy the store.
+  // Copy `host` and `who`, because the visitor may destroy the store.
   const std::shared_ptr<Host> kept = host;
   const Caller caller = who;
   DirectReads::Walk walk(kept->direct_reads(), options, caller);

@@ -19,7 +19,7 @@
 namespace cairn::kv {
 namespace {
 
-// A node alone elects itself at once; what takes longer than this is no start.
+// The startup timeout of a single-node store, which normally elects itself at once.
 constexpr std::chrono::milliseconds kAloneReady{30'000};
 
 /// Makes the paths absolute, since the program may change its working directory later. The audit
@@ -48,8 +48,8 @@ std::optional<Error> refuse_leveldb(wal::FileSystem& files, const std::string& d
                                    "and copy the keys into it");
 }
 
-/// Refuses a directory without a store. A store that has lost files, or has set its data aside,
-/// does not count as missing: its start deals with that.
+/// Refuses a directory without a store. A store that has lost files or quarantined its data does
+/// not count as missing, because startup handles those cases.
 std::optional<Error> refuse_missing(wal::FileSystem& files, const std::string& directory) {
   for (const char* name : {"identity", "wal", "engine", "quarantine"}) {
     const auto there = files.exists(directory + "/" + name);
@@ -95,8 +95,8 @@ void name_options_in_callbacks(Options& options) {
     };
 }
 
-/// What lasts, such as a full disk or a failing audit log, does not hold up the start: the store
-/// serves what it can, and its status tells of it.
+/// Waits until the node is ready, or at least has started. A lasting problem, such as a full disk
+/// or a failing audit log, does not block the open: the store serves what it can and reports it.
 Result<void> await_start(Store& store) {
   constexpr std::chrono::milliseconds kStep{50};
   for (auto left = kAloneReady;; left -= kStep) {

@@ -47,7 +47,7 @@ Result<ScanResult> Snapshot::scan(const ScanOptions& options) const {
 Result<Snapshot> Store::snapshot(ReadOptions options) const {
   if (auto view = impl_->try_view(options))
     return Snapshot(std::make_unique<Snapshot::Impl>(Snapshot::Impl{std::move(view)}));
-  // Lent on the loop: a view that arrives while stop() runs is on the list that stop() takes back.
+  // Call lend() on the loop, so that stop() also revokes a view that arrives while it runs.
   auto lent = impl_->wait<std::shared_ptr<RevocableView>>(
       Committed::kNo, [this, h = impl_->host.get(), options](
                           Node& node, Callback<std::shared_ptr<RevocableView>> done) {
@@ -96,7 +96,7 @@ class Iterator::Impl {
     load(rest);
   }
 
-  /// An empty key stands for the end of the range.
+  /// Seeks to the last key below `key`, or to the last key of the range if `key` is empty.
   void go_back_from_below(std::string_view key) {
     EngineView::Range rest = bounds_;
     rest.reverse = true;
@@ -157,7 +157,7 @@ class Iterator::Impl {
     take_first();
   }
 
-  /// Reads on until the lane has an item or has ended. Returns false after an error.
+  /// Reads pages until one has an item or the partition is exhausted. Returns false after an error.
   bool read_page(Lane& lane) {
     const auto partition = static_cast<std::size_t>(&lane - lanes_.data());
     do {
