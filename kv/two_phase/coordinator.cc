@@ -21,8 +21,8 @@ constexpr Coordinator::Time kLongestAttemptPause = 20ms;
 constexpr Coordinator::Time kStalledAttemptPause = 200ms;
 /// No attempt begins this close to the deadline, since it could not learn its outcome in time.
 constexpr Coordinator::Time kLastAttemptBefore = 50ms;
-/// The largest Decide. A decision's record is no larger than its command, and must fit a block of a
-/// backup.
+/// The maximum size of a Decide command. The stored decision, which is no larger, must fit into one
+/// block of a backup.
 constexpr std::size_t kDecideBytesMax = kCommandBytesMax - (1u << 20);
 
 /// Says whether a refusal concerns the transaction itself, so that a new attempt would meet it too.
@@ -127,7 +127,7 @@ Coordinator::Send Coordinator::prepare_at(raft::GroupId group, Prepare prepare) 
   Send send{group, commit_table_command(std::move(prepare)), std::move(leases)};
   send.command.fence = command_.fence;
   send.command.epoch = command_.epoch;
-  // The Finish will need this level, and must not wait for it while the keys are locked.
+  // Require the Finish's feature level now, so that it need not wait for it with the keys locked.
   if (level_of(command_) >= kKeepTtlLevel) send.command.level = kKeepTtlLevel;
   return send;
 }
@@ -251,7 +251,7 @@ void Coordinator::send_decide(Actions& actions) {
   actions.emplace_back(std::move(send));
 }
 
-/// Locks are released here only if this attempt's Decide has surely not succeeded and never will.
+/// Handles the Decide's result. Releases the locks only if this attempt can never have committed.
 void Coordinator::decided(Result<Answer>&& answer, Time now, Actions& actions) {
   if (!answer) {
     if (answer.error().committed == Committed::kNo) release_all(actions);
@@ -264,12 +264,13 @@ void Coordinator::decided(Result<Answer>&& answer, Time now, Actions& actions) {
     attempt_.next = shares_.begin();
     return ask_participants(actions);
   }
-  // A session replays an earlier request's answer without marking it, but its revision is too low.
+  // Detect the replayed answer of an earlier request. Sessions do not mark a replay, but its
+  // revision is too low for this attempt.
   const bool is_earlier = answer->replayed || answer->revision < attempt_.decide.stamp.at_least;
   if (answer->error || is_earlier) release_all(actions);
   if (conflict) return try_again(*conflict, now, actions);
-  // Retry after kQuotaExceeded: it is the only refusal of a Decide that is not kept for repeats,
-  // and so is not final.
+  // Retry after kQuotaExceeded. It is the only refusal of a Decide that is not stored for
+  // deduplication, and so is not final.
   if (answer->error == Errc::kQuotaExceeded && revise_terms(answer->error))
     actions.emplace_back(Pause());
   else

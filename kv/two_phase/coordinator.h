@@ -22,8 +22,8 @@
 
 namespace cairn::kv {
 
-/// Turns the failure of a step before the Decide into that of the transaction, which has had no
-/// effect whatever became of that step.
+/// Converts the error of a step before the Decide into the transaction's error. The transaction
+/// certainly did not commit, even if the outcome of that step is unknown.
 [[nodiscard]] Error never_decided(Error error);
 
 class Coordinator {
@@ -33,11 +33,11 @@ class Coordinator {
   /// The most Prepares or Gathers that one transaction has in flight.
   static constexpr std::size_t kAskingMax = 64;
 
-  /// The host takes the command through the group's log, and reports the result to answered().
+  /// Asks the host to commit the command in the group's log, and pass the result to answered().
   struct Send {
     raft::GroupId group = 0;
     Command command;
-    std::vector<LeaseId> leases;  // that the group must know first
+    std::vector<LeaseId> leases;  // the leases that the group must learn of before the command
   };
   /// The host sends this Finish. If it is lost, the locks end when the Prepare times out.
   struct Release {
@@ -62,8 +62,8 @@ class Coordinator {
   Coordinator(Command command, const PartitionMap& map, Time deadline, std::uint64_t seed,
               std::size_t page_bytes);
 
-  /// Starts an attempt. `present` is a revision of about this time, and ranks the transaction among
-  /// others.
+  /// Starts an attempt. `present` is a revision near the current time, from which the transaction
+  /// gets its priority in conflicts.
   [[nodiscard]] Actions begin_attempt(Revision present);
   [[nodiscard]] Actions answered(raft::GroupId group, Result<Answer> answer, Time now);
 
@@ -94,25 +94,25 @@ class Coordinator {
   const std::size_t page_bytes_;
   const std::vector<UseHome> homes_;
   raft::Random random_;
-  std::map<raft::GroupId, Prepare> shares_;  // of all groups but the decider
-  std::vector<LeaseId> own_leases_;          // of the deciding group's share
+  std::map<raft::GroupId, Prepare> shares_;  // the Prepare of each group except the decider
+  std::vector<LeaseId> own_leases_;          // the leases that the deciding group's keys use
 
   unsigned attempts_ = 0;
   TxnId priority_;
   Revision begun_above_ = 0;
   std::uint32_t timeout_ms_;
-  AttemptTerms terms_;  // of the next attempt
+  AttemptTerms terms_;  // the settings for the next attempt
 
   /// The state of the present attempt.
   struct Attempt {
     Decide decide{};
     std::map<raft::GroupId, Prepare>::const_iterator next{};  // the share to be sent next
     std::size_t asking = 0;
-    std::optional<PageInProgress> page{};  // while participants are asked for it
+    std::optional<PageInProgress> page{};  // set while a page is gathered from the participants
     bool staging = false;
     std::size_t staged_bytes = 0;
     std::vector<raft::GroupId> locked{};  // the groups that may hold the attempt's locks or pages
-    // Each of these three ends the attempt before its Decide.
+    // If any of the next three fields is set, the attempt ends before its Decide.
     std::optional<Error> failure{};
     std::optional<Conflict> conflict{};
     bool terms_revised = false;

@@ -1,5 +1,5 @@
-// One page of the items that a Decide lacks: what to ask of each participant, and what to keep of
-// their answers. It begins with the missing item, and reads ahead in the transaction's order.
+// Gathers one page of the remote items that a Decide lacks: builds each participant's request, and
+// merges the answers. The page begins at the missing item, and reads ahead in transaction order.
 #pragma once
 
 #include <cstddef>
@@ -28,7 +28,7 @@ class PageInProgress {
  private:
   std::size_t bytes_max_;
   std::vector<WantedRead> reads_;
-  std::vector<UseHome> homes_;  // of each read
+  std::vector<UseHome> homes_;  // the group that owns each entry of `reads_`
   Gathered answers_;
 };
 

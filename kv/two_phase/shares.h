@@ -1,4 +1,4 @@
-// Cuts a command into the shares of its partitions, and puts their answers together.
+// Splits a command into one part (share) per partition, and merges the partitions' answers.
 #pragma once
 
 #include <cstdint>
@@ -22,10 +22,10 @@ namespace cairn::kv {
 /// Returns the group of the command's first key, which decides and keeps the idempotency key.
 [[nodiscard]] raft::GroupId deciding_group(const Command& command, const PartitionMap& map);
 
-/// The group that has the keys of one key use, or nullopt if they may be in any.
+/// The group that owns the key or range of a KeyUse, or nullopt if the range may span groups.
 using UseHome = std::optional<raft::GroupId>;
 
-/// Returns the home of each of the command's key uses, in their order.
+/// Returns the owning group of each key or range that the command uses, in the command's order.
 [[nodiscard]] std::vector<UseHome> homes_of(const Command& command, const PartitionMap& map);
 
 /// Returns what the command uses in each of its groups, as a Prepare without ids.
@@ -34,21 +34,21 @@ using UseHome = std::optional<raft::GroupId>;
 
 /// Says whether a Prepare, which repeats each key several times, might not fit an entry.
 [[nodiscard]] bool has_long_keys(const Prepare& share);
-/// Makes a share lock prefixes of its long keys. Its reads then serve only as locks.
+/// Shrinks a Prepare by locking prefixes in place of its long keys. Its reads then only take locks.
 void shorten_locks(Prepare& share);
 
-/// Two reads with the same name ask for the same key or range.
+/// Identifies the key or range that a read asks for: (is a range, start, end).
 using ReadName = std::tuple<bool, std::string_view, std::string_view>;
 [[nodiscard]] ReadName name_of_read(const WantedRead& read);
 [[nodiscard]] WantedRead wanted_read(const KeyUse& use);
-/// Widens `read` so that it also covers `other`, which has the same name.
+/// Raises the limits of `read` to cover `other`, which asks for the same key or range.
 void widen_read(WantedRead& read, const WantedRead& other);
 
 /// Adds a participant's answer to those of the others. Of each range it keeps only as many items as
 /// were `asked` for, so the sum does not grow with the number of partitions.
 void merge_gathered(Gathered&& answer, std::span<const WantedRead> asked, Gathered& all);
 
-/// Returns the revisions that are set aside for the decisions of a group.
+/// Returns the residue class of revisions that is reserved for transactions that `decider` decides.
 [[nodiscard]] StampRequest decision_stamps(raft::GroupId decider, const PartitionMap& map);
 
 }  // namespace cairn::kv
