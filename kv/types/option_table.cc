@@ -53,7 +53,7 @@ Result<void> OptionTable::check() const {
 
 namespace {
 
-/// Returns the names of the options by their flags, which have their dashes.
+/// Returns a map from each flag, such as "--peer", to its option's name, such as "Options::peer".
 std::map<std::string, std::string, std::less<>> option_names_by_flag() {
   std::map<std::string, std::string, std::less<>> names;
   Options unused;

@@ -38,7 +38,7 @@ struct WordField {
 /// Returns "a, b or c".
 [[nodiscard]] std::string alternatives_text(const std::vector<std::string>& words);
 
-/// The names are in the order of the enumerators, which count from 0.
+/// Makes a WordField for an enum. `names` lists the enumerators in order, starting at value 0.
 template <class Enum>
 [[nodiscard]] WordField enum_field(Enum* field, std::initializer_list<const char*> names) {
   const std::vector<std::string> words(names.begin(), names.end());
@@ -56,12 +56,12 @@ template <class Enum>
 
 /// Optional properties, which few rows need.
 struct OptionDetails {
-  /// What the help calls the value. Numbers, sizes and times have a default.
+  /// The value's placeholder in the help, such as "DIR". Numbers, sizes and times have a default.
   const char* argument = "";
   /// If set, 0 is allowed besides the range, and this word says what it means. The flag of a time
   /// or of a size accepts the word.
   const char* zero_means = nullptr;
-  /// What the flag takes, if that is not the row's range.
+  /// The range that the command-line flag accepts, if it differs from the option's range.
   std::optional<OptionRange> flag_range{};
   /// Replaces the field's value as the flag's default. With "" the flag has none.
   const char* default_text = nullptr;
@@ -92,9 +92,10 @@ enum class OptionTopic : std::uint8_t {
   kOperating,
 };
 
-/// A row points into one object of options, and must not outlive it.
+/// Describes one option. The row points into an options object, and must not outlive that object.
 struct OptionRow {
-  /// On macOS std::size_t is the first alternative, and std::uint64_t the second.
+  /// A pointer to the option's field. It has both `unsigned long` types, because on macOS
+  /// std::size_t is the first and std::uint64_t the second.
   using Field =
       std::variant<unsigned long*, unsigned long long*, std::uint32_t*, std::chrono::milliseconds*,
                    bool*, std::string*, std::vector<std::string>*, std::vector<Member>*, PathField,
@@ -102,7 +103,7 @@ struct OptionRow {
 
   std::string name;  // as a program writes the field: "client_limits.bytes_max"
   Field field;
-  OptionRange range{};  // of a number, a size or a time
+  OptionRange range{};  // the valid values of a number, a size or a time
   std::string flag{};   // without the dashes; empty if kvd has no flag for the field
   std::string help{};
   OptionDetails details{};
@@ -129,8 +130,8 @@ class OptionTable {
 /// Returns the rows of a store's options (kv/types/option_rows.cc).
 [[nodiscard]] OptionTable option_table(Options& options);
 
-/// The store's messages name kvd's flags. This returns one as a program needs it, with
-/// `Options::peer` in the place of `--peer`. The flags of a kvctl command stay as they are.
+/// Rewrites kvd's flags in a message as option names for library users, so that `--peer` becomes
+/// `Options::peer`. The flags of a kvctl command stay as they are.
 [[nodiscard]] std::string with_option_names(std::string message);
 
 }  // namespace cairn::kv

@@ -40,7 +40,7 @@ std::string TraceId::text() const {
 
 std::optional<TraceParent> TraceParent::parse(StringViewArg text) {
   if (!begins_as_traceparent(text) || text.starts_with("ff")) return std::nullopt;
-  // Only a later version may have more fields.
+  // Only a traceparent version above 00 may have further fields.
   const std::string_view rest = text.substr(kTraceParentForm.size());
   if (!rest.empty() && (text.starts_with("00") || rest.front() != '-')) return std::nullopt;
   const TraceParent parent{
