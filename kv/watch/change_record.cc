@@ -27,7 +27,7 @@ std::uint8_t flags_of(const ChangeView& change) {
 }  // namespace
 
 void append_change(std::string& out, const ChangeView& change) {
-  // Every put passes here, so the head is appended in one piece.
+  // Build the header on the stack and append it once, because this runs for every put.
   char head[kChangeHeadBytes];
   store_le(flags_of(change), head);
   store_le(static_cast<std::uint16_t>(change.key.size()), head + 1);

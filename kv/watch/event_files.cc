@@ -116,7 +116,7 @@ void EventFiles::load_file(std::uint64_t number, bool is_newest, std::vector<Fou
   found.insert(found.end(), last_run.begin(), last_run.end());
 }
 
-/// Returns nothing unless a sound list stands at `offset` and its blocks lie within the file.
+/// Reads the block list of the run at `offset`. Returns none if it is damaged or exceeds the file.
 std::vector<EventFiles::Found> EventFiles::read_list(const wal::File& file, std::uint64_t number,
                                                      std::uint64_t offset,
                                                      std::uint64_t file_bytes) const {
@@ -211,7 +211,7 @@ wal::Result<std::vector<BlockPlace>> EventFiles::append(std::span<const Outgoing
   std::uint64_t offset = list_.back().bytes + list_bytes(blocks.size(), magic);
   std::string list;
   std::deque<std::string> packed;
-  std::vector<std::string_view> pieces(1);  // The list comes first.
+  std::vector<std::string_view> pieces(1);  // Slot 0 is reserved for the run's block list.
   append_le(list, magic);
   append_le(list, static_cast<std::uint32_t>(blocks.size()));
   append_le(list, wall_ms);

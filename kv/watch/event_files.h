@@ -1,6 +1,6 @@
-// The files of the event log (kv/FORMAT.md). A file is a series of runs. A run is a list of blocks
-// followed by their bytes, and is synced before the next run begins. So only the last run can be
-// torn, and a start reads little more than the lists.
+// The files of the event log (kv/FORMAT.md). A file is a series of runs. A run is a list of block
+// headers followed by the blocks, and is synced before the next run begins. So only the last run
+// can be torn, and startup reads little more than the headers.
 //
 // Only one thread at a time may use EventFiles, except for read().
 #pragma once
@@ -27,9 +27,9 @@ struct BlockHead {
   Revision after = 0;
   Revision upto = 0;
   Revision floor = 0;  // the group's changes up to here must not be used, in any block
-  /// The lowest revision of its late changes (ChangeView::late_at), or 0 if it has none.
+  /// The lowest revision of a change applied out of order (ChangeView::late_at), or 0 if none was.
   Revision late_from = 0;
-  /// The late changes of later blocks are above this revision, or if it is 0, above `upto`.
+  /// Out-of-order changes in later blocks have revisions above this one (if 0, above `upto`).
   Revision undecided_from = 0;
 };
 
@@ -102,7 +102,7 @@ class EventFiles {
   const std::string directory_;
   const std::uint64_t cluster_id_;
   std::deque<Listed> list_;
-  std::unique_ptr<wal::File> newest_;  // null unless runs are appended to it
+  std::unique_ptr<wal::File> newest_;  // the file open for appending, or null
   std::uint64_t last_number_ = 0;
   std::uint64_t bytes_ = 0;
 };

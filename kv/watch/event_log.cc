@@ -16,14 +16,13 @@ namespace {
 constexpr std::uint64_t kEventFiles = 16;
 constexpr std::uint64_t kEventBlockBytesMin = 256;
 constexpr std::uint64_t kEventBlockBytesMax = 64u << 10;
-/// Runs are small, so that their syncs leave the disk free for those of the write-ahead log.
+/// The size of one write (run). It is small, so that its sync does not delay the write-ahead log's.
 constexpr std::uint64_t kEventRunBytes = 1u << 20;
 constexpr std::uint64_t kEventRunsAtOnce = 4;
-/// With more unwritten bytes than this, the engine's writer waits for the disk.
-constexpr std::uint64_t kUnwrittenEventBytesMax = 64u << 20;
+constexpr std::uint64_t kUnwrittenEventBytesMax = 64u << 20;  // Above it, settled() waits for I/O.
 constexpr std::size_t kBytesBetweenMarks = 1024;
 constexpr std::size_t kUnsettledBytesKept = 128u << 10;
-/// An open block is sealed this many times per window, so that its changes expire too.
+/// An open block is sealed this many times per retention window, so that its changes expire too.
 constexpr int kSealsPerWindow = 8;
 /// Expired blocks are summarised at most this many times per window, to keep such writes rare.
 constexpr int kSummariesPerWindow = 16;
@@ -66,7 +65,7 @@ EventLog::EventLog(wal::FileSystem& files, std::string directory, std::uint64_t 
     if (found.head.after < next.upto) continue;  // a duplicate, from a write that seemed to fail
     next.after = next.upto = found.head.upto;
     next.undecided_from = found.head.undecided_from;
-    // The block's age counts from now, since the date may be wrong at a start.
+    // The block's age counts from now, since the wall clock may be wrong at startup.
     blocks_.push_back({found.head, found.place, nullptr, {}, now.monotonic});
     events.sealed.push_back(&blocks_.back());
   }
@@ -212,7 +211,7 @@ void EventLog::distrust(raft::GroupId group) {
   BlockHead& head = events.open.head;
   if (head.floor == head.upto) return;
   head.floor = head.upto;
-  add(events, {}, head.upto);  // a block carries the floor to the disk
+  add(events, {}, head.upto);  // Start a block, even if empty, to persist the new floor.
 }
 
 std::optional<EventLog::Slice> EventLog::find(raft::GroupId group, Revision position) const {
@@ -247,7 +246,7 @@ wal::Result<void> EventLog::load(Slice& slice) {
   }
   if (wal::is_shortage(bytes.error())) return bytes.error();
   const std::lock_guard lock(mutex_);
-  // The block is not found if its file was removed in the regular way.
+  // Mark the block as lost. No block matches if its file was removed by normal expiry.
   for (Block* block : events_of(slice.head.group).sealed) {
     if (block->place.file != slice.place.file || block->place.offset != slice.place.offset)
       continue;
@@ -314,7 +313,6 @@ bool EventLog::note_watched(raft::GroupId group, const KeyRange& range) {
   return true;
 }
 
-/// Adds the blocks with numbers below `before` to the summaries. An unreadable block leaves a gap.
 void EventLog::summarise(std::uint64_t before) {
   std::unique_lock lock(mutex_);
   std::vector<Slice> slices;
@@ -328,7 +326,7 @@ void EventLog::summarise(std::uint64_t before) {
   const bool has_room = room_ > 0;
   lock.unlock();
 
-  Summaries summaries = *summaries_;  // Only the holder of writing_ replaces them.
+  Summaries summaries = *summaries_;  // Only the holder of writing_ replaces summaries_.
   for (const auto& [group, start, end] : watched) summaries[group].note_watched({start, end});
   for (Slice& slice : slices) {
     if (slice.owner != nullptr || load(slice))
@@ -372,8 +370,6 @@ void EventLog::drop_oldest() {
   first_unwritten_ = std::max(first_unwritten_, first_);
 }
 
-/// Frees written blocks beyond the memory limit. The newest block stays whatever its size, so that
-/// a watcher which keeps up needs no file.
 void EventLog::evict() {
   while (metrics_.memory_bytes > limits_.memory_bytes && first_in_memory_ < first_unwritten_ &&
          first_in_memory_ + 1 < end()) {
@@ -431,7 +427,6 @@ void EventLog::write_files() {
   save_former_replicas();
 }
 
-/// Writes the next blocks whose numbers are below `before`. Returns false if it wrote none.
 bool EventLog::write_run(std::uint64_t before) {
   std::unique_lock lock(mutex_);
   const std::uint64_t from = first_unwritten_;
@@ -455,7 +450,7 @@ bool EventLog::write_run(std::uint64_t before) {
   if (has_room) places = files_.append(run, wall_ms, compresses_);
 
   lock.lock();
-  // A file descriptor may be free a moment later, so the blocks wait while memory allows it.
+  // If file descriptors ran out, keep the blocks for a retry, as long as memory allows it.
   short_of_files_ =
       !places && wal::is_out_of_files(places.error()) && unwritten_bytes_ < kUnwrittenEventBytesMax;
   if (short_of_files_) return false;

@@ -11,8 +11,8 @@
 // If the log keeps summaries, a block enters its group's summary before it is dropped, and the
 // summary is durable before the block's file is removed.
 //
-// The engine's writer adds, and any thread may read. The lock is never held while a file is used,
-// and readers hold it only to find a block: the bytes that they are given do not change.
+// The engine's writer appends, and any thread may read. `mutex_` is never held during file I/O, and
+// readers hold it only to find a block, because the bytes that they get are immutable.
 #pragma once
 
 #include <atomic>
@@ -80,8 +80,8 @@ class EventLog final : public ChangeSink {
   /// Returns the lowest position from which the log has no gap up to `head`.
   [[nodiscard]] Revision oldest(raft::GroupId group, Revision head) const;
 
-  /// Returns the revision up to which the group's summary shows that the range had no such event
-  /// after `position`.
+  /// Returns the revision up to which the group's summary proves that `range` had no event (of kind
+  /// `only`, if given) after `position`.
   [[nodiscard]] Revision quiet_upto(raft::GroupId group, const KeyRange& range,
                                     std::optional<Event::Kind> only, Revision position) const;
   /// Keeps the summary exact for this range. Returns false if the range was noted recently, or
@@ -135,7 +135,7 @@ class EventLog final : public ChangeSink {
   struct Unsettled {
     std::string changes;
     Revision late_from = 0;
-    std::size_t last_bytes = 0;  // of the batch before, as a guess for this one
+    std::size_t last_bytes = 0;  // size of the previous batch, used to reserve `changes`
   };
   struct GroupEvents {
     std::deque<Block*> sealed;  // ordered by revision
@@ -144,19 +144,23 @@ class EventLog final : public ChangeSink {
   };
   using Summaries = std::map<raft::GroupId, EventSummary>;
 
-  // All of these need mutex_.
+  // The functions below require mutex_ to be held.
   [[nodiscard]] GroupEvents& events_of(raft::GroupId group);
   void add(GroupEvents& events, std::string_view changes, Revision upto, Revision late_from = 0);
   void seal(GroupEvents& events);
   void drop_oldest();
+  /// Frees written blocks beyond the memory limit. The newest block stays whatever its size, so
+  /// that a watcher which keeps up needs no file.
   void evict();
   [[nodiscard]] std::uint64_t first_needed_file() const;
   [[nodiscard]] std::uint64_t run_bytes() const;
   [[nodiscard]] std::uint64_t end() const { return first_ + blocks_.size(); }
   [[nodiscard]] Block& block_at(std::uint64_t number) { return blocks_[number - first_]; }
-  // These need writing_, and take mutex_ themselves.
+  // The functions below require writing_ to be held, and take mutex_ themselves.
+  /// Writes the next blocks whose numbers are below `before`. Returns false if it wrote none.
   bool write_run(std::uint64_t before);
   void remove_files();
+  /// Adds the blocks numbered below `before` to the summaries. An unreadable block leaves a gap.
   void summarise(std::uint64_t before);
   void drop_expired();
   void save_former_replicas();
@@ -184,7 +188,7 @@ class EventLog final : public ChangeSink {
   std::uint64_t wall_ms_ = 0;
   std::uint64_t oldest_file_ = 0;   // 0 if there is none
   std::uint64_t dropped_from_ = 0;  // the file of the block that was dropped last
-  bool short_of_files_ = false;     // nothing is written before the next maintain()
+  bool short_of_files_ = false;     // out of descriptors; trim() reports no work until maintain()
   Metrics metrics_;
   std::shared_ptr<const Summaries> summaries_;
   std::uint64_t first_unsummarised_ = 0;

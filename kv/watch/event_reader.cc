@@ -14,7 +14,7 @@
 namespace cairn::kv {
 namespace {
 
-/// The bytes that an event counts for besides its key and its values.
+/// The fixed overhead that is added to an event's key and values in size limits.
 constexpr std::size_t kEventOverheadBytes = 128;
 
 /// Builds one EventsRead. Its functions return false once the read has ended.
@@ -92,11 +92,11 @@ class EventGatherer {
  private:
   struct LateChange {
     ChangeView change;
-    EventLog::Slice slice;  // holds its bytes
+    EventLog::Slice slice;  // owns the bytes that `change` points into
   };
 
-  /// Visits `first` and the later blocks, as far as they can have late changes up to the revision
-  /// `upto`. If it cannot go on, it lowers `upto` to what is certain and returns false.
+  /// Visits `slice` and each later block that may hold out-of-order changes up to revision `upto`.
+  /// If a block is unavailable, lowers `upto` to the last complete revision and returns false.
   template <class Visit>
   bool visit_late_blocks(EventLog::Slice slice, Revision head, Revision& upto, Visit visit) {
     for (;;) {
@@ -115,7 +115,7 @@ class EventGatherer {
     }
   }
 
-  /// Collects the late changes with revisions above `from` and up to `upto`, in that order.
+  /// Collects the changes applied out of order with revisions in (from, upto], sorted by revision.
   bool find_late(const EventLog::Slice& first, Revision from, Revision head, Revision& upto,
                  std::vector<LateChange>& late) {
     const bool whole = visit_late_blocks(first, head, upto, [&](const EventLog::Slice& slice) {
@@ -129,8 +129,8 @@ class EventGatherer {
     return whole;
   }
 
-  /// Says whether the read has used up its effort. A read that may use files goes on until it has
-  /// made some progress, whatever that takes.
+  /// Says whether the read has used up its byte budget. A read that may use files ignores the
+  /// budget until it has made some progress.
   [[nodiscard]] bool spent() const {
     return looked_at_ > effort_.bytes && (read_.upto > position_ || !effort_.may_use_files);
   }
@@ -146,7 +146,7 @@ class EventGatherer {
             ttl_in_word(change.lease)};
   }
 
-  /// Returns the slice with its bytes, or ends the read.
+  /// Returns the loaded slice that follows `position`. On failure, ends the read.
   std::optional<EventLog::Slice> slice_behind(Revision position) {
     std::optional<EventLog::Slice> slice = log_.find(filter_.group, position);
     End end = End::kGap;
@@ -172,7 +172,7 @@ class EventGatherer {
     return true;
   }
 
-  /// Takes the replaced item from the change itself, or from the change that had put it.
+  /// Returns the item that `change` replaced, from `change` itself, an earlier put or the history.
   std::optional<Item> previous_of(const ChangeView& change) {
     const std::uint64_t version = change.removed ? change.version : change.version - 1;
     if (change.has_previous) {

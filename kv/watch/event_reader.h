@@ -15,7 +15,7 @@ namespace cairn::kv {
 
 class EngineView;
 
-/// What a watcher wants to be told; see WatchOptions.
+/// Selects the events that a watcher receives; see WatchOptions.
 struct EventFilter {
   raft::GroupId group = 0;
   KeyRange range{};
@@ -33,8 +33,8 @@ struct EventFilter {
 struct EventsRead {
   enum class End {
     kHead,             // everything is read
-    kFull,             // the events have reached the filter's bytes
-    kEffort,           // going on takes more work than was allowed, or a file
+    kFull,             // the events have reached EventFilter::bytes_max
+    kEffort,           // continuing needs more work, or file I/O, than ReadEffort allows
     kGap,              // the log lacks the changes after `upto`
     kPreviousUnknown,  // the log lacks an item that a change at `stuck_at` has replaced
     kShortage,         // a file cannot be opened just now
@@ -51,17 +51,17 @@ struct EventsRead {
 
 /// How much a read may do before it returns.
 struct ReadEffort {
-  std::size_t bytes = 0;  // of changes to look at
+  std::size_t bytes = 0;  // the most bytes of changes to scan
   bool may_use_files = false;
   const EngineView* history = nullptr;  // has the replaced items that the log lacks
 };
 
-/// How far a group has come, for one range of keys.
+/// The revisions up to which a group's events can be read, for one range of keys.
 struct ReadBounds {
   Revision head = 0;  // the applied revision
   /// Every change up to here is applied. An undecided transaction may still write above it.
   Revision settled = head;
-  bool has_writer = false;  // there is such a transaction
+  bool has_writer = false;  // an undecided transaction writes in the range
   bool keys_leave = false;  // what follows `settled` may be in another group
 };
 
@@ -75,8 +75,8 @@ void keep_latest(std::vector<Event>& events);
 [[nodiscard]] EventsRead read_events(EventLog& log, const EventFilter& filter, Revision position,
                                      const ReadBounds& bounds, const ReadEffort& effort);
 
-/// Like read_events(), for a caller that has found the matching `changes` itself, none of which is
-/// late. It reads no file.
+/// Like read_events(), for a caller that has found the matching `changes` itself. None of them may
+/// have been applied out of order. It reads no file.
 [[nodiscard]] EventsRead events_from(EventLog& log, const EventFilter& filter,
                                      std::span<const ChangeView> changes, Revision position,
                                      Revision head, std::size_t effort_bytes);

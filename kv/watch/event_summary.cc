@@ -41,7 +41,8 @@ void EventSummary::add(const BlockHead& head, std::string_view changes) {
     last = std::max(last, change.position());
   }
   upto_ = head.upto;
-  // An undecided transaction may still write below the block's end.
+  // Give up on revisions up to the block's end if it is malformed, or if an undecided transaction
+  // may still write below that end.
   if (!changes.empty() || head.undecided_from != 0) after_ = std::max(after_, upto_);
   if (bytes_ > kWatchedBytesMax + 2 * kOtherBytesMax) shrink();
 }

@@ -25,10 +25,10 @@ class EventSummary {
   static constexpr std::size_t kWatchedBytesMax = 4u << 20;
   static constexpr std::size_t kOtherBytesMax = 512u << 10;
 
-  /// Returns how many bytes a bound counts for.
+  /// Returns the size charged against those limits for a range boundary at `key`.
   [[nodiscard]] static std::size_t bytes_of(std::string_view key) { return key.size() + 32; }
 
-  /// Keeps the range apart from its neighbours.
+  /// Marks the range as watched, so that shrink() does not merge it with its neighbours.
   void note_watched(const KeyRange& range);
   /// Adds the next block. If a block is skipped, nothing is known of the revisions up to its end.
   void add(const BlockHead& head, std::string_view changes);
@@ -37,7 +37,7 @@ class EventSummary {
 
   /// Returns the revision of the last block.
   [[nodiscard]] Revision upto() const { return upto_; }
-  /// Says whether the range certainly had no such event after `position` and up to upto().
+  /// Says whether `range` certainly had no event (of kind `only`, if given) in (position, upto()].
   [[nodiscard]] bool is_quiet(const KeyRange& range, std::optional<Event::Kind> only,
                               Revision position) const;
 

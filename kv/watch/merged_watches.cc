@@ -15,7 +15,7 @@ namespace {
 
 constexpr Micros kLaneWait = std::chrono::seconds{10};
 constexpr Micros kUnusedFeedKept = std::chrono::seconds{2};
-/// The bytes that all lanes of a feed read at once, and the least that one lane reads.
+/// The bytes that a feed reads at once from all partitions together, and the minimum per partition.
 constexpr std::size_t kFeedReadBytes = 1u << 20;
 constexpr std::size_t kLaneReadBytesMin = 4u << 10;
 /// A feed keeps this many bytes of merged events. A watcher that is further behind the others gets
@@ -41,8 +41,8 @@ void MergedWatches::begin(const PollPtr& poll) {
   locate(poll);
 }
 
-/// Polls each partition once before "now" is fixed, because a replica keeps replaced items only
-/// from its first poll that asks for them.
+/// Polls each partition once before the start revision is chosen, because a replica records
+/// replaced items only after a poll has asked for them.
 void MergedWatches::note_previous(const PollPtr& poll) {
   const auto ask = [this, poll](std::size_t, raft::GroupId group, Callback<void> asked) {
     const auto first = std::make_shared<Poll>();
@@ -60,7 +60,8 @@ void MergedWatches::note_previous(const PollPtr& poll) {
       [this, poll](const Result<void>& all) { all ? locate(poll) : host_.end(poll, all.error()); });
 }
 
-/// Closes the revision everywhere, and calls `done` with it. A failure ends the poll instead.
+/// Waits until every partition has reached `wanted` (by default the current revision), and calls
+/// `done` with that revision. A failure ends the poll instead.
 void MergedWatches::close_everywhere(const PollPtr& poll, std::optional<Revision> wanted,
                                      Micros deadline, const std::function<void(Revision)>& done) {
   if (poll->ended()) return;
@@ -121,8 +122,8 @@ void MergedWatches::join(const PollPtr& poll) {
   if (!feed->alarm || poll->wait_until < *feed->alarm) set_alarm(feed);
 }
 
-/// Merges the lanes and serves the waiters. It loops instead of recursing, since lanes and watchers
-/// may call back at once.
+/// Merges the partitions' events and answers the waiting polls. A reentrant call only makes the
+/// loop repeat, since partition polls and watchers may call back synchronously.
 void MergedWatches::advance(const FeedPtr& feed) {
   feed->must_advance = true;
   if (std::exchange(feed->advancing, true)) return;
@@ -149,7 +150,8 @@ void MergedWatches::advance(const FeedPtr& feed) {
 void MergedWatches::follow_map(const FeedPtr& feed) {
   const PartitionMap& map = routes_.map();
   if (std::exchange(feed->map_epoch, map.epoch()) == map.epoch()) return;
-  // A partition that was emptied while the feed followed has its lane, even if it has left the map.
+  // Fail if the feed needs events of a partition that has left the map. A partition that was
+  // emptied while the feed was following it still has its lane.
   if (map.complete_from() > std::max(feed->horizon, feed->last_handover))
     return fail(feed, events_gone("the events behind that position went with a merged partition",
                                   map.complete_from()));
@@ -184,8 +186,8 @@ bool MergedWatches::leaves_feed(Feed& feed, const PollPtr& poll) {
   return true;
 }
 
-/// Merges the lanes' events up to the horizon. Within one revision the events are in the order of
-/// the lanes, so every node gives the same order.
+/// Merges the events up to the revision that all partitions have reached. Within one revision the
+/// events are in partition order, so every node gives the same order.
 void MergedWatches::merge(Feed& feed) {
   const Revision horizon = std::ranges::min_element(feed.lanes, {}, &Lane::reached)->reached();
   if (horizon <= feed.horizon) return;
@@ -226,7 +228,7 @@ bool MergedWatches::serve(const FeedPtr& feed, const PollPtr& poll) {
     if (now < poll->wait_until) return false;
     if (!poll->confirmed) confirm(feed, poll);
     if (poll->ended()) return true;
-    // Wait until answer_by() at most: an undecided transaction or slow lanes may hold the horizon.
+    // Wait until answer_by() at most: an undecided transaction or slow partition may stall merging.
     if (!poll->awaited || (*poll->awaited > feed->horizon && now < poll->answer_by())) return false;
   }
   const bool more =
@@ -237,9 +239,9 @@ bool MergedWatches::serve(const FeedPtr& feed, const PollPtr& poll) {
   return true;
 }
 
-/// Closes the present revision everywhere, so that a quorum of every partition confirms an answer
-/// without events. This also moves the watcher's position past the changes of other keys, whose
-/// events will not be kept for ever.
+/// Advances every partition to the current revision, so that a quorum of each confirms an empty
+/// answer. This also moves the watcher's position past the changes of other keys, whose events will
+/// not be kept for ever.
 void MergedWatches::confirm(const FeedPtr& feed, const PollPtr& poll) {
   poll->confirmed = true;
   close_everywhere(poll, std::nullopt, runtime_.now() + poll->timeout,
@@ -251,7 +253,7 @@ void MergedWatches::confirm(const FeedPtr& feed, const PollPtr& poll) {
 }
 
 void MergedWatches::drive_lanes(const FeedPtr& feed) {
-  std::optional<Revision> next_event;  // Reaching it empties at least one lane.
+  std::optional<Revision> next_event;  // the lowest revision at which a lane's queue drains
   for (const Lane& lane : feed->lanes)
     if (!lane.events.empty())
       next_event = std::min(next_event.value_or(UINT64_MAX), revision_of_event(lane.events.back()));
@@ -259,7 +261,7 @@ void MergedWatches::drive_lanes(const FeedPtr& feed) {
   for (std::size_t i = 0; i < feed->lanes.size() && !feed->dropped; ++i) {
     Lane& lane = feed->lanes[i];
     if (!lane.events.empty() || lane.finished()) continue;
-    if (lane.ends_at != kOpenEnded) {  // The handover has closed that revision.
+    if (lane.ends_at != kOpenEnded) {  // The handover already advanced it to `ends_at`.
       if (!lane.catching_up) poll_lane(feed, i, true);
       continue;
     }
@@ -282,7 +284,7 @@ void MergedWatches::poll_lane(const FeedPtr& feed, std::size_t index, bool catch
   const auto poll = std::make_shared<Poll>();
   poll->filter = feed->filter;
   poll->filter.group = lane.group;
-  // Skip what the waiting poll has passed, since those events may be gone by now.
+  // Start after the revisions that the lane's waiting poll has ruled out, which may have expired.
   poll->position = std::max(lane.position, lane.waiting ? host_.passed_by(*lane.waiting) : 0);
   poll->moved = *poll->position > lane.position;
   poll->terms = {.epoch = lane.epoch, .ends_at_progress = catches_up};
@@ -336,7 +338,7 @@ void MergedWatches::fail(const FeedPtr& feed, const Error& error) {
   const std::vector<PollPtr> waiters = std::exchange(feed->waiters, {});
   drop(feed);
   for (const PollPtr& poll : waiters) {
-    // The oldest events are those that every partition still has.
+    // A watch from the oldest events restarts at the first revision that this partition still has.
     if (error.code == Errc::kCompacted && poll->from_oldest && error.revision > *poll->position) {
       poll->position = error.revision;
       poll->confirmed = false;
@@ -368,8 +370,8 @@ void MergedWatches::drop_unused(Micros since) {
   for (const FeedPtr& feed : unused) drop(feed);
 }
 
-/// Events that wait for other lanes, and those that are only kept for the next poll, may each take
-/// a quarter of the memory. The first feed may take more, so that one always gets on.
+/// Limits events that wait for other partitions, and events cached for the next poll, to a quarter
+/// of the memory each. The first feed may exceed the limit, so that one feed always makes progress.
 void MergedWatches::bound_memory() {
   uncounted_bytes_ = 0;
   const std::size_t most = std::max(options_.memory_bytes / 4, kHeldBytesMin);

@@ -1,13 +1,14 @@
 // Answers the polls whose keys are in several partitions. Event loop only.
 //
-// The watchers of the same keys share a feed. It follows each partition in a lane, and merges the
+// The watchers of the same keys share a Feed. It follows each partition in a Lane, and merges the
 // lanes' events up to the horizon: the revision that all of them have reached. When an event waits
-// for a silent partition, the feed has that revision closed there. A feed reads only while somebody
-// waits, so it holds about one batch for each lane, and it goes soon after its last watcher.
+// for an idle partition, the feed advances that partition to the event's revision. A feed reads
+// only while a poll waits, so it holds about one batch per lane. It is dropped soon after its last
+// watcher leaves.
 //
-// A lane stops before a handover that the feed's map does not know, so the horizon never passes
-// events in a partition without a lane. A feed also serves keys that are in one partition now, as
-// far as their events are in others.
+// A lane stops before a key handover that the feed's partition map lacks, so the horizon never
+// skips events in a partition without a lane. A feed also serves keys that are in one partition
+// now, for the revisions at which they were in other partitions.
 #pragma once
 
 #include <cstddef>
@@ -30,11 +31,11 @@ namespace cairn::kv {
 /// What merged polls need of the polls of single partitions. Watches implements it.
 class PollHost {
  public:
-  /// Begins a poll of one partition for a lane, not for a watcher.
+  /// Begins an internal poll of one partition, whose events MergedWatches merges with the others'.
   virtual void begin_lane_poll(const PollPtr& poll) = 0;
   /// Returns the revision up to which a waiting poll is known to have no events.
   [[nodiscard]] virtual Revision passed_by(const Poll& poll) const = 0;
-  /// Goes on with a watcher's poll in that group.
+  /// Continues a watcher's poll in `group`.
   virtual void route(const PollPtr& poll, raft::GroupId group) = 0;
   /// Ends a poll with these events, and with its position as the batch's revision.
   virtual void answer(const PollPtr& poll, std::vector<Event> events, bool more) = 0;
@@ -46,8 +47,8 @@ class PollHost {
 
 class MergedWatches {
  public:
-  /// These are ClosedRevisions::close() and close_everywhere()
-  /// (kv/service/revisions/closed_revisions.h). The second waits for keys that are moving.
+  /// Advance one partition, or all, to a revision, so that later entries get higher ones
+  /// (kv/service/revisions/closed_revisions.h). CloseEverywhere waits for keys that are moving.
   using Close = std::function<void(raft::GroupId, Revision, Micros deadline, Callback<void>)>;
   using CloseEverywhere =
       std::function<void(std::optional<Revision>, Micros deadline, Callback<Revision>)>;
@@ -74,7 +75,7 @@ class MergedWatches {
     std::deque<Event> events;  // the events above the horizon
     PollPtr waiting;           // a poll that ends at the next event
     PollPtr catching_up;       // a poll that ends at any progress
-    Revision closed = 0;       // the revision that the lane has asked to be closed
+    Revision closed = 0;       // the last revision passed to close_() for this partition
     std::uint32_t epoch = 0;   // of the partition's last handover
     Revision ends_at = 0;      // from here on the partition has none of the keys
 
@@ -83,14 +84,14 @@ class MergedWatches {
   };
   struct Feed {
     EventFilter filter;
-    std::vector<Lane> lanes;  // by partition; also of those that have left the map
+    std::vector<Lane> lanes;  // one per partition, including those that have left the map
     std::uint32_t map_epoch = 0;
-    Revision last_handover = 0;  // in that map
+    Revision last_handover = 0;  // the revision of the newest handover as of `map_epoch`
     /// `merged` has the events above `base` and up to `horizon`.
     Revision base = 0, horizon = 0;
     std::deque<Event> merged;
     std::size_t merged_bytes = 0;
-    Revision wanted = 0;  // the revision up to which watchers whose wait is over must be served
+    Revision wanted = 0;  // the revision to reach before timed-out polls are answered
     std::vector<PollPtr> waiters;
     std::optional<Micros> alarm;
     Micros used{0};

@@ -32,10 +32,10 @@ inline constexpr raft::GroupId kAllPartitions = kNoGroup - 1;
 
 /// What a poll of one group asks beyond its EventsRequest. These terms are also sent to a peer.
 struct PollTerms {
-  /// The epoch of the group's last handover in the asker's map.
+  /// The epoch of the group's last key handover, according to the requester's partition map.
   std::uint32_t epoch = PartitionMap::kFoundingEpoch;
-  /// The asker merges the events with those of other groups. So this group need not own all keys,
-  /// but must have had no handover after `epoch`.
+  /// The requester merges the events with those of other groups. So this group need not own all
+  /// keys, but must have had no handover after `epoch`.
   bool is_merged = false;
   /// The poll ends as soon as its position has moved, with or without events.
   bool ends_at_progress = false;
@@ -58,10 +58,10 @@ using PollPtr = std::shared_ptr<Poll>;
 struct Poll : std::enable_shared_from_this<Poll> {
   std::uint64_t id = 0;
   EventFilter filter;
-  /// The poll wants the events after this revision. Empty until "now" is known.
+  /// The poll wants the events after this revision. Empty until the current revision is known.
   std::optional<Revision> position;
-  /// The revision inside which the poll's cursor stood, after the event `told`. 0 if the cursor
-  /// stood between two revisions.
+  /// If the poll's cursor points into the middle of a revision, that revision; otherwise 0. `told`
+  /// is the last of its events that the watcher has received.
   Revision begun_inside = 0;
   EventName told{};
   bool cursor_per_event = false;
@@ -89,19 +89,19 @@ struct Poll : std::enable_shared_from_this<Poll> {
   Micros began{0};
   Micros wait_until{0};
   Micros timeout{0};
-  /// Since when the poll has been looking in vain for a replica that can answer.
+  /// When the poll first failed to find a replica that can answer.
   std::optional<Micros> troubled_since;
   /// The position from which the poll has already asked every replica for the events.
   std::optional<Revision> searched_from;
   Callback<EventBatch> done;  // empty once it has ended
-  /// If set, this is offered the batches of a parked poll; see EventsRequest::take.
+  /// If set, this is called with each batch of a waiting poll; see EventsRequest::take.
   std::function<bool(const EventBatch&)> take;
   std::optional<std::stop_callback<std::function<void()>>> on_stop;
   /// See EventsRequest::hurry.
   std::optional<std::stop_callback<std::function<void()>>> on_hurry;
   bool hurried = false;
 
-  /// Where the poll is filed while it waits for a change.
+  /// The poll's entries in the indexes of waiting polls, by key range and by deadline.
   struct Parking {
     std::optional<RangeIndex<Poll*>::Place> by_range;  // empty if any progress wakes it
     std::multimap<Micros, Poll*>::iterator by_time;
@@ -125,7 +125,7 @@ struct Poll : std::enable_shared_from_this<Poll> {
 /// Makes a kCompacted error. `oldest` is the lowest revision after which a watch can begin.
 [[nodiscard]] Error events_gone(std::string detail, Revision oldest);
 
-/// Returns the options that make another node go on where the poll stands.
+/// Returns the WatchOptions with which another node resumes the poll at its current position.
 [[nodiscard]] WatchOptions options_of(const Poll& poll, const Routes& routes,
                                       std::uint64_t cluster);
 

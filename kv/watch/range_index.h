@@ -21,8 +21,8 @@ namespace cairn::kv {
 /// Returns a prefix of `range.start` that every key of the range has.
 [[nodiscard]] inline std::string_view stem_of(const KeyRange& range) {
   const std::string_view start = range.start;
-  // The keys with a prefix end at prefix_end(), which falls as the prefix grows. So the stem is
-  // what both ends share, or more if the range ends exactly where a longer prefix does.
+  // prefix_end() decreases as a prefix grows. So the stem is the common prefix of `start` and
+  // `end`, or a longer prefix of `start` whose prefix_end() is exactly `end`.
   const auto shared = static_cast<std::size_t>(
       std::mismatch(start.begin(), start.end(), range.end.begin(), range.end.end()).first -
       start.begin());
@@ -74,8 +74,8 @@ class RangeIndex {
     }
   };
 
-  /// A flat table, because most keys match no stem, which it tells without visiting an element. It
-  /// is never iterated, so its order cannot affect a simulated run.
+  /// A flat hash map, because most lookups miss, and it detects a miss without touching an element.
+  /// It is never iterated, so its order cannot affect a simulated run.
   boost::unordered_flat_map<std::string, std::list<T>, StemHash, std::equal_to<>> buckets_;
   std::map<std::size_t, std::size_t> stems_of_length_;
 };

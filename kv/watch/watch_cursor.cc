@@ -23,7 +23,7 @@ std::uint32_t watch_cursor_check(std::string_view bytes) {
   return static_cast<std::uint32_t>(hash64(bytes));
 }
 
-/// Returns the bytes before the check, if the text is hexadecimal and the check holds.
+/// Decodes a hex cursor and strips its checksum. Returns nullopt if either is invalid.
 std::optional<std::string> watch_cursor_bytes(std::string_view text) {
   if (text.size() > kWatchCursorTextMax) return std::nullopt;
   std::string bytes = decode_hex(text).value_or("");
@@ -38,7 +38,7 @@ std::optional<std::string> watch_cursor_bytes(std::string_view text) {
 }  // namespace
 
 std::string encode_watch_cursor(const WatchCursor& cursor) {
-  // Every event has a cursor, so its bytes are put together on the stack.
+  // Encode on the stack to avoid allocations, because every event has a cursor.
   constexpr std::size_t kPlainBytes = 21, kLongerBytes = 33;
   std::array<char, kLongerBytes + kWatchCursorCheckBytes> bytes{};
   store_le(kWatchCursorForm, bytes.data());

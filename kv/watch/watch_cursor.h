@@ -1,4 +1,4 @@
-// The text that tells a watcher's position to any node of its cluster (kv/FORMAT.md).
+// A watcher's position as text, from which any node of its cluster can resume (kv/FORMAT.md).
 #pragma once
 
 #include <cstdint>
@@ -31,10 +31,10 @@ struct WatchCursor {
 
 [[nodiscard]] std::string encode_watch_cursor(const WatchCursor& cursor);
 
-/// Fails with kBadRequest unless a node of that cluster has given the text.
+/// Parses a cursor. Fails with kBadRequest unless a node of `cluster` issued it.
 [[nodiscard]] Result<WatchCursor> decode_watch_cursor(std::string_view text, std::uint64_t cluster);
 
-/// Returns the names of the events of one revision.
+/// Returns an EventName for each of `events`, which must all have the same revision.
 [[nodiscard]] std::vector<EventName> names_of_events(std::span<const Event> events);
 
 }  // namespace cairn::kv

@@ -88,14 +88,14 @@ ReadBounds Watches::bounds_of(const Poll& poll, Revision head) const {
   return {head, std::min(decided, limit), writer.has_value(), limit != kOpenEnded};
 }
 
-/// Takes the poll's next step, whatever its last step was.
+/// Drives the poll's state machine: chooses and runs the next step from the poll's current state.
 void Watches::advance(const PollPtr& poll) {
   if (poll->ended() || poll->filter.group == kAllPartitions) return;
   if (poll->filter.previous && !previous_is_noted(poll)) return;
   const raft::GroupId group = poll->filter.group;
   if (!reads_here(group)) return former_bounds_of(*poll) ? read_slowly(poll) : pass_on(poll);
   if (is_behind_map(*poll)) return poll->confirmed ? follow_keys(poll) : confirm(poll);
-  // A poll that does not wait must still find the events of all writes that were answered.
+  // Catch up by a read index: even a poll that does not wait must see all acknowledged writes.
   if (!poll->confirmed && poll->wait_until <= poll->began &&
       needs_.replicas.find(group)->lacks_answered())
     return confirm(poll);
@@ -118,14 +118,14 @@ void Watches::advance(const PollPtr& poll) {
                              {kQuickReadBytes, false}));
 }
 
-/// Sets a missing position to "now", or checks whether a position above `head` really lies in the
-/// future. Returns false if the poll goes on later or has ended.
+/// Sets a missing position to the current revision, or checks whether a position above `head`
+/// really lies in the future. Returns false if the poll continues asynchronously or has ended.
 bool Watches::find_position(const PollPtr& poll, Revision head) {
   if (!poll->confirmed) {
     confirm(poll);
     return false;
   }
-  // Wait for prepared transactions: one that was answered already may be above the head.
+  // Wait for prepared transactions, since an acknowledged one may have a revision above `head`.
   if (!poll->awaited) poll->awaited = head;
   if (const ReadBounds now = bounds_of(*poll, head);
       now.has_writer && now.settled <= *poll->awaited) {
@@ -138,7 +138,7 @@ bool Watches::find_position(const PollPtr& poll, Revision head) {
     return false;
   }
   if (poll->position && has_siblings(poll->filter.group) && may_span()) {
-    // The revision may be one that another partition has given out.
+    // The revision may come from another partition, so advance all partitions to it and retry.
     needs_.close_everywhere(poll->position, needs_.runtime.now() + poll->timeout,
                             [this, poll](const Result<Revision>& closed) {
                               closed ? confirm(poll) : fail(poll, closed.error());
@@ -156,7 +156,7 @@ bool Watches::find_position(const PollPtr& poll, Revision head) {
 }
 
 /// Moves the poll across a gap in the event log if the partition has not changed since the poll's
-/// position, so that no event is missing. A list of an idle cluster may have a revision that is
+/// position, so that no event is missing. A scan of an idle cluster may return a revision that is
 /// older than the events that are kept.
 bool Watches::skips_quiet_time(Poll& poll) const {
   const raft::GroupId group = poll.filter.group;
@@ -164,7 +164,7 @@ bool Watches::skips_quiet_time(Poll& poll) const {
   const Reads::View view = needs_.reads.freeze();
   const Revision position = *poll.position;
   const Revision settled = bounds_of(poll, view->revision(group)).settled;
-  // Even a read of no keys fails if a restore or a recovery has lost that revision.
+  // The scan of an empty range checks that no restore or recovery has lost revision `position`.
   if (view->last_change(group).value_or(UINT64_MAX) > position || settled <= position ||
       !view->scan(group, {.start = "a", .end = "a", .count_only = true, .revision = position}))
     return false;
@@ -198,8 +198,8 @@ void Watches::note_watched_elsewhere(raft::GroupId group, const std::vector<KeyR
   for (const KeyRange& range : ranges) (void)needs_.log->note_watched(group, range);
 }
 
-/// Makes this node, and the others where the watch may resume, keep the items that changes replace.
-/// Returns false if the poll goes on later.
+/// Makes this node, and the other replicas where the watch may resume, record the items that
+/// changes replace. Returns false if the poll continues asynchronously.
 bool Watches::previous_is_noted(const PollPtr& poll) {
   const raft::GroupId group = poll->filter.group;
   const Micros now = needs_.runtime.now();
@@ -211,7 +211,7 @@ bool Watches::previous_is_noted(const PollPtr& poll) {
     tell_replicas(*poll, watch);
   }
   if (entry.in_force || needs_.log == nullptr) return true;
-  // Wait for the apply thread before "now" is fixed: entries being applied may miss the new range.
+  // Wait for the apply thread before picking a start revision: its batch may miss the new range.
   needs_.log->note_previous_of(group, wanted.ranges());
   needs_.data.on_engine([](Engine&) {},
                         [this, poll, group] {
@@ -235,8 +235,8 @@ void Watches::confirm(const PollPtr& poll) {
                          poll->confirmed = true;
                          return advance(poll);
                        }
-                       // A replica that is being removed ends its reads early, and another node can
-                       // answer.
+                       // Retry on kNoLeader: a replica being removed fails its reads, but another
+                       // node can answer.
                        if (!poll->troubled_since) poll->troubled_since = asked_at;
                        if (error->code != Errc::kNoLeader || !retries(poll, poll->timeout))
                          end(poll, std::move(*error));
@@ -303,7 +303,7 @@ void Watches::start_slow_read() {
         if (is_former) return was_read_as_former(poll, std::move(*read));
         if (read->end != ReadEnd::kHead || !read->events.empty())
           return was_read(poll, std::move(*read));
-        // The head has moved meanwhile, and only a poll at the head may be parked.
+        // Read again, since the newest revision may have advanced. Only a caught-up poll may wait.
         poll->moved = poll->moved || read->upto > *poll->position;
         poll->position = read->upto;
         advance(poll);
@@ -326,7 +326,7 @@ void Watches::lacks_events(const PollPtr& poll, const EventsRead& read) {
   search_peers(poll, std::move(gone));
 }
 
-/// Notes that the poll is in trouble, and returns until when it may go on trying.
+/// Records the time of the poll's first failure, and returns the deadline for its retries.
 Micros Watches::trouble_ends_by(Poll& poll, Micros timeout) const {
   if (!poll.troubled_since) poll.troubled_since = needs_.runtime.now();
   return std::min(*poll.troubled_since + timeout, poll.wait_until + poll.timeout);

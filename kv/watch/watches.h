@@ -1,11 +1,10 @@
 // Answers EventsRequest, a long poll by position. A node keeps nothing of a watcher between two
 // polls, so a slow watcher costs no memory and any node can answer its next poll.
 //
-// A poll takes one of three ways. Behind the newest revision, it reads the event log: at once if
-// that is quick, else on the read executor, one poll at a time. At the newest revision, it is
-// parked until a change matches. If this node cannot give its events, it asks the other replicas.
-// A parked poll whose caller takes each batch as it comes stays parked, which saves most of the
-// work.
+// A poll takes one of three paths. Behind the newest revision, it reads the event log: inline if
+// that is quick, else on the read executor, one poll at a time. At the newest revision, it waits
+// (is parked) until a change matches. If this node lacks its events, it asks the other replicas. A
+// poll whose caller accepts each batch by callback stays parked, which saves most of the work.
 //
 // MergedWatches answers a poll whose keys are in several partitions, by polling each of them. A
 // poll whose keys move reads their old group up to the handover, and goes on in the new group. A
@@ -85,9 +84,9 @@ class Watches final : private PollHost {
   /// Wakes the polls that the changes of these entries match. After a large batch the writers are
   /// served first: the polls are woken at the next lull(), or after a few milliseconds.
   void applied(std::span<const ApplyResult> results);
-  /// Says that the node has begun to write its log, so that the event loop has time to spare.
+  /// Signals that the event loop has time to spare, because the node has begun a log write.
   void lull();
-  /// Looks after the polls of replicas that got a snapshot, lost their leader or went away.
+  /// Periodically handles the polls of replicas that got a snapshot, lost their leader or left.
   void tick();
   /// Notes what is needed to read the group's events once the engine has forgotten the group.
   void replica_leaves(raft::GroupId group);
@@ -107,7 +106,7 @@ class Watches final : private PollHost {
  private:
   struct Partition {
     RangeIndex<Poll*> parked;
-    std::map<std::uint64_t, Poll*> awaiting_progress;  // by id; these are parked too
+    std::map<std::uint64_t, Poll*> awaiting_progress;  // parked polls woken by any progress, by id
     /// The changes up to this revision have been matched against all parked polls.
     Revision offered = 0;
     /// The last handover that the parked polls have seen: its epoch, and its freeze's revision.
@@ -116,7 +115,7 @@ class Watches final : private PollHost {
     Micros confirmed_at{0};
     bool probing = false;
     PreviousRanges previous;
-    std::vector<KeyRange> unannounced;  // newly watched, and not yet told to the other replicas
+    std::vector<KeyRange> unannounced;  // newly watched ranges not yet sent to the other replicas
 
     [[nodiscard]] bool has_parked() const { return !parked.empty() || !awaiting_progress.empty(); }
   };
@@ -128,11 +127,11 @@ class Watches final : private PollHost {
   };
   struct Matches {
     std::vector<PollPtr> polls;
-    std::size_t count = 0;                // of pairs of a poll and a change
-    std::vector<EventLog::Slice> slices;  // hold the bytes of each Poll::waking
+    std::size_t count = 0;                // the number of matching (poll, change) pairs
+    std::vector<EventLog::Slice> slices;  // own the bytes that each Poll::waking points into
   };
 
-  // watches.cc: the way of one poll.
+  // watches.cc: the state machine of one poll.
   [[nodiscard]] bool reads_here(raft::GroupId group) const {
     return needs_.reads.reads_here(group);
   }
@@ -173,7 +172,7 @@ class Watches final : private PollHost {
   void peer_answered(const PollPtr& poll, Result<EventBatch> batch);
   /// Sends the watch to every other replica, and ignores the answers.
   void tell_replicas(const Poll& poll, const WatchOptions& watch);
-  /// Tells the other replicas of a newly watched range soon, in one message with those that follow.
+  /// Queues the poll's range for a batched message that tells the other replicas it is watched.
   void announce_watched(const Poll& poll);
   void send_unannounced(raft::GroupId group);
 
@@ -210,12 +209,12 @@ class Watches final : private PollHost {
   const Needs needs_;
   MergedWatches merged_;
   std::map<std::uint64_t, PollPtr> polls_;  // by id
-  std::size_t lane_polls_ = 0;              // how many of polls_ are lane polls
+  std::size_t lane_polls_ = 0;  // how many of polls_ are internal polls of MergedWatches
   std::uint64_t last_id_ = 0;
   std::map<raft::GroupId, Partition> partitions_;
   std::multimap<Micros, Poll*> wake_times_;  // of the parked polls
   std::optional<Micros> alarm_;
-  std::set<raft::GroupId> postponed_;  // groups whose newest changes wait for a lull
+  std::set<raft::GroupId> postponed_;  // groups whose polls are woken at the next lull()
   Micros postponed_since_{0};
   bool awaits_lull_ = false;  // a timer is set
   std::deque<PollPtr> slow_reads_;
@@ -223,9 +222,9 @@ class Watches final : private PollHost {
   Counters counters_;
 };
 
-/// The changes that a read on the event loop may look at, in bytes.
+/// The most bytes of changes that a read may scan on the event loop.
 inline constexpr std::size_t kQuickReadBytes = 256u << 10;
-/// A poll for replaced items asks for them again this often, here and at the other replicas.
+/// How often a poll that wants previous values renews that request, here and at the other replicas.
 inline constexpr Micros kRenewPreviousEvery = std::chrono::seconds{10};
 
 }  // namespace cairn::kv

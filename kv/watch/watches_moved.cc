@@ -22,7 +22,7 @@ void Watches::route(const PollPtr& poll, raft::GroupId group) {
   group == kAllPartitions ? merged_.begin(poll) : advance(poll);
 }
 
-/// Says whether other groups give out revisions too, or have done so. The map may not know yet.
+/// Says whether other groups assign revisions too, or did, even if the partition map is outdated.
 bool Watches::has_siblings(raft::GroupId group) const {
   return needs_.routes.partitions() > 1 || needs_.data.shared_engine()->ownership(group) != nullptr;
 }
@@ -33,23 +33,23 @@ bool Watches::is_behind_map(const Poll& poll) const {
   return !ownership || ownership->epoch < poll.terms.epoch;
 }
 
-/// Returns the revision that the poll must not pass in its group. The caller has read `head`
-/// before, so the ownership is at least as new.
+/// Returns the revision at which the poll must stop because its keys move, or kOpenEnded. The
+/// caller must read `head` first, so that the ownership read here is at least as new.
 Revision Watches::limit_of(const Poll& poll, Revision head) const {
   const OwnershipPtr ownership = needs_.data.shared_engine()->ownership(poll.filter.group);
   if (!ownership) return kOpenEnded;
   const Revision position = poll.position.value_or(head);
   if (!poll.terms.is_merged) return owns_all_until(*ownership, poll.filter.range, position);
   if (ownership->epoch <= poll.terms.epoch) return kOpenEnded;
-  // Only for a parked poll is it certain that the asker knows the handovers up to its position.
+  // Stop at once unless the poll is parked: the requester may not know of an earlier handover.
   if (!poll.parking) return 0;
   const auto next =
       std::ranges::upper_bound(ownership->changes, position, {}, &Ownership::Change::revision);
   return next != ownership->changes.end() ? next->revision : ownership->handover.frozen_at;
 }
 
-/// Moves the poll across the time in which the group had none of its keys. A gap in the event log
-/// hides nothing there.
+/// Advances the poll past the revisions at which the group owned none of its keys, where a gap in
+/// the event log cannot hide an event. Returns true if the poll advanced.
 bool Watches::skips_foreign_time(Poll& poll) const {
   const Revision settled = bounds_of(poll, head_of(poll.filter.group)).settled;
   const OwnershipPtr ownership = needs_.data.shared_engine()->ownership(poll.filter.group);
@@ -65,7 +65,7 @@ bool Watches::skips_foreign_time(Poll& poll) const {
 /// Handles a poll that can get no further in its group, because its keys have moved.
 void Watches::follow_keys(const PollPtr& poll) {
   if (poll->ended()) return;
-  // Report the progress first, so the asker does not read again what may be gone by then.
+  // Report the progress first, so that the requester does not reread events that may expire.
   if ((poll->for_peer || poll->is_lane) && poll->moved) return answer(poll, {}, true);
   if (poll->for_peer) return end(poll, keys_moved());
   const PartitionMap& map = needs_.routes.map();
@@ -109,9 +109,9 @@ void Watches::replica_leaves(raft::GroupId group) {
       group, FormerReplica{head, ownership ? encode_ownership(*ownership) : std::string()});
 }
 
-/// Returns how far a replica that has left this node has the poll's events, or nullopt if that is
-/// not beyond the poll's position. The new replicas began with a snapshot, so they lack the earlier
-/// events.
+/// Returns the bounds for reading the poll's events from a replica that has left this node, or
+/// nullopt if it has none after the poll's position. The new replicas began with a snapshot, so
+/// they lack the earlier events.
 std::optional<ReadBounds> Watches::former_bounds_of(const Poll& poll) const {
   const raft::GroupId group = poll.filter.group;
   if (needs_.log == nullptr || !poll.position || reads_here(group)) return std::nullopt;
@@ -130,7 +130,7 @@ std::optional<ReadBounds> Watches::former_bounds_of(const Poll& poll) const {
   if (limit <= position || !needs_.log->find(group, position) ||
       needs_.data.shared_engine()->in_gap(group, position))
     return std::nullopt;
-  // With an open end, the read stops where the log says that a transaction was undecided.
+  // An unbounded `head` makes the read stop where the log records an undecided transaction.
   return ReadBounds{.head = kOpenEnded, .settled = limit};
 }
 

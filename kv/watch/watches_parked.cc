@@ -27,8 +27,8 @@ constexpr Micros kProbeEvery = std::chrono::seconds{5};
 constexpr Micros kFirstCommitWait = std::chrono::milliseconds{3};
 constexpr Micros kLastCommitWait = std::chrono::milliseconds{12};
 
-/// A follower learns of a commit with the next entry or heartbeat. If no entry follows the one at
-/// `index` soon, a read index spares its watchers the wait for the heartbeat.
+/// Requests a read index if entry `index` is still last and uncommitted after `wait`. Otherwise a
+/// follower's watchers would wait for the next entry or heartbeat to bring the commit index.
 void ask_for_commit(const Watches::Needs& needs, raft::GroupId group, raft::Index index,
                     Micros wait) {
   needs.runtime.after(wait, [&needs, group, index, wait] {
@@ -42,8 +42,8 @@ void ask_for_commit(const Watches::Needs& needs, raft::GroupId group, raft::Inde
   });
 }
 
-/// Returns the polls whose time is long over. They wait for the apply thread or for the read
-/// executor, which may hang, whereas every other wait has a deadline of its own.
+/// Returns the polls that are far past their deadline. These are stuck on the apply thread or the
+/// read executor, because every other wait has a timeout of its own.
 std::vector<PollPtr> overdue_polls(const std::map<std::uint64_t, PollPtr>& polls,
                                    std::size_t parked, const Watches::Needs& needs) {
   std::vector<PollPtr> overdue;
@@ -143,7 +143,7 @@ void Watches::offer_later(raft::GroupId group) {
   await_lull(kLullWaitMax);
 }
 
-/// One timer serves all batches that come while it runs.
+/// Sets the timer that delivers postponed events if no lull() comes. All batches share one timer.
 void Watches::await_lull(Micros delay) {
   if (std::exchange(awaits_lull_, true)) return;
   needs_.runtime.after(delay, [this] {
@@ -154,8 +154,8 @@ void Watches::await_lull(Micros delay) {
   });
 }
 
-/// The events are offered in a later task, because the entries must leave for the peers first,
-/// which they do at the end of this turn of the loop.
+/// Delivers postponed events in a later task, so that the log entries go to the peers first, at the
+/// end of this turn of the loop.
 void Watches::lull() {
   if (!postponed_.empty()) needs_.from_any_thread([this] { offer_postponed(); })();
   for (const auto& [group, partition] : partitions_) {
@@ -184,7 +184,7 @@ void Watches::offer_progress(raft::GroupId group) {
   for (const PollPtr& poll : woken) advance(poll);
 }
 
-/// Says whether the changes that wake a poll are all its events up to `head`, in their order.
+/// Says whether `poll.waking` holds all of the poll's events up to `head`, in revision order.
 bool Watches::is_in_order(const Poll& poll, Revision head) const {
   const auto is_late = [](const ChangeView& change) { return change.late_at != 0; };
   if (!has_siblings(poll.filter.group)) return true;
@@ -209,7 +209,7 @@ void Watches::offer_changes(raft::GroupId group) {
   if (matches.count <= kOfferedChangesMax)
     std::erase_if(matches.polls,
                   [&](const PollPtr& poll) { return hand_over(*poll, head, bytes); });
-  // Unpark all the others before any is answered, since an answer may bring the next poll at once.
+  // Unpark all remaining polls before answering any, since a callback may start a new poll at once.
   for (const PollPtr& poll : matches.polls)
     if (poll->parking) unpark(*poll);
   known->second.offered = head;
@@ -232,8 +232,8 @@ void Watches::offer_changes(raft::GroupId group) {
   }
 }
 
-/// Offers a parked poll's events to its caller. Returns true if the caller takes them, and the poll
-/// stays parked.
+/// Passes a parked poll's events to its `take` callback. Returns true if the callback accepts them,
+/// in which case the poll stays parked.
 bool Watches::hand_over(Poll& poll, Revision head, std::size_t& bytes) {
   if (!poll.take || poll.ended() || bytes > kOfferedBytesMax || !is_in_order(poll, head))
     return false;
@@ -250,8 +250,8 @@ bool Watches::hand_over(Poll& poll, Revision head, std::size_t& bytes) {
   return true;
 }
 
-/// Finds the parked polls that the changes since the last offer match. Returns false unless all
-/// those changes are in memory.
+/// Finds the parked polls that match the changes after revision Partition::offered. Returns false
+/// unless all those changes are in memory.
 bool Watches::find_matches(raft::GroupId group, Revision head, Matches& matches) {
   const Partition& partition = partitions_[group];
   ChangeView change;

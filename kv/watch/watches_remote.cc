@@ -16,12 +16,12 @@ namespace {
 
 /// A peer holds a poll no longer than this, since it does not hear of a cancellation.
 constexpr Micros kRelayedWaitMax = std::chrono::seconds{10};
-/// One message may announce many watched ranges.
+/// The feature level from which one message may announce many watched ranges.
 constexpr FeatureLevel kWatchedRangesLevel = kEighthLevel;
 constexpr Micros kAnnounceWatchedAfter = std::chrono::milliseconds{100};
 constexpr std::size_t kWatchedRangesPerMessage = 128;
 
-/// Says whether asking another node would change nothing.
+/// Says whether a peer's result is final, so that no other node need be asked.
 bool settles_poll(const Result<EventBatch>& batch) {
   return batch || batch.error().code == Errc::kBadRequest || is_moved(batch);
 }
@@ -34,16 +34,16 @@ PeerQuery<EventBatch> Watches::query_of(const Poll& poll, Micros wait) const {
       .wait = std::chrono::ceil<std::chrono::milliseconds>(wait),
       .timeout = poll.timeout / 2};
   PeerQuery<EventBatch> query = relayed_query(poll.filter.group, request);
-  // Only feature level 5 and above have other terms than the defaults, so older peers get none.
+  // Omit default terms, so that older peers can answer. Other terms need feature level 5.
   if (poll.terms == PollTerms()) return query;
   std::string terms;
   append_sized(terms, encode_peer_message(poll.terms));
   return {RequestKind::kPoll, terms + query.body, query.decode};
 }
 
-/// Passes the poll to a peer. A poll without a position first asks without waiting, so that "now"
-/// stays fixed if the peer fails. So does a poll in trouble, to learn that the trouble is over. Any
-/// other poll waits at the peer.
+/// Forwards the poll to a peer, where it normally waits. It asks without waiting if it has no
+/// position, so that its start revision is known even if the peer fails, and after a failure, to
+/// learn at once that the peers answer again.
 void Watches::ask_peer(const PollPtr& poll) {
   ++counters_.relayed;
   const raft::GroupId group = poll->filter.group;
@@ -117,7 +117,7 @@ void Watches::search_failed(const PollPtr& poll, Search search) {
   const auto is_replica = [&](NodeNumber node) { return should_have_replica(search.group, node); };
   if (std::none_of(search.nodes.begin(), search.nodes.end(), is_replica))
     poll->searched_from = poll->position;
-  // A replica that is silent just now may have the events, so it gets some time.
+  // Retry for a while if a replica did not answer or was not asked, since it may have the events.
   if ((search.incomplete || !search.nodes.empty()) && retries(poll, poll->timeout / 2)) return;
   if (gone && poll->searched_from != poll->position)
     return end(poll, Error(Errc::kTimeout,
