@@ -7,7 +7,7 @@ namespace cairn::net {
 namespace {
 
 constexpr std::chrono::microseconds kRoundMin = std::chrono::milliseconds{5};
-// A round checks about this many connections per tick. Thousands at once would hold up requests.
+// A timer tick checks the deadlines of about this many connections. Thousands would delay requests.
 constexpr std::size_t kConnectionsPerTick = 256;
 
 ConnectionLimits::Timeout timeout_of(HostedConnection::Phase phase, const ConnectionLimits& l) {
@@ -42,7 +42,7 @@ std::chrono::microseconds round_of(const ConnectionLimits& l) {
 
 }  // namespace
 
-// --- a connection's share ----------------------------------------------------------------------
+// --- HostedConnection --------------------------------------------------------------------------
 
 HostedConnection::HostedConnection(std::shared_ptr<ConnectionHost> host)
     : host_(std::move(host)), account_(host_->bytes_.data()) {
@@ -78,7 +78,7 @@ void HostedConnection::leave_host() {
   host_->finish_if_empty();
 }
 
-// --- newcomers ---------------------------------------------------------------------------------
+// --- connections that are not yet established --------------------------------------------------
 
 ConnectionHost::ConnectionHost(AsioLoop& loop, const ConnectionLimits& limits,
                                std::shared_ptr<SharedBudgets> budgets)

@@ -27,9 +27,9 @@ class ConnectionHost;
 /// The bytes that all hosts of a port hold, in each budget. Any thread may use it.
 using SharedBudgets = std::array<std::atomic<std::size_t>, 2>;
 
-/// One host's part of a budget. It adds only whole multiples of kStep to the shared count, so that
-/// small requests write to no memory that threads share. Each host may therefore hold up to a step
-/// unseen.
+/// One event loop's usage of a shared memory budget. It adds only multiples of kStep to the shared
+/// counter, so that small requests write to no shared memory. The counter may therefore miss up to
+/// kStep bytes per loop.
 class ByteAccount {
  public:
   explicit ByteAccount(std::atomic<std::size_t>& shared) : shared_(shared) {}
@@ -86,7 +86,7 @@ class HostedConnection {
   /// Reports the connection's status. The host calls this once in each round of deadline checks. It
   /// must not close the connection.
   [[nodiscard]] virtual Status poll(Time now) = 0;
-  /// The phase has lasted too long. The connection closes, or says why and moves to another phase.
+  /// Called when `phase` times out. The connection closes, or reports the error and changes phase.
   virtual void on_timeout(Phase phase) = 0;
   /// Takes no new request, and closes once the running requests are answered. May be called
   /// repeatedly.
@@ -106,7 +106,7 @@ class HostedConnection {
   /// A long-lived connection does not count against connections_max. The server must bound such
   /// connections itself.
   void set_long_lived(bool long_lived);
-  /// Gives back the connection's place and its bytes. A second call does nothing.
+  /// Releases the connection's slot and its charged bytes. A second call does nothing.
   void leave_host();
 
  private:
@@ -127,8 +127,8 @@ struct ConnectionLimits {
   using Timeout = std::optional<std::chrono::milliseconds>;  // none: no limit
 
   std::size_t connections_max = 1000;
-  /// The bytes that all connections together may hold, in each budget. The host only keeps count:
-  /// a connection asks over_budget() and refuses in its protocol's words.
+  /// The bytes that all connections together may hold, in each budget. The host only keeps count: a
+  /// connection checks over_budget() and refuses requests with its protocol's own error.
   std::size_t bytes_max = SIZE_MAX;
   Timeout handshake_timeout{};
   Timeout over_limit_timeout{};

@@ -26,13 +26,13 @@ class FrameReader {
 
   void allow_frames(std::size_t bytes_max) { frame_bytes_max_ = bytes_max; }
 
-  /// Returns where the next bytes go, which is never empty. Earlier views become invalid.
+  /// Returns the buffer space for the next read, which is never empty. Invalidates all FrameViews.
   [[nodiscard]] std::span<char> space();
-  /// Says how many bytes were written to space().
+  /// Records that `bytes` bytes were written to space().
   void commit(std::size_t bytes) { end_ += bytes; }
   /// Returns the next frame, or nothing if more bytes are needed or there is a fault().
   [[nodiscard]] std::optional<FrameView> next();
-  /// Returns null, or why the input is not a frame, as a word of close_reason().
+  /// Returns the close_reason() string if the input is not a valid frame, and otherwise null.
   [[nodiscard]] const char* fault() const { return fault_; }
   /// Drops the bytes that have not been handed out.
   void discard() { begin_ = end_; }

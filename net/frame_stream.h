@@ -61,12 +61,12 @@ class FrameStream final : private Stream::Owner, public std::enable_shared_from_
   [[nodiscard]] std::size_t unsent() const {
     return stream_.unsent() + waiting_bytes_ + tail_.size();
   }
-  /// These count bytes from the start. They do not grow while the other side is stalled.
+  /// Total bytes sent and read so far. They do not grow while the other side is stalled.
   [[nodiscard]] std::uint64_t bytes_sent() const { return stream_.bytes_sent(); }
   [[nodiscard]] std::uint64_t bytes_read() const { return bytes_read_; }
 
-  /// Sends what is queued, ends the output, and drops all input until the other side closes too,
-  /// which on_closed() reports. The owner bounds the time.
+  /// Sends what is queued, shuts down the write side, and discards input until the other side
+  /// closes too, which on_closed() reports. The owner must enforce a timeout.
   void close_when_sent();
   /// Closes at once and drops what is queued.
   void close() noexcept;
@@ -92,12 +92,12 @@ class FrameStream final : private Stream::Owner, public std::enable_shared_from_
   FrameReader reader_;
   std::uint64_t bytes_read_ = 0;
 
-  // The output leaves in the order of these three fields.
+  // Output is sent in this order: `sending_`, `waiting_`, `tail_`.
   std::vector<std::string> sending_;
   std::vector<std::string> waiting_;
   std::string tail_;
   std::size_t waiting_bytes_ = 0;
-  std::string spare_;  // empty; keeps its memory for the next tail
+  std::string spare_;  // an empty buffer whose capacity the next `tail_` reuses
 };
 
 }  // namespace cairn::net

@@ -1,5 +1,5 @@
-// An event loop's queue of tasks. It also tracks whose turn it is to run them: the loop's own
-// thread, or a thread that borrows the turn (net/asio_loop.h).
+// An event loop's task queue. It also tracks which thread runs the loop's current turn: the loop's
+// own thread, or another thread that borrows the idle loop (net/asio_loop.h).
 #pragma once
 
 #include <atomic>
@@ -12,13 +12,13 @@
 
 namespace cairn::net {
 
-/// Tasks come from any thread and are taken out in batches, so one wake-up serves all that came
-/// meanwhile. At most one thread has the duty to see them run. Whoever gets that duty from push(),
-/// claim() or close() must have take() called, or must borrow the turn. No task runs under the
-/// lock.
+/// Tasks come from any thread and are taken out in batches, so one wake-up serves many. At most one
+/// thread has the duty to get them run: the one for which push(), claim() or close() returned true.
+/// It must have the loop call take(), or run them itself via borrow(). No task runs under the lock.
 class Inbox {
  public:
-  /// Returns true if the caller gets the duty. Only a `lendable` task may run in a borrowed turn.
+  /// Queues a task. Returns true if the caller must now wake the loop or call borrow(). Only a
+  /// `lendable` task may run on a borrowing thread.
   [[nodiscard]] bool push(wal::Task task, bool lendable) {
     const std::lock_guard lock(mutex_);
     if (closed_) return false;
@@ -26,32 +26,32 @@ class Inbox {
     all_lendable_ = all_lendable_ && lendable;
     return get_duty();
   }
-  /// Returns true if the caller gets the duty. Until its take() no push asks for a wake-up.
+  /// Returns true if the caller must now call take(). Until then, no push() asks for a wake-up.
   [[nodiscard]] bool claim() {
     const std::lock_guard lock(mutex_);
     return !closed_ && get_duty();
   }
-  /// Refuses all further tasks. Returns true if the caller gets the duty for those still queued.
+  /// Refuses all further tasks. Returns true if the caller must wake the loop for the queued ones.
   [[nodiscard]] bool close() {
     const std::lock_guard lock(mutex_);
     closed_ = true;
     return get_duty();
   }
-  /// Gives the duty up because the loop could not be woken, so that the next push tries again.
+  /// Call it if waking the loop has failed, so that the next push() asks for a wake-up again.
   void give_up_duty() {
     const std::lock_guard lock(mutex_);
     duty_taken_.store(false, std::memory_order_relaxed);
   }
 
-  /// Waits for a borrowed turn to end. The loop's own thread has the turn at first.
+  /// Waits until no other thread is borrowing the loop. Initially the loop's own thread holds it.
   void begin_own_turn() {
     std::unique_lock lock(mutex_);
     own_turn_.store(true, std::memory_order_relaxed);
     returned_.wait(lock, [this] { return !borrowed_; });
   }
   void end_own_turn() { own_turn_.store(false, std::memory_order_release); }
-  /// Takes the queued tasks and ends the duty, in the loop's own turn. Returns true if the inbox is
-  /// closed.
+  /// Moves the queued tasks to `out` on the loop's own thread, after which push() asks for a
+  /// wake-up again. Returns true if the inbox is closed.
   [[nodiscard]] bool take(std::vector<wal::Task>& out) {
     const std::lock_guard lock(mutex_);
     duty_taken_.store(false, std::memory_order_relaxed);
@@ -61,10 +61,10 @@ class Inbox {
   }
 
   enum class Borrowed { kTasks, kAllDone, kWakeLoop };
-  /// Tries to borrow the turn, or to keep it. Only the thread with the duty may call this. With
-  /// kTasks that thread has the turn, `out` holds the tasks, and it must call again. Otherwise it
-  /// does not have the turn. `may_borrow` is called when no other turn can come in between, so it
-  /// sees all that earlier turns have done.
+  /// Tries to start or continue running the loop's tasks on this thread, which must be the one due
+  /// to wake the loop. On kTasks it holds the loop, must run the tasks in `out`, and must call
+  /// again. Otherwise it does not hold the loop. `may_borrow` is called while no other turn can
+  /// run, so it sees all that earlier turns have done.
   template <class Predicate>
   [[nodiscard]] Borrowed borrow(std::vector<wal::Task>& out, Predicate may_borrow) {
     const std::lock_guard lock(mutex_);

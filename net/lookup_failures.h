@@ -16,7 +16,7 @@ inline constexpr LookupFailure kUnresolved{"unresolved", "its name does not reso
 inline constexpr LookupFailure kLookupPending{
     "lookup_pending", "the look-up of its name is slow: no name server has answered yet"};
 
-/// Returns the sentence for one of these two reasons, or nothing for any other.
+/// Returns the message for kUnresolved or kLookupPending, or nothing for any other reason.
 [[nodiscard]] inline std::optional<std::string_view> lookup_explanation(std::string_view reason) {
   for (const LookupFailure& failure : {kUnresolved, kLookupPending})
     if (reason == failure.reason) return failure.sentence;

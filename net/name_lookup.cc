@@ -120,7 +120,7 @@ class NameTable {
       for (const auto& waiter : waiters)
         if (const auto done = waiter.lock()) (*done)(result);
     } catch (const std::exception&) {
-      // There is no memory for the answer. Each waiter has a deadline of its own.
+      // Out of memory: drop the result. Each waiter has its own timeout.
     }
   }
 

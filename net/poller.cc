@@ -8,7 +8,7 @@
 namespace cairn::net {
 namespace {
 
-// Batches are small: larger ones save little, and all their clients would wait for the last.
+// Socket calls per batch. Larger batches save little, and make every client wait for the last call.
 constexpr std::size_t kCallsPerBatch = 8;
 // A turn reads no further batch of clients after this many calls or bytes. The other clients keep
 // their place for the next turn.
@@ -92,7 +92,7 @@ void Poller::dispatch_events() {
   // The array is reused: initialising it each turn would add 3 % to the instructions of a lone get.
   thread_local std::array<port::Readiness::Event, port::Readiness::kEventsMax> events;
   const std::size_t count = readiness_.take(events);
-  // A watcher must know that its write fell short before it hears that there is room again.
+  // Report short writes first, so that a watcher sees them before the socket's writable event.
   report_results(sends_);
   if (count == events.size()) {
     // Try the prioritised sockets anyway: their events may be far back in the kernel's queue.

@@ -23,7 +23,7 @@ class Poller {
  public:
   using Ready = port::Ready;
 
-  /// Hears about one socket, and never from inside one of its own calls to the poller.
+  /// The callbacks for one socket. None runs from inside the watcher's own call to the poller.
   class Watcher {
    public:
     virtual void on_ready(Ready ready) = 0;
@@ -49,8 +49,8 @@ class Poller {
   /// serves. This is for the few connections to peers, whose heartbeats must not wait behind
   /// clients.
   void prioritise(int socket);
-  /// Says that the socket has nothing more to read, or no more room. Without this call, on_ready()
-  /// need not come again for that direction.
+  /// Re-arms the socket after a read or write would block. Without this call, on_ready() may not be
+  /// called again for that direction.
   void await(int socket, Ready directions) { readiness_.await(socket, directions); }
   /// Cancels the socket's calls. The socket must be closed right afterwards.
   void remove(int socket) noexcept;
@@ -66,15 +66,15 @@ class Poller {
     if (!in_turn_) request_turn_();
   }
 
-  // The rest is for the loop.
+  // Only the event loop itself calls the functions below.
 
   /// The descriptor is readable when dispatch_events() has something to do.
   [[nodiscard]] int descriptor() const { return readiness_.descriptor(); }
   void begin_turn() { in_turn_ = true; }
   void dispatch_events();
   void end_turn();
-  /// Ends a borrowed turn. It makes the turn's socket calls only if all are writes to peers, and
-  /// otherwise asks for another turn.
+  /// Ends a turn that ran on a thread other than the loop's. It makes the queued socket calls only
+  /// if all are writes to peers, and otherwise asks for another turn.
   void end_borrowed_turn();
 
  private:

@@ -6,12 +6,12 @@
 namespace cairn::net {
 namespace {
 
-// The most connections over the limit that are being told so at one time.
+// The most over-limit connections kept open at once to send them an error. Others are dropped.
 constexpr std::size_t kRefusalsMax = 64;
 
 }  // namespace
 
-/// A new connection that waits for the place of another. Only the thread that accepts uses it.
+/// A new connection that waits for another to be evicted. Only the accepting thread uses it.
 struct ServerPort::Eviction {
   Socket waiting;
   std::size_t answers_missing = 0;
@@ -52,8 +52,8 @@ void ServerPort::start(Accepted accepted, OnRound on_round) {
   run_at(0, [this] { listener_.start([this](Socket socket) { admit(std::move(socket)); }); });
 }
 
-/// Counts the places of all hosts. A connection that its host is just taking may count twice, but
-/// none is left out.
+/// Counts the connections of all hosts that count against the limit. A connection that is just
+/// being handed to its host may count twice, but none is missed.
 std::size_t ServerPort::places_taken() const {
   std::size_t sum = 0;
   for (const Share& share : shares_) {
@@ -63,9 +63,9 @@ std::size_t ServerPort::places_taken() const {
   return sum;
 }
 
-/// Admits a connection. At the limit it evicts one that is not established, because neither
-/// strangers nor stalled handshakes may keep anybody out (hazard H3). While the hosts look for such
-/// a connection, further clients wait in the socket's queue.
+/// Admits a connection. At the limit it evicts one that has not finished its handshake, so that
+/// unknown or stalled clients cannot lock others out (hazard H3). While the hosts search for such a
+/// connection, further clients wait in the listen backlog.
 void ServerPort::admit(Socket socket) {
   if (places_taken() < connections_max_) return deal(std::move(socket), Admission::kServe);
   const auto eviction = std::make_shared<Eviction>(Eviction{std::move(socket), shares_.size()});
@@ -78,8 +78,8 @@ void ServerPort::admit(Socket socket) {
   }
 }
 
-/// Asks each host for its oldest newcomer. A host has taken all that it was dealt before it
-/// answers, so the count is exact afterwards.
+/// Asks each host for its oldest connection that is not established. A host adopts all sockets sent
+/// to it before it answers, so places_taken() is exact afterwards.
 void ServerPort::find_oldest_newcomer(const std::shared_ptr<Eviction>& eviction) {
   for (std::size_t i = 0; i < shares_.size(); ++i) {
     run_at(i, [this, i, eviction] {
@@ -142,15 +142,15 @@ void ServerPort::drain_after(std::optional<std::chrono::milliseconds> delay) {
     run_at(i, [this, i, delay] { host(i)->drain_after(delay); });
 }
 
-/// The hosts are told from the thread that accepts, and so only after their last connections.
+/// Shuts the hosts down from the accepting thread, so that each first gets all sockets sent to it.
 void ServerPort::shut_down(std::function<void()> done) {
   if (shutting_down_.exchange(true)) return;
   const auto hosts_left = std::make_shared<std::atomic<std::size_t>>(shares_.size());
   const auto emptied = [hosts_left, done = std::move(done)] {
     if (--*hosts_left == 0 && done) done();
   };
-  // A caller on another thread is told only after the loop's turn, so that it gets that turn's last
-  // requests first.
+  // For a caller on another thread, run `done` only after the loop's turn, so that the caller gets
+  // that turn's last requests first.
   const bool tells_at_once = host(0)->loop().on_loop_thread();
   run_at(0, [this, emptied, tells_at_once] {
     stop_accepting();

@@ -1,6 +1,5 @@
-// The port of a server. It accepts connections, limits their number, and deals them out to its
-// ConnectionHosts, of which there is one for each loop that serves. The limits hold for all of
-// them together.
+// A server's listening port. It accepts connections, limits their number, and distributes them over
+// its ConnectionHosts, one per event loop. The limits apply to all hosts together.
 //
 // A port is made by std::make_shared. Any thread may call it, unless a function says otherwise. A
 // call takes effect on a host at once if it is made on that host's thread, and otherwise soon.
@@ -30,11 +29,11 @@ class ServerPort : public std::enable_shared_from_this<ServerPort> {
     kRefuse,  // The server tells the client that there are too many connections, and closes.
     kDrop,    // Too many are being refused already, so the server only counts the connection.
   };
-  /// These two run on the thread of the host whose index they get.
+  /// Both callbacks run on the thread of the ConnectionHost with index `host`.
   using Accepted = std::function<void(std::size_t host, Socket, Admission)>;
   using OnRound = std::function<void(std::size_t host)>;
 
-  /// The first of the loops also accepts.
+  /// Serves connections on all `loops`. The first loop also accepts them.
   ServerPort(const std::vector<AsioLoop*>& loops, const ConnectionLimits& limits);
 
   /// See Listener::open().
@@ -42,9 +41,9 @@ class ServerPort : public std::enable_shared_from_this<ServerPort> {
     return listener_.open(address);
   }
   [[nodiscard]] const SocketAddress& address() const { return listener_.address(); }
-  /// `on_round` runs before each round of a host. A host without connections makes no rounds.
+  /// Starts accepting. `on_round` runs before each deadline sweep of a host that has connections.
   void start(Accepted accepted, OnRound on_round = {});
-  /// Gives the port back. Call it on the first loop's thread, or while that loop does not run.
+  /// Closes the listening socket. Call it on the first loop's thread, or when that loop is stopped.
   void stop_accepting() noexcept { listener_.stop(); }
 
   /// See ConnectionHost::drain_after(). The port goes on accepting.
@@ -63,15 +62,15 @@ class ServerPort : public std::enable_shared_from_this<ServerPort> {
  private:
   struct Share {
     std::shared_ptr<ConnectionHost> host;
-    std::uint64_t dealt = 0;  // counted by the thread that accepts
-    Tally taken{};            // counted by the host's thread
+    std::uint64_t dealt = 0;  // sockets sent to the host; the accepting thread counts them
+    Tally taken{};            // sockets that the host has received; its own thread counts them
 
     [[nodiscard]] std::size_t arriving() const { return dealt - taken.value(); }
   };
   struct Eviction;
 
   void run_at(std::size_t host, wal::Task task);
-  // These run on the thread that accepts.
+  // The functions below run on the accepting thread.
   void admit(Socket socket);
   [[nodiscard]] std::size_t places_taken() const;
   void find_oldest_newcomer(const std::shared_ptr<Eviction>& eviction);

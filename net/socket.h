@@ -21,7 +21,7 @@ class SocketAddress {
   SocketAddress() = default;
   SocketAddress(const sockaddr* address, std::size_t size);
 
-  /// Returns nothing if the host is a name. Never blocks.
+  /// Parses a numeric IP address without blocking. Returns nothing if the host is a name.
   [[nodiscard]] static std::optional<SocketAddress> of_literal(const HostPort& address);
 
   [[nodiscard]] int family() const { return storage_.ss_family; }
@@ -58,8 +58,8 @@ class Socket {
 
   /// Binds without listening: it fails as listen() would, but lets no connection in.
   [[nodiscard]] static boost::system::result<Socket> bind(const SocketAddress& address);
-  /// Listens on the address. An accepted connection breaks if it is quiet and the other machine has
-  /// gone.
+  /// Listens on the address. Accepted connections inherit TCP keep-alive, which breaks an idle
+  /// connection whose remote machine has gone.
   [[nodiscard]] static boost::system::result<Socket> listen(const SocketAddress& address);
   /// Takes the next connection of a listening socket, or fails with operation_would_block.
   [[nodiscard]] boost::system::result<Socket> accept() const;
@@ -84,7 +84,7 @@ class Socket {
   /// Makes close() reset the connection, which tells the other side that something went wrong.
   void set_reset_on_close() const;
 
-  /// Says that nothing more will be written. Returns false if the connection is gone.
+  /// Shuts down the write side. Returns false if the connection is gone.
   bool end_output() const;
   void close();
 

@@ -17,8 +17,8 @@ namespace cairn::net {
 namespace {
 
 constexpr std::size_t kPiecesPerCall = 64;
-/// A dial fails after waiting this long for a look-up, so that its owner can say why, and the next
-/// dial has its whole time.
+/// A dial fails after waiting this long for a name look-up, so that its owner can report the cause,
+/// and the next dial starts with a full timeout.
 constexpr std::chrono::milliseconds kLookupWaitMax{1000};
 constexpr std::chrono::seconds kPeerCheckEvery{5};
 

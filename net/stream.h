@@ -33,11 +33,11 @@ class Stream final : private Poller::Watcher {
    public:
     /// A dial has succeeded, its TLS handshake included.
     virtual void on_connected() {}
-    /// Ends a receive(). 0 bytes mean that the other side has ended its output.
+    /// Called when a receive() completes. 0 bytes mean end of input.
     virtual void on_received(std::size_t bytes) = 0;
     /// Follows each attempt to write. The send() is over when unsent() is 0.
     virtual void on_sent() = 0;
-    /// Answers notify_at_turn_end().
+    /// Called at the end of the loop's turn, if notify_at_turn_end() asked for it.
     virtual void on_turn_end() {}
     /// The stream has closed itself. `reason` is "closed" or, for a dial, "refused", "unreachable"
     /// or "timeout"; or one of the words of net/lookup_failures.h and net/tls_failures.h.
@@ -52,9 +52,9 @@ class Stream final : private Poller::Watcher {
   Stream(const Stream&) = delete;
   Stream& operator=(const Stream&) = delete;
 
-  /// Starts on an accepted socket. `holder` is the object that this stream is a member of.
-  /// With `tls`, the first bytes pass once the handshake is done; the owner bounds that time. If
-  /// the context accepts plain connections too, the other end's first byte decides.
+  /// Starts on an accepted socket. `holder` is the object that this stream is a member of. With
+  /// `tls`, data flows once the handshake is done, for which the owner must enforce a timeout. If
+  /// the context accepts plaintext too, the first byte received selects TLS or plaintext.
   void adopt(Socket socket, const std::shared_ptr<void>& holder,
              std::shared_ptr<TlsContext> tls = {});
   /// See TlsSession::accept_http2(). Call it before adopt().
@@ -69,7 +69,7 @@ class Stream final : private Poller::Watcher {
   /// Returns the session, which knows the other end's certificate. Returns null without TLS, and
   /// during the handshake.
   [[nodiscard]] const TlsSession* tls() const;
-  /// Also true while an accepted connection has not yet shown whether it speaks TLS.
+  /// Says whether the stream uses TLS. Also true until a plaintext client's first byte has arrived.
   [[nodiscard]] bool uses_tls() const { return tls_ != nullptr; }
   [[nodiscard]] bool connected() const { return state_ == State::kConnected; }
   /// Gives access to the options of a connected stream's socket.
@@ -79,12 +79,12 @@ class Stream final : private Poller::Watcher {
     if (connected()) poller_.prioritise(socket_.descriptor());
   }
 
-  // The next three do nothing unless the stream is connected.
+  // receive(), send() and notify_at_turn_end() do nothing unless the stream is connected.
 
   /// Reads into `space`, which is not empty, as soon as bytes arrive. One read runs at a time.
   void receive(std::span<char> space);
-  /// Writes all `pieces`, none of which is empty. They must stay until unsent() is 0; all but the
-  /// last are freed on the way. One write runs at a time.
+  /// Writes all `pieces`, which must be non-empty and stay valid until unsent() is 0. Each but the
+  /// last is freed once it is sent. Only one send() may be in progress.
   void send(std::span<std::string> pieces);
   /// Asks for one on_turn_end(), in which all that a turn has produced can be sent together.
   void notify_at_turn_end();
@@ -98,7 +98,7 @@ class Stream final : private Poller::Watcher {
   /// calls this regularly, because keep-alive probes watch only a quiet connection.
   void check_peer(std::chrono::steady_clock::time_point now);
 
-  /// Says that nothing more will be sent; reading goes on. Returns false if the connection is gone.
+  /// Shuts down the write side; reading continues. Returns false if the connection is gone.
   bool end_output();
   /// Closes at once and drops what is unsent.
   void close() noexcept;
@@ -145,17 +145,17 @@ class Stream final : private Poller::Watcher {
   std::unique_ptr<TlsLayer> tls_;
   std::chrono::steady_clock::time_point next_peer_check_{};
   bool accepts_http2_ = false;
-  bool may_be_plain_ = false;          // The first byte has not come yet.
+  bool may_be_plain_ = false;          // Plaintext is allowed, and no byte has arrived yet.
   std::shared_ptr<void> plain_count_;  // See TlsContext::count_plain_connection().
 
   std::span<char> space_;           // empty unless a receive() is pending
-  bool receive_submitted_ = false;  // The poller has the call.
+  bool receive_submitted_ = false;  // A read is queued in the poller.
   bool readable_ = false;           // Bytes may be waiting.
-  bool end_seen_ = false;           // The input ends after those bytes.
+  bool end_seen_ = false;           // EOF follows the bytes that are waiting.
 
   std::span<std::string> pieces_;
   std::size_t offset_ = 0;   // bytes of the first piece that have been sent
-  std::size_t offered_ = 0;  // bytes in the last call
+  std::size_t offered_ = 0;  // bytes passed to the last send call
   std::size_t unsent_ = 0;
   std::uint64_t bytes_sent_ = 0;
   std::unique_ptr<Gather> gather_;  // made by the first send() of several pieces

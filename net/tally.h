@@ -10,7 +10,7 @@ class Tally {
  public:
   [[nodiscard]] std::uint64_t value() const { return value_.load(std::memory_order_acquire); }
 
-  // Only the thread that owns it may call these.
+  // Only the single writing thread may call the functions below.
   void set(std::uint64_t value) { value_.store(value, std::memory_order_release); }
   void operator+=(std::uint64_t more) { set(value_.load(std::memory_order_relaxed) + more); }
   void operator+=(const Tally& more) { *this += more.value(); }

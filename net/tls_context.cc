@@ -20,7 +20,7 @@ namespace cairn::net {
 namespace {
 
 constexpr std::size_t kTicketsMax = 1024;
-constexpr std::size_t kBuffersLentMax = 512;  // of 33 KiB each
+constexpr std::size_t kBuffersLentMax = 512;  // connections that keep their 33 KiB of buffers
 constexpr const char* kTls12Ciphers = "ECDHE+AESGCM:ECDHE+CHACHA20";
 constexpr const char* kTls13Ciphers =
     "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256";
@@ -41,7 +41,7 @@ struct ContextDraft {
     SSL_CTX_set_ciphersuites(c, kTls13Ciphers);
     SSL_CTX_set_options(c, SSL_OP_NO_RENEGOTIATION | SSL_OP_CIPHER_SERVER_PREFERENCE);
     SSL_CTX_set_mode(c, SSL_MODE_NO_AUTO_CHAIN);
-    // Giving buffers back costs time at each record, and pays only with many idle connections.
+    // Only servers free idle buffers: it costs time per record, and pays only with many clients.
     if (role == TlsRole::kServer) SSL_CTX_set_mode(c, SSL_MODE_RELEASE_BUFFERS);
     if (role != TlsRole::kServer || mutual || !settings.files.ca.empty())
       SSL_CTX_set_verify(c, SSL_VERIFY_PEER | (mutual ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0),
@@ -58,9 +58,9 @@ struct ContextDraft {
     SSL_CTX_set_alpn_select_cb(c, TlsSession::on_protocols, nullptr);
   }
 
-  /// Drops expired certificates from the chain, since the other end may have another path to an
-  /// authority. Returns false if there can be none: this end's own certificate has expired, or all
-  /// that signed it have.
+  /// Drops expired certificates from the chain, since the other end may have another path to a CA.
+  /// Returns false if no path can be valid, because this end's own certificate or all of its
+  /// issuers have expired.
   bool drop_expired_from_chain() {
     const Certificate own = chain.front();
     const auto is_issuer = [&own](const Certificate& one) { return has_signed(one, own); };
@@ -101,7 +101,7 @@ struct ContextDraft {
     PemFile::Contents read = ca.contents();
     if (!read.error.empty()) return read.error;
     trust = std::make_shared<TlsTrust>(std::move(read));
-    // The context refers to the trust, so make the context keep the trust alive.
+    // OpenSSL holds a raw pointer to `trust`, so make the context keep it alive.
     SSL_CTX* const plain = context.get();
     context = std::shared_ptr<SSL_CTX>(plain, [owner = context, kept = trust](SSL_CTX*) {});
     return trust->install(plain) ? "" : ca.says("has a certificate that OpenSSL does not take");
@@ -126,7 +126,7 @@ struct ContextDraft {
     return digest;
   }
 
-  /// Says why the other end would refuse this node's certificate, as far as it can be told here.
+  /// Returns why the other end would refuse this node's certificate, or "" if local checks pass.
   [[nodiscard]] std::string flaw(const TlsContext::Settings& settings) const {
     if (settings.role == TlsRole::kClient) return {};
     X509* const own = chain.front().get();
@@ -177,7 +177,7 @@ void throw_exception_from_error(const TlsLoadError& error, const boost::source_l
 
 boost::system::result<std::shared_ptr<TlsContext>, TlsLoadError> TlsContext::load(
     Settings settings) {
-  // A handler at exit would free OpenSSL's state under threads that still use it.
+  // Disable OpenSSL's atexit handler, which would free its state while threads still use it.
   OPENSSL_init_ssl(OPENSSL_INIT_NO_ATEXIT, nullptr);
   std::shared_ptr<TlsContext> context(new TlsContext(std::move(settings)));
   context->reload();
@@ -248,7 +248,7 @@ ssl_st* TlsContext::new_connection(const std::string& address, std::shared_ptr<s
   SSL* const ssl = SSL_new(current_.get());
   const auto ticket = tickets_.find(address);
   if (ssl == nullptr || ticket == tickets_.end()) return ssl;
-  // Each connection gets a copy of the ticket, because an abrupt end spoils its session.
+  // Give each connection a copy of the session, because an unclean close makes it non-resumable.
   SSL_SESSION* const copy = SSL_SESSION_dup(ticket->second.get());
   SSL_set_session(ssl, copy);
   SSL_SESSION_free(copy);

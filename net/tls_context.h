@@ -39,7 +39,7 @@ struct TlsLoadError {
 [[noreturn]] void throw_exception_from_error(const TlsLoadError& error,
                                              const boost::source_location& where);
 
-/// A certificate that has such a URI among its names speaks for that node alone.
+/// A certificate with this URI prefix and an id among its alternative names is for that node only.
 inline constexpr std::string_view kNodeUriPrefix = "cairn://node/";
 [[nodiscard]] inline std::string node_uri(std::uint64_t node) {
   return std::string(kNodeUriPrefix) + std::to_string(node);
@@ -58,7 +58,7 @@ struct TlsStatus {
   /// Why the present files cannot be used, in which case the earlier files are still in force.
   std::string reload_error{};
   std::uint64_t full_handshakes = 0, resumed_handshakes = 0;
-  std::map<std::string, std::uint64_t> failures{};  // by the words of net/tls_failures.h
+  std::map<std::string, std::uint64_t> failures{};  // by reason; see net/tls_failures.h
   /// When the first revocation list runs out. Its authority's certificates are refused from then
   /// on.
   std::optional<std::chrono::system_clock::time_point> revocation_list_expires{};
@@ -71,7 +71,7 @@ struct TlsStatus {
   /// The authorities whose certificates are all refused, because only others have a revocation
   /// list.
   std::vector<std::string> authorities_without_list{};
-  /// What `failures` was when the files in force were read.
+  /// A copy of `failures` from when the current certificate files were loaded.
   std::map<std::string, std::uint64_t> failures_before_reload{};
 };
 
@@ -90,8 +90,8 @@ class TlsContext {
     std::string host{};
     /// The certificate must come from an authority of this end's own CA file.
     bool signed_by_ca = false;
-    /// While a cluster turns TLS on or off: connections without it are accepted too, and peers are
-    /// dialled without it.
+    /// For a rolling switch to or from TLS: `accepts_plain` also accepts plaintext connections, and
+    /// `dials_plain` dials peers in plaintext.
     bool accepts_plain = false;
     bool dials_plain = false;
   };
@@ -99,9 +99,9 @@ class TlsContext {
   [[nodiscard]] static boost::system::result<std::shared_ptr<TlsContext>, TlsLoadError> load(
       Settings settings);
 
-  /// Reads the files again, and uses them for new connections if they have changed and fit together
-  /// (hazard A13). A new certificate with a flaw is not used. Existing connections go on. Returns
-  /// true if status() has news of the reload.
+  /// Rereads the files, and uses them for new connections if they have changed and match each other
+  /// (hazard A13). A new certificate that the other end would refuse is not used. Open connections
+  /// are unaffected. Returns true if it tried to load them, and status() then has the outcome.
   bool reload();
   [[nodiscard]] TlsStatus status() const;
   /// Says whether this end's own certificate is valid for the host.
@@ -129,9 +129,9 @@ class TlsContext {
   const Settings settings_;
   mutable std::mutex mutex_;
   std::shared_ptr<ssl_ctx_st> current_;
-  std::string fingerprint_;                              // of the files as they were last read
-  std::chrono::system_clock::time_point read_again_at_;  // when their certificate becomes valid
-  std::string own_digest_;                               // of the certificate in force
+  std::string fingerprint_;  // digest of the files as they were last read
+  std::chrono::system_clock::time_point read_again_at_;  // when a future certificate becomes valid
+  std::string own_digest_;  // SHA-256 of this end's current certificate
   const std::shared_ptr<std::atomic<std::uint64_t>> open_plain_ =
       std::make_shared<std::atomic<std::uint64_t>>(0);
   std::map<std::string, std::shared_ptr<ssl_session_st>> tickets_;

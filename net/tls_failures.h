@@ -37,7 +37,7 @@ inline constexpr std::array<std::pair<std::string_view, std::string_view>, 20> k
     {"tls_broken", "the TLS connection broke"},
 }};
 
-/// Says what went wrong and what to do about it. Returns nothing for a word that is not TLS's.
+/// Returns the explanation and remedy for a TLS failure reason, or nothing for any other reason.
 [[nodiscard]] inline std::optional<std::string_view> tls_explanation(std::string_view reason) {
   for (const auto& [word, sentence] : kTlsExplanations)
     if (word == reason) return sentence;

@@ -45,8 +45,8 @@ void TlsLayer::step_aside() {
     stream_.socket_.end_output();
 }
 
-/// Runs a handshake step off the loop. Anybody can make a server compute handshakes, and that must
-/// not delay Raft's timers (hazard O4). Peers have their own lane, so they do not wait behind
+/// Runs a handshake step off the event loop. Anybody can make a server compute handshakes, and that
+/// must not delay Raft's timers (hazard O4). Peers have their own queue, so they do not wait behind
 /// clients.
 void TlsLayer::handshake_aside() {
   aside_ = true;
@@ -113,7 +113,7 @@ void TlsLayer::read_wire() {
 void TlsLayer::on_received(std::size_t bytes) {
   reading_ = false;
   wire_ended_ = bytes == 0;
-  if (wire_ended_ && failure_ != nullptr && !records_.empty()) return;  // on_sent() ends it
+  if (wire_ended_ && failure_ != nullptr && !records_.empty()) return;  // on_sent() closes
   if (wire_ended_ && (!ready_ || failure_ != nullptr))
     return stream_.fail(address_.empty() ? "closed" : "tls_hung_up");
   if (failure_ != nullptr) return read_wire();
@@ -181,7 +181,7 @@ void TlsLayer::write_wire() {
   if (ending_ && (ready_ || failure_ != nullptr)) stream_.socket_.end_output();
 }
 
-/// The owner's bytes count as sent as their records leave, and all of them only with the last byte.
+/// Counts plaintext as sent while its records are written, and all of it only after the last byte.
 void TlsLayer::on_sent() {
   const bool for_owner = plain_in_flight_ > 0;
   const std::size_t sent = plain_in_flight_ - std::min(plain_in_flight_, stream_.unsent_);

@@ -1,5 +1,5 @@
-// What a Stream does between its owner and its socket when the connection uses TLS. The socket's
-// calls stay in the poller's batches: the session only ever sees memory.
+// The TLS layer between a Stream's owner and its socket. The TlsSession works only on memory
+// buffers, so socket reads and writes still go through the poller's batches.
 #pragma once
 
 #include <cstddef>
@@ -35,14 +35,14 @@ class TlsLayer {
     return failure_ != nullptr ? failure_ : otherwise;
   }
 
-  // These do for the owner what the functions of Stream promise.
+  // The TLS implementations of the Stream functions with the same names.
   void receive(std::span<char> space);
   void send(std::span<std::string> pieces);
   void end_output();
   [[nodiscard]] std::size_t unsent() const { return unsent_; }
   [[nodiscard]] std::uint64_t bytes_sent() const { return bytes_sent_; }
 
-  // The stream reports these from its socket.
+  // The stream calls these functions for events of its socket.
   void on_received(std::size_t bytes);
   void on_sent();
   void on_turn_end();
@@ -79,7 +79,7 @@ class TlsLayer {
 
   std::span<std::string> pieces_;  // the owner's pieces, from the first not fully encrypted
   std::size_t offset_ = 0;
-  std::string records_;              // on their way to the kernel
+  std::string records_;              // encrypted bytes being written to the socket
   std::size_t plain_in_flight_ = 0;  // the owner's bytes in records_ that do not count as sent yet
   std::size_t unsent_ = 0;
   std::uint64_t bytes_sent_ = 0;

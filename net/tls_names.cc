@@ -10,7 +10,7 @@
 namespace cairn::net {
 namespace {
 
-/// A host name counts only among the alternative names. The common name names a user (hazard A6).
+/// Match host names only against subjectAltName, since the common name names a user (hazard A6).
 constexpr unsigned kHostRules =
     X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS;
 

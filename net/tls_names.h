@@ -1,4 +1,4 @@
-// The hosts and nodes that a certificate speaks for. Private to net/tls_*.
+// Checks which hosts and nodes a certificate is valid for. Private to net/tls_*.
 #pragma once
 
 #include <openssl/ssl.h>

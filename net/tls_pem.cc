@@ -20,7 +20,7 @@ namespace {
 constexpr std::size_t kPemBytesMax = 4u << 20;
 constexpr std::string_view kPemBegin = "-----BEGIN";
 
-/// Without this OpenSSL would ask for a passphrase on the terminal.
+/// A passphrase callback that always fails, so that OpenSSL does not prompt on the terminal.
 int no_passphrase(char* /*buffer*/, int /*size*/, int /*writing*/, void* /*data*/) {
   return -1;
 }

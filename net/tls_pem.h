@@ -39,7 +39,7 @@ class PemFile {
 
   [[nodiscard]] bool given() const { return !path_.empty(); }
   [[nodiscard]] const std::string& path() const { return path_; }
-  /// Says why the file could not be read, or is empty.
+  /// Returns why the file could not be read, or an empty string if there was no error.
   [[nodiscard]] const std::string& error() const { return error_; }
   [[nodiscard]] std::string says(const std::string& what) const { return path_ + " " + what; }
   /// Returns a digest that changes whenever the bytes or the error do.

@@ -17,8 +17,8 @@ namespace cairn::net {
 
 class TlsSession {
  public:
-  /// Dials `address` ("host:port"), whose host the other end's certificate must name. Without an
-  /// address it accepts.
+  /// Makes a client session for `address` ("host:port"), whose host the other end's certificate
+  /// must name. Without an address, makes a server session.
   explicit TlsSession(std::shared_ptr<TlsContext> context, std::string address = {});
   ~TlsSession();
   TlsSession(const TlsSession&) = delete;
@@ -31,7 +31,7 @@ class TlsSession {
   /// handshake.
   void accept_http2() { accepts_http2_ = true; }
 
-  /// Takes bytes from the wire. They must stay until has_input() is false.
+  /// Supplies bytes read from the socket. They must stay valid until has_input() is false.
   void feed(std::string_view bytes) { input_ = bytes; }
   [[nodiscard]] bool has_input() const { return !input_.empty(); }
   /// Holds the bytes for the wire. The caller removes what it sends.
@@ -51,7 +51,7 @@ class TlsSession {
   void end_output();
   /// Says whether the other end has ended its output.
   [[nodiscard]] bool input_ended() const { return input_ended_; }
-  /// Returns null, or a word of net/tls_failures.h. output() may then hold a last alert.
+  /// Returns null, or a reason from net/tls_failures.h, in which case output() may hold an alert.
   [[nodiscard]] const char* failure() const { return failure_; }
 
   // These functions concern the certificate that the other end showed, once the session is

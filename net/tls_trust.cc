@@ -35,8 +35,8 @@ std::string subject_text(const Certificate& certificate) {
   return text.data();
 }
 
-/// Returns the lists that apply to the certificate being checked. OpenSSL would choose by the
-/// issuer's name alone, which two authorities may share.
+/// Returns the CRLs signed by the issuer of the certificate being checked. OpenSSL would choose by
+/// the issuer's name alone, which two CAs may share.
 STACK_OF(X509_CRL) * lists_of_issuer(const X509_STORE_CTX* check, const X509_NAME* name) {
   const auto* const chain = X509_STORE_CTX_get0_chain(check);
   const int depth = X509_STORE_CTX_get_error_depth(check);
@@ -50,8 +50,8 @@ STACK_OF(X509_CRL) * lists_of_issuer(const X509_STORE_CTX* check, const X509_NAM
   return lists;
 }
 
-/// Says whether a list in the file revokes the anchor being checked. The anchor's issuer is not in
-/// the file, so its list cannot be verified. The list is trusted, like all else in that file.
+/// Says whether a CRL in the CA file revokes the trust anchor being checked. The anchor's issuer is
+/// not in the file, so that CRL cannot be verified. It is trusted, like all else in the file.
 bool is_revoked_anchor(const X509_STORE_CTX* check) {
   const auto* const chain = X509_STORE_CTX_get0_chain(check);
   const int depth = X509_STORE_CTX_get_error_depth(check);
@@ -67,7 +67,7 @@ bool is_revoked_anchor(const X509_STORE_CTX* check) {
   return named;
 }
 
-/// Accepts a missing list above the leaf: an authority that signs only authorities needs none.
+/// Accepts a missing CRL above the leaf certificate: a CA that signs only other CAs needs none.
 int excuse_missing_list(int passed, X509_STORE_CTX* check) {
   if (passed != 0 || X509_STORE_CTX_get_error(check) != X509_V_ERR_UNABLE_TO_GET_CRL ||
       X509_STORE_CTX_get_error_depth(check) == 0)
@@ -84,7 +84,7 @@ TlsTrust::TlsTrust(PemFile::Contents file) : file_(std::move(file)) {
     const auto is_issuer = [&one](const Certificate& other) {
       return has_signed(other, one) && !has_expired(other) && !has_signed(one, other);
     };
-    // A TRUSTED CERTIFICATE with rejected uses must be an anchor, because only there do they count.
+    // Make a TRUSTED CERTIFICATE with rejected uses an anchor: OpenSSL ignores them elsewhere.
     const bool is_anchor = is_self_signed(one.get()) ||
                            X509_get0_reject_objects(one.get()) != nullptr ||
                            std::ranges::none_of(file_.certificates, is_issuer);
@@ -173,8 +173,8 @@ std::optional<WallTime> TlsTrust::first_list_end() const {
 
 std::vector<std::string> TlsTrust::authorities_without_list() const {
   const std::vector<Certificate>& all = file_.certificates;
-  // Report nothing if a list has an unknown signer: it may belong to an intermediate that the other
-  // end sends along.
+  // Report nothing if a CRL has an unknown signer: it may belong to an intermediate CA that the
+  // other end sends in its handshake.
   const auto has_known_signer = [&all](const RevocationList& list) {
     return std::ranges::any_of(all, [&list](const Certificate& one) {
       return has_signed_list(one.get(), list.get()) ||

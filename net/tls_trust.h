@@ -1,4 +1,4 @@
-// Whom a CA file trusts, and whom its revocation lists shut out. Private to net/tls_*.
+// Verifies certificates against the CAs and revocation lists of a CA file. Private to net/tls_*.
 //
 // Any certificate of the file may end a chain, as with curl. But if the file also has that
 // certificate's issuer, the chain goes on to the issuer, so that a root can revoke an intermediate
@@ -22,17 +22,17 @@ class TlsTrust {
   TlsTrust& operator=(const TlsTrust&) = delete;
   ~TlsTrust() = default;
 
-  /// Makes the context verify by this file. This object must outlive all the context's handshakes.
+  /// Makes `context` verify against this CA file. This object must outlive all its handshakes.
   [[nodiscard]] bool install(SSL_CTX* context);
-  /// Says whether an authority of the file stands behind the first certificate of `chain`. It does
-  /// not look at revocations.
+  /// Says whether the first certificate of `chain` chains up to a CA in the file. It does not check
+  /// revocation.
   [[nodiscard]] bool vouches_for(const std::vector<Certificate>& chain) const;
 
   [[nodiscard]] const std::vector<Certificate>& certificates() const { return file_.certificates; }
   /// Returns when the first authority expires. An authority that was renewed with the same name and
   /// key counts with its latest expiry.
   [[nodiscard]] WallTime first_end() const;
-  /// Returns when the first authority's newest revocation list runs out, if any does.
+  /// Returns the earliest expiry among each CA's newest CRL, or nothing if none expires.
   [[nodiscard]] std::optional<WallTime> first_list_end() const;
   /// Returns the names of the authorities whose certificates are all refused because the file has
   /// revocation lists, but none for them.
