@@ -1,6 +1,6 @@
-// A disk on which the log may defer its syncs. All other data derives from the log, so it must
-// never be durable before the log. Each change outside the log's directory, and each change of a
-// name, therefore first waits for the deferred sync. Any thread may use it.
+// A file system on which the log may defer its syncs. All other data derives from the log, so it
+// must never be durable before the log. Each write outside the log's directory, and each rename or
+// removal, therefore first waits for the deferred sync. Any thread may use it.
 #pragma once
 
 #include <functional>
@@ -56,7 +56,7 @@ class DeferredSyncs final : public FileSystem {
   const std::shared_ptr<FileSystem> below_;
   const std::string log_directory_;
   std::mutex syncing_;  // held for a whole sync, which defer() does not wait for
-  std::mutex mutex_;    // guards the two below
+  std::mutex mutex_;    // guards owed_ and outcome_
   Sync owed_;
   Result<void> outcome_;
 };

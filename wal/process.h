@@ -27,8 +27,8 @@ class BlockedSignals {
 class MadeHere {
  public:
   MadeHere() noexcept;
-  /// Says whether this is a forked child of that process, where threads are missing and locks may
-  /// be held for ever.
+  /// Says whether the caller is a forked child of the constructing process. A child lacks the
+  /// parent's threads, and its locks may be held for ever.
   [[nodiscard]] bool elsewhere() const noexcept;
 
  private:
@@ -39,8 +39,8 @@ class MadeHere {
 void keep_for_good(std::shared_ptr<const void> object);
 
 /// Makes forked children close their copy of this file or socket. Otherwise a lock or a port that
-/// the parent releases would stay taken. (Close-on-exec covers started programs.) The descriptor
-/// may be closed without notice. Descriptors above 65,535 are ignored.
+/// the parent releases would stay taken. (Close-on-exec covers children that exec.) The descriptor
+/// need not be unregistered before it is closed. Descriptors above 65,535 are ignored.
 void close_in_children(int descriptor) noexcept;
 
 }  // namespace cairn::wal

@@ -6,7 +6,7 @@
 namespace cairn::wal {
 namespace {
 
-/// Besides EIO, these are what systems report for a medium error or a failed integrity check.
+/// Says whether a read failed with EIO, or another code for a medium or integrity error.
 bool is_medium_error(const Result<std::size_t>& read) {
   if (read) return false;
   const int code = read.error().value();
@@ -57,12 +57,12 @@ Result<std::unique_ptr<File>> ReadRetries::open(const std::string& path, OpenMod
     std::string name = path;
     return std::make_unique<RetriedFile>(*this, std::move(name), std::move(*file));
   } catch (const std::bad_alloc&) {
-    return file;  // It has not been moved yet, and works without retries.
+    return file;  // `file` has not been moved from, and works without retries.
   }
 }
 
-/// A place is blamed only for a failure between two good probes. So neither the beginning nor the
-/// end of an outage looks like damage.
+/// Reads with retries. Reports damage (EBADMSG) only if a read fails between two successful probes
+/// of the disk, so that neither the beginning nor the end of an outage looks like damage.
 Result<std::size_t> ReadRetries::read(const File& file, std::uint64_t offset,
                                       std::span<char> out) noexcept {
   Result<std::size_t> got = file.read_at(offset, out);
@@ -74,7 +74,7 @@ Result<std::size_t> ReadRetries::read(const File& file, std::uint64_t offset,
   return got;
 }
 
-/// The sync reaches the device, while a read alone could be served from the page cache.
+/// Writes, syncs and reads a probe file. The sync reaches the device, unlike a cached read.
 bool ReadRetries::disk_works() noexcept {
   const std::lock_guard one_at_a_time(probing_);
   const auto file = below_.open(probe_path_, OpenMode::kCreateTruncate);

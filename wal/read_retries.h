@@ -1,7 +1,7 @@
-// A disk that tells three causes of a failed read apart. An error that passes is hidden by a retry.
-// An error that repeats, although the disk can write, sync and read a small probe file, belongs to
-// its place: a bad sector, or a checksum of the file system. Any other error is that of the whole
-// disk, and says nothing about the data. Any thread may use it.
+// A file system that distinguishes three causes of a failed read. A transient error is hidden by a
+// retry. An error that repeats, although the disk can write, sync and read a small probe file, is
+// local damage: a bad sector, or a file system checksum mismatch. Any other error is a failure of
+// the whole disk, and says nothing about the data. Any thread may use it.
 #pragma once
 
 #include <cerrno>
@@ -15,7 +15,7 @@
 
 namespace cairn::wal {
 
-/// Says whether a read has failed because of its place, so that the bytes count as damaged.
+/// Says whether a read failed because those bytes are damaged, not because the whole disk failed.
 [[nodiscard]] inline bool is_bad_place(const boost::system::error_code& e) {
   return e == system_error(EBADMSG);
 }
@@ -33,9 +33,9 @@ class ReadRetries final : public FileSystem {
   ReadRetries(FileSystem& below, const std::string& directory)
       : below_(below), probe_path_(directory + "/read-probe") {}
 
-  /// Returns a bad place of each file that has shown one since the last call.
+  /// Returns one unreadable byte range for each file that has had one since the last call.
   [[nodiscard]] std::map<std::string, Place> take_bad_places();
-  /// Reads the place again. A file that is gone has no bad place.
+  /// Rereads the range, and says whether it is still damaged. Returns false if the file is gone.
   [[nodiscard]] bool is_still_bad(const std::string& path, const Place& place);
 
   Result<std::unique_ptr<File>> open(const std::string& path, OpenMode mode) noexcept override;
@@ -74,7 +74,7 @@ class ReadRetries final : public FileSystem {
   FileSystem& below_;
   const std::string probe_path_;
   std::mutex probing_;
-  std::mutex mutex_;  // guards the places, and is never held during I/O
+  std::mutex mutex_;  // guards bad_places_, and is never held during I/O
   std::map<std::string, Place> bad_places_;
 };
 

@@ -28,7 +28,7 @@ void write_in_place(int file) noexcept;
 /// system or the file system cannot check that in the same step.
 [[nodiscard]] int rename_without_replacing(const char* from, const char* to) noexcept;
 
-/// Opens a blocking pipe that started programs do not inherit.
+/// Opens a blocking, close-on-exec pipe.
 [[nodiscard]] int open_pipe(std::array<int, 2>& ends) noexcept;
 /// Keeps a write to a broken pipe from killing the process, if the writing thread blocks signals.
 void suppress_sigpipe(int file) noexcept;

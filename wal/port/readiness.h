@@ -33,12 +33,12 @@ class Readiness {
 
   /// The descriptor is readable when take() has something to return.
   [[nodiscard]] int descriptor() const;
-  /// Awaits both directions. Returns false if the system refuses.
+  /// Watches the socket for both reading and writing. Returns false if the system refuses.
   [[nodiscard]] bool add(int socket);
   void await(int socket, Ready directions) noexcept;
-  /// The socket must be closed right afterwards.
+  /// Stops watching the socket, which must be closed right afterwards.
   void remove(int socket) noexcept;
-  /// Never waits. Returns how many events it has stored; any others stay for the next call.
+  /// Stores pending events without blocking, and returns how many. The rest stay for the next call.
   [[nodiscard]] std::size_t take(std::span<Event, kEventsMax> events);
 
  private:

@@ -14,9 +14,9 @@ inline constexpr int kSendFlags = MSG_DONTWAIT | MSG_NOSIGNAL;
 struct SocketCall {
   enum class Kind { kReceive, kSend, kSendMessage } kind = Kind::kReceive;
   int socket = -1;
-  char* data = nullptr;  // is only read from by a send
+  char* data = nullptr;  // the buffer; a send does not modify it
   std::size_t size = 0;
-  int result = 0;  // bytes, or the negative of an errno; -EAGAIN: not now
+  int result = 0;  // bytes transferred, or a negated errno (-EAGAIN if it would block)
 
   /// Makes a call that sends the pieces of `message`, as sendmsg() does.
   [[nodiscard]] static SocketCall send_message(int to, msghdr& message) {
@@ -28,7 +28,7 @@ class SocketRing {
  public:
   static constexpr unsigned kCallsMax = 128;
 
-  /// Returns null if the system has no such call, or a sandbox forbids it.
+  /// Returns null if the system lacks io_uring, or a sandbox forbids it.
   [[nodiscard]] static std::unique_ptr<SocketRing> make();
   virtual ~SocketRing() = default;
 

@@ -6,7 +6,7 @@
 
 namespace cairn::port {
 
-/// These two return a descriptor, or -1 with errno set.
+/// open_socket() and accept_socket() return a descriptor, or -1 with errno set.
 [[nodiscard]] int open_socket(int family, int type, int protocol = 0) noexcept;
 [[nodiscard]] int accept_socket(int listener) noexcept;
 

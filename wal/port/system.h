@@ -34,7 +34,7 @@ inline constexpr clockid_t kCoarseWallClock = CLOCK_REALTIME;
 
 /// Asks for huge pages. `begin` must be aligned to a page.
 void prefer_huge_pages(void* begin, std::size_t bytes) noexcept;
-/// Returns the heap's free memory to the system. Only programs call this, since they own the heap.
+/// Returns free heap memory to the system. Only executables call this, since they own the heap.
 void trim_heap() noexcept;
 /// Leaves the memory out of any core file that is made in spite of RLIMIT_CORE, as by a debugger.
 void leave_memory_out_of_core_files();

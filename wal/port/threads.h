@@ -22,7 +22,7 @@ class Thread {
   /// The system shows 15 bytes of `name`. Throws std::system_error if it refuses the thread.
   Thread(std::string name, std::function<void()> work);
   Thread(Thread&& other) noexcept : handle_(std::exchange(other.handle_, std::nullopt)) {}
-  /// This and the destructor join a thread that is still held.
+  /// Move assignment and the destructor join the current thread if it is joinable.
   Thread& operator=(Thread&& other) noexcept;
   ~Thread() { join(); }
 

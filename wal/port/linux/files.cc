@@ -32,7 +32,7 @@ int allocate(int file, std::int64_t size) noexcept {
   return ::fallocate(file, 0, 0, size);
 }
 
-/// Only btrfs has such a flag. Other file systems always write in place, or never.
+/// Sets NOCOW on btrfs. Other file systems have no such flag: they always write in place, or never.
 void write_in_place(int file) noexcept {
   struct statfs kind {};
   if (::fstatfs(file, &kind) != 0 || kind.f_type != BTRFS_SUPER_MAGIC) return;
@@ -42,15 +42,15 @@ void write_in_place(int file) noexcept {
   (void)::ioctl(file, FS_IOC_SETFLAGS, &flags);
 }
 
-/// Linux grants a write lease only to a file's sole user. The lease could bring a signal, so it is
-/// given back at once.
+/// Tries to take a write lease, which Linux grants only if nobody else has the file open. It
+/// releases the lease at once, because a lease break would raise a signal.
 bool is_open_only_here(int file) noexcept {
   if (::fcntl(file, F_SETLEASE, F_WRLCK) != 0) return false;
   (void)::fcntl(file, F_SETLEASE, F_UNLCK);
   return true;
 }
 
-/// A filter of system calls may answer EPERM to a call that it does not know.
+/// Treats EPERM as unsupported too, because a seccomp filter may return it for an unknown call.
 int rename_without_replacing(const char* from, const char* to) noexcept {
   if (::syscall(SYS_renameat2, AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE) == 0) return 0;
   if (errno == EINVAL || errno == ENOSYS || errno == EPERM) errno = ENOTSUP;

@@ -44,10 +44,10 @@ class Mapping {
   void* const at_;
 };
 
-/// io_uring: a queue of what is asked for and one of what became of it.
+/// A SocketRing on io_uring. `asked_` is the submission queue, and `told_` the completion queue.
 class Ring final : public SocketRing {
  public:
-  /// None if the kernel refuses.
+  /// Returns null if the kernel refuses to set up or map the ring.
   static std::unique_ptr<Ring> open() {
     io_uring_params params{};
     const auto file = static_cast<int>(::syscall(__NR_io_uring_setup, kCallsMax, &params));

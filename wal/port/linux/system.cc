@@ -77,7 +77,7 @@ std::size_t raise_file_limit() noexcept {
 std::optional<std::uint64_t> resident_bytes() {
   std::uint64_t all_pages = 0, resident_pages = 0;
   std::ifstream file("/proc/self/statm");
-  // Another locale may take a space for a separator of thousands.
+  // Parse in the C locale, since another may take a space for a thousands separator.
   file.imbue(std::locale::classic());
   if (!(file >> all_pages >> resident_pages)) return std::nullopt;
   return resident_pages * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
@@ -86,11 +86,11 @@ std::optional<std::uint64_t> resident_bytes() {
 double process_start_time() {
   std::ifstream file("/proc/self/stat");
   const std::string text((std::istreambuf_iterator<char>(file)), std::istreambuf_iterator<char>());
-  const std::size_t name_end = text.rfind(')');  // A program's name may hold anything.
+  const std::size_t name_end = text.rfind(')');  // The program's name may itself contain ')'.
   if (name_end == std::string::npos) return 0;
   std::istringstream fields(text.substr(name_end + 1));
   std::string field;
-  constexpr int kStartTime = 20;  // counted from after the name
+  constexpr int kStartTime = 20;  // the `starttime` field, counted from after the name
   for (int i = 0; i < kStartTime; ++i) fields >> field;
   const std::chrono::duration<double> boot = read_clock(CLOCK_REALTIME) - read_clock(kBootClock);
   const auto ticks_a_second = static_cast<double>(::sysconf(_SC_CLK_TCK));

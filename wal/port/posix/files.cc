@@ -55,7 +55,7 @@ int open_pipe(std::array<int, 2>& ends) noexcept {
 
 void suppress_sigpipe([[maybe_unused]] int file) noexcept {
 #ifdef __APPLE__
-  // macOS sends the signal to the process, so that any thread of the program may get it.
+  // Disable SIGPIPE on the descriptor: macOS sends it to the process, so any thread may get it.
   (void)::fcntl(file, F_SETNOSIGPIPE, 1);
 #endif
 }

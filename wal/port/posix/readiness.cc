@@ -34,7 +34,7 @@ class PipeFlag {
 
   [[nodiscard]] int descriptor() const { return ends_[0]; }
   [[nodiscard]] bool is_set() const { return is_set_; }
-  /// Neither call can block, since the pipe holds one byte at most.
+  /// Writes or reads one byte. Neither can block, since the pipe holds one byte at most.
   void set(bool value) noexcept {
     char byte = 0;
     if (std::exchange(is_set_, value) == value) return;
@@ -67,7 +67,7 @@ struct Readiness::State {
   std::vector<short> awaited;  // indexed by descriptor
   std::vector<pollfd> waiting_list = std::vector<pollfd>(1);
   std::vector<pollfd> taking_list;
-  std::size_t first = 0;  // The lists begin here, so that no socket is starved.
+  std::size_t first = 0;  // the descriptor listed first; it rotates so that no socket starves
   bool polling = false;
   bool paused = false;
   bool stopping = false;

@@ -44,7 +44,7 @@ char** environment() noexcept {
 #endif
 }
 
-/// Counts with poll(), which marks each number that is no descriptor. It stops at 65,535.
+/// Counts with poll(), which sets POLLNVAL for unused numbers. It ignores descriptors above 65,535.
 std::optional<std::size_t> open_files() {
   rlimit limit{};
   if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return std::nullopt;
