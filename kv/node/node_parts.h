@@ -59,14 +59,14 @@ namespace cairn::kv {
 struct NodeParts {
   NodeParts(const NodeSeams& seams, Options options);
 
-  /// Sets the cluster's date by the clocks of the members. Members that have not joined yet, or
-  /// were vacated and are still down, do not count.
+  /// Updates the cluster's date from the members' wall clocks. It does not count members that have
+  /// not joined yet, or that are still down after their replicas were moved away.
   void adjust_date();
-  /// Returns how much more a node's disk can take: measured now for this node, as last reported for
-  /// a peer.
+  /// Returns a node's free disk space and write backlog: measured now for this node, and as last
+  /// reported for a peer.
   [[nodiscard]] DiskLoad disk_load(NodeNumber node) const;
 
-  // What the node is and knows, and its time.
+  // The node's state, timers, view of the cluster, and tracing.
   Lifecycle life;
   NodeRuntime runtime;
   Ticker ticker{runtime};
@@ -75,14 +75,14 @@ struct NodeParts {
   Timings timings{runtime, routes.map()};
   Tracer tracer{runtime, routes.map()};
 
-  // Its directory, its log and engine, and the space for them.
+  // The data directory, the log, the engine, and disk monitoring.
   DiskGuard disk{runtime.options().segment_bytes};
   NodeDirectory directory{life, runtime};
   NodeStorage storage{life, runtime, routes.map(), disk};
   DiskMonitor disk_monitor{life, runtime, disk, storage};
   StallMonitor stalls{runtime, storage};
 
-  // The ways to a replica, on this node or on a peer.
+  // Local replicas, connections to peers, and request routing.
   ReplicaSet replicas;
   Beats beats;
   Refusals refusals;

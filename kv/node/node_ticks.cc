@@ -9,7 +9,7 @@
 namespace cairn::kv {
 namespace {
 
-/// Notes in the identity that the directory has a log. If that fails, the next start tries again.
+/// Records in the identity file that a log exists. If that fails, the next startup retries.
 void record_log(NodeDirectory& directory) {
   if (directory.identity().has_log()) return;
   directory.change_identity([](Identity& identity) { return identity.record_log(); },
@@ -38,8 +38,8 @@ void space_candidates(NodeParts& parts) {
   for (const auto& [group, replica] : parts.replicas) replica->set_round_trip(ticks);
 }
 
-/// Redirects the reads that wait at replicas which their groups have left behind. Such a replica
-/// may be removed, and then never gets its read index.
+/// Redirects the reads that wait at replicas for which Router::left_behind() holds. Such a replica
+/// may be removed from its group, and would then never get its read index.
 void redirect_reads_left_behind(const NodeParts& parts) {
   constexpr Micros kAnswerWithin = std::chrono::milliseconds{100};
   for (const auto& [group, replica] : parts.replicas)
@@ -64,9 +64,9 @@ void watch_for_stalls(NodeParts& parts) {
     for (const auto& [group, replica] : parts.replicas) replica->catch_up_again();
 }
 
-/// A node that leads nothing announces no preference while its work hangs, so that it attracts no
-/// leadership. A leader keeps its preference until it counts as stalled, so that a busy machine
-/// moves no leaders.
+/// Returns the leader preference to gossip. A node that leads nothing reports none while its work
+/// hangs, so that it attracts no leadership. A leader keeps its preference until it counts as
+/// stalled, so that a busy machine causes no leader changes.
 Fitness::Preference preference_to_announce(const NodeParts& parts) {
   const auto leads = [](const auto& replica) { return replica.second->leads(); };
   if (parts.stalls.is_suspect() && std::ranges::none_of(parts.replicas, leads))
@@ -147,7 +147,7 @@ void check_health(NodeParts& parts) {
   for (PeerStatus& peer : parts.links.statuses())
     facts.peers.push_back({peer.node, std::move(peer.address), peer.up, std::move(peer.trouble)});
   for (const auto& [group, r] : parts.replicas) {
-    if (group > parts.routes.partitions()) continue;  // It has left the map.
+    if (group > parts.routes.partitions()) continue;  // The group has left the partition map.
     if (r->leads()) facts.leads.push_back(group);
     if (r->has_state() && known_leader(parts.router, *r) == raft::kNobody)
       facts.leaderless.push_back(group);
@@ -165,7 +165,7 @@ void maintain_replicas(NodeParts& parts) {
   parts.inbox.tick(parts.disk.low());
   parts.backups.tick();
   parts.backup_cuts.tick();
-  if (parts.disk.low())  // Pins keep deleted data on the disk.
+  if (parts.disk.low())  // Drop pinned read views, which keep deleted data on the disk.
     parts.routes.partitions() > 1 ? parts.reads.pins().shed() : parts.reads.pins().clear();
   parts.states.tick();
 }

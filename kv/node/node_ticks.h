@@ -1,5 +1,5 @@
-// The periodic work of a node that takes several of its parts. kv/service/tick_schedule.cc says
-// when each step runs.
+// A node's periodic tasks that involve several of its components. kv/service/tick_schedule.cc says
+// when each task runs.
 #pragma once
 
 #include "kv/node/node_parts.h"
@@ -10,11 +10,11 @@ namespace cairn::kv {
 void start_running(NodeParts& parts);
 
 void tick_raft(NodeParts& parts);
-/// Sends one heartbeat for all quiet groups, and tells them of peers that have fallen silent.
+/// Sends one heartbeat for all idle Raft groups, and notifies them of unresponsive peers.
 void send_heartbeats(NodeParts& parts);
 /// Ends or repeats the proposals, reads and peer requests that have waited too long.
 void expire_replica_calls(NodeParts& parts);
-/// Logs each change of the node's health that lasts.
+/// Logs changes of the node's health, ignoring brief ones.
 void check_health(NodeParts& parts);
 /// Measures the links, and advances snapshots, backups and comparisons of states.
 void maintain_replicas(NodeParts& parts);

@@ -1,5 +1,5 @@
-// The write-ahead log, the engine and the event log of a node. It opens them, knows what is
-// flushed, and turns their errors into steps of the life cycle.
+// Owns a node's write-ahead log, engine and event log. It opens them, tracks what has been flushed,
+// and reports their errors to the Lifecycle.
 #pragma once
 
 #include <cstddef>
@@ -41,7 +41,7 @@ class NodeStorage final : public LocalData {
  public:
   struct Events {
     std::function<void(std::vector<ApplyResult>)> applied;
-    /// Is called before each commit, so that earlier writers commit, and are told, first.
+    /// Runs before each commit, so that earlier log writes are committed and called back first.
     std::function<void()> before_commit;
     std::function<void()> database_damaged;
     std::function<void(const std::string& where)> log_damaged;
@@ -52,15 +52,15 @@ class NodeStorage final : public LocalData {
   /// Sets the callbacks. Call this before the log is opened.
   void connect(Events events) { events_ = std::move(events); }
 
-  /// `recovered` is wal::WalOptions::recovered.
+  /// Opens the write-ahead log. `recovered` is passed on as wal::WalOptions::recovered.
   [[nodiscard]] Result<void> open_log(std::uint64_t cluster_id,
                                       std::function<void(std::uint64_t)> recovered = {});
   [[nodiscard]] Result<void> open_engine(std::uint64_t cluster_id, FeatureLevel offered);
-  /// Writes the mark of a clean stop. The log takes no record afterwards.
+  /// Writes the clean-shutdown marker. The log accepts no record afterwards.
   void close_log(std::function<void(bool clean)> done);
-  /// From now on nobody is told that something is durable.
+  /// Stops the callbacks that report durable log writes.
   void stop_commits();
-  /// From now on nobody is told that something is durable or applied.
+  /// Stops the callbacks that report durable log writes or applied entries.
   void stop();
   void release();
 
@@ -72,7 +72,7 @@ class NodeStorage final : public LocalData {
   [[nodiscard]] bool log_is_closed() const { return log_closed_; }
   [[nodiscard]] wal::Wal& wal() const { return *wal_; }
   [[nodiscard]] const Durations& syncs() const { return syncs_; }
-  /// Returns the shortest sync of the last full sample, or 0 before the first is complete.
+  /// Returns the shortest log sync in the last complete sample of syncs, or 0 if there is none.
   [[nodiscard]] Micros fastest_sync() const { return fastest_sync_; }
   /// Calls `durable` once everything that was added to the log so far is on disk.
   void commit_log(std::function<void()> durable);
@@ -106,7 +106,7 @@ class NodeStorage final : public LocalData {
   /// Drops the events that are too old, and those that the disk has no room for.
   void maintain_events();
 
-  /// Begins a flush that nobody waits for.
+  /// Starts a flush of the engine, without a completion callback.
   void start_flush();
   [[nodiscard]] bool flush_under_way() const { return flush_under_way_; }
   /// Returns the group's applied index that is on disk.
@@ -162,7 +162,7 @@ class NodeStorage final : public LocalData {
   bool log_closed_ = false;
   bool flush_under_way_ = false;
   bool writing_events_ = false;
-  std::uint64_t event_failures_ = 0;  // the count at the last warning
+  std::uint64_t event_failures_ = 0;  // the event log's failure count at the last warning
   std::map<raft::GroupId, raft::Index> flushed_;
   std::set<raft::GroupId> lack_room_;  // groups whose snapshot did not fit
 };

@@ -98,8 +98,8 @@ Result<raft::Restored> restore_group(wal::Wal& wal, const EngineGroup& state,
     if (state.applied > 0 && state.installed_index != state.applied)
       return Error(Errc::kCorrupt,
                    where + ": the engine holds applied entries, the log knows none");
-    // After a snapshot, the reset below sets the configuration. Setting it here without that reset
-    // would describe a new group.
+    // Store the configuration only if nothing is applied. After a snapshot, wal.reset() below
+    // stores it; without that reset, the log would describe a new group.
     if (state.applied == 0) wal.set_config(state.group, raft::encode_configuration(state.config));
   } else {
     r.hard_state = {log->hard_state.term, log->hard_state.vote, log->hard_state.commit};
@@ -153,9 +153,9 @@ Error data_error(const boost::system::error_code& code, const std::string& detai
   return Error(Errc::kIo, text);
 }
 
-/// A node that began a new log would forget its votes and acknowledgements. Older releases did not
-/// note the log in the identity. For them, a database that was never flushed proves that there was
-/// a log, because the log is created first.
+/// A lost log is an error, because with a new log the node would forget its votes and
+/// acknowledgements. Older releases did not record the log in the identity file. For them, a
+/// database that was never flushed proves that a log existed, because the log is created first.
 Result<void> look_for_log(wal::FileSystem& files, const std::string& dir, bool noted) {
   const auto log = names_in(files, dir + "/wal"), engine = names_in(files, dir + "/engine");
   if (!log) return log.error();

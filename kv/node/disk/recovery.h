@@ -1,5 +1,5 @@
-// Checks at a start that log and engine fit each other, and derives what each Raft core starts
-// from.
+// Checks at startup that the log and the engine are consistent, and derives the initial state of
+// each Raft core.
 #pragma once
 
 #include <string>
@@ -17,8 +17,8 @@ inline constexpr std::string_view kRetiredConfig = "retired";
 
 /// Translates an error of the log or the engine into a public one.
 [[nodiscard]] Error data_error(const boost::system::error_code& code, const std::string& detail);
-/// Fails if the directory had a log and has lost it. `noted` says that the identity has recorded a
-/// log.
+/// Fails if the data directory once had a log and has lost it. `noted` says whether the identity
+/// file records that a log exists.
 [[nodiscard]] Result<void> look_for_log(wal::FileSystem& files, const std::string& dir, bool noted);
 /// Fails if the manifest has lost its last edits, because LevelDB would then remove tables whose
 /// entries have been cut from the log.

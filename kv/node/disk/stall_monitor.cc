@@ -13,8 +13,8 @@ namespace {
 constexpr Micros kStallSpanMin = std::chrono::seconds{10};
 constexpr Micros kStallSuspectedAfter = std::chrono::seconds{1};
 constexpr int kStallSpanInElectionTimeouts = 5;
-/// At most this much time counts between two looks. If the event loop itself did not run, the whole
-/// process may have been paused or starved.
+/// Caps the stall time that one call of look() can add. A longer gap means that the event loop did
+/// not run either, so the whole process may have been paused or starved.
 constexpr Micros kStallCountedPerLook = std::chrono::milliseconds{500};
 
 }  // namespace

@@ -1,8 +1,8 @@
 // Detects that this node has work and makes no progress: its log, its tables, its apply thread or
 // its reads hang. Fitness, readiness, status and healing all use this result.
 //
-// A worker that takes steps is not stalled, however long its backlog is. The monitor posts nothing,
-// so it wakes no idle thread.
+// A worker that makes progress is not stalled, however long its backlog is. The monitor posts no
+// tasks, so it wakes no idle thread.
 #pragma once
 
 #include <array>
@@ -24,10 +24,10 @@ class StallMonitor {
   /// Samples the workers. Call this a few times a second.
   void look();
   [[nodiscard]] bool stalled() const { return stalled_ != nullptr; }
-  /// Says whether work has hung for a second. That is too short to give anything up, but such a
-  /// node should take on nothing new.
+  /// Says whether some work has hung for a second. That is too short to give up leaderships, but
+  /// the node should not take on new ones.
   [[nodiscard]] bool is_suspect() const;
-  /// Says what hangs, as a reason not to be ready. The node must be stalled.
+  /// Names the work that hangs, for the readiness check. Requires stalled().
   [[nodiscard]] std::string reason() const;
   void add_metrics(Samples& out) const;
 
@@ -36,7 +36,7 @@ class StallMonitor {
     const char* label;
     const char* subject;
     wal::Executor::Activity seen{};
-    Micros waited{0};  // how long it has had work without taking a step
+    Micros waited{0};  // how long the part has had work without progress
   };
 
   [[nodiscard]] Micros span() const;

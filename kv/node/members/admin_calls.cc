@@ -26,8 +26,8 @@ Error unknown_outcome() {
                Committed::kUnknown);
 }
 
-/// Says whether the change fits the positional form, which has 16 bits for counts and lengths. No
-/// valid change needs more.
+/// Says whether the change can be encoded in WireForm::kPositional, which has 16 bits for counts
+/// and lengths. No valid change needs more.
 bool fits_admin_message(const MemberChange& change) {
   const auto fits = [](const auto& sized) { return sized.size() <= UINT16_MAX; };
   const auto peer_fits = [&fits](const auto& member) { return fits(member.peer); };
@@ -58,8 +58,8 @@ void AdminCalls::ask(RequestKind kind, raft::GroupId group, const Asked& asked, 
   if (size() >= kCallsMax)
     return done(Error(Errc::kOverloaded, "too many changes of the cluster are in progress"));
   Result<std::string> body = AdminCodec<Asked>::encode(asked, levels_.peer_form());
-  // Try the tagged form if the level may allow it. A node without replicas sees no level in force,
-  // and a new node may not have seen it yet.
+  // Fall back to the tagged encoding if the cluster's feature level may allow it. A node without
+  // replicas does not know that level, and a new node may not have learned it yet.
   if (!body && levels_.others_may_span())
     body = AdminCodec<Asked>::encode(asked, WireForm::kTagged);
   if (!body) return done(body.error());

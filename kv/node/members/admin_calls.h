@@ -1,5 +1,5 @@
-// Brings an admin call from any node to the leader that decides it. A call is sent again only if it
-// surely was not taken.
+// Forwards an admin call from any node to the leader that decides it. A call is retried only if it
+// is certain that no leader accepted it.
 #pragma once
 
 #include <cstdint>
@@ -31,8 +31,8 @@ class AdminCalls final : public LeaderCalls {
   void change_members(const MemberChange& change, Micros deadline, Callback<MemberPlan> done);
   void reshard(const ReshardRequest& request, Micros deadline, Callback<ReshardPlan> done);
   void move_leader(const MoveLeaderRequest& request, Micros deadline, Callback<std::uint64_t> done);
-  /// Sends a request to rejoin once, and ignores the answer. A directory keeps asking until the
-  /// record names it, so a directory that has stopped meanwhile takes no member's place.
+  /// Sends one request to rejoin, and ignores the answer. The rejoining node keeps asking until the
+  /// cluster record names it. Without retries here, a node that has stopped replaces no member.
   void rejoin(const RejoinRequest& request, Micros deadline);
 
  private:

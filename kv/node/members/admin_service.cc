@@ -15,8 +15,8 @@
 namespace cairn::kv {
 namespace {
 
-/// Answers with the plan once its record is stored. A record that lost the race for its epoch has
-/// had no effect, so the call counts as not taken and is sent again.
+/// Returns a callback that answers with `plan` once the new cluster record is stored. If another
+/// change took the epoch first, nothing has changed, so it answers kNoLeader to cause a retry.
 template <class Plan>
 Callback<std::uint64_t> answering_with(Plan plan, Callback<Plan> done) {
   return
@@ -29,7 +29,7 @@ Callback<std::uint64_t> answering_with(Plan plan, Callback<Plan> done) {
       };
 }
 
-/// Returns the members that are down and are wanted in a blocked group.
+/// Returns the nodes that are down and that the record assigns to a group whose move is blocked.
 std::vector<NodeNumber> awaited_nodes(const ClusterRecord& record, const LeaderGossip& gossip,
                                       const PeerLinks& links) {
   std::vector<NodeNumber> awaited;
@@ -127,7 +127,7 @@ void AdminService::decide(const ReshardRequest& request, Micros /*deadline*/,
 void AdminService::decide(const RejoinRequest& request, Micros /*deadline*/,
                           Callback<RejoinRequest::Reply> done) {
   records_.refresh();
-  // The request may have outlived the empty directory that made it, as after a restore.
+  // Refuse if the node is up. The empty directory that asked may be gone, as after a restore.
   if (request.node == membership_.self() || links_.up(request.node)) {
     done(Error(Errc::kMemberExists, "the directory that is known under this id is connected"));
     return;

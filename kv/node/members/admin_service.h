@@ -1,4 +1,4 @@
-// Decides admin calls on the node that leads the group concerned. admin_calls.h brings them here.
+// Executes admin calls on the leader of the group concerned. AdminCalls forwards them here.
 #pragma once
 
 #include <functional>
@@ -39,8 +39,8 @@ class AdminService {
         records_(records),
         transfers_(transfers) {}
 
-  /// Returns false if the body does not decode. Otherwise it answers once; a refusal with kNoLeader
-  /// means that the call was not taken.
+  /// Serves an admin call. Returns false if the body does not decode, and otherwise calls `done`
+  /// once. A refusal with kNoLeader means that the call had no effect.
   bool serve(RequestKind kind, std::string_view body, Micros deadline,
              const std::function<void(RpcReply)>& done);
 

@@ -15,7 +15,7 @@ using std::chrono::milliseconds;
 constexpr Micros kPlanEvery = std::chrono::seconds{1};
 /// If watch() has not run for this long, the node was paused and has missed what happened.
 constexpr Micros kUnwatchedMax = std::chrono::seconds{5};
-/// A new cluster's readiness waits no longer than this for its even placement.
+/// A new cluster delays its readiness at most this long to spread its replicas evenly.
 constexpr Micros kFoundingMax = std::chrono::seconds{10};
 
 constexpr std::array kProspectNames{"off", "blocked", "waiting", "moving", "vacated", "returning"};
@@ -66,8 +66,8 @@ void Healer::watch() {
   const Micros now = runtime_.now();
   level_seen_ = level_seen_ || levels_.agreed() >= kHealingLevel;
   std::erase_if(seen_, [&](const auto& seen) { return record.node(seen.first) == nullptr; });
-  // A node that was cut off or paused must not take its own absence for that of the others. Its
-  // timers pause meanwhile. If they restarted, a flapping node could delay them for ever.
+  // Pause the nodes' up and down timers while this node is cut off or paused, so that it does not
+  // count its own outage as theirs. Resetting them would let a flapping node delay them for ever.
   const std::vector<raft::NodeId>& voters = record.groups[kMetadataGroup].voters;
   const auto heard = std::ranges::count_if(
       voters, [&](raft::NodeId voter) { return is_heard(*record.node(node_of(voter))); });

@@ -36,8 +36,8 @@ class Healer {
         records_(records),
         balance_(balance) {}
 
-  /// watch() notes who has gone down or come up, and reconcile() proposes what follows from it.
-  /// Both run a few times a second.
+  /// watch() records which nodes have gone down or come up, and reconcile() proposes the resulting
+  /// moves of replicas. Both run a few times a second.
   void watch();
   void reconcile();
 
@@ -51,12 +51,13 @@ class Healer {
     bool up = true;
     Micros since{0};
     std::optional<Micros> failed_at{};
-    std::optional<Micros> stuck_at{};  // reset once no group is moving
+    /// When a move to this node was last stuck; reset once no group is moving.
+    std::optional<Micros> stuck_at{};
   };
 
   void watch_moves();
   [[nodiscard]] bool is_heard(const ClusterNode& node) const;
-  /// A node that is heard but stalled counts as down.
+  /// Says whether the node is connected, responsive and not stalled.
   [[nodiscard]] bool is_up(const ClusterNode& node) const;
   [[nodiscard]] bool all_are_up() const;
   [[nodiscard]] HealingFacts facts() const;
@@ -77,10 +78,12 @@ class Healer {
   std::map<NodeNumber, Seen> seen_;
   std::optional<Micros> watched_at_;
   Micros next_plan_{0};
-  bool level_seen_ = false;  // latched: a node without replicas may forget the level
+  /// Set for good once kHealingLevel is agreed, since a node without replicas may forget the level.
+  bool level_seen_ = false;
   bool is_founding_ = true;
-  mutable std::optional<bool> founded_uneven_;  // Cached, since placing all replicas is costly.
-  std::uint64_t even_epoch_ = 0;                // of a record that needs no evening out
+  /// Whether the initial placement is uneven. Cached, since placing all replicas is costly.
+  mutable std::optional<bool> founded_uneven_;
+  std::uint64_t even_epoch_ = 0;  // the last record epoch found to need no rebalancing
   std::map<NodeNumber, std::pair<Prospect::State, std::string>> logged_;
   std::uint64_t changes_ = 0;
 };

@@ -75,8 +75,8 @@ void Joining::on_up(const net::Hello& hello) {
   founding_->heard(hello);
   announce();
   try_founding();
-  // Also accept the former cluster from any peer. Founding hears only the nodes of the options, and
-  // the cluster may have none of them left.
+  // Rejoin through any peer of this node's previous cluster. `founding_` listens only to the nodes
+  // in the options, and all of those may have left the cluster.
   if (former_ && !founding_under_way_ && hello.founding.cluster_id == former_->record.cluster_id)
     begin_join(hello.founding);
 }
@@ -93,8 +93,8 @@ void Joining::join_by(const ClusterRecord& record) {
   if (target_.cluster_id == 0 || record.cluster_id != target_.cluster_id) return;
   if (record.epoch <= candidate_.epoch || founding_under_way_) return;
   meet(record);
-  // Check the number of partitions only if it has never changed. Otherwise nodes may have been set
-  // up with any of its values.
+  // Check the `partitions` option only if the cluster was never resharded. Otherwise a node may be
+  // configured with any of the past counts.
   const std::uint32_t asked = runtime_.options().partitions;
   if (asked != 0 && asked != target_.partitions && !record.resharding.map) {
     runtime_.log(LogLine::Level::kError,
@@ -233,7 +233,7 @@ void Joining::founded(const Result<void>& recorded) {
   refusals_.clear();
   links_.set_cluster_id(directory_.identity().founding().cluster_id);
   links_.follow_record();
-  // Reconnect, so that the hellos are sent again with the record in them.
+  // Reconnect, so that the peers get new handshakes that carry the founding record.
   links_.reset_all();
   events_.begin_serving();
 }

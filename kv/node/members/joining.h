@@ -23,7 +23,7 @@ namespace cairn::kv {
 
 class Joining {
  public:
-  /// What the node does once its directory belongs to a cluster.
+  /// Callbacks that run once the node's data directory belongs to a cluster.
   struct Events {
     std::function<Result<void>()> open_data;
     std::function<void()> begin_serving;
@@ -39,15 +39,15 @@ class Joining {
         links_(links) {}
   void connect(Events events) { events_ = std::move(events); }
 
-  /// Reads what the directory remembers of its former life: its membership before its data were set
-  /// aside.
+  /// Loads the FormerLife, if any: the membership that this node had before its data were
+  /// quarantined.
   [[nodiscard]] Result<void> recall_former_life();
-  /// Says whether the node had a former life. Such a node never founds a cluster.
+  /// Says whether the node is rejoining after a quarantine. Such a node never bootstraps a cluster.
   [[nodiscard]] bool returns() const { return former_.has_value(); }
-  /// Adds the peers that the options and the former life name.
+  /// Adds the peers from the options and from the node's previous membership.
   void add_peers();
   void start();
-  /// Founds or joins, if enough has been heard for that.
+  /// Bootstraps or joins a cluster, once the peers' messages suffice to decide which.
   void try_founding();
   /// Tells all peers which founders this node sees.
   void announce();
@@ -56,10 +56,10 @@ class Joining {
   void on_down(NodeNumber peer) {
     if (founding_) founding_->lost(peer);
   }
-  /// Handles a peer's founding message. If it has news, this replies, so that the sender knows that
-  /// it was heard.
+  /// Handles a peer's bootstrap message. If it has new information, this replies, which
+  /// acknowledges the message.
   void heard(NodeNumber from, const net::FoundingWord& word);
-  /// Joins if the record names this very directory. Nothing is written until a record does.
+  /// Joins the cluster if `record` names this directory's incarnation. Nothing is written before.
   void join_by(const ClusterRecord& record);
   /// Notes that a peer knows another directory under this node's id.
   void ask_to_rejoin() { rejoin_ = true; }
@@ -68,9 +68,9 @@ class Joining {
   void describe(net::Hello& hello) const;
   /// The id of the cluster that is being joined, or 0.
   [[nodiscard]] std::uint64_t cluster_id() const { return target_.cluster_id; }
-  /// The newest record heard from that cluster.
+  /// The newest cluster record received from the cluster that is being joined.
   [[nodiscard]] const ClusterRecord& candidate() const { return candidate_; }
-  /// Returns the record whose nodes may connect: the candidate, or until then the former life's.
+  /// Returns the record whose nodes may connect: candidate(), or else the pre-quarantine record.
   [[nodiscard]] const ClusterRecord& known_record() const {
     return candidate_.epoch == 0 && former_ ? former_->record : candidate_;
   }
@@ -82,9 +82,9 @@ class Joining {
   /// Begins to join this cluster. From now on this node's frames carry the cluster's id.
   void begin_join(const net::FoundingRecord& founding);
   void begin_return();
-  /// Accepts the peers' founding record, unless the former life belonged to another cluster.
+  /// Rejoins the peers' cluster, unless this node's quarantined data belong to another cluster.
   void return_by(const net::FoundingRecord& founding);
-  /// Connects to the nodes of a record in which this node has no place yet.
+  /// Connects to the nodes of a cluster record before this node has joined.
   void meet(const ClusterRecord& record);
   void founded(const Result<void>& recorded);
 
@@ -102,7 +102,7 @@ class Joining {
   ClusterRecord candidate_;
   bool rejoin_ = false;
   std::optional<FormerLife> former_;
-  bool former_is_whole_ = false;  // an older version has taken its data for damaged
+  bool former_is_whole_ = false;  // an older version quarantined intact data by mistake
 };
 
 }  // namespace cairn::kv

@@ -15,9 +15,10 @@ using Preference = Fitness::Preference;
 
 constexpr Micros kHandOverEvery = std::chrono::seconds{1};
 constexpr Micros kSettlesIn = std::chrono::seconds{10};
-constexpr Micros kSlowFor = std::chrono::seconds{5};  // before a slow disk costs the leadership
+/// A leader whose disk stays slow for this long gives up its leaderships.
+constexpr Micros kSlowFor = std::chrono::seconds{5};
 constexpr unsigned kLeavingAttemptsMax = 3;
-constexpr raft::Index kTakesOverWithin = 64;  // entries
+constexpr raft::Index kTakesOverWithin = 64;  // the log entries by which a successor may lag
 /// A node counts as preferred once it has been ready for this long. A new leader also stays for
 /// this long, to hear whether an operator has chosen it.
 constexpr Micros kPreferenceAfter = std::chrono::seconds{2};
@@ -54,7 +55,7 @@ void LeaderBalance::ask_to_lead() {
   if (lead_epoch_ != membership_.record().epoch) ask_anew();
   const ClusterRecord& record = membership_.record();
   if (!record.settled() || !holds_its_share()) {
-    // Do not wait in a cluster that evens out after its founding: it has no clients or caches yet.
+    // Skip the delay while a new cluster first rebalances: it has no clients or caches yet.
     const bool is_new = record.spreads && record.epoch == 2 && runtime_.running_for() < kSettlesIn;
     lead_after_ = runtime_.now() + (is_new ? Micros{1} : kSettlesIn);
   }
@@ -172,7 +173,8 @@ bool LeaderBalance::hand_over_first(Replica& replica, const raft::Status& status
     if (!has_member(status.config.voters, peer.id)) continue;
     if (best == nullptr || peer.match > best->match) best = &peer;
   }
-  if (best == nullptr) return false;  // nobody stays: the joint change makes them voters first
+  // No current voter can take over, so the joint change must first promote the new members.
+  if (best == nullptr) return false;
   last = runtime_.now();
   ++attempts;
   (void)replica.transfer(best->id);
@@ -273,7 +275,7 @@ void LeaderBalance::abandon_cut_off_leaders() {
   const LinkGraph& graph = monitor_.graph();
   for (const auto& [group, replica] : replicas_) {
     const NodeNumber leader = node_of(replica->core().leader());
-    // A leader whose reads hang cannot bring a successor up to date, so it cannot hand over either.
+    // Treat a stalled leader as cut off: with hanging reads it cannot bring a successor up to date.
     const bool is_stalled = links_.is_stalled(leader);
     if (!is_stalled && !graph.is_broken(runtime_.self(), leader)) continue;
     const std::vector<raft::NodeId>& voters = replica->core().config().voters;
@@ -300,7 +302,7 @@ bool LeaderBalance::goes_before(NodeNumber other, const Replica& led) const {
   const LeaderRank rank = rank_of(other);
   if (rank.handicap != rank_.handicap || rank.broken_links != rank_.broken_links)
     return rank < rank_;
-  // Two disks of nearly the same speed may lie on either side of a class's limit.
+  // Require a disk twice as fast, since nearly equal disks may fall into different speed classes.
   if (rank != rank_)
     return rank < rank_ && own_.fastest_sync >= 2 * links_.fitness(other).fastest_sync;
   if (is_behind_with_tables(gossip_, other)) return false;
@@ -313,7 +315,7 @@ bool LeaderBalance::goes_before(NodeNumber other, const Replica& led) const {
 
 std::vector<raft::NodeId> LeaderBalance::successors(const Replica& led,
                                                     const raft::Status& status) const {
-  // A follower that is only waiting for entries in flight counts too: a long link always has many.
+  // A follower that lacks only entries in flight is up to date: a distant one always lacks many.
   const auto is_up_to_date = [&](const raft::PeerStatus& peer) {
     return peer.match + kTakesOverWithin >= status.last ||
            (peer.state == raft::PeerStatus::State::kReplicate && peer.next > status.last &&
@@ -322,7 +324,7 @@ std::vector<raft::NodeId> LeaderBalance::successors(const Replica& led,
   std::map<std::pair<LeaderRank, int>, std::vector<raft::NodeId>> by_rank;
   for (const raft::PeerStatus& peer : status.peers) {
     const NodeNumber node = node_of(peer.id);
-    // Pass over a voter that is to leave the group, unless it is fitter: it would only hand on.
+    // Skip a voter that is leaving, unless it ranks better: it would only transfer the lead again.
     const bool stays = rank_of(node) < rank_ || membership_.record().wants(led.group(), peer.id);
     if (!peer.learner && stays && links_.answers(node) && is_up_to_date(peer) &&
         goes_before(node, led))

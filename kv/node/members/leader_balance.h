@@ -1,7 +1,7 @@
-// Decides which groups this node should lead. LeaderRank comes first: a leader gives way to a
-// fitter voter, and a node asks for no group whose leader is fitter. Among equals an operator's
-// move holds, then the preferred node or zone leads unless it is on probation, and otherwise the
-// ring decides.
+// Decides which groups this node should lead. LeaderRank comes first: a leader yields to a
+// better-ranked voter, and a node never asks to replace a better-ranked leader. Among equal ranks,
+// an operator's choice comes first, then the preferred node or zone unless it is on probation, and
+// then the order of the hash ring.
 #pragma once
 
 #include <algorithm>
@@ -60,8 +60,8 @@ class LeaderBalance {
   }
   /// Carries out an operator's move, and tells the new leader to keep the partition.
   void move(const MoveLeaderRequest& request, Micros deadline, Callback<std::uint64_t> done);
-  /// Keeps the group's leadership here against the preference and the ring, for as long as this
-  /// leadership lasts and the preference is not changed.
+  /// Keeps this node as the group's leader, overriding the preferred leader and the ring order.
+  /// This lasts until the node loses the leadership or the preference settings change.
   void keep_lead(raft::GroupId group);
   /// Hands the leadership of a group that this node is to leave to a voter that stays. Returns true
   /// while that is in progress. After a few attempts it gives up, and this node changes the members
@@ -71,12 +71,12 @@ class LeaderBalance {
 
   void drain(bool on);
   [[nodiscard]] bool draining() const { return draining_; }
-  /// Returns how much the settings prefer this node as a leader, or kNone until it has been ready
-  /// for a moment.
+  /// Returns how much the settings prefer this node as a leader. Returns kNone while a link is
+  /// broken, and until the node has been ready for kPreferenceAfter.
   [[nodiscard]] Fitness::Preference preference() const;
-  /// Notes this node's present fitness, and spreads the groups that it leads over the voters that
-  /// rank before it and are up to date. Runs a few times a second. If this node's merges hold other
-  /// leaders up, any voter of the same rank whose tables are not behind ranks before it.
+  /// Records this node's fitness, and transfers its leaderships to up-to-date voters of better
+  /// rank. Runs a few times a second. `holds_others_up` means that this node's compactions delay
+  /// other leaders; voters of equal rank then qualify too, unless their flushes are behind.
   void give_way_to_fitter(const Fitness& own, bool holds_others_up);
   /// Stops following a leader whose links do not reach a majority, if another voter's do. Such a
   /// leader cannot even hand over.
@@ -84,21 +84,21 @@ class LeaderBalance {
 
  private:
   void ask_anew();
-  /// Says whether this node votes wherever the record wants it to, and has caught up there.
+  /// Says whether this node is a caught-up voter in every group that the record assigns to it.
   [[nodiscard]] bool holds_its_share() const;
   void follow_preference();
   void rank_self();
-  /// Returns a peer's rank. A peer's trouble counts at once, and this node's only after it has
-  /// lasted, so a brief difference moves no leader. What a peer does not report counts as equal.
+  /// Returns a peer's rank. A peer's faults count at once, but this node's only if they persist, so
+  /// a brief difference moves no leader. Values that the peer does not report equal this node's.
   [[nodiscard]] LeaderRank rank_of(NodeNumber peer) const;
-  /// Returns kNone for a peer that is on probation.
+  /// Returns the node's leader preference, or kNone for a peer that is on probation.
   [[nodiscard]] Fitness::Preference preference_of(NodeNumber node) const;
   /// Puts a preferred peer on probation when it loses a leadership, whatever the cause.
   void watch_preferred_leaders();
   void hand_leaders_over();
   /// Returns the first of the most preferred voters, in the order of the ring.
   [[nodiscard]] raft::NodeId favourite(raft::GroupId group) const;
-  /// Says whether the group is the giver of a handover. A new leader would restart its copy.
+  /// Says whether the group is handing keys to another group. A new leader would restart the copy.
   [[nodiscard]] bool gives_keys(raft::GroupId group) const;
   /// Says whether a voter should lead the group instead of this node.
   [[nodiscard]] bool goes_before(NodeNumber other, const Replica& led) const;
@@ -121,15 +121,15 @@ class LeaderBalance {
   bool draining_ = false, holds_others_up_ = false;
   Fitness own_;
   LeaderRank rank_;
-  Micros fastest_sync_{0};                      // of all nodes that answer
+  Micros fastest_sync_{0};                      // the shortest log sync among all responsive nodes
   std::map<NodeNumber, Probation> probations_;  // This node's own probation delays ask_to_lead().
   /// The last known leader of each group, and how much it was preferred.
   std::map<raft::GroupId, std::pair<NodeNumber, Fitness::Preference>> leaders_;
-  std::optional<Micros> ready_since_;                // when all its replicas had first caught up
+  std::optional<Micros> ready_since_;                // when all local replicas had first caught up
   std::pair<std::uint64_t, std::string> preferred_;  // leader_node and leader_zone, as last seen
   std::map<raft::GroupId, Micros> followed_at_;      // when this node last did not lead the group
-  Micros fast_enough_at_{0};                         // when its disk was last no slower than rank_
-  std::map<raft::GroupId, Micros> handed_over_;      // the time of the last attempt
+  Micros fast_enough_at_{0};  // when this node's disk last was no slower than rank_.slowness
+  std::map<raft::GroupId, Micros> handed_over_;  // when a leadership transfer was last tried
   /// The attempts of hand_over_first() under the record of `leaving_epoch_`.
   std::map<raft::GroupId, unsigned> leaving_attempts_;
   std::uint64_t leaving_epoch_ = 0;

@@ -1,4 +1,4 @@
-// Hands a partition's leadership to the node that was asked for, and reports how that ended.
+// Transfers a partition's leadership to a requested node, and reports the outcome.
 #pragma once
 
 #include <list>

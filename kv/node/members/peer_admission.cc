@@ -22,8 +22,8 @@ constexpr Micros kAskEvery = std::chrono::milliseconds{500};
 /// connection at once, so only a machine that has vanished takes this long.
 constexpr Micros kConnectedAnswersWithin = std::chrono::seconds{1};
 constexpr Micros kRejoinTimeout = std::chrono::seconds{3};
-/// In a restored cluster, an empty directory must keep asking for this long before it takes the
-/// place of a member that was never met. That member may just have been started before its restore.
+/// In a restored cluster, a node with an empty directory must ask for this long before it replaces
+/// a member that has never connected. The node may just have been started before its restore.
 constexpr Micros kRestoreGrace = std::chrono::seconds{5};
 
 /// Says whether `record` has an address that the local replica of the metadata group does not know.
@@ -38,8 +38,8 @@ bool has_corrected_addresses(const ClusterRecord& record, const Identity& identi
   });
 }
 
-/// Returns the verdict of a node that admits nobody. It still tells a sender that it was rolled
-/// back, but only with proof, because this node records no further boots.
+/// Returns the verdict while this node admits no peers: kBusy, or kWiped if the sender's directory
+/// was rolled back. That takes proof, because this node no longer records its peers' restarts.
 PeerAdmission::Verdict verdict_of_absent_node(const net::Hello& hello, const Identity& me,
                                               const PeerLinks& links) {
   using enum net::HelloReply::Verdict;
@@ -162,7 +162,7 @@ bool PeerAdmission::ask_connected(const net::Hello& hello,
   const Micros asked = runtime_.now();
   const auto answered = [this, hello, verdict, asked](const std::optional<RpcReply>& reply) {
     if (!life_.works()) return verdict(Verdict::kBusy);
-    // The reply may be queued behind other messages, which are a sign of life too.
+    // Count any message since the ping as an answer, since the reply may be queued behind it.
     const PeerFacts* const other = links_.up(hello.node) ? &links_.all().at(hello.node) : nullptr;
     if (other == nullptr || other->nonce == hello.nonce || (!reply && other->heard_at <= asked))
       return store_and_admit(hello, verdict);
@@ -176,10 +176,10 @@ bool PeerAdmission::ask_connected(const net::Hello& hello,
                                asked + kConnectedAnswersWithin, answered);
 }
 
-/// Durably stores the peer's boot, and only then admits the peer.
+/// Durably records the peer's incarnation and boot, and only then admits the peer.
 void PeerAdmission::store_and_admit(const net::Hello& hello,
                                     const std::function<void(Verdict)>& verdict) {
-  // Check again: a boot that would now be refused must not replace the stored boot.
+  // Check the hello again, so that a peer that would now be refused cannot overwrite its record.
   if (const Verdict now = judge_hello(hello).verdict; now != Verdict::kAccepted)
     return verdict(now);
   directory_.change_identity(
@@ -212,11 +212,11 @@ void PeerAdmission::on_refused(NodeNumber peer, const net::PeerRefusal& refusal)
   net::PeerRefusal why = refusal;
   const std::uint64_t mine = directory_.identity().founding().cluster_id;
   if (mine != 0 && why.cluster_id != 0 && why.cluster_id != mine) {
-    why.verdict = Verdict::kForeignCluster;  // whatever its verdict was
+    why.verdict = Verdict::kForeignCluster;  // overrides the peer's own verdict
     why.successor = 0;
   }
   links_.set_foreign_cluster(peer, why.verdict == Verdict::kForeignCluster ? why.cluster_id : 0);
-  if (why.verdict == Verdict::kWiped && suspension_.active()) return;  // as this node's hello asked
+  if (why.verdict == Verdict::kWiped && suspension_.active()) return;  // expected while suspended
   if (why.verdict == Verdict::kBusy) {
     if (!life_.running()) refusals_.end(peer);  // the peer now requests a place for this node
     return;
@@ -250,7 +250,7 @@ void PeerAdmission::on_up(NodeNumber peer) {
 std::vector<std::string> PeerAdmission::obstacles() const {
   std::vector<std::string> all;
   if (suspension_.active()) return {suspension_.reason()};
-  // Ignore refusals from nodes that were added and never met: they have no part in anything yet.
+  // Ignore refusals from nodes that were added but have not joined: they are in no group yet.
   Refusals of_members = refusals_;
   of_members.keep([this](NodeNumber node) { return membership_.member_of(node) != raft::kNobody; });
   if (const auto refused = of_members.any(); refused && !links_.any_up() && !life_.joining())
@@ -264,8 +264,8 @@ std::vector<std::string> PeerAdmission::obstacles() const {
   return all;
 }
 
-/// A sole founder has met every node that has ever been a member, so a list that is only out of
-/// date names no stranger.
+/// An outdated --cluster list causes no warning: a node that bootstrapped alone has met every past
+/// member, and only nodes that it has never met are reported.
 std::optional<NodeWarning> PeerAdmission::unused_list_warning() const {
   const Identity& identity = directory_.identity();
   const std::vector<net::Founder>& founders = identity.founding().founders;

@@ -1,5 +1,5 @@
-// The handshake between nodes: says who this node is, judges the hellos of peers, and acts when
-// peers refuse this node.
+// The handshake between nodes: builds this node's Hello message, accepts or refuses those of its
+// peers, and reacts when a peer refuses this node.
 #pragma once
 
 #include <cstdint>
@@ -58,14 +58,14 @@ class PeerAdmission {
 
   [[nodiscard]] net::Hello make_hello(NodeNumber to, net::Channel channel) const;
   void on_hello(const net::Hello& hello, const std::function<void(Verdict)>& verdict);
-  /// Makes the reply to a refused hello. Members of a cluster that this cluster has replaced (kvctl
-  /// recover) are told so. Their verdict is kWiped, which makes older releases set their data aside
-  /// too.
+  /// Builds the reply to a refused handshake. If this cluster has replaced the sender's cluster
+  /// (kvctl recover), the reply says so. Its verdict is then kWiped, so that older releases
+  /// quarantine their data too.
   [[nodiscard]] net::HelloReply reply_to_refused(const net::Hello& hello, Verdict verdict) const;
   void on_refused(NodeNumber peer, const net::PeerRefusal& refusal);
   void on_up(NodeNumber peer);
 
-  /// Tells operators why no peer talks to this node, where they can do something about it.
+  /// Returns the reasons why no peer talks to this node, if an operator can fix them.
   [[nodiscard]] std::vector<std::string> obstacles() const;
   /// Warns if this node has founded a cluster alone, but its options list other nodes.
   [[nodiscard]] std::optional<NodeWarning> unused_list_warning() const;
@@ -77,14 +77,14 @@ class PeerAdmission {
   bool ask_connected(const net::Hello& hello, const std::function<void(Verdict)>& verdict);
   void store_and_admit(const net::Hello& hello, const std::function<void(Verdict)>& verdict);
   [[nodiscard]] net::Hello::Receiver view_of(NodeNumber node) const;
-  /// Says whether those of the voters that answer are a majority without `member`.
+  /// Says whether the responsive voters form a majority without `member`.
   [[nodiscard]] bool have_majority_without(const std::vector<raft::NodeId>& voters,
                                            raft::NodeId member) const;
   [[nodiscard]] std::vector<KnownMember> known_members() const;
-  /// Handles a new directory under a known node's id. It is refused while the known one is
-  /// connected; otherwise the metadata group gives it the node's place, as a new member.
+  /// Handles a node that connects with a known id but a new data directory. It is refused while the
+  /// old directory is connected; otherwise the metadata group admits it as a replacement member.
   void consider_rejoin(const net::Hello& hello, const std::function<void(Verdict)>& verdict);
-  /// Says whether this node has ever met the directory that the record names.
+  /// Says whether `node` has ever connected to this node with its recorded incarnation.
   [[nodiscard]] bool has_met(const ClusterNode& node) const;
   /// Handles the news that the cluster was recovered without this node. The node must stop serving,
   /// because it could still form a majority with others that were left out.
@@ -111,14 +111,15 @@ class PeerAdmission {
   Joining& joining_;
   Suspension& suspension_;
 
-  /// An empty directory that asks for a peer's place.
+  /// A node with an empty data directory that asks to rejoin under a member's id.
   struct Applicant {
-    std::uint64_t nonce = 0;  // names its process
+    std::uint64_t nonce = 0;  // identifies the applicant's process
     Micros next_request{0};
   };
 
   std::set<NodeNumber> taken_at_;  // peers that have another process under this node's id
-  std::map<NodeNumber, std::uint64_t> waiting_copies_;  // the copy last logged, by its nonce
+  /// For each node id, the nonce of the last duplicate process that was logged.
+  std::map<NodeNumber, std::uint64_t> waiting_copies_;
   std::map<NodeNumber, Applicant> applicants_;
 };
 

@@ -1,5 +1,5 @@
-// Moves each group that this node leads to the members that the cluster record wants. New members
-// start as learners, and one joint change follows once they hold everything. A new leader continues
+// Changes the membership of each group led here to match the cluster record. New members start as
+// learners, and one joint-consensus change follows once they have caught up. A new leader resumes
 // from the group's own configuration.
 #pragma once
 
@@ -32,27 +32,27 @@ class Reconciler {
         records_(records),
         balance_(balance) {}
 
-  /// Takes at most one step in a group that this node leads.
+  /// Takes at most one step of the membership change of a group that this node leads.
   void step(Replica& replica);
-  /// Tells operators why groups do not move on. A text is empty if nothing is in the way.
+  /// Returns why each group's membership change is blocked. The text is empty if it is not.
   [[nodiscard]] const std::map<raft::GroupId, std::string>& stalled() const { return stalled_; }
 
  private:
   struct Catching {
     raft::Term term = 0;
-    int rounds = 0;  // successive looks at which all wanted members were up to date
+    int rounds = 0;  // consecutive checks at which all wanted members were up to date
   };
-  /// How far a member has come on its way into a group, at its furthest. So a snapshot that
-  /// restarts again and again counts as no progress.
+  /// The high-water mark of a joining member's progress, so that a snapshot transfer that keeps
+  /// restarting does not count as progress.
   struct Joiner {
     raft::Term term = 0;
     Micros advanced_at{0};
     raft::Index match = 0;
     std::uint64_t snapshot_bytes = 0;
   };
-  /// Returns a node that is to join the group and has long not advanced, whatever the cause, or 0.
+  /// Returns a joining node that has made no progress for a long time, whatever the cause, or 0.
   [[nodiscard]] NodeNumber find_stuck(raft::GroupId group, const raft::Status& status);
-  /// Whether every wanted member has held what is committed at several looks in a row.
+  /// Says whether every wanted member had all committed entries at several checks in a row.
   [[nodiscard]] bool caught_up(const Replica& led, const raft::Status& status,
                                const WantedGroup& wanted);
   void change_group(Replica& replica, const raft::Configuration& to);

@@ -38,7 +38,7 @@ void RecordManager::learn(const ClusterRecord& record) {
       },
       [this, record](const Result<void>& stored) {
         if (!stored) {
-          learning_ = membership_.record().epoch;  // gossip brings it again
+          learning_ = membership_.record().epoch;  // gossip will deliver the record again
           return;
         }
         if (record.epoch <= membership_.record().epoch || !life_.running()) return;
@@ -141,7 +141,7 @@ void RecordManager::propose(const ClusterRecord& next, Callback<std::uint64_t> d
 void RecordManager::propose_founding(Replica& metadata) {
   if (!metadata.serves() || founding_proposed_in_ == metadata.core().term()) return;
   founding_proposed_in_ = metadata.core().term();
-  // Skip it if it is stored already; a change of members may have come before it.
+  // Skip the proposal if the founding record is stored. A membership change may precede it.
   if (const auto known = storage_.engine().get(kMetadataGroup, kFoundingKey); !known || *known)
     return;
   Command command;
@@ -154,10 +154,11 @@ void RecordManager::propose_founding(Replica& metadata) {
 
 void RecordManager::reconcile() {
   refresh();
-  if (applied_.epoch > membership_.record().epoch) learn(applied_);  // a full disk delayed it
+  // Retry storing the record, which a full disk may have prevented.
+  if (applied_.epoch > membership_.record().epoch) learn(applied_);
   if (!may_propose() || applied_.epoch == 0) return;
   const auto attempt = [this](const ClusterRecord& next) {
-    propose(next, [](const Result<std::uint64_t>&) {});  // tried again if need be
+    propose(next, [](const Result<std::uint64_t>&) {});  // the next reconcile() retries
   };
   const ClusterNode* me = applied_.node(runtime_.self());
   if (me != nullptr && me->peer.empty() && !runtime_.options().peer.empty()) {
@@ -165,8 +166,8 @@ void RecordManager::reconcile() {
       attempt(*next);
     return;
   }
-  // An operator changed the addresses in the directories while no node ran
-  // (kv/offline/addresses.h).
+  // Propose the addresses that an operator wrote into the data directories while all nodes were
+  // stopped (kv/offline/addresses.h).
   if (membership_.record().epoch == applied_.epoch &&
       membership_.record().nodes != applied_.nodes) {
     std::vector<Member> here;
@@ -174,12 +175,12 @@ void RecordManager::reconcile() {
       if (!node.peer.empty()) here.push_back({node.id, node.peer});
     if (const auto next = with_addresses(applied_, here)) return attempt(*next);
   }
-  // A new node's zone is recorded before the node is met, and so before anything is shipped to it.
+  // Record a new node's zone before its incarnation, and so before any replica is sent to it.
   if (const auto zones = new_zones(applied_); !zones.empty() && levels_.agreed() >= kZonesLevel)
     if (const auto next = with_zones(applied_, zones)) return attempt(*next);
   for (const ClusterNode& node : applied_.nodes) {
     if (node.incarnation != 0 || !links_.up(node.id)) continue;
-    // Skip a peer that is already founded: it may be the directory from before the node's removal.
+    // Skip a peer that already has a cluster: its directory may predate the node's removal.
     if (links_.all().at(node.id).founded) continue;
     const auto next = with_met(applied_, node.id, links_.all().at(node.id).incarnation);
     if (next) attempt(*next);
@@ -197,7 +198,7 @@ void RecordManager::reconcile() {
 const ClusterRecord& RecordManager::first_record() {
   if (first_record_.cluster_id != directory_.identity().founding().cluster_id)
     first_record_ = first_cluster_record(directory_.identity().founding());
-  // A restore gives the first record a map, which the founding record cannot hold.
+  // Keep a restored cluster's partition map, which the founding record cannot hold.
   if (membership_.record().epoch == 1) first_record_.resharding = membership_.record().resharding;
   return first_record_;
 }

@@ -46,7 +46,7 @@ class RecordManager {
         manager_(manager),
         levels_(levels) {}
 
-  /// Takes the record that the directory holds, and finds this node's place in it.
+  /// Loads the cluster record from the data directory, and finds this node's entry in it.
   void load();
   /// Stores a newer record and only then uses it, so that a restarted node never checks its peers
   /// against an older record.
@@ -68,7 +68,7 @@ class RecordManager {
 
   /// Says whether this node leads the metadata group, and has no proposal in flight.
   [[nodiscard]] bool may_propose() const { return leading_metadata() != nullptr && !proposing_; }
-  /// Proposes the successor of applied(). It is refused if another change comes first.
+  /// Proposes `next` as the record after applied(). It fails if another change commits first.
   void propose(const ClusterRecord& next, Callback<std::uint64_t> done);
   /// Has the metadata group's first leader store the founding record.
   void propose_founding(Replica& metadata);
@@ -77,7 +77,7 @@ class RecordManager {
   void reconcile();
   /// Returns why the feature level does not allow this record, and proposes a raise if one is due.
   [[nodiscard]] std::optional<Error> admit(const ClusterRecord& next);
-  /// Returns the zones that members were started with and that the record is to take over.
+  /// Returns the zones that members were started with and that `record` does not have yet.
   [[nodiscard]] std::vector<MemberZone> new_zones(const ClusterRecord& record) const;
 
  private:

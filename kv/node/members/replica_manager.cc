@@ -16,7 +16,7 @@ namespace {
 
 constexpr int kTickMs = Ticks::kLength / std::chrono::milliseconds{1};
 
-/// Returns the index behind which the group's log began on disk when it was opened.
+/// Returns the index that preceded the group's first log entry when the log was opened.
 raft::Index recovered_log_start(const wal::Wal& wal, raft::GroupId group) {
   for (const wal::RecoveredGroup& log : wal.recovered())
     if (log.group == group) return log.start_index;
@@ -41,8 +41,8 @@ Result<void> ReplicaManager::recover() {
     adopt_replica(state.group, std::move(*restored), state);
   }
   runtime_.cluster_clock().saw(newest);
-  // Promise again what may have been promised before this start: a list may have shown any of these
-  // revisions without an entry to close it.
+  // Promise that no new write gets a revision up to `given`. Before the restart, a scan may have
+  // read at any such revision without a log entry that records the promise.
   const Result<Revision> given = storage_.skip_lost_revisions(newest);
   if (!given) return given.error();
   const bool skips = *given != newest;
@@ -66,8 +66,8 @@ bool ReplicaManager::write_promised_revisions() {
 }
 
 void ReplicaManager::start() {
-  // Where recovery has completed a snapshot's installation, the log's reset and the snapshot's term
-  // are not on disk yet. The core takes both for durable, so it must stay silent until they are.
+  // Freeze each replica whose snapshot install was completed by recovery, until the log's reset and
+  // the snapshot's term are on disk. The Raft core assumes that both are durable already.
   for (const auto& [group, r] : replicas_) {
     if (r->core().status().start == recovered_log_start(storage_.wal(), group)) continue;
     r->freeze();
@@ -148,7 +148,7 @@ Result<void> ReplicaManager::create_group(raft::GroupId group, const wal::Recove
   raft::Configuration config;
   if (log != nullptr && log->config == kRetiredConfig) {
     promises_[group] = {log->hard_state.term, log->hard_state.vote, 0};
-    retiring_[group] = nullptr;  // goes on once the node runs
+    retiring_[group] = nullptr;  // start() resumes the retirement
     return {};
   }
   if (!empty) {
@@ -183,7 +183,7 @@ raft::CoreOptions ReplicaManager::core_options(raft::GroupId group) {
   if (o.lease) o.drift_ppm = options.lease_drift_ppm;
   o.tick_us = std::uint64_t{kTickMs} * 1000;
   o.seed = runtime_.random() ^ (static_cast<std::uint64_t>(group) << 32);
-  // All groups share one budget, because memory that is used again soon costs the least.
+  // Split one small budget for cached log tails among all groups: memory reused soon is cheapest.
   const std::size_t tails = std::min<std::size_t>(options.memory_bytes / 16, 8u << 20);
   const std::size_t groups = std::max<std::size_t>(routes_.groups(), 1);
   o.tail_bytes_max = std::max<std::size_t>(tails / groups, 64u << 10);
@@ -246,7 +246,7 @@ void ReplicaManager::retire(raft::GroupId group) {
   Replica* const leaving = replicas_.find(group);
   if (leaving == nullptr || life_.withdrawn()) return;
   leaving->read_permit()->block();
-  states_.release(group);  // what it holds back is applied before the group leaves
+  states_.release(group);  // so that held-back entries are applied before the group is removed
   // Keep the replica alive for the commits in flight that point to it. Take it out of the set
   // first, so that a call which is repeated at once does not find it again.
   retiring_[group] = replicas_.take(group);
@@ -271,7 +271,7 @@ void ReplicaManager::finish_retirement(raft::GroupId group) {
   };
   const auto flushed = [this, group, emptied](bool ok) {
     if (!ok || life_.withdrawn() || storage_.log_is_closed())
-      return;  // the next start goes on with it
+      return;  // the next startup resumes the retirement
     storage_.wal().reset(group, 0, 0, {});
     storage_.wal().set_hard_state(group, promises_[group]);
     storage_.commit_log(emptied);

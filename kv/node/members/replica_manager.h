@@ -41,22 +41,22 @@ class ReplicaManager {
         states_(states),
         driver_(driver) {}
 
-  /// Makes the replicas that log and engine hold. Either may lack a group that the other has,
-  /// because it was not flushed before a crash or was being retired.
+  /// Creates the replicas found in the log and the engine. Either may lack a group that the other
+  /// has, because the group was not flushed before a crash or was being retired.
   [[nodiscard]] Result<void> recover();
   /// Starts the first elections, and continues what the previous run left unfinished.
   void start();
-  /// Proposes entries that close the revisions which replicas have only promised to be closed.
-  /// Returns true if none is left. Until then no group may leave this node, because the promises
-  /// rest on its disk.
+  /// Writes to the log each replica's promise to give no new write a revision at or below some
+  /// bound (promise_closed()). Returns true once all are written. Until then no group may leave
+  /// this node, because the promises depend on its disk.
   [[nodiscard]] bool write_promised_revisions();
   /// Lets a new group's preferred leader ask for votes as soon as a majority is within reach.
   void campaign_first();
   void create_wanted();
-  /// Retires the replicas that this node's record does not want here, once their leaders report
-  /// that their groups have reached exactly this record. A leader of an older term may speak of a
-  /// time before the replica was added, and a leader with a newer record may have added it again.
-  /// `leaves` is called for each replica before it is retired.
+  /// Retires the replicas that the cluster record no longer assigns to this node, once their
+  /// leaders report having reached exactly this record's epoch. A report from an older term may
+  /// predate the replica, and a newer record may have added the replica again. `leaves` is called
+  /// for each replica before it is retired.
   void retire_unwanted(const net::Gossip& word, const std::function<void(raft::GroupId)>& leaves);
   /// Estimates the size of the group's data here.
   [[nodiscard]] std::uint64_t bytes_of(raft::GroupId group) const;
@@ -66,8 +66,8 @@ class ReplicaManager {
  private:
   [[nodiscard]] Result<void> create_group(raft::GroupId group, const wal::RecoveredGroup* log);
   [[nodiscard]] raft::CoreOptions core_options(raft::GroupId group);
-  /// Says whether this member is among the first voters of a group that is younger than the
-  /// cluster, and has never had a replica of it.
+  /// Says whether this member is an initial voter of a group that was created after bootstrap, and
+  /// has never had a replica of that group.
   [[nodiscard]] bool must_found(raft::GroupId group) const;
   void create_replica(raft::GroupId group);
   void replica_created(raft::GroupId group, const EngineGroup& state);
@@ -87,8 +87,9 @@ class ReplicaManager {
   RaftDriver& driver_;
 
   std::set<raft::GroupId> creating_;
-  std::map<raft::GroupId, std::unique_ptr<Replica>> retiring_;  // null: half retired at start
-  std::map<raft::GroupId, wal::LogHardState> promises_;         // term and vote of absent replicas
+  /// A null replica stands for a retirement that a restart interrupted.
+  std::map<raft::GroupId, std::unique_ptr<Replica>> retiring_;
+  std::map<raft::GroupId, wal::LogHardState> promises_;  // term and vote of absent replicas
   std::set<raft::GroupId> first_campaign_due_;
 };
 

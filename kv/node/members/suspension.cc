@@ -17,11 +17,11 @@ namespace {
 
 /// A hello counts as current for this long. Peers that refuse each other send two a second.
 constexpr Micros kHelloCountsFor = std::chrono::seconds{2};
-/// The node must be spare for this long before it sets its data aside. That is longer than a peer
-/// needs to notice that another peer is gone.
+/// The node quarantines its data only after the others have had majorities without it for this
+/// long. That is longer than a peer needs to notice that another peer is gone.
 constexpr Micros kSpareFor = std::chrono::seconds{2};
 
-/// Says whether `--cluster` gives this node its `--peer`, and no member its recorded address.
+/// Says whether `--cluster` lists this node at its `--peer`, and no member at its recorded address.
 bool lists_other_machines(const Options& options, const ClusterRecord& record) {
   const auto is_own = [&](const Member& listed) {
     return listed.id == options.node_id && listed.peer == options.peer;
@@ -47,15 +47,15 @@ std::uint64_t address_digest(const ClusterRecord& record, NodeNumber sender, Nod
   return hash_bytes(own, {}) << kHalfDigestBits | hash_bytes(all, {}) >> kHalfDigestBits;
 }
 
-/// Says whether the sender is where the record has it, and nobody has given it other peers offline.
+/// Says whether the sender has its recorded address, and its peer list was not edited offline.
 bool is_recorded_member(const net::Hello& hello, const ClusterRecord& record) {
   const std::uint64_t expected = address_digest(record, hello.node, hello.to);
   if (hello.address_digest == 0 || hello.address_digest == expected) return true;
   return !hello.addresses_corrected && (hello.address_digest ^ expected) >> kHalfDigestBits == 0;
 }
 
-/// Returns the recovered batches by the nonces of their boots. If the current boot has taken the
-/// place of a boot that ended unannounced, it inherits that boot's batch.
+/// Decodes the log batch that each boot recovered, keyed by the boot's nonce. If the current boot
+/// has replaced a boot that was never announced to peers, it inherits that boot's batch.
 std::map<std::uint64_t, std::uint64_t> decode_recovered_batches(std::string_view bytes,
                                                                 const Identity& identity) {
   std::map<std::uint64_t, std::uint64_t> batches;
@@ -93,7 +93,7 @@ Result<void> Suspension::open() {
   if (identity.founded()) {
     const auto verdict = read_marker(files, options.data_dir, Marker::kRolledBack);
     if (!verdict && verdict.error().code != Errc::kCorrupt) return verdict.error();
-    // A verdict that cannot be read still holds.
+    // A corrupt marker file still counts as a rollback.
     if (!verdict || *verdict) {
       suspend(Cause::kRolledBack, verdict ? **verdict : "it has found that disks were rolled back");
       return {};
@@ -103,8 +103,8 @@ Result<void> Suspension::open() {
   return write_marker(files, options.data_dir, Marker::kAddress, options.peer);
 }
 
-/// An address that has always differed from the record's, as behind NAT, is no move. A directory
-/// of an older release does not know its last address, so there the list of members decides.
+/// Says whether the node's address has changed. One that always differed from the record's, as
+/// behind NAT, has not. Older releases did not store the last address, so there --cluster decides.
 bool Suspension::has_moved(const std::optional<std::string>& last_address) const {
   const Options& options = runtime_.options();
   const ClusterNode* const me = record_.node(runtime_.self());
@@ -134,7 +134,7 @@ void Suspension::rolled_back(const std::string& why) {
   life_.withdraw(why);
   reopen_after([files = seams.files, dir = runtime_.options().data_dir, why](Identity&) {
     const Result<void> written = write_marker(*files, dir, Marker::kRolledBack, why);
-    // On failure, rename a file: the name alone is the verdict, and a full disk allows that.
+    // If the write fails, rename another marker, which works on a full disk: only the name matters.
     return written ? written : rename_marker(*files, dir, Marker::kAddress, Marker::kRolledBack);
   });
 }
@@ -191,7 +191,7 @@ void Suspension::describe(net::Hello& hello, const ClusterRecord& record) const 
   hello.address_digest = address_digest(active() ? record_ : record, hello.node, hello.to);
   if (!active()) return;
   hello.suspended = cause_;
-  hello.incarnation = 0;  // This makes older releases refuse it too.
+  hello.incarnation = 0;  // This makes older releases refuse the hello too.
 }
 
 void Suspension::heard(const net::Hello& hello) {
@@ -215,7 +215,7 @@ void Suspension::tick() {
   if (cause_ != Cause::kRolledBack || reopens_) return;
   if (!is_spare()) return spare_since_.reset();
   if (!spare_since_) spare_since_ = runtime_.now();
-  // Require a hello from the end of the wait: all peers may have gone since their last hellos.
+  // Require a hello that arrived after kSpareFor had passed: all peers may have died meanwhile.
   const auto confirms = [this](const auto& peer) {
     return peer.second.at - *spare_since_ >= kSpareFor;
   };

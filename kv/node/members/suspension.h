@@ -1,7 +1,7 @@
-// Keeps a directory out of its cluster while it must not act as the member that it names: it was
-// rolled back, or it may be a copy at another address. A suspended node opens neither its log nor
-// its database, so it cannot vote or serve. It only exchanges hellos, which no peer accepts, and is
-// opened again once the hellos have shown what to do (docs/disks.md).
+// Keeps a node out of its cluster while its data directory cannot be trusted: the directory was
+// rolled back, or may be a copy at another address. A suspended node opens neither its log nor its
+// database, so it cannot vote or serve. It only exchanges handshakes, which no peer accepts, and is
+// reopened once they have shown what to do (docs/disks.md).
 #pragma once
 
 #include <cstdint>
@@ -26,16 +26,16 @@ class Suspension {
              NodeDirectory& directory, PeerLinks& links)
       : life_(life), runtime_(runtime), refusals_(refusals), directory_(directory), links_(links) {}
 
-  /// Decides whether this start is suspended. It blocks, and is called before the data are opened.
+  /// Decides whether the node starts suspended. It blocks, and runs before the data are opened.
   [[nodiscard]] Result<void> open();
   [[nodiscard]] bool active() const { return cause_ != Cause::kNone; }
-  /// Adds the members that the directory knows as peers.
+  /// Adds the members of the stored cluster record as peers.
   void add_peers();
 
-  /// Stops a running node at once, records the verdict durably and has the node opened again.
+  /// Stops a running node at once, durably records the rollback, and reopens the node.
   void rolled_back(const std::string& why);
 
-  /// Sets the data of a suspended node aside, because its cluster was recovered without it.
+  /// Quarantines the data of a suspended node, because its cluster was recovered without it.
   void superseded(NodeNumber by, std::uint64_t successor);
   /// Durably records how much of the log this boot has recovered, so that a peer can still detect a
   /// rollback at later boots. This blocks, and is called before the log grows.
@@ -48,7 +48,7 @@ class Suspension {
   /// in its record, so the record must now have this address. A call from a copy that was given
   /// other addresses proves nothing.
   void dialled_by(const net::Hello& hello);
-  /// Sets the data of a rolled-back directory aside once its groups have majorities without it.
+  /// Quarantines a rolled-back node's data once all its groups have a majority without it.
   void tick();
 
   /// Tells operators what the node waits for, and what they can do.
@@ -67,7 +67,7 @@ class Suspension {
   [[nodiscard]] bool is_current(const Heard& heard) const;
   [[nodiscard]] bool a_peer_says(View view) const;
   [[nodiscard]] bool is_spare() const;
-  /// Runs `write`, and then opens the node again. If `write` fails, the program is told.
+  /// Runs `write`, and then reopens the node. A failure is reported to the embedding program.
   void reopen_after(NodeDirectory::Change write);
 
   Lifecycle& life_;

@@ -1,5 +1,5 @@
-// Quiet groups have no heartbeats of their own: nodes tell each other instead that they are there,
-// one small frame a heartbeat for all groups. Home executor only.
+// Tracks node-level heartbeats. Idle Raft groups send no heartbeats of their own; instead each node
+// sends one small frame per interval for all groups. Only the event loop uses this class.
 #pragma once
 
 #include <chrono>
@@ -30,8 +30,8 @@ class Beats {
     last.stamp_came = now;
   }
 
-  /// Says whether what arrives from a node falls behind its clock, so that its next heartbeats are
-  /// stuck. While it keeps up, a group's silence is real. It says so twice a heartbeat at most.
+  /// Says whether a node's messages arrive late by their timestamps, so that its heartbeats are
+  /// stuck in transit. Otherwise a group's silence is real. True at most twice per heartbeat.
   [[nodiscard]] bool is_held_up(std::uint64_t node, Micros now, Micros heartbeat) {
     Heard& last = heard_[node];
     if (now - last.stamp_came < heartbeat * 3 / 2 || now - last.held_up_at < heartbeat / 2)
@@ -40,7 +40,7 @@ class Beats {
     return true;
   }
 
-  /// Who was heard once, but not for `patience`; said once, until heard again.
+  /// Returns the known nodes that have been silent for `patience`, once per period of silence.
   [[nodiscard]] std::vector<std::uint64_t> gone_silent(Micros now, Micros patience) {
     std::vector<std::uint64_t> silent;
     for (auto& [node, last] : heard_)
@@ -58,8 +58,8 @@ class Beats {
  private:
   struct Heard {
     Micros at{0};
-    bool reported = false;       // by gone_silent()
-    std::uint64_t stamp_ms = 0;  // It moves in steps of about a heartbeat.
+    bool reported = false;       // gone_silent() has returned this node
+    std::uint64_t stamp_ms = 0;  // the sender's timestamp, updated about once per heartbeat
     Micros stamp_came{0};
     Micros held_up_at{0};
   };

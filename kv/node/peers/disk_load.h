@@ -1,5 +1,5 @@
-// How much more a node's disk can take. Nodes tell each other when it changes, and copies of data
-// are paced by it.
+// A node's free disk space and write backlog. Nodes report changes to each other, and use the
+// reports to throttle data transfers.
 #pragma once
 
 #include <cstddef>
@@ -13,7 +13,7 @@
 namespace cairn::kv {
 
 struct DiskLoad {
-  /// How far the database is behind with its tables. If it falls too far, it blocks all writes.
+  /// How far flushes and compactions are behind. If they fall too far, the database blocks writes.
   enum class Backlog : std::uint8_t { kNone, kMerging, kFlushing };
 
   std::optional<std::uint64_t> room{};  // DiskGuard::room_for_copies(); empty from older versions

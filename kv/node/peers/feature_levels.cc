@@ -82,8 +82,8 @@ void FeatureLevels::reconcile(const Replicas& replicas) {
     if (replica->serves()) raise(*replica, level);
 }
 
-/// The raise goes first even before a new cluster's first write, because old commands do more at a
-/// newer level.
+/// Proposes a due level raise ahead of the command, even for a new cluster's first write, because
+/// existing commands do more at a newer level.
 void FeatureLevels::prepare(Replica& leader, const Command& command) {
   if (is_below(leader, offered_)) raise(leader, agreed());
   if (before_proposal_) before_proposal_(leader, command);
@@ -96,7 +96,7 @@ std::optional<Error> FeatureLevels::admit_at(FeatureLevel needed, Replica* repli
   if (needed > reached()) {
     for (const ClusterNode& node : record_.nodes) {
       const auto offer = offer_of(node);
-      // Only the leader refuses for a node that is away: others may not have heard of a raise.
+      // Only the leader refuses because of a disconnected node: followers may have missed a raise.
       if (offer ? *offer < needed : leads) return upgrade_pending(needed, node.id, offer);
     }
   }
@@ -151,7 +151,7 @@ bool FeatureLevels::is_below(const Replica& replica, FeatureLevel level) const {
   return engine && engine->level(replica.group()) < level;
 }
 
-/// A second raise to the same level changes nothing, and reconcile() repeats a raise that was lost.
+/// Ignores the result: reconcile() retries a lost raise, and a duplicate raise changes nothing.
 void FeatureLevels::raise(Replica& leader, FeatureLevel level) {
   const std::tuple proposal{leader.group(), leader.core().term(), level};
   if (!is_below(leader, level) || !raising_.insert(proposal).second) return;

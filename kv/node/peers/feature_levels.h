@@ -1,13 +1,13 @@
 // Decides when a group moves to a new feature level, and keeps newer commands out of its log until
 // then (hazard D1).
 //
-// Every hello offers a level. A leader proposes a level once all nodes of the cluster record are
-// connected and offer it. A node that is away does not count as agreeing, since it may come back
-// with an older build. Once one group has risen there is no way back: the other groups follow, and
-// peers that offer less are refused.
+// Every handshake advertises (offers) the highest level that its sender supports. A leader proposes
+// a level once all nodes of the cluster record are connected and support it. A disconnected node
+// does not count, since it may come back with an older build. Raising one group is irreversible:
+// the other groups follow, and peers that support less are refused.
 //
-// The founders of a cluster all meet, and then connect again. Their first offers still count for a
-// few seconds, so that a leader begins at the right level even if a founder has not reconnected.
+// The initial members all connect to bootstrap, and then reconnect. The levels that they first
+// advertised count for a few seconds, so a leader starts at the right level even if one is late.
 #pragma once
 
 #include <cstdint>
@@ -33,20 +33,20 @@ namespace cairn::kv {
 /// Only the event loop uses this class.
 class FeatureLevels {
  public:
-  /// Says whether the very directory that the record names for a peer is connected.
+  /// Says whether a peer is connected with the incarnation that the cluster record has for it.
   using IsConnected = std::function<bool(const ClusterNode&)>;
 
   /// `limit` is Options::feature_level. `record` always holds the newest cluster record.
   FeatureLevels(NodeNumber self, std::uint32_t limit, const ClusterRecord& record,
                 IsConnected is_connected, const net::Clock& clock, NodeLog& log);
 
-  /// Takes the levels that are in force from this engine.
+  /// Sets the engine from which the groups' current feature levels are read.
   void attach(const std::shared_ptr<Engine>& engine);
 
   [[nodiscard]] FeatureLevel offered() const { return offered_; }
   /// Returns the highest level that a group has reached on this node.
   [[nodiscard]] FeatureLevel reached() const;
-  /// Returns the highest level that all members know, which a leader may propose now.
+  /// Returns the highest level that all members support, which a leader may propose now.
   [[nodiscard]] FeatureLevel agreed() const;
   /// Returns the newest form of admin messages that every peer reads.
   [[nodiscard]] WireForm peer_form() const {
@@ -56,15 +56,15 @@ class FeatureLevels {
   /// Says whether requests may use keys of several partitions. While a member is away, a node
   /// without replicas cannot know the level, and leaves the decision to the leaders.
   [[nodiscard]] bool allows_spanning() const;
-  /// Says whether partitions may be at level 5, although this node may not have heard of it.
+  /// Says whether any partition may be at kSpanningLevel, even if this node has not seen that.
   [[nodiscard]] bool others_may_span() const;
 
-  /// Says whether a peer is too old for the data here, and logs that.
+  /// Says whether a peer supports less than the level reached here, and if so logs a warning.
   [[nodiscard]] bool refuses(const net::Hello& hello);
-  /// Notes the offer of a peer that has just connected.
+  /// Records the feature level that a newly connected peer advertises.
   void connected(const net::Hello& hello);
 
-  /// Raises the groups that this node leads, where that is due. Runs a few times a second.
+  /// Raises the groups led here to the agreed() level. Runs a few times a second.
   void reconcile(const Replicas& replicas);
 
   /// Returns why a command must not be proposed or forwarded now. `replica` is its group's replica
@@ -85,10 +85,10 @@ class FeatureLevels {
   /// Proposes what must be in the log ahead of the command.
   void prepare(Replica& leader, const Command& command);
   [[nodiscard]] std::optional<Error> admit_at(FeatureLevel needed, Replica* replica);
-  /// Returns nullopt for a peer that is not connected.
+  /// Returns the level that a node advertises, or nullopt if it is not connected.
   [[nodiscard]] std::optional<std::uint32_t> offer_of(const ClusterNode& node) const;
-  /// Returns the level that all founders offered when they met, or the first level once those
-  /// offers have expired.
+  /// Returns the level that all initial members advertised at bootstrap, or kFirstLevel once
+  /// kFoundingOffersLast has passed.
   [[nodiscard]] FeatureLevel founders_level() const;
   [[nodiscard]] bool is_below(const Replica& replica, FeatureLevel level) const;
   /// Proposes the level, unless the group has it or a proposal of it is in flight.
@@ -102,9 +102,10 @@ class FeatureLevels {
   NodeLog& log_;
   std::weak_ptr<const Engine> engine_;
   std::map<NodeNumber, std::uint32_t> offers_;
-  std::map<NodeNumber, std::uint32_t> founding_offers_;  // each founder's lowest offer
+  /// The lowest level that each initial member has advertised.
+  std::map<NodeNumber, std::uint32_t> founding_offers_;
   Micros founding_offers_end_{0};
-  std::set<std::tuple<raft::GroupId, raft::Term, FeatureLevel>> raising_;  // in flight
+  std::set<std::tuple<raft::GroupId, raft::Term, FeatureLevel>> raising_;  // raises in flight
   std::function<void(Replica&, const Command&)> before_proposal_;
   FeatureLevel logged_ = kFirstLevel;
 };

@@ -19,7 +19,7 @@ struct Fitness {
   Handicap handicap = Handicap::kNone;
   /// The shortest of the log's recent syncs, which a passing stall does not raise. 0: not known.
   std::chrono::microseconds fastest_sync{0};
-  /// Decides only between nodes of equal LeaderRank.
+  /// Breaks ties between nodes of equal LeaderRank.
   Preference preference = Preference::kNone;
 };
 

@@ -7,9 +7,9 @@
 
 namespace cairn::kv {
 
-/// Returns the leader that the replica hears, or kNobody. For a replica that its group has left
-/// behind, it returns the leader known from gossip: such a replica hears from no leader and may
-/// wait long to be retired, while its node forwards requests.
+/// Returns the replica's Raft leader, or kNobody. If the replica knows none and left_behind()
+/// holds, it returns the leader known from gossip: a replica that its group has dropped hears from
+/// no leader and may wait long to be retired, while its node forwards requests.
 [[nodiscard]] inline NodeNumber known_leader(const Leaders& leaders, const Replica& replica) {
   const NodeNumber heard = node_of(replica.core().leader());
   const bool goes_by_gossip = heard == raft::kNobody && leaders.left_behind(replica.group());

@@ -22,7 +22,7 @@ std::uint64_t rounded_down(std::uint64_t bytes) {
 }  // namespace
 
 void LeaderGossip::send() {
-  due_ = false;  // even without peers, or the node would never sleep
+  due_ = false;  // Clear this even without peers, or the node would never sleep.
   if (!links_.networked()) return;
   net::Gossip word;
   word.http = runtime_.options().http;

@@ -1,5 +1,5 @@
-// Spreads who leads each group and how far each leader has followed the cluster record. It keeps
-// the routes current, from gossip and from the elections of the replicas here.
+// Gossips who leads each group, and which epoch of the cluster record its membership matches. It
+// keeps the routes current, from gossip and from the elections of local replicas.
 #pragma once
 
 #include <cstddef>
@@ -28,7 +28,7 @@ class LeaderGossip {
   struct Reached {
     std::uint64_t epoch = 0;  // the group has the members that this epoch's record wants
     raft::Term term = 0;
-    std::uint64_t bytes = 0;  // of the group's data
+    std::uint64_t bytes = 0;  // the size of the group's data
   };
 
   LeaderGossip(NodeRuntime& runtime, const Membership& membership, Routes& routes,
@@ -46,7 +46,7 @@ class LeaderGossip {
   }
 
   void send();
-  /// Whether there is news that should not wait for the next round.
+  /// Says whether a change should be sent now, ahead of the next periodic gossip.
   [[nodiscard]] bool due() const { return due_; }
   void heard(NodeNumber from, const net::Gossip& word);
   /// Sets the fitness that this node reports in its gossip.
@@ -59,13 +59,13 @@ class LeaderGossip {
     if (std::exchange(broken_links_, broken_links) != broken_links) due_ = true;
   }
   void announce_ready(bool ready) { unready_ = !ready; }
-  /// Tells the peers of this node's load and of its blocked groups, if that is news to them.
+  /// Sends this node's disk load and blocked groups to each peer whose copy is out of date.
   void announce(const DiskLoad& load);
   /// Returns the load that this node, or a peer that answers, last reported.
   [[nodiscard]] DiskLoad disk_load(NodeNumber node) const;
   void on_raft_event(const Replica& replica, const raft::Event& event);
 
-  /// Notes that an operator has moved the group's leadership of this term here. 0 takes that back.
+  /// Records that an operator chose this node as the group's leader in `term`. 0 clears the mark.
   void announce_moved(raft::GroupId group, raft::Term term) {
     moved_in_[group] = term;
     due_ = true;
@@ -82,7 +82,7 @@ class LeaderGossip {
     due_ = true;
   }
   void announce_bytes(raft::GroupId group, std::uint64_t bytes) { reached_[group].bytes = bytes; }
-  /// Notes the node that is to join a group led here and does not advance, or 0 for none.
+  /// Records the joining node that makes no progress in a group led here, or 0 for none.
   void announce_stuck(raft::GroupId group, NodeNumber node) { voices_[group].stuck = node; }
   [[nodiscard]] NodeNumber stuck(raft::GroupId group) const { return voices_[group].stuck; }
   /// Says whether this node leads the group, or another node has recently said that it does.

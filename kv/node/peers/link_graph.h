@@ -1,5 +1,5 @@
-// Which links between running nodes are broken, by what the nodes report. A node that nobody hears
-// is down, and its links do not count. Pure.
+// Tracks which links between running nodes are broken, from the nodes' reports. A node that no
+// other node hears is down, and its links are ignored. This class does no I/O.
 #pragma once
 
 #include <chrono>

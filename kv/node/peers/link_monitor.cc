@@ -21,8 +21,8 @@ constexpr std::size_t kProbePaddingBytes = 2'048;  // more than an Ethernet fram
 constexpr Micros kPaddedProbeEvery = std::chrono::seconds{2};
 constexpr Micros kLargeLostAfter = std::chrono::seconds{5};
 
-/// A link is thin only if others are this many times as fast. A leader's six followers may share
-/// its uplink, so a smaller factor would prove nothing.
+/// A link counts as kThin (low bandwidth) only if others are this many times as fast. A leader's
+/// six followers may share its uplink, so a smaller factor would prove nothing.
 constexpr int kTimesFasterThanThin = 8;
 constexpr std::uint64_t kComparedBytesMin = 32u << 10;
 constexpr std::size_t kComparedPeersMax = 5;
@@ -54,7 +54,7 @@ void LinkMonitor::tick() {
         peer.silent_for >= kSilentAfter)
       continue;
     reports[node] = *peer.report;
-    // Pass on that the peer does not hear this node, for the nodes that do not hear the peer.
+    // Relay the peer's report of a faulty link from here, for nodes that cannot hear the peer.
     const auto is_about_self = [&](const auto& link) {
       return link.from == self && link.to == node;
     };
@@ -69,7 +69,7 @@ void LinkMonitor::tick() {
 }
 
 void LinkMonitor::watch(NodeNumber node, Peer& peer, Micros elapsed) {
-  // A node that is joining has nothing to say, so its silence is no fault.
+  // A joining node sends no messages, so its silence is not a link fault.
   const bool joins = links_.up(node) && !links_.all().at(node).heard_at;
   peer.silent_for = joins ? Micros{0} : peer.silent_for + elapsed;
   peer.without_gossip += elapsed;
@@ -127,7 +127,7 @@ void LinkMonitor::compare_with_others(NodeNumber slow, std::uint64_t bytes_per_s
   for (const auto& [node, peer] : peers_)
     if (node != slow && peer.silent_for < kSilentAfter && others.size() < kComparedPeersMax)
       others.push_back(node);
-  // This many fast peers make, with this node, a majority of the compared nodes.
+  // The number of fast peers still needed to form, with this node, a majority of those compared.
   const auto missing = std::make_shared<std::size_t>((others.size() + 2) / 2);
   for (const NodeNumber node : others) {
     if (peers_.at(node).behind >= kStampsLagAfter) continue;

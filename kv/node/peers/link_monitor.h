@@ -1,5 +1,5 @@
-// Finds out what arrives from each peer, and joins that with what the peers report. Each fault is
-// judged at the receiving end:
+// Monitors the traffic from each peer, and combines it with the peers' reports to find broken
+// links. The receiving end detects each fault:
 //
 //   silent               Nothing arrives on the control channel.
 //   loses large packets  Gossip arrives, but not the padded pings on the bulk channel.
@@ -57,8 +57,8 @@ class LinkMonitor {
   struct Peer {
     Micros silent_for = kSilentAfter;
     Micros without_gossip = kSilentAfter;
-    Micros without_large = Micros{0};  // grows only while gossip arrives
-    Micros behind{0};  // how far the peer's stamps have fallen behind this node's time
+    Micros without_large = Micros{0};  // time since a large packet; grows only while gossip arrives
+    Micros behind{0};  // how far the peer's gossip timestamps lag behind this node's clock
     std::uint64_t stamp_ms = 0;
     std::uint64_t bytes = 0;  // received since the last ping was sent
     bool pinged = false;
@@ -72,7 +72,7 @@ class LinkMonitor {
   [[nodiscard]] static LinkFault fault_of(const Peer& peer);
   void watch(NodeNumber node, Peer& peer, Micros elapsed);
   void confirm_lag(NodeNumber node, Peer& peer);
-  /// Marks the link from `slow` as thin if a majority of the nodes is linked far better.
+  /// Marks the link from `slow` as kThin (low bandwidth) if a majority has much faster links.
   void compare_with_others(NodeNumber slow, std::uint64_t bytes_per_second);
 
   NodeRuntime& runtime_;
@@ -82,7 +82,7 @@ class LinkMonitor {
 
   std::map<NodeNumber, Peer> peers_;
   Micros ticked_at_{0};
-  Micros now_{0};  // stands still while this node is paused, which is no fault of a link
+  Micros now_{0};  // a clock that stops while this node is paused, so that no link is blamed
   LinkGraph::Report report_;
   LinkGraph graph_;
 };

@@ -69,7 +69,7 @@ void PeerLinks::follow_record() {
     departed_.erase(node.id);
     if (node.id == runtime_.self()) continue;
     add(node.id, node.peer);
-    // Reconnect if the peer is not the directory that the record names: it is another member.
+    // Reconnect if the peer's incarnation differs from the record's: it is a different member.
     if (up(node.id) && !is_connected(node)) set_->reset(node.id);
   }
   for (const auto& [node, facts] : facts_)
@@ -127,7 +127,7 @@ void PeerLinks::heard(NodeNumber peer, LoadReport load) {
 
 void PeerLinks::heard(NodeNumber peer, const net::LogPosition& durable) {
   const auto facts = facts_.find(peer);
-  // A late frame may be of an earlier boot, or of an earlier directory.
+  // Ignore a delayed frame from the peer's earlier process or data directory.
   if (facts == facts_.end() || durable.nonce != facts->second.nonce) return;
   net::LogPosition& known = facts->second.durable;
   if (durable.nonce != known.nonce || durable.batch > known.batch) known = durable;
@@ -228,7 +228,7 @@ void PeerLinks::send_to_all(const net::PeerMessage& message) {
 }
 
 void PeerLinks::send_raft(raft::GroupId group, raft::Message&& message) {
-  // The wire carries node ids; each side knows which member a node is.
+  // Replace Raft member ids with node ids for the wire. The receiver maps them back.
   if (!set_ || !membership_.is_member(message.to)) return;
   const NodeNumber to = node_of(message.to);
   message.from = runtime_.self();

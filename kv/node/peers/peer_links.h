@@ -23,22 +23,22 @@ namespace cairn::kv {
 
 struct PeerFacts {
   std::string address, http, client, etcd, zone;
-  bool refused = false;           // this node refuses its directory
-  std::uint64_t incarnation = 0;  // of the directory that connected last
-  bool founded = false;           // that directory belonged to a cluster when it said hello
+  bool refused = false;           // this node refuses the peer's data directory
+  std::uint64_t incarnation = 0;  // identifies the data directory that connected last
+  bool founded = false;           // the peer already belonged to a cluster at its handshake
   bool too_old = false;           // its last hello offered a lower feature level than is in force
   bool unready = false;           // The peer tells load balancers to send it no requests.
-  bool link_broken = false;       // as LinkGraph has confirmed
+  bool link_broken = false;       // LinkGraph has confirmed a fault on the link
   Fitness fitness{};
-  /// When it last sent anything. It is empty for a node that is joining, which has nothing to say.
+  /// When the peer last sent anything. It is empty for a joining node, which sends no messages.
   std::optional<Micros> heard_at{};
   std::uint32_t level = 0;  // the feature level that its last hello offered
   Micros round_trip{0};     // 0: not known
   LoadReport load{};
-  std::optional<LoadReport> load_told{};  // this node's load, as last told to the peer
-  std::uint64_t nonce = 0;                // of the boot that connected last
+  std::optional<LoadReport> load_told{};  // this node's load, as last sent to the peer
+  std::uint64_t nonce = 0;                // identifies the peer's process that connected last
   net::LogPosition durable{};             // the furthest position that the peer has reported
-  std::uint64_t foreign_cluster = 0;      // named by its last refusal, if not this node's cluster
+  std::uint64_t foreign_cluster = 0;      // the cluster id in the peer's last refusal, if foreign
 };
 
 class PeerLinks {
@@ -46,8 +46,8 @@ class PeerLinks {
   PeerLinks(NodeRuntime& runtime, const Membership& membership)
       : runtime_(runtime), membership_(membership) {}
 
-  /// Prepares the connections, so that peers can be added before start().
-  /// `durable` is asked whenever Raft messages leave.
+  /// Prepares the connections, so that peers can be added before start(). `durable` supplies the
+  /// log's durable position, which is sent along with Raft messages.
   void open(net::PeerEvents& events, std::function<net::LogPosition()> durable);
   /// Begins to listen and to dial.
   [[nodiscard]] Result<void> start();
@@ -63,8 +63,8 @@ class PeerLinks {
   void reset_all();
   /// Connects to the nodes of the cluster record, and marks all others as departed.
   void follow_record();
-  /// Disconnects the departed nodes whose grace period is over. Returns all departed nodes,
-  /// including those.
+  /// Disconnects the removed nodes whose grace period is over. Returns all removed nodes, including
+  /// those just disconnected.
   std::vector<NodeNumber> drop_departed();
 
   void connected(NodeNumber peer, const net::Hello& hello);
@@ -72,7 +72,7 @@ class PeerLinks {
   void heard(NodeNumber peer, LoadReport load);
   void heard(NodeNumber peer, const net::LogPosition& durable);
   void set_load_told(NodeNumber peer, std::optional<LoadReport> load);
-  /// Notes a sign of life.
+  /// Records that a message from the peer has just arrived.
   void heard(NodeNumber peer);
   /// Returns true if a known peer is refused now and was not before.
   bool set_refused(NodeNumber peer, bool refused);
@@ -88,17 +88,17 @@ class PeerLinks {
   }
   [[nodiscard]] bool any_up() const;
   [[nodiscard]] bool reaches(NodeNumber node) const { return node == runtime_.self() || up(node); }
-  /// Whether the node is connected and has spoken lately. A frozen process and a link that drops
-  /// all packets leave their connections open.
+  /// Says whether the node is connected and has sent something recently. A frozen process and a
+  /// link that drops all packets leave their connections open.
   [[nodiscard]] bool answers(NodeNumber node) const;
-  /// Says whether a peer that answers reports work that does not advance (StallMonitor).
+  /// Says whether a responsive peer reports that it is stalled (StallMonitor).
   [[nodiscard]] bool is_stalled(NodeNumber peer) const {
     return fitness(peer).handicap == Fitness::Handicap::kStalled && answers(peer);
   }
   [[nodiscard]] bool serves_etcd(NodeNumber peer) const;
   [[nodiscard]] Fitness fitness(NodeNumber peer) const;
   [[nodiscard]] LinkFacts link_to(NodeNumber peer) const;
-  /// Whether the very directory that the cluster record names is connected.
+  /// Says whether the node is connected with the incarnation that the cluster record has for it.
   [[nodiscard]] bool is_connected(const ClusterNode& node) const;
   [[nodiscard]] std::vector<PeerStatus> statuses() const;
   [[nodiscard]] net::PeerMetrics metrics() const {

@@ -64,8 +64,8 @@ class PeerRequests final : public PeerCalls {
     Micros sent{0};
     bool ends_in_silence = false;
   };
-  /// Calls the request's callback with its spans on the trace. `there` has the peer's own spans, or
-  /// is null without a reply.
+  /// Calls the request's callback with its timing spans in the trace context. `there` has the
+  /// peer's own spans, or is null without a reply.
   void end(const Open& open, std::optional<RpcReply> reply, const PhaseSpans* there);
   /// Ends the requests that `is_over` selects. Their callbacks run only after all are collected,
   /// because they may send new requests.

@@ -1,5 +1,5 @@
-// How long a node that has failed as a leader must be sound before it is asked to lead again. Each
-// further failure doubles that time, so that leadership comes to rest. Pure.
+// The backoff for a node that has failed as a leader: how long it must stay healthy before it leads
+// again. Each further failure doubles the time, so that leadership stops flapping. No I/O.
 #pragma once
 
 #include <algorithm>

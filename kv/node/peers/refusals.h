@@ -23,7 +23,7 @@ class Refusals {
   /// Forgets the refusal of a peer that has admitted this node, or has gone.
   void end(NodeNumber peer) { by_peer_.erase(peer); }
   void clear() { by_peer_.clear(); }
-  /// Forgets the refusals of nodes that fail `is_known`: they would never be taken back.
+  /// Drops the refusals of nodes for which `is_known` is false, since nothing else would end them.
   template <class IsKnown>
   void keep(IsKnown is_known) {
     std::erase_if(by_peer_, [&](const auto& refusal) { return !is_known(refusal.first); });

@@ -1,5 +1,5 @@
-// Turns the times of pings into a link's round trip. Load and queues only add to a ping, so the
-// shortest recent ping counts. Pure.
+// Estimates a link's round-trip time as the shortest recent ping, because load and queues only ever
+// lengthen a ping. This class does no I/O.
 #pragma once
 
 #include <algorithm>
@@ -31,7 +31,7 @@ class RoundTripFilter {
   [[nodiscard]] Time value() const { return pings_.empty() ? Time{0} : std::ranges::min(pings_); }
   /// Says whether the path may have changed, so that the next ping should follow at once.
   [[nodiscard]] bool is_in_doubt() const { return long_pings_ > 0 && long_pings_ < kAgreeing; }
-  /// Says whether there were enough pings to blame the link for the value.
+  /// Says whether there have been enough pings to trust value() as the link's latency.
   [[nodiscard]] bool is_settled() const { return std::ssize(pings_) >= kAgreeing; }
 
  private:
@@ -42,7 +42,7 @@ class RoundTripFilter {
   static constexpr Time kJumpMin = std::chrono::milliseconds{4};
 
   std::deque<Time> pings_;
-  std::ptrdiff_t long_pings_ = 0;  // in a row
+  std::ptrdiff_t long_pings_ = 0;  // consecutive pings that took much longer than value()
 };
 
 }  // namespace cairn::kv

@@ -1,5 +1,5 @@
-// Measures the round trip to each peer, by a ping a second. The pings alternate between the two
-// channels, so that bulk data on one of them does not count as distance.
+// Measures the round-trip time to each peer, with one ping a second. The pings alternate between
+// the control and bulk channels, so that a queue on either is not mistaken for network latency.
 #pragma once
 
 #include <map>

@@ -36,8 +36,8 @@ void Router::redirected(raft::GroupId group, NodeNumber node, NodeNumber leader)
   if (leader != raft::kNobody && leader != node) routes_.leads(group, 0, leader);
 }
 
-/// A replica that the record no longer wants is left behind once a wanted member leads. That leader
-/// may remove it at any moment, and then no longer answers it.
+/// A replica that the cluster record no longer assigns here is left behind once an assigned member
+/// leads. That leader may remove the replica at any time, and then stops answering it.
 bool Router::left_behind(raft::GroupId group) const {
   const Replica* here = replicas_.find(group);
   if (here == nullptr || here->leads()) return false;
@@ -53,7 +53,7 @@ std::string Router::name_of(raft::GroupId group) const {
   return one_of_several ? map.group_name(group) : std::string();
 }
 
-/// Ask agreed() too, because a node without replicas sees no level in force.
+/// Checks agreed() too, because reached() never rises on a node without replicas.
 bool Router::take_wide_sessions() const {
   return levels_.reached() >= kWideSessionsLevel || levels_.agreed() >= kWideSessionsLevel;
 }

@@ -1,4 +1,4 @@
-// Chooses the node to ask about a group, and carries one attempt of a write to it.
+// Chooses the node that gets a group's requests, and sends single write attempts to it.
 #pragma once
 
 #include <string>
@@ -32,7 +32,7 @@ class Router final : public Leaders {
   [[nodiscard]] bool take_wide_sessions() const override;
   bool send_write(NodeNumber to, raft::GroupId group, const std::string& command, Micros deadline,
                   Written done) override;
-  /// While either is set, the followers here count as left behind, and leaders get their reads.
+  /// While this node is stalled or cannot apply fast enough, its followers send reads to leaders.
   void set_outrun(bool outrun) { outrun_ = outrun; }
   void set_stalled(bool stalled) { stalled_ = stalled; }
 

@@ -35,7 +35,8 @@ struct CutRequest {
   raft::GroupId group = kMetadataGroup;
   Revision revision = 0;
   bool keeps = true;
-  bool completes = false;  // The revision is closed, and the holder answers once it has all of it.
+  /// No new write can get `revision` or less. The holder answers once it has applied all up to it.
+  bool completes = false;
 };
 
 }  // namespace
@@ -52,7 +53,7 @@ struct FieldList<CutRequest> : FieldListOf<CutRequest> {
 };
 
 struct BackupCuts::Taking {
-  Callback<CutPtr> done;  // empty once it has ended
+  Callback<CutPtr> done;  // empty once it has been called
   unsigned attempts = 0;
   unsigned overtaken = 0;  // attempts that missed a new partition
   /// Set to cut at the newest revision itself. A partition that cannot write an entry can only
@@ -108,7 +109,7 @@ void BackupCuts::mark(const TakingPtr& taking, const std::shared_ptr<Cut>& cut) 
       map_, [groups = map_.groups()](const PartitionMap&) { return groups; }, keep,
       [this, taking, cut](const Result<void>& kept) {
         if (!taking->done) return;
-        // Wait out the lead: closing the revision ahead of the clocks would misdate writes.
+        // Wait for the clocks to reach the cut's revision, or later writes would be dated ahead.
         if (kept)
           return runtime_.after(taking->lead(), [this, taking, cut] { close(taking, cut); });
         const bool has_no_leader = kept.error().code == Errc::kNoLeader && !is_moved(kept);
@@ -157,8 +158,8 @@ void BackupCuts::complete(const TakingPtr& taking, const CutPtr& cut) {
   });
 }
 
-/// Checks that the cut has every partition: one that this node did not know may have taken keys
-/// over before the cut. The survey succeeds only with a map that has all handovers so far.
+/// Checks that the cut covers every partition: a partition unknown here may have received keys
+/// before the cut. newest_revision() succeeds only once the local map has all handovers so far.
 void BackupCuts::confirm(const TakingPtr& taking, const CutPtr& cut) {
   if (!taking->done) return;
   cluster_.newest_revision(
@@ -169,7 +170,7 @@ void BackupCuts::confirm(const TakingPtr& taking, const CutPtr& cut) {
         };
         if (std::ranges::none_of(map_.partitions(), is_missing)) return end(taking, cut);
         if (++taking->overtaken > kCutsOvertakenMax) return end(taking, keys_moved());
-        --taking->attempts;  // Keep the lead: a longer lead would only make this likelier.
+        --taking->attempts;  // Do not double the lead, which would make another miss likelier.
         attempt(taking);
       });
 }

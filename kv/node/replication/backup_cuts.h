@@ -1,6 +1,6 @@
-// Gives a backup one revision of the whole cluster, its cut. It chooses a revision a little ahead
-// of all partitions, and has one replica of each keep its state from just before it passes that
-// revision. No write waits for this. Only the event loop uses this class.
+// Gives a backup a consistent snapshot of all partitions at one revision, called a cut. It picks a
+// revision slightly ahead of all partitions, and one replica of each keeps its state from just
+// before it passes that revision. No write waits for this. Only the event loop uses this class.
 #pragma once
 
 #include <cstdint>
@@ -21,14 +21,15 @@ namespace cairn::kv {
 
 class BackupCuts {
  public:
-  /// Calls into kv/service, which has the parts that can write.
+  /// Callbacks into kv/service, whose components can propose writes.
   struct Cluster {
-    std::function<bool()> has_one_moment;  // false with one partition, or beside an older node
+    /// Says whether to take a cut. False with a single partition, or if a node is too old.
+    std::function<bool()> has_one_moment;
     /// Finds the newest revision. Fails with kUpgradePending if no partition is at feature level 5.
     std::function<void(Micros deadline, Callback<Revision>)> newest_revision;
     std::function<void(raft::GroupId, Revision, Micros deadline, Callback<void>)> close;
   };
-  /// A cut's holders keep their states for as long as this object lives.
+  /// A cluster-wide snapshot. The nodes in `holders` keep their parts while this object lives.
   struct Cut {
     std::uint64_t name = 0;
     Revision revision = 0;
@@ -36,7 +37,7 @@ class BackupCuts {
   };
   using CutPtr = std::shared_ptr<const Cut>;
   struct Kept {
-    std::shared_ptr<Engine> engine{};  // outlives the point
+    std::shared_ptr<Engine> engine{};  // must outlive `point`
     std::shared_ptr<CutPoint> point{};
     Micros renewed{0};
   };
@@ -52,10 +53,10 @@ class BackupCuts {
         reads_(reads) {}
   void connect(Cluster cluster) { cluster_ = std::move(cluster); }
 
-  /// Takes a cut. The result is null if each partition is to be read at a moment of its own.
+  /// Takes a cluster-wide snapshot. Null means that each partition is read at its own revision.
   void take(Callback<CutPtr> done);
-  /// Removes and returns the state that this node keeps for the cut. Its point is null if there is
-  /// none.
+  /// Removes and returns the group's snapshot that this node keeps for the cut `name`. Kept::point
+  /// is null if there is none.
   [[nodiscard]] Kept claim(std::uint64_t name, raft::GroupId group);
   void serve_peer(std::string_view body, Callback<std::string> done);
 

@@ -5,15 +5,15 @@
 namespace cairn::kv {
 namespace {
 
-/// Writers are slowed when a follower has taken less than this multiple of their writes from the
-/// log, for so many periods in a row.
+/// Writers are throttled when a follower's catch-up rate stays below kCatchUpGainMin times their
+/// write rate for kCatchUpPeriodsLostMax periods in a row.
 constexpr double kCatchUpGainMin = 1.25;
 constexpr int kCatchUpPeriodsLostMax = 3;
 /// A follower that would leave the writers less than this share of their rate counts as broken.
 /// They are not slowed for it, because one bad disk or link must not stop a cluster.
 constexpr double kWritersShareMin = 0.05;
-/// The writes during a snapshot may take this share of the room. They take it once in the log and
-/// once in the database, where the snapshot's view also keeps what they replace.
+/// Writes during a snapshot transfer may use this share of the free space. They use it twice: in
+/// the log, and in the database, where the snapshot's view keeps the values that they replace.
 constexpr double kRoomShareOfWrites = 0.2;
 constexpr double kPacerScaleMin = 0.25, kPacerScaleMax = 4;
 
@@ -22,7 +22,7 @@ constexpr double kPacerScaleMin = 0.25, kPacerScaleMax = 4;
 void CatchUp::see(const Look& look) {
   const Look before = last_.value_or(look);
   last_ = look;
-  // What a snapshot has brought was not taken from the log, and nothing counts twice.
+  // Count as progress in the log neither a snapshot's entries nor entries already counted.
   const raft::Index floor = before.reached == 0 || before.by_snapshot ? look.match : before.reached;
   const raft::Index reached = last_->reached =
       look.reached == 0 ? 0 : std::max(look.reached, floor);
@@ -52,7 +52,7 @@ void CatchUp::begin_period(const Look& look) {
   written_ = taken_ = 0;
 }
 
-/// The partition's size is an estimate, so a tenth of a snapshot is always taken to be left.
+/// Assumes that at least a tenth of a snapshot remains, since the partition's size is an estimate.
 double CatchUp::allowed_rate(const Look& look) const {
   const auto taken = static_cast<double>(rates_.taken);
   if (!look.by_snapshot) return taken / 2;

@@ -1,5 +1,5 @@
-// Follows how one follower of a group catches up, by snapshot or from the log: whether it advances,
-// whether it gains on the writes, and how far the writers must be slowed for it to finish. Pure.
+// Tracks a follower that catches up, by snapshot or from the log: whether it progresses, whether it
+// outpaces new writes, and how much writers must be throttled for it to finish. No I/O.
 #pragma once
 
 #include <chrono>
@@ -14,13 +14,13 @@ class CatchUp {
  public:
   using Time = std::chrono::microseconds;
 
-  /// What the leader sees at one moment.
+  /// One sample of the follower's progress, taken by the leader.
   struct Look {
     Time at{0};
-    raft::Index last = 0;   // of the leader's log
-    raft::Index match = 0;  // of the follower's log
-    /// It is `match`, or less while the follower has much to apply, or 0 if the log cannot serve
-    /// it.
+    raft::Index last = 0;   // the leader's last log index
+    raft::Index match = 0;  // the follower's match index
+    /// The follower's effective position: `match`, or less while it has much to apply, or 0 if the
+    /// entries that it needs have been trimmed.
     raft::Index reached = 0;
     std::uint64_t snapshot_bytes = 0;  // sent by the running stream
     std::uint64_t entry_bytes = 0;     // the average size of a log entry
@@ -29,7 +29,7 @@ class CatchUp {
     std::uint64_t partition_bytes = 0;
     std::uint64_t room = 0;  // the bytes by which the leader's log may still grow
   };
-  /// In bytes a second.
+  /// The rates at which the leader writes and the follower receives, in bytes a second.
   struct Rates {
     std::uint64_t written = 0, taken = 0;
     bool by_snapshot = false;
@@ -42,7 +42,7 @@ class CatchUp {
   }
   /// Returns the rates of the last whole period, or zeros.
   [[nodiscard]] const Rates& rates() const { return rates_; }
-  /// Returns the bytes a second to which the group's writers are held, if they are.
+  /// Returns the limit on the group's writes in bytes a second, or nullopt if there is none.
   [[nodiscard]] std::optional<std::uint64_t> write_limit(Time now) const;
 
  private:
@@ -55,7 +55,7 @@ class CatchUp {
   };
 
   void begin_period(const Look& look);
-  /// Returns the rate of writes at which the follower finishes.
+  /// Returns the write rate that still lets the follower catch up.
   [[nodiscard]] double allowed_rate(const Look& look) const;
   void adjust_slowdown(const Look& look);
 

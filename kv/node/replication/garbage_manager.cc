@@ -16,9 +16,10 @@ constexpr std::uint64_t kGarbageFlushedUnderLoad = 4u << 20;
 constexpr Micros kGarbageFlushEvery = std::chrono::seconds{10};
 /// Under load, the pause after a step is this many times as long as the step took.
 constexpr int kGarbageRestFactor = 2;
-/// A node is quiet if it has written less than kSweepBytesMin for this long, as for renewals.
+/// A node is quiet after this long with under kSweepBytesMin of writes, such as lease renewals.
 constexpr Micros kQuietAfter = std::chrono::seconds{10};
-/// A sweep needs this many bytes of tables, and changes of this size and this part of the tables.
+/// A sweep needs kSweepBytesMin of tables. A repeated sweep also needs changes of that size, and of
+/// at least 1/kSweepChangedShare of the tables.
 constexpr std::uint64_t kSweepBytesMin = 1u << 20, kSweepChangedShare = 16;
 
 }  // namespace
@@ -48,8 +49,9 @@ void GarbageManager::maintain(const EngineMetrics& metrics) {
   if (!busy_) step();
 }
 
-/// Values that belong in files are sought under load too, because merges would rewrite them again
-/// and again. Garbage is sought only while the node is quiet, because merges remove most of it.
+/// Decides whether to start a sweep. Values that belong in value files are moved even under load,
+/// since compactions would keep rewriting them. Garbage is swept only while the node is nearly
+/// idle, since under load compactions remove most of it.
 void GarbageManager::plan_sweep(const EngineMetrics& metrics) {
   const Database& database = storage_.engine().database();
   if (!database.can_compact() || storage_.is_transient()) return;

@@ -2,8 +2,8 @@
 // would otherwise linger in memory, and paces the engine's compactions so that writes keep most of
 // the disk and the processor. Only the event loop uses this class.
 //
-// The engine's count of garbage misses most overwrites, and all that a restart has preceded. So the
-// tables are also swept (Database::sweep): after a start, and whenever enough of them has changed.
+// The engine's garbage counter misses most overwrites, and everything before the last restart. So
+// the tables are also scanned (Database::sweep): after startup, and after enough changes.
 #pragma once
 
 #include <cstdint>
@@ -35,7 +35,7 @@ class GarbageManager {
   void plan_sweep(const EngineMetrics& metrics);
   void step();
   void sweep(const std::string& from);
-  /// Runs `work` in the background and `then` on the loop. If `work` returns true, a step follows.
+  /// Runs `work` in the background and `then` on the loop. If `work` returns true, step() follows.
   void run(std::function<bool(Database&)> work, std::function<void()> then = nullptr);
 
   const Lifecycle& life_;
@@ -52,7 +52,8 @@ class GarbageManager {
   std::optional<std::string> sweep_from_;  // none while no sweep is running
   bool seeks_garbage_ = false;
   PlacementRule swept_rule_;
-  std::optional<std::uint64_t> changed_when_swept_;  // none until a sweep has sought garbage
+  /// The changed bytes at the last sweep for garbage; empty before the first.
+  std::optional<std::uint64_t> changed_when_swept_;
 };
 
 }  // namespace cairn::kv

@@ -1,4 +1,4 @@
-// Lease time as a leader stamps it into its entries (hazard K5).
+// The clock by which leases expire, which a leader writes into its log entries (hazard K5).
 //
 // A new leader goes on from the last value in its log and adds only what its own boot-time clock
 // has counted since, a little slowly. So lease time never runs faster than real time, whatever the

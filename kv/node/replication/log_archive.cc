@@ -16,7 +16,7 @@ namespace {
 constexpr const char* kArchivePrefix = "archive-";
 /// A block fits one append request, so a member that catches up has each block read once.
 constexpr std::uint64_t kArchiveBlockBytesMin = 256u << 10, kArchiveBlockBytesMax = 512u << 10;
-/// A step is read on the log's thread, where commits wait for it.
+/// Limits on one copy step, whose read runs on the log's thread and so delays commits.
 constexpr std::uint64_t kArchiveStepBytes = 4u << 20, kArchiveStepEntries = 4096;
 constexpr Micros kArchiveRetryAfter = std::chrono::seconds{10};
 constexpr raft::Index kWholeArchive = std::numeric_limits<raft::Index>::max();
@@ -36,7 +36,7 @@ std::vector<LogArchive::Block> write_archive_blocks(wal::File& file, std::uint64
     offset += bytes.size();
     bytes.clear();
   }
-  // Nothing here needs to be durable, but a heap of dirty pages would delay the log's syncs.
+  // Sync although the archive need not be durable: many dirty pages would delay the log's syncs.
   if (!file.sync()) return {};
   return blocks;
 }
@@ -141,7 +141,7 @@ void LogArchive::write(raft::GroupId group, const LogPtr& log, Entries entries) 
       });
 }
 
-/// After a failure the entries stay in the log, within its own limits.
+/// Ends a copy step. After a failure the entries stay in the log, subject to the log's limits.
 void LogArchive::end_step(bool ok) {
   copying_ = false;
   if (!ok) retry_at_ = runtime_.now() + kArchiveRetryAfter;
@@ -160,7 +160,7 @@ void LogArchive::trim(raft::GroupId group, raft::Index index) {
   for (; !log->files.empty() && log->files.front() != needed; log->files.pop_front())
     runtime_.executor(Worker::kScrub)
         .post([files = runtime_.seams().files, path = path_of(log->files.front())] {
-          (void)files->remove(path);  // The next start tries again.
+          (void)files->remove(path);  // On failure, the next startup removes the file.
         });
   if (log->blocks.empty()) logs_.erase(group);
 }
@@ -184,7 +184,7 @@ void LogArchive::read(raft::GroupId group, raft::Index from, std::function<void(
           *entries = read_archive_block(**file, block, from);
       },
       [this, group, log, path, entries, done = std::move(done)] {
-        if (find(group) != log) return;  // The core asks again.
+        if (find(group) != log) return;  // The Raft core retries an unanswered read.
         if (entries->empty()) {
           runtime_.log(LogLine::Level::kWarning,
                        path + " is damaged or unreadable: a snapshot is sent in its place");

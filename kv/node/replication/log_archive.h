@@ -27,15 +27,15 @@ class LogArchive {
     raft::Index last = 0;
     raft::Term last_term = 0;
     std::uint64_t file = 0, offset = 0, bytes = 0, hash = 0;
-    std::uint64_t bytes_before = 0;  // of all earlier blocks of the group
+    std::uint64_t bytes_before = 0;  // the total size of the group's earlier blocks
   };
 
   LogArchive(NodeRuntime& runtime, NodeStorage& storage) : runtime_(runtime), storage_(storage) {}
 
   /// Removes the files of earlier runs in the background. It must precede the first extend().
   void remove_leftovers();
-  /// Copies the applied entries up to `upto` from the log in the background, once they are worth a
-  /// block. A group without an archive begins after `start`.
+  /// Copies the applied entries up to `upto` from the log in the background, once there are enough
+  /// for a block. A group's new archive begins after `start`.
   void extend(raft::GroupId group, raft::Index start, raft::Index upto);
   /// Drops the blocks that end at or before `index`.
   void trim(raft::GroupId group, raft::Index index);
@@ -45,14 +45,14 @@ class LogArchive {
 
   /// Returns the index after which the archive and the log together have all entries.
   [[nodiscard]] raft::Index start(raft::GroupId group) const;
-  /// Returns the last index that the log need not keep for the archive's sake, or 0.
+  /// Returns the last archived index, up to which the log may be trimmed, or 0 without an archive.
   [[nodiscard]] raft::Index end(raft::GroupId group) const;
   /// Returns the last block that ends at or before `index`.
   [[nodiscard]] std::optional<Block> block_upto(raft::GroupId group, raft::Index index) const;
   /// Returns the bytes of the blocks that end after `after`, and at or before `upto`.
   [[nodiscard]] std::uint64_t bytes_between(raft::GroupId group, raft::Index after,
                                             raft::Index upto) const;
-  /// These two count the blocks of all groups.
+  /// The disk and memory usage of all groups' archives.
   [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
   [[nodiscard]] std::uint64_t memory_bytes() const { return blocks_ * sizeof(Block); }
 

@@ -33,7 +33,7 @@ bool contradicts_commit(const Replica& replica, const wal::Wal& log,
 LogMismatch find_log_mismatch(const Replica& replica, const wal::Wal& log,
                               const raft::Message& message) {
   const raft::Core& core = replica.core();
-  // A replica without a configuration has begun again, and asks for a snapshot.
+  // Skip stale messages, and a replica without a configuration, which awaits a snapshot.
   if (message.term < core.term() || core.config().voters.empty()) return LogMismatch::kNone;
   bool differs = false;
   if (const auto* beat = std::get_if<raft::Heartbeat>(&message.body)) {
@@ -43,7 +43,7 @@ LogMismatch find_log_mismatch(const Replica& replica, const wal::Wal& log,
   } else if (const auto* append = std::get_if<raft::AppendRequest>(&message.body)) {
     differs = contradicts_commit(replica, log, *append);
   } else if (const auto* read = std::get_if<raft::ReadIndexReply>(&message.body)) {
-    // A leader answers only with an entry of its own term.
+    // A read index always points to an entry of the leader's own term.
     differs = contradicts_commit(replica, log, read->index, message.term);
   }
   return differs ? LogMismatch::kDifferentEntries : LogMismatch::kNone;

@@ -1,5 +1,5 @@
-// Finds in a leader's message the proof that a disk was rolled back, before the Raft core acts on
-// it.
+// Detects from a leader's message that a disk was rolled back, before the Raft core handles the
+// message.
 #pragma once
 
 #include "kv/replica/replica.h"

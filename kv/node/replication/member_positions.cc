@@ -64,7 +64,7 @@ void MemberPositions::heard(raft::NodeId from, const std::vector<PositionReport>
   for (const PositionReport& report : reports) {
     if (replicas_.find(report.group) == nullptr) continue;
     Member& member = groups_[report.group].members[from];
-    // A restart may lower a member's commit index, but it takes nothing from its log.
+    // Never lower `stored`: a restart may lower a member's commit index, but loses no entries.
     member.stored = member.heard_at ? std::max(member.stored, report.stored) : report.stored;
     member.applied = report.applied;
     member.heard_at = runtime_.now();

@@ -1,6 +1,6 @@
-// Knows how far the other members of each group have come. Every replica tells all others, so a
-// follower can keep the log for an absent member, and has it if it becomes the leader. Positions
-// are hints: they decide only what is kept and how fast it is sent.
+// Tracks the log positions of each group's other members. Every replica reports to all others, so a
+// follower can retain the entries that an absent member needs, in case it becomes the leader.
+// Positions are hints: they decide only what is retained and how fast it is sent.
 #pragma once
 
 #include <cstdint>
@@ -29,16 +29,16 @@ struct PositionReport {
 
 class MemberPositions {
  public:
-  /// A replica reports again when it has applied so many more bytes of the log.
+  /// A replica reports its position each time that it has applied this many bytes of the log.
   static constexpr std::uint64_t kReportEveryBytes = 64u << 10;
 
   struct Member {
-    /// Until the member is heard, this is where the log here began.
+    /// The member's PositionReport::stored. Before its first report, the start of the local log.
     raft::Index stored = 0;
     raft::Index applied = 0;
     std::optional<Micros> heard_at{};
-    raft::Index told = 0;          // the applied index here, as the member knows it
-    std::uint64_t told_nonce = 0;  // of the member's boot that was told
+    raft::Index told = 0;          // the local applied index that was last sent to the member
+    std::uint64_t told_nonce = 0;  // identifies the member's process that received `told`
   };
   using Members = std::map<raft::NodeId, Member>;
 
@@ -48,7 +48,7 @@ class MemberPositions {
 
   /// Notes the position and the configuration of the replica here. Returns the other members.
   const Members& follow(raft::GroupId group, const raft::Status& status);
-  /// Reports what follow() has noted to the members that do not know it.
+  /// Sends the local positions recorded by follow() to the members that do not have them yet.
   void tell();
   void heard(raft::NodeId from, const std::vector<PositionReport>& reports);
   /// Returns what the member has applied, if it has reported lately.
@@ -57,8 +57,8 @@ class MemberPositions {
  private:
   struct Positions {
     PositionReport own;
-    raft::Index counted = 0;             // up to which `unreported_bytes` are summed
-    std::uint64_t unreported_bytes = 0;  // applied since `own`
+    raft::Index counted = 0;             // the index up to which `unreported_bytes` is summed
+    std::uint64_t unreported_bytes = 0;  // log bytes applied since `own` was updated
     Members members;
   };
 

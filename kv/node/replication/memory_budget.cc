@@ -26,7 +26,7 @@ void MemoryBudget::look() {
   upkeep_.trim_logs();
   const std::uint64_t size = runtime_.options().storage_bytes_max, files = file_bytes();
   is_overfull_ = is_overfull_ && exceeds_size();
-  // Values that compress well take less than their own size.
+  // Check the stored size too, because compressed values take less than live_bytes() counts.
   const bool may_be_full = files + storage_.engine().metrics().unflushed_bytes >= size / 2;
   disk_.set_full(is_overfull_ || (may_be_full && live_bytes() >= size / 2));
   const bool has_grown =

@@ -1,6 +1,6 @@
-// Keeps a lone store in memory within Options::storage_bytes_max. Its files have no hard limit, so
-// no space is reserved. The store is full when its keys and values take half of the size, or when
-// its files, not counting dead values, exceed the size just after a compaction.
+// Keeps a single-node in-memory store within Options::storage_bytes_max. Its files have no hard
+// limit, so no space is reserved. The store is full when its keys and values take half of that
+// size, or when its files, not counting dead values, exceed it just after a compaction.
 #pragma once
 
 #include <cstdint>
@@ -14,7 +14,7 @@
 
 namespace cairn::kv {
 
-/// This class does nothing for other stores.
+/// Does nothing unless the store is a single node in memory.
 class MemoryBudget {
  public:
   MemoryBudget(const Lifecycle& life, NodeRuntime& runtime, DiskGuard& disk, NodeStorage& storage,
@@ -46,9 +46,10 @@ class MemoryBudget {
   Upkeep& upkeep_;
   Compaction& compaction_;
 
-  std::uint64_t logged_at_look_ = 0, logged_at_compaction_ = 0;  // bytes of the log so far
+  /// The total bytes written to the log, as of the last look() and the last compaction.
+  std::uint64_t logged_at_look_ = 0, logged_at_compaction_ = 0;
   bool is_overfull_ = false;  // The files have exceeded the size since the last compaction.
-  Micros next_attempt_{0};    // at compacting the files to below the size
+  Micros next_attempt_{0};    // when an overfull store is compacted again
 };
 
 }  // namespace cairn::kv

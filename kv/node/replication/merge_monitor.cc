@@ -20,7 +20,7 @@ constexpr std::uint64_t kStuckBufferSeconds = 200;
 constexpr Micros kStuckLeaderGivesWayAfter = std::chrono::seconds{10};
 /// Others stop waiting for a leader that has been stuck this long, or it would stop all partitions.
 constexpr Micros kStuckLeaderAwaitedFor = std::chrono::seconds{20};
-/// A node that was outrun serves its own reads again once it has had no limit for this long.
+/// A node that fell behind serves reads itself again after this long without a rate limit.
 constexpr Micros kRecoveredAfter = std::chrono::milliseconds{500};
 constexpr double kWritesAveragedOverSeconds = 0.2;
 

@@ -1,6 +1,6 @@
-// Knows how fast the databases of this node and of its followers can take writes. A node whose
-// merges are behind tells the leaders of its replicas, and a leader keeps to the limits of the
-// nodes that it needs.
+// Tracks the write rates that the databases of this node and its followers can sustain. A node
+// whose compactions (merges) are behind reports a rate limit to its leaders, and each leader obeys
+// the limits of the nodes that it depends on.
 #pragma once
 
 #include <cstdint>
@@ -54,11 +54,11 @@ class MergeMonitor {
   void count(std::uint64_t bytes);
   void heard(NodeNumber from, const WriteRateReport& report);
 
-  /// Returns the limit on this node's total writes that a group led here has to keep: the lowest
-  /// among the nodes that the group needs. Those are this node, a majority, and each member that
-  /// leads another partition, since a blocked apply thread would stop that partition.
+  /// Returns the limit on this node's total write rate for a group led here: the lowest limit among
+  /// the nodes that the group needs. Those are this node, a majority, and each member that leads
+  /// another partition, since a blocked apply thread would stop that partition.
   [[nodiscard]] std::optional<WriteLimit> limit_of(const Replica& leader) const;
-  /// Returns what each leader may write to this node a second, or nothing if there is no limit.
+  /// Returns the bytes a second that each leader may write to this node, or nullopt for no limit.
   [[nodiscard]] std::optional<std::uint64_t> own_rate() const { return own_rate_; }
   [[nodiscard]] std::uint64_t backlog_bytes() const { return backlog_bytes_; }
   /// Says whether other nodes write faster than the replicas here can apply.
@@ -88,12 +88,12 @@ class MergeMonitor {
   Router& router_;
 
   MergePace pace_;
-  std::optional<std::uint64_t> own_rate_;  // for each leader
-  std::map<NodeNumber, PeerRate> peers_;   // those that have a limit
+  std::optional<std::uint64_t> own_rate_;  // bytes a second allowed to each leader
+  std::map<NodeNumber, PeerRate> peers_;   // only the peers that have a rate limit
   std::uint64_t backlog_bytes_ = 0, written_bytes_ = 0, counted_since_tick_ = 0;
   double written_per_second_ = 0;
   Micros measured_at_{0}, told_at_{0};
-  std::optional<Micros> stuck_since_;  // since when the node has taken next to no writes
+  std::optional<Micros> stuck_since_;  // since when the rate limit has been close to zero
   bool told_limit_ = false, outrun_ = false;
 };
 

@@ -10,7 +10,7 @@ namespace cairn::kv {
 namespace {
 
 constexpr int kPassesMax = 8;
-/// A member is sent no more of the archive while it has this share of `memory_bytes` to apply.
+/// A member gets no archived entries while its apply backlog exceeds this share of `memory_bytes`.
 constexpr std::uint64_t kUnappliedShare = 4, kUnappliedBytesMin = 1u << 20;
 
 std::vector<raft::Entry> raft_entries(std::vector<wal::LogEntry> stored) {
@@ -42,7 +42,7 @@ void RaftDriver::process_ready() {
   if (proposal_batcher_.looks_again()) await_writers();
   if (paced && proposal_batcher_.holds_back()) await_next_round(interval);
   std::move(persists.begin(), persists.end(), std::back_inserter(written_));
-  // With pacing, wait for no other leader: batches that leave by the clock are not in step.
+  // With pacing, sync without waiting for other leaders: their timed batches are not aligned.
   if (paced || log_batcher_.complete(written_.size()))
     commit_written();
   else if (log_batcher_.begins_to_wait())
@@ -61,8 +61,8 @@ void RaftDriver::run_straight(const std::function<void()>& submit) {
   if (pump_scheduled_) process_ready();
 }
 
-/// Takes the steps that would be a task each. The replica stays dirty, so process_ready() goes on
-/// from any step that cannot be taken at once.
+/// Logs, commits and applies a write inline, instead of posting a task for each step. The replica
+/// stays dirty, so process_ready() resumes at any step that cannot run at once.
 void RaftDriver::commit_and_apply(Replica& replica) {
   release_writes(Micros{0});
   replica.pump(written_);
@@ -78,7 +78,7 @@ void RaftDriver::commit_and_apply(Replica& replica) {
 void RaftDriver::release_writes(Micros interval) {
   const bool paced = interval.count() != 0 && proposal_batcher_.gathers();
   const bool due = paced && write_pace_.is_due(runtime_.now(), interval);
-  // Writes that wait for neither a sync nor a peer gain nothing by waiting for each other.
+  // Do not batch without peers or syncs: the writes would have no cost to share.
   const bool shares_nothing =
       runtime_.seams().transport == nullptr && runtime_.options().storage != Storage::kDurable;
   for (const raft::GroupId group : proposal_batcher_.begin_turn(due || shares_nothing))
@@ -112,7 +112,7 @@ void RaftDriver::schedule_ready() {
 }
 
 void RaftDriver::commit_written() {
-  if (life_.withdrawn()) written_.clear();  // a withdrawn node acknowledges nothing
+  if (life_.withdrawn()) written_.clear();  // a faulted node acknowledges nothing
   if (written_.empty() || life_.ended()) return;
   log_batcher_.left();
   auto persists = std::make_shared<std::vector<PersistUnderWay>>(std::exchange(written_, {}));
@@ -178,8 +178,8 @@ void RaftDriver::read_log(Replica& replica, const raft::LogRead& read) {
   };
   if (read.from > std::min(archive_.end(group), storage_.wal().start(group)))
     return storage_.wal().read(group, read.from, read.to, read.max_bytes, runtime_.guard(was_read));
-  // A member acknowledges entries before it applies them, so its own log would take in the whole
-  // archive. The core repeats a read that gets no answer.
+  // Drop the read while the member has much to apply; the core retries it. A member acknowledges
+  // entries before it applies them, so its log would otherwise grow by the whole archive.
   const raft::Index applied = positions_.applied(group, read.peer).value_or(read.from);
   if (archive_.bytes_between(group, applied, read.from - 1) <=
       std::max(runtime_.options().memory_bytes / kUnappliedShare, kUnappliedBytesMin))
@@ -216,14 +216,14 @@ void RaftDriver::await_writers() {
 
 void RaftDriver::await_peers() {
   runtime_.set_timer(4 * proposal_batcher_.moment(), [this, batch = log_batcher_.number()] {
-    process_ready();  // takes along what has just arrived
+    process_ready();  // adds the entries that have just arrived to the batch
     if (log_batcher_.number() == batch) commit_written();
   });
 }
 
 void RaftDriver::log_committed(std::vector<PersistUnderWay> persists) {
   pump_scheduled_ = true;              // process_ready() follows below
-  for (PersistUnderWay& p : persists)  // a retiring replica promises nothing any more
+  for (PersistUnderWay& p : persists)  // A replica that is being retired must acknowledge nothing.
     if (replicas_.find(p.replica->group()) == p.replica)
       p.replica->persisted(p.token, std::move(p.messages_after));
   process_ready();

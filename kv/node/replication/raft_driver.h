@@ -1,5 +1,5 @@
-// Drives the Raft cores. In each turn of the event loop it carries out what the cores of all
-// replicas ask for, with one commit of the log and one frame per peer for all of them.
+// Drives the Raft cores. Each turn of the event loop handles the pending output of all replicas,
+// with a single log commit and a single frame per peer.
 #pragma once
 
 #include <cstddef>
@@ -49,13 +49,13 @@ class RaftDriver final : public ReplicaHost {
         positions_(positions) {}
   void set_groups(std::size_t count) { is_dirty_.resize(count); }
 
-  /// Carries out now what the cores ask for.
+  /// Handles the Raft cores' pending output now: log writes, messages and entries to apply.
   void process_ready();
   /// Runs process_ready() after the tasks that are queued on the event loop.
   void schedule_ready();
   /// See Node::run_straight().
   void run_straight(const std::function<void()>& submit);
-  /// Makes what the replicas have written durable, and then tells them.
+  /// Syncs the replicas' pending log writes, and then notifies the replicas.
   void commit_written();
   /// Notes that a peer's entries will be written in the next turn of the loop, so that other writes
   /// can share the sync.
@@ -101,7 +101,7 @@ class RaftDriver final : public ReplicaHost {
   bool takes_plain_batches(raft::GroupId group) const override {
     return storage_.has_engine() && storage_.engine().takes_plain_batches(group);
   }
-  /// Two groups are a single partition, because one group holds the metadata.
+  /// Compares with 2 because one of the groups holds the metadata and is not a partition.
   bool has_several_partitions() const override { return is_dirty_.size() > 2; }
   RevisionClock* shared_revisions() override { return &shared_revisions_; }
   std::uint64_t date_ms() const override { return runtime_.cluster_clock().confirmed_date_ms(); }
@@ -111,15 +111,15 @@ class RaftDriver final : public ReplicaHost {
   }
 
   void commit_and_apply(Replica& replica);
-  /// Decides whether the gathered writes leave in this turn of the loop. `interval` is their
-  /// round_interval().
+  /// Decides whether the batched writes are proposed in this turn of the event loop. `interval` is
+  /// the result of round_interval().
   void release_writes(Micros interval);
   void await_next_round(Micros interval);
-  /// Waits a moment for the next writes of the clients that were just answered. It uses a timer,
-  /// because a busy loop would take the processor from them.
+  /// Waits briefly for the next writes of the clients that were just answered. It uses a timer,
+  /// because spinning would take the CPU from those clients.
   void await_writers();
-  /// Waits about half a round for the entries of other leaders. A leader that takes longer is out
-  /// of step.
+  /// Delays the log sync by about half a commit round, so that other leaders' entries can share it.
+  /// A leader that takes longer is out of step, and is not waited for.
   void await_peers();
   void log_committed(std::vector<PersistUnderWay> persists);
 

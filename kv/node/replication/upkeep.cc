@@ -21,22 +21,22 @@ constexpr std::uint64_t kCompactionStepBytes = 32u << 20;
 /// Extra spare segments for a busy log. With the two that a log always keeps, they match the
 /// segments that one flush frees.
 constexpr unsigned kExtraSpares = 2;
-/// Any follower that is heard may hold the log at up to this many times `log_bytes_kept`.
+/// Any active follower may delay trims until the log is this many times `log_bytes_kept`.
 constexpr std::uint64_t kPinnedLogFactor = 4;
 /// The log's index takes this much memory for each entry.
 constexpr std::uint64_t kIndexBytesPerEntry = 24;
 constexpr Micros kStragglesAfter = std::chrono::seconds{5};
-/// A follower has caught up once it lacks less than either of these.
+/// A follower has caught up once it lags by less than this time or this many bytes.
 constexpr Micros kCaughtUpLag = std::chrono::seconds{1};
 constexpr std::uint64_t kCaughtUpBytes = 256u << 10;
 constexpr FeatureLevel kLogArchiveLevel = kEighthLevel;
-/// The log is clearly cheaper than a snapshot while the partition is so many times as large.
+/// Catch-up uses the log, not a snapshot, if the partition is this many times the missing bytes.
 constexpr std::uint64_t kSnapshotDearerFactor = 4;
-/// Entries that a member needs only for a moment are not worth copying.
+/// Entries are archived only after being held this long; a brief need is not worth the copy.
 constexpr Micros kArchivedAfter = std::chrono::seconds{2};
 constexpr Micros kPartitionMeasuredEvery = std::chrono::seconds{2};
 constexpr Micros kUnwrittenAfter = std::chrono::seconds{1};
-/// A step of a removal takes about this much of the write buffer.
+/// One step of remove_old_states() uses about this much of the write buffer.
 constexpr std::uint64_t kRemovalStepBytes = 128u << 10;
 constexpr Micros kRemovalRestMax = std::chrono::milliseconds{200};
 /// At most this much of the log is applied again after a crash.
@@ -45,7 +45,7 @@ constexpr std::uint64_t kUnflushedBytesMax = 128ull << 20;
 /// but a damaged database can be rebuilt from a log that was never trimmed.
 constexpr std::uint64_t kIdleLogBytesMax = 16ull << 20;
 
-/// A limit that has its default value adapts to the situation. Any other value holds as it is set.
+/// Says whether an option has its default value. Only then may the limit adapt automatically.
 bool has_default(const Options& options, std::uint64_t Options::*limit) {
   return options.*limit == Options().*limit;
 }
@@ -91,7 +91,7 @@ Upkeep::Upkeep(const Lifecycle& life, NodeRuntime& runtime, const Membership& me
 
 bool Upkeep::storage_is_sound() {
   if (!storage_.has_engine() || life_.withdrawn() || storage_.engine_damaged()) return false;
-  // A compaction may have failed while nobody wrote.
+  // Poll for a failure, because a compaction may have failed with no write to report it.
   if (!storage_.engine().metrics().failed) return true;
   storage_.engine_failed("could not write its tables");
   return false;
@@ -123,7 +123,7 @@ void Upkeep::trim_and_flush() {
   const EngineMetrics metrics = storage_.engine().metrics();
   if (std::exchange(applied_entries_, metrics.applied_entries) != metrics.applied_entries)
     applied_at_ = runtime_.now();
-  // The default rate of snapshots is there only to spare the writes.
+  // Lift the default rate limit on snapshots while there are no writes for it to protect.
   const bool is_lifted =
       !is_written_to() && has_default(runtime_.options(), &Options::snapshot_bytes_per_second);
   outbox_.set_rate(is_lifted ? 0 : runtime_.options().snapshot_bytes_per_second);
@@ -138,7 +138,7 @@ void Upkeep::trim_and_flush() {
   if (!busy) storage_.engine().database().free_spare_memory();
   storage_.wal().keep_extra_spares(has_room && busy ? kExtraSpares : 0);
   if (disk_.low()) storage_.wal().release_dead_segments();
-  // Shrinking needs at most the room of one segment, and may free the room that a merge lacks.
+  // Shrink the log even on a full disk: that needs at most a segment, and may unblock compactions.
   const bool lets_shrink = disk_.lets_merge() || disk_.lets_start();
   if (disk_.low() ? lets_shrink : disk_monitor_.space() && !busy) storage_.wal().shrink();
   // Force a merge on a full disk. Deleted keys free their room only in a merge, which LevelDB would
@@ -150,7 +150,7 @@ void Upkeep::trim_and_flush() {
 void Upkeep::drop_flushed_log() {
   archive_.drop_if([](raft::GroupId) { return true; });
   for (const auto& [group, replica] : replicas_) {
-    // The database may hold a snapshot that has not replaced the log yet.
+    // Stop at the core's applied index: an installed snapshot may not have reset the log yet.
     const raft::Index to = std::min(storage_.flushed(group), replica->core().status().applied);
     if (const auto term = storage_.wal().term_at(group, to)) storage_.wal().trim(group, to, *term);
   }
@@ -163,7 +163,7 @@ Compaction::Needs Upkeep::compaction_needs() {
     if (!disk_.low() || disk_.lets_merge()) return std::nullopt;
     return Error(Errc::kDiskFull, "the disk is too full to merge tables: free some space first");
   };
-  // Count what the flush frees in the size before the pass: it already removes dead value files.
+  // Add what the flush frees to `bytes_before`, since the flush already removes dead value files.
   const auto collected_before = std::make_shared<std::uint64_t>();
   needs.flush = [this, collected_before](std::function<void(bool)> done) {
     *collected_before = collected_value_bytes(storage_.engine());
@@ -191,7 +191,7 @@ Compaction::Needs Upkeep::compaction_needs() {
 
 void Upkeep::remove_old_states() {
   if (maintenance_under_way_) return;
-  // An idle store without peers should not need its apply thread.
+  // An idle store without peers checks only this often, so that its apply thread can sleep.
   constexpr Micros kIdleMaintenanceEvery = std::chrono::minutes{1};
   const EngineMetrics metrics = storage_.engine().metrics();
   const std::pair work(metrics.written_bytes, metrics.unflushed_bytes);
@@ -214,8 +214,8 @@ void Upkeep::remove_old_states() {
       });
 }
 
-/// Writers keep half of the apply thread, and half of what the merges allow. Deletions take space
-/// before they free any, so they do not hurry where no merge has room.
+/// The pause leaves writers half of the apply thread and half of the allowed write rate. Deletions
+/// use space before they free any, so they wait for the next tick if no compaction has room.
 std::optional<Micros> Upkeep::rest_after_removal(Micros took) {
   if (!life_.works() || (disk_.low() && !disk_.lets_merge())) return std::nullopt;
   merges_.tick();
@@ -240,8 +240,8 @@ bool Upkeep::flush_is_due(const EngineMetrics& metrics) {
          (disk_.low() && disk_.deletes_wait(metrics.deletes, now));
 }
 
-/// The room leaves a margin, so that the log is trimmed before writes are refused, although the
-/// disk guard's line rises until the next flush. Unknown free space counts as none.
+/// Measures a group's log. KeptLog::room leaves a margin so that the log is trimmed before writes
+/// are refused, although DiskGuard::line() rises until the next flush. Unknown free space is 0.
 Upkeep::KeptLog Upkeep::look_at_log(const Replica& replica) {
   KeptLog log{replica.group(), replica.core().status()};
   const raft::Index indexed_from = storage_.wal().start(log.group);
@@ -329,7 +329,8 @@ void Upkeep::follow_followers(const Replica& replica, const KeptLog& log) {
 }
 
 raft::Index Upkeep::applied_by(raft::GroupId group, const raft::PeerStatus& peer) const {
-  constexpr std::uint64_t kEntriesEnough = 4096;  // Even empty ones exceed the bytes below.
+  // Bounds the entries to measure: this many exceed the byte limit below even if they are empty.
+  constexpr std::uint64_t kEntriesEnough = 4096;
   const raft::Index applied = positions_.applied(group, peer.id).value_or(peer.match);
   const bool is_near =
       applied >= storage_.wal().start(group) &&
@@ -378,7 +379,7 @@ raft::Index Upkeep::spare_followers(const KeptLog& log, raft::Index to) {
     Follower& follower = groups_[group].followers[peer.id];
     const bool advances = follower.catch_up.advances(runtime_.now());
     const std::optional<raft::Index> served = served_from(peer, log.start);
-    // A moment of silence must not undo a long catch-up.
+    // Keep `needed` through a brief silence, so that a trim does not undo a long catch-up.
     if (peer.recently_active || !advances)
       follower.needed = follower.is_behind ? served : std::nullopt;
     const raft::Index needed =
@@ -392,7 +393,7 @@ raft::Index Upkeep::spare_followers(const KeptLog& log, raft::Index to) {
   return spared;
 }
 
-/// The archive takes at most half of the room for them, since they may never return.
+/// The archive uses at most half of the free space for absent members, which may never return.
 raft::Index Upkeep::spare_absent_members(const KeptLog& log, raft::Index to) {
   if (!may_archive()) return to;
   const raft::Index indexed_from = storage_.wal().start(log.group);

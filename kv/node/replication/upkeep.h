@@ -38,21 +38,21 @@ class Upkeep {
   [[nodiscard]] bool storage_is_sound();
   void trim_and_flush();
   void trim_logs();
-  /// Trims all that is flushed from the log of a node whose database has failed for lack of room.
-  /// That node applies no deletes, so it would otherwise wait for room that it holds itself.
+  /// Trims all flushed entries from the log after the database has failed on a full disk. The node
+  /// applies no deletes then, so it would otherwise wait for space that its own log occupies.
   void drop_flushed_log();
   /// Supplies the steps of a compaction on demand.
   [[nodiscard]] Compaction::Needs compaction_needs();
   /// Removes the states that snapshots have replaced or that have moved away, in bounded steps.
   void remove_old_states();
 
-  /// A follower that does not catch up as things stand.
+  /// A follower that will not catch up at the unthrottled write rate.
   struct Straggler {
     raft::GroupId group = 0;
     raft::NodeId member = raft::kNobody;
     CatchUp::Rates rates;
     bool lacks_room = false;                   // The entries that it needs had to be trimmed.
-    std::optional<std::uint64_t> write_limit;  // the bytes a second at which it does catch up
+    std::optional<std::uint64_t> write_limit;  // the write rate (bytes/s) that lets it catch up
   };
   [[nodiscard]] std::vector<Straggler> stragglers() const;
 
@@ -60,26 +60,26 @@ class Upkeep {
   struct Follower {
     CatchUp catch_up;
     Micros followed_since{0};
-    /// It was away or far behind, and has not caught up since. Writers wait for no other follower.
+    /// The follower is catching up after an absence or a long lag. Only then are writers throttled.
     bool is_returning = true;
     bool is_behind = false;
     bool lacks_room = false;
-    /// The index after which it needed the log when it was last heard, if it was behind then.
+    /// If the follower was behind at its last contact, the index after which it needed entries.
     std::optional<raft::Index> needed;
   };
   struct GroupUpkeep {
     std::map<raft::NodeId, Follower> followers;  // while the group is led here
-    std::optional<Micros> held_since;            // for a member, beyond the limits
+    std::optional<Micros> held_since;  // since when a member has needed entries beyond the limits
     std::optional<Micros> measured_at;
     std::uint64_t partition_bytes = 0;
   };
-  /// A group's log, with its archive, as one trim finds it.
+  /// The extent and size of a group's log and archive, measured at the start of trim().
   struct KeptLog {
     raft::GroupId group = 0;
     raft::Status status;
     raft::Index start = 0;
     std::uint64_t bytes = 0, entry_bytes = 0;
-    std::uint64_t room = 0;  // the bytes by which it may grow
+    std::uint64_t room = 0;  // the bytes by which the log may still grow
   };
 
   [[nodiscard]] bool may_archive() const;
@@ -92,13 +92,13 @@ class Upkeep {
   void follow_followers(const Replica& replica, const KeptLog& log);
   void follow(const Replica& replica, const KeptLog& log, const raft::PeerStatus& peer,
               Follower& follower);
-  /// Returns what the follower has applied if that is much less than its match, or else the match.
+  /// Returns the follower's match index, or its applied index if that is much lower.
   [[nodiscard]] raft::Index applied_by(raft::GroupId group, const raft::PeerStatus& peer) const;
   /// Returns the highest index up to `to` that no follower needs any more. A long log is kept only
   /// for followers that advance or get a snapshot, and while there is room.
   [[nodiscard]] raft::Index spare_followers(const KeptLog& log, raft::Index to);
-  /// Does the same on every replica for members that may be away, while the entries that they lack
-  /// are clearly cheaper than a snapshot.
+  /// Lowers the trim index `to` to keep the entries that absent members lack, while those are
+  /// clearly cheaper than a snapshot. Unlike spare_followers(), it also works on followers.
   [[nodiscard]] raft::Index spare_absent_members(const KeptLog& log, raft::Index to);
   /// Moves the entries up to `upto` that are held for a member into the archive.
   void archive_held(const KeptLog& log, raft::Index start, raft::Index upto);
@@ -124,7 +124,7 @@ class Upkeep {
   std::uint64_t written_at_flush_ = 0;  // the engine's written bytes when a flush was last due
   std::map<raft::GroupId, GroupUpkeep> groups_;
   std::uint64_t applied_entries_ = 0;
-  Micros applied_at_{0};  // when that count last changed
+  Micros applied_at_{0};  // when `applied_entries_` last changed
   GarbageManager garbage_{life_, runtime_, disk_, storage_};
   bool maintenance_under_way_ = false;
   /// When the engine last had nothing to remove, and how much it had written and flushed by then.

@@ -1,4 +1,4 @@
-// How a node warns of credentials that run out.
+// The wording of a node's warnings about credentials that expire.
 #pragma once
 
 #include <chrono>

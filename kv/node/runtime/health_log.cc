@@ -64,7 +64,7 @@ std::string group_list(const std::vector<raft::GroupId>& groups, const Partition
   for (const raft::GroupId group : groups) {
     if (group == kMetadataGroup) continue;
     const std::uint32_t partition = map.partition_of_group(group);
-    // A partition that has just left the map keeps its number.
+    // A group that has just left the partition map is shown under its former number.
     numbers.push_back(partition != kNoPartition ? partition : partition_in(group));
   }
   std::sort(numbers.begin(), numbers.end());

@@ -19,7 +19,7 @@
 
 namespace cairn::kv {
 
-/// A node's surroundings at one moment.
+/// A sample of a node's peers, leaders and clock.
 struct HealthFacts {
   struct Peer {
     NodeNumber node = 0;

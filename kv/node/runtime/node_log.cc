@@ -40,8 +40,8 @@ bool NodeLog::is_due(std::string& text) {
   return true;
 }
 
-/// Bounds the table, which grows with texts that contain numbers. It first drops the texts that are
-/// due again and have no repeats to report, since that loses nothing.
+/// Bounds `said_`, which grows with texts that contain numbers. It first drops the texts that are
+/// no longer suppressed and have no repeats to report, since that loses nothing.
 void NodeLog::forget_old(Micros now) {
   std::erase_if(said_, [now](const auto& one) {
     return one.second.again_at <= now && one.second.left_out == 0;

@@ -1,5 +1,5 @@
-// What every part of a node may use: seams, options and log lines. It also keeps callbacks from
-// reaching a node that no longer exists.
+// What all components of a node share: injected dependencies (NodeSeams), options and logging. It
+// also keeps callbacks from running after the node is destroyed.
 #pragma once
 
 #include <cstdint>
@@ -34,7 +34,7 @@ class NodeRuntime final : public Runtime {
   [[nodiscard]] const std::string& etcd_address() const {
     return options_.etcd_advertise.empty() ? options_.etcd : options_.etcd_advertise;
   }
-  /// It is the cluster's date. Ages and timeouts go by now().
+  /// Returns the wall-clock time that the cluster agrees on. Use now() for ages and timeouts.
   [[nodiscard]] std::uint64_t date_ms() const { return cluster_clock_.date_ms(); }
   [[nodiscard]] ClusterClock& cluster_clock() { return cluster_clock_; }
   [[nodiscard]] const ClusterClock& cluster_clock() const { return cluster_clock_; }

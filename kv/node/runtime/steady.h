@@ -44,7 +44,7 @@ class Steady {
   static constexpr Micros kHoldMax = std::chrono::minutes{1};
 
   T value_;
-  std::optional<Micros> since_;  // when the value began; empty before the first look
+  std::optional<Micros> since_;  // when the value began; empty before the first look() call
   std::optional<T> next_;
   Micros next_since_{0};
   const Micros least_;

@@ -1,5 +1,5 @@
-// The node's alarm clock. It wakes the node for the next tick that somebody needs, and lets it
-// sleep through the others.
+// The node's tick timer. It wakes the node for the next tick that has work to do, and skips the
+// idle ticks.
 #pragma once
 
 #include <cstdint>

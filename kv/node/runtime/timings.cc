@@ -57,7 +57,7 @@ const char* kind_of(const Command& command) {
 }
 
 Timed timed_request(const Request& request) {
-  // An admin call counts as waiting: it takes as long as its job does, whatever the node's speed.
+  // Admin calls count as waiting, not as slow: their duration depends on the job, not on the node.
   return {.kind = name_of(request),
           .explain = asks_to_explain(request),
           .waits = wait_of(request).count() > 0 || subject_of(request) != Subject::kData};

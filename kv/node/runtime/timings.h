@@ -30,7 +30,7 @@ struct Timed {
   const char* kind = "";
   bool explain = false;
   raft::GroupId group = 0;  // if 0, the partition of the request's last step is reported
-  bool waits = false;       // for a lock or for events, which does not make it slow
+  bool waits = false;       // The request waits for a lock or events, which does not count as slow.
   TraceId trace_id{};
 };
 
@@ -56,16 +56,16 @@ class Timings {
       if (what.explain || took > slow_after_)
         if (TimingPtr timing = conclude(what, begun, took, failure_in(result)))
           attach(std::move(timing), result);
-      const TraceContext::Scope hidden(&runtime_.trace(),
-                                       nullptr);  // from new requests in `inner`
+      // Hide these spans from any new requests that `inner` starts.
+      const TraceContext::Scope hidden(&runtime_.trace(), nullptr);
       inner(std::move(result));
     };
   }
-  /// Times a command, whose answer has no place for its timing.
+  /// Times a command. `done` gets the timing separately, because Answer has no field for it.
   [[nodiscard]] Callback<Answer> explained(const Timed& what,
                                            std::function<void(Result<Answer>, TimingPtr)> done);
 
-  /// Keeps a slow read that another thread has made just now.
+  /// Records a slow read that another thread has just served.
   void note_slow_read(const Timed& what, ReadPath path, Micros took);
 
   void set_slow_after(Micros time) { slow_after_ = time; }
@@ -83,7 +83,7 @@ class Timings {
   };
 
   void keep(const Slow& request);
-  /// Keeps the request if it was slow. Returns null unless it asked for an explanation.
+  /// Records the request if it was slow. Returns its timing if `what.explain` is set, or else null.
   [[nodiscard]] TimingPtr conclude(const Timed& what, Micros begun, Micros took,
                                    std::optional<Errc> failure);
 
