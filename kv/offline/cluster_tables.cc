@@ -41,7 +41,7 @@ Result<QuotaRecords> untagged_quotas(const ForcedGroup& group) {
 
 Result<ClusterTables> ClusterTables::read(const ForcedGroups& groups, const PartitionMap& map) {
   ClusterTables tables;
-  const ForcedGroup* newest = nullptr;  // among groups with keys; the others hear of no change
+  const ForcedGroup* newest = nullptr;  // among groups with keys, since the others get no updates
   for (const auto& [id, group] : groups) {
     const Engine& engine = group.engine();
     const OwnershipPtr state = group.ownership();
@@ -66,8 +66,8 @@ Result<ClusterTables> ClusterTables::read(const ForcedGroups& groups, const Part
   return tables;
 }
 
-/// A new quota has no share in this group, so the first write that needs a share has the quota
-/// divided anew.
+/// The group gets no share of a new quota. The first write that needs a share causes the quota to
+/// be redistributed among the partitions.
 Result<void> ClusterTables::give_to(ForcedGroup& group, bool is_new) const {
   using Kind = QuotaCommand::Kind;
   std::vector<Command> commands;

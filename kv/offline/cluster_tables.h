@@ -1,5 +1,5 @@
-// The state that all partitions must agree on, and that a partition lacks after it has begun anew:
-// users and their rights, the window of history, quotas, and the branches of leases.
+// The state that all partitions must agree on, and that a recreated partition lacks: users and
+// their rights, the history window, quotas, and the per-partition records (branches) of leases.
 #pragma once
 
 #include <optional>
@@ -14,23 +14,23 @@ namespace cairn::kv {
 
 class ClusterTables {
  public:
-  /// Collects the newest version of each that any of the groups has.
+  /// Reads the newest access policy, history settings and quotas that any of the groups has.
   [[nodiscard]] static Result<ClusterTables> read(const ForcedGroups& groups,
                                                   const PartitionMap& map);
-  /// Gives a new group all of this state, and any other group what it lacks.
+  /// Writes the policy, history settings and quotas to a group: all if `is_new`, or what it lacks.
   [[nodiscard]] Result<void> give_to(ForcedGroup& group, bool is_new) const;
 
  private:
   Policy policy_;
-  std::optional<HistorySettings> history_;  // if a request has chosen them
+  std::optional<HistorySettings> history_;  // empty unless a request has set them
   /// The quotas without a {tag}, which every partition has. It is unset if no group has keys.
   std::optional<QuotaRecords> quotas_;
 };
 
-/// Returns the leases with a branch in this group that lives as long as its home.
+/// Returns the leases whose record (branch) in this group lasts until their home partition ends it.
 [[nodiscard]] Result<std::vector<LeaseId>> following_branches(const Engine& engine,
                                                               raft::GroupId group);
-/// Ends each branch whose home lacks the lease, and registers the other branches with their homes.
+/// Ends each lease branch whose home partition lacks the lease, and registers the others there.
 [[nodiscard]] Result<void> reunite_leases(ForcedGroups& groups);
 
 }  // namespace cairn::kv

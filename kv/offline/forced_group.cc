@@ -17,8 +17,8 @@ namespace {
 using Step = HandoverCommand::Kind;
 
 constexpr std::size_t kForcedChunkBytes = 1u << 20;
-/// Bounds the attempts at a freeze. Each counts some more of the keys under quotas, and far fewer
-/// attempts than this suffice.
+/// Bounds the retries of a kFreeze step. Each retry counts more of the keys under quotas, and far
+/// fewer retries than this suffice.
 constexpr unsigned kForcedFreezesMax = 1u << 20;
 
 }  // namespace
@@ -38,7 +38,7 @@ Result<std::vector<Answer>> ForcedGroup::submit(const std::vector<Command>& comm
   if (commands.empty()) return answers;
   std::vector<ApplyItem> items;
   for (const Command& command : commands) {
-    clock_ = (clock_ | 1) + 1;  // Odd revisions are for decisions.
+    clock_ = (clock_ | 1) + 1;  // Odd revisions are reserved for transaction decisions.
     const raft::Entry entry{++index_, term_, raft::EntryKind::kCommand,
                             make_entry({clock_}, encode_command(command))};
     if (logged_ == Logged::kYes)
@@ -74,7 +74,7 @@ Result<void> ForcedGroup::raise_level(FeatureLevel level) {
   return without_value(submit({raise}));
 }
 
-/// A command without an epoch is for the handover in progress.
+/// Applies one handover command. A command without an epoch refers to the handover in progress.
 Result<HandoverStatus> ForcedGroup::step(HandoverCommand command) {
   if (command.epoch == 0 && command.kind != Step::kCleanUp) {
     command.epoch = ownership()->handover.epoch;
@@ -108,8 +108,8 @@ Result<void> ForcedGroup::expect(const HashRanges& ranges, std::uint32_t epoch,
                              .moving = {ownership()->owned.hash, ranges}}));
 }
 
-/// Freezes the ranges without kOffer, which would wait for obstacles. The cluster has given these
-/// keys away before, so any obstacle here had ended by then.
+/// Freezes the ranges, skipping the kOffer step, which waits for whatever blocks a handover. The
+/// cluster has handed these keys over before, so any such blocker had already ended.
 Result<HandoverStatus> ForcedGroup::freeze(const HashRanges& ranges, std::uint32_t epoch,
                                            raft::GroupId peer) {
   Result<void> begun;
@@ -125,7 +125,7 @@ Result<HandoverStatus> ForcedGroup::freeze(const HashRanges& ranges, std::uint32
   return status;
 }
 
-/// Makes branches for the leases of the copied keys, which would otherwise expire at once.
+/// Creates lease records (branches) for the copied keys, which would otherwise expire at once.
 Result<void> ForcedGroup::branch_leases(const ForcedGroup& giver,
                                         const std::vector<CopiedRecord>& records) {
   std::set<LeaseId> ids;

@@ -1,5 +1,5 @@
-// A group of a stopped node, which applies commands as if it were the leader and had committed
-// them. So all its tables stay in agreement, and the other replicas get the same entries later.
+// Applies commands to a group of a stopped node, as if a leader had committed them. Using commands
+// keeps the group's tables consistent, and the other replicas get the same entries later.
 #pragma once
 
 #include <cstdint>
@@ -15,7 +15,7 @@
 
 namespace cairn::kv {
 
-/// How decided transactions end, by the participant and the revision of its Prepare.
+/// The outcomes of decided transactions, keyed by participant group and Prepare revision.
 using DecidedOutcomes = std::map<std::pair<raft::GroupId, Revision>, Outcome>;
 void note_outcomes(const Decision& decision, DecidedOutcomes& outcomes);
 
@@ -50,8 +50,9 @@ class ForcedGroup {
   /// Undoes a handover in progress. A group that has had no handover owns `owned` afterwards.
   [[nodiscard]] Result<void> settle_ownership(const HashedKeys& owned);
 
-  /// Each of these three makes a handover with this epoch. The ownership must be settled, and no
-  /// transaction prepared. drop() has no receiver and take() no giver, so the keys are lost.
+  /// give(), drop() and take() each run a handover of keys with this epoch. They require that
+  /// settle_ownership() has run and no transaction is prepared. drop() discards the keys, and
+  /// take() acquires the ranges empty.
   [[nodiscard]] Result<void> give(ForcedGroup& receiver, const HashRanges& ranges,
                                   std::uint32_t epoch);
   [[nodiscard]] Result<void> drop(const HashRanges& ranges, std::uint32_t epoch);

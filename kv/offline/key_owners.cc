@@ -29,8 +29,8 @@ HashRanges ranges_held(const ClusterRecord& record, raft::GroupId group,
            partition + 1 == count ? UINT64_MAX : partition_start(partition + 1, count) - 1}};
 }
 
-/// A group that still holds a range that it gave away has missed that handover, and so has the
-/// lower epoch.
+/// The higher epoch wins: a group that still holds a range that it gave away has missed that
+/// handover, and so has the lower epoch.
 RangesByGroup newest_holders(const ClusterRecord& record, const Ownerships& groups) {
   std::multimap<std::uint32_t, raft::GroupId, std::greater<>> newest_first;
   for (const auto& [group, state] : groups) newest_first.emplace(settled_epoch(state), group);

@@ -1,5 +1,5 @@
-// Says which group has which keys, when the groups' states are of different moments. A recovery may
-// keep one side of a handover and lose the other, so keys may have two owners or none.
+// Decides which group owns which keys when the groups' states date from different times. A recovery
+// may keep one side of a handover and lose the other, so keys may have two owners or none.
 #pragma once
 
 #include <map>
@@ -16,7 +16,7 @@ using RangesByGroup = std::map<raft::GroupId, HashRanges>;
 /// Returns the ranges of which a group has all keys, including frozen ranges.
 [[nodiscard]] HashRanges ranges_held(const ClusterRecord& record, raft::GroupId group,
                                      const OwnershipPtr& ownership);
-/// Gives each range that some group holds to the group with the newest state of it.
+/// Assigns each hash range that any group holds to the group with the newest copy of that range.
 [[nodiscard]] RangesByGroup newest_holders(const ClusterRecord& record, const Ownerships& groups);
 /// Says whether the groups' ownerships fit the record without any repair.
 [[nodiscard]] bool handovers_agree(const ClusterRecord& record, const Ownerships& groups);

@@ -37,14 +37,14 @@ HashRanges held_by_nobody(const RangesByGroup& holders) {
   return without({{0, UINT64_MAX}}, joined(std::move(held), {}));
 }
 
-/// A group that begins with an installed state.
+/// A group that the repair creates by installing a snapshot.
 struct NewGroup {
   Survivor* home = nullptr;
   raft::GroupId id = 0;
   raft::Configuration config;
 };
 
-/// Installs some partitions of a backup. Their locks end, as they may have had other holders since.
+/// Installs partitions from a backup. It releases their locks, which may have changed hands since.
 class BackupFiller final : public BackupVisitor {
  public:
   BackupFiller(const std::map<std::uint32_t, NewGroup>& wanted, const LockCensus& locks,
@@ -170,8 +170,8 @@ class PartitionRepair {
     return filler.result() ? without_value(walked) : filler.result();
   }
 
-  /// Prepares a group that begins anew, with one survivor as its only voter. The others forget the
-  /// group's founders, so that they cannot found it a second time.
+  /// Prepares to recreate a group, with one survivor as its only voter. The other survivors mark
+  /// the group as retired, so that they cannot bootstrap it a second time.
   Result<NewGroup> prepare_group(raft::GroupId id, Revision known) {
     NewGroup group{.id = id, .config = {.voters = {record_.groups.at(id).voters.front()}}};
     for (const auto& survivor : survivors_) {
@@ -233,7 +233,8 @@ class PartitionRepair {
     return group.settle_ownership({record_.hash, ranges_held(record_, group.id(), nullptr)});
   }
 
-  /// Drops outdated keys first, because a handover raises the epoch that shows them to be outdated.
+  /// Moves all keys to their owners in the map. It drops stale copies first, because a handover
+  /// raises the epoch by which they are recognised as stale.
   Result<void> move_keys() {
     const Ownerships states = ownerships_in(homes_);
     epoch_ = map_.epoch() + 1;
@@ -251,7 +252,7 @@ class PartitionRepair {
     return done ? renew_map() : done;
   }
 
-  /// Gives the ranges to the partitions that the map names. Without a giver they arrive empty.
+  /// Hands the ranges to their partitions in the map. If `giver` is null, the ranges start empty.
   Result<void> distribute(ForcedGroup* giver, const HashRanges& ranges) {
     for (const PartitionMap::Partition& partition : map_.partitions()) {
       ForcedGroup& receiver = groups_.at(partition.group);
@@ -306,7 +307,7 @@ class PartitionRepair {
     return {};
   }
 
-  /// Opens the revision gaps again, because the forced commands have closed those of the recovery.
+  /// Reopens the gaps that mark possibly lost revisions, which the repair's commands have closed.
   Result<void> note_gaps() {
     for (const auto& survivor : survivors_) {
       for (const auto& [id, group] : groups_) {

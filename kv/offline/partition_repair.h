@@ -1,6 +1,6 @@
-// Makes the surviving groups of a recovery fit the partition map. A partition without a replica
-// begins anew, empty or as a backup has it. Keys that lie in another group than the map says are
-// handed over. Each step looks at what the groups have, so all of it can be repeated after a crash.
+// Makes the groups that survive a recovery match the partition map. A partition without a replica
+// is recreated, empty or from a backup. Keys in the wrong group are handed over. Each step starts
+// from the groups' current state, so the repair can be repeated after a crash.
 #pragma once
 
 #include <cstdint>
@@ -21,7 +21,7 @@ namespace cairn::kv {
 /// The survivor with the best log of each partition's group. Its engine has applied the whole log.
 using GroupHomes = std::map<raft::GroupId, Survivor*>;
 
-/// Says what the partitions lack. It changes nothing.
+/// Reports the keys, transactions and leases that the partitions have lost. It changes nothing.
 [[nodiscard]] Result<RecoveryLosses> survey_losses(const ClusterRecord& record,
                                                    const GroupHomes& homes);
 
@@ -35,14 +35,14 @@ struct FillingBackup {
   [[nodiscard]] static Result<FillingBackup> open(wal::FileSystem& files, const std::string& path);
 };
 
-/// Keys that no group has come from `backup`, or are given up if that is null. `term` is above
-/// every term that the survivors know. Afterwards the record has the map that the groups agree
-/// with.
+/// Makes the groups match the partition map, and stores the resulting map in `record`. Keys that no
+/// group has come from `backup`, or are given up if that is null. `term` must be above every term
+/// that the survivors know.
 [[nodiscard]] Result<void> repair_partitions(
     const std::vector<std::unique_ptr<Survivor>>& survivors, GroupHomes homes,
     const FillingBackup* backup, raft::Term term, ClusterRecord& record);
 
-/// Names the partitions that lack keys, and the ways to go on.
+/// Returns an error that names the partitions with lost keys, and the operator's options.
 [[nodiscard]] Error refusal_of_loss(const RecoveryLosses& losses);
 
 }  // namespace cairn::kv

@@ -15,15 +15,15 @@
 
 namespace cairn::kv {
 
-/// What a walk over a backup finds of locks.
+/// Collects the held locks and their waiters during a scan of a backup.
 class LockCensus final : public BackupVisitor {
  public:
   bool partition_begin(std::uint32_t partition, const StreamHead& head) override;
   bool entry(std::uint32_t partition, std::string_view key, std::string_view value) override;
 
-  /// The same walk finds the decisions of transactions.
+  /// Returns the transaction decisions found in the backup.
   [[nodiscard]] const RestoredTxns& transactions() const { return transactions_; }
-  /// Returns the revision of each partition's last change, which the same walk finds.
+  /// Returns the revision of each partition's last change in the backup.
   [[nodiscard]] const std::map<std::uint32_t, Revision>& last_changes() const {
     return last_changes_;
   }
@@ -41,12 +41,12 @@ class LockCensus final : public BackupVisitor {
   std::map<std::uint32_t, std::uint32_t> waiter_timers_;  // by partition
 };
 
-/// Returns the value that a record has once all locks have ended, or nullopt if it goes. Locks and
-/// fences get `token`, so that every token up to the backup is stale. `scratch` may hold the bytes.
+/// Returns a record's value with all locks released, or nullopt to drop the record. Locks and
+/// fences get `token`, which makes all earlier tokens stale. The result may point into `scratch`.
 [[nodiscard]] std::optional<std::string_view> without_locks(std::string_view key,
                                                             std::string_view value, Revision token,
                                                             std::string& scratch);
-/// Does the same for a record of the table of holdings, so that the holdings are counted again.
+/// Resets a record of per-user resource counts to force a recount. Nullopt drops the record.
 [[nodiscard]] std::optional<std::string_view> with_holdings_uncounted(std::string_view key,
                                                                       std::string_view value,
                                                                       std::string& scratch);

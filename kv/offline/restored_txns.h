@@ -15,7 +15,7 @@ namespace cairn::kv {
 
 class RestoredTxns {
  public:
-  /// Takes a record of the backup. Its key begins with the space.
+  /// Scans one record of the backup for decisions and ownership. The key's first byte is its Space.
   void note(std::uint32_t partition, std::string_view key, std::string_view value);
   /// Finishes or aborts the transactions, leaving none prepared and no decision in the engine.
   /// Every member of the new cluster applies the same entries, so their states stay equal.

@@ -53,7 +53,7 @@ class GroupRewind {
     EngineResult<void> done = read_tables(history.settings_of(partition));
     if (const OwnershipPtr now = engine_.ownership(group_))
       own_again(*now, map.partitions()[partition].intervals, history.quotas());
-    // The head of a snapshot counts the timers, so they must be known before any item is written.
+    // Count the items' timers in a first pass, because the snapshot's header holds their number.
     if (done) done = for_each_item(&GroupRewind::account_for);
     if (!done) return done;
     for (const auto& [prefix, quota] : quotas_)
@@ -87,8 +87,8 @@ class GroupRewind {
     return {};
   }
 
-  /// Carries a record over to the rewound state. Sessions and idempotency keys are dropped, because
-  /// they would answer a repeat with a write that is undone.
+  /// Copies a record into the rewound state. Sessions and idempotency keys are dropped, because
+  /// they would answer a retry with the result of a write that has been undone.
   void keep(std::string_view key, std::string_view value, const HistorySettings& history) {
     const auto space = static_cast<Space>(key.front());
     std::string scratch;
@@ -110,13 +110,13 @@ class GroupRewind {
     quota.used = {};
     quota.uncounted.reset();
     quota.leaving.reset();
-    // Reset the shares. The first write that needs a share has the limit divided anew.
+    // Reset this partition's shares. The first write that needs a share redistributes the quota.
     for (const auto measure : kMeasures)
       if (quota.share.*measure != kUnlimited) quota.share.*measure = 0;
     quotas_.emplace(prefix, quota);
   }
 
-  /// The group takes back the keys that it had then, with the quotas on their tags.
+  /// Restores the hash ranges that the group owned at the target revision, and their tags' quotas.
   void own_again(Ownership state, const HashRanges& then, const QuotaRecords& all_quotas) {
     state.owned.ranges = then;
     state.changes.clear();
@@ -152,7 +152,7 @@ class GroupRewind {
     return found != records_.end() && decode_record(found->second, record);
   }
 
-  /// Says whether the item's lease is gone. Leases have no history, and the key would never expire.
+  /// Says whether the item's lease is gone. Leases are not rewound, so the key would never expire.
   bool has_lost_its_lease(const PackedItems::View& item, LeaseRecord& lease) const {
     const LeaseId id = lease_in_word(item.lease);
     return id != 0 && (!find(numbered_key(id), lease) || lease.ended());
@@ -229,7 +229,7 @@ class GroupRewind {
   const std::unique_ptr<EngineView> view_ = engine_.view();
   StreamHead head_;
   GroupRecord record_;
-  std::map<std::string, std::string> records_;  // by key, which begins with the space
+  std::map<std::string, std::string> records_;  // by key, whose first byte is the Space
   std::map<std::string, QuotaRecord> quotas_;   // by prefix
   StateInstaller state_;
 };
@@ -247,9 +247,9 @@ bool HistoryCensus::partition_begin(std::uint32_t partition, const StreamHead& h
   const std::optional<GroupRecord> record = decode_replicated(head.replicated);
   if (!record) return false;
   const Misdated& noted = misdated_.emplace_back(record->timeline.misdated());
-  // Treat all revisions as misdated if they are ahead of the backup's date and the timeline does
-  // not say since when. Without one moment, check only the first partition: the others were read
-  // later.
+  // Treat all revisions as wrongly dated if they are ahead of the backup's date and the timeline
+  // does not say since when. If the backup is not one cluster-wide snapshot, check only the first
+  // partition: the others were read later.
   const Revision late = date_ + kAheadOfBackupMax;
   if ((has_one_moment_ || oldest_.empty()) && record->last_revision > late &&
       (record->last_revision > noted.until || record->timeline.date() > late))
@@ -313,7 +313,7 @@ std::string_view with_endless_history(std::string_view key, std::string_view val
 EngineResult<void> rewind_group(Engine& engine, const PartitionMap& map, raft::GroupId group,
                                 Revision revision, const HistoryCensus& history,
                                 RewindLosses& losses) {
-  // Such a group has no history, so covers() accepted it only if it has not changed since.
+  // A group below this level has no history, so covers() has ensured that it is unchanged.
   if (engine.level(group) < kCoordinationLevel) return {};
   if (auto done = GroupRewind(engine, group, revision, losses).run(history, map); !done)
     return done;

@@ -1,6 +1,6 @@
-// Takes a restored store back to a revision within its history. Items become what they were then,
-// with their revisions, and every table that counts or times items is made to agree with them.
-// The result is a function of the backup and the revision, so it is the same on all members.
+// Rewinds a restored store to a revision within its history. Items get their values and revisions
+// of that time, and the counters and timers that depend on items are rebuilt to match. The result
+// depends only on the backup and the revision, so it is the same on all members.
 #pragma once
 
 #include <cstdint>
@@ -21,7 +21,7 @@
 
 namespace cairn::kv {
 
-/// What a walk over a backup finds of its history.
+/// Collects the extent and settings of the history during a scan of a backup.
 class HistoryCensus : public BackupVisitor {
  public:
   bool header(const BackupHeader& header) override;
@@ -30,7 +30,7 @@ class HistoryCensus : public BackupVisitor {
 
   /// Fails with kConfiguration unless all partitions can be read at the revision.
   [[nodiscard]] Result<void> covers(Revision revision, bool by_time) const;
-  /// These two return the range of revisions that covers() accepts.
+  /// oldest() and newest() bound the revisions that covers() accepts.
   [[nodiscard]] Revision oldest() const;
   [[nodiscard]] Revision newest() const { return newest_; }
   [[nodiscard]] bool has_history() const;
@@ -48,9 +48,8 @@ class HistoryCensus : public BackupVisitor {
   std::map<std::uint32_t, HistorySettings> settings_;
 };
 
-/// Returns a record's value with the history's limits at their maximum. A restore raises the
-/// revision, which would otherwise move the window past its oldest part. `scratch` may hold the
-/// bytes.
+/// Returns a record's value with history retention set to the maximum. A restore raises the
+/// revision, which would otherwise expire the oldest history. The result may point into `scratch`.
 [[nodiscard]] std::string_view with_endless_history(std::string_view key, std::string_view value,
                                                     std::string& scratch);
 

@@ -72,7 +72,7 @@ class Salvager {
 
   struct LostValues {
     std::uint64_t count = 0;
-    std::string key;  // one of their keys
+    std::string key;  // one affected key, as an example
   };
 
   static bool is_partition(const EngineGroup& state) {
@@ -86,7 +86,8 @@ class Salvager {
     if (record.epoch > record_.epoch) record_ = record;
   }
 
-  /// A quarantine folder with nothing but a database belongs to the directory around it.
+  /// Finds the cluster and node ids. For a quarantine folder with only a database, they come from
+  /// the enclosing data directory.
   Result<void> identify() {
     wal::FileSystem& files = *node_.files;
     const bool is_bare = !is_there(files, node_.dir + "/identity") &&
@@ -153,7 +154,7 @@ class Salvager {
         out_.lacks.push_back("the database has an old state of " + name_of(log.group) +
                              ", and the log begins later, so newer writes are missing");
       if (state.applied >= log.last_index || state.applied < log.start_index) continue;
-      // A log of an older leader may reach past the snapshot that took its place.
+      // Skip an older leader's log that extends past the snapshot which replaced it.
       if (state.applied > log.start_index &&
           node_.log->term_at(log.group, state.applied) != state.applied_term)
         continue;
@@ -172,7 +173,8 @@ class Salvager {
     if (const auto record = decode_cluster_record(value_of(kClusterKey))) hear_of({}, *record);
   }
 
-  /// Also unfreezes a giver, to show its keys again. newest_holders() decides whether they count.
+  /// Commits or aborts the prepared transactions. It also cancels handovers, so that their frozen
+  /// keys can be read; newest_holders() decides which group's copy counts.
   void finish_transactions() {
     const Engine& engine = *node_.engine;
     const std::vector<EngineGroup> states = engine.groups();
@@ -202,7 +204,7 @@ class Salvager {
                            std::to_string(undecided.size()));
   }
 
-  /// After damage this reads from the other end, so only the keys in between are lost.
+  /// Reads a group's keys. On damage it reads back from the end, losing only the keys in between.
   void read_group(const Reading& reading, const KeyRange& keys) {
     out_.partitions.push_back({partition_in(reading.group), revisions_[reading.group]});
     EngineView::Range range{.start = keys.start, .end = keys.end};
@@ -222,8 +224,8 @@ class Salvager {
         (range.end.empty() ? "" : " and before " + quoted(range.end)) + " are missing");
   }
 
-  /// Narrows the range to what is left. Returns false at the first key that cannot be read. A key
-  /// that has only lost its value is skipped, because a value file serves keys all over the range.
+  /// Reads `range`, narrowing it to the unread part. Returns false at the first unreadable key. A
+  /// key that has only lost its value is skipped, since a value file's keys are scattered.
   bool read_range(const Reading& reading, EngineView::Range& range) {
     const std::unique_ptr<EngineView> view = node_.engine->view();
     constexpr std::uint64_t kPageItemsMax = 1024;
@@ -260,7 +262,7 @@ class Salvager {
     ended_ = !reading.take(std::move(item));
   }
 
-  /// Returns a lease's remaining time. Only its home knows that; a branch gives the whole ttl.
+  /// Returns a lease's remaining time from its home partition, or else the full ttl from `group`.
   std::chrono::milliseconds time_left_of(LeaseId id, raft::GroupId group) const {
     const LeaseReader leases = node_.engine->leases();
     std::uint64_t left_ms = 0;
@@ -289,10 +291,10 @@ class Salvager {
 
   Survivor node_;
   ClusterRecord record_;
-  std::map<raft::GroupId, Revision> revisions_;  // before any forced command
+  std::map<raft::GroupId, Revision> revisions_;  // as found, before the salvage applied commands
   Salvage out_;
   LostValues lost_values_;  // in the group that is being read
-  bool ended_ = false;      // the caller has ended the walk
+  bool ended_ = false;      // `take` has returned false
 };
 
 }  // namespace

@@ -1,5 +1,5 @@
-// Reads the keys that one stopped node has, whatever state its directory is in, and says what they
-// lack. It changes nothing on the disk.
+// Reads the keys of one stopped node, however damaged its directory is, and reports what is
+// missing. It changes nothing on the disk.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +19,7 @@ struct Salvage {
     Revision revision = 0;  // The partition has no later write.
   };
   std::vector<Partition> partitions;  // whose keys were read
-  /// One sentence for each thing that the keys lack, apart from later writes.
+  /// One sentence for each kind of missing data, other than writes after Partition::revision.
   std::vector<std::string> lacks;
 };
 

@@ -33,8 +33,8 @@ boost::system::result<void> visit_items(const StateView& state,
 
 }  // namespace
 
-/// The hash is a sum of the items' words. So an item whose word is the whole difference in its
-/// bucket is one that the recorded hash does not count.
+/// Each bucket of the state hash is the XOR of its items' hashes (`word`). So an item whose hash
+/// equals its bucket's difference is missing from the recorded hash.
 boost::system::result<StateCheck> check_state(const StateView& state,
                                               const StateCheckOptions& options) {
   auto difference = options.has_recorded_hash ? difference_of_hashes(state) : StateBuckets{};

@@ -12,10 +12,10 @@ namespace cairn::kv {
 
 struct StateCheck {
   bool hash_differs = false;
-  /// The first of the keys that are known to have come back, and the number of all.
+  /// The first deleted keys that were found to have reappeared, and their total number.
   std::vector<std::string> returned_keys;
   std::uint64_t returned_count = 0;
-  /// These keys explain the whole difference of the hashes.
+  /// True if the reappeared keys account for the whole difference between the hashes.
   bool is_explained = false;
 };
 

@@ -30,7 +30,7 @@ class StateInstaller {
     return {};
   }
 
-  /// The keys begin with their space, and must rise.
+  /// Adds a record. Keys begin with their Space byte, and must be added in ascending order.
   [[nodiscard]] EngineResult<void> add(std::string_view key, std::string_view value) {
     constexpr std::size_t kInstalledChunkBytes = 256u << 10;
     digest_.value().add(key, value);
@@ -40,7 +40,7 @@ class StateInstaller {
     return sink_->add(writer_.take(std::nullopt));
   }
 
-  /// The new state replaces the group's present state at once, and is durable after a flush.
+  /// Replaces the group's state with the new state at once. It is durable after the next flush.
   [[nodiscard]] EngineResult<void> finish() {
     const std::unique_ptr<SnapshotSink> sink = std::move(sink_);
     const auto added = sink->add(writer_.take(StreamTail{entries_, digest_.value().value()}));

@@ -33,7 +33,7 @@ void note_entry(const SurvivingLog& part, const wal::LogEntry& entry, LogTail& t
   if (!command) return;
   const bool metadata = part.log.group == kMetadataGroup;
   if (!metadata) note_keys(*command, tail.keys);
-  // Skip applied entries, and rises in level, whose stamp is never applied.
+  // Skip applied entries, and feature level raises, whose revision stamp is never applied.
   if (entry.index <= part.state.applied || command->kind == CommandKind::kRaiseLevel) return;
   tail.has_handover = tail.has_handover || is_handover_command(*command);
   tail.revision = std::max(tail.revision, split->stamp.revision);
@@ -72,7 +72,7 @@ Result<SurvivingLogs> find_surviving_logs(const std::vector<std::unique_ptr<Surv
   for (const auto& s : survivors) {
     std::map<raft::GroupId, wal::RecoveredGroup> logs;
     for (const wal::RecoveredGroup& log : s->log->recovered()) logs[log.group] = log;
-    // A state that was never flushed is made again from the log when the node starts.
+    // Add an empty state for a group that was never flushed: startup rebuilds it from the log.
     for (const auto& [group, log] : logs)
       if (log.start_index == 0 && raft::decode_configuration(log.config))
         s->states.try_emplace(group, EngineGroup{.group = group});
@@ -86,7 +86,7 @@ Result<SurvivingLogs> find_surviving_logs(const std::vector<std::unique_ptr<Surv
                             s->log->term_at(group, state.applied) != state.applied_term;
       if (state.applied > log.last_index || replaced) {
         if (!installed) return Error(Errc::kCorrupt, s->dir + ": the database is ahead of the log");
-        // An installed snapshot took the log's place; its reset is made up for.
+        // An installed snapshot has replaced the log. Complete the log's interrupted reset.
         log.last_index = state.applied;
         log.last_term = state.applied_term;
         s->log->reset(group, state.applied, state.applied_term,
@@ -138,7 +138,7 @@ Result<LogTail> read_tail(const SurvivingLog& part) {
   const std::uint64_t first = std::max(part.log.start_index, std::min(part.state.applied, look));
   for (std::uint64_t next = first + 1; next <= last;) {
     const auto entries = part.survivor->log->read_now(part.log.group, next, last, kTailBytes);
-    if (!entries || entries->empty()) break;  // a snapshot's reset: there is no tail
+    if (!entries || entries->empty()) break;  // A snapshot has reset the log, so it has no tail.
     for (const wal::LogEntry& entry : *entries) note_entry(part, entry, tail);
     next = entries->back().index + 1;
   }

@@ -1,4 +1,4 @@
-// What the survivors of a cluster have of each group, and what the ends of their logs say.
+// Finds each group's log and state on a cluster's surviving nodes, and reads the logs' tails.
 #pragma once
 
 #include <cstdint>
@@ -13,30 +13,31 @@
 
 namespace cairn::kv {
 
-/// What a survivor has of a group.
+/// One group's log and applied state on one surviving node.
 struct SurvivingLog {
   Survivor* survivor = nullptr;
   wal::RecoveredGroup log;
   EngineGroup state;
 };
 
-/// What the log's end adds to the state of the metadata group.
+/// What a group's state and log tail contain. The first three fields are for the metadata group.
 struct LogTail {
   std::vector<std::uint64_t> predecessors;
   std::optional<net::FoundingRecord> founding;
   std::optional<ClusterRecord> record;
   Revision revision = 0, ceiling = 0;
-  std::vector<std::string> keys;  // newest last
+  std::vector<std::string> keys;  // recently written keys, newest last
   bool has_handover = false;
-  std::vector<raft::Configuration> configs;  // the state's, if it has one, and all later ones
+  /// The applied configuration, if any, and all later ones.
+  std::vector<raft::Configuration> configs;
 };
 
 using SurvivingLogs = std::map<raft::GroupId, std::vector<SurvivingLog>>;
 
-/// Of each group, all that survivors have; the best log first, a sound state before an odd one.
+/// Returns each group's surviving logs, most up to date first. On a tie, diverged states come last.
 [[nodiscard]] Result<SurvivingLogs> find_surviving_logs(
     const std::vector<std::unique_ptr<Survivor>>& survivors, RefusedDirectory& refused);
-/// The entries that the state lacks, and, for people, what they wrote.
+/// Reads the unapplied entries, and collects the keys last written for the operator's report.
 [[nodiscard]] Result<LogTail> read_tail(const SurvivingLog& part);
 
 }  // namespace cairn::kv

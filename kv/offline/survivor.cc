@@ -61,7 +61,7 @@ Result<void> Survivor::look() {
   return {};
 }
 
-/// As the node made them last: there may be little room.
+/// Returns the log segment size that the node last used, since the default may not fit on the disk.
 std::uint64_t Survivor::segment_bytes() const {
   std::uint64_t bytes = wal::WalOptions().segment_bytes;
   const auto names = files->list(dir + "/wal");
@@ -73,8 +73,8 @@ std::uint64_t Survivor::segment_bytes() const {
   return bytes / 8 * 8;
 }
 
-/// Opens log and database for `cluster`, whichever cluster they were of. The identity decides, and
-/// may be ahead of them after an interrupted recover().
+/// Opens the log and the database, and assigns them to `cluster` whatever id they have. The
+/// identity file is authoritative, and may be ahead of them after an interrupted recover().
 Result<void> Survivor::open_data(std::uint64_t cluster) {
   const Result<void> opened = open_log(cluster);
   return opened ? open_engine(cluster, dir + "/engine") : opened;

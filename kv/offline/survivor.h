@@ -1,4 +1,4 @@
-// The directory of a node that outlived its cluster, opened as a node opens it (recover.h).
+// A surviving node's data directory, opened for recovery as the node would open it (recover.h).
 #pragma once
 
 #include <map>
@@ -17,12 +17,12 @@ namespace cairn::kv {
 
 struct Survivor {
   std::string dir;
-  std::unique_ptr<wal::FileSystem> overlay;  // of a look that changes nothing
+  std::unique_ptr<wal::FileSystem> overlay;  // set if nothing on the disk may change
   wal::FileSystem* files = nullptr;
   bool salvages = false;  // see EngineOptions
   std::unique_ptr<wal::FileLock> lock;
   LogOwner owner;
-  std::unique_ptr<Identity> identity;  // null while its files are damaged
+  std::unique_ptr<Identity> identity;  // null if the identity files are damaged
   wal::ManualExecutor home, disk;
   std::unique_ptr<Engine> engine;
   std::unique_ptr<wal::Wal> log;
@@ -38,7 +38,7 @@ struct Survivor {
   /// identity names now. The survivor cannot be used afterwards.
   [[nodiscard]] Result<void> close();
   [[nodiscard]] Result<void> flush_engine();
-  /// An odd replica stands aside, and nobody else could lead with what its log has.
+  /// Clears the replica's diverged mark so that it can lead, since no other log is as up to date.
   [[nodiscard]] Result<void> trust_state(raft::GroupId group);
   /// Lets the new cluster accept `all` directories as they are, even if some were rolled back.
   [[nodiscard]] Result<void> forget_rollbacks(const std::vector<std::unique_ptr<Survivor>>& all);
@@ -46,7 +46,7 @@ struct Survivor {
   [[nodiscard]] Result<void> commit_log();
   /// Applies the group's entries after `applied` and up to `last`, committed or not.
   [[nodiscard]] Result<void> apply_log(raft::GroupId group, raft::Index applied, raft::Index last);
-  /// These two are steps of open(). They open the log or the database, and assign it to `cluster`.
+  /// Steps of open() that open the log or the database, and assign it to `cluster`.
   [[nodiscard]] Result<void> open_log(std::uint64_t cluster);
   [[nodiscard]] Result<void> open_engine(std::uint64_t cluster, const std::string& path);
 
@@ -58,8 +58,8 @@ struct Survivor {
   [[nodiscard]] std::uint64_t segment_bytes() const;
 };
 
-/// Says whether both belonged to one cluster when they were stopped. An interrupted recover() may
-/// have given only one of them the new cluster's id.
+/// Says whether `a` and `b` belonged to one cluster when they were stopped. An interrupted
+/// recover() may have given only one of them the new cluster's id.
 [[nodiscard]] bool belong_together(const Survivor& a, const Survivor& b);
 
 }  // namespace cairn::kv
