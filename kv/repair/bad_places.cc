@@ -6,7 +6,7 @@ namespace cairn::kv {
 namespace {
 
 constexpr Micros kReadAgainAfter = std::chrono::seconds{5};
-/// A verdict outlasts the staggered repairs of the nodes, but does not speak for much later damage.
+/// How long a verdict is kept: past the nodes' staggered repairs, but not for much later damage.
 constexpr Micros kVerdictLasts = std::chrono::minutes{5};
 
 }  // namespace

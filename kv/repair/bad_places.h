@@ -1,5 +1,5 @@
-// The places that the disk has failed to read (wal/read_retries.h). Each is reported with its file,
-// and read again a few seconds later, so that an error that passes sets no data aside.
+// Tracks the file offsets that the disk has failed to read (wal/read_retries.h). Each is logged,
+// and read again a few seconds later, so that a transient error quarantines no data.
 #pragma once
 
 #include <map>
@@ -13,10 +13,10 @@ namespace cairn::kv {
 
 class BadPlaces {
  public:
-  /// `disk` may be null. What an earlier run of the node has met there is forgotten.
+  /// `disk` may be null. Read errors that it recorded in an earlier run of the node are discarded.
   BadPlaces(Runtime& runtime, wal::ReadRetries* disk);
 
-  /// Among several places, the later state of this list decides.
+  /// Whether a read error was transient or persists. Of several errors, the highest value wins.
   enum class State { kNone, kPassed, kLasts, kUndecided };
   struct Verdict {
     State state = State::kNone;

@@ -24,7 +24,7 @@ ScrubPlace load_scrub_place(wal::FileSystem& files, const std::string& dir) {
   return in.ok() && place.phase <= ScrubPhase::kItems ? place : ScrubPlace();
 }
 
-/// The file is overwritten at one size, so that a crash leaves the old place or the new one.
+/// Overwrites the file at a fixed size, so that a crash leaves the old or the new position.
 void save_scrub_place(wal::FileSystem& files, const std::string& dir, const ScrubPlace& place) {
   std::string fields{static_cast<char>(place.phase), static_cast<char>(place.gave_up),
                      static_cast<char>(place.must_count)};

@@ -1,4 +1,4 @@
-// How far a pass of the scrub has come (kv/FORMAT.md). The file is only a hint, and is not synced:
+// The saved position of a scrub pass (kv/FORMAT.md). The file is only a hint, and is not synced:
 // without it, a pass starts from the beginning.
 #pragma once
 
@@ -13,8 +13,8 @@ enum class ScrubPhase : std::uint8_t { kResting, kIdentity, kLog, kTables, kValu
 
 struct ScrubPlace {
   ScrubPhase phase = ScrubPhase::kResting;
-  bool gave_up = false;      // This pass has given up a count.
-  bool must_count = false;   // The last pass has, so this one gives up none.
+  bool gave_up = false;      // This pass has abandoned a state hash check as too costly.
+  bool must_count = false;   // The previous pass abandoned a check, so this pass must not.
   std::uint64_t number = 0;  // the last segment that is done, or the next group
   std::string file{};        // the name of the next table or value file
   friend bool operator==(const ScrubPlace&, const ScrubPlace&) = default;

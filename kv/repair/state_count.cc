@@ -8,11 +8,12 @@
 namespace cairn::kv {
 namespace {
 
-constexpr std::size_t kCountBytes = 32 << 10;  // Many more may be passed over for them.
+/// The bytes hashed in one step. The step may have to skip many more.
+constexpr std::size_t kCountBytes = 32 << 10;
 constexpr std::uint64_t kCountSlices = 256, kCountSliceBytesMin = 1u << 20;
 /// A view may keep garbage on the disk up to this share of the database.
 constexpr std::uint64_t kKeptGarbageShare = 16, kKeptGarbageBytesMin = 1u << 20;
-/// An entry is taken to overwrite this many bytes of the tables.
+/// The estimated bytes of table data that one log entry overwrites.
 constexpr std::uint64_t kGarbagePerEntry = 128;
 
 }  // namespace
@@ -47,8 +48,8 @@ void StateCount::begin() {
   next_ = Next::kTakeView;
 }
 
-/// The last slice has no end. It comes at the latest after twice the planned number, so that the
-/// count ends even if keys are added ahead of it faster than it reads.
+/// Chooses the next key range to hash. After twice the planned number of slices, it takes all the
+/// rest, so that the scan ends even if keys are added ahead of it faster than it reads.
 void StateCount::choose_slice() {
   sum_.after = std::exchange(sum_.until, {});
   if (slices_ >= 2 * kCountSlices || group_bytes_ <= kCountSliceBytesMin) return;
@@ -68,7 +69,7 @@ void StateCount::read() {
     choose_slice();
     next_ = Next::kTakeView;
   } else if (std::exchange(slices_, 0) != 0 && difference() != StateBuckets{}) {
-    sum_.buckets = {};  // The last view is now counted from its first key.
+    sum_.buckets = {};  // Confirm the mismatch: hash the last view again from its first key.
   } else {
     next_ = Next::kDone;
   }
@@ -87,7 +88,7 @@ bool StateCount::is_costly(std::uint64_t entries_min) const {
   const std::uint64_t entries_max =
       std::max(entries_min, all_bytes_ / kKeptGarbageShare / kGarbagePerEntry);
   const GarbageMetrics& then = at_view_.garbage;
-  // A view also keeps what was deleted before it and not yet flushed. That of a slice ends soon.
+  // A view also keeps data whose deletion was unflushed. Ignore that for a slice, which is brief.
   const std::uint64_t unflushed = slices_ == 0 ? then.unflushed_bytes : 0;
   const std::uint64_t reclaimable = then.deleted_bytes - std::min(then.deleted_bytes, unflushed);
   return now.applied_entries > at_view_.applied_entries + entries_max ||

@@ -1,9 +1,9 @@
 // Recomputes a group's state hash from its records, while the group is written.
 //
-// A view keeps all that is overwritten after it on the disk. So a large group is counted in slices
-// of its items, each in a view of its own, and the apply thread sums up the changes of the items
-// that have been counted. The last view also gives the records that are no items, and the hash to
-// compare with. A difference is believed only when a count in a single view has confirmed it.
+// An open read view keeps overwritten data on the disk. So a large group is hashed in slices, each
+// in its own view, while the apply thread tracks changes to the items already hashed. The last view
+// also supplies the records other than items, and the hash to compare with. A mismatch is reported
+// only after a second pass in a single view has confirmed it.
 #pragma once
 
 #include <cstdint>
@@ -15,7 +15,7 @@
 
 namespace cairn::kv {
 
-/// One thread at a time may use it.
+/// Only one thread at a time may use a StateCount.
 class StateCount {
  public:
   StateCount(std::shared_ptr<Engine> engine, raft::GroupId group)
@@ -28,10 +28,10 @@ class StateCount {
 
   [[nodiscard]] raft::GroupId group() const { return group_; }
   [[nodiscard]] std::uint64_t bytes() const { return sum_.bytes; }
-  /// Says whether the present view keeps too much garbage on the disk. It may outlast
-  /// `entries_min` entries in any case.
+  /// Says whether the current view keeps too much garbage on the disk. The limit on entries applied
+  /// since the view was taken is at least `entries_min`.
   [[nodiscard]] bool is_costly(std::uint64_t entries_min) const;
-  /// Once it is done, these give the last view, and by how much the records differ from its hash.
+  /// After kDone: the last view, and the XOR of its recorded hash with the recomputed hash.
   [[nodiscard]] const StateView& view() const { return *view_; }
   [[nodiscard]] StateBuckets difference() const;
 
@@ -46,7 +46,7 @@ class StateCount {
   Next next_ = Next::kRead;
   std::unique_ptr<StateView> view_;
   EngineMetrics at_view_;
-  std::string prefix_;  // of the generation that is counted
+  std::string prefix_;  // the key prefix of the generation that is being hashed
   std::uint64_t group_bytes_ = 0, all_bytes_ = 0, slices_ = 0;
   StateView::Count sum_;
 };
