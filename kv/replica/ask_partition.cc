@@ -34,8 +34,8 @@ bool Reads::may_ask_again(const PartitionRead& read, const Error& error) const {
   return error.code == Errc::kNoLeader || lost_replica(read.group, error);
 }
 
-/// This is checked after the read, which is enough: a linearizable read has seen every handover
-/// that the map knows.
+/// Says whether the group's ownership epoch differs from the read's. Checking after the read is
+/// enough: a linearizable read has seen every handover that the map knows.
 bool Reads::has_other_epoch(const PartitionRead& read) const {
   return read.epoch != 0 && read.epoch != epoch_of(data_.shared_engine()->ownership(read.group));
 }

@@ -98,7 +98,7 @@ void ClusterClock::adjust(std::size_t members) {
   const auto or_own = [own](Micros ahead) { return abs(ahead - own) <= kNear ? own : ahead; };
   const Micros nearest = std::clamp(present, range.low, range.high);
 
-  // If clocks that were heard before now agree on a distant date, that is a step to wait out.
+  // If already known clocks now agree on a distant date, they have jumped: do not accept it yet.
   const bool agree = hears_majority_ && range.high - range.low <= kAgreement &&
                      (heard > weight_ || abs(nearest - present) <= kStepLasts / 2);
   const std::optional<Micros> vouched = agreed_within(range);
@@ -109,7 +109,7 @@ void ClusterClock::adjust(std::size_t members) {
     const Micros guess = first_guess({clocks[(heard - 1) / 2], clocks[heard / 2]});
     return ahead_.store(or_own(agree ? nearest : vouched.value_or(guess)), kRelaxed);
   }
-  // The date stays unless a majority is heard, or as many clocks as have set it.
+  // Keep the date unless a majority reports, or at least as many clocks as set the date.
   move_towards(or_own(hears_majority_ || heard >= weight_ ? nearest : present), own);
 }
 

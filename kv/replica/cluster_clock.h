@@ -1,9 +1,8 @@
-// The date as the cluster knows it, and the newest revision that this node has heard of.
+// The wall-clock time that the cluster agrees on (its date), and the newest revision seen here.
 //
-// A node reads dates from here and from no wall clock (decision 0022). The date runs on the
-// monotonic clock. It follows the wall clocks of a majority of the members, and follows a step of
-// those clocks only once the step has lasted for kStepLasts. So neither a minority nor a brief step
-// changes it.
+// A node reads dates from here, never from its wall clock (decision 0022). The date advances with
+// the monotonic clock. It tracks the wall clocks of a majority of the members, but follows a jump
+// (step) of those clocks only after kStepLasts. So neither a minority nor a brief jump changes it.
 //
 // Do not use dates to measure elapsed time. Use the monotonic clock, or a group's log time
 // (kv/engine/core/timeline.h).
@@ -35,16 +34,15 @@ class ClusterClock {
 
   /// Returns milliseconds since 1970 UTC.
   [[nodiscard]] std::uint64_t date_ms() const { return to_ms(ahead_.load(kRelaxed)); }
-  /// Returns date_ms(), or the earlier date to which the clocks have stepped back while that step
-  /// is being waited out.
+  /// Returns date_ms(), or the earlier date that the wall clocks show if they have jumped back and
+  /// the jump has not been accepted yet.
   [[nodiscard]] std::uint64_t earliest_date_ms() const;
-  /// Says whether a majority is heard, and no step of the clocks is being waited out.
+  /// Says whether a majority's clocks are known, and no jump of those clocks is pending.
   [[nodiscard]] bool is_settled() const { return hears_majority_ && !step_; }
 
   /// Says whether a peer's clock has been heard, or the node is its cluster's only member.
   [[nodiscard]] bool is_confirmed() const { return weight_ > 1; }
-  /// Returns the date to use in what other nodes will see, or 0 while it rests on this node's clock
-  /// alone.
+  /// Returns the date for data that other nodes will see, or 0 until is_confirmed().
   [[nodiscard]] std::uint64_t confirmed_date_ms() const { return is_confirmed() ? date_ms() : 0; }
 
   /// Returns the date by which tokens expire.
@@ -59,7 +57,7 @@ class ClusterClock {
   [[nodiscard]] std::uint64_t agreed_date_ms() const;
   void heard_vote(raft::NodeId peer, std::uint64_t wall_ms);
   void heard_agreed(raft::NodeId peer, std::uint64_t date_ms);
-  /// Sets the date by what was heard. `members` is 0 while this node belongs to no cluster.
+  /// Updates the date from the reported clocks. `members` is 0 while this node has no cluster.
   void adjust(std::size_t members);
   /// Returns our clock minus the median of all clocks that are heard, ours included. With one peer,
   /// returns our clock minus the peer's, and with none our clock minus the cluster's date.
@@ -77,7 +75,7 @@ class ClusterClock {
   static constexpr auto kRelaxed = std::memory_order_relaxed;
   static constexpr Revision kRevisionsEnd = Revision{1} << 53;
 
-  // A clock's reading, kept as its lead over the monotonic clock.
+  // A wall clock's reading, stored as its offset from the local monotonic clock.
   struct Reading {
     Micros ahead{0};
     Micros at{0};
@@ -87,7 +85,7 @@ class ClusterClock {
     Micros ahead{0};
     Micros since{0};
   };
-  /// A range of clock leads such that every majority has a clock within it.
+  /// A range of clock offsets such that every majority has a clock within it.
   struct Range {
     Micros low{0}, high{0};
   };
@@ -103,7 +101,7 @@ class ClusterClock {
   const net::Clock& clock_;
   std::atomic<Micros> ahead_;
   std::atomic<Micros> token_ahead_{Micros{0}};
-  std::atomic<std::uint64_t> token_floor_ms_{0};  // 0: tokens go by the date alone
+  std::atomic<std::uint64_t> token_floor_ms_{0};  // 0 if token expiry uses date_ms() alone
   Readings votes_, agreed_;
   /// How many clocks the date rests on, or kAgreed. Hearing more clocks resets the date at once.
   std::size_t weight_ = 0;

@@ -39,8 +39,8 @@ inline constexpr std::string_view kUndecidedDetail =
 /// Releases up to 0.3.0 recognise the refusal by this sentence, so it must stay.
 inline constexpr std::string_view kPinGoneDetail = "the moment of the list is no longer kept";
 
-/// The error for a list whose pinned view is gone. A client sees it only if its list has lost
-/// several moments in a row.
+/// The error for a paginated scan whose pinned snapshot is gone. A client sees it only if its scan
+/// has lost several snapshots in a row.
 [[nodiscard]] inline Error pin_is_gone() {
   return Error(Errc::kTimeout, std::string(kPinGoneDetail)).because(ErrorReason::kPinGone);
 }

@@ -60,7 +60,7 @@ class PartitionVisit : public std::enable_shared_from_this<PartitionVisit> {
            running_ < how_.running_max) {
       const std::size_t first = next_;
       const std::size_t count = std::min(groups_.size() - first, how_.running_max - running_);
-      // Count the whole batch as running, so that no new attempt begins before all its steps have.
+      // Count the whole batch as running first, so that no retry begins before all its steps start.
       running_ += count;
       next_ += count;
       for (std::size_t i = first; i < first + count; ++i)

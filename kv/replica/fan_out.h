@@ -1,5 +1,5 @@
-// Takes one asynchronous step in each of several partitions, and answers once for all of them. Only
-// the event loop uses these functions.
+// Runs an asynchronous operation (a step) on each of several partitions, and calls back once for
+// all of them. Only the event loop uses these functions.
 #pragma once
 
 #include <cstddef>
@@ -15,7 +15,7 @@ namespace cairn::kv {
 
 /// Chooses the groups to visit: `&PartitionMap::groups`, for example. It runs before each attempt.
 using SelectGroups = std::function<std::vector<raft::GroupId>(const PartitionMap&)>;
-/// Takes the step in a group, and calls back once. `index` is the group's place in the selection.
+/// Runs the operation on one group, and calls back once. `index` is its position in the selection.
 template <class T>
 using PartitionStep = std::function<void(std::size_t index, raft::GroupId, Callback<T>)>;
 

@@ -8,22 +8,22 @@
 
 namespace cairn::kv {
 
-/// The default is linearizable. Each field allows a cheaper way, and a read that cannot take it
-/// waits for a read index.
+/// A read's consistency requirement, linearizable by default. Each field allows a cheaper read
+/// path; a read that cannot use that path waits for a read index.
 struct Freshness {
-  /// Any state will do that has reached `min_revision`.
+  /// Allows reading any state that has reached `min_revision`.
   bool eventual = false;
   Revision min_revision = 0;
-  /// A leader lease is enough, where there is one.
+  /// Allows reading under the leader's lease, if it has one.
   bool lease = false;
-  /// A state will do that has reached `min_revision` and was confirmed no longer ago than this.
+  /// Allows reading a state that has reached `min_revision` and was confirmed within this time.
   std::chrono::milliseconds max_age{0};
-  /// The read is of the past at this revision; 0 reads the present.
+  /// The past revision to read at, or 0 for the current state.
   Revision revision = 0;
   bool by_time = false;  // as in ReadOptions
 
-  /// Returns the newest Prepare that the read must wait for, if it finds the state `applied`. A
-  /// transaction's revision is above those of its Prepares.
+  /// Returns the revision up to which the read must wait for prepared transactions, if the state is
+  /// at revision `applied`. A transaction commits at a revision above those of its Prepares.
   [[nodiscard]] Revision awaits_prepared_upto(Revision applied) const {
     if (!eventual && revision == 0) return applied;
     return std::max<Revision>({min_revision, revision, 2}) - 1;

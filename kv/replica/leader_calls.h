@@ -1,5 +1,5 @@
-// The loop that looks for a group's leader until a deadline. Remote reads and admin calls share it;
-// they differ in whom they ask and in what may be sent again.
+// The retry loop that sends a call to a group's leader until a deadline. Remote reads and admin
+// calls share it; they differ in which nodes they ask and in what may be retried.
 #pragma once
 
 #include <algorithm>
@@ -33,7 +33,7 @@ class LeaderCalls {
     Micros next_attempt{0};
     std::vector<NodeNumber> awaited{};  // the nodes that have the request and have not answered
     NodeNumber first_asked = raft::kNobody;
-    NodeNumber leader = raft::kNobody;  // as far as this node knew at the last attempt
+    NodeNumber leader = raft::kNobody;  // the leader known at the last attempt
 
     [[nodiscard]] bool ended() const { return !done; }
     [[nodiscard]] bool awaits(NodeNumber node) const {
@@ -62,8 +62,8 @@ class LeaderCalls {
       : runtime_(runtime), retry_after_(retry_after) {}
   void start(const CallPtr& call);
   void attempt_ended(Call& call, NodeNumber to) const;
-  /// Says whether a refusal names the partition that holds the call up, and the deadline is too
-  /// near for another attempt.
+  /// Says whether to return `refusal` instead of a timeout: it blames an undecided transaction, and
+  /// the deadline is too near for another attempt.
   [[nodiscard]] bool explains_timeout(const Call& call, const Error& refusal) const;
 
  private:
@@ -71,12 +71,12 @@ class LeaderCalls {
   [[nodiscard]] virtual NodeNumber target(const Call& call) const = 0;
   /// Makes one attempt, and calls attempt_ended() when it is over.
   virtual void send(const CallPtr& call, NodeNumber to) = 0;
-  /// Says whether the next attempt should begin before its time.
+  /// Says whether a better node is known, so that the next attempt should start early.
   [[nodiscard]] virtual bool has_better_target(const Call& /*call*/) const { return false; }
   /// Says whether the call should end with kNoLeader, so that its caller uses the local replica.
   [[nodiscard]] virtual bool belongs_here(const Call& /*call*/) const { return false; }
   [[nodiscard]] virtual Error overdue(const Call& call) const = 0;
-  /// Says what the caller is told if the call is abandoned for the reason `why`.
+  /// Returns the error for the caller if the call is abandoned because of `why`.
   [[nodiscard]] virtual Error given_up(const Call& /*call*/, const Error& why) const { return why; }
   void attempt(const CallPtr& call);
   void pause(Call& call) const;

@@ -24,7 +24,7 @@ class LeaderLeaseClock {
     const std::chrono::milliseconds wall(static_cast<std::int64_t>(clock_.wall_ms()));
     const std::chrono::microseconds monotonic = clock_.monotonic();
     const std::chrono::microseconds lead = wall - monotonic;
-    // Drift is not a step, so allow the most that it can be: a quarter of the elapsed time.
+    // Do not mistake drift for a jump: allow for its maximum, a quarter of the elapsed time.
     const std::chrono::microseconds drift = (monotonic - std::exchange(read_at_, monotonic)) / 4;
     if (wall_lead_ && lead - *wall_lead_ > kJitter + drift) steps_ += lead - *wall_lead_;
     wall_lead_ = lead;
@@ -36,7 +36,7 @@ class LeaderLeaseClock {
   static constexpr std::chrono::milliseconds kJitter{2};
 
   const net::Clock& clock_;
-  std::optional<std::chrono::microseconds> wall_lead_;  // at the last reading
+  std::optional<std::chrono::microseconds> wall_lead_;  // wall minus monotonic, at the last reading
   std::chrono::microseconds read_at_{0};
   std::chrono::microseconds steps_{0};
 };

@@ -3,7 +3,7 @@
 //   phase:  joining -> running -> stopping -> stopped
 //   fault:  none <-> log full -> faulted or awaiting room -> failed
 //
-// Parts ask the Lifecycle what they may do, and tell it what went wrong. Its observer acts on that.
+// Components ask the Lifecycle what they may do, and report faults, which its Observer handles.
 #pragma once
 
 #include <algorithm>
@@ -20,7 +20,7 @@ inline constexpr const char* kShortage = "the disk is full or too many files are
 class Lifecycle {
  public:
   enum class Phase {
-    kJoining,  // It belongs to no cluster yet or is suspended, and has neither log nor engine.
+    kJoining,  // The node has no cluster yet or is suspended, and has neither log nor engine.
     kRunning,
     kStopping,
     kStopped,
@@ -28,9 +28,9 @@ class Lifecycle {
   enum class Fault {
     kNone,
     kLogFull,       // Writes are refused until the log can grow again.
-    kFaulted,       // It writes, votes and acknowledges nothing; local reads go on.
-    kAwaitingRoom,  // It is faulted, and will be opened again once the disk has room.
-    kFailed,        // An invariant is broken; it does nothing at all.
+    kFaulted,       // The node writes, votes and acknowledges nothing; local reads go on.
+    kAwaitingRoom,  // Like kFaulted, but the node is reopened once the disk has room.
+    kFailed,        // An invariant is broken; the node does nothing at all.
   };
 
   class Observer {
@@ -39,7 +39,7 @@ class Lifecycle {
     virtual void on_withdrawn(const Error& error) = 0;
     virtual void on_awaiting_room(const std::string& why) = 0;
     virtual void on_failed(const Error& error) = 0;
-    /// Tells the embedding program. It is called at most once.
+    /// Reports the error to the embedding program. It is called at most once.
     virtual void on_report(const Error& error) = 0;
   };
   void attach(Observer& observer) { observer_ = &observer; }
@@ -51,11 +51,11 @@ class Lifecycle {
   /// Notes why a node that belongs to a cluster does not begin to run.
   void suspend(std::string why) { suspension_ = std::move(why); }
   void set_log_full(bool full);
-  /// Fences the node without telling the program. Returns false if it is too late for that.
+  /// Enters kFaulted without notifying the program. Returns false if already faulted or stopped.
   bool withdraw(const std::string& why);
-  /// Fences the node and tells the program.
+  /// Enters kFaulted, and reports the error to the embedding program.
   void mark_faulted(const std::string& why, Errc code = Errc::kFenced);
-  /// Fences a node whose data are sound but whose engine has run out of room.
+  /// Enters kAwaitingRoom, for a node whose data are intact but whose engine is out of disk space.
   void await_room(const std::string& why);
   void fail(const std::string& what);
   void report(const Error& error);

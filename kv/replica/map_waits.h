@@ -18,9 +18,9 @@ class MapWaits {
  public:
   MapWaits(Runtime& runtime, const Routes& routes) : runtime_(runtime), routes_(routes) {}
 
-  /// Calls done(true) once the map is newer than `epoch`, or after a pause, since a giver may serve
-  /// its keys again under the same map. It calls done(false), perhaps at once, if the deadline is
-  /// too near for another attempt, if too many wait, or if the node stops.
+  /// Calls done(true) once the partition map is newer than `epoch`, or after a pause, since the old
+  /// owner may resume serving under the same map. Calls done(false), perhaps at once, if the
+  /// deadline is too near for a retry, if too many requests wait, or if the node stops.
   void wait(std::uint32_t epoch, Micros deadline, std::function<void(bool)> done) {
     const Micros until = runtime_.now() + kPause;
     if (until + kPause >= deadline || waiting_.size() >= kWaitingMax) return done(false);

@@ -1,4 +1,4 @@
-// Refuses a read by time if the revisions of that time are misdated, because a clock was wrong.
+// Refuses a read at a timestamp if a wrong clock gave the revisions of that time wrong dates.
 #pragma once
 
 #include <cstdint>
@@ -20,8 +20,8 @@ namespace cairn::kv {
   constexpr std::uint64_t kAheadMs = 2000;
   const Revision newest = engine.revision(group);
   const GroupTime time = engine.maintenance(group).time;
-  // Refuse any time while revisions are ahead of the date and no entry has noted that in the
-  // timeline, since nobody knows yet when that began.
+  // Refuse every timestamp while revisions are ahead of the date and the group's timeline has not
+  // recorded that, since it is not yet known when the clock went wrong.
   const bool is_unnoted =
       newest > revision_at(date_ms + kAheadMs) &&
       (newest > time.misdated_until || time.date > revision_at(date_ms + kAheadMs));

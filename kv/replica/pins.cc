@@ -10,19 +10,19 @@ namespace cairn::kv {
 namespace {
 
 constexpr Micros kMaintainPinsEvery = std::chrono::milliseconds{100};
-/// The pins of a finished list last only this long while they may keep this much garbage on disk.
+/// A finished scan's pins expire after this long if the disk has kPinnedGarbageBytes of garbage.
 constexpr Micros kFinishedPinLife = std::chrono::seconds{10};
 constexpr std::uint64_t kPinnedGarbageBytes = 4u << 20;
 
-/// Adds up the write buffers that views keep beyond those that the engine has anyway.
+/// Sums the memory of the write buffers that only pinned views keep alive.
 class BufferBudget {
  public:
   BufferBudget(const EngineView& present, std::size_t most) : most_(most) {
     for (const EngineView::Buffer& buffer : present.buffers()) paid_.insert(buffer.id);
   }
 
-  /// Returns false, and counts nothing, if the view's buffers do not fit. The first buffers always
-  /// fit, so that one list keeps its moment under any load.
+  /// Charges the view's buffers to the budget, or returns false if they do not fit. The first
+  /// charge always succeeds, so that one scan keeps its snapshot under any load.
   bool take(const EngineView& view) {
     const auto buffers = view.buffers();
     std::size_t more = 0;

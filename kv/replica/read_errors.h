@@ -47,7 +47,7 @@ namespace cairn::kv {
                    100);
 }
 
-/// Refuses what needs a cluster of one partition, shortly after a merge to one.
+/// The error for a request that needs a single-partition cluster too soon after a merge to one.
 [[nodiscard]] inline Error emptied_partitions_remain() {
   return Error(Errc::kCrossPartition,
                "the emptied partitions are still in use: try again when their leases have ended "

@@ -10,7 +10,7 @@ void ReadPermit::enable(const net::Clock& clock, std::uint32_t drift_ppm, bool a
   alone_ = alone;
 }
 
-// Only what has changed is stored, so that readers keep these words in their caches.
+// Stores only the atomics that have changed, so that they stay in the readers' CPU caches.
 void ReadPermit::update(const Facts& facts, const std::function<Micros()>& replica_clock) {
   if (facts_.readable && !facts.readable) block();
   if (facts.sole_voter != facts_.sole_voter) sole_voter_ = facts.sole_voter;
@@ -22,9 +22,9 @@ void ReadPermit::update(const Facts& facts, const std::function<Micros()>& repli
   facts_ = facts;
 }
 
-// Converts a time of the replica's clock to both clocks. The replica's clock is read last, so the
-// instant comes out early, which is safe both for the end of a leader lease and for an age. Each of
-// the instant's two words is a valid bound by itself.
+// Converts a time on the replica's clock to monotonic and wall time. The replica's clock is read
+// last, so the result errs early, which is safe both for a lease's end and for an age. Each of the
+// two atomics is a valid bound by itself.
 void ReadPermit::set(Instant& instant, std::optional<Micros> time,
                      const std::function<Micros()>& replica_clock) const {
   if (!time) {
@@ -71,7 +71,7 @@ std::optional<ReadPermit::Grant> ReadPermit::grant(const Freshness& fresh) const
     return Grant{state, {may_be_old ? ReadPath::kLocal : ReadPath::kReadIndex, kNoAge}};
   if (!may_be_old) return std::nullopt;
   const auto known_age = age();
-  // Past half of its bound a read goes to the loop, which asks for the next confirmation.
+  // Past half of `max_age`, send the read to the event loop, which has the state confirmed again.
   if (!fresh.eventual && (!known_age || *known_age > fresh.max_age / 2)) return std::nullopt;
   return Grant{state, {ReadPath::kLocal, known_age}};
 }

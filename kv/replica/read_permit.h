@@ -26,13 +26,13 @@ class ReadPermit {
   void block() noexcept { state_.fetch_add(kOneBlock + kOneChange); }
   void unblock() noexcept { state_.fetch_sub(kOneBlock); }
 
-  // --- the event loop
+  // --- called on the event loop
 
   /// What the replica knows. Its times are those of Replica::clock().
   struct Facts {
     bool readable = false;    // The applied state is sound, and stays in the engine.
     bool sole_voter = false;  // No other node can commit, or has seen more than is applied here.
-    std::optional<Micros> lease_end{};  // set only while all that is committed is applied
+    std::optional<Micros> lease_end{};  // set only while all committed entries are applied
     std::optional<Micros> confirmed_at{};
     bool lacks_answered = false;  // A write was answered and is not applied yet.
     bool operator==(const Facts&) const = default;
@@ -44,14 +44,14 @@ class ReadPermit {
   [[nodiscard]] const Facts& facts() const { return facts_; }
   void update(const Facts& facts, const std::function<Micros()>& replica_clock);
 
-  // --- any thread, after enable()
+  // --- called on any thread, after enable()
 
   struct Grant {
     std::uint64_t state = 0;
     Served served{};
   };
-  /// Says how a read that begins now is served, or nothing if it needs the loop. The caller checks
-  /// Freshness::min_revision itself, and asks holds() once it has read.
+  /// Returns how a read that starts now is served, or nullopt if it must run on the event loop. The
+  /// caller checks Freshness::min_revision itself, and calls holds() after reading.
   [[nodiscard]] std::optional<Grant> grant(const Freshness& fresh) const;
   /// Says whether the group has not been blocked since the grant.
   [[nodiscard]] bool unblocked_since(const Grant& grant) const { return state_ == grant.state; }

@@ -18,7 +18,7 @@ class ReadQueue {
   /// Calls `step` on the read executor until it returns true, and then `done` on the event loop.
   /// The first step bypasses the fair queue.
   void run(std::function<bool()> step, std::function<void()> done);
-  /// Drops all reads without calling them any more.
+  /// Drops all reads without calling their callbacks.
   void clear() { reads_.clear(); }
 
   /// Counts the steps after the first of each read.

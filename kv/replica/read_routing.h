@@ -11,8 +11,8 @@
 
 namespace cairn::kv {
 
-/// A group's last handover, as far as a map knows. If all groups answer with these epochs, they
-/// have each key exactly once among them.
+/// A group's last handover of keys, according to a partition map. If all groups answer with the
+/// map's epochs, their answers cover each key exactly once.
 struct LastHandover {
   std::uint32_t epoch = PartitionMap::kFoundingEpoch;
   Revision revision = 0;

@@ -17,21 +17,21 @@
 namespace cairn::kv {
 namespace {
 
-/// Point gets run on the loop while they cost less than waking the read thread and back.
+/// Point gets run on the event loop while they cost less than a round trip to the read thread.
 constexpr Micros kLoopGetMax{200};
-/// A single get that took longer counts for no more: its thread may just have lost the processor.
+/// Caps one sample of a get's time, since its thread may just have been preempted.
 constexpr Micros kGetCostMax = 4 * kLoopGetMax;
 constexpr std::size_t kLocalsMax = 65'536;
-/// With less, a few ordinary reads would have to wait for each other.
+/// The smallest read budget. With less, a few ordinary reads would have to wait for each other.
 constexpr std::size_t kReadBudgetMin = 32u << 20;
 
-/// A transaction that only reads waits so often, and then goes through the log.
+/// A read-only transaction waits for writers at most this many times, then goes through the log.
 constexpr int kTxnReadWaitsMax = 2;
 
 constexpr Served kFromHistory{ReadPath::kHistory};
 
-/// Returns up to where a key is settled in the state at `revision`. It fails with kTxnConflict, and
-/// the revision to wait for, if the read must wait.
+/// Returns the revision up to which the state at `revision` has every change to the key. If the
+/// read must wait for a transaction, it fails with kTxnConflict and the revision to wait for.
 Result<Revision> settled_upto(const Engine& engine, raft::GroupId group, const std::string& key,
                               Revision revision, Revision upto) {
   const auto writer = engine.undecided(group).writer_of(key, revision);
@@ -42,8 +42,8 @@ Result<Revision> settled_upto(const Engine& engine, raft::GroupId group, const s
   return undecided;
 }
 
-/// The engine publishes its revision after the write that carries it, so what is read may be newer.
-/// An item then tells its revision. For an absent key only a view does.
+/// Reads a key's current value, which may be newer than engine.revision(), since that is published
+/// after the write. An item carries its own revision; for an absent key, a view must supply it.
 Result<ReadResult> read_present(const Engine& engine, raft::GroupId group, const std::string& key,
                                 const Served& served, Revision upto) {
   const Revision applied = engine.revision(group);
@@ -92,7 +92,7 @@ std::optional<Served> Reads::fresh_already(raft::GroupId group, const Freshness&
   const auto age = replica->age_of(replica->confirmed_at());
   if (fresh.eventual) return Served{ReadPath::kLocal, age};
   if (!bounded || !age || *age > fresh.max_age) return std::nullopt;
-  // The next confirmation is asked for in good time, so that a steady reader never waits for one.
+  // Confirm the state again at half of `max_age`, so that a steady reader never has to wait.
   if (*age > fresh.max_age / 2) replica->confirm_again();
   return Served{ReadPath::kLocal, age};
 }
@@ -129,8 +129,8 @@ void Reads::await(raft::GroupId group, Freshness fresh, Micros deadline,
   await_confirmed(group, fresh, deadline, std::move(done));
 }
 
-/// The index is taken under the lease, then the state is read, then the lease is looked at again:
-/// what took so long that it ran out meanwhile is read anew after a quorum's word (hazard Q5).
+/// A lease read checks the leader lease both before and after reading. If the lease has expired
+/// meanwhile, the read is repeated with a read index that a quorum confirms (hazard Q5).
 template <class T>
 void Reads::read_fresh(raft::GroupId group, Freshness fresh, Micros deadline, Read<T> read,
                        Callback<T> done) {
@@ -231,7 +231,7 @@ void Reads::read_item(raft::GroupId group, std::string key, const Served& served
                       Micros deadline, Callback<ReadResult> done) {
   const std::shared_ptr<Engine> engine = data_.shared_engine();
   if (get_cost_ > kLoopGetMax) {
-    get_cost_ -= get_cost_ / 64;  // the loop gets another chance
+    get_cost_ -= get_cost_ / 64;  // Decay the average, so that the event loop is tried again.
     const auto read = [=] { return read_present(*engine, group, key, served, upto); };
     auto was_read = [=, this, done = std::move(done)](Result<ReadResult> result) {
       if (result || result.error().code != Errc::kTxnConflict) return done(std::move(result));
@@ -269,7 +269,7 @@ void Reads::freeze_settled(raft::GroupId group, const KeyRange& range, const Fre
   const Revision applied = view->revision(group);
   const auto writer = data_.shared_engine()->undecided(group).writer_of(range, applied);
   if (!upto) upto = fresh.awaits_prepared_upto(applied);
-  // A view that cannot be read says revision 0, and the read that follows reports why.
+  // An unreadable view has revision 0. Pass it on: the read that follows reports the error.
   if (!writer || applied == 0) return done(std::pair(std::move(view), applied));
   if (writer->prepared > *upto) return done(std::pair(std::move(view), writer->prepared));
   writers_.await(group, range, *upto, deadline, [=, this](std::optional<Error> error) {
@@ -334,7 +334,7 @@ void Reads::get_here(raft::GroupId group, std::string key, Freshness fresh, Micr
     };
     return read_fresh<ReadResult>(group, fresh, deadline, std::move(read), std::move(done));
   }
-  // Nearly all gets come this way, which reads once and so copies nothing.
+  // The fast path, for nearly all gets: it reads only once, so it need not copy the key.
   if (const auto served = fresh_already(group, fresh))
     return read_item(group, std::move(key), *served, upto, deadline, std::move(done));
   await_confirmed(group, fresh, deadline,
@@ -414,7 +414,7 @@ void Reads::with_view(raft::GroupId group, std::function<KeySet()> keys, Micros 
   read_fresh<TxnResult>(group, {}, deadline, std::move(on_view), std::move(done));
 }
 
-/// A transaction must not pass even a later writer, since it may see what followed that one.
+/// Waits even for writers prepared after the read began: the view may show what followed them.
 void Reads::read_txn(raft::GroupId group, const std::function<KeySet()>& keys, int waits_left,
                      Micros deadline,
                      const std::function<Result<TxnResult>(const EngineView&)>& read,

@@ -1,6 +1,6 @@
-// Reads of one partition: here, after a read index where asked for, or at a node that has a
-// replica. Every read ends with a value or a typed error before its deadline (hazard Q4). Home
-// executor only.
+// Reads from one partition: locally, after a read index if required, or on a node that has a
+// replica. Every read ends with a value or a typed error before its deadline (hazard Q4). Only the
+// event loop uses this class.
 #pragma once
 
 #include <algorithm>
@@ -33,8 +33,8 @@ namespace cairn::kv {
 
 class Reads {
  public:
-  /// Each has a ReadBudget of its own, because a list waits for pages, and a range may take long.
-  /// kGathered is any other answer that is put together from several partitions.
+  /// The kinds of large reads. Each has its own ReadBudget, because a scan waits for its pages, and
+  /// a range may take long. kGathered is any other answer assembled from several partitions.
   enum class Large { kLists, kPages, kRanges, kGathered };
 
   /// Pins may keep a quarter of `memory_bytes` in write buffers that the engine is done with, and
@@ -53,44 +53,45 @@ class Reads {
         budgets_{budget_in(memory_bytes), budget_in(memory_bytes), budget_in(memory_bytes),
                  budget_in(memory_bytes)} {}
 
-  /// A revision that the partition has not reached is kBadRequest; closing it is the caller's job.
+  /// Reads a key. A revision that the partition has not reached fails with kBadRequest; the caller
+  /// must first advance the partition to that revision.
   void get(raft::GroupId group, std::string key, Freshness fresh, Micros deadline,
            Callback<ReadResult> done);
   void page(ScanRequest request, Micros deadline, Callback<PageReply> done);
-  /// Reads on from the pin on `holder`, which is nobody for this node.
+  /// Reads a scan's next page from the snapshot pinned on `holder`. kNobody means this node.
   void pinned_page(NodeNumber holder, ScanRequest request, Micros deadline,
                    Callback<PageReply> done);
-  /// Lets the pins on `holder` go, which is nobody for this node.
+  /// Releases a scan's pinned snapshots on `holder`. kNobody means this node.
   void finish_list(NodeNumber holder, std::uint64_t list);
 
-  /// The same for a peer that asks: from the replica here, or a refusal; never forwarded again.
+  /// Like get() and page(), for a peer's request: they read locally or refuse, and never forward.
   void get_here(raft::GroupId group, std::string key, Freshness fresh, Micros deadline,
                 Callback<ReadResult> done);
   void page_here(ScanRequest request, Micros deadline, Callback<PageReply> done);
 
-  /// The one way to ask a partition for something that changes nothing. If reads_here(), it calls
-  /// `read_here(Asked&&, Callback<T>)`; otherwise a peer gets `asked` (see RemoteReads::ask). It
-  /// turns to a peer if the replica here goes away or refuses with kNoLeader while there is time
-  /// left, and back if this node becomes the leader. The caller repeats what ends in keys_moved().
+  /// Routes every read-only request to a partition. If reads_here(), it calls `read_here(Asked&&,
+  /// Callback<T>)`; otherwise a peer gets `asked` (see RemoteReads::ask). Until the deadline, it
+  /// switches to a peer if the local replica is gone or answers kNoLeader, and back if this node
+  /// becomes the leader. The caller must retry after keys_moved().
   template <class T, class Asked, class ReadHere>
   void ask_partition(const PartitionRead& read, Asked asked, ReadHere read_here, Callback<T> done) {
     ask_at<T>(reads_here(read.group, read.fresh), read, std::move(asked), std::move(read_here),
               std::move(done));
   }
-  /// Only for a caller that has reasons of its own to ask another node.
+  /// Bypasses ask_partition(), for a caller that has its own reason to ask another node.
   [[nodiscard]] RemoteReads& remote() { return remotes_; }
-  /// Says whether a replica is here, and no other node would answer better.
+  /// Says whether to read locally: this node has a replica, and no other node is better suited.
   [[nodiscard]] bool reads_here(raft::GroupId group, const Freshness& fresh = {}) const;
   /// Says whether a read has failed here because the replica was retired, or diverged, meanwhile.
   [[nodiscard]] bool lost_replica(raft::GroupId group, const Error& error) const;
-  /// Runs a transaction that only reads on a linearizable view, on the read executor. Needs a
-  /// replica here. It fails with kTxnConflict if transactions that write `keys` keep coming.
+  /// Runs a read-only transaction on a linearizable view, on the read executor. Needs a local
+  /// replica. Fails with kTxnConflict if transactions that write `keys` keep arriving.
   void with_view(raft::GroupId group, std::function<KeySet()> keys, Micros deadline,
                  std::function<Result<TxnResult>(const EngineView&)> read,
                  Callback<TxnResult> done);
   /// Reads the usage of a prefix linearizably. Needs a replica here.
   void usage(raft::GroupId group, UsageRequest asked, Micros deadline, Callback<Usage> done);
-  /// done(ok) when a state at least that fresh is applied here. Needs a replica here.
+  /// Calls `done` once the local replica, which must exist, has a state that satisfies `fresh`.
   void await(raft::GroupId group, Freshness fresh, Micros deadline,
              std::function<void(std::optional<Error>)> done);
 
@@ -103,13 +104,13 @@ class Reads {
   /// Runs other work on the read executor, within the bounds and the deadline of a read.
   void run_aside(raft::GroupId group, Micros deadline, std::function<Result<void>()> work,
                  Callback<void> done);
-  /// Likewise repeats `step` on a view of the present state until it returns something.
+  /// step_aside() is like run_aside(), but repeats `step` on one view until it returns a result.
   using ViewStep = std::function<std::optional<Result<void>>(const EngineView&)>;
   void step_aside(raft::GroupId group, Micros deadline, ViewStep step, Callback<void> done);
   [[nodiscard]] WriterWaits& writers() { return writers_; }
   [[nodiscard]] const WriterWaits& writers() const { return writers_; }
 
-  /// Asks again where there was no answer; ends what is past its deadline.
+  /// Retries unanswered remote reads, and fails the reads that are past their deadline.
   void tick();
   void end_all(const Error& error);
   [[nodiscard]] bool waited_for() const {
@@ -144,31 +145,31 @@ class Reads {
   [[nodiscard]] static Error not_serving();
   [[nodiscard]] ReadBudget budget_in(std::size_t memory_bytes) const;
 
-  /// Reads the state that is applied now, and answers with `Served` as it is given.
+  /// Reads the currently applied state, and copies the given `Served` into its answer.
   template <class T>
   using Read = std::function<void(const Served&, Callback<T>)>;
 
-  /// Says how the read is served if what is applied here now is enough.
+  /// Returns how the read is served if the local state is already fresh enough, or else nullopt.
   [[nodiscard]] std::optional<Served> fresh_already(raft::GroupId group, const Freshness& fresh);
   /// Like await(), for a read that fresh_already() has turned down.
   template <class Done>
   void await_confirmed(raft::GroupId group, const Freshness& fresh, Micros deadline, Done done);
-  /// `read` gives its answer once a state that is fresh enough is applied here.
+  /// Runs `read` once the local state satisfies `fresh`, and passes its answer to `done`.
   template <class T>
   void read_fresh(raft::GroupId group, Freshness fresh, Micros deadline, Read<T> read,
                   Callback<T> done);
 
-  /// Gives a view in which no transaction that the read must see is undecided, and the revision up
-  /// to which it has every change of the range. `upto` is empty at the first look.
+  /// freeze_settled() yields a view in which no transaction that the read must see is undecided,
+  /// and the revision up to which it has every change to the range. Only retries set `upto`.
   using Settled = std::function<void(Result<std::pair<View, Revision>>)>;
   void freeze_settled(raft::GroupId group, const KeyRange& range, const Freshness& fresh,
                       std::optional<Revision> upto, Micros deadline, const Settled& done);
   void read_txn(raft::GroupId group, const std::function<KeySet()>& keys, int waits_left,
                 Micros deadline, const std::function<Result<TxnResult>(const EngineView&)>& read,
                 Callback<TxnResult> done);
-  /// Begins the spans of a read with those of the wait that has just ended, if there was one.
+  /// Returns a read's initial timing spans, including those of any wait that has just ended.
   [[nodiscard]] PhaseSpans spans_so_far(raft::GroupId group, Micros now) const;
-  /// It waits for the transactions that were prepared up to `upto`, or up to now if that is less.
+  /// Reads a key, after waiting for the transactions on it that are already prepared up to `upto`.
   void read_item(raft::GroupId group, std::string key, const Served& served, Revision upto,
                  Micros deadline, Callback<ReadResult> done);
   void read_item_later(raft::GroupId group, std::string key, const Served& served, Revision upto,
@@ -178,23 +179,23 @@ class Reads {
   void read_page(const View& view, const ScanRequest& request, const Served& served,
                  Revision settled, Micros deadline, Callback<PageReply> done);
   void resume_page(const ScanRequest& request, Micros deadline, Callback<PageReply> done);
-  /// One bounded step of a read. It returns nothing while there are more to take.
+  /// One bounded step of a read. It returns nullopt while more steps remain.
   template <class T>
   using Step = std::function<std::optional<Result<T>>()>;
-  /// Takes the steps on the read executor, for as long as somebody waits for the answer.
+  /// Repeats `step` on the read executor until it returns a result or the read is abandoned.
   template <class T>
   void read_aside(raft::GroupId group, Micros deadline, View view, Step<T> step, Callback<T> done);
-  /// Likewise, once there is memory for an answer of so many bytes.
+  /// Like read_aside(), but first reserves `bytes` of memory for the answer.
   template <class T>
   void read_large(raft::GroupId group, std::size_t bytes, Micros deadline, View view, Step<T> step,
                   Callback<T> done);
 
-  /// A read on the read executor. Once ended it is not begun there any more.
+  /// A read on the read executor. Once `ended` is set, no further step of it starts.
   struct Local {
     Micros deadline{0};
     std::shared_ptr<std::atomic<bool>> ended;
     std::function<void(Error)> fail;
-    View view;  // kept for a pin, and never by a callback that may outlive the node
+    View view;  // Held here for pinning, and not in a callback, which may outlive the node.
   };
 
   Runtime& runtime_;
@@ -209,7 +210,7 @@ class Reads {
   std::array<ReadBudget, 4> budgets_;      // by Large
   std::map<std::uint64_t, Local> locals_;  // by id
   std::uint64_t last_local_ = 0;
-  Micros get_cost_{0};  // moving average of a point get on the loop
+  Micros get_cost_{0};  // the moving average of a point get's time on the event loop
 };
 
 }  // namespace cairn::kv

@@ -138,7 +138,7 @@ void RemoteReads::begin(const PartitionRead& read, RequestKind kind, std::string
   if (size() >= kRemotesMax) return done(overloaded("too many requests wait for other nodes"));
   Micros quarter = (read.deadline - runtime_.now() - read.wait) / 4;
   if (kind == RequestKind::kRead) quarter = std::min(quarter, kGetAttemptTimeoutMax);
-  // Read the past at the leader: a revision may be readable only through a list's pin there.
+  // Read past revisions at the leader: they may be readable only from a scan's snapshot there.
   const bool any_replica = read.fresh.eventual && read.fresh.revision == 0;
   start(std::make_shared<Call>(Call{.group = read.group,
                                     .kind = kind,
