@@ -129,7 +129,7 @@ void Upkeep::trim_and_flush() {
   outbox_.set_rate(is_lifted ? 0 : runtime_.options().snapshot_bytes_per_second);
   trim_logs();
   if (!storage_.flush_under_way() && flush_is_due(metrics)) {
-    written_at_flush_ = storage_.wal().metrics().bytes;
+    logged_at_flush_ = storage_.wal().metrics().bytes;
     storage_.start_flush();
   }
   garbage_.maintain(metrics);
@@ -232,7 +232,7 @@ bool Upkeep::flush_is_due(const EngineMetrics& metrics) {
   // where room may run out.
   const bool is_tight = disk_monitor_.space() && !DiskGuard::ample(*disk_monitor_.space());
   const bool log_waits =
-      storage_.wal().metrics().bytes - written_at_flush_ >
+      storage_.wal().metrics().bytes - logged_at_flush_ >
       (is_tight ? write_buffer_bytes(runtime_.options()) : 2 * kUnflushedBytesMax);
   return flush_schedule_.due(
              {metrics.buffered_bytes, metrics.written_bytes, metrics.applied_entries}, now) ||

@@ -121,7 +121,7 @@ class Upkeep {
   MergeMonitor& merges_;
 
   FlushSchedule flush_schedule_;
-  std::uint64_t written_at_flush_ = 0;  // the engine's written bytes when a flush was last due
+  std::uint64_t logged_at_flush_ = 0;  // the bytes written to the log when a flush was last due
   std::map<raft::GroupId, GroupUpkeep> groups_;
   std::uint64_t applied_entries_ = 0;
   Micros applied_at_{0};  // when `applied_entries_` last changed
