@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "kv/command/bytes.h"
+#include "kv/engine/core/digest.h"
 #include "kv/engine/core/groups.h"
 
 namespace cairn::kv {
