@@ -38,6 +38,7 @@ Cursor::Cursor(const Database& database, std::string prefix, const Moment& momen
 Cursor::~Cursor() {
   if (moment_->reports) database_.garbage_.count(tables_->blocks_read(), marks_passed_);
   tables_.reset();
+  database_.flusher_.count_reads(1);
   database_.settle();
 }
 

@@ -72,7 +72,7 @@ Database::Database(wal::FileSystem& files, const std::string& directory,
   leveldb::Logger* silence = nullptr;
   (void)env_->NewLogger({}, &silence);
   silence_.reset(silence);
-  env_->watch_merges([this] { deletions_.before_work(); },
+  env_->watch_merges(std::bind_front(&Flusher::item_begins, &flusher_),
                      std::bind_front(&DeletionGuard::note_split, &deletions_));
   flusher_.around_move({std::bind_front(&GarbageCollector::before_move, &garbage_),
                         std::bind_front(&GarbageCollector::after_move, &garbage_),
@@ -158,7 +158,8 @@ Database::~Database() {
   garbage_.runs().close();
   env_->drain();
   flusher_.close();
-  db_.reset();  // waits for what is scheduled
+  env_->drain();  // runs a merge that was deferred
+  db_.reset();    // waits for what is scheduled
   env_->wait_idle();
 }
 
@@ -226,6 +227,7 @@ EngineResult<bool> Database::get_stored(std::string_view key, std::string* value
                                         const Moment& moment, std::size_t loaded_bytes_max) const {
   const WriteBuffer::Found found = buffer_.get(key, value, moment ? &moment->buffer : nullptr);
   if (found != WriteBuffer::Found::kUnknown) return found == WriteBuffer::Found::kPresent;
+  moment ? flusher_.count_reads(1) : flusher_.count_look_up();
   return get_from_tables(key, value, moment, loaded_bytes_max);
 }
 
@@ -234,6 +236,7 @@ EngineResult<bool> Database::get_cached(std::string_view key, std::string* value
   const WriteBuffer::Found found = buffer_.get(key, value, nullptr);
   if (found != WriteBuffer::Found::kUnknown) return found == WriteBuffer::Found::kPresent;
   if (records_.find(key, value)) return true;
+  flusher_.count_reads(1);
   const EngineResult<bool> there = get_from_tables(key, value, nullptr, SIZE_MAX);
   if (there && *there) records_.keep(key, *value, era);
   return there;
@@ -263,6 +266,7 @@ void Database::merge_at(std::string_view key) {
   std::string value;
   leveldb::ReadOptions options;
   options.fill_cache = false;
+  flusher_.count_reads(SIZE_MAX);
   for (std::size_t i = 0; i < reads; ++i) (void)db_->Get(options, absent, &value);
   settle();
 }

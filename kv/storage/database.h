@@ -265,7 +265,7 @@ class Database {
   mutable ValueFiles values_;
   ValueMover value_mover_;
   DeletionGuard deletions_;
-  Flusher flusher_;
+  mutable Flusher flusher_;
   std::unique_ptr<leveldb::Cache> cache_;
   std::unique_ptr<const leveldb::FilterPolicy> filter_;
   std::unique_ptr<leveldb::Logger> silence_;

@@ -19,6 +19,11 @@ constexpr std::size_t kMovedAtOnce = 256u << 10;
 constexpr double kEase = 2;
 /// Rests become shorter over the last ones before the stop, and end with the last.
 constexpr double kLevel0EaseFiles = 3;
+/// Seek compactions are deferred once writes lead by this many look-ups. LevelDB asks for one after
+/// 100 at the earliest.
+constexpr std::size_t kLookUpLeadMin = 64;
+/// Once writes have ended, a deferred compaction waits for at most this many reads.
+constexpr std::size_t kLookUpLeadMax = 1024;
 
 void merge(std::vector<AppliedIndex>& into, std::span<const AppliedIndex> from) {
   for (const AppliedIndex& one : from) {
@@ -88,6 +93,7 @@ void Flusher::close() {
     fail(leveldb::Status::IOError("the database is closed"), calls);
     round_ended_.wait(lock, [this] { return !moving_; });
     db_ = nullptr;
+    schedule_deferred();
   }
   for (const auto& call : calls) call();
 }
@@ -142,6 +148,7 @@ void Flusher::run_round() {
 leveldb::Status Flusher::between_rounds(const std::function<leveldb::Status()>& work) {
   Lock lock(mutex_);
   paused_ = true;
+  schedule_deferred();
   round_ended_.wait(lock, [this] { return memtable_empty() || !failure_.ok(); });
   if (!failure_.ok()) return failure_;
   lock.unlock();
@@ -160,6 +167,24 @@ leveldb::Status Flusher::between_rounds(const std::function<leveldb::Status()>& 
   lock.lock();
   round_ended_.wait(lock, [&] { return flushes_ >= held_back || !failure_.ok(); });
   return status;
+}
+
+void Flusher::count_look_up() noexcept {
+  if (look_up_lead_ < kLookUpLeadMax) ++look_up_lead_;
+}
+
+void Flusher::count_reads(std::size_t reads) {
+  std::size_t lead = look_up_lead_;
+  while (lead > 0 && !look_up_lead_.compare_exchange_weak(lead, lead - std::min(lead, reads))) {
+  }
+  if (lead == 0 || lead > reads) return;
+  const std::lock_guard lock(mutex_);
+  schedule_deferred();
+}
+
+void Flusher::schedule_deferred() {
+  if (const auto item = std::exchange(deferred_, std::nullopt))
+    env_.Schedule(item->function, item->argument);
 }
 
 bool Flusher::memtable_empty() const {
@@ -202,6 +227,19 @@ void Flusher::fail(const leveldb::Status& why, Calls& calls) {
 
 // --- where LevelDB's work runs
 // --------------------------------------------------------------------
+
+/// Without a flush, a manual compaction or a full level, the item can only be a seek compaction.
+bool Flusher::item_begins(LevelDbEnv::Item item) {
+  Lock lock(mutex_);
+  const bool is_needed = running_ || paused_ || !failure_.ok() || has_full_level(levels_);
+  if (!is_needed && look_up_lead_ >= kLookUpLeadMin) {
+    deferred_ = item;
+    return false;
+  }
+  lock.unlock();
+  deletions_.before_work();
+  return true;
+}
 
 /// Split keys wait for the next flush while LevelDB is busy. Once it is idle they get a flush of
 /// their own, because garbage is kept until then.
@@ -268,6 +306,7 @@ bool Flusher::use_database(Lock& lock, Calls& calls, const std::function<leveldb
 }
 
 void Flusher::move(Lock& lock, Calls& calls) {
+  schedule_deferred();
   const std::uint64_t batches = running_->changes;
   if (!use_database(lock, calls, [this, batches] { return move_records(batches); })) return;
   buffer_.moved();

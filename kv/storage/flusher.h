@@ -51,7 +51,8 @@ class Flusher {
 
   /// Before it nothing is flushed. Not while a write() is under way.
   void attach(leveldb::DB* db);
-  /// Fails what waits and forgets the database. Nothing may be called after it but item_ended().
+  /// Fails what waits and forgets the database. Nothing may be called after it but item_begins()
+  /// and item_ended().
   void close();
   /// Runs `task` in the background before each round reaches the disk. Set it before the first
   /// write.
@@ -82,6 +83,14 @@ class Flusher {
   /// Runs `work` while LevelDB's memtable is empty, and holds the next round back meanwhile. A
   /// manual compaction needs this: it flushes the memtable, which must never be half a round.
   leveldb::Status between_rounds(const std::function<leveldb::Status()>& work);
+  /// Counts a look-up in the tables that a write has made. LevelDB merges a table that many
+  /// look-ups have passed (a seek compaction). Such merges are deferred while writes make more
+  /// look-ups than readers, since the next flush would undo their gain. Any thread may call it.
+  void count_look_up() noexcept;
+  /// Counts readers' look-ups in the tables. Any thread may call it.
+  void count_reads(std::size_t reads);
+  /// Says whether a piece of LevelDB's background work may run now, and otherwise defers it.
+  [[nodiscard]] bool item_begins(LevelDbEnv::Item item);
   /// A piece of LevelDB's background work has ended.
   void item_ended();
   /// How long the background may rest, as a share of its work: it leaves the machine to those who
@@ -126,6 +135,8 @@ class Flusher {
   [[nodiscard]] bool blocks_writes() const;
   [[nodiscard]] bool wants_round() const;
   void measure_levels();
+  /// Must precede every wait for LevelDB, which does no work while an item is deferred.
+  void schedule_deferred();
   void begin_round(Calls& calls);
   void answer(std::vector<Done>& waiting, const boost::system::result<FlushPoint>& outcome,
               Calls& calls);
@@ -154,6 +165,7 @@ class Flusher {
   std::atomic<std::uint64_t> awaited_bytes_{0};  // somebody waits until so many are flushed
   std::atomic<std::size_t> filling_bytes_{0};    // of the buffer's table that fills
   std::atomic<int> level0_files_{0};             // when the last memtable was rotated
+  std::atomic<std::size_t> look_up_lead_{0};     // look-ups of writes, less those of readers
   std::atomic<bool> hurried_{false};
   std::atomic<bool> closing_{false};
 
@@ -171,6 +183,7 @@ class Flusher {
   FlushPoint flushed_;                 // of what is on disk
   std::uint64_t flushed_changes_ = 0;
   std::optional<Round> running_;
+  std::optional<LevelDbEnv::Item> deferred_;
   std::vector<Done> wanted_;
   TableLevels levels_;  // after LevelDB's last piece of work
   std::string stats_;   // has its capacity beforehand, so that LevelDB allocates nothing for it

@@ -33,6 +33,12 @@ namespace cairn::kv {
 
 class LevelDbEnv final : public LevelDbBase<leveldb::Env>, private NameSync {
  public:
+  /// A piece of LevelDB's background work. LevelDB schedules no other until this one has run.
+  struct Item {
+    void (*function)(void*) = nullptr;
+    void* argument = nullptr;
+  };
+
   /// `background` null: LevelDB's work is queued and runs in drain(). `item_ended` is called after
   /// each piece of LevelDB's background work, with no lock held, on the thread that ran it.
   /// `ease` says how long that thread may rest between two pieces, as a share of its work.
@@ -46,8 +52,9 @@ class LevelDbEnv final : public LevelDbBase<leveldb::Env>, private NameSync {
   /// Before LevelDB is opened: it finds a log with these bytes.
   void replay_log(std::uint64_t number, std::string bytes);
   /// Before LevelDB is opened: `item_begins` is called before each piece of its background work,
-  /// and `keys_split` before a merge records tables that share a key.
-  void watch_merges(std::function<void()> item_begins, KeysSplit keys_split) {
+  /// and `keys_split` before a merge records tables that share a key. If `item_begins` returns
+  /// false, the item does not run, and must be passed to Schedule() again.
+  void watch_merges(std::function<bool(Item)> item_begins, KeysSplit keys_split) {
     item_begins_ = std::move(item_begins);
     keys_split_ = std::move(keys_split);
   }
@@ -111,11 +118,6 @@ class LevelDbEnv final : public LevelDbBase<leveldb::Env>, private NameSync {
   void SleepForMicroseconds(int micros) noexcept override;
 
  private:
-  struct Item {
-    void (*function)(void*) = nullptr;
-    void* argument = nullptr;
-  };
-
   leveldb::Status sync_names() noexcept override;
   leveldb::Status fail(const char* call, const std::string& path,
                        const boost::system::error_code& error) noexcept;
@@ -133,7 +135,7 @@ class LevelDbEnv final : public LevelDbBase<leveldb::Env>, private NameSync {
   wal::Executor* const background_;
   const std::function<void()> item_ended_;
   const std::function<double()> ease_;
-  std::function<void()> item_begins_;
+  std::function<bool(Item)> item_begins_;
   KeysSplit keys_split_;
   std::string replayed_log_;  // until LevelDB has opened it
   bool only_looks_ = false;
