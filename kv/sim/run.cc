@@ -1,9 +1,9 @@
 #include "kv/sim/run.h"
 
 #include <algorithm>
-#include <cstdio>
 #include <stdexcept>
 
+#include "kv/command/hex.h"
 #include "kv/sim/availability/availability.h"
 #include "kv/sim/availability/broken_links.h"
 #include "kv/sim/availability/liveness.h"
@@ -419,9 +419,7 @@ RunResult run(const RunRequest& request, const std::vector<Observer*>& watchers)
 }
 
 std::string RunResult::last_line(std::uint64_t seed) const {
-  char hash[17];
-  std::snprintf(hash, sizeof hash, "%016llx", static_cast<unsigned long long>(trace_hash));
-  std::string line = "seed=" + std::to_string(seed) + " trace-hash=" + hash;
+  std::string line = "seed=" + std::to_string(seed) + " trace-hash=" + padded_hex(trace_hash);
   if (failure.empty()) return line + " ok";
   std::string what = failure.substr(0, failure.find('\n'));
   return line + " failed: " + what;

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "kv/command/count_text.h"
+#include "kv/command/hex.h"
 #include "tools/lab/compare.h"
 #include "tools/lab/crash_guard.h"
 #include "tools/lab/options.h"
@@ -190,9 +191,8 @@ int show(const Options& options, const Judged& judged, const std::string& comman
     if (!write_file(options.report, page)) return 2;
     print("  the page: " + options.report + '\n');
   }
-  char hash[20];
-  std::snprintf(hash, sizeof hash, "%016llx", static_cast<unsigned long long>(judged.record.hash));
-  print("seed=" + std::to_string(judged.record.seed) + " hash=" + hash +
+  print("seed=" + std::to_string(judged.record.seed) +
+        " hash=" + kv::padded_hex(judged.record.hash) +
         (judged.broken      ? " broken\n"
          : judged.undecided ? " undecided\n"
                             : " ok\n"));

@@ -1,12 +1,12 @@
 #include "kv/cluster/placement/cluster_record.h"
 
 #include <algorithm>
-#include <cstdio>
 #include <set>
 #include <stdexcept>
 
 #include "kv/cluster/placement/ring.h"
 #include "kv/cluster/placement/spread.h"
+#include "kv/command/hex.h"
 #include "kv/command/plain_form.h"
 
 namespace cairn::kv {
@@ -268,9 +268,7 @@ bool ClusterRecord::settled() const {
 }
 
 std::string cluster_text(std::uint64_t cluster_id) {
-  char text[17];
-  std::snprintf(text, sizeof text, "%016llx", static_cast<unsigned long long>(cluster_id));
-  return text;
+  return padded_hex(cluster_id);
 }
 
 bool valid_cluster_record(const ClusterRecord& record) {
