@@ -15,16 +15,6 @@ constexpr std::uint32_t kHighSurrogates = 0xD800;
 constexpr std::uint32_t kLowSurrogates = 0xDC00;
 constexpr std::uint32_t kSurrogatesEnd = 0xE000;
 
-void append_code_point(std::string& out, std::uint32_t code) {
-  if (code < 0x80) {
-    out += static_cast<char>(code);
-    return;
-  }
-  const int tails = 1 + (code >= 0x800) + (code >= 0x10000);
-  out += static_cast<char>((0xFF80u >> tails) | (code >> (6 * tails)));
-  for (int i = tails - 1; i >= 0; --i) out += static_cast<char>(0x80 | ((code >> (6 * i)) & 0x3F));
-}
-
 bool is_number_byte(char c) {
   return (c >= '0' && c <= '9') || c == '-' || c == '+' || c == '.' || c == 'e' || c == 'E';
 }
@@ -135,7 +125,7 @@ bool JsonReader::escape(std::string& out) {
     if (!low || *low < kLowSurrogates || *low >= kSurrogatesEnd) return false;
     code = 0x10000 + ((*code - kHighSurrogates) << 10) + (*low - kLowSurrogates);
   }
-  append_code_point(out, *code);
+  append_utf8(out, *code);
   return true;
 }
 

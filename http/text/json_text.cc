@@ -166,6 +166,11 @@ bool is_utf8(std::string_view bytes) noexcept {
   return true;
 }
 
+std::size_t utf8_length(std::string_view text) {
+  if (text.empty()) return 0;
+  return sequence(reinterpret_cast<const unsigned char*>(text.data()), text.size());
+}
+
 std::size_t plain_prefix_size(std::string_view text) noexcept {
   return plain_run(reinterpret_cast<const unsigned char*>(text.data()), text.size());
 }

@@ -11,6 +11,18 @@ namespace cairn::http {
 
 /// Strict UTF-8: no overlong forms, surrogates, or code points past U+10FFFF.
 [[nodiscard]] bool is_utf8(std::string_view bytes) noexcept;
+/// The length in bytes of the UTF-8 character that the text begins with; 0: none.
+[[nodiscard]] std::size_t utf8_length(std::string_view text);
+
+inline void append_utf8(std::string& out, std::uint32_t code) {
+  if (code < 0x80) {
+    out += static_cast<char>(code);
+    return;
+  }
+  const int tails = 1 + (code >= 0x800) + (code >= 0x10000);
+  out += static_cast<char>((0xFF80u >> tails) | (code >> (6 * tails)));
+  for (int i = tails - 1; i >= 0; --i) out += static_cast<char>(0x80 | ((code >> (6 * i)) & 0x3F));
+}
 
 /// Returns how many bytes at the front are ASCII that needs no escape in a JSON string.
 [[nodiscard]] std::size_t plain_prefix_size(std::string_view text) noexcept;

@@ -3,6 +3,7 @@
 #include <cctype>
 #include <utility>
 
+#include "http/text/json_text.h"
 #include "tools/lib/text/plain_text.h"
 #include "tools/lib/text/units.h"
 #include "tools/transfer/csv_rows.h"
@@ -187,7 +188,7 @@ Record record_of(CsvRow row, const CsvLayout& layout) {
   Record record{
       .key = row.cells[layout.key], .value = std::move(row.cells[layout.value]), .line = row.line};
   if (record.key.empty()) throw BadInput(row.line, "a key cannot be empty");
-  if (!is_utf8(record.key) || !is_utf8(record.value))
+  if (!http::is_utf8(record.key) || !http::is_utf8(record.value))
     throw BadInput(row.line, "it is not UTF-8 text; save the file as CSV UTF-8");
   return record;
 }

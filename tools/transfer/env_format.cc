@@ -4,6 +4,7 @@
 #include <cctype>
 #include <utility>
 
+#include "http/text/json_text.h"
 #include "tools/lib/text/plain_text.h"
 #include "tools/lib/text/units.h"
 #include "tools/transfer/failure.h"
@@ -157,7 +158,7 @@ class EnvReader {
   void check_encoding(std::string_view text) const {
     if (text.find('\0') != std::string_view::npos)
       fail("it has a zero byte, so it is not text; kvctl put --file stores a file as one value");
-    if (!is_utf8(text)) fail("it is not UTF-8 text; save the file as UTF-8");
+    if (!http::is_utf8(text)) fail("it is not UTF-8 text; save the file as UTF-8");
   }
 
   void store(const std::string& key, std::string value) {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
-#include "tools/lib/text/file_text.h"
+#include "http/text/json_text.h"
 #include "tools/lib/text/plain_text.h"
 #include "tools/lib/text/text_table.h"
 #include "tools/transfer/failure.h"
@@ -139,7 +139,7 @@ std::string JsonInput::string() {
     append_escape(out);
   }
   text_.skip(1);
-  if (!is_utf8(out)) fail("a string is not UTF-8; save the file as UTF-8");
+  if (!http::is_utf8(out)) fail("a string is not UTF-8; save the file as UTF-8");
   return out;
 }
 
@@ -157,7 +157,7 @@ void JsonInput::append_escape(std::string& out) {
     if ((low & 0xfc00) != 0xdc00) fail("a string has half of a surrogate pair");
     code = 0x10000 + ((code & 0x3ff) << 10 | (low & 0x3ff));
   }
-  file_text_detail::append_utf8(out, code);
+  http::append_utf8(out, code);
 }
 
 unsigned JsonInput::hex_escape() {

@@ -16,17 +16,6 @@ std::string place_of(const Record& record) {
   return record.line == 0 ? key : "line " + std::to_string(record.line) + ", " + key;
 }
 
-bool is_utf8(std::string_view bytes) {
-  const char* const end = bytes.data() + bytes.size();
-  for (const char* at = bytes.data(); at != end;) {
-    const bool ascii = static_cast<unsigned char>(*at) < 0x80;
-    const std::size_t length = ascii ? 1 : utf8_length({at, end});
-    if (length == 0) return false;
-    at += length;
-  }
-  return true;
-}
-
 void append_json_string(std::string& out, std::string_view text) {
   out += '"';
   const char* plain = text.data();
@@ -49,7 +38,7 @@ void append_json_string(std::string& out, std::string_view text) {
 
 void append_json_member(std::string& out, std::string_view name, std::string_view bytes) {
   out.append(1, '"').append(name);
-  if (is_utf8(bytes))
+  if (http::is_utf8(bytes))
     append_json_string(out.append("\":"), bytes);
   else
     out.append("_base64\":\"").append(http::encode_base64(bytes)).append(1, '"');

@@ -33,7 +33,6 @@ using RecordSink = std::function<void(Record&&)>;
 /// Returns a key or a name in quotes, shortened and harmless to a terminal.
 [[nodiscard]] std::string in_quotes(std::string_view name);
 
-[[nodiscard]] bool is_utf8(std::string_view bytes);
 /// Appends UTF-8 text in quotes.
 void append_json_string(std::string& out, std::string_view text);
 /// Appends `"name":"text"`, or `"name_base64":"…"` if the bytes are not UTF-8.

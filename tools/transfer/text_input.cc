@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "tools/lib/text/file_text.h"
+#include "http/text/json_text.h"
 #include "tools/transfer/failure.h"
 
 namespace cairn::tools::transfer {
@@ -81,9 +81,9 @@ std::string TextInput::take_utf16() {
     const unsigned unit = unit_at(at);
     at += 2;
     if ((unit & 0xf800) != 0xd800) {
-      file_text_detail::append_utf8(text, unit);
+      http::append_utf8(text, unit);
     } else if (unit < 0xdc00 && undecoded_.size() - at >= 2 && (unit_at(at) & 0xfc00) == 0xdc00) {
-      file_text_detail::append_utf8(text, 0x10000 + ((unit & 0x3ff) << 10 | (unit_at(at) & 0x3ff)));
+      http::append_utf8(text, 0x10000 + ((unit & 0x3ff) << 10 | (unit_at(at) & 0x3ff)));
       at += 2;
     } else {
       text += kNotUtf8;

@@ -8,16 +8,10 @@
 #include <string_view>
 #include <utility>
 
+#include "http/text/json_text.h"
+
 namespace cairn::tools {
 namespace file_text_detail {
-
-inline void append_utf8(std::string& out, unsigned code) {
-  const unsigned following = code < 0x80 ? 0 : code < 0x800 ? 1 : code < 0x10000 ? 2 : 3;
-  const unsigned lead = following == 0 ? 0 : 0xff80U >> following & 0xff;
-  out += static_cast<char>(lead | code >> 6 * following);
-  for (unsigned left = following; left > 0; --left)
-    out += static_cast<char>(0x80 | (code >> 6 * (left - 1) & 0x3f));
-}
 
 /// Returns nothing for half a unit or half a surrogate pair, which would otherwise be lost.
 inline std::optional<std::string> from_utf16(std::string_view bytes, bool big_endian) {
@@ -36,7 +30,7 @@ inline std::optional<std::string> from_utf16(std::string_view bytes, bool big_en
         return std::nullopt;
       code = 0x10000 + ((code & 0x3ff) << 10 | (unit_at(at) & 0x3ff));
     }
-    append_utf8(out, code);
+    http::append_utf8(out, code);
   }
   return out;
 }

@@ -4,7 +4,6 @@
 #include <cstdio>
 
 #include "http/text/json_text.h"
-#include "tools/lib/text/text_table.h"
 #include "tools/lib/text/units.h"
 
 namespace cairn::tools {
@@ -59,9 +58,7 @@ std::optional<std::string> json_bytes(const boost::json::object& object, std::st
 }
 
 void set_json_bytes(boost::json::object& object, const std::string& name, std::string_view bytes) {
-  std::string_view rest = bytes;
-  while (!rest.empty() && utf8_length(rest) > 0) rest.remove_prefix(utf8_length(rest));
-  if (rest.empty())
+  if (http::is_utf8(bytes))
     object[name] = bytes;
   else
     object[name + "_base64"] = http::encode_base64(bytes);

@@ -5,6 +5,8 @@
 #include <string_view>
 #include <vector>
 
+#include "http/text/json_text.h"
+
 namespace cairn::tools {
 
 /// Rows of cells with a title each, in columns as wide as they need to be. A cell of more than 80
@@ -22,7 +24,6 @@ class TextTable {
 /// On one line and harmless to a terminal: control characters and bytes that are no UTF-8 become
 /// \n, \t, \xHH; a backslash is doubled.
 [[nodiscard]] std::string printable(std::string_view bytes);
-/// The length in bytes of the UTF-8 character that the text begins with; 0: none.
-[[nodiscard]] std::size_t utf8_length(std::string_view text);
+using http::utf8_length;
 
 }  // namespace cairn::tools
