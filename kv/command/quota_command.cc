@@ -4,20 +4,13 @@
 
 #include "kv/command/count_text.h"
 #include "kv/command/limits.h"
+#include "kv/command/plain_form.h"
 
 namespace cairn::kv {
 namespace {
 
 constexpr std::uint8_t kQuotaRecordForm = 1;
 constexpr std::uint8_t kLeavingQuotaForm = 2;
-
-}  // namespace
-
-const char* bound_passed(const Volume& used, const Volume& growth, const Volume& bound) {
-  if (growth.keys > bound.keys - std::min(used.keys, bound.keys)) return "keys_max";
-  if (growth.bytes > bound.bytes - std::min(used.bytes, bound.bytes)) return "bytes_max";
-  return nullptr;
-}
 
 void append_volume(std::string& out, const Volume& volume) {
   append_le(out, volume.keys);
@@ -26,6 +19,14 @@ void append_volume(std::string& out, const Volume& volume) {
 
 Volume read_volume(ByteReader& in) {
   return {in.le<std::uint64_t>(), in.le<std::uint64_t>()};
+}
+
+}  // namespace
+
+const char* bound_passed(const Volume& used, const Volume& growth, const Volume& bound) {
+  if (growth.keys > bound.keys - std::min(used.keys, bound.keys)) return "keys_max";
+  if (growth.bytes > bound.bytes - std::min(used.bytes, bound.bytes)) return "bytes_max";
+  return nullptr;
 }
 
 void append_quota_record(std::string& out, const QuotaRecord& record) {
@@ -81,31 +82,24 @@ std::optional<QuotaRecords> decode_quota_records(std::string_view bytes) {
   return records;
 }
 
+void plain_fields(auto& f, OfType<QuotaCommand> auto& x) {
+  f(x.kind, x.at_home, x.ballot, x.volume.keys, x.volume.bytes, x.prefix);
+}
+
 Command quota_command(const QuotaCommand& command) {
   Command out;
   out.kind = CommandKind::kTable;
   out.level = kAccessLevel;
   out.table = kQuotaTable;
   out.epoch = command.epoch;
-  append_le(out.record, static_cast<std::uint8_t>(command.kind));
-  append_le<std::uint8_t>(out.record, command.at_home ? 1 : 0);
-  append_le(out.record, command.ballot);
-  append_volume(out.record, command.volume);
-  append_sized(out.record, command.prefix);
+  out.record = to_plain_form(command);
   return out;
 }
 
 std::optional<QuotaCommand> decode_quota_command(std::string_view bytes) {
   using Kind = QuotaCommand::Kind;
-  ByteReader in(bytes);
   QuotaCommand command;
-  command.kind = static_cast<Kind>(in.le<std::uint8_t>());
-  const auto at_home = in.le<std::uint8_t>();
-  command.at_home = at_home == 1;
-  command.ballot = in.le<std::uint64_t>();
-  command.volume = read_volume(in);
-  command.prefix = in.sized();
-  if (!in.done() || at_home > 1 || command.kind < Kind::kSet || command.kind > Kind::kDrop ||
+  if (!read_plain_form(bytes, command) || command.kind < Kind::kSet || command.kind > Kind::kDrop ||
       command.prefix.size() > kCommandKeyBytesMax)
     return std::nullopt;
   return command;

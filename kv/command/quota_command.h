@@ -103,7 +103,4 @@ struct Shortfall {
 [[nodiscard]] Answer quota_exceeded_answer(std::string_view bound, std::string_view prefix,
                                            const Volume& limit);
 
-void append_volume(std::string& out, const Volume& volume);
-[[nodiscard]] Volume read_volume(ByteReader& in);
-
 }  // namespace cairn::kv

@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "kv/cluster/placement/scope.h"
-#include "kv/command/bytes.h"
 #include "kv/command/limits.h"
+#include "kv/command/plain_form.h"
 #include "kv/engine/core/ownership.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/fan_out.h"
@@ -48,25 +48,19 @@ PeerQuery<QuotaRecords> query_of(const QuotaAsk& ask) {
 
 }  // namespace
 
+void plain_fields(auto& f, OfType<QuotaAsk> auto& x) {
+  f(x.kind, x.group, x.growth.keys, x.growth.bytes, x.prefix);
+  if (f.goes_on(x.epoch != PartitionMap::kFoundingEpoch)) f(x.epoch);
+}
+
 std::string encode_quota_ask(const QuotaAsk& ask) {
-  std::string out;
-  append_le(out, static_cast<std::uint8_t>(ask.kind));
-  append_le<std::uint32_t>(out, ask.group);
-  append_volume(out, ask.growth);
-  append_sized(out, ask.prefix);
-  if (ask.epoch != PartitionMap::kFoundingEpoch) append_le(out, ask.epoch);
-  return out;
+  return to_plain_form(ask);
 }
 
 std::optional<QuotaAsk> decode_quota_ask(std::string_view bytes) {
-  ByteReader in(bytes);
   QuotaAsk ask;
-  ask.kind = static_cast<QuotaAsk::Kind>(in.le<std::uint8_t>());
-  ask.group = in.le<std::uint32_t>();
-  ask.growth = read_volume(in);
-  ask.prefix = in.sized();
-  if (!in.rest().empty()) ask.epoch = in.le<std::uint32_t>();
-  if (!in.done() || ask.kind > QuotaAsk::Kind::kSettle || ask.prefix.size() > kCommandKeyBytesMax)
+  if (!read_plain_form(bytes, ask) || ask.kind > QuotaAsk::Kind::kSettle ||
+      ask.prefix.size() > kCommandKeyBytesMax)
     return std::nullopt;
   return ask;
 }

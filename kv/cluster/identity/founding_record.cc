@@ -6,28 +6,13 @@
 
 #include "kv/cluster/placement/hash.h"
 #include "kv/command/bytes.h"
+#include "kv/command/plain_form.h"
 
 namespace cairn::kv {
 namespace {
 
 constexpr std::uint16_t kFormatVersion = 1;
 constexpr std::uint64_t kNodeIdMax = std::numeric_limits<std::uint32_t>::max();
-constexpr std::size_t kFounderBytesMin = 8 + 8 + 2;
-
-/// All that the cluster id stands for.
-void append_body(const net::FoundingRecord& record, std::string& to) {
-  append_le(to, record.partitions);
-  append_le(to, record.replicas);
-  append_le(to, record.hash_id);
-  append_le(to, record.hash_seed);
-  append_le(to, static_cast<std::uint16_t>(record.founders.size()));
-  for (const net::Founder& founder : record.founders) {
-    append_le(to, founder.node);
-    append_le(to, founder.incarnation);
-    append_le(to, static_cast<std::uint16_t>(founder.address.size()));
-    to += founder.address;
-  }
-}
 
 bool founders_fit(const std::vector<net::Founder>& founders) {
   if (founders.empty() || founders.size() > kFoundersMax) return false;
@@ -44,10 +29,17 @@ bool founders_fit(const std::vector<net::Founder>& founders) {
 
 }  // namespace
 
+void plain_fields(auto& f, OfType<net::Founder> auto& x) {
+  f(x.node, x.incarnation, counted<std::uint16_t>(x.address));
+}
+
+/// All that the cluster id stands for, and so not the id itself.
+void plain_fields(auto& f, OfType<net::FoundingRecord> auto& x) {
+  f(x.partitions, x.replicas, x.hash_id, x.hash_seed, counted<std::uint16_t>(x.founders));
+}
+
 std::uint64_t compute_cluster_id(const net::FoundingRecord& record) {
-  std::string body;
-  append_body(record, body);
-  const std::uint64_t id = hash_bytes(body, {});
+  const std::uint64_t id = hash_bytes(to_plain_form(record), {});
   return id == 0 ? 1 : id;
 }
 
@@ -125,11 +117,7 @@ std::string encode_founding_record(const net::FoundingRecord& record) {
   if (!valid_founding_record(record)) {
     throw std::logic_error("encode_founding_record: not a valid record");
   }
-  std::string bytes;
-  append_le(bytes, kFormatVersion);
-  append_le(bytes, record.cluster_id);
-  append_body(record, bytes);
-  return bytes;
+  return to_plain_form(kFormatVersion, record.cluster_id, record);
 }
 
 boost::system::result<net::FoundingRecord> decode_founding_record(std::string_view bytes) {
@@ -138,18 +126,8 @@ boost::system::result<net::FoundingRecord> decode_founding_record(std::string_vi
   if (in.ok() && version > kFormatVersion) return CommandError::kNewerVersion;
   if (version != kFormatVersion) return CommandError::kMalformed;
   net::FoundingRecord record;
-  record.cluster_id = in.le<std::uint64_t>();
-  record.partitions = in.le<std::uint32_t>();
-  record.replicas = in.le<std::uint32_t>();
-  record.hash_id = in.le<std::uint32_t>();
-  record.hash_seed = in.le<std::uint64_t>();
-  record.founders.resize(in.count(in.le<std::uint16_t>(), kFounderBytesMin));
-  for (net::Founder& founder : record.founders) {
-    founder.node = in.le<std::uint64_t>();
-    founder.incarnation = in.le<std::uint64_t>();
-    founder.address = in.sized<std::uint16_t>();
-  }
-  if (!in.done() || !valid_founding_record(record)) return CommandError::kMalformed;
+  if (!read_plain_form(in.rest(), record.cluster_id, record) || !valid_founding_record(record))
+    return CommandError::kMalformed;
   return record;
 }
 

@@ -6,6 +6,7 @@
 #include "kv/cluster/identity/markers.h"
 #include "kv/cluster/identity/sealed_file.h"
 #include "kv/command/bytes.h"
+#include "kv/command/plain_form.h"
 
 namespace cairn::kv {
 namespace {
@@ -22,7 +23,6 @@ constexpr SealedFileKind kClusterFile{
 
 constexpr const char* kLogFolder = "wal";
 
-constexpr std::size_t kBootBytes = 16;
 constexpr std::size_t kPeerBytes = 32;
 
 std::uint64_t drawn(const Random64& random) {
@@ -62,6 +62,10 @@ Result<void> make_directory(wal::FileSystem& files, const std::string& dir) {
 }
 
 }  // namespace
+
+void plain_fields(auto& f, OfType<net::BootNonce> auto& x) {
+  f(x.boot, x.nonce);
+}
 
 Result<Identity> Identity::open(wal::FileSystem& files, const std::string& dir, std::uint64_t node,
                                 const Random64& random) {
@@ -192,17 +196,13 @@ Result<void> Identity::none_beside() const {
 }
 
 bool Identity::read_identity(std::string_view payload, std::uint64_t& node) {
-  ByteReader in(payload);
-  node = in.le<std::uint64_t>();
-  incarnation_ = in.le<std::uint64_t>();
-  boots_.resize(in.count(in.le<std::uint32_t>(), kBootBytes));
-  for (net::BootNonce& boot : boots_) {
-    boot.boot = in.le<std::uint64_t>();
-    boot.nonce = in.le<std::uint64_t>();
-  }
-  const std::string_view record = in.sized();
-  has_log_ = !in.done() && in.le<std::uint8_t>() != 0;           // version 1 ends before it
-  level_ = in.done() ? FeatureLevel{0} : in.le<FeatureLevel>();  // and version 2 before this
+  PlainReader in(payload);
+  std::string record;
+  std::uint8_t has_log = 0;
+  in(node, incarnation_, boots_, record);
+  if (!in.done()) in(has_log);  // version 1 ends before it
+  if (!in.done()) in(level_);   // and version 2 before this
+  has_log_ = has_log != 0;
   if (!in.done() || incarnation_ == 0 || !boots_fit(boots_)) return false;
   if (record.empty()) return true;
   auto founding = decode_founding_record(record);
@@ -279,12 +279,8 @@ Result<void> Identity::record_recovery(const net::FoundingRecord& founding,
 }
 
 Result<void> Identity::write_cluster(const ClusterRecord& record, std::uint32_t generation) {
-  const std::string bytes = encode_cluster_record(record);
-  std::string payload;
-  append_le(payload, incarnation_);
-  append_le(payload, generation);
-  append_le(payload, static_cast<std::uint32_t>(bytes.size()));
-  payload += bytes;
+  const std::string payload =
+      to_plain_form(incarnation_, generation, encode_cluster_record(record));
   if (auto done = replace(kClusterFile, payload); !done) return done;
   cluster_ = record;
   generation_ = generation;
@@ -300,19 +296,9 @@ Result<void> Identity::replace(const SealedFileKind& kind, std::string_view payl
 
 Result<void> Identity::write_identity(const net::FoundingRecord& founding,
                                       const std::vector<net::BootNonce>& boots, bool has_log) {
-  std::string payload;
-  append_le(payload, node_);
-  append_le(payload, incarnation_);
-  append_le(payload, static_cast<std::uint32_t>(boots.size()));
-  for (const net::BootNonce& boot : boots) {
-    append_le(payload, boot.boot);
-    append_le(payload, boot.nonce);
-  }
   const std::string record =
       founding.cluster_id == 0 ? std::string() : encode_founding_record(founding);
-  append_le(payload, static_cast<std::uint32_t>(record.size()));
-  payload += record;
-  append_le(payload, static_cast<std::uint8_t>(has_log));
+  std::string payload = to_plain_form(node_, incarnation_, boots, record, has_log);
   SealedFileKind kind = kIdentityFile;
   if (level_ == 0)
     kind.version = kIdentityVersionWithoutLevel;
@@ -338,15 +324,9 @@ Result<void> Identity::record_level(FeatureLevel level) {
 }
 
 Result<void> Identity::write_peers(const std::map<std::uint64_t, PeerTriple>& peers) {
-  std::string payload;
-  append_le(payload, incarnation_);
-  append_le(payload, static_cast<std::uint32_t>(peers.size()));
-  for (const auto& [node, triple] : peers) {
-    append_le(payload, node);
-    append_le(payload, triple.incarnation);
-    append_le(payload, triple.boot);
-    append_le(payload, triple.nonce);
-  }
+  std::string payload = to_plain_form(incarnation_, static_cast<std::uint32_t>(peers.size()));
+  for (const auto& [node, triple] : peers)
+    PlainWriter{payload}(node, triple.incarnation, triple.boot, triple.nonce);
   if (auto done = replace(kPeersFile, payload); !done) return done;
   peers_ = peers;
   return {};

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "kv/cluster/identity/sealed_file.h"
-#include "kv/command/bytes.h"
+#include "kv/command/plain_form.h"
 #include "kv/command/policy.h"
 
 namespace cairn::kv {
@@ -19,20 +19,15 @@ Result<std::optional<LastPolicy>> read_last_policy(wal::FileSystem& files, const
   if (!bytes) return bytes.error();
   const std::optional<std::string>& payload = *bytes;
   if (!payload) return std::optional<LastPolicy>();
-  ByteReader in(*payload);
   LastPolicy last;
-  last.cluster_id = in.le<std::uint64_t>();
-  last.encoded = in.sized();
-  if (!in.done()) return Error(Errc::kCorrupt, "access: bad content");
+  if (!read_plain_form(*payload, last.cluster_id, last.encoded))
+    return Error(Errc::kCorrupt, "access: bad content");
   return std::optional<LastPolicy>(std::move(last));
 }
 
 Result<void> write_last_policy(wal::FileSystem& files, const std::string& dir,
                                const LastPolicy& last) {
-  std::string payload;
-  append_le(payload, last.cluster_id);
-  append_le(payload, static_cast<std::uint32_t>(last.encoded.size()));
-  return write_sealed(files, dir, kLastPolicyFile, payload + last.encoded);
+  return write_sealed(files, dir, kLastPolicyFile, to_plain_form(last.cluster_id, last.encoded));
 }
 
 }  // namespace cairn::kv

@@ -8,7 +8,7 @@
 #include "kv/cluster/identity/founding_record.h"
 #include "kv/cluster/identity/identity.h"
 #include "kv/cluster/identity/sealed_file.h"
-#include "kv/command/bytes.h"
+#include "kv/command/plain_form.h"
 #include "kv/command/plain_text.h"
 
 namespace cairn::kv {
@@ -54,31 +54,19 @@ std::uint64_t next_number(wal::FileSystem& files, const std::string& dir) {
   return found.empty() ? 1 : found.back() + 1;
 }
 
-void append_sized(std::string_view bytes, std::string& out) {
-  append_le(out, static_cast<std::uint32_t>(bytes.size()));
-  out += bytes;
-}
-
 std::string encode(const FormerLife& life) {
-  std::string out;
-  append_le(out, life.folder);
-  append_le(out, life.wall_ms);
-  append_sized(std::string_view(life.why).substr(0, kWhyBytesMax), out);
   const bool founding = life.founding.cluster_id != 0, record = life.record.epoch != 0;
-  append_sized(founding ? encode_founding_record(life.founding) : std::string(), out);
-  append_sized(record ? encode_cluster_record(life.record) : std::string(), out);
-  return out;
+  return to_plain_form(life.folder, life.wall_ms, life.why.substr(0, kWhyBytesMax),
+                       founding ? encode_founding_record(life.founding) : std::string(),
+                       record ? encode_cluster_record(life.record) : std::string());
 }
 
 std::optional<FormerLife> decode(std::string_view payload) {
-  ByteReader in(payload);
   FormerLife life;
-  life.folder = in.le<std::uint64_t>();
-  life.wall_ms = in.le<std::uint64_t>();
-  life.why = std::string(in.sized());
-  const std::string_view founding = in.sized();
-  const std::string_view record = in.sized();
-  if (!in.done() || life.why.size() > kWhyBytesMax) return std::nullopt;
+  std::string founding, record;
+  if (!read_plain_form(payload, life.folder, life.wall_ms, life.why, founding, record) ||
+      life.why.size() > kWhyBytesMax)
+    return std::nullopt;
   if (!founding.empty()) {
     auto known = decode_founding_record(founding);
     if (!known) return std::nullopt;

@@ -6,6 +6,8 @@
 #include <random>
 #include <string>
 
+#include "kv/command/hex.h"
+#include "kv/command/history_command.h"
 #include "kv/command/limits.h"
 
 namespace cairn::kv {
@@ -313,6 +315,15 @@ TEST(Answer_Encode, ErrorNoApplyGives_IsRefused) {
   Answer a;
   a.error = Errc::kTimeout;
   EXPECT_THROW((void)encode_answer(a), std::logic_error);
+}
+
+TEST(HistoryCommand_Form, KeepsItsBytes_AndRefusesAHugeWindow) {
+  Command command =
+      history_command({HistoryCommand::Kind::kChange, {std::chrono::milliseconds(3), 4}, 5});
+  EXPECT_EQ(encode_hex(command.record), "02030000000000000004000000000000000500000000000000");
+  EXPECT_TRUE(history_command_of(command).has_value());
+  command.record.at(8) = '\x80';  // the window's highest bit
+  EXPECT_FALSE(history_command_of(command).has_value());
 }
 
 }  // namespace

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "kv/command/hex.h"
 #include "kv/command/quota_command.h"
 #include "kv/limits/quota_partitions.h"
 #include "kv/limits/shares.h"
@@ -124,6 +125,15 @@ TEST(QuotaBytes, MutatedBytesAreRefusedOrReadExactly) {
     ++accepted;
   }
   EXPECT_GT(accepted, 1000);
+}
+
+TEST(QuotaForms, CommandsAndAsksKeepTheirBytes) {
+  EXPECT_EQ(encode_hex(quota_command({Step::kGrant, "q/", 3, {4, 5}, true}).record),
+            "060103000000000000000400000000000000050000000000000002000000712f");
+  const std::string ask = "02030000000400000000000000050000000000000002000000712f";
+  EXPECT_EQ(encode_hex(encode_quota_ask({QuotaAsk::Kind::kSettle, 3, "q/", {4, 5}})), ask);
+  EXPECT_EQ(encode_hex(encode_quota_ask({QuotaAsk::Kind::kSettle, 3, "q/", {4, 5}, 6})),
+            ask + "06000000");
 }
 
 }  // namespace

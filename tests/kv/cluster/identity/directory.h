@@ -9,6 +9,7 @@
 #include "kv/cluster/identity/founding_record.h"
 #include "kv/cluster/identity/identity.h"
 #include "kv/cluster/placement/hash.h"
+#include "kv/command/hex.h"
 #include "wal/memory_file_system.h"
 
 namespace cairn::kv {
@@ -40,6 +41,10 @@ class Identity_Directory : public ::testing::Test {
   }
   void cut_power(std::uint64_t seed = 0) {
     disk_.crash(wal::MemoryFileSystem::Crash::kLoseUnsynced, seed);
+  }
+  /// Returns what follows the 32-byte head of a sealed file.
+  std::string payload_hex(const std::string& name) {
+    return encode_hex(disk_.image().files.at(kDir + "/" + name).substr(32));
   }
 
   wal::MemoryFileSystem disk_;

@@ -6,6 +6,7 @@
 #include <stdexcept>
 
 #include "kv/cluster/placement/hash.h"
+#include "kv/command/hex.h"
 
 namespace cairn::kv {
 namespace {
@@ -45,6 +46,8 @@ TEST(FoundingRecord_ClusterId, DependsOnEverything) {
 // A cluster's id is written in every file of it.
 TEST(FoundingRecord_ClusterId, OfAKnownRecord_StaysTheSame) {
   EXPECT_EQ(compute_cluster_id(sample()), 6340161074463899451u);
+  // The version and the id come first. The id is the hash of the bytes after them.
+  EXPECT_EQ(encode_hex(encode_founding_record(sample()).substr(0, 10)), "01003bff2dd6e7c6fc57");
 }
 
 TEST(FoundingRecord_RoundTrip, Record_ComesBack) {

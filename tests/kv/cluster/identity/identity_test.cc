@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 
+#include "kv/cluster/identity/last_policy.h"
 #include "tests/kv/cluster/identity/directory.h"
 
 namespace cairn::kv {
@@ -349,6 +350,22 @@ TEST_F(Identity_Directory, Join_CutAtEachChange_IsWholeOrNotAtAll) {
       break;
     }
   }
+}
+
+TEST_F(Identity_Directory, PeersClusterAndAccess_KeepTheirBytes) {
+  Identity me = started();
+  ASSERT_TRUE(me.record_founding(record_with(me.incarnation())));
+  ASSERT_TRUE(me.record_peer(2, {22, 5, 55}));
+  EXPECT_EQ(payload_hex("peers"),
+            "e80300000000000001000000"
+            "0200000000000000160000000000000005000000000000003700000000000000");
+  ClusterRecord record = first_cluster_record(me.founding());
+  record.epoch = 4;
+  ASSERT_TRUE(me.record_cluster(record, 3));
+  EXPECT_EQ(payload_hex("cluster").substr(0, 24), "e80300000000000003000000");
+  EXPECT_EQ(payload_hex("cluster").substr(32), encode_hex(encode_cluster_record(record)));
+  ASSERT_TRUE(write_last_policy(disk_, kDir, {7, "p"}));
+  EXPECT_EQ(payload_hex("access"), "07000000000000000100000070");
 }
 
 }  // namespace

@@ -178,5 +178,13 @@ TEST_F(Quarantine_Directory, NeverFounded_HasNothingToLose) {
   EXPECT_FALSE(read_former_life(disk_, kDir)->has_value()) << "it may found a cluster";
 }
 
+TEST_F(Quarantine_Directory, Mark_KeepsItsBytes) {
+  const auto founding = record_with(started().incarnation());
+  ASSERT_TRUE(mark_for_setting_aside(disk_, kDir, {founding, {}, "w", 7, 0}));
+  EXPECT_EQ(payload_hex("set-aside"), "0100000000000000070000000000000001000000775f000000" +
+                                          encode_hex(encode_founding_record(founding)) +
+                                          "00000000");
+}
+
 }  // namespace
 }  // namespace cairn::kv
