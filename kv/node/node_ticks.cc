@@ -74,8 +74,8 @@ Fitness::Preference preference_to_announce(const NodeParts& parts) {
   return parts.balance.preference();
 }
 
-/// Announces this node's fitness, and gives way to fitter nodes. A leader without disk space would
-/// not step down by itself: it refuses writes, so no write stalls.
+/// Gossips how well this node could lead, and transfers leaderships to better nodes. A leader
+/// without disk space would not step down by itself: it refuses writes, so no write stalls.
 void compare_fitness(NodeParts& parts) {
   const Fitness own{handicap_of(parts), parts.storage.fastest_sync(),
                     preference_to_announce(parts)};
@@ -83,7 +83,7 @@ void compare_fitness(NodeParts& parts) {
   if (parts.life.works()) parts.balance.give_way_to_fitter(own, parts.merges.holds_others_up());
 }
 
-/// Announces the room on this node's disk and the size of each group that it leads, for planning.
+/// Gossips this node's free disk space and the size of each group that it leads, for planning.
 void announce_sizes(NodeParts& parts) {
   constexpr std::uint64_t kTicksPerSlot = 20, kSlots = 25;  // Each group is measured every 5 s.
   if (!parts.links.networked() || !parts.life.works()) return;

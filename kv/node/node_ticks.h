@@ -18,7 +18,7 @@ void expire_replica_calls(NodeParts& parts);
 void check_health(NodeParts& parts);
 /// Measures the links, and advances snapshots, backups and comparisons of states.
 void maintain_replicas(NodeParts& parts);
-/// Tells the peers how fit this node is, and gives up its leaderships to fitter nodes.
+/// Tells the peers how well this node could lead, and transfers leaderships to better nodes.
 void maintain_placement(NodeParts& parts);
 /// Trims the logs, and proposes the first entry of the metadata group.
 void maintain_logs(NodeParts& parts);

@@ -64,7 +64,7 @@ class NodeStorage final : public LocalData {
   void stop();
   void release();
 
-  /// Says whether the node is alone and in memory, so that nobody ever reads its log again.
+  /// Says whether this is an in-memory node without peers, whose log is never read back.
   [[nodiscard]] bool is_transient() const {
     return runtime_.options().storage == Storage::kMemory && runtime_.seams().transport == nullptr;
   }
@@ -78,14 +78,14 @@ class NodeStorage final : public LocalData {
   void commit_log(std::function<void()> durable);
   /// Like commit_log(), for callers that commit from within Events::before_commit.
   void add_commit(std::function<void()> durable);
-  /// Commits the log within this call, if nobody else waits for it and the options let the loop
-  /// write it. Otherwise it returns false, and the caller must use add_commit().
+  /// Commits the log synchronously, if no other commit waits and the options let the event loop
+  /// write the log. Otherwise returns false, and the caller must use add_commit().
   [[nodiscard]] bool commit_now();
   /// Adds a group's entries to the log.
   void append(raft::GroupId group, std::span<const raft::Entry> entries);
-  /// After a crash with background syncs, durably notes in all partitions that the revisions just
-  /// above `newest` may have been given to lost writes. Returns the last revision of that gap until
-  /// the store has passed it, and otherwise `newest`.
+  /// Skips the revisions just above `newest`, which a crash with background syncs may have lost
+  /// along with their writes, and durably records the gap in all partitions. Returns the gap's last
+  /// revision, or `newest` if there is no gap or the store has passed it.
   [[nodiscard]] Result<Revision> skip_lost_revisions(Revision newest);
   /// Deals with a read of the log that failed for another reason than a trimmed range.
   void log_read_failed(const boost::system::error_code& code);

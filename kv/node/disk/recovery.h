@@ -20,16 +20,16 @@ inline constexpr std::string_view kRetiredConfig = "retired";
 /// Fails if the data directory once had a log and has lost it. `noted` says whether the identity
 /// file records that a log exists.
 [[nodiscard]] Result<void> look_for_log(wal::FileSystem& files, const std::string& dir, bool noted);
-/// Fails if the manifest has lost its last edits, because LevelDB would then remove tables whose
-/// entries have been cut from the log.
+/// Fails if LevelDB's manifest has lost its last edits. LevelDB would otherwise delete tables whose
+/// entries have already been trimmed from the write-ahead log.
 [[nodiscard]] Result<void> look_at_manifest(wal::FileSystem& files, const std::string& dir,
                                             const wal::Wal& wal);
 /// Whether the log holds every wanted group from its first entry on, so that the database can be
 /// rebuilt from it.
 [[nodiscard]] bool log_has_all(const wal::Wal& wal, const Membership& membership);
-/// Returns what the group's core starts from, and completes a snapshot's install that a crash has
-/// interrupted. `log` is null if the log does not know the group. It raises `newest` to the
-/// highest revision of the group, applied or not.
+/// Returns the initial state of the group's Raft core, and completes a snapshot install that a
+/// crash interrupted. `log` is null if the log does not know the group. Raises `newest` to the
+/// group's highest revision, applied or not.
 [[nodiscard]] Result<raft::Restored> restore_group(wal::Wal& wal, const EngineGroup& state,
                                                    const wal::RecoveredGroup* log,
                                                    const PartitionMap& map, Revision& newest);

@@ -45,7 +45,7 @@ class StallMonitor {
   NodeRuntime& runtime_;
   const NodeStorage& storage_;
 
-  /// A part may wait for an earlier part, so the first stalled part is the cause.
+  /// The monitored workers. Each may wait for an earlier one, so the first stalled is the cause.
   std::array<Part, 4> parts_{{{"log", "the writes to its log"},
                               {"tables", "the flushes and merges of its tables"},
                               {"apply", "the writes to its database"},

@@ -31,8 +31,8 @@ class AdminCalls final : public LeaderCalls {
   void change_members(const MemberChange& change, Micros deadline, Callback<MemberPlan> done);
   void reshard(const ReshardRequest& request, Micros deadline, Callback<ReshardPlan> done);
   void move_leader(const MoveLeaderRequest& request, Micros deadline, Callback<std::uint64_t> done);
-  /// Sends one request to rejoin, and ignores the answer. The rejoining node keeps asking until the
-  /// cluster record names it. Without retries here, a node that has stopped replaces no member.
+  /// Sends one request to rejoin, and ignores the answer. Only the rejoining node retries, until
+  /// the cluster record names it, so a node that has stopped meanwhile cannot replace a member.
   void rejoin(const RejoinRequest& request, Micros deadline);
 
  private:

@@ -113,7 +113,7 @@ void AdminService::decide(const ReshardRequest& request, Micros /*deadline*/,
   if (!next) return done(next.error());
   if (auto refused = records_.admit(*next)) return done(std::move(*refused));
   if (request.dry_run) return done(std::move(plan));
-  // The first handover goes into the same record, which saves a commit and a round of gossip.
+  // Put the first key transfer into the same record, which saves a commit and a round of gossip.
   const auto is_up = [this](const ClusterNode& node) {
     return node.id == membership_.self() || links_.is_connected(node);
   };

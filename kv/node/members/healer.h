@@ -78,7 +78,7 @@ class Healer {
   std::map<NodeNumber, Seen> seen_;
   std::optional<Micros> watched_at_;
   Micros next_plan_{0};
-  /// Set for good once kHealingLevel is agreed, since a node without replicas may forget the level.
+  /// Stays true once the cluster agrees on kHealingLevel, which a node without replicas may forget.
   bool level_seen_ = false;
   bool is_founding_ = true;
   /// Whether the initial placement is uneven. Cached, since placing all replicas is costly.

@@ -49,7 +49,7 @@ class Joining {
   void start();
   /// Bootstraps or joins a cluster, once the peers' messages suffice to decide which.
   void try_founding();
-  /// Tells all peers which founders this node sees.
+  /// Tells all peers which of the new cluster's initial members this node sees.
   void announce();
 
   void on_up(const net::Hello& hello);
@@ -61,10 +61,10 @@ class Joining {
   void heard(NodeNumber from, const net::FoundingWord& word);
   /// Joins the cluster if `record` names this directory's incarnation. Nothing is written before.
   void join_by(const ClusterRecord& record);
-  /// Notes that a peer knows another directory under this node's id.
+  /// Makes this node rejoin, because a peer knows another data directory under this node's id.
   void ask_to_rejoin() { rejoin_ = true; }
 
-  /// Fills in what a hello says about this node's cluster.
+  /// Fills in the fields of the handshake message that describe this node's cluster.
   void describe(net::Hello& hello) const;
   /// The id of the cluster that is being joined, or 0.
   [[nodiscard]] std::uint64_t cluster_id() const { return target_.cluster_id; }

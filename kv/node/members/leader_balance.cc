@@ -63,8 +63,8 @@ void LeaderBalance::ask_to_lead() {
       is_behind_with_tables(gossip_, runtime_.self()) ||
       !probations_[runtime_.self()].is_over(runtime_.now()))
     return;
-  // Wait until this node reports its preference. Otherwise a preferred node that has just restarted
-  // would escape its probation by asking like any other node.
+  // Wait until this node has gossiped its leader preference. Otherwise a preferred node that just
+  // restarted would bypass its backoff (Probation) by asking to lead like an ordinary node.
   if (rank_.broken_links == 0 &&
       own_.preference != preference_in_settings(runtime_.options(), record.node(runtime_.self())))
     return;
@@ -75,7 +75,7 @@ void LeaderBalance::ask_to_lead() {
     if (here == nullptr || here->leads() || gives_keys(group) || gossip_.was_moved(*here) ||
         favourite(group) != membership_.member())
       continue;
-    // A leader hands over to a preferred node by itself, once that node's probation is over.
+    // A preferred node need not ask: the leader hands over once that node's backoff has ended.
     const NodeNumber leader = node_of(here->core().leader());
     if (rank_of(leader) < rank_ ||
         (monitor_.reports_links(leader) && links_.fitness(leader).preference < own_.preference))

@@ -51,14 +51,14 @@ class LeaderBalance {
         driver_(driver),
         admin_(admin) {}
 
-  /// Asks for the leadership of this node's share of the partitions, once the node has caught up
-  /// and the record has been unchanged for a while. It asks for each partition only once.
+  /// Asks to lead the partitions that this node is meant to lead, once the node has caught up and
+  /// the cluster record has been unchanged for a while. Asks only once for each partition.
   void ask_to_lead();
   [[nodiscard]] bool has_asked_for_all() const {
     return lead_epoch_ == membership_.record().epoch && lead_next_ >= map_.serving() &&
            !asks_to_lead_;
   }
-  /// Carries out an operator's move, and tells the new leader to keep the partition.
+  /// Transfers leadership at an operator's request, and tells the new leader to keep it.
   void move(const MoveLeaderRequest& request, Micros deadline, Callback<std::uint64_t> done);
   /// Keeps this node as the group's leader, overriding the preferred leader and the ring order.
   /// This lasts until the node loses the leadership or the preference settings change.
@@ -91,12 +91,12 @@ class LeaderBalance {
   /// Returns a peer's rank. A peer's faults count at once, but this node's only if they persist, so
   /// a brief difference moves no leader. Values that the peer does not report equal this node's.
   [[nodiscard]] LeaderRank rank_of(NodeNumber peer) const;
-  /// Returns the node's leader preference, or kNone for a peer that is on probation.
+  /// Returns the node's leader preference, or kNone for a peer in backoff after failing as leader.
   [[nodiscard]] Fitness::Preference preference_of(NodeNumber node) const;
-  /// Puts a preferred peer on probation when it loses a leadership, whatever the cause.
+  /// Starts a backoff (Probation) for a preferred peer that loses a leadership, whatever the cause.
   void watch_preferred_leaders();
   void hand_leaders_over();
-  /// Returns the first of the most preferred voters, in the order of the ring.
+  /// Returns the voter with the highest leader preference. Hash ring order breaks ties.
   [[nodiscard]] raft::NodeId favourite(raft::GroupId group) const;
   /// Says whether the group is handing keys to another group. A new leader would restart the copy.
   [[nodiscard]] bool gives_keys(raft::GroupId group) const;
@@ -130,7 +130,7 @@ class LeaderBalance {
   std::map<raft::GroupId, Micros> followed_at_;      // when this node last did not lead the group
   Micros fast_enough_at_{0};  // when this node's disk last was no slower than rank_.slowness
   std::map<raft::GroupId, Micros> handed_over_;  // when a leadership transfer was last tried
-  /// The attempts of hand_over_first() under the record of `leaving_epoch_`.
+  /// Counts each group's hand_over_first() attempts during cluster record epoch `leaving_epoch_`.
   std::map<raft::GroupId, unsigned> leaving_attempts_;
   std::uint64_t leaving_epoch_ = 0;
   std::uint64_t lead_epoch_ = 0;  // the epoch of the record that ask_to_lead() follows

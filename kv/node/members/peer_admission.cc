@@ -264,8 +264,8 @@ std::vector<std::string> PeerAdmission::obstacles() const {
   return all;
 }
 
-/// An outdated --cluster list causes no warning: a node that bootstrapped alone has met every past
-/// member, and only nodes that it has never met are reported.
+/// Reports only listed nodes that this node has never met. So an outdated --cluster list causes no
+/// warning, since a node that bootstrapped alone has met every past member.
 std::optional<NodeWarning> PeerAdmission::unused_list_warning() const {
   const Identity& identity = directory_.identity();
   const std::vector<net::Founder>& founders = identity.founding().founders;

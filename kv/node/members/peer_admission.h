@@ -72,8 +72,8 @@ class PeerAdmission {
 
  private:
   [[nodiscard]] Judgement judge_hello(const net::Hello& hello) const;
-  /// Asks the process that is connected under the sender's id whether it still runs, and admits the
-  /// sender only if it does not. Returns false if there is no such process.
+  /// Handles a duplicate node id: pings the process already connected under the sender's id, and
+  /// admits the sender only if that process is gone. Returns false if none is connected.
   bool ask_connected(const net::Hello& hello, const std::function<void(Verdict)>& verdict);
   void store_and_admit(const net::Hello& hello, const std::function<void(Verdict)>& verdict);
   [[nodiscard]] net::Hello::Receiver view_of(NodeNumber node) const;
@@ -89,10 +89,10 @@ class PeerAdmission {
   /// Handles the news that the cluster was recovered without this node. The node must stop serving,
   /// because it could still form a majority with others that were left out.
   void superseded(NodeNumber by, std::uint64_t successor);
-  /// Returns an obstacle if this node listens at another address than the cluster record has. Peers
-  /// dial the recorded address, so the node would wait in vain.
+  /// Returns a message for operators if this node's listen address differs from the cluster
+  /// record's. Peers dial the recorded address, so the node would wait in vain.
   [[nodiscard]] std::string address_reason() const;
-  /// Returns an obstacle if a backup was restored on fewer nodes than a majority.
+  /// Returns a message for operators if a backup was restored on fewer nodes than a majority.
   [[nodiscard]] std::string restored_alone() const;
 
   const Lifecycle& life_;

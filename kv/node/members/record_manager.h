@@ -1,5 +1,5 @@
-// Keeps the cluster record: learns newer ones, acts on them, and, on the metadata group's leader,
-// proposes the next.
+// Manages this node's copy of the cluster record (members and replica placement). It stores and
+// acts on newer versions, and on the metadata group's leader proposes the next version.
 #pragma once
 
 #include <cstdint>
@@ -51,7 +51,7 @@ class RecordManager {
   /// Stores a newer record and only then uses it, so that a restarted node never checks its peers
   /// against an older record.
   void learn(const ClusterRecord& record);
-  /// The newest epoch that is stored or being stored.
+  /// Returns the epoch of the newest cluster record that is stored or being stored.
   [[nodiscard]] std::uint64_t learning() const { return learning_; }
 
   /// Reads the record from the metadata group's replica, if there is one here.
@@ -72,10 +72,10 @@ class RecordManager {
   void propose(const ClusterRecord& next, Callback<std::uint64_t> done);
   /// Has the metadata group's first leader store the founding record.
   void propose_founding(Replica& metadata);
-  /// Proposes the changes that no operator asks for: addresses, zones, first meetings with new
-  /// nodes, and the end of a change of members.
+  /// Proposes the automatic changes to the cluster record: addresses, zones, the incarnation of a
+  /// new node that has connected, and the completion of a membership change.
   void reconcile();
-  /// Returns why the feature level does not allow this record, and proposes a raise if one is due.
+  /// Refuses a record that needs a higher feature level. Proposes raising the level if that is due.
   [[nodiscard]] std::optional<Error> admit(const ClusterRecord& next);
   /// Returns the zones that members were started with and that `record` does not have yet.
   [[nodiscard]] std::vector<MemberZone> new_zones(const ClusterRecord& record) const;

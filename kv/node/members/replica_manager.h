@@ -87,7 +87,7 @@ class ReplicaManager {
   RaftDriver& driver_;
 
   std::set<raft::GroupId> creating_;
-  /// A null replica stands for a retirement that a restart interrupted.
+  /// The replicas that are being removed. Null stands for a removal that a restart interrupted.
   std::map<raft::GroupId, std::unique_ptr<Replica>> retiring_;
   std::map<raft::GroupId, wal::LogHardState> promises_;  // term and vote of absent replicas
   std::set<raft::GroupId> first_campaign_due_;

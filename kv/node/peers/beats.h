@@ -21,7 +21,7 @@ class Beats {
   }
   void lost(std::uint64_t node) { heard_.erase(node); }
 
-  /// Notes a batch of Raft messages that its sender has stamped with `wall_ms`.
+  /// Records the arrival of a batch of Raft messages. `wall_ms` is the sender's timestamp.
   void stamped(std::uint64_t node, std::uint64_t wall_ms, Micros now, Micros heartbeat) {
     Heard& last = heard_[node];
     const auto step_ms = static_cast<std::uint64_t>(heartbeat.count()) * 4 / 5'000;
@@ -30,8 +30,8 @@ class Beats {
     last.stamp_came = now;
   }
 
-  /// Says whether a node's messages arrive late by their timestamps, so that its heartbeats are
-  /// stuck in transit. Otherwise a group's silence is real. True at most twice per heartbeat.
+  /// Says whether a node's heartbeats seem delayed in transit: the timestamps of its messages have
+  /// stalled for 1.5 heartbeat intervals. Returns true at most twice per interval.
   [[nodiscard]] bool is_held_up(std::uint64_t node, Micros now, Micros heartbeat) {
     Heard& last = heard_[node];
     if (now - last.stamp_came < heartbeat * 3 / 2 || now - last.held_up_at < heartbeat / 2)

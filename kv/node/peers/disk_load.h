@@ -24,7 +24,7 @@ struct DiskLoad {
 struct LoadReport {
   std::optional<std::uint64_t> room{};
   std::uint8_t backlog = 0;
-  /// The groups that the sender leads, and that wait for a node which is to join them and is down.
+  /// The groups led by the sender whose membership change waits for a new member that is down.
   std::vector<raft::GroupId> blocked{};
   friend void plain_fields(auto& f, OfType<LoadReport> auto& x) { f(x.room, x.backlog, x.blocked); }
   friend bool operator==(const LoadReport&, const LoadReport&) = default;

@@ -67,8 +67,8 @@ class FeatureLevels {
   /// Raises the groups led here to the agreed() level. Runs a few times a second.
   void reconcile(const Replicas& replicas);
 
-  /// Returns why a command must not be proposed or forwarded now. `replica` is its group's replica
-  /// on this node, or null. If a raise is due, it is proposed here, ahead of the command.
+  /// Returns an error if the feature level does not allow the command yet. `replica` is its group's
+  /// local replica, or null. If the level is due to rise, this proposes that ahead of the command.
   [[nodiscard]] std::optional<Error> admit(const Command& command, Replica* replica) {
     if (replica != nullptr && replica->leads()) prepare(*replica, command);
     const FeatureLevel needed = level_of(command);

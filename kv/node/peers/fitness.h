@@ -17,7 +17,7 @@ struct Fitness {
   enum class Preference : std::uint8_t { kNone, kZone, kNode };
 
   Handicap handicap = Handicap::kNone;
-  /// The shortest of the log's recent syncs, which a passing stall does not raise. 0: not known.
+  /// The shortest recent log sync, or 0 if unknown. Taking the minimum ignores brief stalls.
   std::chrono::microseconds fastest_sync{0};
   /// Breaks ties between nodes of equal LeaderRank.
   Preference preference = Preference::kNone;

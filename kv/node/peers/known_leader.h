@@ -7,9 +7,9 @@
 
 namespace cairn::kv {
 
-/// Returns the replica's Raft leader, or kNobody. If the replica knows none and left_behind()
-/// holds, it returns the leader known from gossip: a replica that its group has dropped hears from
-/// no leader and may wait long to be retired, while its node forwards requests.
+/// Returns the replica's Raft leader, or kNobody. Falls back to the leader known from gossip if the
+/// replica knows none and left_behind() holds. A replica removed from its group hears from no
+/// leader and may linger for long, but its node must still forward requests.
 [[nodiscard]] inline NodeNumber known_leader(const Leaders& leaders, const Replica& replica) {
   const NodeNumber heard = node_of(replica.core().leader());
   const bool goes_by_gossip = heard == raft::kNobody && leaders.left_behind(replica.group());

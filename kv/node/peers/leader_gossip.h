@@ -87,7 +87,7 @@ class LeaderGossip {
   [[nodiscard]] NodeNumber stuck(raft::GroupId group) const { return voices_[group].stuck; }
   /// Says whether this node leads the group, or another node has recently said that it does.
   [[nodiscard]] bool is_led(raft::GroupId group) const;
-  /// Says whether the group's leader waits for a node that is to join it and is down.
+  /// Says whether the group's membership change waits for a new member that is down.
   [[nodiscard]] bool is_blocked(raft::GroupId group) const;
   [[nodiscard]] const Reached& reached(raft::GroupId group) const { return reached_[group]; }
   [[nodiscard]] bool reached_everywhere(std::uint64_t epoch) const;

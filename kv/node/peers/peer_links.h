@@ -26,13 +26,13 @@ struct PeerFacts {
   bool refused = false;           // this node refuses the peer's data directory
   std::uint64_t incarnation = 0;  // identifies the data directory that connected last
   bool founded = false;           // the peer already belonged to a cluster at its handshake
-  bool too_old = false;           // its last hello offered a lower feature level than is in force
+  bool too_old = false;           // the peer last advertised a feature level below the cluster's
   bool unready = false;           // The peer tells load balancers to send it no requests.
   bool link_broken = false;       // LinkGraph has confirmed a fault on the link
   Fitness fitness{};
   /// When the peer last sent anything. It is empty for a joining node, which sends no messages.
   std::optional<Micros> heard_at{};
-  std::uint32_t level = 0;  // the feature level that its last hello offered
+  std::uint32_t level = 0;  // the feature level advertised in the peer's last handshake
   Micros round_trip{0};     // 0: not known
   LoadReport load{};
   std::optional<LoadReport> load_told{};  // this node's load, as last sent to the peer

@@ -37,8 +37,8 @@ class RoundTripFilter {
  private:
   static constexpr std::size_t kKept = 30;
   static constexpr std::ptrdiff_t kAgreeing = 4;
-  /// Shorter pings never count as a new path: busy nodes on one machine may take nearly this long,
-  /// ping after ping.
+  /// The shortest ping that can indicate a changed network path. Busy nodes on one machine may
+  /// consistently take nearly this long.
   static constexpr Time kJumpMin = std::chrono::milliseconds{4};
 
   std::deque<Time> pings_;

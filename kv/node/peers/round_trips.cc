@@ -7,7 +7,7 @@
 namespace cairn::kv {
 namespace {
 
-/// A little under a second, so that the next tick after it comes a second after the last ping.
+/// The ping interval. It is just under a second, so that rounding up to a tick gives one second.
 constexpr Micros kPingAfter = std::chrono::milliseconds{900};
 constexpr Micros kPingLostAfter = std::chrono::seconds{10};
 /// An election takes two round trips and a sync, and must be over well within a timeout.

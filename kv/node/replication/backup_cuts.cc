@@ -16,20 +16,20 @@
 namespace cairn::kv {
 namespace {
 
-/// How far the first attempt's revision is ahead of the newest. The lead doubles each time that a
-/// partition passes the revision before it hears of the cut.
+/// How far ahead of the newest revision the snapshot's revision is on the first attempt. This
+/// margin doubles whenever a partition passes that revision before the request reaches it.
 constexpr std::chrono::milliseconds kFirstCutLead{25};
 constexpr unsigned kCutAttemptsMax = 9;
 constexpr unsigned kCutsOvertakenMax = 32;
 constexpr Micros kCutStepWithin = std::chrono::seconds{10};
-/// This is short, so that a client hears which partition has no leader before it times out.
+/// A short timeout, so that a client learns which partition has no leader before it gives up.
 constexpr Micros kSurveyWithin = std::chrono::seconds{5};
 constexpr Micros kRenewCutEvery = std::chrono::seconds{15};
 constexpr Micros kKeptWithoutRenewal = std::chrono::seconds{60};
 constexpr std::size_t kKeptStatesMax = 32'768;
 
-/// Asks a node to keep a group's state for a cut. Without a group, it renews or ends all states
-/// that the node keeps under the cut's name.
+/// Asks a node to keep a group's state for the cluster-wide snapshot `name`. Without a group, it
+/// renews or releases all states that the node keeps for that snapshot.
 struct CutRequest {
   std::uint64_t name = 0;
   raft::GroupId group = kMetadataGroup;
@@ -56,8 +56,8 @@ struct BackupCuts::Taking {
   Callback<CutPtr> done;  // empty once it has been called
   unsigned attempts = 0;
   unsigned overtaken = 0;  // attempts that missed a new partition
-  /// Set to cut at the newest revision itself. A partition that cannot write an entry can only
-  /// promise a revision that its node has reached.
+  /// Takes the snapshot at the newest revision instead of ahead of it. A partition that cannot
+  /// write to its log can rule out new writes only up to a revision that its node has reached.
   bool without_lead = false;
 
   [[nodiscard]] std::chrono::milliseconds lead() const {
@@ -109,7 +109,7 @@ void BackupCuts::mark(const TakingPtr& taking, const std::shared_ptr<Cut>& cut) 
       map_, [groups = map_.groups()](const PartitionMap&) { return groups; }, keep,
       [this, taking, cut](const Result<void>& kept) {
         if (!taking->done) return;
-        // Wait for the clocks to reach the cut's revision, or later writes would be dated ahead.
+        // Wait for the clocks to reach the revision, or later writes would get future timestamps.
         if (kept)
           return runtime_.after(taking->lead(), [this, taking, cut] { close(taking, cut); });
         const bool has_no_leader = kept.error().code == Errc::kNoLeader && !is_moved(kept);
@@ -135,8 +135,8 @@ void BackupCuts::close(const TakingPtr& taking, const CutPtr& cut) {
                    });
 }
 
-/// Has each holder catch up with the cut now, because its replica may retire long before the backup
-/// reads it. If a replica has retired already, the cut is taken anew.
+/// Has each node that keeps part of the snapshot catch up to its revision now, since its replica
+/// may be removed long before the backup reads it. Starts over if a replica is already gone.
 void BackupCuts::complete(const TakingPtr& taking, const CutPtr& cut) {
   if (!taking->done) return;
   const auto ask = [this, cut](std::size_t, raft::GroupId group, Callback<void> done) {
@@ -158,8 +158,8 @@ void BackupCuts::complete(const TakingPtr& taking, const CutPtr& cut) {
   });
 }
 
-/// Checks that the cut covers every partition: a partition unknown here may have received keys
-/// before the cut. newest_revision() succeeds only once the local map has all handovers so far.
+/// Checks that the snapshot covers every partition: one unknown here may have received keys before
+/// the snapshot. newest_revision() succeeds only once the local map has all key transfers so far.
 void BackupCuts::confirm(const TakingPtr& taking, const CutPtr& cut) {
   if (!taking->done) return;
   cluster_.newest_revision(
@@ -170,7 +170,7 @@ void BackupCuts::confirm(const TakingPtr& taking, const CutPtr& cut) {
         };
         if (std::ranges::none_of(map_.partitions(), is_missing)) return end(taking, cut);
         if (++taking->overtaken > kCutsOvertakenMax) return end(taking, keys_moved());
-        --taking->attempts;  // Do not double the lead, which would make another miss likelier.
+        --taking->attempts;  // Do not aim further ahead, which would make another miss likelier.
         attempt(taking);
       });
 }

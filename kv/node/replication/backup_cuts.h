@@ -23,7 +23,7 @@ class BackupCuts {
  public:
   /// Callbacks into kv/service, whose components can propose writes.
   struct Cluster {
-    /// Says whether to take a cut. False with a single partition, or if a node is too old.
+    /// Says whether to take a cluster-wide snapshot. False with one partition, or a too old node.
     std::function<bool()> has_one_moment;
     /// Finds the newest revision. Fails with kUpgradePending if no partition is at feature level 5.
     std::function<void(Micros deadline, Callback<Revision>)> newest_revision;
@@ -55,12 +55,12 @@ class BackupCuts {
 
   /// Takes a cluster-wide snapshot. Null means that each partition is read at its own revision.
   void take(Callback<CutPtr> done);
-  /// Removes and returns the group's snapshot that this node keeps for the cut `name`. Kept::point
-  /// is null if there is none.
+  /// Removes and returns the group's part of the cluster-wide snapshot `name`. Kept::point is null
+  /// if this node does not have that part.
   [[nodiscard]] Kept claim(std::uint64_t name, raft::GroupId group);
   void serve_peer(std::string_view body, Callback<std::string> done);
 
-  /// Renews the cuts that backups still use, and drops the states that nobody renews.
+  /// Renews the snapshots that backups still use, and drops the local parts that nobody renews.
   void tick();
   void end_all(const Error& error);
 

@@ -9,8 +9,8 @@ namespace {
 /// write rate for kCatchUpPeriodsLostMax periods in a row.
 constexpr double kCatchUpGainMin = 1.25;
 constexpr int kCatchUpPeriodsLostMax = 3;
-/// A follower that would leave the writers less than this share of their rate counts as broken.
-/// They are not slowed for it, because one bad disk or link must not stop a cluster.
+/// Writers are not throttled for a follower that would leave them less than this fraction of their
+/// rate. Such a follower counts as broken: one bad disk or link must not stop a cluster.
 constexpr double kWritersShareMin = 0.05;
 /// Writes during a snapshot transfer may use this share of the free space. They use it twice: in
 /// the log, and in the database, where the snapshot's view keeps the values that they replace.

@@ -1,6 +1,6 @@
-// Compaction on demand: flushes the database, then merges its tables range by range. Callers who
-// arrive during a pass share the next pass, since they may have deleted keys that the running pass
-// has left behind.
+// Manual compaction: flushes the database, then merges its tables range by range. Callers who
+// arrive during a compaction all wait for the next one, since they may have deleted keys in ranges
+// that are already done.
 #pragma once
 
 #include <cstdint>
@@ -18,7 +18,7 @@ namespace cairn::kv {
 
 class Compaction {
  public:
-  /// What a pass needs from its node. All calls and callbacks run on the event loop.
+  /// What a compaction needs from its node. All calls and callbacks run on the event loop.
   struct Needs {
     /// Returns an error if no table may be written now.
     std::function<std::optional<Error>()> refusal;
@@ -28,7 +28,7 @@ class Compaction {
 
   explicit Compaction(Needs needs) : needs_(std::move(needs)) {}
 
-  /// Answers `done` when a pass that began after this call has ended.
+  /// Calls `done` when a compaction that began after this call has ended.
   void request(Callback<CompactResult> done);
   /// Answers all callers with `error`. Needs::refusal must refuse from then on.
   void end_all(const Error& error);
@@ -41,7 +41,7 @@ class Compaction {
 
   Needs needs_;
   std::vector<Callback<CompactResult>> callers_, next_callers_;
-  CompactResult result_;  // of the running pass
+  CompactResult result_;  // of the running compaction
 };
 
 }  // namespace cairn::kv

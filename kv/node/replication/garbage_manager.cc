@@ -11,15 +11,15 @@ namespace {
 
 constexpr Micros kGarbageCalmAfter = std::chrono::seconds{2};
 constexpr std::uint64_t kGarbageFlushedWhileCalm = 256u << 10;
-/// Under load, a flush needs more garbage, because each flush makes a table that must be merged.
+/// The bytes of garbage that justify a flush under load, when each extra table costs a merge.
 constexpr std::uint64_t kGarbageFlushedUnderLoad = 4u << 20;
 constexpr Micros kGarbageFlushEvery = std::chrono::seconds{10};
 /// Under load, the pause after a step is this many times as long as the step took.
 constexpr int kGarbageRestFactor = 2;
 /// A node is quiet after this long with under kSweepBytesMin of writes, such as lease renewals.
 constexpr Micros kQuietAfter = std::chrono::seconds{10};
-/// A sweep needs kSweepBytesMin of tables. A repeated sweep also needs changes of that size, and of
-/// at least 1/kSweepChangedShare of the tables.
+/// The tables are scanned (swept) only if they hold kSweepBytesMin. A repeat also needs that many
+/// changed bytes, and at least 1/kSweepChangedShare of the tables' size.
 constexpr std::uint64_t kSweepBytesMin = 1u << 20, kSweepChangedShare = 16;
 
 }  // namespace

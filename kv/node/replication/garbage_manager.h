@@ -49,10 +49,10 @@ class GarbageManager {
   std::optional<Micros> started_at_;
   Micros loaded_at_{0};  // when the writes last exceeded a trickle
   std::uint64_t written_when_loaded_ = 0;
-  std::optional<std::string> sweep_from_;  // none while no sweep is running
+  std::optional<std::string> sweep_from_;  // where the table scan resumes; empty if none runs
   bool seeks_garbage_ = false;
   PlacementRule swept_rule_;
-  /// The changed bytes at the last sweep for garbage; empty before the first.
+  /// The count of changed bytes when the tables were last scanned for garbage; empty if never.
   std::optional<std::uint64_t> changed_when_swept_;
 };
 

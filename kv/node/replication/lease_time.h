@@ -17,8 +17,8 @@ namespace cairn::kv {
 
 class LeaseTime {
  public:
-  /// Returns the group's lease time. The replica must serve, so that `engine` has applied all
-  /// entries of earlier leaders.
+  /// Reads the clock by which the group's leases expire. Requires a leader for which `engine` has
+  /// applied all entries of earlier leaders.
   [[nodiscard]] std::uint64_t now_ms(const Replica& leader, const Engine& engine, Micros now) {
     const raft::GroupId group = leader.group();
     Start& start = starts_[group];

@@ -51,7 +51,7 @@ class MemberPositions {
   /// Sends the local positions recorded by follow() to the members that do not have them yet.
   void tell();
   void heard(raft::NodeId from, const std::vector<PositionReport>& reports);
-  /// Returns what the member has applied, if it has reported lately.
+  /// Returns the member's applied index, or nullopt if it has not reported recently.
   [[nodiscard]] std::optional<raft::Index> applied(raft::GroupId group, raft::NodeId member) const;
 
  private:

@@ -10,7 +10,8 @@ namespace cairn::kv {
 namespace {
 
 constexpr int kPassesMax = 8;
-/// A member gets no archived entries while its apply backlog exceeds this share of `memory_bytes`.
+/// A member gets no archived entries while its apply backlog exceeds both memory_bytes /
+/// kUnappliedShare and kUnappliedBytesMin.
 constexpr std::uint64_t kUnappliedShare = 4, kUnappliedBytesMin = 1u << 20;
 
 std::vector<raft::Entry> raft_entries(std::vector<wal::LogEntry> stored) {
@@ -150,8 +151,8 @@ void RaftDriver::mark_dirty(Replica& replica) {
 
 void RaftDriver::write_log(raft::GroupId group, const raft::Persist& persist) {
   if (life_.withdrawn()) return;
-  // The term goes first: a power cut may leave only the start of a batch, and a log must never be
-  // newer than its term. (A commit index past the log's end is a hint that the core cuts.)
+  // Write the term before the entries: a power failure may keep only the start of a batch, and no
+  // entry may be newer than the stored term. The core clamps a commit index past the log's end.
   if (persist.hard_state) {
     const raft::HardState& h = *persist.hard_state;
     storage_.wal().set_hard_state(group, {h.term, h.vote, h.commit});

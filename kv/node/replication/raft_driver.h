@@ -53,7 +53,7 @@ class RaftDriver final : public ReplicaHost {
   void process_ready();
   /// Runs process_ready() after the tasks that are queued on the event loop.
   void schedule_ready();
-  /// See Node::run_straight().
+  /// Runs `submit`, then logs and applies its write inline if possible (Node::run_straight()).
   void run_straight(const std::function<void()>& submit);
   /// Syncs the replicas' pending log writes, and then notifies the replicas.
   void commit_written();

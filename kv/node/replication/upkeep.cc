@@ -370,7 +370,7 @@ void Upkeep::follow(const Replica& replica, const KeptLog& log, const raft::Peer
   if (!is_behind) follower.lacks_room = false;
 }
 
-/// A follower whose entries were trimmed would get snapshot after snapshot (hazard Z11).
+/// Keeps the entries that followers need, or they would get snapshot after snapshot (hazard Z11).
 raft::Index Upkeep::spare_followers(const KeptLog& log, raft::Index to) {
   const bool is_long = log.bytes > kPinnedLogFactor * runtime_.options().log_bytes_kept;
   const raft::GroupId group = log.group;

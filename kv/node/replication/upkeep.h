@@ -43,7 +43,7 @@ class Upkeep {
   void drop_flushed_log();
   /// Supplies the steps of a compaction on demand.
   [[nodiscard]] Compaction::Needs compaction_needs();
-  /// Removes the states that snapshots have replaced or that have moved away, in bounded steps.
+  /// Deletes, in bounded steps, replica data that a snapshot replaced or that moved off this node.
   void remove_old_states();
 
   /// A follower that will not catch up at the unthrottled write rate.
@@ -100,7 +100,7 @@ class Upkeep {
   /// Lowers the trim index `to` to keep the entries that absent members lack, while those are
   /// clearly cheaper than a snapshot. Unlike spare_followers(), it also works on followers.
   [[nodiscard]] raft::Index spare_absent_members(const KeptLog& log, raft::Index to);
-  /// Moves the entries up to `upto` that are held for a member into the archive.
+  /// Moves the log entries up to `upto` that are kept for a lagging member into the LogArchive.
   void archive_held(const KeptLog& log, raft::Index start, raft::Index upto);
   [[nodiscard]] bool flush_is_due(const EngineMetrics& metrics);
   /// Trims the core's log to what followers may still ask for.

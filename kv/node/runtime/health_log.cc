@@ -17,7 +17,7 @@ using std::chrono::milliseconds;
 constexpr microseconds kLinkHold = milliseconds{500};
 /// A new peer has this long to connect, since nodes that start together do not all listen at once.
 constexpr microseconds kFirstContact = std::chrono::seconds{3};
-/// This is longer than an election, so that a change of leader is not logged as a lost majority.
+/// A group is logged as leaderless only after this long, so that a normal election is not reported.
 constexpr microseconds kLeaderlessHold = milliseconds{1500};
 constexpr microseconds kLeadsHold = milliseconds{500};
 constexpr microseconds kClockHold = std::chrono::seconds{3};

@@ -20,7 +20,7 @@ namespace cairn::kv {
 class NodeRuntime final : public Runtime {
  public:
   NodeRuntime(const NodeSeams& seams, Options options, const Lifecycle& life);
-  /// Guarded callbacks run only while `owner` exists, and keep it alive while they run.
+  /// Sets the owner. Callbacks wrapped by guard() run only while it exists, and keep it alive.
   void bind(std::weak_ptr<const void> owner) { owner_ = std::move(owner); }
 
   void note_start() { started_at_ = now(); }
@@ -64,7 +64,7 @@ class NodeRuntime final : public Runtime {
       loop->post([guarded, arguments...] { guarded(arguments...); });
     };
   }
-  /// Unlike after(), this also fires on a node that has failed or stopped.
+  /// Runs `callback` after `delay`. Unlike after(), it fires even on a failed or stopped node.
   template <class F>
   void set_timer(Micros delay, F callback) const {
     seams_.clock->call_after(delay, guard(std::move(callback)));
