@@ -66,8 +66,8 @@ Result<ClusterTables> ClusterTables::read(const ForcedGroups& groups, const Part
   return tables;
 }
 
-/// The group gets no share of a new quota. The first write that needs a share causes the quota to
-/// be redistributed among the partitions.
+/// Allots the group none of a new quota's capacity. The first write that needs some causes the
+/// quota to be redistributed among the partitions.
 Result<void> ClusterTables::give_to(ForcedGroup& group, bool is_new) const {
   using Kind = QuotaCommand::Kind;
   std::vector<Command> commands;

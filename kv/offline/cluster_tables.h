@@ -27,10 +27,11 @@ class ClusterTables {
   std::optional<QuotaRecords> quotas_;
 };
 
-/// Returns the leases whose record (branch) in this group lasts until their home partition ends it.
+/// Returns the leases whose record in this group lasts until the granting partition ends it.
 [[nodiscard]] Result<std::vector<LeaseId>> following_branches(const Engine& engine,
                                                               raft::GroupId group);
-/// Ends each lease branch whose home partition lacks the lease, and registers the others there.
+/// Reconciles each partition's lease records with the partition that granted the lease: ends a
+/// record if the lease is gone there, and otherwise registers the record there.
 [[nodiscard]] Result<void> reunite_leases(ForcedGroups& groups);
 
 }  // namespace cairn::kv

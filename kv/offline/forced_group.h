@@ -47,7 +47,7 @@ class ForcedGroup {
   /// Commits the prepared transactions that have an outcome, and aborts the others.
   [[nodiscard]] Result<void> finish_prepared(const DecidedOutcomes& outcomes);
   [[nodiscard]] Result<void> raise_level(FeatureLevel level);
-  /// Undoes a handover in progress. A group that has had no handover owns `owned` afterwards.
+  /// Cancels any key transfer (handover) in progress. A group that never had one then owns `owned`.
   [[nodiscard]] Result<void> settle_ownership(const HashedKeys& owned);
 
   /// give(), drop() and take() each run a handover of keys with this epoch. They require that

@@ -9,11 +9,11 @@
 
 namespace cairn::kv {
 
-/// The ownership is null for a group that has had no handover.
+/// Each group's key ownership, which is null if no keys have ever moved to or from the group.
 using Ownerships = std::map<raft::GroupId, OwnershipPtr>;
 using RangesByGroup = std::map<raft::GroupId, HashRanges>;
 
-/// Returns the ranges of which a group has all keys, including frozen ranges.
+/// Returns the hash ranges of which a group has all keys, including those frozen for a transfer.
 [[nodiscard]] HashRanges ranges_held(const ClusterRecord& record, raft::GroupId group,
                                      const OwnershipPtr& ownership);
 /// Assigns each hash range that any group holds to the group with the newest copy of that range.

@@ -110,7 +110,7 @@ class GroupRewind {
     quota.used = {};
     quota.uncounted.reset();
     quota.leaving.reset();
-    // Reset this partition's shares. The first write that needs a share redistributes the quota.
+    // Zero this partition's part of the quota. The first write that needs some redistributes it.
     for (const auto measure : kMeasures)
       if (quota.share.*measure != kUnlimited) quota.share.*measure = 0;
     quotas_.emplace(prefix, quota);

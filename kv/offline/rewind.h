@@ -28,7 +28,7 @@ class HistoryCensus : public BackupVisitor {
   bool partition_begin(std::uint32_t partition, const StreamHead& head) override;
   bool entry(std::uint32_t partition, std::string_view key, std::string_view value) override;
 
-  /// Fails with kConfiguration unless all partitions can be read at the revision.
+  /// Fails with kConfiguration unless every partition's history covers `revision`.
   [[nodiscard]] Result<void> covers(Revision revision, bool by_time) const;
   /// oldest() and newest() bound the revisions that covers() accepts.
   [[nodiscard]] Revision oldest() const;
