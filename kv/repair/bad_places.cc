@@ -6,7 +6,8 @@ namespace cairn::kv {
 namespace {
 
 constexpr Micros kReadAgainAfter = std::chrono::seconds{5};
-/// How long a verdict is kept: past the nodes' staggered repairs, but not for much later damage.
+/// How long the verdict on a read error is kept: long enough for the nodes to repair one after
+/// another, but not so long that it is applied to much later damage.
 constexpr Micros kVerdictLasts = std::chrono::minutes{5};
 
 }  // namespace

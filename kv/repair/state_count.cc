@@ -11,7 +11,7 @@ namespace {
 /// The bytes hashed in one step. The step may have to skip many more.
 constexpr std::size_t kCountBytes = 32 << 10;
 constexpr std::uint64_t kCountSlices = 256, kCountSliceBytesMin = 1u << 20;
-/// A view may keep garbage on the disk up to this share of the database.
+/// An open view may keep garbage on the disk up to 1/kKeptGarbageShare of the database's size.
 constexpr std::uint64_t kKeptGarbageShare = 16, kKeptGarbageBytesMin = 1u << 20;
 /// The estimated bytes of table data that one log entry overwrites.
 constexpr std::uint64_t kGarbagePerEntry = 128;
