@@ -11,8 +11,8 @@ using std::chrono::milliseconds;
 using Micros = ClusterClock::Micros;
 
 constexpr Micros kHeardFor = std::chrono::seconds{10};
-/// This node's own clock is used while it is this near to the date, and a smaller step is followed
-/// at once. A peer's clock is only known to within the time that a message takes.
+/// The local clock is used while it is this close to the cluster's time, and smaller clock jumps
+/// are accepted at once. A peer's clock is only known to within a message's delay.
 constexpr Micros kNear = milliseconds{250};
 constexpr Micros kAgreement = std::chrono::seconds{1};
 constexpr std::size_t kAgreed = SIZE_MAX;
@@ -78,8 +78,8 @@ std::optional<Micros> ClusterClock::agreed_within(const Range& range) const {
   return std::nullopt;
 }
 
-/// Of two clocks that disagree, picks the one nearer to the newest revision, which was stamped at
-/// an agreed date.
+/// Of two clocks that disagree, picks the one nearer to the newest revision's timestamp, which came
+/// from a time that the cluster had agreed on.
 Micros ClusterClock::first_guess(const Range& range) const {
   const Micros stamped =
       milliseconds(kRevisionEpochMs + (newest_ >> kRevisionCounterBits)) - clock_.monotonic();
@@ -109,7 +109,7 @@ void ClusterClock::adjust(std::size_t members) {
     const Micros guess = first_guess({clocks[(heard - 1) / 2], clocks[heard / 2]});
     return ahead_.store(or_own(agree ? nearest : vouched.value_or(guess)), kRelaxed);
   }
-  // Keep the date unless a majority reports, or at least as many clocks as set the date.
+  // Keep the current time unless a majority reports, or at least as many clocks as last set it.
   move_towards(or_own(hears_majority_ || heard >= weight_ ? nearest : present), own);
 }
 
@@ -117,8 +117,8 @@ void ClusterClock::move_towards(Micros ahead, Micros own) {
   const Micros now = clock_.monotonic(), size = abs(ahead - ahead_.load(kRelaxed));
   if (!step_ || abs(ahead - step_->ahead) > size / 2) step_ = {ahead, now};
   step_->ahead = ahead;
-  // Follow the step at once if a peer has already waited it out, or if this machine was frozen and
-  // its clock then set.
+  // Accept the clock jump at once if a peer has already accepted it, or if this machine was paused
+  // and its clock then corrected.
   const bool confirmed = ahead == own && size > 2 * kAgreement && agreed_within({own, own});
   if (size > kNear && !confirmed && now - step_->since < kStepLasts) return;
   ahead_.store(ahead, kRelaxed);

@@ -42,10 +42,10 @@ class ClusterClock {
 
   /// Says whether a peer's clock has been heard, or the node is its cluster's only member.
   [[nodiscard]] bool is_confirmed() const { return weight_ > 1; }
-  /// Returns the date for data that other nodes will see, or 0 until is_confirmed().
+  /// Returns date_ms() for data that other nodes will see, or 0 until is_confirmed().
   [[nodiscard]] std::uint64_t confirmed_date_ms() const { return is_confirmed() ? date_ms() : 0; }
 
-  /// Returns the date by which tokens expire.
+  /// Returns the current time for checking the expiry of access tokens.
   [[nodiscard]] std::uint64_t token_date_ms() const;
   /// From now on token_date_ms() is at least `fixed_ms`, and at least `running_ms` plus the time
   /// that has passed since this call.
@@ -53,7 +53,7 @@ class ClusterClock {
 
   /// Returns this node's own wall clock, which it reports to its peers.
   [[nodiscard]] std::uint64_t own_vote_ms() const { return clock_.wall_ms(); }
-  /// Returns the date if a majority has agreed on it, and else 0.
+  /// Returns date_ms() if a majority's clocks have agreed on it, and otherwise 0.
   [[nodiscard]] std::uint64_t agreed_date_ms() const;
   void heard_vote(raft::NodeId peer, std::uint64_t wall_ms);
   void heard_agreed(raft::NodeId peer, std::uint64_t date_ms);
@@ -63,9 +63,9 @@ class ClusterClock {
   /// returns our clock minus the peer's, and with none our clock minus the cluster's date.
   [[nodiscard]] std::chrono::milliseconds offset() const;
 
-  /// Returns the newest revision that this node has heard of. Every entry that the node stamps or
-  /// forwards gets a higher revision, so a write's revision is above all that the node has shown
-  /// before, in any partition.
+  /// Returns the newest revision that this node has heard of. Every entry that the node proposes or
+  /// forwards gets a higher revision, so a write's revision exceeds every revision that the node
+  /// has returned before, in any partition.
   [[nodiscard]] Revision newest_revision() const { return newest_; }
   void saw(Revision revision) {
     if (revision < kRevisionsEnd) newest_ = std::max(newest_, revision);
@@ -103,7 +103,7 @@ class ClusterClock {
   std::atomic<Micros> token_ahead_{Micros{0}};
   std::atomic<std::uint64_t> token_floor_ms_{0};  // 0 if token expiry uses date_ms() alone
   Readings votes_, agreed_;
-  /// How many clocks the date rests on, or kAgreed. Hearing more clocks resets the date at once.
+  /// The number of clocks that set date_ms(), or kAgreed. Hearing from more resets it at once.
   std::size_t weight_ = 0;
   bool hears_majority_ = false;
   std::optional<Step> step_;

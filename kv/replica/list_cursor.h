@@ -28,7 +28,7 @@ struct ListMoment {
   std::vector<raft::NodeId> holders{};
   bool cut = false;  // The snapshots show all partitions at exactly `revision`.
   /// Which groups are pinned: the first `partitions` partitions, or else `tag_group`. If both are
-  /// 0, the groups follow from the founding map.
+  /// 0, the groups follow from the cluster's initial partition map.
   std::uint32_t partitions = 0;
   raft::GroupId tag_group = 0;
   friend bool operator==(const ListMoment&, const ListMoment&) = default;

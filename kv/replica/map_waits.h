@@ -1,5 +1,5 @@
-// Holds the requests that a group has refused because their keys are moving, until it is worth
-// repeating them. Event loop only.
+// Delays the retry of requests that were refused because their keys are moving to another
+// partition. Only the event loop uses this class.
 #pragma once
 
 #include <chrono>

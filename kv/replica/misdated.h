@@ -1,4 +1,4 @@
-// Refuses a read at a timestamp if a wrong clock gave the revisions of that time wrong dates.
+// Refuses a read at a past time if the revisions of that time were timestamped by a wrong clock.
 #pragma once
 
 #include <cstdint>

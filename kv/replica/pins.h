@@ -62,9 +62,9 @@ class Pins {
   void shed();
 
   [[nodiscard]] std::size_t size() const { return by_key_.size(); }
-  /// Returns the bytes of the write buffers that only pins keep, as of the last maintain().
+  /// Returns the bytes of write buffers kept alive only by pinned views, as of the last maintain().
   [[nodiscard]] std::size_t bytes() const { return bytes_; }
-  /// Counts the pages that did not find their pin.
+  /// Counts the page requests whose pinned snapshot was gone.
   [[nodiscard]] std::uint64_t missed() const { return missed_; }
   /// Counts the pins that were dropped because they held too much memory.
   [[nodiscard]] std::uint64_t evicted() const { return evicted_; }

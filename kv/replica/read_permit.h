@@ -59,7 +59,7 @@ class ReadPermit {
   [[nodiscard]] bool holds(const Grant& grant) const {
     return unblocked_since(grant) && (grant.served.path != ReadPath::kLease || lease_holds());
   }
-  /// Returns the most time that can have passed since the clocks showed these two times.
+  /// Returns an upper bound on the time elapsed since the given monotonic and wall-clock readings.
   [[nodiscard]] std::chrono::milliseconds time_since(Micros monotonic, std::uint64_t wall_ms) const;
 
  private:
@@ -82,8 +82,8 @@ class ReadPermit {
   bool alone_ = false;
   Facts facts_;  // event loop only
 
-  /// The low bits count the blocks in force, and the high bits all that were ever set. A replica
-  /// that is not readable holds one block.
+  /// The low bits count outstanding block() calls, and the high bits all block() calls ever made.
+  /// An unreadable replica counts as one outstanding call.
   std::atomic<std::uint64_t> state_{kOneBlock};
   std::atomic<bool> sole_voter_{false}, lacks_answered_{false};
   Instant lease_end_, confirmed_at_;

@@ -25,8 +25,8 @@ struct LastHandover {
   return {map.partitions()[partition].epoch, map.partitions()[partition].changed_at};
 }
 
-/// Raises `min_revision` to the handover's revision. Not even an eventual read may use a replica
-/// from before the handover, which lacks the keys.
+/// Raises `min_revision` to the revision of the group's last key transfer. Even an eventual read
+/// must not use an older state, which lacks the transferred keys.
 [[nodiscard]] inline Freshness fresh_since(const LastHandover& handover, Freshness fresh) {
   if (fresh.revision == 0) fresh.min_revision = std::max(fresh.min_revision, handover.revision);
   return fresh;

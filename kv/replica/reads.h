@@ -37,8 +37,8 @@ class Reads {
   /// a range may take long. kGathered is any other answer assembled from several partitions.
   enum class Large { kLists, kPages, kRanges, kGathered };
 
-  /// Pins may keep a quarter of `memory_bytes` in write buffers that the engine is done with, and
-  /// each kind of large read may reserve half of it.
+  /// Pinned scan snapshots may keep a quarter of `memory_bytes` alive in obsolete write buffers.
+  /// Each kind of large read may reserve half of `memory_bytes`.
   Reads(Runtime& runtime, PeerCalls& peers, Leaders& leaders, const LocalReplicas& replicas,
         LocalData& data, const Lifecycle& life, std::size_t memory_bytes)
       : runtime_(runtime),

@@ -21,7 +21,7 @@ struct PartitionRead {
   raft::GroupId group = 0;
   Micros deadline{0};
   Freshness fresh{};
-  /// If not 0, the read fails with keys_moved() unless the group's last handover has this epoch.
+  /// If not 0, the read fails with keys_moved() unless the group's key ownership has this epoch.
   std::uint32_t epoch = 0;
   /// How long the replica may hold the request as a long poll. The deadline includes this time.
   Micros wait{0};

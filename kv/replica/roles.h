@@ -1,7 +1,6 @@
 // The roles that a node plays for the parts in kv/replica and kv/repair. One class in kv/node
 // implements each, and tests/kv/replica/fake_roles.h has a double for all of them. Every call and
 // every `done` runs on the event loop.
-/// Where work runs that would hold up the event loop.
 #pragma once
 
 #include <cstdint>
@@ -23,6 +22,7 @@
 
 namespace cairn::kv {
 
+/// The executors for work that would block the event loop.
 enum class Worker {
   kLog,               // writes the log and the identity files
   kRead,              // reads that a client waits for

@@ -1,6 +1,6 @@
-// Decides when the next round of writes or reads may leave while earlier rounds are in flight.
-// Between near nodes it pays to wait for their answers, because larger rounds cost less. On a long
-// link, waiting would add up to a whole round trip to each request. Pure.
+// Decides when the next batch (round) of writes or reads is sent while earlier ones are in flight.
+// With low latency it pays to wait for their answers, because larger batches cost less. With high
+// latency, waiting would add up to a whole round trip to each request. Does no I/O.
 #pragma once
 
 #include <algorithm>
@@ -12,8 +12,8 @@ namespace cairn::kv {
 /// A link counts as long at this round-trip time or more. Shorter times are mostly processing.
 inline constexpr std::chrono::microseconds kLongRoundTrip = std::chrono::milliseconds{1};
 
-/// Returns the interval between two pipelined rounds, each with a disk sync that takes `sync`.
-/// Returns 0 if a round should wait for the answers to the previous round.
+/// Returns the interval between two pipelined batches, each with a disk sync that takes `sync`.
+/// Returns 0 if a batch should wait for the answers to the previous batch.
 [[nodiscard]] inline std::chrono::microseconds round_interval(std::chrono::microseconds round_trip,
                                                               std::chrono::microseconds sync) {
   constexpr std::chrono::microseconds kIntervalMin{250};
@@ -28,8 +28,8 @@ class RoundPace {
 
   [[nodiscard]] bool is_due(Time now, Time interval) const { return now >= left_at_ + interval; }
   void left(Time now) { left_at_ = now; }
-  /// Returns the delay of a timer for the next round, or nullopt if a timer that fires by then is
-  /// already set.
+  /// Returns the delay for a timer that sends the next batch, or nullopt if a timer that fires by
+  /// then is already set.
   [[nodiscard]] std::optional<Time> timer(Time now, Time interval) {
     const Time due = std::max(left_at_ + interval, now + Time{1});
     if (rings_at_ > now && rings_at_ <= due) return std::nullopt;

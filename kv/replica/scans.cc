@@ -287,7 +287,7 @@ std::vector<std::uint64_t> items_lacking(const PageJob& job) {
   return lacking;
 }
 
-/// Reads more items from groups that hold more than their share. On failure, the page ends early.
+/// Reads more from groups with more of the page's items than expected. A failure shortens the page.
 void fill_page(const PartitionMap& map, const std::shared_ptr<PageJob>& job,
                const PageSource& same_moment, const std::function<void()>& done) {
   auto read_on = [job, same_moment, lacking = items_lacking(*job)](

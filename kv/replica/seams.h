@@ -79,9 +79,9 @@ struct NodeSeams {
   std::function<std::optional<DiskSpace>()> disk_space;
   std::function<std::uint64_t()>
       random;  // for ids, nonces and election jitter; open() and the event loop only
-  /// Asks the host, on the event loop, to stop this node in order and to open it again on the same
-  /// directory. open() then moves its data aside, if they were marked for that, and it returns as a
-  /// new member. If this is null, the node stays as it is, refused by its peers.
+  /// Asks the host, on the event loop, to stop this node cleanly and reopen it on the same
+  /// directory. open() then quarantines the data if they were marked for that, and the node rejoins
+  /// as a new member. If this is null, the node stays as it is, refused by its peers.
   std::function<void()> reopen;
   NodeWitness* witness = nullptr;  // null except in the simulator
   /// The executor that waits for the steps of a manual compaction. If null, `scrub` is used.
@@ -105,7 +105,7 @@ struct NodeSeams {
       std::make_shared<std::atomic<LogLine::Level>>(LogLine::Level::kInfo);
   /// Adds the host's own warnings to the node's status. It may be empty.
   std::function<void(std::vector<NodeWarning>&)> add_warnings;
-  /// A handover copies about this many bytes in one log entry.
+  /// Moving keys between partitions copies about this many bytes per log entry.
   std::size_t handover_chunk_bytes = 256U << 10;
   /// The page size in which a transaction fetches large amounts of data from other partitions.
   std::size_t commit_page_bytes = kCommitPageBytes;
