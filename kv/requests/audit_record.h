@@ -43,16 +43,16 @@ struct AuditAct {
 };
 
 struct AuditRecord {
-  /// Adds an act, and returns its fields for the caller to fill in. Beyond `acts_max` the act is
-  /// only counted.
+  /// Adds an audited action, and returns its fields for the caller to fill in. Actions beyond
+  /// `acts_max` are only counted.
   AuditFields& act(std::string_view action, AuditAct::Branch branch = AuditAct::Branch::kAlways);
-  /// These add an act, and record whether the request only reads.
+  /// read() and act_or_read() add an action, and record whether the request only reads.
   AuditFields& read(std::string_view action) { return act_or_read(action, true); }
   AuditFields& act_or_read(std::string_view action, bool reads) {
     reads_only = reads;
     return act(action);
   }
-  /// Says whether another act fits. If not, counts an act as omitted.
+  /// Says whether another action fits in the record. If not, counts an action as omitted.
   [[nodiscard]] bool has_room();
 
   AuditFields who{};

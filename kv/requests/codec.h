@@ -22,7 +22,7 @@ enum class WireForm : std::uint8_t {
 [[nodiscard]] std::string encode_tagged(const Reply& reply);
 /// Returns nullopt if the request is of a kind, or sets a field, that the form lacks.
 [[nodiscard]] std::optional<std::string> encode_positional(const Request& request);
-/// Leaves out the fields that the form lacks, and sets `complete` if none of them was set.
+/// Omits the fields that the positional form lacks. Sets `complete` if no value was lost that way.
 [[nodiscard]] std::string encode_positional(const Reply& reply, bool* complete = nullptr);
 /// Uses the positional form, which every peer reads, unless the request needs the tagged form.
 [[nodiscard]] std::string encode_for_peer(const Request& request);

@@ -71,8 +71,8 @@ struct RequestTraits<LeaseRequest> {
   static PolicyCheck policy_check(const Asked& x) {
     return only_keeps(x) ? PolicyCheck::kRead : PolicyCheck::kEntry;
   }
-  /// Needs only some lease right here, because only the lease's partition knows its keys.
-  /// kv/access/README.md says where those are checked.
+  /// Requires only the lease right on any key, because only the lease's partition knows which keys
+  /// it has. kv/access/README.md says where the rights on those keys are checked.
   static bool needs(const Asked& /*x*/, NeedList& list) {
     return list.add(NeedList::kLease, NeedList::kAnywhere);
   }

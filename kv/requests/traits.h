@@ -29,7 +29,7 @@ enum class Subject : std::uint8_t {
   kBackupPiece,  // consumes a piece of a backup, so it is never resent; exempt from limits
 };
 
-/// The classes of requests for rate limits. Each lane has the whole allowance to itself. So a
+/// The classes of requests for rate limiting. Each class gets the full limit separately. So a
 /// caller whose reads and writes are refused can still keep its leases and watches, and administer
 /// the cluster (hazard O7).
 enum class Lane : std::uint8_t { kData, kWait, kControl };
@@ -74,7 +74,7 @@ inline constexpr std::uint16_t kRequestsProtocol = 2, kAccessProtocol = 3, kTagg
 /// Adds the rights that the request needs to `needs`. Returns false if no right allows the request.
 [[nodiscard]] bool list_needs(const Request& request, NeedList& needs);
 void add_audit_acts(const Request& request, AuditRecord& record);
-/// These count the bytes of keys and values, for limits.
+/// Returns the bytes of keys and values in a request or reply, which count against limits.
 [[nodiscard]] std::uint64_t payload_bytes(const Request& request);
 [[nodiscard]] std::uint64_t payload_bytes(const Reply& reply);
 
