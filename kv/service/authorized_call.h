@@ -1,4 +1,4 @@
-// Takes one request through the gate to the part that serves it, and the answer back.
+// Takes one request through admission control (the Gate) to its service, and returns the answer.
 //
 // The gate checks an outside caller against this node's copy of the rights, which may be stale. So
 // a refusal is final only after a partition has confirmed the copy, and a success only after the

@@ -116,7 +116,7 @@ class Node {
   [[nodiscard]] std::optional<Error> permits(Permission permission, const Caller& who) const;
   /// Like permits() for Permission::kInspect, but does not notify the request observers.
   [[nodiscard]] std::optional<Error> refuse_inspection(const Caller& who) const;
-  /// Says whether the gate lets this caller see reports and the cluster map.
+  /// Says whether this caller is allowed to see reports and the cluster map.
   [[nodiscard]] bool may_inspect(Caller who) const;
   /// Returns the id of the user whom the caller's credentials name, or 0 if they name none.
   [[nodiscard]] std::uint64_t user_of(const Caller& who) const;
@@ -138,7 +138,7 @@ class Node {
   [[nodiscard]] ClusterMap cluster_map() const;
   /// Says whether a write may name a min_revision.
   [[nodiscard]] bool orders_writes() const;
-  /// Returns the cluster's date, in milliseconds since 1970.
+  /// Returns the wall-clock time that the cluster agrees on, in milliseconds since 1970.
   [[nodiscard]] std::uint64_t date_ms() const;
   /// Returns the partition's leader, or 0 if this node knows none.
   [[nodiscard]] raft::NodeId leader_of_partition(std::uint32_t partition) const;

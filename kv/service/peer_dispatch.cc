@@ -30,7 +30,7 @@ bool outruns_leader(const Replica& replica, const raft::Message& message) {
 
 }  // namespace
 
-/// Calls announce_boot() before a hello, except on a suspended node, whose boot no peer stores.
+/// Calls announce_boot() before a handshake. A suspended node skips that: no peer stores its boot.
 void PeerDispatch::before_hello(const std::function<void()>& go_on) {
   parts_.suspension.active() ? go_on() : parts_.directory.announce_boot(go_on);
 }

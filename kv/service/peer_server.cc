@@ -214,7 +214,7 @@ bool serve_quota(Services& parts, const PeerRequest& asked) {
 bool serve_backup(Services& parts, const PeerRequest& asked) {
   const auto backup = decode_backup_request(asked.body);
   if (!backup || !parts.life.serves_reads()) return false;
-  // Only a new stream of the current state needs the replica: open streams and `cut`s outlive it.
+  // Only a new stream of current state needs the replica: open streams and snapshots outlive it.
   if (backup->cut == 0 && backup->sequence == 0 && !can_read(parts, backup->group)) return false;
   if (turned_away(parts, asked, {Intent::Kind::kBackupPiece})) return true;
   parts.backups.serve(asked.reply.peer, *backup, asked.reply);

@@ -86,8 +86,8 @@ class ReshardCall : public std::enable_shared_from_this<ReshardCall> {
         });
   }
 
-  /// Looks for leases whose id a client chose, which names no home partition. Only the first page
-  /// is checked; such a lease beyond it stops the first handover instead.
+  /// Looks for leases with a client-chosen id, which does not encode the lease's partition. Only
+  /// the first page is checked; such a lease beyond it stops the first key transfer instead.
   void check_leases() {
     const auto is_chosen = [](const ListedLease& lease) { return home_of(lease.id) != 0; };
     parts_.all_partition_reads.list(

@@ -35,8 +35,8 @@ class Gate {
 
   /// Returns the refusal, or nullopt if the request may go on.
   [[nodiscard]] std::optional<Error> admit(const Intent& what, const Caller& who);
-  /// Shows a request to the observers. The verdict has the first refusal, and an `after` that calls
-  /// every observer's `after`.
+  /// Notifies the observers of a request. The result holds the first refusal, and an `after`
+  /// callback that calls every observer's `after`.
   [[nodiscard]] RequestObserver::Verdict announce(const Intent& what, const Caller& who);
   /// Observers are asked in the order in which they were added, and must outlive all requests.
   void observe(RequestObserver& observer) { observers_.push_back(&observer); }
@@ -47,7 +47,7 @@ class Gate {
     if (sees_all) observers_.insert(observers_.begin(), &limiter);
     credentials_observer_ = sees_all ? nullptr : &limiter;
   }
-  /// Says whether announce() would show this caller's request to any observer.
+  /// Says whether any request observer would be notified of this caller's requests.
   [[nodiscard]] bool is_observed(const Caller& who) {
     return !observers_.empty() ||
            (credentials_observer_ != nullptr && rights_.shows_wrong_credentials(who));

@@ -1,5 +1,5 @@
-// Reports how full the capacities ("rooms") are that users share, and who fills them: in a node's
-// status, its metrics and its log. Only the event loop uses this class.
+// Reports the usage of limited resources that all users share, such as leases, and who uses them:
+// in a node's status, its metrics and its log. Only the event loop uses this class.
 #pragma once
 
 #include <cstdint>
@@ -51,7 +51,7 @@ class HoldingsMonitor {
   void add_metrics(Samples& out) const;
 
  private:
-  /// The use of one kind of holding, such as leases, summed over this node's partitions.
+  /// The usage of one limited resource, such as leases, summed over this node's partitions.
   struct Room {
     std::string name, words, advice;
     std::uint64_t held = 0;
@@ -94,7 +94,7 @@ class HoldingsMonitor {
   const PlacesOf places_;
   WaitShares waits_;
   Micros next_look_{0};
-  std::map<std::string, bool> nearly_full_;  // as last logged, by the room's name
+  std::map<std::string, bool> nearly_full_;                     // as last logged, by resource name
   std::set<std::pair<std::uint64_t, std::string>> near_limit_;  // as last logged, by user and kind
 };
 

@@ -46,7 +46,7 @@ class KeepAlives {
     std::vector<Call> sent;
     Micros sent_deadline{0};
     bool busy = false;     // an entry is in flight, or has just failed
-    bool hurried = false;  // a queued call cannot wait for the next round
+    bool hurried = false;  // a queued call cannot wait for the next batch
   };
 
   /// Sends the queued keep-alives of all partitions, and begins the next pause.

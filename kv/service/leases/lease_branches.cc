@@ -43,8 +43,8 @@ void keep_first_keys(Lease& lease) {
   lease.keys.resize(kept);
 }
 
-/// Returns the home group that the id encodes. Ids that clients chose encode none, but their leases
-/// have no branches and so never come here.
+/// Returns the group that granted the lease, which its id encodes. Client-chosen ids encode no
+/// group, but such leases never span partitions and so never get here.
 raft::GroupId named_home(LeaseId id) {
   return partition_group(home_of(id));
 }
@@ -129,8 +129,8 @@ void LeaseBranches::serve_peer(std::string_view body, Micros deadline, Callback<
   calls_.read_lease(asked->group, asked->id, deadline, was_read, asked->with_keys);
 }
 
-/// Creates the branch, registers it in the lease's home partition, and only then makes it
-/// permanent. So the home knows every branch that has keys, and an unregistered branch expires.
+/// Creates the lease's record in `group`, registers it with the granting partition, and only then
+/// makes it permanent. So that partition knows every record with keys; unregistered ones expire.
 void LeaseBranches::attach(raft::GroupId group, const LeaseStatus& home, bool was_there,
                            Micros deadline, Callback<void> done) {
   if (home.ended()) return end_branch(group, home, deadline, done);
@@ -242,7 +242,7 @@ void LeaseBranches::end_branches(const LeaseStatus& home, std::uint32_t since, M
   auto drop = [=, this, done = std::move(done)](const Result<void>& emptied) {
     if (!emptied) return done(emptied.error());
     if (home.branches.empty()) return done(*newest);
-    // If this command is lost, the home's leader finds the branches gone and sends it again.
+    // If this command is lost, the granting partition's leader notices and sends it again.
     calls_.send(named_home(home.id), {.kind = LeaseCommand::Kind::kDropBranches, .id = home.id},
                 deadline, [done, newest](const Result<LeaseReport>&) { done(*newest); });
   };
@@ -256,8 +256,8 @@ void LeaseBranches::maintain(raft::GroupId group, const std::vector<LeaseStatus>
   maintain_next();
 }
 
-/// Works through the queued leases. The home of an ended lease ends its branches. A branch checks
-/// that its lease still lives and that the home knows the branch.
+/// Works through the queued leases. The granting partition ends an ended lease's records elsewhere.
+/// Any other partition checks that the lease is alive and that its own record is registered.
 void LeaseBranches::maintain_next() {
   if (std::exchange(starting_, true)) return;
   while (!to_maintain_.empty() &&

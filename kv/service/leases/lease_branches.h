@@ -1,6 +1,6 @@
-// Keeps a lease's home partition and its branches in step, from feature level 5 on. The home alone
-// decides when the lease ends. A branch holds the lease's keys in another partition until the home
-// ends the branch. Only the event loop uses this class.
+// Manages leases with keys in several partitions, from feature level 5 on. The granting partition
+// (the home) alone decides when a lease ends. Each other partition keeps the lease's keys under a
+// local record (a branch) until the home ends that record. Only the event loop uses this class.
 #pragma once
 
 #include <cstddef>
@@ -27,12 +27,12 @@ class LeaseBranches {
                 LeaseCalls& calls)
       : runtime_(runtime), routes_(routes), levels_(levels), calls_(calls) {}
 
-  /// Says whether this cluster's leases can have branches that LeaseBranches manages.
+  /// Says whether leases can have records in other partitions (branches) that this class manages.
   [[nodiscard]] bool in_use() const {
     return routes_.resharding() || (routes_.partitions() > 1 && levels_.allows_spanning());
   }
-  /// Says whether branches may exist. Other nodes may have learned of feature level 5 before this
-  /// node, and created branches.
+  /// Says whether leases may have records in other partitions (branches). Other nodes may have
+  /// learned of feature level 5 before this node, and created such records.
   [[nodiscard]] bool may_exist() const {
     return routes_.partitions() > 1 && levels_.others_may_span();
   }
@@ -43,23 +43,23 @@ class LeaseBranches {
   void count_partitions(Micros deadline, Callback<std::uint32_t> done);
   void serve_peer(std::string_view body, Micros deadline, Callback<std::string> done);
 
-  /// Gives the lease a branch in `group`. `home` is the status that the lease's home has just
-  /// reported, and `was_there` says that the branch was attached a moment ago. If the lease has
-  /// ended, this ends the branch too, and fails with kLeaseNotFound.
+  /// Creates a record of the lease in `group`. `home` is the status just reported by the granting
+  /// partition, and `was_there` says that the record was attached recently. If the lease has ended,
+  /// this ends the record too, and fails with kLeaseNotFound.
   void attach(raft::GroupId group, const LeaseStatus& home, bool was_there, Micros deadline,
               Callback<void> done);
   /// Adds the lease's keys in `partitions` to `lease`, which was read under the map of `epoch`.
   void gather_keys(Lease lease, const std::vector<std::uint32_t>& partitions, std::uint32_t epoch,
                    Micros deadline, Callback<Lease> done);
-  /// Fails with kForbidden unless the user may delete the keys of all branches.
+  /// Fails with kForbidden unless the user may delete the lease's keys in all `home.branches`.
   void may_revoke(const LeaseStatus& home, AuthStamp auth_stamp, Micros deadline,
                   Callback<void> done);
-  /// Removes an ended lease's keys from all its branches, and passes the highest revision to
-  /// `done`. Also removes the keys that moved to other partitions after map epoch `since`.
+  /// Removes an ended lease's keys from the partitions in `home.branches`, and from those that they
+  /// moved to after map epoch `since`. Passes the highest revision to `done`.
   void end_branches(const LeaseStatus& home, std::uint32_t since, Micros deadline,
                     Callback<Revision> done);
-  /// Repeats a step of a removal until no key is left in that group. Only the first step carries
-  /// the authorisation stamp, because a lease that has ended must lose all its keys.
+  /// Repeats `step` until the lease has no keys left in the group. Only the first step is checked
+  /// against the caller's rights, because a lease that has ended must lose all its keys.
   void remove_keys(raft::GroupId group, LeaseCommand step, Micros deadline, LeaseCalls::Done done);
 
   /// Queues the leases that a tick of the group has reported for maintain_next(). If the queue is

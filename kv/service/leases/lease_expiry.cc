@@ -14,14 +14,14 @@ namespace {
 /// entry is lost when the leader fails.
 constexpr std::uint64_t kCheckpointMs = 600;
 constexpr Micros kTickTimeout = std::chrono::seconds{5};
-/// The minimum time between two rounds of expiry, so every second tick() is skipped. With many
-/// leases some timer is always due, mostly just to be rearmed.
+/// The minimum time between two batches of expiry entries, so every second tick() is skipped. With
+/// many leases some timer is always due, mostly just to be rearmed.
 constexpr Micros kRoundsApart = std::chrono::milliseconds{150};
-/// A round proposes one tick entry, plus one for every kLagPerTickMs by which expiry lags. Client
-/// writes run between two rounds, and each round costs a sync.
+/// A batch has one expiry entry (tick), plus one for every kLagPerTickMs by which expiry lags.
+/// Client writes run between two batches, and each batch costs a sync.
 constexpr std::uint64_t kLagPerTickMs = 200;
 constexpr std::uint64_t kTicksAtOnceMax = 4;
-/// A round has up to this many ticks while clients write in bulk.
+/// The most expiry entries (ticks) proposed together while clients write in bulk.
 constexpr std::uint64_t kTicksUnderLoad = 16;
 /// While expiry lags, clients may write this much per tick: a quarter of what a tick can expire.
 constexpr WriteCost kWrittenPerTick{.bytes = 4U << 20, .records = kLeaseStepWork / 4};

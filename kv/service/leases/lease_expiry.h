@@ -1,5 +1,5 @@
-// Proposes the ticks that end leases, locks and keys with a ttl, in the groups that this node
-// leads. A group without any of those gets no tick, unless its leader lags with applying.
+// Proposes the log entries (ticks) that expire leases, locks and keys with a ttl, in the groups led
+// here. A group with nothing to expire gets no tick, unless its leader is behind in applying.
 #pragma once
 
 #include <cstdint>
@@ -39,11 +39,11 @@ class LeaseExpiry {
   [[nodiscard]] std::uint64_t lag_ms() const { return lag_ms_; }
 
  private:
-  /// The ticks of one group that were proposed together.
+  /// A batch of expiry entries (ticks) that were proposed together in one group.
   struct Round {
     std::uint64_t under_way = 0;
-    Micros next_at{0};           // the earliest time for the next round, unless there is a backlog
-    std::uint64_t began_ms = 0;  // the round's start, on the lease clock
+    Micros next_at{0};           // the earliest time for the next batch, unless there is a backlog
+    std::uint64_t began_ms = 0;  // when the batch began, on the lease clock
     std::uint32_t timers = 0;    // the group's timer count at the start
     std::shared_ptr<WriteAllowance> writers;  // throttles writers while expiry falls behind
   };

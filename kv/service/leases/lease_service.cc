@@ -46,9 +46,9 @@ raft::GroupId any_led_group(const Routes& routes, std::uint64_t random) {
   }
 }
 
-/// Wraps `done` of a retried revocation, so that "not found" is checked with the lease's former
-/// home partition. That partition may leave the map once its last lease is revoked, but its group
-/// still has the first attempt's answer.
+/// Wraps `done` of a retried revocation, so that "not found" is checked with the partition that
+/// granted the lease. That partition may leave the map once its last lease is revoked, but its
+/// group still has the first attempt's answer.
 void ask_former_home_if_absent(LeaseCalls& calls, const LeaseRequest& revoke, AuthStamp auth_stamp,
                                Micros deadline, Callback<Lease>& done) {
   done = [&calls, id = revoke.id, key = revoke.idempotency_key, auth_stamp, deadline,
@@ -64,9 +64,9 @@ void ask_former_home_if_absent(LeaseCalls& calls, const LeaseRequest& revoke, Au
   };
 }
 
-/// Runs `rest`, the remainder of a revocation, unless an earlier attempt has finished it. The home
-/// keeps the revision at which all keys are gone in a second idempotency record, because that
-/// revision is known only after the first record was written.
+/// Runs `rest`, the remainder of a revocation, unless an earlier attempt has finished it. The
+/// lease's partition stores the revision at which all keys are gone in a second idempotency record,
+/// because that revision is known only after the first record was written.
 void finish_revocation_once(LeaseCalls& calls, const Lease& begun, Micros deadline,
                             const std::function<void(const Callback<Lease>&)>& rest,
                             const Callback<Lease>& done) {
@@ -262,9 +262,9 @@ void LeaseService::revoke(LeaseRequest&& request, AuthStamp auth_stamp, Micros d
   branches_.read(home_group(id), id, false, deadline, std::move(was_read));
 }
 
-/// Ends the branches listed in `before` or in a fresh read of the home partition. The read finds
-/// branches added since `before`. `before` covers branches that the home's leader has already
-/// ended, since the answer's revision must show their keys as removed too.
+/// Ends the lease in the partitions listed in `before` or in a fresh read of the lease. The read
+/// finds partitions added since. `before` covers those where the lease was already ended in the
+/// background, since the answer's revision must show their keys as removed too.
 void LeaseService::revoke_branches(const LeaseStatus& before, std::uint32_t epoch, Lease revoked,
                                    Micros deadline, const Callback<Lease>& done) {
   auto was_read = [=, this](const Result<LeaseReport>& report) {
@@ -300,8 +300,8 @@ void LeaseService::revoke_at_home(LeaseRequest&& request, AuthStamp auth_stamp, 
     };
     if (report->more) return remove_keys(home_group(id), id, deadline, finish);
     if (home.state != LeaseState::kElsewhere) return finish(report);
-    // A branch does not know who granted the lease. The granter needs no right on the keys, so its
-    // revocation goes to the branch without a principal.
+    // Omit the principal if the caller granted the lease: that user needs no right on the keys, but
+    // the keys' partition does not know who granted the lease.
     const AuthStamp for_branch{report->by_granter ? 0 : auth_stamp.principal,
                                auth_stamp.auth_revision};
     // Answer with the revision of the keys' partition, which a reader of those keys can ask for.
@@ -351,8 +351,8 @@ void LeaseService::bind(raft::GroupId group, LeaseId id, bool was_bound, Micros 
               });
 }
 
-/// Creates the branch, records it in the lease's home partition, then confirms it. The home never
-/// records a second branch, so a late step cannot revive a lease that has ended.
+/// Creates the lease's record in `group`, registers it with the granting partition, then confirms
+/// it. A second record is never registered, so a late step cannot revive a lease that has ended.
 void LeaseService::follow_home(raft::GroupId group, const LeaseStatus& lease, Micros deadline,
                                const Callback<void>& done) {
   const std::uint32_t partition = partition_in(group);

@@ -28,17 +28,17 @@ class LeaseService {
         branches_(branches) {}
 
   void answer(LeaseRequest&& request, Callback<Lease>&& done, AuthStamp auth_stamp = {});
-  /// Inspects the lease in this node's replica of `group`, which is the lease's home or branch.
+  /// Inspects the lease in the local replica of `group`, which granted it or has a record of it.
   void inspect_here(raft::GroupId group, LeaseId id, Micros deadline, Callback<Lease> done);
-  /// Lets the keys of `group`, which is not the lease's home, use the lease. `was_bound` says that
-  /// the lease was bound a moment ago. Below feature level 5 it fails with kCrossPartition if the
-  /// lease is for another partition.
+  /// Lets keys in `group` use a lease that another partition granted. `was_bound` says that the
+  /// lease was bound recently. Below feature level 5, fails with kCrossPartition if the lease is
+  /// already bound to a different partition.
   void bind(raft::GroupId group, LeaseId id, bool was_bound, Micros deadline, Callback<void> done);
 
  private:
   [[nodiscard]] raft::GroupId home_group(LeaseId id) const;
-  /// Wraps `done`, so that "not found" stands only if the newest map puts the lease's home in the
-  /// same partition as this node's map. Otherwise the result is keys_moved().
+  /// Wraps `done` to turn "not found" into keys_moved() if this node's partition map and the newest
+  /// map disagree on which partition owns the lease.
   template <class T>
   void confirm_absence(LeaseId id, Micros deadline, Callback<T>& done);
   void grant(LeaseRequest&& request, AuthStamp auth_stamp, Micros deadline, Callback<Lease>&& done);
@@ -53,14 +53,14 @@ class LeaseService {
   /// step's report, with the last step's revision.
   void revoke_at_home(LeaseRequest&& request, AuthStamp auth_stamp, Micros deadline,
                       LeaseCalls::Done&& done);
-  /// Ends the branches of a revoked lease. `before` is the home's status before the revocation, and
-  /// `epoch` is the map's epoch at that time.
+  /// Ends a revoked lease in the other partitions that have its keys. `before` is its status in the
+  /// granting partition before the revocation, and `epoch` is the map's epoch at that time.
   void revoke_branches(const LeaseStatus& before, std::uint32_t epoch, Lease revoked,
                        Micros deadline, const Callback<Lease>& done);
   /// Goes on with a revocation in one partition until no key is left there.
   void remove_keys(raft::GroupId group, LeaseId id, Micros deadline, LeaseCalls::Done done,
                    AuthStamp auth_stamp = {});
-  /// Takes the next step of bind(), which depends on the status that the home has reported.
+  /// Takes the next step of bind(), given the status reported by the lease's granting partition.
   void follow_home(raft::GroupId group, const LeaseStatus& lease, Micros deadline,
                    const Callback<void>& done);
 

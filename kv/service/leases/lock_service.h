@@ -67,12 +67,12 @@ class LockService {
   void inspected(CallId id, Result<LockState> state);
   void acquire(CallId id);
   void acquire_answered(CallId id, const Result<LeaseReport>& report);
-  /// Says whether this node has failed to renew the waiter's place for so long that the waiter
-  /// should go to another node.
+  /// Says whether this node has failed to renew the waiter's entry in the lock's queue for so long
+  /// that the client should try another node.
   [[nodiscard]] bool is_cut_off(const Call& call) const;
   void await_grant(CallId id, const LeaseReport& report);
   void leave(CallId id);
-  /// Takes the next step of a call that is asleep.
+  /// Takes the next step of a waiting call that has no command or read in flight.
   void resume(CallId id);
   void finish(CallId id, Result<LockState> result);
   /// Returns null if the call has ended.

@@ -72,8 +72,8 @@ class Prerequisites {
 
   [[nodiscard]] static std::set<LeaseId> leases_of(const Command& command);
   void bind_next(const std::shared_ptr<Job>& job);
-  /// Tells the group of the fence's token, if that is the lock's newest. Returns the newest token
-  /// that was seen.
+  /// Tells the group of the fencing token, if it is the lock's newest token. `done` gets the newest
+  /// token that was seen.
   void introduce(raft::GroupId group, const Fence& fence, Micros deadline, Callback<Revision> done);
   void tell(raft::GroupId group, const Fence& fence, std::uint64_t until_ms, Micros deadline,
             LeaseCalls::Done done);

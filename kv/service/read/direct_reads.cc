@@ -14,11 +14,11 @@
 namespace cairn::kv {
 namespace {
 
-/// A walk's page is small enough to stay in the processor's cache while its items are visited.
+/// A Walk iterator reads pages small enough to stay in the CPU cache while their items are visited.
 constexpr std::size_t kWalkPageBytesMax = 256u << 10;
 constexpr std::size_t kWalkPageBytesMin = 16u << 10;
 constexpr std::size_t kWalkBytesOfAllPages = 8u << 20;
-/// A walk doubles its page size after this many pages, because each page costs a seek.
+/// A Walk iterator doubles its page size after this many pages, because each page costs a seek.
 constexpr unsigned kWalkPagesPerSize = 4;
 constexpr std::uint64_t kWalkPageItemsMax = 1024;
 

@@ -118,8 +118,8 @@ class DirectReads {
   /// scan must pin its view, `random` supplies the scan's id.
   [[nodiscard]] std::optional<ScanResult> scan(const ScanOptions& options, const Caller& who,
                                                std::uint64_t (*random)());
-  /// Takes a lasting view for the embedding program, if it can, and passes the view to `lend`
-  /// before drain() can return.
+  /// Takes a long-lived snapshot for the embedding program, if possible without the event loop, and
+  /// passes it to `lend` before drain() can return.
   void view(const ReadOptions& options, const Caller& who,
             const std::function<void(std::shared_ptr<const PartitionsView>)>& lend);
 
@@ -211,7 +211,7 @@ class DirectReads {
   std::mutex mutex_;  // guards the three fields below; lock it after a slot's mutex
   std::shared_ptr<const ReadSource> source_;
   std::array<OpenList, 64> lists_;  // indexed by the list's id modulo the size
-  /// The views of the walks. drain() resets each pointer, and the walk removes its element.
+  /// The snapshots of open Walk iterators. drain() nulls each pointer; its Walk erases the element.
   std::list<std::unique_ptr<EngineView>> views_;
 };
 

@@ -274,8 +274,8 @@ void Handover::branch_leases(const std::shared_ptr<HandoverSource::Chunk>& chunk
     if (home_of(id) != move_.to && !branched_.contains(id)) lacking.insert(id);
   }
   if (lacking.empty()) return send_chunk(std::move(*chunk));
-  // Postpone the freeze while many leases lack a branch at the receiver. Changes pile up during the
-  // many rounds that create the branches, and would have to be copied while the keys are frozen.
+  // Postpone freezing the keys while the receiver lacks records of many leases. Creating those
+  // takes many batches, and the writes made meanwhile would have to be copied during the freeze.
   if (frozen_at_ == 0 && chunk->caught_up && lacking.size() > kBranchesAtOnce)
     chunk->caught_up = ++freezes_put_off_ > kFreezesPutOffMax;
   const auto for_each_lease = [count = lacking.size(), to = move_.receiver()](const PartitionMap&) {
@@ -297,8 +297,8 @@ void Handover::branch_leases(const std::shared_ptr<HandoverSource::Chunk>& chunk
                    {.awaits_all = true, .running_max = kBranchesAtOnce, .attempts_max = 1});
 }
 
-/// Gives the lease a branch at the receiver, with one retry. If the lease ends midway, the first
-/// attempt fails at once, and the retry finds that the lease has ended.
+/// Creates the lease's record in the receiving partition, with one retry. If the lease ends midway,
+/// the first attempt fails at once, and the retry finds that the lease has ended.
 void Handover::branch_lease(LeaseId id, bool may_repeat, const Callback<void>& done) {
   const Micros deadline =
       needs_.runtime.now() + (freezing_since_ ? kFrozenWaitMax : kHandoverStepWithin);
