@@ -54,8 +54,8 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall<Call>> {
   const std::shared_ptr<RequestTrace> trace_ = parts_.runtime.trace().sampled();
 };
 
-/// Says whether a call may take so many steps that resharding can begin, and freeze keys for their
-/// move, before the call ends.
+/// Says whether a call may run so long that a resharding can begin, and block access to the keys
+/// that it moves, before the call ends.
 template <class Call>
 [[nodiscard]] bool may_outlast_map(const Call& call, const Routes& routes) {
   if constexpr (std::same_as<Call, GetCall>)

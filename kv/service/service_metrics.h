@@ -1,4 +1,4 @@
-// The metrics of the parts that serve requests.
+// The metrics of the components that serve requests.
 #pragma once
 
 #include "kv/node/runtime/samples.h"

@@ -1,6 +1,6 @@
-// The parts that serve requests, on top of those that host the Raft groups. Each part is given only
-// parts that are declared before it. The few calls to later parts go through functions that
-// services.cc connects.
+// The node's components (parts) that serve requests, on top of those that host the Raft groups.
+// Each part is given only parts that are declared before it. The few calls to later parts go
+// through functions that services.cc connects.
 //
 // A part with a tick() needs a line in tick_schedule.cc, and a part with an end_all() needs a line
 // in shutdown.cc.
@@ -121,7 +121,7 @@ struct Services : NodeParts {
   BackupCuts::Cluster cluster_for_backups();
   void find_newest_revision(Micros deadline, Callback<Revision> done);
   void find_newest_given(Micros deadline, Callback<Revision> done);
-  /// Wakes whatever waits for a transaction across partitions.
+  /// Wakes the requests that are waiting for a cross-partition transaction.
   void transactions_moved(const std::vector<ApplyResult>& results);
 };
 

@@ -72,8 +72,8 @@ void Shutdown::stop(std::function<void()> done) {
   }
   const bool founded = parts_.life.running();
   parts_.life.begin_stopping();
-  // Set these three fields first. Later steps may run out of memory, and the node's failure then
-  // needs them to end the stop.
+  // Set these three fields first. Later steps may run out of memory, and the failure handler then
+  // needs the fields to complete the shutdown.
   stopped_ = std::move(done);
   step_ = Step::kDraining;
   deadline_ = parts_.runtime.now() + kDrainMax;

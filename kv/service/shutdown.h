@@ -16,7 +16,7 @@ class Shutdown final : private Lifecycle::Observer {
   void stop(std::function<void()> done);
   /// Takes the next shutdown step if it is due. Runs at each tick, and every step has a deadline.
   void advance();
-  /// Releases the transport and the directory. Call it after the stop.
+  /// Releases the transport and the data directory. Call it once the node has stopped.
   void release();
 
  private:

@@ -9,9 +9,9 @@
 namespace cairn::kv {
 
 [[nodiscard]] Result<void> open_directory(Services& parts);
-/// Opens log and engine and recovers the replicas. The node is then running.
+/// Opens the Raft log and the engine, and recovers the replicas. The node is then running.
 [[nodiscard]] Result<void> open_data(Services& parts);
-/// Begins to listen, dial and tick.
+/// Starts listening, connecting to peers, and the periodic timer.
 [[nodiscard]] Result<void> start_parts(Services& parts, net::PeerEvents& events);
 /// Says whether all partitions have a leader and have caught up here. Fails if they never will.
 [[nodiscard]] Result<bool> has_started(const Services& parts);

@@ -34,7 +34,7 @@ bool is_unused(Services& parts) {
          !parts.disk.low();
 }
 
-/// The parts that keep the node awake while calls wait in them, in the order of their ticks.
+/// Returns the components whose waiting calls keep the node from sleeping, in tick order.
 auto parts_with_deadlines(Services& parts) {
   return std::tie(parts.all_partition_reads, parts.closed_revisions, parts.named_revisions,
                   parts.conflicts, parts.merges, parts.pacer, parts.transfers, parts.admin,

@@ -89,7 +89,7 @@ class Handover : public std::enable_shared_from_this<Handover> {
   /// Returns the disk space that each node needs for the rest of the copy and the clean-up.
   [[nodiscard]] std::map<NodeNumber, std::uint64_t> disk_needs() const;
   void check_room();
-  /// Reads the next chunk once the receiver's databases have caught up with the last ones.
+  /// Reads the next chunk of keys once the receiver's databases have absorbed the earlier chunks.
   void pace_chunk();
   void read_chunk();
   void pace_writers(const HandoverSource::Chunk& chunk);
@@ -98,8 +98,8 @@ class Handover : public std::enable_shared_from_this<Handover> {
   void branch_lease(LeaseId id, bool may_repeat, const Callback<void>& done);
   void send_chunk(HandoverSource::Chunk&& chunk);
   void send_copy(HandoverCommand command);
-  /// Resends a refused chunk once all earlier chunks are stored, or takes the next step if the
-  /// window has room.
+  /// Resends a refused chunk once all earlier chunks are stored, or takes the next step if
+  /// `window_` allows more data in flight.
   void go_on();
   void step_after_chunk(bool caught_up, bool busy);
   void freeze();

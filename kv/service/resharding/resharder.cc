@@ -19,7 +19,7 @@ constexpr Micros kNextStepPause = std::chrono::milliseconds{250};
 constexpr Micros kProgressEvery = std::chrono::seconds{2};
 constexpr std::uint32_t kHandoversBetweenRests = 16;
 constexpr Micros kRestForEachPartition{500};
-/// A round of the clean-up has at most this many steps.
+/// The most steps that are proposed at once to delete keys which have moved to another partition.
 constexpr unsigned kCleaningStepsMax = 8;
 
 /// Returns the pause before the next handover, which is usually 0. A request over all partitions
@@ -135,7 +135,7 @@ void Resharder::reconcile() {
     propose(without_last_partition(membership_.record()));
 }
 
-/// Returns the number of steps in the next clean-up round. Throttles writes if the clean-up lags.
+/// Returns how many deletion steps to propose next. Throttles writes if the clean-up lags.
 unsigned Resharder::plan_round(Cleaning& cleaning) const {
   const WriteCost written = cleaning.writers->take_written();
   cleaning.owed_steps +=
@@ -152,8 +152,8 @@ unsigned Resharder::plan_round(Cleaning& cleaning) const {
   return steps;
 }
 
-/// Deletes, in rounds, the keys that the group no longer owns. Unless writes outrun it, it pauses
-/// after each round for as long as the round took, to leave clients most of the apply thread.
+/// Deletes the keys that the group no longer owns, in batches. Unless writes outrun it, it pauses
+/// after each batch for as long as the batch took, to leave clients most of the apply thread.
 void Resharder::clean_up(raft::GroupId group) {
   const OwnershipPtr ownership =
       leads(group) ? needs_.data.shared_engine()->ownership(group) : nullptr;

@@ -35,8 +35,8 @@ class Resharder {
   struct Cleaning {
     BacklogPace pace;
     std::shared_ptr<WriteAllowance> writers;
-    /// The clean-up steps still due. Writes add twice their size, so the clean-up overtakes a
-    /// client that appends keys.
+    /// The deletion steps still due. Each write adds steps for twice its size, so the clean-up
+    /// overtakes a client that appends keys.
     double owed_steps = 0;
     unsigned under_way = 0;
   };
@@ -45,8 +45,8 @@ class Resharder {
   void begin_handover(const Move& move);
   void handover_ended(const Result<Revision>& outcome);
   void report_progress(const Move& move);
-  /// Proposes `next` as the successor of this node's record. It has no effect if another successor
-  /// is committed first.
+  /// Proposes `next` as the successor of this node's cluster record. It has no effect if another
+  /// successor is committed first.
   void propose(const ClusterRecord& next);
   void clean_up(raft::GroupId group);
   [[nodiscard]] unsigned plan_round(Cleaning& cleaning) const;
@@ -58,7 +58,7 @@ class Resharder {
   RecordManager& records_;
 
   std::shared_ptr<Handover> handover_;
-  /// The epoch of the last handover that ended, and the revision at which it was accepted.
+  /// The map epoch of the last finished handover, and the revision at which its keys were accepted.
   std::pair<std::uint32_t, Revision> ended_{};
   /// The revision at which the last partition last gained or lost keys, and when this node saw it.
   std::pair<Revision, Micros> last_changed_{};

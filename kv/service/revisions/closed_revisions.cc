@@ -19,8 +19,8 @@
 namespace cairn::kv {
 namespace {
 
-/// The number of times that a kClose entry is proposed. One attempt may not be enough: after a
-/// change of leader, the entry may get an ordinary revision below the requested one.
+/// The most attempts to raise a partition's revision with a kClose entry. After a change of leader,
+/// the entry may get an ordinary revision below the requested one, and must be repeated.
 constexpr int kCloseAttempts = 2;
 
 Error of_the_future() {
@@ -85,8 +85,8 @@ void ClosedRevisions::survey(Micros deadline, Callback<Survey> done) {
   begin_survey();
 }
 
-/// Starts querying all partitions for the waiting callers, unless a survey is running. They cannot
-/// share a running survey, because it began before they asked and may be stale.
+/// Queries all partitions' revisions for the waiting callers, unless a query is running. They
+/// cannot use the running query, because it began before they asked and may be stale.
 void ClosedRevisions::begin_survey() {
   if (next_survey_.empty() || std::exchange(survey_under_way_, true)) return;
   surveying_ = std::exchange(next_survey_, {});
@@ -212,9 +212,9 @@ bool ClosedRevisions::cannot_write(const Replica* here) const {
   return here != nullptr && (here->last_word() || (here->leads() && needs_.life.lacks_room()));
 }
 
-/// Has a local replica that cannot write promise to commit nothing more at or below `revision`. The
-/// promise must survive a crash. A restart renews it for the highest revision on the node's disk,
-/// so `revision` must have been applied by a group whose only member is this node.
+/// Promises that a local replica, which cannot write, commits nothing more at or below `revision`.
+/// The promise must survive a crash. A restart renews it for the highest revision on the node's
+/// disk, so `revision` must have been applied by a group whose only member is this node.
 bool ClosedRevisions::promise(raft::GroupId group, Revision revision) {
   if (!needs_.life.serves_reads()) return false;
   Replica* const here = needs_.replicas.find(group);

@@ -67,7 +67,7 @@ void NamedRevisions::surveyed(Waiter& waiter, const Result<Revision>& newest) {
     std::exchange(waiter.done, nullptr)(never_given(waiter.named.revision, waiter.named.by_write));
 }
 
-/// Checks each waiter again: gossip may bring its revision while a partition delays the survey.
+/// Rechecks the waiting requests: gossip may confirm a revision before a slow partition answers.
 void NamedRevisions::tick() {
   for (const auto& waiter : std::exchange(waiting_, {})) {
     if (!waiter->done) continue;

@@ -1,5 +1,5 @@
-// Checks the `min_revision` of a request, which is a revision that its sender has seen. A write is
-// then stamped above that revision, and a read waits for it.
+// Checks the `min_revision` of a request, which is a revision that its sender has seen. A write
+// then gets a higher revision, and a read waits for min_revision.
 //
 // A revision far ahead of any that this node knows may be made up, or from another cluster.
 // Revisions encode time, so exceeding it would misdate all later writes. Such a revision is first

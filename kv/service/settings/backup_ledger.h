@@ -59,8 +59,8 @@ class BackupLedger {
   std::optional<BackupStatus> unshared_;
   std::chrono::milliseconds every_{0};
   Micros scheduled_at_{0};
-  /// The last date given to time_since(), and its time on the monotonic clock. So each date is
-  /// compared with the cluster's date only once.
+  /// Caches the last date given to time_since() with its time on the monotonic clock, so that each
+  /// date is compared with the cluster's wall clock only once.
   mutable std::optional<std::pair<std::uint64_t, Micros>> dated_;
   /// The date of the last backup, and since when this node has known of it.
   mutable std::optional<std::pair<std::uint64_t, Micros>> known_;

@@ -31,7 +31,7 @@ class ConfigService {
   explicit ConfigService(const Needs& needs) : needs_(needs) {}
 
   void answer(ConfigRequest asked, std::string author, Callback<ConfigState> done);
-  /// Reads the replica here, and never asks another node.
+  /// Reads the settings from the local replica, and never asks another node.
   void read_here(const ConfigRequest& asked, Micros deadline, Callback<ConfigState> done);
 
   /// Returns the newest backup status that this node has seen.

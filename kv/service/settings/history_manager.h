@@ -33,8 +33,8 @@ class HistoryManager {
   void options_changed() {
     for (auto& [group, duty] : duties_) duty.suggested_in = duty.limits_in = 0;
   }
-  /// Returns the highest revision that this node knows not to be of the future: the end of the
-  /// present millisecond, or the newest revision that it has heard of.
+  /// Returns the highest revision known not to lie in the future: the last revision of the current
+  /// millisecond (revisions encode time), or the newest revision that this node has heard of.
   [[nodiscard]] Revision present() const;
   void add_status(NodeStatus& out) const;
   void add_metrics(Samples& out) const;

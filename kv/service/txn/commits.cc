@@ -155,9 +155,9 @@ void Commits::take(const RunPtr& run, Coordinator::End&& ended) {
   close_tags(run, std::move(*ended.answer));
 }
 
-/// Advances the partitions of the transaction's {tag}s to its revision, and then answers. Any later
-/// write under one of those tags must get a higher revision, which the locks ensure only for the
-/// transaction's own keys.
+/// Raises the revision of each partition that owns a {tag} of the transaction's keys to the commit
+/// revision, and then answers. Any later write under such a tag must get a higher revision, which
+/// the locks ensure only for the transaction's own keys.
 void Commits::close_tags(const RunPtr& run, Answer answer) {
   const auto close = [this, run, revision = answer.revision](std::size_t, raft::GroupId group,
                                                              Callback<void> closed) {

@@ -16,7 +16,7 @@
 namespace cairn::kv {
 namespace {
 
-/// Serves a transaction's reads from the items that were the same in both read rounds.
+/// Serves a transaction's reads from items that were read twice and found unchanged.
 class TwiceReadItems final : public TxnSource {
  public:
   boost::system::result<KeyStamps> stamps(std::string_view key) override {
@@ -37,7 +37,7 @@ class TwiceReadItems final : public TxnSource {
   std::map<std::string, Item, std::less<>> items;
 };
 
-/// The span of revisions in which one partition had the items that both rounds found.
+/// The range of revisions in which one partition held the items that were read twice.
 struct UnchangedSpan {
   Revision from = 0;  // the last change of the keys that are present
   Revision first_read = 0, upto = 0;
@@ -84,7 +84,7 @@ class DoubleRead : public std::enable_shared_from_this<DoubleRead> {
         gets_(std::move(gets)),
         done_(std::move(done)) {}
 
-  /// Runs both read rounds. The first keeps no values, and measures the memory for the second.
+  /// Reads the keys twice. The first read keeps no values, and measures the memory for the second.
   void start() {
     read_all(&DoubleRead::measure, [this](std::vector<TxnResult>&& first) {
       first_ = std::move(first);
@@ -149,8 +149,8 @@ class DoubleRead : public std::enable_shared_from_this<DoubleRead> {
     visit_all(&DoubleRead::date_absent_keys, &DoubleRead::conclude);
   }
 
-  /// Finds out since when the partition's absent keys have been absent. Such a key may have come
-  /// and gone between the rounds, unless the partition has removed nothing meanwhile.
+  /// Finds out since when the partition's absent keys have been absent. Such a key may have been
+  /// created and deleted between the two reads, unless the partition has removed nothing meanwhile.
   void date_absent_keys(std::size_t index, const Callback<void>& done) {
     UnchangedSpan& span = spans_[index];
     if (!span.has_absent_keys || (span.first_read == upto_ && span.upto == upto_)) return done({});
@@ -199,7 +199,7 @@ class DoubleRead : public std::enable_shared_from_this<DoubleRead> {
   const std::vector<TxnBody> gets_;  // for each group
   Callback<std::optional<TxnResult>> done_;
   std::vector<TxnResult> first_, read_;
-  std::size_t bytes_ = 0;  // of the values in the first round
+  std::size_t bytes_ = 0;  // size of the values in the first read
   std::vector<UnchangedSpan> spans_;
   Revision from_ = 0, upto_ = 0;  // All partitions had the items between these revisions.
   bool has_closed_ = false;

@@ -28,7 +28,7 @@ class Transactions {
 
   /// Executes the transaction, and calls `done` with a TxnResult.
   void answer(Txn&& txn, Micros deadline, Callback<Reply> done, AuthStamp auth_stamp = {});
-  /// Reads for a peer that has no replica of the group to read from.
+  /// Runs a read-only transaction for a peer that has no readable replica of the group.
   void answer_peer(raft::GroupId group, Txn&& txn, Micros deadline, Callback<TxnResult> done);
 
  private:

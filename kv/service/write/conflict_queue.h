@@ -28,7 +28,7 @@ class ConflictQueue {
   ConflictQueue(const Runtime& runtime, const LocalReplicas& replicas, const LocalData& data)
       : runtime_(runtime), replicas_(replicas), data_(data) {}
 
-  /// Queues a write that hit a conflict, or returns it to its sender if it may not wait.
+  /// Queues a write that hit a lock conflict, or returns it to its sender if it may not wait.
   void hold(BlockedWrite&& write);
   /// Returns a conflict answer for a Prepare that must not overtake a waiting command.
   [[nodiscard]] std::optional<Answer> turn_away(raft::GroupId group, const Command& command) {

@@ -17,8 +17,8 @@ class LogWindow {
  public:
   using Time = std::chrono::microseconds;
 
-  /// Says whether a write may bypass the window: `uncommitted` entries of its size would fill at
-  /// most half of the smallest window.
+  /// Says whether a write is small enough to bypass the limit: `uncommitted` entries of its size
+  /// would take at most half of kBytesMin.
   [[nodiscard]] static bool is_negligible(std::uint64_t bytes, std::uint64_t uncommitted) {
     return bytes * uncommitted <= kBytesMin / 2;
   }

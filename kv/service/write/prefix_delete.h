@@ -1,9 +1,9 @@
 // Deletes a prefix partition by partition, with one atomic step in each.
 //
-// A pass uses the partition map of its first step, and ends when its steps have covered the whole
-// hash range. If a group has been resharded since, keys may have moved to a partition already
-// visited, so another pass begins. Only the steps' answers decide what comes next, so a retried
-// request takes the same steps and gets the same answers.
+// A pass over the partitions uses the partition map of its first step, and ends when its steps have
+// covered the whole hash range. If a group has been resharded since, keys may have moved to a
+// partition already visited, so another pass begins. Only the steps' answers decide what comes
+// next, so a retried request takes the same steps and gets the same answers.
 #pragma once
 
 #include <cstdint>
@@ -29,8 +29,8 @@ class PrefixDelete : public std::enable_shared_from_this<PrefixDelete> {
         submit_(std::move(submit)),
         done_(std::move(done)) {}
 
-  /// Starts the delete. No step begins after half of the time, which leaves the other half for the
-  /// last step.
+  /// Starts the delete. No step begins after half of the timeout, which leaves the other half for
+  /// the last step.
   void start(Command first_step, std::uint32_t partition, PrefixPass pass, Micros deadline);
 
  private:

@@ -15,7 +15,7 @@
 
 namespace cairn::kv {
 
-/// Returns the groups that now own keys of `partition` of the founding map, which had `founded`
+/// Returns the groups that now own keys of `partition` of the initial map, which had `founded`
 /// partitions.
 [[nodiscard]] std::vector<raft::GroupId> heirs_of(std::uint32_t partition, std::uint32_t founded,
                                                   const PartitionMap& map);

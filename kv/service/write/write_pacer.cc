@@ -15,7 +15,7 @@ namespace {
 constexpr std::size_t kPacedWritesMax = 65'536;
 /// The writes that wait may take a quarter of the memory, within these bounds.
 constexpr std::uint64_t kPacedBytesMin = 16u << 20, kPacedBytesMax = 64u << 20;
-/// Extra queue space unless merges are behind. It equals a replica's buffer for batching proposals.
+/// Extra queue space for bursts, unless compactions lag. It equals a replica's proposal buffer.
 constexpr std::uint64_t kPacedBurstBytes = 32u << 20;
 /// The longest Wait::kBrief. A node or a client resends a write after a second without an answer.
 constexpr Micros kBriefWaitMax = std::chrono::milliseconds{500};
@@ -162,7 +162,7 @@ const char* WritePacer::obstacle_to(const Replica& leader, WriteCost cost, raft:
   for (auto [at, end] = allowances_.equal_range(leader.group()); at != end; ++at) {
     const std::shared_ptr<WriteAllowance> allowance = at->second.lock();
     if (!allowance) continue;
-    // Expire the limit only if all entries are applied: the job's next step may be among them.
+    // Expire the write budget only if all entries are applied: its job's next step may be one.
     if (leader.applied() == leader.commit()) allowance->lift_if_stale(runtime_.now());
     if (allowance->is_used_up()) return allowance->why();
   }

@@ -36,7 +36,8 @@ class WritePacer {
   /// a longer silence for a lost request. kEvenIfFull waits until the deadline even if the queue is
   /// full, and is for AuthStamp::blocks_thread.
   enum class Wait : std::uint8_t { kUntilDeadline, kBrief, kEvenIfFull };
-  /// Is called without an error if the write may go on, also when this node no longer leads.
+  /// The callback of a queued write. It gets no error if the write may proceed, even if this node
+  /// is no longer the leader.
   using Resume = std::function<void(std::optional<Error>)>;
 
   WritePacer(NodeRuntime& runtime, Ticker& ticker, const ReplicaSet& replicas, MergeMonitor& merges,

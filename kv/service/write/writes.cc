@@ -135,8 +135,8 @@ void Writes::propose_for_peer(NodeNumber from, std::uint64_t id, const WriteRequ
         switch (result.kind) {
           case ProposeResult::Kind::kAnswer:
             answer = std::move(result.answer);
-            // Announce the commit to a node with an etcd port, which answers only after applying
-            // it. Others can wait for the next append or heartbeat, saving a message each way.
+            // Send the commit index now to a node that serves etcd, which must apply before it
+            // answers. Others can wait for the next append or heartbeat, saving a message each way.
             if (Replica* const leader = links_.serves_etcd(from) ? replicas_.find(group) : nullptr)
               leader->announce_commit(from);
             break;

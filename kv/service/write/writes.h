@@ -23,7 +23,7 @@
 
 namespace cairn::kv {
 
-/// Makes the refusal that tells a peer to ask `leader`, or any other node if that is kNobody.
+/// Builds a not-leader reply that redirects a peer to `leader`, or to any other node if kNobody.
 [[nodiscard]] Refusal not_leading(NodeNumber leader);
 
 class Writes {
@@ -59,7 +59,7 @@ class Writes {
   void serve_peer(NodeNumber from, std::uint64_t id, const WriteRequest& write,
                   const Command& command, Micros deadline);
   [[nodiscard]] const Refused& refused() const { return refused_; }
-  /// Counts the writes that this node took and that found no leader, or no quorum, in time.
+  /// Counts the writes submitted at this node that timed out without a leader or a quorum.
   [[nodiscard]] std::uint64_t failed() const { return failed_ + forwarder_.failed(); }
 
  private:
@@ -76,10 +76,11 @@ class Writes {
   void keep_answer(Command& command) const;
   void not_proposed(raft::GroupId group, Micros deadline, const ProposeResult& result,
                     const Callback<Answer>& done);
-  /// Handles a command that met a lock and had no effect: sends it again, unless its sender will.
+  /// Retries a command that a transaction's lock has blocked, unless its sender will retry it.
   void met_lock(raft::GroupId group, Micros deadline, ProposeResult&& result,
                 const Callback<Answer>& done);
-  /// Converts a lock conflict into an error that names the lock holder's deciding partition.
+  /// Converts a lock conflict into an error that names the partition which decides whether the
+  /// blocking transaction commits.
   [[nodiscard]] Result<Answer> told_to_client(Result<Answer> answer) const;
   /// Forwards a command that has its client's sequence number to the leader, once and unchanged. If
   /// its outcome is unknown, the client repeats it under the same number.
