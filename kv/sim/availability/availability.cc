@@ -20,7 +20,7 @@ constexpr Time kAnswerLostAfter{800'000};
 constexpr Time kSteadyAnswersWithin = std::chrono::seconds{1};
 /// A node whose I/O hangs must report not ready and give up its leaderships within this time.
 constexpr Time kStallShowsWithin = std::chrono::seconds{13};
-/// A leader relies for this long on what a follower has reported of its merges.
+/// How long a leader relies on a follower's report of its compaction backlog.
 constexpr Time kMergeReportHoldsFor = std::chrono::seconds{1};
 
 }  // namespace

@@ -39,7 +39,7 @@ class Availability final : public Observer {
   [[nodiscard]] std::set<NodeId> serving_or_ready();
   /// Says whether the cluster has been stable long enough for the nodes to react to broken links.
   [[nodiscard]] bool links_have_settled() const { return settled_at() <= world_.now(); }
-  /// Says whether these nodes have a majority of the voters of each group of the scope.
+  /// Says whether these nodes have a majority of the voters of each group in `scope`.
   [[nodiscard]] bool are_majority(const std::set<NodeId>& nodes, const Scope& scope = {}) const;
   /// Counts the calls that the cluster was required to serve, whether it did or not.
   [[nodiscard]] std::uint64_t judged() const { return judged_; }
@@ -47,7 +47,7 @@ class Availability final : public Observer {
   [[nodiscard]] std::uint64_t judged_by_readiness() const { return judged_by_readiness_; }
   /// Counts the calls that had to be served although a group that they do not need may have failed.
   [[nodiscard]] std::uint64_t judged_by_partition() const { return judged_by_partition_; }
-  /// Counts the writes that were refused because merges were behind.
+  /// Counts the writes that were refused because compactions were behind.
   [[nodiscard]] std::uint64_t paced() const { return paced_; }
 
   void on_node(const NodeEvent& event) override;
@@ -58,7 +58,7 @@ class Availability final : public Observer {
   void on_fault(const FaultEvent& event) override;
 
  private:
-  /// The nodes that must serve the calls of one scope.
+  /// The nodes that must serve the calls which need one particular set of groups (a Scope).
   struct Servers {
     std::set<NodeId> nodes;
     std::map<NodeId, Time> ready_since;  // of healthy nodes not in `nodes`, if the scope is up
@@ -82,7 +82,8 @@ class Availability final : public Observer {
   [[nodiscard]] bool excuse_by_leaders(std::set<NodeId>& nodes, const Scope& scope);
   void judge_leaders();
   void find_servers(Servers& servers, std::set<NodeId> nodes, const Scope& scope);
-  /// Returns the scope's Servers. A new scope starts as a copy of `all_`, valid for any subset.
+  /// Returns the nodes that must serve calls to the groups in `scope`. A new entry starts as a copy
+  /// of `all_`, which is valid for any subset of the groups.
   const Servers& servers_of(const Scope& scope);
   [[nodiscard]] bool is_owed(const JudgedCall& call, Time timeout, const Servers& servers) const;
   [[nodiscard]] static bool happened_during(const JudgedCall& call, const TimeByGroup& times);

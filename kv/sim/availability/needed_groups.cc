@@ -43,7 +43,7 @@ void NeededGroups::widen(JudgedCall& call) const {
   }
 }
 
-/// Adds the groups that own the key to the call's scope. If the owner changes, adds the metadata
+/// Adds the key's owners to the groups that the call needs. If the owner changes, adds the metadata
 /// group too, through which nodes learn of the change.
 void NeededGroups::add_owners(JudgedCall& call, const std::string& key) const {
   const PartitionMap& map = maps_.back();

@@ -1,8 +1,8 @@
 // Finds the groups that a call needs. A fault in any other group must not make the call fail.
 //
 // A call needs the partitions of the keys that it names. It needs further groups only for a cause
-// that the cluster's state has shown during the call: a lock on one of those keys, a move of it, or
-// a share of a quota that was too small.
+// that the cluster's state has shown during the call: a lock on one of those keys, a move of such a
+// key, or a partition that has used up its part of a quota.
 #pragma once
 
 #include <set>
@@ -24,7 +24,7 @@ using Scope = std::set<raft::GroupId>;
   return scope.empty() || scope.contains(group);
 }
 
-/// A call in flight. Groups are added to its `scope`, and never removed.
+/// A call in flight. Its `scope`, the set of groups that it needs, can only grow.
 struct JudgedCall {
   Time at{0};
   NodeId node = 0;
@@ -33,8 +33,8 @@ struct JudgedCall {
   bool repeatable = false, under_quota = false;
 };
 
-/// Widens the scope of a write that does not fit its partition's share of a quota. Such a write
-/// waits for all partitions that may have keys below the prefix.
+/// Adds to the groups that a write needs if it exceeds its partition's part of a quota. Such a
+/// write waits for all partitions that may have keys under the prefix.
 void note_shortfall(JudgedCall& call, raft::GroupId group, std::string_view prefix);
 
 class NeededGroups {

@@ -114,7 +114,7 @@ class Outage {
     world_.run_for(between(random_, Time(0), kOutageReshardsFor));
   }
 
-  /// Sets a quota, so that the partitions have to agree on their shares while keys are written.
+  /// Sets a quota, so that the partitions must divide it among themselves while keys are written.
   void set_quota(NodeId at) {
     has_quota_ = true;
     await("quota", world_.request(at, QuotaRequest{.action = QuotaRequest::Action::kSet,
@@ -151,7 +151,7 @@ class Outage {
                      {key, other});
       case 8:
       case 9:
-        // Skip if transactions are paged: they may then lock their keys beyond a call's timeout.
+        // Skip if commits fetch items page by page: they may hold locks beyond a call's timeout.
         if (plan_.commit_page_bytes != 0) return;
         return await(
             "txn", world_.request(at, Txn{.then = {TxnOp::put(key, "v"), TxnOp::put(other, "v")}}),

@@ -1,4 +1,4 @@
-// The faults of the nemesis that make wall clocks jump.
+// Injects faults that make wall clocks jump.
 #include "kv/sim/faults/nemesis.h"
 
 namespace cairn::kv::sim {

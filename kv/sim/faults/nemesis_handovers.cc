@@ -50,7 +50,7 @@ void Nemesis::spring(const Ambush& ambush) {
   const std::optional<Move> move = newest_record(world_).resharding.move;
   if (ended_ || !move) return;
   raft::Random& random = streams_.at(ambush.fault).random;
-  // The giver's leader drives the handover, so it is chosen twice as often.
+  // Pick the group that gives up the keys twice as often, since its leader drives the handover.
   const std::array targets{std::pair{move->giver(), "giver"}, std::pair{move->giver(), "giver"},
                            std::pair{move->receiver(), "receiver"},
                            std::pair{kMetadataGroup, "metadata"}};

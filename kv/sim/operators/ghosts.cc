@@ -37,7 +37,7 @@ bool Ghosts::survivor_goes_on() {
     world_.fail("GHOST: the survivor could not be recovered: " + done.error().message());
     return false;
   }
-  // Sometimes the ghosts start first, and may elect a leader until the survivor is there.
+  // Sometimes start the abandoned members first. They may elect a leader until the survivor runs.
   if (chance(chance_, 300)) {
     for (const NodeId ghost : ghosts_) (void)world_.start(ghost);
     world_.run_for(seconds{2});
@@ -56,7 +56,7 @@ void Ghosts::ghosts_return() {
     world_.run_for(milliseconds{static_cast<std::int64_t>(chance_.between(0, 1'500))});
     if (!world_.running(ghost)) (void)world_.start(ghost);
   }
-  // Ghosts that find the survivor running must not serve even for a moment.
+  // Abandoned members that start after the survivor must never serve, even briefly.
   if (world_.run_until([&] { return survivor_was_first && haunted() != 0; }, kHeardWithin))
     return world_.fail("GHOST: node " + std::to_string(haunted()) + " serves before it has asked");
   if (world_.run_until([this] { return haunted() != 0; }, kHauntsFor)) {
@@ -80,7 +80,7 @@ NodeId Ghosts::haunted() {
   return 0;
 }
 
-/// Adds the ghost as an operator would, with one command to the new cluster.
+/// Adds an abandoned member to the new cluster with one command, as an operator would.
 void Ghosts::bring_back(NodeId ghost) {
   MemberChange change;
   change.add.push_back({ghost, world_.options_of(ghost).peer, false});

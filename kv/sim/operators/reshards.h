@@ -18,7 +18,7 @@ class Reshards final : public Observer {
 
   void begin();
   void stop() { stopped_ = true; }
-  /// Returns the keys that the group had before its first handover.
+  /// Returns the keys that the group owned before any resharding moved keys to or from it.
   [[nodiscard]] HashedKeys founded_with(raft::GroupId group) const;
   /// Compares the groups' logs with each other, with the maps, and with what these nodes store.
   void judge(const Models& models, const std::set<NodeId>& healed);

@@ -17,7 +17,7 @@ class Upgrades final : public Observer {
   /// Chooses the build that each node starts with.
   Upgrades(World& world, const Plan& plan);
 
-  /// Begins to replace builds. A node is killed for that, and the nemesis starts it again.
+  /// Starts switching nodes between builds. It kills a node, and the fault injector restarts it.
   void begin();
   /// Upgrades all nodes that are still old.
   void finish();

@@ -11,7 +11,7 @@ namespace cairn::kv::sim {
 struct BackupItems {
   std::string fault;  // empty if the backup could be read
   Revision moment = 0;
-  /// The items, after the prepared transactions were finished by the backup's own decisions.
+  /// The items, once the backup's commit decisions have resolved its prepared transactions.
   Items items;
   std::size_t finished = 0;  // the number of Prepares that were finished
 };

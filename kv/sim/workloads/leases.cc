@@ -48,7 +48,7 @@ class LeaseWorkload final : public Workload {
       if (own) abandoned_.push_back(own);
       return grant(actor, own);
     }
-    // Some calls go to a lease that is ending about now.
+    // Some calls use a lease that is expiring about now.
     const bool late = !abandoned_.empty() && chance(actor.random, 100);
     const std::size_t back =
         actor.random.between(1, std::clamp<std::size_t>(abandoned_.size(), 1, 4));

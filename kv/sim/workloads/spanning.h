@@ -1,5 +1,5 @@
-// These workloads send requests that span partitions. Their keys have no tag, and their answers are
-// judged by one model of the whole cluster.
+// These workloads send requests that span partitions. Their keys have no {tag} to keep them in one
+// partition, and their answers are checked against one model of the whole cluster.
 #pragma once
 
 #include <functional>

@@ -43,7 +43,7 @@ class SpanningLeaseWorkload final : public SpanningWorkload {
     LifePtr& own = own_.at(actor.number);
     const std::uint64_t what = actor.random.between(1, 100);
     if (!own || what <= 5) return grant(actor, own);
-    // Some calls go to a lease that is ending about now, or has just been revoked.
+    // Some calls use a lease that is expiring about now, or has just been revoked.
     const bool late = chance(actor.random, 200);
     const std::size_t back = actor.random.next() % std::min<std::size_t>(granted_.size(), 6);
     const LifePtr life = late ? granted_[granted_.size() - 1 - back] : own;

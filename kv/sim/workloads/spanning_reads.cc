@@ -63,7 +63,7 @@ class SpanningReadWorkload final : public SpanningWorkload {
     page(actor, listing);
   }
 
-  // --- lists
+  // --- paginated scans
 
   void page(Actor& actor, const Listing& listing) {
     const Revision past = listing.options.read.revision;
@@ -93,7 +93,7 @@ class SpanningReadWorkload final : public SpanningWorkload {
                      ", though the oldest one is said to be " + std::to_string(error.revision));
   }
 
-  /// Checks a page, and returns the listing's state after it.
+  /// Checks one page of a paginated scan, and returns the scan's state after that page.
   Listing judge_page(Listing listing, const Span& span, const ScanResult& seen) {
     const ScanOptions options = listing.options;
     const bool past = options.read.revision != 0;

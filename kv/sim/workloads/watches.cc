@@ -206,7 +206,7 @@ class WatchWorkload final : public Workload {
   void compacted(Watcher& watcher, const Span& span) {
     reached("watch-compacted");
     if (!watcher.position) fail(span, "a watch from now on is told that its events are gone");
-    // A replaced item may be older than the snapshots of all replicas that a fault leaves in reach.
+    // With faults, a previous value may be gone: it may predate all reachable replicas' snapshots.
     const bool needs_older = watcher.options.previous && !plan().calm;
     if (!events_may_be_gone(span.group, needs_older ? 0 : watcher.position.value_or(0)))
       fail(span, "is told that events are gone which every replica keeps");

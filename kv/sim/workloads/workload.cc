@@ -85,7 +85,7 @@ void Workload::follow_areas() {
 void Workload::place_areas() {
   const Node& node = world().node(world().running().front());
   const auto group_of = [&](const KeyArea& area) { return node.ring(area.prefix).partition + 1; };
-  // The second area takes the first tag that leads to another partition.
+  // Change the second area's {tag} until it hashes to a different partition than the first's.
   for (KeyArea& second = areas_.back();
        areas_.size() > 1 && group_of(second) == group_of(areas_[0]);)
     ++second.prefix[second.prefix.find('{') + 1];

@@ -34,7 +34,7 @@ struct Scene {
   std::map<raft::GroupId, Revision> snapshots_upto{};
   std::uint64_t values = 0, calls = 0;
   std::map<std::string, std::uint64_t> probes{};
-  /// By group and term: the leader's last index at its election, and when it had applied that.
+  /// For one group and term: the leader's last log index when elected, and when it applied it.
   struct Takeover {
     raft::Index last = 0;
     std::optional<Time> applied_at{};
@@ -48,12 +48,12 @@ struct Scene {
 struct KeyArea {
   std::string prefix;
   raft::GroupId group = 0;
-  /// The revision of each write that was answered, with the time of the answer.
+  /// The revision of each acknowledged write, with the time of the acknowledgement.
   std::vector<std::pair<Time, Revision>> answered{};
   std::map<Revision, Time> begun{};  // when each write of scribble() began
   std::optional<CallUses> uses{};    // what one call uses, instead of the whole area (call_scope.h)
 
-  /// Returns the newest revision of the writes that were answered before `time`.
+  /// Returns the newest revision of the writes that were acknowledged before `time`.
   [[nodiscard]] Revision newest_before(Time time) const;
   [[nodiscard]] Revision newest() const { return newest_before(Time::max()); }
 };
@@ -89,11 +89,11 @@ class Workload {
   /// Lets each client finish what it is doing.
   void stop() { stopped_ = true; }
   [[nodiscard]] bool idle() const { return at_work_ == 0; }
-  /// Says whether the feature has worked in each of the workload's areas since the faults ended.
+  /// Says whether the tested feature has worked in each KeyArea since the faults ended.
   [[nodiscard]] bool served() const;
   /// Says whether the workload needs the newest feature level, which a member that is down blocks.
   [[nodiscard]] virtual bool needs_newest_level() const { return false; }
-  /// Returns how long the cluster must run on after the last call before it is judged.
+  /// Returns how long the cluster must keep running between the last call and the final checks.
   [[nodiscard]] virtual Time aftermath() const { return Time(0); }
   /// Runs the registered checks, and fails the run for each wrong answer.
   void judge(const Models& models);
@@ -114,7 +114,7 @@ class Workload {
 
   /// Performs the actor's next action, with any number of calls, and then calls rest().
   virtual void act(Actor& actor) = 0;
-  /// Says whether the actor must go on although the workload was stopped.
+  /// Says whether the client has work left that it must finish even after stop().
   [[nodiscard]] virtual bool owes(const Actor&) const { return false; }
   /// Says whether the workload's calls use the history, the events or the leases of their keys.
   /// Keys that have moved leave those with their former owners.
@@ -148,7 +148,7 @@ class Workload {
   void fail(const Span& span, const std::string& what);
   void fail(const std::string& what);
   void reached(const char* probe) { ++scene_.probes.at(probe); }
-  /// Notes that the feature has worked in this area.
+  /// Records that a call of the tested feature has succeeded on the keys of `area`.
   void worked(const KeyArea& area);
 
   [[nodiscard]] KeyArea& pick_area(Actor& actor);
@@ -156,7 +156,7 @@ class Workload {
   void pick_node(Actor& actor);
   /// Returns a value that is unique in the run, and is not a substring of any other value.
   [[nodiscard]] std::string new_value();
-  /// Returns the moment at which the first node knew that the entry was committed.
+  /// Returns the earliest time at which any node knew that the entry was committed.
   [[nodiscard]] Time committed_at(raft::GroupId group, raft::Index index) const;
   /// Returns the latest allowed expiry time for a ttl that began no later than `from`, given the
   /// group's changes of leader up to `until`.

@@ -1,4 +1,4 @@
-// Gives the flushes and merges of one node a duration. Without this they take no time.
+// Simulates the duration of one node's flushes and compactions, which otherwise take no time.
 #pragma once
 
 #include <algorithm>
@@ -18,13 +18,13 @@ class SimMerges final : public MergeTimer {
             std::function<void(Time)> block)
       : queue_(queue), bytes_per_second_(bytes_per_second), block_(std::move(block)) {}
 
-  /// Sets the speed of merges; with 0 they take no time. Work that has begun ends now.
+  /// Sets the compaction speed; 0 makes compactions instant. Work in progress ends now.
   void set_rate(std::uint64_t bytes_per_second) {
     bytes_per_second_ = bytes_per_second;
     busy_until_ = std::min(busy_until_, queue_.now());
     hung_until_ = {};
   }
-  /// Begins a merge that writes nothing before `until`.
+  /// Simulates a compaction that hangs, writing nothing until `until`.
   void hang(Time until) {
     hung_since_ = stuck_since();
     hung_until_ = std::max(hung_until_, until);
