@@ -19,7 +19,8 @@ namespace {
 
 /// Bounds the search for a range's end. It is longer than any key of the database.
 constexpr std::size_t kRangeEndBytesMax = 8u << 10;
-/// A sweep takes about kSweepSamples samples of the tables, at least kSweepStrideBytesMin apart.
+/// The search for ranges worth rewriting takes about kSweepSamples samples of the tables, at least
+/// kSweepStrideBytesMin apart.
 constexpr std::uint64_t kSweepSamples = 256, kSweepSampleBytes = 256u << 10;
 constexpr std::uint64_t kSweepStrideBytesMin = 1u << 20, kSweepStepBytes = 16u << 20;
 /// The error allowed in LevelDB's size estimate of a range: up to a block per table at either end.

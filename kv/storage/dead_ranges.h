@@ -26,7 +26,7 @@ struct TableGap {
 };
 using TableGaps = std::vector<TableGap>;  // sorted and disjoint
 
-/// Returns gaps that cover the keys of both lists.
+/// Returns the union of two lists of empty key ranges.
 [[nodiscard]] TableGaps union_of_gaps(TableGaps gaps, const TableGaps& more);
 
 /// A range in which neither the write buffer nor LevelDB has a live key. Its end is never open.
@@ -44,7 +44,7 @@ struct DeadRanges {
   /// While a snapshot holds this pointer, LevelDB keeps the records that later batches deleted.
   std::shared_ptr<const std::uint64_t> era = std::make_shared<const std::uint64_t>(0);
 
-  /// Returns null if no run contains the key.
+  /// Returns the run of deleted keys that contains `key`, or null.
   [[nodiscard]] const DeletedRun* run_around(std::string_view key) const;
 };
 
@@ -54,7 +54,8 @@ class DeadRangeIndex {
  public:
   [[nodiscard]] std::shared_ptr<const DeadRanges> current() const;
 
-  /// A scope guard for writing a batch. It splits the runs at each put before the put is visible.
+  /// A scope guard for writing a batch. It splits any DeletedRun that contains the key of a put,
+  /// before that put is visible.
   class Writing {
    public:
     Writing(DeadRangeIndex& index, const RecordBatch& batch);
@@ -66,14 +67,15 @@ class DeadRangeIndex {
     DeadRangeIndex& index_;
   };
 
-  /// Begins to add a run, or returns false if another claim is open. The caller then checks on a
-  /// new snapshot that the keys are absent, and calls end_claim(). So no concurrent put is missed.
+  /// Starts recording `keys` as a DeletedRun, or returns false if another claim() is in progress.
+  /// The caller then checks on a new snapshot that the keys are absent, and calls end_claim(). So
+  /// no concurrent put is missed.
   [[nodiscard]] bool claim(const KeyRange& keys);
-  /// Ends the claim, and records as a run the claimed keys that proved to be `absent`, if any.
+  /// Ends claim(), and records the keys that proved to be `absent`, if any, as a DeletedRun.
   void end_claim(std::optional<KeyRange> absent);
 
   void set_gaps(TableGaps gaps);
-  /// Notes that LevelDB has the first `batches` batches now, and returns the era that has ended.
+  /// Records that the first `batches` batches are flushed. Returns the previous DeadRanges::era.
   std::weak_ptr<const std::uint64_t> begin_era(std::uint64_t batches);
 
  private:

@@ -128,7 +128,7 @@ std::unique_ptr<leveldb::DB> DeletionGuard::protect(std::unique_ptr<leveldb::DB>
   return guarded;
 }
 
-/// Releases `held_` before LevelDB closes, and first stops the merges that it protects against.
+/// Stops compactions, and then releases the guard's snapshot `held_` before LevelDB closes.
 void DeletionGuard::close(leveldb::DB& db) {
   std::unique_lock lock(mutex_);
   if (db_ != &db) return;
@@ -165,8 +165,8 @@ bool DeletionGuard::hides(const GuardedSnapshot& snapshot, std::string_view key)
   });
 }
 
-/// Holds the oldest open snapshot during a merge. A snapshot taken after this call sees all that
-/// the merge reads, so it cannot split a key.
+/// Holds the oldest open snapshot during a compaction. A later snapshot sees all that the
+/// compaction reads, so it cannot cause a key's versions to be split across tables.
 void DeletionGuard::before_work() noexcept {
   const std::lock_guard lock(mutex_);
   if (held_ && !held_->self) ++hindered_merges_;

@@ -34,15 +34,15 @@ namespace cairn::kv {
 /// The guard must outlive the databases that protect() returns, and their background work.
 class DeletionGuard {
  public:
-  /// Returns the database through which everybody must use `db`. An earlier instance must make no
-  /// further merge, and needs_repair() must be false.
+  /// Wraps `db`; all access must go through the wrapper. A previously wrapped instance must run no
+  /// further compaction, and needs_repair() must be false.
   [[nodiscard]] std::unique_ptr<leveldb::DB> protect(std::unique_ptr<leveldb::DB> db);
 
   // --- the thread of LevelDB's background work
   /// Call before_work() and after_work() around each of LevelDB's background tasks.
   void before_work() noexcept;
   void after_work() noexcept;
-  /// Notes that the running merge is about to commit tables that split these keys.
+  /// Records that the running compaction will split each of these keys' versions across two tables.
   void note_split(std::set<std::string> keys);
   /// Writes the repairs to LevelDB's memtable, which must be flushed before the next merge.
   [[nodiscard]] leveldb::Status repair();

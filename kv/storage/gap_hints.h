@@ -11,14 +11,14 @@
 
 namespace cairn::kv {
 
-/// One thread at a time may use it.
+/// Loads and saves the hint file. Only one thread at a time may use it.
 class GapHints {
  public:
-  /// `directory` is the database's.
+  /// `directory` is the database's directory, which holds the hint file.
   GapHints(wal::FileSystem& files, const std::string& directory)
       : files_(files), path_(directory + "/deleted-ranges") {}
 
-  /// Returns nothing if the file is missing or damaged.
+  /// Returns the saved keys, or nullopt if the file is missing or damaged.
   [[nodiscard]] std::optional<std::set<std::string>> load();
   /// Writes the file, unless it has these keys already.
   void save(const std::set<std::string>& keys);

@@ -11,13 +11,14 @@
 namespace cairn::kv {
 namespace {
 
-/// A gap is remembered if it has at least this many deleted keys in the write buffer, or this many
-/// bytes in the tables.
+/// A range without live keys (a gap) is remembered if it has at least kGapMarksMin tombstones in
+/// the write buffer, or kGapBytesMin bytes in the tables.
 constexpr std::uint64_t kGapMarksMin = 128;
 constexpr std::uint64_t kGapBytesMin = 16u << 10;
 constexpr std::uint64_t kMarkBytes = 32;
 constexpr std::size_t kTableGapsMax = 256;
-/// The keys (probes) remembered per gap. Puts may split a gap, and a piece without a probe is lost.
+/// How many keys are remembered to find a deleted range again. Puts may split the range, and a
+/// piece without such a key is forgotten.
 constexpr std::size_t kProbesPerGap = 4;
 constexpr std::size_t kReportedGapsMax = 64;
 constexpr std::uint64_t kGarbageBytesMin = 4u << 20;
@@ -108,7 +109,7 @@ TableGaps GarbageCollector::survey(const std::set<std::string>& fresh, bool with
   return union_of_gaps(std::move(gaps), {});
 }
 
-/// Samples the tables if there are no hints, as after an upgrade or perhaps a power cut.
+/// Samples the tables if the hint file is missing, as after an upgrade or perhaps a power cut.
 void GarbageCollector::find_gaps_at_start() {
   std::optional<std::set<std::string>> probes = hints_.load();
   if (!probes) {
@@ -137,8 +138,8 @@ std::set<std::string> GarbageCollector::take_reported() {
   return std::exchange(reported_, {});
 }
 
-/// Publishes the union of the gaps before and after the flush. Both sets are valid during the
-/// flush, since readers find the records being flushed in the write buffer.
+/// Publishes the key ranges that are empty in LevelDB before or after the flush. Both sets are
+/// valid during the flush, since readers find the records being flushed in the write buffer.
 void GarbageCollector::before_move(std::uint64_t batches) {
   const WriteBuffer::Table moving = database_.moment()->buffer.moving;
   const std::set<std::string> fresh = probes_in_runs(*moving);
@@ -158,7 +159,7 @@ void GarbageCollector::saw_run(const KeyRange& keys, std::uint64_t at) {
   if (!index_.claim(keys)) return;
   std::optional<KeyRange> absent = keys;
   try {
-    // The keys are checked again only if something has been written since they were seen.
+    // Recheck that the keys are absent only if a write has happened since the cursor saw them.
     if (const Moment whole = database_.moment(); whole->buffer.at != at) {
       FrozenDatabase now = *whole;
       now.reports = false;

@@ -34,7 +34,7 @@ class GarbageCollector {
 
   [[nodiscard]] DeadRangeIndex& dead_ranges() { return index_; }
   [[nodiscard]] RunFinder& runs() { return runs_; }
-  /// Finds the known gaps again, walking their deleted keys. Call it once, before the first write.
+  /// Rediscovers the ranges of deleted keys by walking them. Call it once, before the first write.
   void find_gaps_at_start();
 
   // --- apply thread
@@ -63,11 +63,12 @@ class GarbageCollector {
   void saw_gap(const std::string& key);
   void count(std::uint64_t blocks, std::uint64_t marks);
 
-  /// Says whether step() may have work. `calm` means that nobody writes, so that less garbage is
-  /// worth a step.
+  /// Says whether step() may have work. `calm` means that the database gets no writes, which lowers
+  /// the amount of garbage that is worth compacting.
   [[nodiscard]] bool has_work(bool calm) const;
-  /// Takes one bounded step and waits for it. Returns false if nothing was left to do. It must not
-  /// run on the background executor, nor concurrently with Database::compact().
+  /// Runs one bounded step of garbage collection and waits for it. Returns false if nothing was
+  /// left to do. It must not run on the background executor, nor concurrently with
+  /// Database::compact().
   [[nodiscard]] bool step(bool calm);
   /// Returns how many batches were flushed before the oldest open snapshot. A compaction frees only
   /// the records that those batches replaced.
@@ -81,11 +82,12 @@ class GarbageCollector {
   [[nodiscard]] GarbageMetrics metrics() const;
 
  private:
-  /// Finds the gaps around `probes_` and `fresh`. It must not overlap a flush or another survey().
+  /// Finds the ranges without live keys around the keys in `probes_` and `fresh`. It must not
+  /// overlap a flush or another survey().
   [[nodiscard]] TableGaps survey(const std::set<std::string>& fresh, bool with_moving,
                                  std::uint64_t batches);
   [[nodiscard]] GarbageMap::Terms terms(bool calm) const;
-  /// Seeks to keys that are spread evenly over the tables, so that long gaps are reported.
+  /// Seeks to keys spread evenly over the tables, to discover long ranges of deleted keys.
   void sample_tables(std::uint64_t table_bytes);
   [[nodiscard]] std::set<std::string> take_reported();
 

@@ -86,8 +86,8 @@ std::optional<KeyRange> GarbageMap::take(const Terms& terms, const Tables& table
   return keys;
 }
 
-/// The tables are measured without the mutex, because that may read files and the apply thread must
-/// not wait for it.
+/// Takes the next range of deleted keys to compact. It measures the tables without the mutex,
+/// because that may read files and the apply thread must not wait for it.
 std::optional<KeyRange> GarbageMap::take_dead_range(const Terms& terms, const Tables& tables) {
   std::vector<DeadRange> candidates;
   {

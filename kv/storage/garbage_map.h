@@ -26,7 +26,7 @@ class GarbageMap {
   }
   /// Notes a range that holds nothing but about `bytes` of garbage once `batch` is in the tables.
   void note_dead_range(KeyRange keys, std::uint64_t bytes, std::uint64_t batch);
-  /// Notes that the tables have all batches up to this one.
+  /// Records that all write batches up to number `batch` are flushed to LevelDB's tables.
   void flushed(std::uint64_t batch);
 
   /// Limits on what may be compacted now.
@@ -44,7 +44,7 @@ class GarbageMap {
   [[nodiscard]] bool may_have_work(const Terms& terms) const;
   /// Returns the next range to compact, and forgets its garbage. One call at a time.
   [[nodiscard]] std::optional<KeyRange> take(const Terms& terms, const Tables& tables);
-  /// Forgets the garbage that the batches up to this one have left in the range.
+  /// Forgets the garbage that the write batches up to number `batch` have left in `keys`.
   void forget_samples(const KeyRange& keys, std::uint64_t batch);
 
   [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
@@ -52,7 +52,7 @@ class GarbageMap {
   [[nodiscard]] std::uint64_t noted_bytes() const { return noted_bytes_; }
 
  private:
-  /// One deleted key is sampled for this much garbage.
+  /// One deleted key is sampled per this many bytes of garbage.
   static constexpr std::uint64_t kSampleBytes = 64u << 10;
 
   struct Sample {

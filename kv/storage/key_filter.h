@@ -16,7 +16,7 @@ class KeyFilter {
     set(summary_[hash % kSummaryWords], bits_of(hash));
     set(words_[hash % kWords], bits_of(hash));
   }
-  /// A reader that sees the cleared filter also sees what this thread did before clearing it.
+  /// Clears the filter. A reader that sees it cleared also sees this thread's earlier writes.
   void clear() noexcept {
     for (Word& word : summary_) word.store(0, std::memory_order_release);
     for (Word& word : words_) word.store(0, std::memory_order_release);

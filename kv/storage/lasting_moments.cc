@@ -52,8 +52,9 @@ leveldb::Status write_versions(std::span<const KeyVersion> versions, leveldb::DB
   return db.Write(leveldb::WriteOptions(), &batch);
 }
 
-/// Returns a snapshot equal to `before` that reads only LevelDB. It drops the gaps, which are not
-/// valid for the newer tables, and keeps the era, so that compactions still wait for the snapshot.
+/// Returns a snapshot equal to `before` that reads only LevelDB. It drops the cached empty ranges,
+/// which are not valid for the newer tables, and keeps DeadRanges::era, so that compactions still
+/// wait for the snapshot.
 Moment in_tables_alone(const FrozenDatabase& before, leveldb::DB& db, ValueFiles::Pin values) {
   auto frozen = std::make_unique<FrozenDatabase>();
   frozen->buffer.at = before.buffer.at;

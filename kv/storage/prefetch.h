@@ -1,4 +1,4 @@
-// Asks the processor for memory ahead of its use, so that several waits overlap.
+// Prefetches memory into the CPU cache, so that several cache misses overlap.
 #pragma once
 
 #include <algorithm>

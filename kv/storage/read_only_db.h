@@ -1,4 +1,4 @@
-// Instances of LevelDB that change no file.
+// Read-only LevelDB instances, which change no file.
 #pragma once
 
 #include <leveldb/db.h>
@@ -21,8 +21,8 @@ inline void make_read_only(leveldb::DB& db) {
   (void)db.Write(synced, &nothing);
 }
 
-/// Opens a directory that nobody else has open. It makes no merge while it is read, so it shows the
-/// tables exactly as they are on disk.
+/// Opens a directory that nobody else has open. It runs no compaction while it is read, so it shows
+/// the tables exactly as they are on disk.
 class ReadOnlyDb {
  public:
   ReadOnlyDb(wal::FileSystem& files, const std::string& directory)

@@ -28,7 +28,7 @@ class RecordBatch {
   };
 
   void put(std::string_view key, std::string_view record) { put_parts(key, {{}, record}); }
-  /// The borrowed bytes are not copied, and must last until the batch has been written.
+  /// Adds a put. `record.borrowed` is not copied, and must stay valid until the batch is written.
   void put_parts(std::string_view key, RecordBytes record) {
     slots_.push_back({record.borrowed, text_.size(), key.size(), record.owned.size()});
     text_.append(key).append(record.owned);

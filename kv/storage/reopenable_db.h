@@ -25,7 +25,7 @@ class ReopenableDb final : public LevelDbBase<leveldb::DB> {
  public:
   using Opener = std::function<leveldb::Status(leveldb::DB**)>;
 
-  /// Both instances use `env`.
+  /// `db`, and the LevelDB instance that `open_again` opens, both use `env`.
   ReopenableDb(LevelDbEnv& env, std::unique_ptr<leveldb::DB> db, Opener open_again);
 
   /// Opens the second instance, unless that has succeeded before. Call it where LevelDB's
@@ -53,8 +53,8 @@ class ReopenableDb final : public LevelDbBase<leveldb::DB> {
   struct InstanceSnapshot;
 
   [[nodiscard]] Instance current() const;
-  /// Returns the instance that has the options' snapshot, and puts that instance's own snapshot
-  /// into the options.
+  /// Returns the LevelDB instance that owns `options.snapshot`, and replaces that wrapper by the
+  /// instance's own snapshot.
   [[nodiscard]] Instance instance_for(leveldb::ReadOptions& options) const;
 
   LevelDbEnv& env_;

@@ -1,4 +1,4 @@
-// A table file whose reads call LevelDbEnv::rest(), as the writes of a table do.
+// A table file whose reads, like table writes, let a compaction pause and report its progress.
 #pragma once
 
 #include <atomic>
@@ -11,8 +11,9 @@
 
 namespace cairn::kv {
 
-/// A merge of deleted keys writes almost nothing, so its reads have to report its progress. The
-/// reads that open a table may hold LevelDB's mutex, but are too few to trigger a call of rest().
+/// A compaction of deleted keys writes almost nothing, so its reads have to report its progress.
+/// The reads that open a table may hold LevelDB's mutex, but are too few to trigger a call of
+/// rest().
 class RestingTable final : public LevelDbBase<leveldb::RandomAccessFile> {
  public:
   RestingTable(std::unique_ptr<leveldb::RandomAccessFile> table, const LevelDbEnv& env)

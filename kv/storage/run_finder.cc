@@ -13,7 +13,7 @@ namespace {
 /// One in this many deleted keys is sampled as a probe, from which a search for a run starts. A
 /// cursor skips this many keys in a fraction of a millisecond.
 constexpr std::uint64_t kDeletesPerProbe = 512;
-/// Bounds the waiting probes. One probe finds a whole run, so a finder that lags may drop some.
+/// The most sampled keys that await a search. Dropping some is fine: one key finds its whole run.
 constexpr std::size_t kRunProbesMax = 1024;
 
 }  // namespace
@@ -77,7 +77,8 @@ void RunFinder::search() {
   }
 }
 
-/// Walks down to the run's start and then up through the whole run, which joins its known pieces.
+/// Walks back to the start of the deleted keys around `probe`, and then forward through all of
+/// them, so that the pieces already known are joined into one run.
 void RunFinder::search_around(const std::string& probe) const {
   const Moment moment = database_.moment();
   if (database_.failed() || moment->dead->run_around(probe) != nullptr) return;

@@ -58,8 +58,9 @@ bool TableCursor::measure(bool up, Move move) {
   return true;
 }
 
-/// Remembers the gap just crossed, since a historical read seeks once per key and would cross it
-/// each time. The first long seek is ignored, because finding a gap's other end costs another pass.
+/// Remembers the range of deleted keys just crossed, since a historical read seeks once per key and
+/// would cross it each time. The first long seek is ignored, because finding a gap's other end
+/// costs another pass.
 void TableCursor::learn_gap(bool up) {
   if (!std::exchange(has_sought_far_, true) || !iterator_->status().ok()) return;
   const std::string here(valid_ ? key() : std::string_view());

@@ -1,7 +1,7 @@
-// A cursor over LevelDB that jumps over known gaps. LevelDB's iterator passes deleted keys inside
-// one call, however many there are and wherever the caller's range ends. The cursor notices an
-// unknown gap by the number of blocks that a call has read. Keys that LevelDB got after the
-// iterator's snapshot form such a gap too, but only for this cursor.
+// A cursor over LevelDB that jumps over known gaps (ranges with only deleted keys). LevelDB's
+// iterator passes deleted keys inside one call, however many there are and wherever the caller's
+// range ends. The cursor notices an unknown gap by the number of blocks that a call has read. Keys
+// that LevelDB got after the iterator's snapshot form such a gap too, but only for this cursor.
 #pragma once
 
 #include <leveldb/cache.h>
@@ -45,7 +45,7 @@ class TableCursor {
   [[nodiscard]] leveldb::Status status() const { return iterator_->status(); }
 
   [[nodiscard]] std::uint64_t blocks_read() const { return blocks_read_; }
-  /// Returns a key that lies in a long unknown gap or right above it, if the cursor has passed one.
+  /// Returns a key in or just above a long, newly found range of deleted keys, if one was crossed.
   [[nodiscard]] const std::optional<std::string>& unknown_gap() const { return unknown_gap_; }
   void forget_unknown_gap() { unknown_gap_.reset(); }
 
@@ -59,7 +59,7 @@ class TableCursor {
   void step_back_from_seek();
   template <class Move>
   bool measure(bool up, Move move);
-  /// Adds the long gap that a seek has just passed to `own_gaps_`.
+  /// Adds the long range of deleted keys that a seek has just crossed to `own_gaps_`.
   void learn_gap(bool up);
 
   const std::unique_ptr<leveldb::Iterator> iterator_;

@@ -47,7 +47,7 @@ struct EngineOptions {
   bool collects_eagerly = false;
 };
 
-/// LevelDB's merges cut their output into tables of this size.
+/// Returns the size of the table files that LevelDB's compactions write.
 [[nodiscard]] std::size_t table_file_bytes(std::size_t write_buffer_bytes);
 /// Returns how many tables may be open, given `memory_bytes` for their indexes and filters, and
 /// `descriptors` for their files.

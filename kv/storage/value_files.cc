@@ -365,7 +365,7 @@ std::vector<const ValueFiles::Files::value_type*> ValueFiles::due(Effort effort)
   return found;
 }
 
-/// Without space for copies, all dead files are chosen at once, since no further flush may come.
+/// If copying is disallowed, picks all wholly dead files at once, since no further flush may come.
 std::map<std::uint64_t, std::uint64_t> ValueFiles::choose(std::uint64_t moved_bytes) {
   const std::lock_guard lock(mutex_);
   const std::optional<Effort> requested = std::exchange(requested_, std::nullopt);

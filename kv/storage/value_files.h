@@ -53,18 +53,18 @@ struct RecordedValueFiles {
                                             std::string_view key, std::string* record,
                                             std::optional<ValuePlace>* place);
 
-/// Any thread may call it, except where noted.
+/// Tracks the value files and their live bytes. It is thread-safe, except where noted.
 class ValueFiles {
  public:
   ValueFiles(wal::FileSystem& files, std::string directory, LevelDbEnv& env,
              const EngineOptions& options);
 
-  /// Reads the list, and checks that its files exist. Call it before any other function.
+  /// Loads the list of value files, and checks that they exist. Call it before any other function.
   [[nodiscard]] leveldb::Status open(leveldb::DB& db);
   /// Removes unlisted value files that a crash left. Call it once the database has proved sound.
   void remove_unrecorded();
   [[nodiscard]] ValueReader& reader() { return reader_; }
-  /// Says whether a value of that size can be in a file, now or after the next flush.
+  /// Says whether a value of this size can be in a value file, now or after the next flush.
   [[nodiscard]] bool may_hold(std::size_t value_bytes) const { return value_bytes >= smallest_; }
 
   /// A pin keeps every file that a snapshot of LevelDB can point into. Take the pin before the
@@ -88,7 +88,7 @@ class ValueFiles {
   [[nodiscard]] bool keeps_places(std::uint64_t file) const;
   /// Picks files to collect, in proportion to the bytes flushed. Maps their numbers to their sizes.
   [[nodiscard]] std::map<std::uint64_t, std::uint64_t> choose(std::uint64_t moved_bytes);
-  /// Takes a file off the list, once no record of LevelDB points into it.
+  /// Removes a file from the list of value files, once no LevelDB record points into it.
   void drop(std::uint64_t file);
   /// Adds to `batch` the changes to the list of value files since the last call.
   void record_changes(leveldb::WriteBatch& batch);
@@ -100,21 +100,21 @@ class ValueFiles {
   /// but the copies of one flush must fit into `room` bytes.
   void allow_copies(bool allowed, std::optional<std::uint64_t> room);
   [[nodiscard]] bool has_ample_room() const;
-  /// Says whether a file is worth collecting. `calm` means that nobody writes, so that less garbage
-  /// is worth the work.
+  /// Says whether any value file has enough garbage to collect. `calm` means that the database gets
+  /// no writes, which lowers the threshold.
   [[nodiscard]] bool has_garbage(bool calm) const;
   /// Asks the next flush to collect what has_garbage() has found.
   void request_collection(bool calm);
   /// Marks every file that has any garbage now for collection.
   void mark_all_garbage();
-  /// Says whether a marked file can be collected now.
+  /// Says whether a file that is marked for garbage collection can be collected now.
   [[nodiscard]] bool has_marked() const;
-  /// Returns what the next flush will have to copy, as far as that is known.
+  /// Returns the bytes that garbage collection must copy in the next flush, as far as is known.
   [[nodiscard]] std::uint64_t pending_bytes() const {
     return copies_allowed_ ? pending_.load() : 0;
   }
 
-  /// Checks every byte of a file, and its count of live bytes against the places in `snapshot`,
+  /// Checks every byte of a file, and its count of live bytes against the pointers in `snapshot`,
   /// whose files must be pinned. A wrong count is no fault: the file is collected, which removes
   /// the error.
   [[nodiscard]] std::optional<FileFault> check(leveldb::DB& db, const leveldb::Snapshot* snapshot,

@@ -16,7 +16,7 @@ namespace {
 constexpr std::string_view kValueFileSuffix = ".val";
 /// An entry begins with a checksum, the size of its key and that of its value.
 constexpr std::size_t kValueEntryHeadBytes = kValueChecksumBytes + 4 + 4;
-/// A trailer ends with the value's size, its hash and the form.
+/// An item's trailer ends with the value's size, its hash and the record type.
 constexpr std::size_t kTrailerEndBytes = 4 + 16 + 1;
 
 /// Seeds the checksum with the file number and offset, so that misplaced bytes count as damaged.

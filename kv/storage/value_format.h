@@ -16,9 +16,9 @@
 
 namespace cairn::kv {
 
-/// An item's key begins with its group and generation, and then the number of its space.
+/// The size of the group and generation that begin an item's key. Its key space's number follows.
 inline constexpr std::size_t kGenerationPrefixBytes = 1 + 4 + 8;
-/// Bytes that follow the value in an item's record. The last is the record's form.
+/// The size of the trailer after the value in an item's record. Its last byte is the record type.
 inline constexpr std::size_t kItemTrailerBytes = 8 * 4 + 4 + 16 + 1;
 inline constexpr char kWholeItemForm = 1, kPlacedItemForm = 2;
 inline constexpr std::size_t kPlacedRecordBytes = 8 + 8 + 4 + kItemTrailerBytes;
@@ -40,7 +40,7 @@ struct ValuePlace {
   friend bool operator==(const ValuePlace&, const ValuePlace&) = default;
 };
 
-/// Says whether `record` is a whole item whose value matches its trailer.
+/// Says whether `record` holds its value inline, and that value matches the record's trailer.
 [[nodiscard]] bool is_sound_item(std::string_view record);
 /// Returns a record that points to `place`, with the trailer of the item's current `record`.
 [[nodiscard]] std::string placed_record(const ValuePlace& place, std::string_view record);

@@ -88,7 +88,7 @@ leveldb::Status ValueMover::write(const Memtable::Entry& entry, const Memtable::
   return commit_if_full();
 }
 
-/// Looks the item up again, because a flush may have replaced it since the survey.
+/// Moves a value into or out of a value file. Looks it up again, as a flush may have replaced it.
 leveldb::Status ValueMover::move(const MisplacedValue& value) {
   std::optional<ValuePlace> place;
   record_.clear();

@@ -45,7 +45,7 @@ class ValueMover {
   /// Makes the next flush move these values into or out of value files, if still misplaced.
   void move_with_next_flush(std::vector<MisplacedValue> values);
 
-  /// Begins the flush that holds the first `batches` batches.
+  /// Begins a flush that covers the write batches up to number `batches`.
   void begin(leveldb::DB& db, std::uint64_t batches);
   /// Takes the record and returns true if it concerns value files. Then write_taken() gives it to
   /// LevelDB, and the caller must not. Between two calls of write_taken(), keys must all rise or

@@ -36,7 +36,7 @@ struct PlacementRule {
   return compressed ? compressed->size() : bytes.size();
 }
 
-/// One block of neighbouring values, which stands for a run of kRunValues of them.
+/// Samples one block of neighbouring values, to estimate how well kRunValues of them compress.
 class SimilaritySample {
  public:
   static constexpr std::size_t kRunValues = 128;
@@ -49,7 +49,7 @@ class SimilaritySample {
     block_.append(value);
     bytes_alone_ += compressed_size(value);
   }
-  /// Returns how many times larger the values are if each is compressed alone.
+  /// Returns the values' size if compressed one by one, divided by their size compressed together.
   [[nodiscard]] double gain() const {
     if (block_.empty()) return 1;
     return static_cast<double>(bytes_alone_) / static_cast<double>(compressed_size(block_));
