@@ -124,8 +124,8 @@ Result<Store> Store::open(Options options) {
 std::shared_ptr<wal::FileSystem> StoreAccess::memory_files(const Options& options) {
   auto files = std::make_shared<wal::MemoryFileSystem>();
   files->skip_durable_copies();
-  // Only a member's memory is capped here. A lone store limits itself, and may exceed its size
-  // while it merges tables.
+  // Cap the in-memory files only for a cluster member. A standalone store limits itself, and may
+  // exceed its size during a compaction.
   if (!options.peer.empty()) files->set_capacity(options.storage_bytes_max);
   return files;
 }
