@@ -14,7 +14,8 @@ using namespace std::chrono_literals;
 constexpr std::uint32_t kFirstTimeoutMs = 1000;
 constexpr std::uint32_t kFirstPagedTimeoutMs = 4000;
 constexpr std::uint32_t kLongestTimeoutMs = 16'000;
-/// The deciding partition keeps a staged page for at most this long.
+/// The longest timeout of an attempt that sends its items in pages. The partition that decides the
+/// transaction keeps a page no longer than this.
 constexpr std::chrono::milliseconds kLongestPagedTimeout = 60s;
 constexpr Coordinator::Time kFirstAttemptPause = 500us;
 constexpr Coordinator::Time kLongestAttemptPause = 20ms;
@@ -216,8 +217,8 @@ void Coordinator::staged(const Result<Answer>& answer, Actions& actions) {
   actions.emplace_back(End{*failure});
 }
 
-/// A full quota is retried with the quota pooled, since another partition may have room. Items that
-/// do not fit one entry are retried in pages.
+/// Retries an exceeded quota with all participants' usage counted together, since another partition
+/// may have room. Retries in pages if the items do not fit one log entry.
 bool Coordinator::revise_terms(std::optional<Errc> refusal) {
   const AttemptTerms& tried = attempt_.decide.terms;
   if (refusal == Errc::kQuotaExceeded && !tried.pools_quotas)

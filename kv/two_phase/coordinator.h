@@ -39,12 +39,12 @@ class Coordinator {
     Command command;
     std::vector<LeaseId> leases;  // the leases that the group must learn of before the command
   };
-  /// The host sends this Finish. If it is lost, the locks end when the Prepare times out.
+  /// Asks the host to send `finish` to release locks. If it is lost, the locks time out.
   struct Release {
     raft::GroupId group = 0;
     Finish finish;
   };
-  /// The host calls begin_attempt() after this time.
+  /// Asks the host to wait for `time`, and then call begin_attempt().
   struct Pause {
     Time time{0};
   };
@@ -68,7 +68,7 @@ class Coordinator {
   [[nodiscard]] Actions answered(raft::GroupId group, Result<Answer> answer, Time now);
 
   [[nodiscard]] raft::GroupId decider() const { return decider_; }
-  /// Returns the groups that take part, with the deciding group last.
+  /// Returns the participating groups. The group that stores the commit decision comes last.
   [[nodiscard]] std::vector<raft::GroupId> groups() const;
   [[nodiscard]] unsigned attempts() const { return attempts_; }
 
@@ -79,7 +79,7 @@ class Coordinator {
   void gathered(PageInProgress& page, const Result<Answer>& answer);
   void send_stage(Gathered page, Actions& actions);
   void staged(const Result<Answer>& answer, Actions& actions);
-  /// Changes the next attempt's terms to avoid this refusal. Returns false if no other terms could.
+  /// Changes the next attempt's settings to avoid `refusal`. Returns false if no change would help.
   bool revise_terms(std::optional<Errc> refusal);
   void send_decide(Actions& actions);
   void decided(Result<Answer>&& answer, Time now, Actions& actions);
@@ -106,7 +106,7 @@ class Coordinator {
   /// The state of the present attempt.
   struct Attempt {
     Decide decide{};
-    std::map<raft::GroupId, Prepare>::const_iterator next{};  // the share to be sent next
+    std::map<raft::GroupId, Prepare>::const_iterator next{};  // the Prepare to be sent next
     std::size_t asking = 0;
     std::optional<PageInProgress> page{};  // set while a page is gathered from the participants
     bool staging = false;

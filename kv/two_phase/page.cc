@@ -40,7 +40,7 @@ PageInProgress::PageInProgress(const Command& command, std::span<const UseHome> 
 
 std::optional<Gather> PageInProgress::gather_at(raft::GroupId group,
                                                 std::size_t participants) const {
-  // Items are never spread evenly, so each participant may send twice its share.
+  // Let each participant send twice its even part of the page, since items are spread unevenly.
   const std::size_t share = bytes_max_ / std::min((participants + 1) / 2, kSmallestShareOfPage);
   Gather gather{.bytes_max = static_cast<std::uint32_t>(share)};
   for (std::size_t i = 0; i < reads_.size(); ++i)

@@ -17,12 +17,12 @@ class PageInProgress {
   PageInProgress(const Command& command, std::span<const UseHome> homes, raft::GroupId decider,
                  const MissingItems& missing, std::size_t bytes_max);
 
-  /// Returns the Gather for `group`, or nullopt if the page needs nothing from it. `participants`
-  /// is the number of groups that share the page.
+  /// Returns the read request for `group`, or nullopt if the page needs no item from it.
+  /// `participants` is the number of groups that contribute to the page.
   [[nodiscard]] std::optional<Gather> gather_at(raft::GroupId group,
                                                 std::size_t participants) const;
   void add(Gathered&& answer) { merge_gathered(std::move(answer), reads_, answers_); }
-  /// Returns as much of the answers as fits, in the order of the reads, and at least one item.
+  /// Returns as many gathered items as fit in the page, in the order of the reads; at least one.
   [[nodiscard]] Gathered finish() &&;
 
  private:

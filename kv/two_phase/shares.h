@@ -19,7 +19,8 @@ namespace cairn::kv {
 /// Says whether a write or a transaction uses keys of more than one partition.
 [[nodiscard]] bool spans_partitions(const Command& command, const PartitionMap& map);
 
-/// Returns the group of the command's first key, which decides and keeps the idempotency key.
+/// Returns the group of the command's first key, which stores the commit decision and the
+/// idempotency key.
 [[nodiscard]] raft::GroupId deciding_group(const Command& command, const PartitionMap& map);
 
 /// The group that owns the key or range of a KeyUse, or nullopt if the range may span groups.
@@ -28,7 +29,7 @@ using UseHome = std::optional<raft::GroupId>;
 /// Returns the owning group of each key or range that the command uses, in the command's order.
 [[nodiscard]] std::vector<UseHome> homes_of(const Command& command, const PartitionMap& map);
 
-/// Returns what the command uses in each of its groups, as a Prepare without ids.
+/// Splits the command into one Prepare per group, with the keys that it uses there and no ids.
 [[nodiscard]] std::map<raft::GroupId, Prepare> shares_of(const Command& command,
                                                          const PartitionMap& map);
 
@@ -48,7 +49,7 @@ void widen_read(WantedRead& read, const WantedRead& other);
 /// were `asked` for, so the sum does not grow with the number of partitions.
 void merge_gathered(Gathered&& answer, std::span<const WantedRead> asked, Gathered& all);
 
-/// Returns the residue class of revisions that is reserved for transactions that `decider` decides.
+/// Returns the revisions (a residue class) reserved for transactions that group `decider` commits.
 [[nodiscard]] StampRequest decision_stamps(raft::GroupId decider, const PartitionMap& map);
 
 }  // namespace cairn::kv
