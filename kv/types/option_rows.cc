@@ -191,7 +191,7 @@ OptionRows tls_rows(Options& o) {
   };
 }
 
-/// `caller` is "user" or "address".
+/// Returns the options that limit one kind of caller. `caller` is "user" or "address".
 OptionRows allowance_rows(const std::string& caller, Allowance& a) {
   using namespace option_ranges;
   OptionRows rows{

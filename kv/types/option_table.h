@@ -71,7 +71,7 @@ struct OptionDetails {
   std::optional<std::string> (*entry_fault)(std::string_view entry) = nullptr;
   /// The option can change while the node runs. For Options see Services::options_changed().
   bool live = false;
-  /// The option names something on one machine, so the cluster's settings cannot have it.
+  /// The option is specific to one machine, so it cannot be a cluster-wide setting.
   bool local = false;
   /// The string is taken as it is, with its quotes and blanks, and is never logged.
   bool verbatim = false;
