@@ -16,9 +16,9 @@ namespace {
 constexpr std::string_view kEventFilePrefix = "events-";
 constexpr std::size_t kEventFileDigits = 16;
 constexpr std::uint32_t kRunMagic = 0x31564543;  // "CEV1"
-/// In a run with this magic, each list entry ends with its block's stored size.
+/// Marks a run of blocks in which each block header ends with the block's stored size.
 constexpr std::uint32_t kCompressedRunMagic = 0x32564543;  // "CEV2"
-/// In a run with this magic, each list entry has the stored size, then `late_from` and
+/// Marks a run of blocks in which each block header has the stored size, then `late_from` and
 /// `undecided_from`.
 constexpr std::uint32_t kLateRunMagic = 0x33564543;    // "CEV3"
 constexpr std::uint32_t kWholeFileMagic = 0x31534543;  // "CES1"
@@ -105,8 +105,8 @@ void EventFiles::load_file(std::uint64_t number, bool is_newest, std::vector<Fou
     last_begin = std::exchange(offset, last.offset + last.stored_size);
   }
   if (is_newest) {
-    // The last run may be torn, or in the page cache alone. Unless it is whole and durable now, it
-    // is left out, and the Raft entries report their changes again when they are replayed.
+    // The last append may be torn, or only in the page cache. Unless it is whole and durable now,
+    // it is left out, and the Raft entries report their changes again when they are replayed.
     const bool whole = std::all_of(last_run.begin(), last_run.end(), [&](const Found& block) {
       return read_checked_block(file, block.place, block.head.size).has_value();
     });

@@ -58,11 +58,11 @@ class EventFiles {
   /// Returns the blocks that earlier processes wrote, oldest first. What is damaged, torn or of
   /// another cluster is left out.
   [[nodiscard]] std::vector<Found> load();
-  /// Writes and syncs one run, and returns the places of its blocks.
+  /// Appends the blocks with their headers, syncs the file, and returns the blocks' locations.
   [[nodiscard]] wal::Result<std::vector<BlockPlace>> append(std::span<const Outgoing> blocks,
                                                             std::uint64_t wall_ms,
                                                             bool compress = false);
-  /// Closes the newest file, so that the next run begins a new file.
+  /// Closes the newest file, so that the next append() begins a new file.
   void close_newest() { newest_.reset(); }
   void remove_oldest();
 

@@ -24,7 +24,7 @@ constexpr std::size_t kBytesBetweenMarks = 1024;
 constexpr std::size_t kUnsettledBytesKept = 128u << 10;
 /// An open block is sealed this many times per retention window, so that its changes expire too.
 constexpr int kSealsPerWindow = 8;
-/// Expired blocks are summarised at most this many times per window, to keep such writes rare.
+/// Expired blocks are summarised at most this many times per retention window, to limit writes.
 constexpr int kSummariesPerWindow = 16;
 
 /// Lowers `lowest` to `revision`. A `lowest` of 0 stands for none.
@@ -211,7 +211,7 @@ void EventLog::distrust(raft::GroupId group) {
   BlockHead& head = events.open.head;
   if (head.floor == head.upto) return;
   head.floor = head.upto;
-  add(events, {}, head.upto);  // Start a block, even if empty, to persist the new floor.
+  add(events, {}, head.upto);  // Start a block, even if empty, to persist `head.floor`.
 }
 
 std::optional<EventLog::Slice> EventLog::find(raft::GroupId group, Revision position) const {

@@ -63,7 +63,7 @@ class EventLog final : public ChangeSink {
     std::uint64_t failures = 0;  // of reads and writes
   };
 
-  /// Finds what earlier processes have left in `directory`.
+  /// Opens the log, and loads the blocks that earlier processes left in `directory`.
   EventLog(wal::FileSystem& files, std::string directory, std::uint64_t cluster_id,
            const Limits& limits, const Time& now);
 
@@ -75,17 +75,17 @@ class EventLog final : public ChangeSink {
 
   /// Returns the changes that follow `position`, or nullopt if the log does not have them.
   [[nodiscard]] std::optional<Slice> find(raft::GroupId group, Revision position) const;
-  /// Reads a slice's bytes from its file. A block that is damaged is a gap from then on.
+  /// Reads a slice's bytes from its file. A damaged block counts as missing from then on.
   [[nodiscard]] wal::Result<void> load(Slice& slice);
-  /// Returns the lowest position from which the log has no gap up to `head`.
+  /// Returns the lowest revision after which the log has all of the group's changes up to `head`.
   [[nodiscard]] Revision oldest(raft::GroupId group, Revision head) const;
 
   /// Returns the revision up to which the group's summary proves that `range` had no event (of kind
   /// `only`, if given) after `position`.
   [[nodiscard]] Revision quiet_upto(raft::GroupId group, const KeyRange& range,
                                     std::optional<Event::Kind> only, Revision position) const;
-  /// Keeps the summary exact for this range. Returns false if the range was noted recently, or
-  /// cannot be noted.
+  /// Marks the range as watched, so that the EventSummary of expired changes stays exact for it.
+  /// Returns false if the range was marked recently, or cannot be marked.
   bool note_watched(raft::GroupId group, const KeyRange& range);
 
   /// Notes that the group's replica is leaving this node, or with nullopt that its events are of no
@@ -93,7 +93,7 @@ class EventLog final : public ChangeSink {
   void note_former_replica(raft::GroupId group, std::optional<FormerReplica> replica);
   [[nodiscard]] std::optional<FormerReplica> former_replica(raft::GroupId group) const;
 
-  /// From now on the changes of these keys carry the item that they replace.
+  /// Makes future changes in these key ranges include the key's previous item.
   void note_previous_of(raft::GroupId group, std::vector<KeyRange> ranges);
   /// Marks the group's changes so far as possibly wrong, so that they are never used again.
   void distrust(raft::GroupId group);
@@ -104,7 +104,7 @@ class EventLog final : public ChangeSink {
     const std::lock_guard lock(mutex_);
     limits_ = limits;
   }
-  /// Drops what is too old, and allows the files `room` bytes at most from now on.
+  /// Drops expired blocks, and limits the log's files to `room` bytes from now on.
   void maintain(const Time& now, std::uint64_t room);
   /// Frees memory beyond its limit, and says whether write_files() has work.
   [[nodiscard]] bool trim();

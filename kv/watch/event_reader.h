@@ -49,7 +49,7 @@ struct EventsRead {
   bool asked_history = false;  // whether history was searched for kPreviousUnknown's item
 };
 
-/// How much a read may do before it returns.
+/// Limits the work that one read of the event log may do.
 struct ReadEffort {
   std::size_t bytes = 0;  // the most bytes of changes to scan
   bool may_use_files = false;

@@ -46,7 +46,7 @@ class EventSummary {
   void read_from(ByteReader& in);
 
  private:
-  /// A bound stands for the keys from its own key up to that of the next bound.
+  /// The latest changes of the keys from this boundary's key up to the next boundary.
   struct Bound {
     Revision last_put = 0;
     Revision last_removal = 0;

@@ -15,11 +15,11 @@ namespace {
 
 constexpr Micros kLaneWait = std::chrono::seconds{10};
 constexpr Micros kUnusedFeedKept = std::chrono::seconds{2};
-/// The bytes that a feed reads at once from all partitions together, and the minimum per partition.
+/// The bytes of events read at once from all partitions together, and the minimum per partition.
 constexpr std::size_t kFeedReadBytes = 1u << 20;
 constexpr std::size_t kLaneReadBytesMin = 4u << 10;
-/// A feed keeps this many bytes of merged events. A watcher that is further behind the others gets
-/// a feed of its own.
+/// A merged event stream (feed) keeps this many bytes of events. A watcher that lags further behind
+/// the feed's other watchers gets a feed of its own.
 constexpr std::size_t kMergedBytesKept = 256u << 10;
 constexpr std::size_t kLanesPerWatcherMax = 32;
 /// If more unused feeds than this hold events, all unused feeds are dropped at the next tick.
@@ -150,8 +150,8 @@ void MergedWatches::advance(const FeedPtr& feed) {
 void MergedWatches::follow_map(const FeedPtr& feed) {
   const PartitionMap& map = routes_.map();
   if (std::exchange(feed->map_epoch, map.epoch()) == map.epoch()) return;
-  // Fail if the feed needs events of a partition that has left the map. A partition that was
-  // emptied while the feed was following it still has its lane.
+  // Fail if events are needed from a partition that has left the map. A partition that was emptied
+  // while this feed was reading it is still in `feed->lanes`.
   if (map.complete_from() > std::max(feed->horizon, feed->last_handover))
     return fail(feed, events_gone("the events behind that position went with a merged partition",
                                   map.complete_from()));
@@ -253,7 +253,7 @@ void MergedWatches::confirm(const FeedPtr& feed, const PollPtr& poll) {
 }
 
 void MergedWatches::drive_lanes(const FeedPtr& feed) {
-  std::optional<Revision> next_event;  // the lowest revision at which a lane's queue drains
+  std::optional<Revision> next_event;  // the lowest revision at which a partition's queue drains
   for (const Lane& lane : feed->lanes)
     if (!lane.events.empty())
       next_event = std::min(next_event.value_or(UINT64_MAX), revision_of_event(lane.events.back()));
@@ -284,7 +284,7 @@ void MergedWatches::poll_lane(const FeedPtr& feed, std::size_t index, bool catch
   const auto poll = std::make_shared<Poll>();
   poll->filter = feed->filter;
   poll->filter.group = lane.group;
-  // Start after the revisions that the lane's waiting poll has ruled out, which may have expired.
+  // Skip the revisions in which the partition's waiting poll found nothing: they may have expired.
   poll->position = std::max(lane.position, lane.waiting ? host_.passed_by(*lane.waiting) : 0);
   poll->moved = *poll->position > lane.position;
   poll->terms = {.epoch = lane.epoch, .ends_at_progress = catches_up};

@@ -28,7 +28,7 @@
 
 namespace cairn::kv {
 
-/// What merged polls need of the polls of single partitions. Watches implements it.
+/// The interface through which MergedWatches polls single partitions. Watches implements it.
 class PollHost {
  public:
   /// Begins an internal poll of one partition, whose events MergedWatches merges with the others'.
@@ -63,16 +63,16 @@ class MergedWatches {
         close_everywhere_(std::move(close_everywhere)) {}
 
   void begin(const PollPtr& poll);
-  /// Drops the feeds that nobody uses.
+  /// Drops the merged event streams (feeds) that no watcher uses.
   void tick();
-  /// Drops all feeds. Their polls are left for the host to end.
+  /// Drops all merged event streams (feeds). The PollHost must end their polls.
   void clear();
 
  private:
   struct Lane {
     raft::GroupId group = 0;
-    Revision position = 0;     // the lane has received all events up to here
-    std::deque<Event> events;  // the events above the horizon
+    Revision position = 0;     // the partition's events up to here have been received
+    std::deque<Event> events;  // the events that are not merged yet
     PollPtr waiting;           // a poll that ends at the next event
     PollPtr catching_up;       // a poll that ends at any progress
     Revision closed = 0;       // the last revision passed to close_() for this partition
@@ -87,7 +87,8 @@ class MergedWatches {
     std::vector<Lane> lanes;  // one per partition, including those that have left the map
     std::uint32_t map_epoch = 0;
     Revision last_handover = 0;  // the revision of the newest handover as of `map_epoch`
-    /// `merged` has the events above `base` and up to `horizon`.
+    /// `merged` has the events above revision `base`, up to `horizon`, which all partitions
+    /// reached.
     Revision base = 0, horizon = 0;
     std::deque<Event> merged;
     std::size_t merged_bytes = 0;

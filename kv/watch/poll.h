@@ -1,4 +1,4 @@
-// One EventsRequest while a node works on it.
+// The state of one long poll for watch events (EventsRequest) while a node serves it.
 #pragma once
 
 #include <cstdint>
@@ -30,7 +30,7 @@ inline constexpr raft::GroupId kAllPartitions = kNoGroup - 1;
 /// Returns the group that has all keys of the range, or kAllPartitions.
 [[nodiscard]] raft::GroupId group_of_range(const PartitionMap& map, const KeyRange& range);
 
-/// What a poll of one group asks beyond its EventsRequest. These terms are also sent to a peer.
+/// The parameters of a single-group poll beyond its EventsRequest. They are also sent to peers.
 struct PollTerms {
   /// The epoch of the group's last key handover, according to the requester's partition map.
   std::uint32_t epoch = PartitionMap::kFoundingEpoch;
@@ -67,13 +67,13 @@ struct Poll : std::enable_shared_from_this<Poll> {
   bool cursor_per_event = false;
   /// The poll asks for the oldest events, so its position moves past those that are gone.
   bool from_oldest = false;
-  /// The position is known not to lie in the future.
+  /// Set once `position` is known not to be a future revision.
   bool is_located = false;
-  /// The poll follows one partition for a feed of merged_watches.h, and belongs to no watcher.
+  /// Set for an internal poll, with no watcher, by which MergedWatches reads one partition.
   bool is_lane = false;
   PollTerms terms;
   std::uint32_t map_epoch = 0;  // of the map that chose its group
-  /// A handover keeps the poll from reading up to the newest revision.
+  /// Set if the poll cannot read up to the newest revision because its keys move to another group.
   bool keys_leave = false;
   /// An undecided transaction keeps the poll from reading up to the newest revision.
   bool held_back = false;
@@ -82,7 +82,7 @@ struct Poll : std::enable_shared_from_this<Poll> {
   std::optional<Revision> awaited;
   /// The poll came from a peer, so it is not passed on to another node.
   bool for_peer = false;
-  /// A quorum has confirmed this node's replica since the poll began or last waited.
+  /// Set if a read index has shown the local replica current since the poll began or last waited.
   bool confirmed = false;
   /// The position has advanced since the poll began.
   bool moved = false;

@@ -29,7 +29,8 @@ class PreviousRanges {
              (e.range.end.empty() || (!range.end.empty() && range.end <= e.range.end));
     });
     if (entry == entries_.end()) {
-      // Each put looks through the list, so a full list is replaced by the range of all keys.
+      // Replace a full `entries_` by one range of all keys, because each put searches all the
+      // ranges.
       const bool full = entries_.size() == kRangesMax;
       if (full) entries_.clear();
       entry = entries_.insert(entries_.end(), Entry{.range = full ? KeyRange() : range});

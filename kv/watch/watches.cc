@@ -184,7 +184,7 @@ bool Watches::skips_summarised_time(Poll& poll) const {
   return true;
 }
 
-/// Notes the watched range in the summaries of all replicas, since the watch may resume at any.
+/// Marks the range as watched in each replica's EventSummary, since the watch may resume at any.
 void Watches::note_watched(const Poll& poll) {
   const EventFilter& filter = poll.filter;
   if (needs_.log == nullptr || filter.group == kAllPartitions ||

@@ -107,11 +107,12 @@ class Watches final : private PollHost {
   struct Partition {
     RangeIndex<Poll*> parked;
     std::map<std::uint64_t, Poll*> awaiting_progress;  // parked polls woken by any progress, by id
-    /// The changes up to this revision have been matched against all parked polls.
+    /// The changes up to this revision have been matched against all waiting polls.
     Revision offered = 0;
-    /// The last handover that the parked polls have seen: its epoch, and its freeze's revision.
+    /// The last key handover that waiting polls have seen: its epoch, and the revision of its
+    /// freeze.
     std::pair<std::uint32_t, Revision> offered_handover;
-    /// When the last read index that succeeded was asked for.
+    /// When the last successful read index request was made.
     Micros confirmed_at{0};
     bool probing = false;
     PreviousRanges previous;

@@ -91,7 +91,7 @@ void Watches::fail(const PollPtr& poll, Error error) {
   is_moved(error) ? follow_keys(poll) : end(poll, std::move(error));
 }
 
-/// Wakes the parked polls after a handover or a freeze, since those make no event.
+/// Wakes the waiting polls when keys move or are frozen for a move, since neither makes an event.
 void Watches::offer_handover(raft::GroupId group) {
   const OwnershipPtr ownership = needs_.data.shared_engine()->ownership(group);
   if (!ownership) return;

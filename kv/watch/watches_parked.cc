@@ -20,9 +20,9 @@ constexpr std::size_t kOfferedBytesMax = 1u << 20;
 /// while it is being synced.
 constexpr std::size_t kBusyBatchEntries = 8;
 constexpr Micros kLullWaitMax = std::chrono::milliseconds{4};
-/// A read index confirms all polls whose waits end within this time after it.
+/// For this long after a read index, polls may time out empty without another quorum check.
 constexpr Micros kConfirmationLasts = std::chrono::seconds{1};
-/// A replica with parked polls is confirmed this often, even if it knows a leader.
+/// A replica with waiting polls checks for a quorum this often, even if it knows a leader.
 constexpr Micros kProbeEvery = std::chrono::seconds{5};
 constexpr Micros kFirstCommitWait = std::chrono::milliseconds{3};
 constexpr Micros kLastCommitWait = std::chrono::milliseconds{12};
@@ -102,8 +102,8 @@ void Watches::unpark(Poll& poll) {
   partition.parked.remove(stem_of(poll.filter.range), *parking.by_range);
 }
 
-/// Makes a poll end soon. A poll that is reading ends when it reaches the head, and a poll that
-/// waits at a peer asks again.
+/// Makes a poll end soon. A poll that is reading ends when it reaches the newest revision, and a
+/// poll that waits at a peer asks again.
 void Watches::hurry(std::uint64_t id) {
   const auto found = polls_.find(id);
   if (found == polls_.end()) return;
@@ -311,7 +311,7 @@ void Watches::tick() {
   }
 }
 
-/// Ends the parked polls of a replica that reaches no quorum, however long they would wait.
+/// Checks that the replica reaches a quorum, and otherwise ends its waiting polls early.
 void Watches::probe(raft::GroupId group) {
   Partition& partition = partitions_[group];
   const Replica* replica = needs_.replicas.find(group);

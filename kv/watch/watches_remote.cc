@@ -16,7 +16,7 @@ namespace {
 
 /// A peer holds a poll no longer than this, since it does not hear of a cancellation.
 constexpr Micros kRelayedWaitMax = std::chrono::seconds{10};
-/// The feature level from which one message may announce many watched ranges.
+/// The feature level from which one message may notify a replica of many watched ranges.
 constexpr FeatureLevel kWatchedRangesLevel = kEighthLevel;
 constexpr Micros kAnnounceWatchedAfter = std::chrono::milliseconds{100};
 constexpr std::size_t kWatchedRangesPerMessage = 128;
@@ -34,7 +34,7 @@ PeerQuery<EventBatch> Watches::query_of(const Poll& poll, Micros wait) const {
       .wait = std::chrono::ceil<std::chrono::milliseconds>(wait),
       .timeout = poll.timeout / 2};
   PeerQuery<EventBatch> query = relayed_query(poll.filter.group, request);
-  // Omit default terms, so that older peers can answer. Other terms need feature level 5.
+  // Omit default PollTerms, so that older peers can answer. Other values need feature level 5.
   if (poll.terms == PollTerms()) return query;
   std::string terms;
   append_sized(terms, encode_peer_message(poll.terms));
