@@ -83,8 +83,8 @@ class HostedConnection {
   /// Says whether the client has got through the handshake. Until then a new connection may evict
   /// it.
   [[nodiscard]] virtual bool established() const = 0;
-  /// Reports the connection's status. The host calls this once in each round of deadline checks. It
-  /// must not close the connection.
+  /// Reports the connection's status. The host calls this each time it checks the connection's
+  /// deadlines. It must not close the connection.
   [[nodiscard]] virtual Status poll(Time now) = 0;
   /// Called when `phase` times out. The connection closes, or reports the error and changes phase.
   virtual void on_timeout(Phase phase) = 0;
@@ -99,7 +99,7 @@ class HostedConnection {
   ~HostedConnection() { leave_host(); }
 
   [[nodiscard]] const ConnectionHost& host() const { return *host_; }
-  /// States how many bytes the connection holds now. It does nothing after leave_host().
+  /// Sets the bytes that the connection counts against its budget. A no-op after leave_host().
   void charge(std::size_t bytes);
   /// Moves the connection's present and future charges to another budget.
   void use_budget(Budget budget);
@@ -138,8 +138,8 @@ struct ConnectionLimits {
   Timeout closing_timeout{};
   /// The time from shut_down() until the remaining connections are aborted.
   Timeout shutdown_timeout{};
-  /// The longest time between two rounds of deadline checks. The host shortens it to a quarter of
-  /// the shortest timeout.
+  /// The longest time between two checks of a connection's deadlines. The host shortens it to a
+  /// quarter of the shortest timeout.
   std::chrono::microseconds round_max = std::chrono::milliseconds{250};
 };
 
@@ -167,7 +167,7 @@ class ConnectionHost : public std::enable_shared_from_this<ConnectionHost> {
     visit_next(connections(), visit);
   }
 
-  /// The clock of every Time here.
+  /// Reads the clock on which all Time values of this class are based.
   [[nodiscard]] static Time now() { return std::chrono::steady_clock::now(); }
   [[nodiscard]] std::size_t connections() const { return count_.value(); }
   /// Counts the connections that are not long-lived.

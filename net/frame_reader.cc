@@ -46,8 +46,8 @@ std::size_t FrameReader::capacity_needed() const {
   if (capacity_ == 0) return kFirstCapacity;
   if (capacity_ < usual_capacity_) return end_ == capacity_ ? usual_capacity_ : capacity_;
   if (unread == 0) return usual_capacity_;
-  // A peer's buffer grows at once, since a peer may announce a large frame only after its hello.
-  // Anybody can be a client, so a client's buffer grows only with the bytes that really arrive.
+  // Grow a peer's buffer to the frame's size at once: large frames are allowed only after its
+  // hello. Anybody can be a client, so a client's buffer grows only with the bytes that arrive.
   if (door_ == FrameDoor::kPeer && awaited_ > capacity_) return awaited_ + usual_capacity_;
   if (unread < capacity_) return capacity_;
   return std::min(2 * capacity_, std::max(awaited_, capacity_) + kFirstCapacity);

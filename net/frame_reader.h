@@ -1,4 +1,4 @@
-// Cuts frames out of a stream of bytes and checks them, for peers and clients alike. A frame is
+// Parses frames from a stream of bytes and checks them, for peers and clients alike. A frame is
 // handed out where it arrived, without a copy. The reader is pure: it knows no socket.
 #pragma once
 
@@ -12,7 +12,7 @@
 
 namespace cairn::net {
 
-/// A frame whose two checksums hold. Its bytes are aligned for a 64-bit word.
+/// A frame whose two checksums are valid. Its bytes are aligned for a 64-bit word.
 struct FrameView {
   FrameHeader header;
   std::string_view bytes;  // the header and the payload

@@ -21,11 +21,11 @@ class FrameStream final : private Stream::Owner, public std::enable_shared_from_
   /// delivered.
   class Owner {
    public:
-    /// A dial has succeeded.
+    /// Called when dial() has established the connection.
     virtual void on_connected() {}
-    /// The frame's bytes are valid during this call only.
+    /// Called for each received frame. The frame's bytes are valid during this call only.
     virtual void on_frame(const FrameView& frame) = 0;
-    /// All frames of one read have been delivered.
+    /// Called after all frames from one socket read have been delivered.
     virtual void on_read_end() {}
     /// The input is not a frame: `reason` is "garbage", "too_large", "checksum", "version" or
     /// "wrong_door". The owner must call close() or close_when_sent() in here.

@@ -26,7 +26,8 @@ class Inbox {
     all_lendable_ = all_lendable_ && lendable;
     return get_duty();
   }
-  /// Returns true if the caller must now call take(). Until then, no push() asks for a wake-up.
+  /// Claims the job of running the queued tasks. Returns true if the caller must now call take().
+  /// Until it does, no push() asks for a wake-up.
   [[nodiscard]] bool claim() {
     const std::lock_guard lock(mutex_);
     return !closed_ && get_duty();

@@ -12,7 +12,7 @@ struct LookupFailure {
 };
 
 inline constexpr LookupFailure kUnresolved{"unresolved", "its name does not resolve"};
-/// The look-up is still running, and the next dial joins it.
+/// The DNS look-up is still running. The next connection attempt waits for the same look-up.
 inline constexpr LookupFailure kLookupPending{
     "lookup_pending", "the look-up of its name is slow: no name server has answered yet"};
 

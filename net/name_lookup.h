@@ -15,7 +15,7 @@
 
 namespace cairn::net {
 
-/// A caller that has waited this long for a look-up goes on with the last good addresses.
+/// After waiting this long for DNS, a caller uses the addresses of the last successful look-up.
 inline constexpr std::chrono::milliseconds kLastAddressesAfter{250};
 /// A dial also tries the next address once an address has not answered for this long (RFC 8305).
 inline constexpr std::chrono::milliseconds kNextAddressAfter{250};

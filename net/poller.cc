@@ -10,8 +10,8 @@ namespace {
 
 // Socket calls per batch. Larger batches save little, and make every client wait for the last call.
 constexpr std::size_t kCallsPerBatch = 8;
-// A turn reads no further batch of clients after this many calls or bytes. The other clients keep
-// their place for the next turn.
+// An event loop turn stops reading from clients after this many reads or bytes. The remaining
+// clients keep their place in the queue for the next turn.
 constexpr std::size_t kClientReadsPerTurn = 128;
 constexpr std::size_t kClientBytesPerTurn = 256u << 10;
 

@@ -52,16 +52,16 @@ class Poller {
   /// Re-arms the socket after a read or write would block. Without this call, on_ready() may not be
   /// called again for that direction.
   void await(int socket, Ready directions) { readiness_.await(socket, directions); }
-  /// Cancels the socket's calls. The socket must be closed right afterwards.
+  /// Cancels the socket's queued reads and writes. The socket must be closed right afterwards.
   void remove(int socket) noexcept;
-  /// Queues a call. Its memory must stay until the result is reported or the socket is removed.
+  /// Queues a read or write. Its buffer must stay valid until its result or the socket's removal.
   void submit(const SocketCall& call);
   /// Asks for one on_turn_end(), just before this turn's writes are made.
   void notify_at_turn_end(int socket);
 
   /// Has `task` run after each turn. It replaces any task that was set before.
   void after_each_turn(std::function<void()> task) { after_turn_ = std::move(task); }
-  /// Makes sure that a turn ends soon, by asking for one if none is running.
+  /// Makes sure that an event loop turn ends soon, by requesting a turn if none is running.
   void ensure_turn() {
     if (!in_turn_) request_turn_();
   }

@@ -31,11 +31,11 @@ class Stream final : private Poller::Watcher {
   /// The stream's callbacks. None is called from inside a call to the stream, or after close().
   class Owner {
    public:
-    /// A dial has succeeded, its TLS handshake included.
+    /// Called when dial() has established the connection, including any TLS handshake.
     virtual void on_connected() {}
     /// Called when a receive() completes. 0 bytes mean end of input.
     virtual void on_received(std::size_t bytes) = 0;
-    /// Follows each attempt to write. The send() is over when unsent() is 0.
+    /// Called after each write to the socket. The send() is complete when unsent() is 0.
     virtual void on_sent() = 0;
     /// Called at the end of the loop's turn, if notify_at_turn_end() asked for it.
     virtual void on_turn_end() {}

@@ -204,8 +204,8 @@ bool TlsContext::reload() {
   ERR_clear_error();
   const std::lock_guard lock(mutex_);
   read_again_at_ = draft.begins() > now ? draft.begins() : WallTime::max();
-  // Refuse a new certificate with a new flaw. A CA file that changes alone is always taken, since
-  // it may withdraw trust.
+  // Refuse a new certificate that the other end would reject for a new reason. Always accept a
+  // change of only the CA file, since it may withdraw trust.
   if (!flaw.empty() && current_ && own_digest != own_digest_ && flaw != status_.flaw) wrong = flaw;
   status_.reload_error = wrong;
   if (!wrong.empty()) return true;

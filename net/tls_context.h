@@ -84,8 +84,8 @@ class TlsContext {
     std::string answer_to_plain_http{};
     /// A server refuses clients that show no certificate.
     bool requires_certificate = false;
-    /// The node whose peers see this certificate, or 0, and the host that they dial, if it is
-    /// known.
+    /// This node's id (or 0) and the host name that peers dial (if known), to check its
+    /// certificate.
     std::uint64_t node = 0;
     std::string host{};
     /// The certificate must come from an authority of this end's own CA file.
@@ -113,9 +113,9 @@ class TlsContext {
  private:
   friend class TlsSession;
   explicit TlsContext(Settings settings) : settings_(std::move(settings)) {}
-  /// Makes an OpenSSL connection, which offers the last ticket of `address` unless that is empty.
-  /// The caller must keep `rules` for as long as the connection, since its handshake refers to
-  /// them.
+  /// Makes an OpenSSL connection, which tries to resume the last session with `address`, if one is
+  /// given. The caller must keep `rules` for as long as the connection, since its handshake refers
+  /// to them.
   [[nodiscard]] ssl_st* new_connection(const std::string& address,
                                        std::shared_ptr<ssl_ctx_st>& rules);
   void keep_ticket(const std::string& address, ssl_session_st* ticket);

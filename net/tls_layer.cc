@@ -139,7 +139,7 @@ void TlsLayer::deliver() {
   TlsSession& session = *shared_->session;
   const std::size_t bytes = session.read(space_);
   if (session.failure() != nullptr) return give_up();
-  // A record may call for a TLS reply. Cut off an end that provokes replies and does not read them.
+  // Disconnect a remote end that keeps provoking TLS replies without reading them.
   if (session.output().size() > kTlsWriteMax) return stream_.fail("tls_broken");
   if (!session.output().empty()) write_wire();
   if (bytes == 0 && !session.input_ended() && !wire_ended_) return read_wire();

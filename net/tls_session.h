@@ -64,7 +64,7 @@ class TlsSession {
   /// exactly one.
   [[nodiscard]] std::string peer_common_name() const;
 
-  /// OpenSSL calls this with each ticket that a client gets.
+  /// OpenSSL calls this with each session ticket that a client receives.
   static int on_ticket(ssl_st* ssl, ssl_session_st* ticket);
   /// OpenSSL calls this with the protocols that a client offers (ALPN).
   static int on_protocols(ssl_st* ssl, const unsigned char** chosen, unsigned char* chosen_size,
