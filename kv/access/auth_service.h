@@ -40,8 +40,7 @@ class AuthService {
   explicit AuthService(Needs needs) : needs_(std::move(needs)), copy_(needs_.rights.copy()) {}
 
   void answer(AuthRequest&& asked, const Caller& who, Micros deadline, Callback<AuthState> done);
-  /// Brings the partitions that this node leads up to the node's copy of the policy. Runs a few
-  /// times a second.
+  /// Sends the node's policy to lagging partitions that it leads. Runs a few times a second.
   void tick();
 
  private:

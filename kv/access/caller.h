@@ -12,14 +12,14 @@ namespace cairn::kv {
 
 struct Principal;
 
-/// Credentials, and the user that the gate last resolved them to. A protocol keeps one Login for as
-/// long as a connection shows the same credentials, so that a token is hashed once and not for each
-/// request.
+/// Credentials, and the user that access control last resolved them to. A protocol keeps one Login
+/// for as long as a connection shows the same credentials, so that a token is hashed once and not
+/// for each request.
 struct Login {
   explicit Login(Credentials shown) : credentials(std::move(shown)) {}
 
   const Credentials credentials;
-  /// The cached user for `credentials`. Only the gate uses this field, on the event loop.
+  /// Caches the user that `credentials` resolve to. Only access checks on the event loop use it.
   std::shared_ptr<const Principal> principal;
 };
 

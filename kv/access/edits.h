@@ -25,10 +25,10 @@ struct Edited {
 };
 
 [[nodiscard]] bool makes_token(AuthRequest::Action action);
-/// Carries out an action for which is_change() holds. The gate has checked the rights.
+/// Applies an action that changes the policy (is_change()). Rights must already be checked.
 [[nodiscard]] Result<Edited> edit_policy(const Policy& before, const AuthRequest& asked,
                                          const Editor& editor);
-/// Answers an action for which is_change() does not hold.
+/// Answers a read-only action, which is one for which is_change() is false.
 [[nodiscard]] Result<AuthState> read_policy(const Policy& policy, const AuthRequest& asked,
                                             const Principal* user);
 /// Returns when the last token of any administrator expires, or 0 if no such token is left.

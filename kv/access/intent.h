@@ -1,4 +1,4 @@
-// A request as the gate sees it: what is asked, and by whom.
+// Describes a request for the gate, which checks each request before it is served.
 #pragma once
 
 #include <array>
@@ -49,7 +49,7 @@ struct Intent {
   const Fence* fence = nullptr;  // kGet, kScan, kView
 };
 
-/// Returns how a command is described to the gate.
+/// Returns the Intent::Kind under which a command of this kind is checked.
 [[nodiscard]] inline Intent::Kind intent_of(CommandKind kind) {
   if (kind == CommandKind::kRemovePrefix) return Intent::Kind::kRemovePrefix;
   if (kind == CommandKind::kTable) return Intent::Kind::kTable;
@@ -65,7 +65,7 @@ struct Intent {
           .request = &request};
 }
 
-/// A further check, which the gate makes before its own. It returns the refusal, if any.
+/// An extra admission check that runs before the built-in checks. Returns the refusal, if any.
 using GateRule = std::function<std::optional<Error>(const Intent&, const Caller&)>;
 
 }  // namespace cairn::kv

@@ -71,7 +71,7 @@ class PolicyCopy {
   /// Calls `done` once the copy has the newest revision that is known now, or at the deadline.
   void catch_up(Micros deadline, Callback<void> done);
   /// Calls `done` once the copy has every change that was answered before this call, or after about
-  /// half a second if no partition answers. Concurrent calls share a round of reads.
+  /// half a second if no partition answers. Concurrent calls share the same reads.
   void confirm(std::function<void()> done);
   /// Announces this copy's revision to the peers, and calls `done` once each has it or times out.
   void tell_peers(std::function<void()> done);
@@ -109,7 +109,7 @@ class PolicyCopy {
   bool asking_ = false;
   bool timer_set_ = false;
 
-  std::vector<std::function<void()>> unconfirmed_;  // confirm() callbacks for the next round
+  std::vector<std::function<void()>> unconfirmed_;  // callbacks awaiting the next reads
   bool confirming_ = false;
 
   Micros next_maintenance_{0};

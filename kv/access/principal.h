@@ -37,7 +37,7 @@ struct Principal {
   std::vector<std::string> administered{};  // the prefixes on which the user has `admin`
   bool administrator = false;               // `administered` has the empty prefix
   bool backs_up = false;
-  /// The leases whose keys were found to be within `leasable`. Only the event loop uses it.
+  /// Caches the leases on all of whose keys the user has the `lease` right. Event loop only.
   mutable std::set<LeaseId> renewable{};
 
   [[nodiscard]] bool unrestricted() const { return status == AuthStatus::kUnrestricted; }

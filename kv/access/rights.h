@@ -61,7 +61,7 @@ class Rights {
   Counters counters_;
 };
 
-/// Returns the AuthStamp to attach to this principal's commands.
+/// Returns the user id and policy revision to attach to this principal's commands.
 [[nodiscard]] AuthStamp auth_stamp_of(const Principal& principal);
 [[nodiscard]] inline bool is_about_rights(const Error& error) {
   return error.code == Errc::kUnauthenticated || error.code == Errc::kForbidden;

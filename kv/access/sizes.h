@@ -14,7 +14,7 @@
 
 namespace cairn::kv {
 
-/// Returns the bytes of the keys and values that a request carries.
+/// Returns the total size of the keys and values in a request.
 [[nodiscard]] std::uint64_t bytes_asked(const Intent& what);
 
 [[nodiscard]] ResponseInfo response_info_of(const Answer& answer);
