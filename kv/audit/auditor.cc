@@ -50,7 +50,7 @@ bool is_empty_poll(const ResponseInfo& end) {
 
 }  // namespace
 
-// `acts_max_` exceeds the number of conditions and operations in any request that the gate accepts.
+// `acts_max_` exceeds the number of conditions and operations in any request that is admitted.
 Auditor::Auditor(AuditLog& log, const Options& options)
     : log_(log), acts_max_(3 * options.batch_operations_max + 4096) {}
 
