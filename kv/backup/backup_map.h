@@ -17,7 +17,7 @@ class BackupMap {
   /// Keeps a backup record if it is an Ownership. `key` begins with the byte of its key space.
   void note(std::uint32_t partition, std::string_view key, std::string_view value);
 
-  /// Says whether no handover ever began, so that the map is still the founding map.
+  /// Says whether no keys ever began to move, so that the initial partition map still holds.
   [[nodiscard]] bool empty() const { return ownerships_.empty(); }
   /// Returns the revision at which the partition's latest handover was accepted, or 0.
   [[nodiscard]] Revision accepted(std::uint32_t partition) const;
@@ -28,7 +28,7 @@ class BackupMap {
                                                Revision revision = UINT64_MAX) const;
 
  private:
-  /// Returns the partition's ownership, with a frozen handover completed or rolled back.
+  /// Returns the keys that the partition owns once an undecided handover is completed or undone.
   [[nodiscard]] Ownership settled(std::uint32_t partition) const;
 
   std::map<std::uint32_t, Ownership> ownerships_;
