@@ -7,7 +7,7 @@
 
 namespace cairn::kv {
 
-/// A node keeps as much space free as its tables take, up to this limit, so that it can merge them.
+/// The cap on the space kept free for compactions, which otherwise equals the tables' size.
 inline constexpr std::uint64_t kMergedBytesMax = 256ull << 20;
 /// The most bytes of copied data in the Raft log, which is trimmed after each flush.
 inline constexpr std::uint64_t kLoggedCopyBytesMax = 256ull << 20;

@@ -56,8 +56,8 @@ struct HandoverCommand {
   Revision at_least = 0;    // a lower bound for the entry's own revision
   std::uint32_t epoch = 0;  // names the handover: the epoch of the map that it leads to
   Revision attempt = 0;
-  /// Only kOffer, kExpect and kCancel use these three fields. `owned` is the group's share of the
-  /// map, which the group needs before its first handover.
+  /// Only kOffer, kExpect and kCancel use these three fields. `owned` holds the group's hash ranges
+  /// in the partition map, which the group needs before its first handover.
   raft::GroupId peer = 0;
   HashedKeys moving{};
   HashRanges owned{};
@@ -76,7 +76,7 @@ struct HandoverStatus {
   Revision accepted = 0;  // kDone
   bool has_leftovers = false;
   std::vector<TableSummary> summaries{};  // of kFreeze, once it is kFrozen
-  std::string obstacle{};                 // of kOffer or kFreeze: a sentence on why it must wait
+  std::string obstacle{};                 // why kOffer or kFreeze must wait, as a sentence
   friend void plain_fields(auto& f, OfType<HandoverStatus> auto& x) {
     f(x.phase, x.accepted, x.has_leftovers, x.summaries, x.obstacle);
   }

@@ -13,7 +13,7 @@ namespace {
 using std::chrono::milliseconds;
 using Voters = std::vector<raft::NodeId>;
 
-/// With replacement off, a vacated node must be up for this long before it is trusted again.
+/// With `replace_after` off, a node whose replicas were moved away is trusted after this uptime.
 constexpr milliseconds kSteadyWhileOff = std::chrono::seconds{10};
 /// Nodes that flap or never joined delay healing by at most this multiple of `replace_after`.
 constexpr int kPutOffFactorMax = 2;
@@ -70,7 +70,7 @@ class Outlook {
   [[nodiscard]] bool has_room(NodeNumber node, std::uint64_t bytes) const {
     return disk_needed(bytes) < health(node).room.value_or(UINT64_MAX);
   }
-  /// Returns for how much longer a vacated node must stay up before it is trusted again.
+  /// Returns how much longer a node whose replicas were moved away must stay up to be trusted.
   [[nodiscard]] milliseconds probation(NodeNumber node) const {
     const milliseconds steady =
         facts.replace_after.count() != 0 ? facts.replace_after : kSteadyWhileOff;
@@ -337,7 +337,7 @@ class Planner {
         now_.groups, [&](const WantedGroup& group) { return has(group.voters, node.member()); });
   }
 
-  /// Returns the record that gives a returned node its share back, or nullopt if a disk lacks room.
+  /// Returns the record that gives a returned node replicas again, or nullopt if a disk lacks room.
   /// A group stays as it is if its even placement needs a node that is down, or is less safe.
   [[nodiscard]] std::optional<ClusterRecord> with_share_back(const ClusterNode& node) const {
     ClusterRecord next = successor_of(now_);

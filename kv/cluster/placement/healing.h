@@ -42,7 +42,7 @@ struct HealingFacts {
   std::vector<GroupHealth> groups{};
 };
 
-/// The healing status of a node that is down or vacated.
+/// The healing status of a node that is down, or whose replicas were moved away.
 struct Prospect {
   enum class State : std::uint8_t {
     kOff,

@@ -13,11 +13,11 @@ namespace {
 using Width = std::int64_t;
 constexpr unsigned kWidthShift = 16;
 constexpr Width kCircleWidth = Width{1} << (64 - kWidthShift);
-/// A grain, the smallest piece that a cut may leave, is a partition's equal share divided by this
-/// number. The minimum size bounds the number of intervals in the map.
+/// The smallest interval that a split may leave (a grain) is the ideal partition width divided by
+/// this number. The minimum size bounds the number of intervals in the map.
 constexpr std::uint32_t kGrainsInShare = 16;
 static_assert(std::size_t{kGrainsInShare} * kPartitionsMax <= PartitionMap::kIntervalsMax);
-/// Intervals are merged while the map has over this many more of them than the circle has grains.
+/// Intervals are merged while the map has more than kGrainsInShare per partition plus this many.
 constexpr std::size_t kSpareIntervals = 64;
 
 /// Returns an interval's width. Both ends are rounded alike, so its parts add up to the whole.
@@ -108,8 +108,8 @@ class MovePlanner {
     return {from, to, joined({owned_[from].begin(), owned_[from].end()}, {})};
   }
 
-  /// Returns a move of the width `wanted`, to within a grain. Intervals that touch the receiver go
-  /// first, then the narrow intervals, and at most one is cut.
+  /// Returns a move of about `wanted` of the hash circle. It takes the intervals next to the
+  /// receiver first, then the narrow intervals, and splits at most one.
   [[nodiscard]] Move part_of(std::uint32_t from, std::uint32_t to, Width wanted) const {
     HashRanges taken;
     Width left = std::max(wanted, grain_);

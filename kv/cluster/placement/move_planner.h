@@ -15,7 +15,7 @@ namespace cairn::kv {
 [[nodiscard]] std::optional<Move> next_move(const PartitionMap& map, std::uint32_t count);
 /// Returns all the moves that next_move() would give one by one.
 [[nodiscard]] std::vector<Move> all_moves(const PartitionMap& map, std::uint32_t count);
-/// Returns how much the partitions own beyond their fair shares. The whole circle counts as 2^48.
+/// Returns the total hash space that partitions own beyond an equal split, out of 2^48.
 [[nodiscard]] std::uint64_t surplus_of(const PartitionMap& map, std::uint32_t count);
 
 }  // namespace cairn::kv

@@ -1,6 +1,6 @@
-// Which part of the hash circle a step of a prefix delete has worked on. It is stored in the step's
-// Answer::record, so a repeat sees the scope of the first attempt. A step under the founding map
-// stores none.
+// The part of the hash circle that a step of a prefix delete covered. It is stored in the step's
+// Answer::record, so a retry learns what the first attempt covered. Nothing is stored under the
+// cluster's initial partition map.
 #pragma once
 
 #include <cstdint>
@@ -13,7 +13,7 @@ namespace cairn::kv {
 struct StepScope {
   std::uint32_t map_epoch = PartitionMap::kFoundingEpoch;
   std::uint32_t group_epoch = PartitionMap::kFoundingEpoch;
-  /// How many positions the group owned, modulo 2^64. Empty if it owned its founding share.
+  /// How many hash values the group owned, modulo 2^64. Unset if it owned its initial range.
   std::optional<std::uint64_t> positions{};
 
   friend void plain_fields(auto& f, OfType<StepScope> auto& x) {
