@@ -1,4 +1,5 @@
-// How a command carries its AuthStamp, and how a partition refuses an outdated stamp (hazard A5).
+// A command carries its user and the policy revision that authorized it (its AuthStamp). A
+// partition with a newer policy refuses the command (hazard A5).
 #pragma once
 
 #include <cstdint>

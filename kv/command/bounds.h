@@ -1,5 +1,5 @@
-// The `start` and `end` that narrow a prefix. A TxnOp, a KeyBounds and RemovePrefixOptions have
-// them.
+// Checks the `start` and `end` keys that narrow a prefix in a TxnOp, a KeyBounds or
+// RemovePrefixOptions.
 #pragma once
 
 #include <algorithm>

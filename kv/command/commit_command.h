@@ -155,11 +155,11 @@ struct Decide {
   /// the repeat of a request that took effect still gets its first answer.
   std::optional<Answer> refusal{};
   AttemptTerms terms{};
-  /// The positions of the command's key uses that need no other partition, in ascending order.
+  /// The indexes, in for_each_key_use() order, of the key uses that need no other partition.
   std::vector<std::uint32_t> own_uses{};
 };
 
-/// A quota whose share the partition gives up. It then refuses quota commands below `ballot`.
+/// Makes a partition give up its allotment of a quota, and refuse quota commands below `ballot`.
 struct ForfeitedShare {
   std::string prefix{};
   Revision ballot = 0;
@@ -236,9 +236,9 @@ using CommitCommand = std::variant<Prepare, Finish, Abort, Gather, Stage>;
 [[nodiscard]] inline bool is_step_of_commit(const Command& command) {
   return is_commit_command(command) || !command.decide.empty();
 }
-/// Reads the StampRequest that begins both Command::decide and the record of a commit command.
+/// Decodes the revision constraint at the start of Command::decide or of a commit command's record.
 [[nodiscard]] StampRequest stamp_request_in(std::string_view bytes);
-/// Returns the StampRequest of an encoded command.
+/// Returns an encoded command's constraint on the revision of its log entry.
 [[nodiscard]] StampRequest stamp_request_of(std::string_view encoded_command);
 
 [[nodiscard]] std::string encode_decide(const Decide& decide);

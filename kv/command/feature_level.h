@@ -25,7 +25,7 @@ inline constexpr FeatureLevel kEighthLevel = 8;
 
 /// A node may compress its tables and its event log.
 inline constexpr FeatureLevel kCompressionLevel = kFifthLevel;
-/// Transactions, lists and backups see all partitions at one revision.
+/// Transactions, scans and backups see all partitions at one revision.
 inline constexpr FeatureLevel kSpanningLevel = kFifthLevel;
 /// Transactions have conditions on numbers, and `add` with a ttl or a lease.
 inline constexpr FeatureLevel kTxnExtensionsLevel = kFifthLevel;

@@ -48,7 +48,8 @@ struct Claim {
 void append_claim(std::string& out, const Claim& claim);
 [[nodiscard]] bool read_claim(ByteReader& in, Claim& claim);
 
-/// Renews a lease in its home partition for its ttl or, if `branch` is set, a branch for `life_ms`.
+/// Renews a lease for its ttl in the partition that granted it. If `branch` is set, renews the
+/// lease's record in another partition for `life_ms` instead.
 struct Renewal {
   LeaseId id = 0;
   Revision branch = 0;
@@ -68,7 +69,8 @@ struct LeaseCommand {
     kRenewLock,    // `name`, and the token in `revision`
     kRelease,      // as kRenewLock
     kHearOfToken,  // as kRenewLock; a new token is accepted only before lease time `until_ms`
-    // From feature level 5 on a lease may have a branch in any partition. These kinds use `id`.
+    // From feature level 5 on, any partition may have a record (branch) of a lease that another
+    // partition (its home) granted. These kinds use `id`.
     kAddBranch,     // at its home: notes that `partition` has a branch
     kFollowHome,    // at a branch that kPrepare made at `revision`: it lives until its home ends it
     kEndBranch,     // at a branch: removes some of its keys; has_expired()
@@ -124,7 +126,7 @@ struct LeaseStatus {
   std::uint64_t remaining_ms = 0;
   std::uint32_t partition = 0;  // kElsewhere
   Revision branch = 0;
-  /// The other partitions with a branch of this lease. Only a read sets this and `granted_by`.
+  /// The other partitions with a record of this lease. Only a read sets this and `granted_by`.
   std::vector<std::uint32_t> branches{};
   std::uint64_t granted_by = 0;
 

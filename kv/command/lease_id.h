@@ -19,7 +19,7 @@ inline constexpr unsigned kLeaseHomeBits = 12;
   return static_cast<std::uint32_t>(id & ((LeaseId{1} << kLeaseHomeBits) - 1));
 }
 
-/// Returns the lease's home partition. With one partition, a client may have chosen any id.
+/// Returns the partition that granted the lease. With one partition, a client may choose any id.
 [[nodiscard]] constexpr std::uint32_t home_of(LeaseId id, std::uint32_t partitions) {
   return partitions == 1 ? 0 : home_of(id);
 }

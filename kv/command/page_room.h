@@ -19,7 +19,7 @@ class PageRoom {
     bytes_ += remote.encoded_bytes();
     return is_first || !is_full();
   }
-  /// Counts the key at which a range was cut.
+  /// Counts the bytes of the key at which a range read was truncated.
   void take_bound(std::string_view key) { bytes_ += key.size(); }
   [[nodiscard]] bool is_full() const { return bytes_ > bytes_max_; }
 

@@ -15,7 +15,7 @@
 namespace cairn::kv {
 
 inline constexpr std::uint8_t kQuotaTable = 22;
-/// A partition with this many quotas refuses to be the home of another. Replicas must agree on it.
+/// A partition with this many quotas refuses to create another. Replicas must agree on the limit.
 inline constexpr std::size_t kQuotasMax = 4096;
 inline constexpr std::uint64_t kUnlimited = UINT64_MAX;
 
@@ -35,7 +35,7 @@ inline constexpr Volume kAnyVolume{kUnlimited, kUnlimited};
 
 /// What one partition keeps of a quota.
 struct QuotaRecord {
-  /// Only a quota's home has a state other than kSettled.
+  /// The state is kSettled except in the quota's home, the partition to which its prefix hashes.
   enum class State : std::uint8_t { kSettled, kChanging, kRemoving };
 
   State state = State::kSettled;
@@ -47,7 +47,7 @@ struct QuotaRecord {
   /// prefix.
   std::optional<std::string> uncounted{};
 
-  /// The usage and share that the partition is about to hand over, counted in steps like `used`.
+  /// The usage and allowance that move with the keys of a handover, counted in steps like `used`.
   struct Leaving {
     Volume used{}, share{};
     std::optional<std::string> uncounted{};
@@ -67,7 +67,8 @@ using QuotaRecords = std::map<std::string, QuotaRecord>;  // by prefix
 /// A command with a ballot below the record's is refused with kTxnConflict.
 struct QuotaCommand {
   enum class Kind : std::uint8_t {
-    // The next three kinds go to the quota's home partition. Their revision becomes the ballot.
+    // The next three kinds go to the partition to which the prefix hashes. Their revision becomes
+    // the ballot, which fences commands of earlier redistributions.
     kSet = 1,  // `volume` is the limit
     kRemove,
     kBegin,
@@ -89,7 +90,7 @@ struct QuotaCommand {
 [[nodiscard]] Command quota_command(const QuotaCommand& command);
 [[nodiscard]] std::optional<QuotaCommand> decode_quota_command(std::string_view bytes);
 
-/// Why a write took no effect although its quota may have room: the partition's share is too small.
+/// Reports that a write exceeded this partition's allotment of a quota, which may still have room.
 struct Shortfall {
   std::string prefix;
   Volume growth;
