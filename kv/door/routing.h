@@ -10,10 +10,10 @@
 
 namespace cairn::kv::door {
 
-/// Clients below this protocol version route by the founding map, and discard any other map.
+/// Clients below this protocol version route by the initial map, and discard any other map.
 inline constexpr std::uint16_t kReshardingProtocol = 4;
 
-/// Returns the map for a client below kReshardingProtocol. Each founding partition gets the leader
+/// Returns the map for a client below kReshardingProtocol. Each initial partition gets the leader
 /// and the replicas of the present owner of its first keys. The node that the client asks forwards
 /// requests for the other keys.
 [[nodiscard]] ClusterMap as_founded(const ClusterMap& map);
