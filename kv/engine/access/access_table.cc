@@ -80,8 +80,8 @@ class AccessTable final : public Table {
   }
 
   EngineResult<std::string> summary(Applying& entry) override;
-  /// Adopts the giver's policy, because the last policy change may have been routed by a partition
-  /// map that lacked the receiver.
+  /// Adopts the sending group's policy, because the last policy change may have been routed by a
+  /// partition map that lacked the receiver.
   EngineResult<void> inherit(Applying& entry, std::string_view summary) override {
     if (std::optional<PolicyChange> whole = decode_policy_change(summary))
       change(entry, std::move(*whole));

@@ -48,8 +48,8 @@ class ChangeSink {
   /// `undecided_from` is the revision of the oldest transaction that is still prepared, or 0.
   virtual void settled(raft::GroupId group, Revision after, Revision upto,
                        Revision undecided_from) = 0;
-  /// Makes all settled changes durable. It is called in the background before the database flushes,
-  /// because flushed entries are never applied again.
+  /// Makes all changes reported by settled() durable. It is called in the background before the
+  /// database flushes, because flushed entries are never applied again.
   virtual void make_durable() = 0;
 };
 

@@ -16,12 +16,12 @@ class CutPoint {
   explicit CutPoint(Revision revision) : revision_(revision) {}
 
   [[nodiscard]] Revision revision() const { return revision_; }
-  /// Keeps the database snapshot at the cut. The apply thread calls this before a later write.
+  /// Keeps the database snapshot for revision(). The apply thread calls this before a later write.
   void pass(Moment moment) {
     const std::lock_guard lock(mutex_);
     if (!moment_) moment_ = std::move(moment);
   }
-  /// Returns the database snapshot at the cut, or null until pass() has been called.
+  /// Returns the database snapshot for revision(), or null until pass() has been called.
   [[nodiscard]] Moment moment() const {
     const std::lock_guard lock(mutex_);
     return moment_;

@@ -32,7 +32,8 @@ void HandoverSource::note(const RecordBatch& batch) {
   for (std::size_t i = 0; i < batch.size(); ++i) note(batch[i].key, batch[i].bytes);
 }
 
-/// Notes a changed key. Ignores borrowed bytes: only items have them, and items move by key alone.
+/// Notes a changed key. The value's borrowed part is ignored: only items have such a part, and the
+/// key alone decides whether an item moves.
 void HandoverSource::note(std::string_view full_key, RecordBytes value) {
   if (!full_key.starts_with(prefix_) || changed_.size() > kChangedKeysMax) return;
   const std::string_view key = full_key.substr(prefix_.size());

@@ -35,8 +35,8 @@ class HandoverSource {
     Revision revision = 0;  // the group's revision when the records were read
     /// This chunk and the earlier ones have everything that was applied before this call of next().
     bool caught_up = false;
-    /// Is set while the writers outrun the copy: the bytes that they may write until the next
-    /// chunk.
+    /// The bytes that clients may write until the next chunk. It is set only while they write
+    /// faster than the handover copies.
     std::optional<std::uint64_t> writers_share{};
     std::uint8_t percent = 0;  // of the scan; it never falls, and stays below 100
   };

@@ -36,7 +36,7 @@ class HoldingLedger {
   void add_in_memory(std::uint64_t principal, HoldingKind kind, std::int64_t amount);
   void set_first_expiry(std::uint64_t log_time_ms);
 
-  /// Returns the bound that keeps the principal from taking `wanted` more, if any does.
+  /// Returns the limit that the user would exceed by holding `wanted` more, if any.
   [[nodiscard]] std::optional<HoldingBound> obstacle(std::uint64_t principal, HoldingKind kind,
                                                      std::uint64_t wanted) const {
     return obstacle(principal, kind, wanted, total_[kind], room()[kind]);
@@ -55,7 +55,7 @@ class HoldingLedger {
   void activate();
   [[nodiscard]] const HoldingsHead& head() const { return head_; }
   void set_head(HoldingsHead head);
-  /// Counts a record that was written before the group had the table of holdings.
+  /// Counts a record that was written before the group began per-user accounting.
   void add(const Holding& holding) { move(holding, true); }
   void save(const std::string& prefix, Changes& changes);
   void publish();

@@ -26,12 +26,12 @@ struct Holding {
   friend bool operator==(const Holding&, const Holding&) = default;
 };
 
-/// Returns what an idempotency record counts as. Its `key` begins with the principal.
+/// Returns the usage charged for an idempotency record. `key` begins with the user's id.
 [[nodiscard]] Holding idempotency_holding(std::string_view key, std::size_t record_bytes);
 [[nodiscard]] Holding lease_holding(std::uint64_t principal);
-/// Returns what a lock counts as. Unless `claimed`, it is just a fence and counts only in bytes.
+/// Returns the usage charged for a lock. Unless `claimed`, only its bytes are charged.
 [[nodiscard]] Holding lock_holding(std::uint64_t principal, bool claimed, std::size_t bytes);
-/// Returns what a stored record counts as, or nullopt if it is malformed.
+/// Returns the usage charged to a user for a stored record, or nullopt if it is malformed.
 [[nodiscard]] std::optional<Holding> holding_of_record(Space space, std::string_view key,
                                                        std::string_view value);
 

@@ -1,5 +1,5 @@
 // The records of leases, of keys with a ttl, and of locks, with their bytes (kv/FORMAT.md). All
-// times in them are lease time, which advances only with the stamps of a group's entries.
+// times in them are lease time, which advances only with the timestamps of a group's entries.
 #pragma once
 
 #include <algorithm>
@@ -36,7 +36,8 @@ struct TimedRecord {
   }
 };
 
-/// A lease in its home partition, or its branch in another partition that holds some of its keys.
+/// A lease's record in the partition that granted it (its home), or in another partition that holds
+/// some of its keys (a branch).
 struct LeaseRecord : TimedRecord {
   static constexpr Space kSpace = Space::kLease;
 
@@ -49,11 +50,13 @@ struct LeaseRecord : TimedRecord {
   std::uint64_t keys = 0;
   std::uint64_t keys_after_sweep = 0;
   std::string walk_from;  // where a sweep or the removal of the lease's keys resumes
-  /// The user who granted the lease, or 0. Only the home has it, from feature level 5 on.
+  /// The granting user, or 0. Only the granting partition stores it, from feature level 5 on.
   std::uint64_t granted_by = 0;
-  /// Set in a branch that lives as long as the lease's home. Its deadline is when to poll the home.
+  /// Set if this record lives until the partition that granted the lease ends it. The deadline is
+  /// then the time to poll that partition.
   bool follows_home = false;
-  /// In the home record: the partitions with a branch. The record stays until all branches end.
+  /// In the granting partition: the other partitions that have a record of the lease. This record
+  /// stays until all of theirs have ended.
   std::vector<std::uint32_t> branches;
 
   [[nodiscard]] bool ended() const { return state >= LeaseState::kRevoked; }
@@ -72,7 +75,7 @@ struct KeyLifeRecord : TimedRecord {
   static constexpr Space kSpace = Space::kKeyLife;
   Revision mod_revision = 0;
 
-  /// Returns no holding, because quotas limit keys instead.
+  /// Charges nothing to the user's limits, because quotas limit keys instead.
   [[nodiscard]] static Holding holding(std::string_view /*key*/) { return {}; }
   /// Returns the rest of the ttl of an item that still exists, which is never 0.
   [[nodiscard]] std::chrono::milliseconds left_of(std::chrono::milliseconds ttl,

@@ -1,6 +1,6 @@
 // Which keys a group serves, now and at earlier revisions. The group's own log decides that, and
 // the partition map follows. A group has no Ownership before its first handover: until then it
-// serves whatever the founding map sends to it.
+// serves whatever the initial map sends to it.
 //
 // A group may store items that it does not own: copies that it has not accepted, and what it has
 // given away and not deleted yet. Whoever walks its items must pass over those.
@@ -59,7 +59,7 @@ struct Ownership {
   [[nodiscard]] bool stores_foreign_items() const {
     return has_leftovers || frozen() || receiving();
   }
-  /// Says whether the key is frozen or not yet accepted. Nothing but the handover may change it.
+  /// Says whether the key is between owners in a handover. Only the handover may change it then.
   [[nodiscard]] bool in_transit(std::string_view key) const {
     return (frozen() || receiving()) && handover.keys.contains(key);
   }

@@ -11,8 +11,8 @@ namespace cairn::kv {
 /// All keys given to this class begin with the byte of their key space, as in a snapshot.
 class Schema {
  public:
-  /// Commands pass the tables in this order. Throws std::logic_error if two tables claim one space
-  /// or a type lacks a function.
+  /// Commands go through the tables in this order. Throws std::logic_error if two tables claim one
+  /// space or a type lacks a function.
   explicit Schema(std::vector<TableType> tables);
   /// Returns the tables that kv/CMakeLists.txt lists.
   [[nodiscard]] static const Schema& standard();

@@ -100,7 +100,7 @@ class Table {
   // The steps of a handover call the following hooks, while the database holds all earlier entries.
   // Group::ownership says which keys are moving.
 
-  /// At the giver: returns why the handover must not enter kGiving or kFrozen yet, or "" if it may.
+  /// Returns why the sending group's handover must not enter kGiving or kFrozen yet, or "".
   virtual EngineResult<std::string> obstacle_to(Applying& /*entry*/, HandoverPhase /*wanted*/) {
     return std::string();
   }
@@ -110,17 +110,18 @@ class Table {
                                        std::uint64_t /*giver_lease_ms*/) {
     return {};
   }
-  /// At the frozen giver: returns what the receiver's inherit() gets just before it accepts.
+  /// Returns the state that the sending group passes to the receiver's inherit(). It runs once the
+  /// sender has stopped serving the keys; inherit() runs just before the receiver accepts them.
   virtual EngineResult<std::string> summary(Applying& /*entry*/) { return std::string(); }
   virtual EngineResult<void> inherit(Applying& /*entry*/, std::string_view /*summary*/) {
     return {};
   }
-  /// At giver and receiver: the handover has just left the phase `before`.
+  /// Runs in both groups of a handover when the handover has just left the phase `before`.
   virtual EngineResult<void> phase_changed(Applying& /*entry*/, HandoverPhase /*before*/) {
     return {};
   }
-  /// At giver and receiver: gets each record of TableType::copied as it was before this entry, and
-  /// removes the record if it is a leftover.
+  /// Removes the record if a handover has left it behind. Both groups call this for each record of
+  /// TableType::copied, as it was before this entry.
   virtual EngineResult<void> drop_if_leftover(Applying& /*entry*/, const TableRecord& /*record*/) {
     return {};
   }

@@ -63,8 +63,8 @@ void Timeline::judge_date(const Step& step) {
   const std::uint64_t date = ms_of(step.date), expected = ms_of(date_) + elapsed;
   if (date_ != 0 && date + tolerance_ms(elapsed) < expected)
     doubt(first_misdated(step, expected - date), step.before.revision);
-  // Compare dates only within a term: between terms lease time stands still, so a later date is no
-  // sign of a jump.
+  // Compare timestamps only within a term: lease time stops between terms, so a later timestamp
+  // does not show that the clock jumped.
   const bool is_comparable =
       (step.term == term_ && step.before.lease_ms != 0) || misdated_.contains(step.before.revision);
   if (date_ != 0 && is_comparable && date > expected + tolerance_ms(elapsed))
@@ -74,7 +74,7 @@ void Timeline::judge_date(const Step& step) {
   term_ = step.term;
 }
 
-/// Returns the first revision that was dated too late, given that the date has just gone back.
+/// Returns the first revision whose timestamp was too high, after the clock has jumped back.
 Revision Timeline::first_misdated(const Step& step, std::uint64_t back_ms) const {
   const std::uint64_t now = time_at(step.after.lease_ms);
   const auto is_ahead = [&](Revision revision, const Mark& at) {

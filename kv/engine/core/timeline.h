@@ -16,7 +16,7 @@
 
 namespace cairn::kv {
 
-/// Below this level, the date in a revision serves as log time.
+/// Below this level, the timestamp in a revision serves as log time.
 inline constexpr FeatureLevel kTimelineLevel = kSixthLevel;
 
 /// A range of revisions whose wall-clock timestamps are unreliable; empty if both ends are 0.

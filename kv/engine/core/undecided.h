@@ -43,7 +43,7 @@ struct PreparedTxn {
 
 /// A transaction that may yet write a key, at some revision above `prepared`.
 struct PendingWriter {
-  /// Stands for an unknown writer, if the locks of the state in question are no longer known.
+  /// The value of `prepared` if the locks at the revision being read are no longer known.
   static constexpr Revision kUnknown = 1;
 
   Revision prepared = kUnknown;

@@ -25,7 +25,7 @@ constexpr std::string_view kHandoverProgressKey = "p";
 struct HandoverProgress {
   std::uint64_t next_chunk = 0;
   std::string clean_from{};
-  bool clean_again = false;  // More leftovers have come since this pass began.
+  bool clean_again = false;  // More records became obsolete during this clean-up scan.
   friend void plain_fields(auto& f, OfType<HandoverProgress> auto& x) {
     f(x.next_chunk, x.clean_from, x.clean_again);
   }
@@ -221,7 +221,7 @@ EngineResult<void> HandoverTable::expect(Applying& entry, Revision attempt) {
   });
 }
 
-/// Undoes what an attempt has done here.
+/// Undoes the current handover attempt in this group, and enters the phase `next`.
 EngineResult<void> HandoverTable::abandon(Applying& entry, Phase next) {
   return edit(entry, [this, next](Ownership& state) {
     if (state.frozen()) {

@@ -70,7 +70,7 @@ inline constexpr FeatureLevel kHistoryBlocksLevel = kAccessLevel;
 
 /// The keys of blocks begin with this prefix, so they sort after the keys of single old items.
 inline constexpr std::string_view kBlockKeyPrefix = "\xff";
-/// The key of the block that still grows, which sorts last.
+/// The key of the block that is still being appended to. It sorts after all other blocks.
 inline constexpr std::string_view kOpenBlockKey = "\xff\xff";
 
 /// Appends the key of a full block whose last old item has this revision and number. Seeking to

@@ -102,7 +102,7 @@ class HistoryTable final : public Table, public ItemObserver {
     append_history_head(head, head_);
     return head;
   }
-  /// Adopts the giver's settings if this group owns no keys. A group with keys is in the map, and
+  /// Adopts the sender's settings if this group owns no keys. A group with keys is in the map, and
   /// so has got every change of the settings itself.
   EngineResult<void> inherit(Applying& /*entry*/, std::string_view summary) override {
     const std::optional<HistoryHead> given = decode_history_head(summary);
@@ -243,8 +243,8 @@ void HistoryTable::item_changed(const ItemUpdate& update, Changes& changes) {
   if (!head_.on() || !update.before.present()) return;
   if (update.transferred && !may_have_been_given(*group_.ownership, update.key)) return;
   const bool in_block = group_.record.level >= kHistoryBlocksLevel;
-  // Late writes, removals and every kIndexedVersions-th version are landmarks, which are indexed.
-  // So readers find writes stored after their own revision and deleted keys, and skip versions.
+  // Index the "landmarks": writes applied after their own revision, removals, and every
+  // kIndexedVersions-th version. Readers need the first two, and skip versions by the third.
   const bool late = !group_.late_in_batch.empty() && update.revision < group_.record.last_revision;
   const Revision position = late ? group_.record.last_revision : update.revision;
   const bool landmark =
@@ -466,8 +466,8 @@ bool is_history_block(const TableRecord& record) {
 }
 
 void hash_history(const TableRecord& record, StateHash& hash) {
-  // Hash an index entry without the revision of a late write, because expiry must compute the word
-  // without reading the entry.
+  // Hash only the first revision in an index entry's value, because expiry must compute the same
+  // hash without reading the entry.
   if (record.space == Space::kOldItemIndex)
     return hash_whole_record({record.space, record.key, record.value.substr(0, sizeof(Revision))},
                              hash);

@@ -63,7 +63,7 @@ EngineResult<HistoryState> read_history_state(const Database& database, raft::Gr
   state.serves_etcd = head.serves_etcd;
   state.revision = record->last_revision;
   state.ttls_unknown_until = record->ttls_unknown_until;
-  // Report the floor if no item has ever changed, although any revision could be read then.
+  // If no item has ever changed, report where history begins, although any revision is readable.
   if (head.on()) state.oldest = record->last_change != 0 ? head.oldest(*record) : head.floor;
   const EngineResult<OwnershipPtr> ownership = read_ownership(database, moment, group, *record);
   if (!ownership) return ownership.error();
@@ -102,7 +102,7 @@ EngineResult<std::optional<OldItems::Link>> OldItems::find(std::string_view key,
   append_index_key(first_after, key, revision_ + 1, 0);
   std::optional<OldItemPlace> place;
   Revision written = 0;
-  // Skip the index entries of late writes whose own revision is at or below `revision_`.
+  // Skip transaction writes that were applied after `revision_` but committed at or before it.
   for (index_.seek(first_after);; index_.next()) {
     if (auto done = index_.status(); !done) return done.error();
     place = index_.valid() ? decode_index_key(index_.key()) : std::nullopt;

@@ -28,8 +28,8 @@ namespace cairn::kv {
 [[nodiscard]] EngineResult<HistoryState> read_history_state(const Database& database,
                                                             raft::GroupId group);
 
-/// Moves a cursor over Space::kOldItem to the record that holds the old item with this revision and
-/// number.
+/// Seeks to the history record that holds the old item with this revision and sequence number. The
+/// cursor must be over Space::kOldItem.
 void seek_old_item(Cursor& cursor, Revision replaced, std::uint64_t sequence);
 
 /// Finds the records that keys had at one revision, which must not be below HistoryHead::oldest().

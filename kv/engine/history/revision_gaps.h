@@ -25,7 +25,7 @@
 namespace cairn::kv {
 
 struct RevisionGap {
-  /// The partition has every write of the former cluster up to here.
+  /// The partition has every write of the former cluster up to this revision.
   Revision known = 0;
   /// The partition's revision before its first command in the new cluster. Clients get this
   /// revision in answers, so it is not part of the gap.

@@ -13,16 +13,17 @@
 namespace cairn::kv {
 namespace {
 
-/// An unconfirmed branch outlives its home's ttl by this much, so that it is still there for the
-/// next keep-alive if the node that made it dies.
+/// A lease's unconfirmed record in another partition outlives the lease's ttl by this much, so that
+/// it is still there for the next keep-alive if the node that made it dies.
 constexpr std::uint64_t kPreparedLongerMs = 60'000;
 /// Removing a large value counts as more work, since history and watches copy it.
 constexpr std::size_t kValueBytesPerWork = 16u << 10;
 /// An expiry that a prepared transaction holds up is tried again after this time.
 constexpr std::uint64_t kPostponedMs = 50;
-/// How often an ended lease reminds the leader to end its branches in other partitions.
+/// How often an ended lease reminds the leader to end its records in other partitions.
 constexpr std::uint64_t kBranchesAgainMs = 1000;
-/// How often a branch has its leader poll the lease's home, in case a recovery has separated them.
+/// How often a partition with keys of a lease polls the partition that granted the lease, in case a
+/// recovery has left their records inconsistent.
 constexpr std::uint64_t kAskHomeEveryMs = 300'000;
 /// A receiver remembers for this long how a lease has ended, for the lease's keys still in transit.
 constexpr std::uint64_t kEndRememberedMs = 10'000;
@@ -97,7 +98,7 @@ EngineResult<Answer> LeaseRules::revoke(const LeaseCommand& command) {
       entry_.group.record.level >= kChosenLeaseIdLevel)
     return answer_with(command.id, LeaseRecord());
   if (!lease->stored()) return removal_answer(command.id, *lease, false, false);
-  // End the branch before the home, so that a revocation that is cut short can be repeated.
+  // End the lease in its keys' partition first, so that an interrupted revocation can be retried.
   if (!goes_on && lease->state == LeaseState::kElsewhere) {
     Answer answer = answer_with(command.id, *lease);
     answer.set_by_granter(lease->granted_by != 0 && lease->granted_by == entry_.command.principal);

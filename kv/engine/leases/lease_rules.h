@@ -39,7 +39,7 @@ class LeaseRules {
   EngineResult<void> ring(std::string_view key, KeyLifeRecord& life);
   /// Returns the work done on keys so far, in the units of kLeaseStepWork.
   [[nodiscard]] std::size_t work() const { return work_; }
-  /// Returns a tick's answer. It reports the leases that need a step in another partition.
+  /// Returns the answer to kTick, which lists the leases that need a command in another partition.
   [[nodiscard]] Answer tick_answer() const;
 
  private:
@@ -50,7 +50,7 @@ class LeaseRules {
   /// outdated, since keys may have moved to another group.
   [[nodiscard]] Answer removal_answer(LeaseId id, const LeaseRecord& lease, bool more,
                                       bool waits) const;
-  /// Says whether all the lease's keys here are handover copies, which only the giver may remove.
+  /// Says whether all the lease's keys here are handover copies, which only the sender may remove.
   [[nodiscard]] bool has_only_copies(std::string_view id, const LeaseRecord& lease) const;
   void end_lease(LeaseRecord& lease, LeaseState how) const;
   /// Says whether a prepared transaction has locked the key, so that its removal must wait.

@@ -25,7 +25,7 @@ class LockRules {
   /// partition knows passes, so a command cannot raise a fence with a token that it made up.
   EngineResult<std::optional<Answer>> check(const Fence& fence);
 
-  /// Reduces the record of a lock that another group owns to its token.
+  /// Keeps only the fencing token in the record of a lock that another group owns.
   void keep_as_fence(std::string_view name, LockRecord& lock);
 
   /// Handles a record whose timer is due.

@@ -57,7 +57,7 @@ bool needs_newer_map(const Applying& entry, const LeaseCommand& command) {
       return state.owned.ranges.empty() || (outdated && !entry.command.idempotency_key.empty());
     case Kind::kRevoke:
     case Kind::kMayRevoke:
-      // A revocation needs the newest map to check a user's rights on all keys, or find the home.
+      // A revocation needs the newest map to check a user's rights on all keys, or find the lease.
       return outdated && !command.continues_revocation() &&
              (entry.command.principal != 0 ||
               partition_group(home_of(command.id)) != entry.group.id);
@@ -135,7 +135,7 @@ EngineResult<void> MovingRecords::store_lease_key(const CopiedRecord& copy) {
   const std::string id = copy.key.substr(0, sizeof(LeaseId));
   auto lease = records_.read<LeaseRecord>(id);
   if (!lease) return lease.error();
-  // A live lease gets its branch before any of its keys is sent, so a lease without one has ended.
+  // A live lease gets a record here before its keys are sent, so a lease without one has ended.
   if (!lease->alive() && !lease->ended()) {
     lease->state = LeaseState::kExpired;
     lease->branch = entry_.revision;

@@ -19,7 +19,7 @@ namespace cairn::kv {
 [[nodiscard]] bool needs_newer_map(const Applying& entry, const LeaseCommand& command);
 /// Says whether the sender's partition map may be wrong about whether this group owns the lock.
 [[nodiscard]] bool may_misplace_lock(const Applying& entry, std::string_view name);
-/// Says whether an outdated map may show this group as the only one, and so as every lease's home.
+/// Says whether an outdated map may show only this group, and so route all leases to it.
 [[nodiscard]] bool may_misplace_leases(const Applying& entry);
 
 class MovingRecords {
@@ -33,12 +33,12 @@ class MovingRecords {
   /// ones may be stale for its keys. A removed fence is made again at its next use, if the lock's
   /// partition confirms the token.
   EngineResult<void> forget_tokens_below(Revision forgotten);
-  /// Returns a lease of this group whose id does not name the group as its home, or 0.
+  /// Returns a lease granted here whose id does not encode this group's partition, or 0.
   [[nodiscard]] EngineResult<LeaseId> find_chosen_id() const;
 
  private:
   EngineResult<void> store(const CopiedRecord& copy);
-  /// Returns the giver's record in this group's lease time, ready to be written over `own`.
+  /// Converts a copied record to this group's lease clock, ready to be written over `own`.
   template <class Record>
   [[nodiscard]] EngineResult<Record> converted(std::string_view bytes, const Record& own) const;
   template <class Record>

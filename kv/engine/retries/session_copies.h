@@ -34,7 +34,7 @@ class SessionCopies {
 
   const std::string prefix_;
   StateHash& hash_;
-  /// State hash words by the giver's space and key, so session heads sort before answers.
+  /// Each copy's hash, by its original key space and key, so session heads sort before answers.
   std::map<std::string, std::uint64_t> words_;
 };
 

@@ -59,7 +59,7 @@ class Sessions final : public Table {
     kReplay,        // executed before: stored_answer() has the answer
     kUnknown,       // no such session, or it expired: never execute
     kStale,         // at or below what the client acknowledged: never execute, nobody waits for it
-    kMalformed,     // the sequence is 0, or not above the stamp's `acknowledged`
+    kMalformed,     // the sequence is 0, or not above the command's `acknowledged`
     kBeyondWindow,  // too many unacknowledged commands: the client must retry later
   };
   struct Stored {
@@ -69,7 +69,7 @@ class Sessions final : public Table {
   };
   struct Session {
     SessionRecord head;
-    std::uint64_t word = 0;       // the head's word in the state hash
+    std::uint64_t word = 0;       // the head's contribution to the state hash
     std::vector<Stored> answers;  // sequences rise, all above head.acknowledged
   };
   using Map = std::map<std::uint64_t, Session>;
@@ -84,7 +84,8 @@ class Sessions final : public Table {
   /// Makes room for one more session, or returns the limit that prevents it.
   std::optional<HoldingBound> make_room(std::uint64_t principal, std::uint64_t now_ms,
                                         Changes& changes);
-  /// Classifies a command by its stamp. Also records the client's activity and acknowledgement.
+  /// Classifies a command by its sequence number. Records the client's activity and
+  /// acknowledgement.
   Verdict check(const SessionStamp& stamp, std::uint64_t principal, std::uint64_t window,
                 std::uint64_t now_ms, Changes& changes);
   /// Stores the answer of a command that check() called new.

@@ -174,7 +174,7 @@ EngineResult<FeatureLevel> level_needed(const Database& database, const Moment& 
       read_history_head(database, moment, space_prefix(group, record.generation, Space::kOldItem));
   if (!history) return history.error();
   if (*history && (*history)->needs_fifth_level()) needed = std::max(needed, kCompactionLevel);
-  // Keep the timeline: a point-in-time restore must know which revisions a wrong clock has dated.
+  // Keep the timeline: a point-in-time restore must know which revisions have wrong timestamps.
   if (*history && (*history)->on() && record.timeline.misdated().until != 0)
     needed = std::max(needed, kTimelineLevel);
   // Leases and keys with a ttl need level 5, from which on a lease may record who granted it and an
@@ -219,8 +219,8 @@ EngineResult<std::unique_ptr<SnapshotSource>> take_backup_source(const Database&
                                                                  std::uint64_t cluster,
                                                                  raft::GroupId group,
                                                                  const CutPoint* cut) {
-  // Take a database snapshot before asking `cut` for its own. If `cut` has none yet, the group had
-  // not passed the cut's revision when our snapshot was taken.
+  // Take a database snapshot before asking `cut` for the one at the backup's revision. If `cut` has
+  // none yet, the group had not gone beyond that revision when our snapshot was taken.
   Moment moment = database.moment();
   if (Moment passed = cut != nullptr ? cut->moment() : nullptr) moment = std::move(passed);
   const EngineResult<GroupRecord> record = read_group(database, moment, group);

@@ -85,7 +85,7 @@ Answer again_on(AttemptTerms terms, Applying& entry) {
 Answer answer_claim(Applying& entry, AttemptTerms terms) {
   const auto claim = shortfall_of(std::exchange(terms.claim, {}).value_or(Answer()));
   if (!claim) return refused_with(Errc::kBadRequest);
-  // A quota that has been removed meanwhile has an unlimited share.
+  // A quota that has been removed meanwhile yields a default record, which sets no limit.
   const QuotaRecord record = quotas_concerned(entry, {})[claim->prefix].record;
   if (bound_passed(record.used, claim->growth, record.share) == nullptr)
     return again_on(std::move(terms), entry);
@@ -117,8 +117,8 @@ EngineResult<std::optional<Answer>> pool_quotas(Applying& entry, const Decide& d
       terms.claim = shortfall_answer({prefix, growth});
     if (change.remote) forfeits.push_back({prefix, quota.highest_ballot + 1});
   }
-  // If the share is too small, restart the attempt instead of waiting: a round that redistributes
-  // the quota would count what the attempt's own Prepares have reserved.
+  // If this partition's allotment is too small, restart the attempt instead of waiting: a
+  // redistribution of the quota would count what the attempt's own Prepares have reserved.
   if (terms.claim) return std::optional(again_on(std::move(terms), entry));
   for (const ForfeitedShare& share : forfeits) {
     entry.group.quota_check->forfeit(share);

@@ -12,11 +12,11 @@
 
 namespace cairn::kv {
 
-/// Answers a Decide without effect, so that its coordinator begins again on these terms.
+/// Answers a Decide without applying it, so that the coordinator retries with `terms`.
 [[nodiscard]] Answer again_on(AttemptTerms terms, Applying& entry);
 
-/// Answers a Decide that claims quota: with the shortfall while the share is too small, and then
-/// with again_on().
+/// Answers a Decide that waits for quota. Returns the shortfall while this partition's allotment is
+/// too small, and otherwise asks the coordinator to retry.
 [[nodiscard]] Answer answer_claim(Applying& entry, AttemptTerms terms);
 
 /// Checks the writes of all partitions against the quotas, and returns the refusal, if any. If the

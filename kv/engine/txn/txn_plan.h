@@ -30,7 +30,7 @@ struct KeyStamps {
 };
 
 [[nodiscard]] bool satisfies(std::strong_ordering order, Compare::Relation relation);
-/// Says whether a condition on any field but the value holds of a key with these stamps.
+/// Evaluates a condition against a key's metadata. The condition must not be about the value.
 [[nodiscard]] bool holds_of(const Compare& compare, const KeyStamps& stamps);
 
 /// A partition's items as they are before the transaction. Keys that are passed in stay valid for
@@ -41,8 +41,8 @@ class TxnSource {
   using Visitor = std::function<bool(Item&&)>;
 
   virtual ~TxnSource() = default;
-  /// Announces the condition or operation that the next calls are for. Positions count the
-  /// conditions first, then `then`, then `otherwise`.
+  /// Sets the condition or operation that the next calls are for. Positions count the conditions
+  /// first, then `then`, then `otherwise`.
   virtual void begin_member(std::size_t /*position*/) {}
   virtual boost::system::result<KeyStamps> stamps(std::string_view key) = 0;
   virtual boost::system::result<std::optional<Item>> item(std::string_view key) = 0;

@@ -28,8 +28,8 @@ EngineResult<void> count_items(const Database& database, const Group& group,
   return cursor.status();
 }
 
-/// Keys that are handed over take along as much of the quota's share as they use, so the
-/// partitions' shares still add up to the limit.
+/// Keys that are handed over take along as much of the partition's allotment as they use, so the
+/// allotments still add up to the quota's limit.
 void follow_phase(QuotaRecord& record, HandoverPhase before, HandoverPhase now) {
   if (!record.leaving) return;
   QuotaRecord::Leaving& leaving = *record.leaving;

@@ -20,12 +20,12 @@ EngineResult<void> count_items(const Database& database, const Group& group,
                                const std::string& prefix, const HashedKeys* keys,
                                std::optional<std::string>& uncounted, Volume& sum, Volume& visited);
 
-/// Updates the giver's record for a new phase of its handover. While the handover is frozen,
-/// `leaving` is not part of `used`.
+/// Updates the sending group's quota record when its handover changes phase. In kFrozen, the usage
+/// of the moving keys (`leaving`) is not part of `used`.
 void follow_phase(QuotaRecord& record, HandoverPhase before, HandoverPhase now);
 
-/// Adds to the receiver's record the keys and the share that the giver has frozen. `given` is null
-/// if the giver has not heard of the quota, in which case the next round must count again.
+/// Adds the usage and allowance of handed-over keys to the receiver's quota record. `given` is the
+/// sender's record. If it is null, the sender lacks the quota and the usage must be recounted.
 void add_given(QuotaRecord& record, const QuotaRecord* given, bool becomes_home);
 
 }  // namespace cairn::kv

@@ -64,7 +64,7 @@ class QuotaTable final : public Table, public ItemObserver, public QuotaCheck {
     std::string prefix;
     QuotaRecord record;
     Held* outer = nullptr;   // the innermost quota that encloses this prefix
-    std::uint64_t word = 0;  // the record's word in the state hash
+    std::uint64_t word = 0;  // the record's contribution to the state hash
     bool unsaved = false;
   };
   /// The volume of a command's written keys below one quota's prefix, before and after the command.
@@ -406,8 +406,8 @@ EngineResult<std::string> QuotaTable::summary(Applying& /*entry*/) {
   return encode_quota_records(given);
 }
 
-/// Merges in the giver's quotas. A quota exists if its home partition has its record. A group
-/// without keys drops its own records first, since they may be long out of date.
+/// Merges in the sending group's quotas. A quota exists if the partition to which its prefix hashes
+/// has its record. A group without keys first drops its own records, which may be stale.
 EngineResult<void> QuotaTable::inherit(Applying& entry, std::string_view summary) {
   const QuotaRecords given = decode_quota_records(summary).value_or(QuotaRecords());
   const HashedKeys &owned = group_.ownership->owned, &moving = group_.ownership->handover.keys;

@@ -61,7 +61,7 @@ class UsageTable final : public Table, public ItemObserver {
     std::string key;  // the record's key in Space::kUsage
     UsageCounter counter;
     std::uint32_t children = 0;
-    std::uint64_t word = 0;  // its word in the state hash; 0 while it has no keys
+    std::uint64_t word = 0;  // its contribution to the state hash; 0 while it has no keys
     bool unhashed = false, unsaved = false;
 
     std::string_view prefix() const { return std::string_view(key).substr(1); }
