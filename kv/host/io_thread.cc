@@ -122,7 +122,7 @@ void IoThread::hand_over_requests() {
   });
 }
 
-/// Runs a bounded share of this thread's requests: in one turn, about as much as the node's loop
+/// Runs a bounded batch of this thread's requests: in one turn, about as much as the node's loop
 /// would read from sockets of its own. So peers do not wait behind clients, nor one thread's
 /// clients behind another's.
 void IoThread::serve_arrived() {

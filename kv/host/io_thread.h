@@ -72,14 +72,14 @@ class IoThread {
 
   [[nodiscard]] net::AsioLoop& loop() { return loop_; }
   [[nodiscard]] std::chrono::nanoseconds processor_time() const;
-  /// Has the task run on this thread. A task from the node's loop waits for end_nodes_turn().
+  /// Runs the task on this I/O thread. A task from the node's loop waits for end_nodes_turn().
   void send_home(wal::Task task);
   /// Ends the thread. Call this after the node's loop has stopped.
   void stop();
 
   // --- the node's loop
 
-  /// Hands over the answers of the node loop's turn that has just ended.
+  /// Sends this I/O thread the answers from the turn of the node's loop that has just ended.
   void end_nodes_turn();
 
   // --- this thread
@@ -89,7 +89,7 @@ class IoThread {
   /// Counts a call with `bytes` of keys and values among those that wait for the node's loop, or
   /// refuses it.
   [[nodiscard]] std::optional<Error> admit(std::size_t bytes);
-  /// Returns a callback for the node's loop, to be called once, that has `done` run on this thread.
+  /// Wraps `done` in a one-shot callback for the node's loop, which posts it to this I/O thread.
   template <class T>
   [[nodiscard]] Callback<T> bring_back(Callback<T> done, Answering kind = Answering::kAlways);
   /// Rewires `request` and `done` so that the request's `take` runs on this thread. `done` still

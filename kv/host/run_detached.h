@@ -1,4 +1,4 @@
-// A thread for the one piece of work that a loop cannot do itself: waiting for its own end.
+// Starts a detached thread, which is needed because an event loop cannot wait for its own end.
 #pragma once
 
 #include <exception>

@@ -53,7 +53,7 @@ void run_on_loop(const Store& store, const std::function<void()>& callback);
 /// Calls `done` once this node has applied a write that it made in the first partition, or has
 /// given up on that. Only the loop's thread may call it.
 void catch_up(const Store& store, Revision written, Timeout timeout, std::function<void()> done);
-/// Returns a handle for the same caller, whose calls have these terms.
+/// Returns a handle for the same caller that applies the per-call options `terms`.
 [[nodiscard]] Store on_terms(const Store& store, CallTerms terms);
 
 }  // namespace cairn::kv
