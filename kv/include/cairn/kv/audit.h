@@ -10,7 +10,7 @@ namespace cairn::kv {
 /// What a node does while its audit log cannot be written.
 enum class AuditFailure : std::uint8_t {
   /// The node refuses new requests with kFenced until the log takes lines again. Requests that are
-  /// under way finish, and their lines are kept in memory until then.
+  /// in flight finish, and their lines are kept in memory until then.
   kRefuse,
   /// The node keeps serving requests, and counts the lines that it drops for lack of room.
   kContinue,

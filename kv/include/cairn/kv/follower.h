@@ -25,8 +25,8 @@ struct FollowOptions {
   std::size_t bytes_max = 256u << 10;
 };
 
-/// Both functions are required. They run like callbacks, one call at a time, so the program's other
-/// threads need a lock to read the state. If one throws, the follower ends with an error.
+/// Both functions are required. They run one at a time, on the same thread or executor as other
+/// callbacks, so other threads need a lock to read the state. If one throws, the follower fails.
 struct FollowCallbacks {
   /// Clears the program's state before a full load: at the start, and whenever the follower has
   /// fallen behind the events that the cluster keeps.
@@ -38,7 +38,7 @@ struct FollowCallbacks {
 };
 
 struct FollowerStatus {
-  bool loaded = false;      // the state is complete, and no load is under way
+  bool loaded = false;      // the state is complete, and no load is running
   Revision revision = 0;    // while `loaded`, the state is that of this revision
   std::uint64_t loads = 0;  // how often `reset` was called
 };

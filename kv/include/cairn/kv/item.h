@@ -22,7 +22,7 @@ using Revision = std::uint64_t;
 
 /// Returns the last revision of the millisecond of `time`, for reading the state as of that time.
 [[nodiscard]] Revision revision_of(std::chrono::system_clock::time_point time);
-/// Returns the time that a revision was stamped with.
+/// Returns the timestamp that a revision contains.
 [[nodiscard]] std::chrono::system_clock::time_point time_of(Revision revision);
 
 /// Names a lease (<cairn/kv/lease.h>). 0 is no lease.
@@ -121,8 +121,8 @@ struct ReadOptions {
   std::optional<Fence> fence{};
   /// Return a breakdown of the request's latency in the result's `timing`.
   bool explain = false;
-  /// Set this if `revision` comes from revision_of(). The read then fails with kBadRequest if a
-  /// wrong clock has dated the revisions of that time.
+  /// Set this if `revision` comes from revision_of(). The read then fails with kBadRequest if the
+  /// revisions of that time got their timestamps from a wrong clock.
   bool by_time = false;
 };
 
@@ -284,7 +284,7 @@ struct RemovePrefixOptions {
   std::string idempotency_key{};
   /// Return a breakdown of the last step's latency in the result's `timing`.
   bool explain = false;
-  /// Each step is refused if its partition has heard of a newer token.
+  /// A fencing token. Each step is refused if its partition has seen a newer token of the lock.
   std::optional<Fence> fence{};
   Revision min_revision = 0;  // as in WriteOptions
   /// Narrow the prefix to a range, as in KeyBounds. Pass both again with each `cursor`.

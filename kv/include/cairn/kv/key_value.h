@@ -190,7 +190,7 @@ class KeyValue {
     return narrow<typename Asked::Reply>(request(std::move(asked)));
   }
 
-  // The same calls with callbacks. An empty `done` drops the answer. Calls that are under way at
+  // The same calls with callbacks. An empty `done` drops the answer. Calls that are in flight at
   // the same time may take effect in any order, even those of one thread for one key: to order two
   // writes, begin the second in the callback of the first, or put both in a batch. While too many
   // calls wait, further ones free their arguments at once and are answered with kOverloaded.
@@ -202,14 +202,14 @@ class KeyValue {
                            Callback<RemovePrefixResult> done);
   void async_get(StringArg key, ReadOptions options, Callback<ReadResult> done) const;
   void async_scan(ScanOptions options, Callback<ScanResult> done) const;
-  /// `visit` runs like a callback. If it throws, the call ends with kBadRequest.
+  /// `visit` runs where callbacks run and must not block. If it throws, the result is kBadRequest.
   void async_for_each(ScanOptions options, std::function<bool(const Item&)> visit,
                       Callback<std::uint64_t> done) const;
   void async_for_each_page(ScanOptions options, std::function<bool(const ScanResult&)> visit,
                            Callback<std::uint64_t> done) const;
   void async_txn(Txn txn, Callback<TxnResult> done);
-  /// `function` runs like a callback, so it cannot block: a read unwinds it by an exception, and it
-  /// runs again from the start once the answer has arrived. So read many keys with
+  /// `function` runs where callbacks run and cannot block: a read unwinds it by an exception, and
+  /// it runs again from the start once the answer has arrived. So read many keys with
   /// Transaction::get_many(). If it throws, the call ends with kBadRequest.
   CAIRN_NEEDS_EXCEPTIONS void async_transact(TransactFunction function, TransactOptions options,
                                              Callback<TransactResult> done);

@@ -52,7 +52,7 @@ struct NodeView {
   bool stalled = false;      // The node is up but makes no progress, as on a hung disk.
 };
 
-/// One partition hands these keys over to another.
+/// A move of keys from one partition to another.
 struct KeyMove {
   std::uint32_t from = 0, to = 0;
   std::vector<IntervalView> intervals{};
@@ -124,7 +124,7 @@ struct MemberChange {
   std::vector<MemberZone> zones{};
 };
 
-/// One step of a group on its way from old voters to new ones.
+/// One phase of a Raft group's change from its old voters to its new voters.
 struct PlanPhase {
   std::string name{};                   // "now" "catch_up" "joint" "done"
   std::vector<std::uint64_t> voters{};  // a majority of these nodes must agree
@@ -152,7 +152,7 @@ struct MemberPlan {
   std::vector<std::string> warnings{};  // what is wrong with the result, or will hold it up
 };
 
-/// What a change needs of one node's disk.
+/// The disk space that resharding needs on one node.
 struct DiskPlan {
   std::uint64_t node = 0;
   std::uint64_t needed_bytes = 0;             // at most, for tables, history and log

@@ -41,8 +41,8 @@ struct RestoreOptions {
   /// The new cluster changes to this number of partitions when it starts; 0 keeps that of the
   /// backup.
   std::uint32_t partitions = 0;
-  /// Set this if `at` comes from revision_of(). The restore is then refused if a wrong clock has
-  /// dated the revisions of that time.
+  /// Set this if `at` comes from revision_of(). The restore is then refused if the revisions of
+  /// that time got their timestamps from a wrong clock.
   bool by_time = false;
 };
 

@@ -83,7 +83,7 @@ enum class SagaState {
   kStuck,   // a step could not be undone: a person has to look, then retry() or settle()
 };
 
-/// Where a saga stands.
+/// The current status of a saga.
 struct SagaReport {
   std::string id{};
   SagaState state = SagaState::kRunning;
@@ -162,7 +162,7 @@ struct SagaDatabase {
 };
 
 /// Runs sagas of one kind. Calls block, and may be made on several threads at once. When the store
-/// or client stops, they end with kShuttingDown as soon as the step under way returns.
+/// or client stops, they end with kShuttingDown as soon as the running step returns.
 ///
 /// A saga's state is the key `{saga/KIND/ID}`. Keys of yours that begin with it live in the same
 /// partition, so a WriteBatch of them needs no two-phase commit.
@@ -195,8 +195,8 @@ class Saga {
   /// Marks the stuck step as undone, after a person has undone it, and resumes the saga.
   [[nodiscard]] Result<SagaReport> settle(StringViewArg id);
 
-  /// Removes the state of a saga that has ended. Its id then counts as new. kBadRequest while it is
-  /// under way or stuck.
+  /// Removes the state of a saga that has ended, so its id counts as new. Fails with kBadRequest
+  /// while the saga is running or stuck.
   [[nodiscard]] Result<void> forget(StringViewArg id);
 
  private:

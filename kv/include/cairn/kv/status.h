@@ -124,7 +124,7 @@ struct NodeStatus {
   std::vector<std::pair<std::string, std::uint64_t>> counts{};
   /// The feature level that this node's data have reached, and the highest that it supports.
   std::uint32_t feature_level = 0, feature_level_offered = 0;
-  /// What makes the node refuse requests, or will: certificates that run out, for example.
+  /// Problems that make the node refuse requests now or soon, such as expiring certificates.
   std::vector<NodeWarning> warnings{};
   Revision revision = 0;  // always 0; every reply has this member
   TimingPtr timing{};

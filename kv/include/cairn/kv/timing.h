@@ -9,7 +9,7 @@
 
 namespace cairn::kv {
 
-/// One step on a request's way.
+/// One timed phase of serving a request.
 struct Phase {
   /// Such as "queue", "propose", "log", "ack", "commit", "apply" or "read".
   std::string name{};

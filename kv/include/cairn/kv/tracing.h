@@ -67,7 +67,7 @@ struct TracingOptions {
   /// Gets the spans of each sampled request, parents first, just before the request is answered.
   /// It runs on the store's loop and must not block. If it is empty, no spans are made.
   std::function<void(std::vector<TraceSpan>)> on_spans{};
-  /// The share of the requests without a TraceParent that begin a trace, from 0 to 1.
+  /// The fraction, from 0 to 1, of requests without a TraceParent that start a new trace.
   double sample = 0.01;
 };
 

@@ -154,8 +154,8 @@ struct TransactOptions {
   std::uint32_t attempts_max = 100;
   /// The fence applies to every read and to the commit.
   std::optional<Fence> fence{};
-  /// A stop request ends the call with kCancelled. Error::committed is kUnknown if a commit was
-  /// under way.
+  /// A stop request ends the call with kCancelled. Error::committed is kUnknown if a commit was in
+  /// flight.
   std::stop_token stop{};
 };
 

@@ -33,10 +33,10 @@ inline constexpr std::size_t kTxnResultBytesMax = 1u << 20;
 /// its bytes only kNotEqual holds. An operand that the field does not use must be left empty or 0
 /// (kBadRequest otherwise).
 struct Compare {
-  /// With kPrefix and kRange, the condition must hold for every existing key in the scope.
+  /// With kPrefix and kRange, the condition must hold for every existing key in the range.
   enum class Scope : std::uint8_t { kKey, kPrefix, kRange };
   enum class Field : std::uint8_t {
-    kCount,  // the number of keys in the scope, so 0 or 1 for a single key
+    kCount,  // the number of matching keys, so 0 or 1 for a single key
     kValue,  // the bytes of the value, so "9" is greater than "10"
     kVersion,
     kModRevision,
