@@ -73,7 +73,7 @@ class Follower::State : public std::enable_shared_from_this<State> {
  private:
   /// A poll ends after this time, so that a Client leaves a node that is cut off from its cluster.
   static constexpr std::chrono::milliseconds kLongPoll = std::chrono::seconds{10};
-  /// How long a poll waits if a barrier is pending and the previous poll made no progress.
+  /// How long a poll waits if sync() or wait_for() is pending and the last poll made no progress.
   static constexpr std::chrono::milliseconds kShortPoll{10};
 
   struct Barrier {
@@ -282,7 +282,7 @@ class Follower::State : public std::enable_shared_from_this<State> {
   FollowerStatus status_;
   std::optional<Error> ended_;
   std::stop_source long_poll_;
-  bool stalled_ = false;  // a barrier waits, and the last poll made no progress
+  bool stalled_ = false;  // sync() or wait_for() waits, and the last poll made no progress
   std::uint64_t load_batches_ = 0;
   std::map<std::uint64_t, Barrier> barriers_;
   std::uint64_t last_barrier_ = 0;

@@ -16,7 +16,7 @@ struct Pin {
 
 void pin_present(const KeyValue& kv, const ReadOptions& options, Callback<Pin> done);
 
-/// Finishes the pin's scan, so that it does not displace the pins of scans that are still running.
+/// Unpins the revision by finishing its scan, so it does not evict the snapshots of running scans.
 void release_pin(const KeyValue& kv, Pin pin);
 
 /// Answers one or more gets and lists as a transaction would have at `options.revision`. It fails

@@ -33,8 +33,8 @@ class Renewer : public std::enable_shared_from_this<Renewer> {
   static void release_quietly(const std::shared_ptr<Renewer>& renewer) noexcept;
 
  protected:
-  /// While such a handle lives, a stop of the driver waits briefly. It is kept for as long as the
-  /// cluster may take us for the holder.
+  /// A handle that briefly delays the driver's shutdown. It is kept for as long as the cluster may
+  /// consider this process the holder.
   using StopHandle = std::shared_ptr<void>;
   struct Terms {
     std::string noun;  // "lock" or "lease"

@@ -362,8 +362,8 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
     });
   }
 
-  /// Says whether this call must queue first. If newcomers committed ahead, those who wait might
-  /// never win.
+  /// Says whether this call must queue behind earlier transactions on its key, which could
+  /// otherwise starve.
   [[nodiscard]] bool others_are_first() const {
     return turns_ && !queued_ && conflicts_ + 1 < options_.attempts_max &&
            driver_.now() + kConflictPauseMax < last_retry_ &&
@@ -453,7 +453,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   std::string result_;
   Revision moment_ = 0;
   calls::Pin pin_;             // the revision that this run reads at; 0 reads the latest state
-  std::uint32_t fetches_ = 0;  // rounds of reads in this run
+  std::uint32_t fetches_ = 0;  // round trips for reads in this run
   bool began_pinned_ = false;
   bool may_pin_ = true;  // The next run may start at a pinned revision.
   using Place = RetryTurns::Place;
