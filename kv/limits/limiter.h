@@ -16,7 +16,7 @@
 
 namespace cairn::kv {
 
-/// Returns the lane of a request, or nothing if it is never limited.
+/// Returns the request's rate-limit class, or nullopt if the request is never limited.
 [[nodiscard]] std::optional<Lane> lane_of(const Intent& what);
 
 /// Only the event loop uses this class.
@@ -56,7 +56,7 @@ class Limiter final : public RequestObserver {
   const unsigned ipv6_prefix_bits_;
   std::vector<net::IpNetwork> exempt_;
   Scope users_;
-  // Callers without credentials, or with wrong ones, have scopes of their own, so they never use up
+  // Callers without credentials, or with wrong ones, have separate accounts, so they never use up
   // the allowance of the users at their address.
   Scope addresses_, anonymous_, failed_logins_;
 };

@@ -31,7 +31,7 @@ void QuotaBlockedWrites::hold(BlockedWrite&& write) {
   if (idle) ask(name);
 }
 
-/// Requests a larger share for the first waiting write only, since the quota may not fit them all.
+/// Requests quota for the first waiting write only, since there may be no room for all of them.
 void QuotaBlockedWrites::ask(const LineName& name) {
   Line& line = lines_.at(name);
   line.asked_for = std::exchange(line.next, {});

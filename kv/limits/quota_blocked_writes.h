@@ -21,7 +21,7 @@ class QuotaBlockedWrites {
       : manager_(manager), runtime_(runtime), replicas_(replicas) {}
 
   void hold(BlockedWrite&& write);
-  /// Gives the writes that are overdue back to their callers. Runs a few times a second.
+  /// Returns timed-out writes to their callers as not proposed. Runs a few times a second.
   void tick() { give_back_upto(runtime_.now()); }
   void end_all(const Error& /*error*/) { give_back_upto(Micros::max()); }
   [[nodiscard]] std::size_t size() const { return size_; }
@@ -31,8 +31,8 @@ class QuotaBlockedWrites {
     BlockedWrite write;
     Volume growth;
   };
-  /// The writes that wait for one share. A Line exists while a request for the share is in flight.
-  /// The answer may be older than the writes in `next`, so it must not refuse them.
+  /// The writes that wait while one partition's request for more of a quota is in flight. The
+  /// answer may predate the writes in `next`, so it must not refuse them.
   struct Line {
     std::vector<Waiting> asked_for, next;
   };

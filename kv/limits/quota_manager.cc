@@ -25,8 +25,8 @@ void QuotaManager::settle(const std::string& prefix, raft::GroupId group, const 
                           Micros deadline, Callback<QuotaRecords> done) {
   const QuotaAsk ask{QuotaAsk::Kind::kSettle, group, prefix, growth};
   const raft::GroupId home = partitions_.home_of(prefix);
-  // Unless another node leads the quota's home partition, run the round here. A round is correct on
-  // any node, so it need not wait for an election.
+  // Redistribute the quota here, unless another node leads the partition that owns it. Any node can
+  // do so correctly, so there is no need to wait for an election.
   if (!is_led_elsewhere(home, leaders_, replicas_))
     return settle_here(ask, deadline, std::move(done));
   partitions_.ask_peer(
@@ -75,14 +75,14 @@ void QuotaManager::run_round(const std::string& prefix) {
 
 void QuotaManager::round_ended(const std::string& prefix, const Result<QuotaRecords>& total) {
   Queue& queue = queues_.at(prefix);
-  // If a change of the quota or the partition map aborted the round, its waiters join the next.
+  // If a change of the quota or the partition map aborted the redistribution, requeue its waiters.
   const bool overtaken = !total && total.error().code == Errc::kTxnConflict;
   if (overtaken)
     queue.next.insert(queue.next.begin(), queue.served.begin(), queue.served.end());
   else
     for (const Waiter& waiter : std::exchange(queue.served, {})) waiter.done(total);
-  // Leave the next round to the leader of the quota's home partition, since two nodes' rounds could
-  // abort each other for ever.
+  // Leave the retry to the leader of the partition that owns the quota, since two nodes'
+  // redistributions could abort each other for ever.
   const bool yields =
       overtaken && is_led_elsewhere(partitions_.home_of(prefix), leaders_, replicas_);
   if (!yields && !queue.next.empty()) return run_round(prefix);

@@ -1,5 +1,5 @@
-// Runs the rounds that redistribute a quota among partitions, one at a time for each prefix. Nodes
-// ask the leader of the quota's home partition for a round, so that rounds seldom conflict.
+// Redistributes each quota among partitions, in one round at a time. Nodes send their requests to
+// the leader of the partition to which the prefix hashes, so that rounds seldom conflict.
 #pragma once
 
 #include <cstdint>
@@ -25,9 +25,9 @@ class QuotaManager {
         data_(data),
         map_waits_(map_waits) {}
 
-  /// Brings all partitions up to date with the quota's home partition, and gives `group` room for
-  /// `growth` if the quota has room. The answer has the quota, if it exists, with the usage of all
-  /// partitions, each read after this call began.
+  /// Brings all partitions up to date with the quota's authoritative record, and gives `group` room
+  /// for `growth` if the quota has room. The answer has the quota, if it exists, with the usage of
+  /// all partitions, each read after this call began.
   void settle(const std::string& prefix, raft::GroupId group, const Volume& growth, Micros deadline,
               Callback<QuotaRecords> done);
   /// Answers a peer's request without forwarding it.
@@ -37,7 +37,7 @@ class QuotaManager {
   /// times a second.
   void tick();
   void end_all(const Error& error);
-  /// Counts the rounds that wrote to the logs.
+  /// Returns how many quota redistributions wrote to the Raft logs.
   [[nodiscard]] std::uint64_t rounds() const { return rounds_; }
 
  private:
@@ -47,7 +47,7 @@ class QuotaManager {
     Micros deadline{0};
     Callback<QuotaRecords> done;
   };
-  /// The waiters of one prefix. A queue exists while a round runs.
+  /// The callers that wait for one quota. A queue exists while the quota is being redistributed.
   struct Queue {
     std::vector<Waiter> served, next;
   };

@@ -16,8 +16,8 @@
 namespace cairn::kv {
 namespace {
 
-/// Runs `step` in each of `groups`. A change of the partition map fails it, because a quota's
-/// shares belong to one set of groups; the next round chooses the groups again.
+/// Runs `step` in each of `groups`. Fails if the partition map changes, because a quota is divided
+/// among one set of groups; the next redistribution chooses the groups again.
 template <class T>
 void for_each_group(const PartitionMap& map, const std::vector<raft::GroupId>& groups,
                     PartitionStep<T> step, Callback<std::vector<T>> done) {

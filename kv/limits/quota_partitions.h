@@ -56,7 +56,7 @@ class QuotaPartitions {
   [[nodiscard]] raft::GroupId home_of(std::string_view prefix) const {
     return needs_.routes.group_of(prefix);
   }
-  /// Returns the groups that can hold keys with this prefix, the home first.
+  /// Returns the groups that can hold keys with this prefix, beginning with home_of(prefix).
   [[nodiscard]] std::vector<raft::GroupId> groups_of(std::string_view prefix) const;
 
   /// Sends a command to a group. A refusal by the quotas table comes back as an error.

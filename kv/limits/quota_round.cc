@@ -50,8 +50,8 @@ Micros QuotaRound::step_deadline() const {
   return runtime_.now() + kRoundStepTimeout;
 }
 
-/// Begins by reading all partitions. So a full quota costs no log entries, and no share is taken
-/// away while some partition cannot be reached.
+/// Begins by reading all partitions. So a full quota costs no log entries, and no allotment is
+/// revoked while some partition cannot be reached.
 void QuotaRound::start() {
   using Parts = std::vector<QuotaRecords>;
   partitions_.read_each(groups_, {.prefix = prefix_}, step_deadline(),
@@ -87,7 +87,7 @@ void QuotaRound::begin() {
     if (!home || home->state == QuotaRecord::State::kRemoving)
       return finish([this](raft::GroupId) { return step(Kind::kDrop); }, {});
     limit_ = home->limit;
-    // A changed quota is counted before shares are frozen, so that writes go on meanwhile.
+    // Count a changed quota's usage before revoking allotments, so that writes go on meanwhile.
     count(home->state == QuotaRecord::State::kChanging ? Kind::kCount : Kind::kFreeze);
   };
   partitions_.send(groups_.front(), step(Kind::kBegin), step_deadline(), then<Answer>(begun));
@@ -111,7 +111,7 @@ void QuotaRound::count(QuotaCommand::Kind kind) {
 }
 
 void QuotaRound::grant(const std::vector<Volume>& used) {
-  // A partition with the whole prefix keeps the whole limit as its share, even while it uses more.
+  // A partition that holds the whole prefix is allotted the whole limit, even while it uses more.
   const std::vector<Volume> shares =
       groups_.size() == 1 ? std::vector{limit_} : divide_quota(limit_, used, claims_);
   std::map<raft::GroupId, Volume> share_of;

@@ -1,6 +1,6 @@
-// One round for one quota: it propagates the home partition's limit, or the quota's removal, to all
-// partitions of the prefix and divides the free room again. README.md says why rounds that overlap
-// or break off never give out more than the limit.
+// One redistribution (round) of a quota. It sends the current limit, or the quota's removal, to all
+// partitions of the prefix and divides the unused part among them. README.md says why rounds that
+// overlap or abort never give out more than the limit.
 #pragma once
 
 #include <memory>
@@ -12,8 +12,8 @@
 
 namespace cairn::kv {
 
-/// Adds up the partitions' usage of a quota. `parts` begins with the home partition's records. The
-/// result has the quota unless the home lacks it or is removing it.
+/// Adds up the partitions' usage of a quota. `parts` begins with the authoritative partition's
+/// records. The result omits the quota if that partition lacks it or is removing it.
 [[nodiscard]] QuotaRecords total_of(const std::string& prefix,
                                     const std::vector<QuotaRecords>& parts);
 
@@ -28,8 +28,8 @@ class QuotaRound : public std::enable_shared_from_this<QuotaRound> {
 
  private:
   [[nodiscard]] bool is_needed(const std::vector<QuotaRecords>& parts) const;
-  /// Builds a command with the round's epoch. All steps must use one partition map, because a
-  /// handover moves keys between the partitions' counts.
+  /// Builds a command with `epoch_`. All steps must use one partition map, because a handover moves
+  /// keys between the partitions' counts.
   [[nodiscard]] QuotaCommand step(QuotaCommand::Kind kind, Volume volume = {},
                                   bool at_home = false) const {
     return {kind, prefix_, ballot_, volume, at_home, epoch_};
@@ -37,11 +37,11 @@ class QuotaRound : public std::enable_shared_from_this<QuotaRound> {
   void begin();
   void count(QuotaCommand::Kind kind);
   void grant(const std::vector<Volume>& used);
-  /// Sends each partition its final command. The home partition comes last, so that the quota stays
-  /// unsettled until all others have applied theirs.
+  /// Sends each partition its final command. The authoritative partition comes last, so that the
+  /// quota stays unsettled until all others have applied theirs.
   void finish(const std::function<QuotaCommand(raft::GroupId)>& command_for,
               const QuotaRecords& total);
-  /// Wraps a step's callback. It keeps the round alive, and ends it after an error.
+  /// Wraps a step's callback so that it keeps this object alive, and aborts after an error.
   template <class T, class Next>
   Callback<T> then(Next next);
   [[nodiscard]] Micros step_deadline() const;

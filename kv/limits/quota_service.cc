@@ -66,8 +66,8 @@ void QuotaService::list(const std::string& prefix, Micros deadline, Callback<Quo
                         add_up);
 }
 
-/// Sets or removes a quota. The change takes effect once the home partition has applied it. That
-/// partition's leader propagates it to the others even if this node stops waiting.
+/// Sets or removes a quota. The change takes effect once the quota's owning partition has applied
+/// it. That partition's leader propagates it to the others even if this node stops waiting.
 void QuotaService::change(const QuotaCommand& command, Micros deadline, Callback<Quotas> done) {
   const raft::GroupId home = partitions_.home_of(command.prefix);
   const auto made = [=, this](const Result<Answer>& answer) {

@@ -8,7 +8,7 @@
 
 namespace cairn::kv {
 
-/// A partition's request for a larger share.
+/// A partition's request for a larger part of a quota.
 struct ShareClaim {
   std::size_t partition = 0;  // an index into `used`
   Volume growth{};
