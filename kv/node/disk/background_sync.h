@@ -38,7 +38,7 @@ class BackgroundSync {
   [[nodiscard]] bool lets_pass() const {
     return held_.empty() && appended_ < durable_ + kUnsyncedRevisions;
   }
-  /// Records a commit that lets_pass() allowed without guard(), and schedules a sync.
+  /// Records a commit that did not have to wait for a sync (see lets_pass()), and schedules a sync.
   void passed();
   /// Drops the commits that wait for a sync, without calling their `done`.
   void stop() { held_.clear(); }

@@ -54,7 +54,7 @@ Result<void> NodeDirectory::open_identity() {
       Identity::open(*seams.files, runtime_.options().data_dir, runtime_.self(), seams.random);
   if (!opened) return opened.error();
   identity_ = std::make_shared<Identity>(std::move(*opened));
-  // The first boot always counts as announced, so that the node can tell it from later boots.
+  // Treat the first boot as known to the peers, so that the node can tell it from later boots.
   const bool has_peers = !runtime_.options().peer.empty() || !identity_->peers().empty();
   is_boot_announced_ = !has_peers || identity_->boot() == 1;
   if (!is_boot_announced_) identity_->mark_unannounced();

@@ -19,8 +19,8 @@ class NodeDirectory {
 
   NodeDirectory(Lifecycle& life, NodeRuntime& runtime) : life_(life), runtime_(runtime) {}
 
-  /// Creates and locks the directory, and moves aside the data that an earlier run has marked for
-  /// that.
+  /// Creates and locks the directory. Moves the data aside if an earlier run has marked them for
+  /// quarantine.
   [[nodiscard]] Result<void> lock();
   void unlock() { lock_.reset(); }
   /// Fences the node if the directory is gone. Otherwise its open files would still take writes,
@@ -30,9 +30,9 @@ class NodeDirectory {
   /// Reads the identity, and durably records this boot in it.
   [[nodiscard]] Result<void> open_identity();
   [[nodiscard]] const Identity& identity() const { return *identity_; }
-  /// Calls `then` once a hello to a peer may name this boot, which is when Marker::kUnannouncedBoot
-  /// is removed and no later start can replace the boot. If the disk fails or hangs, `then` may be
-  /// dropped, and the peers' next connection tries again.
+  /// Removes Marker::kUnannouncedBoot, so that no later start can replace this boot, and calls
+  /// `then`. Only then may a handshake name the boot to a peer. If the disk fails or hangs, `then`
+  /// may be dropped, and the next connection tries again.
   void announce_boot(std::function<void()> then);
   /// Founds a cluster of this node alone. It blocks, so it is called before the node runs.
   [[nodiscard]] Result<void> found_alone();

@@ -99,7 +99,8 @@ void NodeStorage::append(raft::GroupId group, std::span<const raft::Entry> entri
 Result<Revision> NodeStorage::skip_lost_revisions(Revision newest) {
   const Revision last = newest + kUnsyncedRevisions;
   if (!wal_->may_lack_commits() || newest == 0) {
-    // An earlier start may have noted this gap, and stopped cleanly before its first write.
+    // An earlier start may have skipped these revisions, and stopped cleanly before its first
+    // write.
     const auto has_gap = [&](raft::GroupId group) {
       return engine_->in_gap(group, last - 1) && !engine_->in_gap(group, last);
     };
@@ -108,8 +109,8 @@ Result<Revision> NodeStorage::skip_lost_revisions(Revision newest) {
   for (const raft::GroupId group : map_.groups())
     if (auto noted = engine_->open_gap(group, newest, newest, last); !noted)
       return data_error(noted.error(), "");
-  // Flush the gap now. The log does not hold it, and once the log has grown, no later start could
-  // work it out again.
+  // Flush the record of the skipped revisions now. The log does not hold it, and once the log has
+  // grown, no later start could work it out again.
   const auto flushed = std::make_shared<std::promise<boost::system::error_code>>();
   std::future<boost::system::error_code> outcome = flushed->get_future();
   engine_->database().flush([flushed](const boost::system::result<FlushPoint>& point) {
