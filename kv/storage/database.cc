@@ -158,7 +158,7 @@ Database::~Database() {
   garbage_.runs().close();
   env_->drain();
   flusher_.close();
-  env_->drain();  // runs a merge that was deferred
+  env_->drain();  // Closing has scheduled the deferred item, if there was one.
   db_.reset();    // waits for what is scheduled
   env_->wait_idle();
 }

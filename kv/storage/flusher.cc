@@ -7,6 +7,7 @@
 #include <new>
 #include <string>
 
+#include "kv/storage/read_only_db.h"
 #include "kv/storage/value_mover.h"
 
 namespace cairn::kv {
@@ -92,6 +93,7 @@ void Flusher::close() {
     Lock lock(mutex_);
     fail(leveldb::Status::IOError("the database is closed"), calls);
     round_ended_.wait(lock, [this] { return !moving_; });
+    if (deferred_) make_read_only(*db_);  // The item must run, but it then merges nothing.
     db_ = nullptr;
     schedule_deferred();
   }

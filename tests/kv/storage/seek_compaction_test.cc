@@ -50,8 +50,9 @@ class SeekCompaction : public ::testing::Test {
   std::string value_;
 };
 
-TEST_F(SeekCompaction, ThatOnlyWritesAskFor_IsDeferred_AndTheDatabaseStillCloses) {
+TEST_F(SeekCompaction, ThatOnlyWritesAskFor_IsDeferred_AndDroppedAtClose) {
   defer_one();
+  database_.reset();
   EXPECT_FALSE(has_merged());
 }
 
