@@ -25,6 +25,11 @@ constexpr std::uint64_t kSweepSamples = 256, kSweepSampleBytes = 256u << 10;
 constexpr std::uint64_t kSweepStrideBytesMin = 1u << 20, kSweepStepBytes = 16u << 20;
 /// The error allowed in LevelDB's size estimate of a range: up to a block per table at either end.
 constexpr std::uint64_t kRangeSizeErrorBytes = 64u << 10;
+/// LevelDB counts a table's index and filter as part of the range in which the table ends. A sample
+/// that seems to hold garbage is therefore repeated with this many bytes, which outweigh them.
+constexpr std::uint64_t kSweepConfirmationBytes = 4u << 20;
+/// The last range may be too short for that, so it may also take this fraction of all tables.
+constexpr std::uint64_t kIndexShareMax = 16;
 
 /// The compaction phases, stored as the first byte of CompactionStep::next. They run in this order
 /// because moving values leaves garbage in the value files, and collecting that garbage leaves
@@ -263,11 +268,21 @@ EngineResult<std::optional<std::string>> Database::sweep(const std::string& from
   if (failed() || !env_->has_executor()) return EngineError::kFailed;
   const EngineResult<TableSurvey> sample = survey(keys_from(from), kSweepSampleBytes);
   if (!sample) return sample.error();
+  const auto holds_garbage = [&](const TableSurvey& live) {
+    const std::uint64_t indexes = live.next ? 0 : all_table_bytes() / kIndexShareMax;
+    return table_bytes(keys_from(from, live.next)) >
+           live.needed_bytes * 3 / 2 + kRangeSizeErrorBytes + indexes;
+  };
+  bool merges = seeks_garbage && holds_garbage(*sample);
+  if (merges) {
+    const EngineResult<TableSurvey> longer = survey(keys_from(from), kSweepConfirmationBytes);
+    if (!longer) return longer.error();
+    merges = holds_garbage(*longer);
+  }
   EngineResult<CompactionStep> step = CompactionStep();
   if (sample->bytes_to_files > sample->record_bytes / 2 && values_.has_ample_room()) {
     step = place_values(from, kSweepStepBytes);
-  } else if (seeks_garbage && table_bytes(keys_from(from, sample->next)) >
-                                  sample->needed_bytes * 3 / 2 + kRangeSizeErrorBytes) {
+  } else if (merges) {
     flusher_.run_round();  // Newly allowed compression takes effect only at a flush.
     step = merge_tables(from, kSweepStepBytes);
   } else if (const auto& next = sample->next) {

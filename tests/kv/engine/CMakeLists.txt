@@ -10,6 +10,7 @@ cairn_test(kv_engine_test
     ../storage/read_ahead_test.cc
     ../storage/reopen_test.cc
     ../storage/seek_compaction_test.cc
+    ../storage/sweep_test.cc
     ../storage/value_files_test.cc
     apply_test.cc
     cluster_test.cc
