@@ -201,17 +201,18 @@ class KvbenchTest(DoorTest):
         self.assertIn(b"no knee: the first step has failed", out)
 
     def test_ramp_finds_the_knee(self):
-        report = self.report("--ramp", "50:150:50/300ms", "--slo", "p99<5s,errors=0")
-        self.assertEqual([step["offered"] for step in report["ramp"]], [50, 100, 150])
-        self.assertEqual((report["knee"], report["knee_found"]), (150, False))
-        self.door.script = ["ok"] * 70 + [(500, "internal", False, "no")]  # in the second step
-        report = self.report("--ramp", "50:150:50/300ms", "--slo", "p99<5s,errors=0")
-        self.assertEqual((report["knee"], report["knee_found"]), (50, True))
+        # A step misses its rate if its last answer is late. Low rates leave that answer much time.
+        report = self.report("--ramp", "1:3:1/1s", "--slo", "p99<5s,errors=0")
+        self.assertEqual([step["offered"] for step in report["ramp"]], [1, 2, 3])
+        self.assertEqual((report["knee"], report["knee_found"]), (3, False))
+        self.door.script = ["ok"] * 52 + [(500, "internal", False, "no")]  # in the second step
+        report = self.report("--ramp", "1:3:1/1s", "--slo", "p99<5s,errors=0")
+        self.assertEqual((report["knee"], report["knee_found"]), (1, True))
         status, out, _ = run(KVBENCH, "--endpoints", self.door.url, *SMALL[:-2],
-                             "--ramp", "50:50:50/300ms", "--slo", "p99<5s")
+                             "--ramp", "1:1:1/1s", "--slo", "p99<5s")
         self.assertEqual(status, 0)
-        self.assertIn(b"no knee found: every rate up to 50 a second was met", out)
-        status, out, _ = self.bench("--ramp", "50:150:50/300ms", "--slo", "p99<1us")
+        self.assertIn(b"no knee found: every rate up to 1 a second was met", out)
+        status, out, _ = self.bench("--ramp", "1:3:1/1s", "--slo", "p99<1us")
         self.assertEqual((status, json.loads(out)["knee"]), (1, None))
 
     def test_series_settings_and_environment(self):
