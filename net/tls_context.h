@@ -64,7 +64,7 @@ struct TlsStatus {
   std::optional<std::chrono::system_clock::time_point> revocation_list_expires{};
   /// The file that `expires` comes from.
   std::string first_to_expire{};
-  /// Why the other end is likely to refuse the certificate that is in force.
+  /// Why the other end would probably refuse our current certificate; empty if there is no reason.
   std::string flaw{};
   /// The connections accepted without TLS: all since the start, and those that are still open.
   std::uint64_t plain_connections = 0, open_plain_connections = 0;

@@ -84,7 +84,7 @@ class IoThread {
 
   // --- this thread
 
-  /// Has the node's loop run the task. `bytes` are 0, or the size that admit() has just counted.
+  /// Posts the task to the node's loop. If admit() has counted the call, pass the same `bytes`.
   void ask(wal::Task task, std::size_t bytes = 0);
   /// Counts a call with `bytes` of keys and values among those that wait for the node's loop, or
   /// refuses it.

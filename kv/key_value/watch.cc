@@ -208,8 +208,8 @@ class Watch::State : public std::enable_shared_from_this<State> {
 
   void polled(const WaitPtr& one, Result<EventBatch> batch) {
     std::unique_lock lock(mutex_);
-    // Answer from a later callback. Asio queues an answer that comes inside its call, and another
-    // operand of `||` could overtake it there.
+    // Answer from a later callback. Asio queues an answer that is given during the initiating call,
+    // and another awaitable that is joined to it by Asio's `||` could overtake it in that queue.
     if (ready_ && one->inside_call) return poll_after({}, one);
     const bool decided = ready_ || one->stop.stop_requested();
     lock.unlock();

@@ -40,8 +40,8 @@ void Replica::confirm_again() {
   if (reads_ == 0 && !resigned_) await_read_index(host_.now() + kTimeout, [](ReadIndexResult) {});
 }
 
-/// Passes the time to the Raft core. A leader lease counts from the last time that was passed
-/// before the lease's round of messages was sent.
+/// Passes the time to the Raft core. A leader lease counts from the last timestamp that the core
+/// got before the lease's round of messages was sent.
 void Replica::tell_clock() {
   if (leases_) core_.clock(static_cast<std::uint64_t>(host_.leader_lease_now().count()));
 }

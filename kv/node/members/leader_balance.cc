@@ -19,8 +19,8 @@ constexpr Micros kSettlesIn = std::chrono::seconds{10};
 constexpr Micros kSlowFor = std::chrono::seconds{5};
 constexpr unsigned kLeavingAttemptsMax = 3;
 constexpr raft::Index kTakesOverWithin = 64;  // the log entries by which a successor may lag
-/// A node counts as preferred once it has been ready for this long. A new leader also stays for
-/// this long, to hear whether an operator has chosen it.
+/// A node's configured preference as leader applies once the node has been ready for this long. A
+/// new leader waits as long before yielding to a preferred node, in case an operator has chosen it.
 constexpr Micros kPreferenceAfter = std::chrono::seconds{2};
 
 bool is_a_failure(Handicap handicap) {

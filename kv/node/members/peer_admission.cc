@@ -22,8 +22,8 @@ constexpr Micros kAskEvery = std::chrono::milliseconds{500};
 /// connection at once, so only a machine that has vanished takes this long.
 constexpr Micros kConnectedAnswersWithin = std::chrono::seconds{1};
 constexpr Micros kRejoinTimeout = std::chrono::seconds{3};
-/// In a restored cluster, a node with an empty directory must ask for this long before it replaces
-/// a member that has never connected. The node may just have been started before its restore.
+/// In a restored cluster, a node with an empty directory replaces a member that has never connected
+/// only after trying to join for this long. The node may have been started before its restore.
 constexpr Micros kRestoreGrace = std::chrono::seconds{5};
 
 /// Says whether `record` has an address that the local replica of the metadata group does not know.

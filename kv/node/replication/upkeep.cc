@@ -32,7 +32,7 @@ constexpr std::uint64_t kCaughtUpBytes = 256u << 10;
 constexpr FeatureLevel kLogArchiveLevel = kEighthLevel;
 /// Catch-up uses the log, not a snapshot, if the partition is this many times the missing bytes.
 constexpr std::uint64_t kSnapshotDearerFactor = 4;
-/// Entries are archived only after being held this long; a brief need is not worth the copy.
+/// Log entries that a lagging member needs are archived after this long. A short lag needs no copy.
 constexpr Micros kArchivedAfter = std::chrono::seconds{2};
 constexpr Micros kPartitionMeasuredEvery = std::chrono::seconds{2};
 constexpr Micros kUnwrittenAfter = std::chrono::seconds{1};
