@@ -55,6 +55,8 @@ bool decode(const std::string& said, Outcome* outcome) {
 }
 
 [[noreturn]] void be_child(const RunRequest& request, int pipe, unsigned seconds) {
+  // The longest runs of the profile "hours" take minutes on a slow core.
+  if (request.profile == "hours") seconds *= 5;
   const rlimit time{seconds, seconds};
   (void)setrlimit(RLIMIT_CPU, &time);
 #if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)
