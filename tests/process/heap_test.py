@@ -62,7 +62,7 @@ class Heap(unittest.TestCase):
             with concurrent.futures.ThreadPoolExecutor(96) as pool:
                 answers = list(pool.map(read, range(96)))
             self.assertLess(memory_mib(node, "VmHWM"), before + 200)
-            self.assertLessEqual({status for status, _ in answers}, {200, 429})
+            self.assertEqual({status for status, _ in answers}, {200})
             self.assertGreater(max(size for _, size in answers), 12 * 300_000)
 
     def test_watches_that_catch_up_across_partitions_share_little_memory(self):

@@ -270,5 +270,19 @@ class BelowLevelFive(unittest.TestCase):
         self.assertEqual(read_all(node), {})
 
 
+class LargeRead(unittest.TestCase):
+    def test_a_read_that_starts_again_does_not_wait_for_its_own_memory(self):
+        """The read starts again because most partitions are behind the last write's revision."""
+        with Cluster(1, ["--memory=64MiB", "--partitions=12", "--timeout=20s"]) as cluster:
+            node, keys = cluster.nodes[0], [f"k{i}" for i in range(12)]
+            txn = json.dumps({"then": [{"get": key} for key in keys]})
+            wait_until(lambda: node.ask("POST", "/v1/txn", txn).status == 200, 10, "a first read")
+            for key in keys:
+                node.write(key, "v" * 330_000)
+            answer = node.ask("POST", "/v1/txn", txn)
+            self.assertEqual(answer.status, 200, answer.body[:300])
+            self.assertEqual(answer.body.count(b"v" * 330_000), len(keys))
+
+
 if __name__ == "__main__":
     unittest.main(verbosity=2)

@@ -88,11 +88,16 @@ class DoubleRead : public std::enable_shared_from_this<DoubleRead> {
   void start() {
     read_all(&DoubleRead::measure, [this](std::vector<TxnResult>&& first) {
       first_ = std::move(first);
-      const auto again = [self = shared_from_this()](Callback<std::optional<TxnResult>> done) {
-        self->done_ = std::move(done);
+      const auto again = [self = shared_from_this()](Callback<void> release) {
+        self->release_ = std::move(release);
         self->read_all(&DoubleRead::drop_changed, std::bind_front(&DoubleRead::compare, self));
       };
-      needs_.budget.run_if_large(kCopies * bytes_, needs_.deadline, again, std::move(done_));
+      // While the read waits, `again` keeps this object alive.
+      Callback<void> ended = [this](const Result<void>& reserved) {
+        if (!reserved) done_(reserved.error());
+      };
+      needs_.budget.run_if_large(kCopies * std::exchange(bytes_, 0), needs_.deadline, again,
+                                 std::move(ended));
     });
   }
 
@@ -110,7 +115,16 @@ class DoubleRead : public std::enable_shared_from_this<DoubleRead> {
     if (!unchanged_span(first_[index], read)) drop_values(read);
   }
 
-  void take_locks() const { done_(std::optional<TxnResult>()); }
+  void release_memory() {
+    read_.clear();
+    if (release_) std::exchange(release_, nullptr)({});
+  }
+  void finish(Result<std::optional<TxnResult>>&& result) {
+    done_(std::move(result));
+    release_memory();
+  }
+
+  void take_locks() { finish(std::optional<TxnResult>()); }
   [[nodiscard]] SelectGroups own_groups() const {
     return [groups = groups_](const PartitionMap&) { return groups; };
   }
@@ -132,7 +146,7 @@ class DoubleRead : public std::enable_shared_from_this<DoubleRead> {
           if (all) return then(std::move(*all));
           const Errc code = all.error().code;
           const bool locks_help = code == Errc::kTxnConflict || code == Errc::kTooLarge;
-          locks_help ? self->take_locks() : self->done_(all.error());
+          locks_help ? self->take_locks() : self->finish(all.error());
         },
         {.attempts_max = 1});
   }
@@ -167,8 +181,10 @@ class DoubleRead : public std::enable_shared_from_this<DoubleRead> {
 
   void conclude() {
     from_ = std::ranges::max(spans_, {}, &UnchangedSpan::from).from;
-    if (from_ <= upto_) return done_(answer_from(txn_, std::move(read_), upto_));
+    if (from_ <= upto_) return finish(answer_from(txn_, std::move(read_), upto_));
     if (std::exchange(has_closed_, true)) return take_locks();
+    // The next attempt reserves memory again, and would otherwise wait for this reservation.
+    release_memory();
     visit_all(&DoubleRead::close_last_change, &DoubleRead::start);
   }
 
@@ -188,7 +204,7 @@ class DoubleRead : public std::enable_shared_from_this<DoubleRead> {
         },
         [self, then](const Result<void>& all) {
           if (all) return (*self.*then)();
-          all.error().code == Errc::kTxnConflict ? self->take_locks() : self->done_(all.error());
+          all.error().code == Errc::kTxnConflict ? self->take_locks() : self->finish(all.error());
         },
         {.attempts_max = 1});
   }
@@ -197,7 +213,8 @@ class DoubleRead : public std::enable_shared_from_this<DoubleRead> {
   const TxnBody txn_;
   const std::vector<raft::GroupId> groups_;
   const std::vector<TxnBody> gets_;  // for each group
-  Callback<std::optional<TxnResult>> done_;
+  const Callback<std::optional<TxnResult>> done_;
+  Callback<void> release_;  // frees the memory that is reserved for the second read
   std::vector<TxnResult> first_, read_;
   std::size_t bytes_ = 0;  // size of the values in the first read
   std::vector<UnchangedSpan> spans_;
