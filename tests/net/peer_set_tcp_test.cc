@@ -16,6 +16,8 @@ class TcpNode final : public PeerEvents {
       : self_(self), transport_(std::make_unique<AsioTransport>(loop_, listen)) {
     PeerSetOptions options;
     options.self = self;
+    // A node would reject the question of a peer that the test has not yet introduced to it.
+    options.ask_first = std::chrono::hours{1};
     peers_ = std::make_unique<PeerSet>(*transport_, loop_, loop_, *this, options);
     EXPECT_TRUE(peers_->start());
     loop_.start();
