@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
 """Plants the bugs of tests/sim/bugs in a copy of the sources and builds a kvsim that has them.
 
-usage: plant.py [--check] [--tests] [--jobs N] [--only NAME]
+usage: plant.py [--check] [--tests] [--jobs N] [--only NAME] [--target NAME]
 
   --check     only reads the registry and looks for every edit's place: seconds, no build
   --tests     builds more tests than the bugs need; CAIRN_BUG=NAME chooses
   --jobs N    for the build (all processors)
   --only NAME plants that bug alone
+  --target NAME  builds only that program; CAIRN_BUG=NAME chooses
 
 The sources are never touched: the copy is build/mutants/tree, laid out as the original, so that
 ccache knows every file without an edit. The program is build/mutants/bin/kvsim.
@@ -237,17 +238,21 @@ def write_tree(tree):
             file.unlink()
 
 
-def build(jobs, tests):
+def targets_for(bugs, more_tests):
+    """kvsim, and each test program that is to catch one of the bugs."""
+    runs = [bug.fields["run"].split() for bug in bugs]
+    targets = {"kvsim", "raft_random_test"} | {run[1] for run in runs if run[:1] == ["test"]}
+    if more_tests:
+        targets |= {"kv_node_test", "kv_linearizability_test", "errno_sweep"}
+    return sorted(targets)
+
+
+def build(jobs, targets):
     env = dict(os.environ, CCACHE_BASEDIR=str(TREE))
 
     def run(*command):
         subprocess.run(command, cwd=TREE, env=env, check=True)
 
-    targets = ["kvsim", "raft_test", "raft_random_test", "kv_engine_test", "kv_sim_test",
-               "kv_limits_test", "kv_sim_half_broken_test", "kv_sim_broken_links_test",
-               "kv_sim_copies_test"]
-    if tests:
-        targets += ["kv_node_test", "kv_linearizability_test", "errno_sweep"]
     run("cmake", "--preset", "release", "-DCAIRN_TESTS=ON", "-DCAIRN_SEPARATE_TESTS=ON")
     run("cmake", "--build", "build/release", f"-j{jobs}", "--", *targets)
     (MUTANTS / "bin").mkdir(exist_ok=True)
@@ -262,6 +267,7 @@ def main():
     parser.add_argument("--tests", action="store_true")
     parser.add_argument("--jobs", type=int, default=os.cpu_count())
     parser.add_argument("--only")
+    parser.add_argument("--target", action="append")
     options = parser.parse_args()
     try:
         bugs = read_bugs(options.only)
@@ -277,7 +283,7 @@ def main():
         print("plant.py: needs cmake", file=sys.stderr)
         return 1
     write_tree(tree)
-    build(options.jobs, options.tests)
+    build(options.jobs, options.target or targets_for(bugs, options.tests))
     return 0
 
 

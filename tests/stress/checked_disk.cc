@@ -1,6 +1,8 @@
 #include "tests/stress/checked_disk.h"
 
 #include <pthread.h>
+#include <sys/resource.h>
+#include <unistd.h>
 
 #include <array>
 #include <chrono>
@@ -12,10 +14,23 @@
 namespace cairn::stress {
 namespace {
 
-bool is_thread_named(std::string_view ending) {
+using Clock = std::chrono::steady_clock;
+constexpr auto kRelaxed = std::memory_order_relaxed;
+
+std::string thread_name() {
   std::array<char, 16> name{};
   ::pthread_getname_np(::pthread_self(), name.data(), name.size());
-  return !ending.empty() && std::string_view(name.data()).ends_with(ending);
+  return name.data();
+}
+
+bool is_store_thread() {
+  thread_local const bool is_named_so = thread_name().starts_with("cairn");
+  return is_named_so;
+}
+
+bool has_low_priority() {
+  return ::getpriority(PRIO_PROCESS, 0) >
+         ::getpriority(PRIO_PROCESS, static_cast<id_t>(::getpid()));
 }
 
 std::uint64_t mixed(std::uint64_t word) {
@@ -26,15 +41,47 @@ std::uint64_t mixed(std::uint64_t word) {
 
 }  // namespace
 
-/// A thread earns its pauses by working, so that one with many small calls still gets ahead.
 void Delays::pause() {
-  using Clock = std::chrono::steady_clock;
+  if (is_stopped_.load(kRelaxed)) return;
+  if (life_.hold_max != milliseconds{}) hold_now_and_then();
+  if (life_.delay_one_in != 0) sleep_now_and_then();
+}
+
+std::uint64_t Delays::roll() {
+  return mixed(dice_.fetch_add(1, kRelaxed));
+}
+
+/// Holds one of the store's threads until another thread gives way. As on a busy machine, threads
+/// often start late, and those of low priority wait longest.
+void Delays::hold_now_and_then() {
+  const auto draw_steps = [this] { return Dice(roll()).of_any_size(10, 20'000); };
+  thread_local std::uint64_t steps_left = roll() % 2 == 0 ? 1 : draw_steps();
+  if (!is_store_thread() || --steps_left != 0) return;
+  steps_left = draw_steps();
+  const std::uint64_t releases = releases_.load(kRelaxed);
+  const Clock::time_point deadline = Clock::now() + life_.hold_max * (has_low_priority() ? 20 : 1);
+  held_.fetch_add(1, kRelaxed);
+  while (releases_.load(kRelaxed) == releases && !is_stopped_.load(kRelaxed) &&
+         Clock::now() < deadline)
+    std::this_thread::sleep_for(milliseconds{1});
+  held_.fetch_sub(1, kRelaxed);
+}
+
+void Delays::give_way() {
+  thread_local const bool gives_way = is_store_thread() && roll() % 4 != 0;
+  if (!gives_way || held_.load(kRelaxed) == 0) return;
+  releases_.fetch_add(1, kRelaxed);
+  std::this_thread::sleep_for(life_.hold_max);
+}
+
+/// A thread earns its pauses by working, so that one with many small calls still gets ahead.
+void Delays::sleep_now_and_then() {
   thread_local Clock::time_point next_pause;
-  if (life_.delay_one_in == 0 || is_stopped_.load(std::memory_order_relaxed)) return;
-  const std::uint64_t cast = mixed(dice_.fetch_add(1, std::memory_order_relaxed));
+  const std::uint64_t cast = roll();
   if (cast % life_.delay_one_in != 0 || Clock::now() < next_pause) return;
   Dice dice(cast);
-  const bool is_long = dice.one_in(100) && is_thread_named(life_.slow_thread);
+  const bool is_long =
+      dice.one_in(100) && !life_.slow_thread.empty() && thread_name().ends_with(life_.slow_thread);
   const std::chrono::microseconds pause{is_long ? dice.between(1'000'000, 3'000'000)
                                                 : dice.of_any_size(1, life_.delay_us_max)};
   std::this_thread::sleep_for(pause);
@@ -112,6 +159,7 @@ wal::Result<std::unique_ptr<wal::File>> CheckedDisk::open(const std::string& pat
 
 wal::Result<void> CheckedDisk::rename(const std::string& from, const std::string& to,
                                       wal::RenameMode mode) noexcept {
+  delays_->give_way();
   return delayed([&] {
     const std::lock_guard lock(mutex_);
     refuse_if_written(to, "replaced");
@@ -125,6 +173,7 @@ wal::Result<void> CheckedDisk::rename(const std::string& from, const std::string
 }
 
 wal::Result<void> CheckedDisk::remove(const std::string& path) noexcept {
+  delays_->give_way();
   return delayed([&] {
     const std::lock_guard lock(mutex_);
     const wal::Result<void> done = disk_.remove(path);

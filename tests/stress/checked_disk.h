@@ -22,11 +22,18 @@ class Delays {
   explicit Delays(const LifeShape& life) : life_(life), dice_(life.seed) {}
 
   void pause();
+  /// On most of the store's threads, releases the held threads and lets them overtake the caller.
+  void give_way();
   void stop() { is_stopped_ = true; }
 
  private:
+  std::uint64_t roll();
+  void sleep_now_and_then();
+  void hold_now_and_then();
+
   const LifeShape life_;
   std::atomic<std::uint64_t> dice_;  // Its order is relaxed, so that it hides no data race.
+  std::atomic<std::uint64_t> held_{0}, releases_{0};  // counts, which are relaxed too
   std::atomic<bool> is_stopped_{false};
 };
 

@@ -30,6 +30,9 @@ constexpr const char* kUsage =
     "usage: kvstress [--seconds N] [--seed N] [--run-seconds N] [--nodes 1|3] [--data DIR]\n"
     "                [--power-switch PROGRAM] [--syncs on|off]\n";
 
+/// Set when the run in the other process has failed.
+volatile std::sig_atomic_t is_cancelled = 0;
+
 struct Arguments {
   std::uint64_t seconds = 60, run_seconds = 0, nodes = 0;
   std::uint64_t seed = std::random_device()();
@@ -86,14 +89,18 @@ class Run {
   /// Its last life is closed, so that all keys are checked after the last kill.
   bool passes() {
     Dice dice(~shape_.seed);
+    kv::Options last_options;
     const std::int64_t ends_at = now_ms() + shape_.length.count();
     for (bool follows_kill = false, is_last = false; !is_last; ++lives_) {
       LifeShape life = draw_life(shape_, dice);
+      // A start with unchanged options reuses more of what the last life has left.
+      if (lives_ > 0 && dice.one_in(2)) life.options = last_options;
+      last_options = life.options;
       life.length = std::clamp(milliseconds{ends_at - now_ms()}, milliseconds{1}, life.length);
       life.options.partitions =
           fs::exists(site_.directory_of(0) + "/identity") ? 0 : shape_.partitions;
       if (!arguments_.power_switch.empty()) prepare_for_a_cut(life, dice);
-      is_last = now_ms() >= ends_at;
+      is_last = now_ms() >= ends_at || is_cancelled != 0;
       life.is_killed = life.is_killed && !is_last;
       if (!lives_and_ends(life, follows_kill) || !are_directories_sound()) {
         std::cout << "FAILED in life " << lives_ + 1 << " (" << describe(life)
@@ -178,7 +185,7 @@ class Run {
 
   void report() const {
     const Counts sum = total();
-    std::cout << "  ok: " << lives_ << " lives, " << kills_
+    std::cout << "seed " << shape_.seed << " is ok: " << lives_ << " lives, " << kills_
               << (arguments_.power_switch.empty() ? " kills, " : " power cuts, ") << sum.writes
               << " keys written, " << sum.reads << " read, " << sum.snapshots << " snapshots, "
               << sum.past_reads << " lists of the past, " << sum.events << " events, "
@@ -191,9 +198,10 @@ class Run {
   std::uint64_t lives_ = 0, kills_ = 0;
 };
 
-int run_seeds(const Arguments& arguments) {
+int run_seeds(const Arguments& arguments, std::uint64_t first, std::uint64_t stride) {
   const std::int64_t ends_at = now_ms() + static_cast<std::int64_t>(arguments.seconds) * 1000;
-  for (std::uint64_t seed = arguments.seed; seed == arguments.seed || now_ms() < ends_at; ++seed) {
+  for (std::uint64_t seed = first; seed == first || (now_ms() < ends_at && is_cancelled == 0);
+       seed += stride) {
     RunShape shape = draw_run(seed, arguments.nodes);
     if (arguments.run_seconds != 0) shape.length = std::chrono::seconds{arguments.run_seconds};
     std::cout << "seed " << seed << ": " << describe(shape) << std::endl;
@@ -202,12 +210,29 @@ int run_seeds(const Arguments& arguments) {
   return 0;
 }
 
+/// Runs the seeds with small data, which mostly wait, beside those with large data. A replay is one
+/// run, and a power cut would hit both processes, so those cases have only one process.
+int run_side_by_side(const Arguments& arguments) {
+  if (arguments.seconds <= 1 || !arguments.power_switch.empty())
+    return run_seeds(arguments, arguments.seed, 1);
+  (void)std::signal(SIGUSR1, [](int) { is_cancelled = 1; });
+  const pid_t parent = ::getpid(), child = ::fork();
+  require(child >= 0, "there is no second process");
+  if (child == 0) ::prctl(PR_SET_PDEATHSIG, SIGKILL);
+  const int result = run_seeds(arguments, arguments.seed + (child == 0 ? 1 : 0), 2);
+  if (result != 0) ::kill(child == 0 ? parent : child, SIGUSR1);
+  int status = 0;
+  if (child != 0) ::waitpid(child, &status, 0);
+  if (status != 0) std::cout << "FAILED: a run of the second process, see above\n";
+  return status != 0 ? 1 : result;
+}
+
 }  // namespace
 }  // namespace cairn::stress
 
 int main(int argc, char** argv) try {
   const auto arguments = cairn::stress::parse({argv + 1, argv + argc});
-  if (arguments) return cairn::stress::run_seeds(*arguments);
+  if (arguments) return cairn::stress::run_side_by_side(*arguments);
   std::cerr << cairn::stress::kUsage;
   return 2;
 } catch (const std::exception& thrown) {

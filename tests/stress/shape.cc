@@ -49,7 +49,7 @@ RunShape draw_run(std::uint64_t seed, std::size_t nodes) {
   run.writers = dice.between(1, 4);
   run.key_bytes_max = dice.among<std::size_t>({9, 40, 400, 2000, 4096});
   run.value_bytes_max = dice.among<std::size_t>({16, 200, 3000, 3000, 20'000});
-  const bool is_large = !dice.one_in(3);
+  const bool is_large = run.is_large();
   const std::uint64_t bytes = is_large ? dice.between(20, 80) * kMiB / run.nodes : 256 * kKiB;
   const std::uint64_t item_bytes = (run.key_bytes_max + run.value_bytes_max) / 2 + 70;
   run.keys = std::clamp<std::size_t>(bytes / item_bytes / run.writers, 64, 100'000);
@@ -75,6 +75,12 @@ LifeShape draw_life(const RunShape& run, Dice& dice) {
   if (dice.one_in(4))
     life.slow_thread =
         dice.among({"-log", "-ldb", "-apply", "-read", "-scrub", "-compact", "-loop"});
+  life.hold_max = milliseconds{dice.among({0, 50, 50, 100})};
+  // Most lives with small data are very short, so that a run has many starts and stops.
+  if (!run.is_large() && !dice.one_in(4)) {
+    life.writes_max = dice.of_any_size(1, 30);
+    if (life.hold_max != milliseconds{}) life.delay_one_in = 0;
+  }
   return life;
 }
 
@@ -92,8 +98,9 @@ std::string describe(const LifeShape& life) {
   text << life.length.count() << " ms, " << (life.is_killed ? "killed" : "closed")
        << ", segments of " << options.segment_bytes << ", threshold "
        << options.value_file_threshold << ", history " << options.history.count()
-       << " ms, delays at 1 in " << life.delay_one_in << ", slow thread '" << life.slow_thread
-       << "'" << (options.storage == kv::Storage::kDurable ? "" : ", synced in the background");
+       << " ms, delays at 1 in " << life.delay_one_in << ", holds of " << life.hold_max.count()
+       << " ms, slow thread '" << life.slow_thread << "'"
+       << (options.storage == kv::Storage::kDurable ? "" : ", synced in the background");
   return text.str();
 }
 

@@ -44,6 +44,8 @@ struct RunShape {
   std::size_t key_bytes_max = 0, value_bytes_max = 0;
   std::uint32_t partitions = 1, feature_level = 0;
   milliseconds length{0}, life_max{0};
+
+  [[nodiscard]] bool is_large() const { return seed % 2 == 1; }
 };
 
 /// A life begins when a process opens the directories, and ends with that process.
@@ -60,6 +62,7 @@ struct LifeShape {
   std::uint64_t delay_us_max = 1;
   std::uint64_t work_percent = 0;  // of its last pause, for which a thread then works undisturbed
   std::string slow_thread;         // the end of the name of the thread that also pauses for seconds
+  milliseconds hold_max{0};        // how long a thread is held, or gives way; 0: never
 };
 
 /// If `nodes` is 0, the seed decides that too.

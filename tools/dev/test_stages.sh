@@ -26,7 +26,7 @@ packages_of() {
     upgrade | newest-*) echo git ;;
     power-cuts) echo e2fsprogs xfsprogs btrfs-progs ;;
     debian-13) echo git debootstrap ;;
-    planted-bugs | stretched-bugs | toy-request | tsan-build) echo ninja-build ;;
+    planted-bugs | stretched-bugs | stress-bugs | toy-request | tsan-build) echo ninja-build ;;
     aarch64) echo ninja-build g++-12-aarch64-linux-gnu qemu-user-static ;;
     portable) echo ninja-build strace ;;
     cross-compile) echo ninja-build ;;
@@ -246,6 +246,18 @@ catch_planted_bugs() {
     python3 -B tests/sim/shrink_test.py build/mutants/bin/kvsim
 }
 stretched_bugs() { catch_planted_bugs 300; }
+stress_bugs() { stress_finds split-key-not-repaired && stress_finds spare-name-reused; }
+# stress_finds BUG: with that bug planted, fresh seeds must report a fault within ten minutes.
+stress_finds() {
+  local scratch said
+  python3 tests/sim/plant.py --jobs "$jobs" --only "$1" --target kvstress || return
+  scratch=$(mktemp -d) || return
+  said=$(CAIRN_BUG=$1 TMPDIR=$scratch timeout 600 \
+    build/mutants/tree/build/release/bin/kvstress --seconds 600 2>&1)
+  rm -rf "$scratch"
+  echo "$said"
+  [[ $said == *WRONG:* ]]
+}
 toy_request() { python3 -B tests/hacking/toy_request.py --jobs "$jobs"; }
 # The build compiles several sources at once, which hides a missing include.
 alone() {
