@@ -43,6 +43,9 @@ function(cairn_add_test name)
   if(NOT T_TIMEOUT)
     set(T_TIMEOUT 600)  # It only ends a hang. A slow disk makes real stores many times slower.
   endif()
+  if(CAIRN_SANITIZE OR CMAKE_CROSSCOMPILING)
+    math(EXPR T_TIMEOUT "${T_TIMEOUT} * 6")
+  endif()
   cairn_is_in_second_tier(${name} second)
   if(second AND NOT T_LABELS MATCHES "^(full|foreign|etcd-)")
     list(APPEND T_LABELS checks)
@@ -141,12 +144,6 @@ function(cairn_test name)
     add_dependencies(first_tier ${name})
   endif()
 
-  if(CAIRN_SANITIZE OR CMAKE_CROSSCOMPILING)
-    if(NOT T_TIMEOUT)
-      set(T_TIMEOUT 600)
-    endif()
-    math(EXPR T_TIMEOUT "${T_TIMEOUT} * 6")
-  endif()
   # One process runs all cases, because starting hundreds of processes costs more than they do.
   cairn_add_test(${name} ${command} LABELS ${T_LABELS} TIMEOUT ${T_TIMEOUT}
                  ENVIRONMENT ${T_ENVIRONMENT} PROPERTIES ${T_PROPERTIES})

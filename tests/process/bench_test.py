@@ -49,9 +49,9 @@ class BenchTest(unittest.TestCase):
             "--cluster", "3", "--workload", "mixed", "--keys", "300", "--clients", "16",
             "--duration", "11s", "--warmup", "0", "--check", "linearizable", "--verify",
             "--chaos", "kill-leader@1s:1500ms,cut@5s:1500ms,stall@8s:1s",
-            "--slo", "gap<4s,rate>50,linearizable,verified")
+            "--slo", f"gap<{4 * PATIENCE:g}s,rate>{50 / PATIENCE:g},linearizable,verified")
         self.assertTrue(all(clause["met"] for clause in report["slo"]), report["slo"])
-        self.assertGreater(report["check"]["operations"], 500)
+        self.assertGreater(report["check"]["operations"], 500 / PATIENCE)
         self.assertEqual(report["verify"], {"keys": 300, "lost": 0, "unreadable": 0,
                                             "one_key_in": 1})
         harm = [mark["text"].split(" ", 2)[2] for mark in report["marks"]
@@ -82,11 +82,13 @@ class BenchTest(unittest.TestCase):
         self.assertGreater(report["check"]["operations"], 0)
 
     def test_transfers_span_partitions_unless_they_are_tagged(self):
-        with Cluster(1, ["--partitions", "8"]) as cluster:
+        patient = ["--timeout", f"{10 * PATIENCE:.0f}s"]
+        with Cluster(1, ["--partitions", "8", "--timeout", f"{5 * PATIENCE:.0f}s"]) as cluster:
             node, = cluster.nodes
             for flags in (["--tagged"], []):
                 self.bench("--endpoints", f"http://{node.host}:{node.http_port}", "--workload",
-                           "txn", "--keys", "100", "--ops", "100", "--warmup", "0", *flags)
+                           "txn", "--keys", "100", "--ops", "100", "--warmup", "0", *patient,
+                           *flags)
                 self.assertEqual(node.metric("cairn_txn_coordinated_total") == 0, bool(flags))
 
     def test_it_stays_below_its_prefix_and_cleans_up_only_its_own_keys(self):

@@ -55,6 +55,9 @@ int main(int argc, char** argv) {
   const std::string prefix = argv[1];
   cairn::kv::ClientOptions options;
   options.sessions = std::string(argv[3]) == "sessions";
+#ifdef __SANITIZE_THREAD__
+  options.timeout *= 4;  // An election can take longer than the default there.
+#endif
   auto client = cairn::kv::Client::connect(split(argv[2]), options);
   if (!client) {
     std::fprintf(stderr, "error: %s\n", client.error().message().c_str());

@@ -42,13 +42,17 @@ def wait_until(condition, seconds, what, slack=SLACK):
     limit = seconds * slack * PATIENCE
     deadline = time.monotonic() + limit
     while True:
-        late = time.monotonic() > deadline
+        began = time.monotonic()
+        late = began > deadline
         result = condition()
         if result:
             return result
         if late:
             raise AssertionError(f"not within {limit:.0f} s: {what}")
-        time.sleep(0.01)  # between two looks
+        # Under ThreadSanitizer a request for the metrics takes so long that polling starves a node.
+        is_slow = os.environ.get("CAIRN_SANITIZE") == "thread"
+        rest = min(3 * (time.monotonic() - began), 2) if is_slow else 0
+        time.sleep(0.01 + rest)  # between two looks
 
 
 def memory_directory():

@@ -9,7 +9,7 @@ import threading
 import unittest
 from urllib.parse import quote
 
-from cluster import Cluster, wait_until
+from cluster import PATIENCE, Cluster, wait_until
 from events import Watch
 
 FUTURE = 2**53 - 1
@@ -22,7 +22,8 @@ class Contract:
     @classmethod
     def setUpClass(cls):
         cls.cluster = Cluster(3, ["--watch-heartbeat", "200ms", "--slow-request", "1ms",
-                                  "--history", "10m", *cls.flags]).__enter__()
+                                  "--history", "10m", "--timeout", f"{5 * PATIENCE:.0f}s",
+                                  *cls.flags]).__enter__()
         cls.addClassCleanup(cls.cluster.__exit__, None, None, None)
         cls.turns = itertools.cycle(cls.cluster.nodes)
         cls.background = concurrent.futures.ThreadPoolExecutor(4)

@@ -67,7 +67,7 @@ class DiskFull(unittest.TestCase):
     def check_all(self, node, written):
         for key, value in written.items():
             answer = node.get(key)
-            self.assertEqual(answer.status, 200, key)
+            self.assertEqual(answer.status, 200, (key, answer.body[:300]))
             self.assertEqual(answer.json()["value"], value, key)
 
     def refused(self, answer):

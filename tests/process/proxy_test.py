@@ -10,7 +10,7 @@ import subprocess
 import unittest
 from urllib.parse import quote
 
-from cluster import Answer, Cluster, free_ports, wait_until
+from cluster import PATIENCE, Answer, Cluster, free_ports, wait_until
 from events import Watch
 
 PAGE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "docs",
@@ -63,7 +63,7 @@ class Proxy:
 
     def ask(self, method, target, body=None, headers=None, chunked=False):
         """One request, with the target as it is: nothing is made neat on the way."""
-        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=20)
+        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=20 * PATIENCE)
         try:
             connection.request(method, target, body, {"Host": NAME, **(headers or {})},
                                encode_chunked=chunked)
@@ -88,7 +88,8 @@ class Behind:
     def setUp(self):
         if not shutil.which(self.program):
             self.skipTest(f"SKIPPED: {self.program} is not installed")
-        self.cluster = Cluster(3, ["--allow-host", NAME]).__enter__()
+        flags = ["--allow-host", NAME, "--timeout", f"{5 * PATIENCE:.0f}s"]
+        self.cluster = Cluster(3, flags).__enter__()
         self.addCleanup(self.cluster.__exit__, None, None, None)
         self.proxy = Proxy(self.cluster, self.language, self.file_name, self.command)
         self.proxy.__enter__()

@@ -11,7 +11,7 @@ import unittest
 from contextlib import suppress
 
 from certificates import FOLDER, make, make_bad_ones, make_good_ones, path, run, trusting
-from cluster import Answer, Cluster, Node, free_ports, wait_until
+from cluster import PATIENCE, Answer, Cluster, Node, free_ports, wait_until
 from stalls import stalled_handshakes
 
 
@@ -84,7 +84,7 @@ def put_by_http(port, *more):
 def put_natively(port, *more, wait=True):
     return run("kvbench", "--endpoints", f"cairn://127.0.0.1:{port}", "--ca", path("ours/ca.pem"),
                *more, "--keys", "1", "--ops", "1", "--clients", "1", "--warmup", "0s",
-               "--timeout", "10s" if wait else "300ms")
+               "--timeout", f"{10 * PATIENCE:.0f}s" if wait else "300ms")
 
 
 class Tls(unittest.TestCase):
