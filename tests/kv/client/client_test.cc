@@ -210,9 +210,12 @@ TEST_F(ClientTest, Batch_IsAppliedTogether_AndScanReadsOn) {
   EXPECT_EQ(last->items[0].value, "");
 }
 
+/// Under ThreadSanitizer, thousands of calls at once take longer than the default timeout.
+constexpr std::chrono::seconds kTimeForThousands{60};
+
 TEST_F(ClientTest, Pipelined_ManyUnderWay_EachHasItsOwnAnswer) {
   start(3, [](Options& o) { o.partitions = 3; });
-  Client client = connect();
+  Client client = connect(endpoints(), {.timeout = kTimeForThousands});
   constexpr int kCalls = 5'000;
   std::latch all(kCalls);
   std::atomic<int> wrong = 0;
@@ -269,7 +272,7 @@ TEST_F(ClientTest, EventualReads_RoundRobin_UseEveryReplica) {
 
 TEST_F(ClientTest, LeaderStops_ClientGoesOn_AndNothingAcknowledgedIsLost) {
   start(3, [](Options& o) { o.partitions = 2; });
-  Client client = connect();
+  Client client = connect(endpoints(), {.timeout = kTimeForThousands});
   put(client, "before", "1");
   const std::uint64_t stopped = leader();
   std::set<int> acknowledged;
