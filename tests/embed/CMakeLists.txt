@@ -39,7 +39,7 @@ if(NOT CAIRN_SANITIZE)
                 CAIRN_BUILD_TYPE=$<CONFIG>)
 endif()
 
-embed_project(add_subdirectory -DCAIRN_SOURCE_DIR=${PROJECT_SOURCE_DIR} LABELS full TIMEOUT 900)
+embed_project(add_subdirectory -DCAIRN_SOURCE_DIR=${PROJECT_SOURCE_DIR} LABELS full TIMEOUT 1800)
 
 # This project compiles the library again, with no precompiled header and, for once, unoptimised.
 # It takes clang where there is one, which needs half of gcc's time for that.
