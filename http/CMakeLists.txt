@@ -1,5 +1,5 @@
 # Apart from the rest, so that etcd's messages need nothing of the store.
-cairn_library(http_text text/json_reader.cc text/json_text.cc text/times.cc)
+cairn_library(http_text INTERNAL text/json_reader.cc text/json_text.cc text/times.cc)
 
 cairn_library(http
   wire/beast_head.cc
