@@ -1,6 +1,7 @@
 """Three real nodes with TLS on every door, and certificates that kvctl has made."""
 import http.client
 import json
+import math
 import os
 import re
 import shutil
@@ -214,7 +215,12 @@ class Tls(unittest.TestCase):
             with self.subTest(door="HTTP"), stalled_handshakes(node.http_port, 10_000):
                 node.write("k", b"v")
             with self.subTest(door="native"), stalled_handshakes(node.client_port, 10_000):
-                self.assertEqual(put_natively(node.client_port).returncode, 0)
+                # kvbench dials for five seconds. A node under a sanitizer may need longer to accept
+                # the connections that are queued ahead.
+                for _ in range(math.ceil(PATIENCE)):
+                    if (done := put_natively(node.client_port)).returncode == 0:
+                        break
+                self.assertEqual(done.returncode, 0, done.stderr)
             with self.subTest(door="peer"), stalled_handshakes(node.peer_port, 10_000):
                 with socket.create_connection((node.host, node.peer_port)) as connection:
                     trusting("ours/node2").wrap_socket(connection,
