@@ -4,8 +4,7 @@
 usage: clang_syntax.py BUILD_DIR JOBS [--all]
 
 gcc builds Cairn, several sources at once; whoever embeds it may use clang, and a missing include
-shows only where a source is read by itself. With --all the tests are read too, and no header
-is precompiled.
+shows only where a source is read by itself. With --all the tests are read too.
 """
 
 import concurrent.futures
@@ -87,13 +86,12 @@ def count_refused(files: Files, chosen: dict[str, str], includes: Includes, jobs
 
 def main() -> int:
     root = pathlib.Path.cwd()
-    everything = "--all" in sys.argv[3:]
-    files = files_of(root, root / sys.argv[1], everything)
+    files = files_of(root, root / sys.argv[1], with_tests="--all" in sys.argv[3:])
     if not any(file.endswith(".cc") for file in files):
         print("error: compile_commands.json names no source of ours", file=sys.stderr)
         return 1
     includes = Includes(root, search_path(files))
-    chosen = {} if everything else choose(includes, files)
+    chosen = choose(includes, files)
     for header, flags in covered_headers(includes, files, chosen).items():
         files.setdefault(header, flags)
         if usable := includes.asked_for(header) & set(chosen.values()):
