@@ -1,6 +1,7 @@
 // A program backs up, verifies and restores its store without kvctl.
 #include "cairn/kv/restore.h"
 
+#include <algorithm>
 #include <fstream>
 #include <iterator>
 #include <map>
