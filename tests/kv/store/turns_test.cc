@@ -226,10 +226,15 @@ TEST_P(Turns, Writes_WorkOnAStackOf64KiB) {
       EXPECT_TRUE(store.remove("a"));
     }
   };
+#ifdef __SANITIZE_ADDRESS__
+  constexpr std::size_t kStack = 256u << 10;  // AddressSanitizer pads each local variable.
+#else
+  constexpr std::size_t kStack = 64u << 10;
+#endif
   pthread_attr_t small;
   ASSERT_EQ(::pthread_attr_init(&small), 0);
-  ASSERT_EQ(
-      ::pthread_attr_setstacksize(&small, std::max<std::size_t>(64u << 10, PTHREAD_STACK_MIN)), 0);
+  ASSERT_EQ(::pthread_attr_setstacksize(&small, std::max<std::size_t>(kStack, PTHREAD_STACK_MIN)),
+            0);
   const auto run = [](void* function) -> void* {
     (*static_cast<std::function<void()>*>(function))();
     return nullptr;
