@@ -10,6 +10,7 @@ import os
 import shutil
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 
 RUNS = [("small", "11"), ("small", "12"), ("swarm", "13"), ("disk", "14"), ("z4-snapshots", "15")]
 # With several programs these too, in the first world: what a kind of fault or a size could let out.
@@ -35,18 +36,25 @@ def last_line(program, profile, seed, variables, fixed_layout):
     return done.stdout.strip().splitlines()[-1] if done.stdout.strip() else done.stderr
 
 
+def last_lines(programs, profile, seed, worlds):
+    """Maps each last line to the programs and worlds that printed it."""
+    seen = {}
+    for program in programs:
+        for fixed, variables in worlds:
+            line = last_line(program, profile, seed, variables, fixed)
+            seen.setdefault(line, []).append(f"{program} in world {fixed}")
+    return seen
+
+
 def main():
     programs = sys.argv[1:]
     wrong = 0
     runs = [(*run, list(enumerate(WORLDS))) for run in RUNS]
     if len(programs) > 1:
         runs = [(*run, [(0, WORLDS[0])]) for run in RUNS + MORE]
-    for profile, seed, worlds in runs:
-        seen = {}
-        for program in programs:
-            for fixed, variables in worlds:
-                line = last_line(program, profile, seed, variables, fixed)
-                seen.setdefault(line, []).append(f"{program} in world {fixed}")
+    with ThreadPoolExecutor(os.cpu_count()) as pool:
+        results = list(pool.map(lambda run: last_lines(programs, *run), runs))
+    for (profile, _, _), seen in zip(runs, results):
         print(profile, *sorted(seen))
         if len(seen) != 1:
             print(*(f"    {line}: {', '.join(where)}" for line, where in seen.items()), sep="\n")
