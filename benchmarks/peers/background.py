@@ -5,7 +5,7 @@ import time
 import loads
 from machine import Failed
 from result import NO_PEER
-from servers import wait_for
+from servers import Cairn, wait_for
 
 SHARE = 0.4  # of what this machine can do: puts on schedule, so that a pause is seen
 LOG_KEPT = 100_000  # entries after which the log is cut for certain
@@ -56,6 +56,10 @@ def catch_up(bench):
             """(leader, follower that is down)"""
             leader = cluster.leader()
             behind = leader % cluster.nodes + 1
+            # The leader keeps its log for a follower that falls silent while it catches up, so
+            # such a follower would need no snapshot.
+            await_applied(cluster, behind, cluster.metric(leader, "cairn_applied_index"))
+            time.sleep(1)  # for the leader to notice
             cluster.kill(behind)
             bench.load(cluster, LOG_KEPT, "--value-size", size)
             bench.wait_quiet()
@@ -88,6 +92,14 @@ def snapshots_installed(cluster, node):
     return sum(cluster.metric(node, "cairn_snapshots_installed_total").values())
 
 
+def await_applied(cluster: Cairn, node: int, goal: dict[str, float]) -> None:
+    """Waits until the node has applied each group's log up to its index in `goal`."""
+    def caught_up() -> bool:
+        now = cluster.metric(node, "cairn_applied_index")
+        return all(now.get(group, 0) >= index for group, index in goal.items())
+    wait_for(caught_up, 120, "the follower has caught up")
+
+
 def back_under_load(cluster, leader, behind):
     """Seconds until the node has what was there at its start; puts a second meanwhile."""
     def applied():
@@ -102,11 +114,7 @@ def back_under_load(cluster, leader, behind):
         began, first = time.monotonic(), applied()
         goal = cluster.metric(leader, "cairn_applied_index")
         cluster.start_one(behind)
-
-        def caught_up():
-            now = cluster.metric(behind, "cairn_applied_index")
-            return all(now.get(group, 0) >= index for group, index in goal.items())
-        wait_for(caught_up, 120, "the follower has caught up")
+        await_applied(cluster, behind, goal)
         ended, last = time.monotonic(), applied()
     finally:
         load.terminate()
