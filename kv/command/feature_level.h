@@ -22,6 +22,7 @@ inline constexpr FeatureLevel kFifthLevel = 5;
 inline constexpr FeatureLevel kSixthLevel = 6;
 inline constexpr FeatureLevel kSeventhLevel = 7;
 inline constexpr FeatureLevel kEighthLevel = 8;
+inline constexpr FeatureLevel kNinthLevel = 9;
 
 /// A node may compress its tables and its event log.
 inline constexpr FeatureLevel kCompressionLevel = kFifthLevel;
@@ -75,6 +76,6 @@ inline constexpr FeatureLevel kKeepTtlLevel = kEighthLevel;
 inline constexpr FeatureLevel kLongLeasesLevel = kEighthLevel;
 
 /// The highest level that this build can apply.
-inline constexpr FeatureLevel kNewestLevel = kEighthLevel;
+inline constexpr FeatureLevel kNewestLevel = kNinthLevel;
 
 }  // namespace cairn::kv

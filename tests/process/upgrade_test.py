@@ -12,7 +12,7 @@ from events import Watch
 from old_release import FIFTH, FIRST, FOURTH, SECOND, THIRD, MixedCluster, fill_tables, old_kvd
 
 HOLD = ("--feature-level", "1")
-NEWEST = 8
+NEWEST = 9
 
 
 def newer_write(node, key="present", tags="*", name="first"):
