@@ -1,4 +1,4 @@
-# What the build needs; docs/dependencies.md says what each is for.
+# What the build needs; docs/building.md says what each is for.
 
 if(NOT LINUX AND NOT APPLE)
   message(FATAL_ERROR "Cairn is for Linux, and can be compiled for macOS")

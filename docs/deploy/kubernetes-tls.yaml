@@ -1,4 +1,4 @@
-# Turns TLS on in the StatefulSet of kubernetes.yaml. docs/behind-a-proxy.md shows how to make the
+# Turns TLS on in the StatefulSet of kubernetes.yaml. docs/deploying.md shows how to make the
 # Secret cairn-tls.
 # kubectl patch statefulset cairn --patch-file docs/deploy/kubernetes-tls.yaml
 spec:

@@ -57,7 +57,7 @@ def patched(base: Any, patch: Any) -> Any:
 
 def documented(heading: str, word: str) -> str:
     """The first block of commands below that heading which has the word."""
-    with open(os.path.join(DEPLOY, "..", "behind-a-proxy.md"), encoding="utf-8") as page:
+    with open(os.path.join(DEPLOY, "..", "deploying.md"), encoding="utf-8") as page:
         below = page.read().split(f"# {heading}\n")[1]
     return str(next(block for block in re.findall(r"```sh\n(.*?)```", below, re.S)
                     if word in block))

@@ -112,7 +112,7 @@ class ToArrow(WithNodes):
 
     def test_the_example_of_the_page_runs(self):
         self.begin()
-        [example] = [block.text for block in pages.blocks_of("docs/analytics.md")
+        [example] = [block.text for block in pages.blocks_of("docs/pipelines.md")
                      if block.language == "python"]
         with contextlib.redirect_stdout(io.StringIO()) as printed:
             exec(example.replace("http://localhost:8001", self.endpoints), {})

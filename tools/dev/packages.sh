@@ -1,5 +1,5 @@
 # The system packages that building and testing need, and how to install those that are missing.
-# Packages go by their Debian names. docs/dependencies.md says what each one is for.
+# Packages go by their Debian names. docs/building.md says what each one is for.
 
 build_packages=(
   g++ cmake ninja-build make pkg-config libboost-dev libboost-json-dev

@@ -1,4 +1,4 @@
-"""Serves SQL over prefixes of Cairn, with DataFusion and Arrow Flight. See docs/analytics.md."""
+"""Serves SQL over prefixes of Cairn, with DataFusion and Arrow Flight. See docs/pipelines.md."""
 
 import argparse
 import json
