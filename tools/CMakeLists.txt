@@ -135,8 +135,8 @@ cairn_library(transfer
   transfer/shell_words.cc)
 target_link_libraries(cairn_transfer PUBLIC cairn::tools PRIVATE cairn::kv_placement)
 
-# These sources have batches of their own. tools/test may install the libraries of the etcd API after
-# the quickstart, and then compiles no others again.
+# These sources have batches of their own, so that installing the libraries of the etcd API later
+# compiles no others again.
 if(CAIRN_HAS_ETCD)
   cairn_library(grpc grpc/connection.cc)
   target_link_libraries(cairn_grpc PUBLIC cairn::tools cairn::etcd_wire PRIVATE CairnNghttp2::nghttp2)

@@ -109,6 +109,14 @@ class Toolchain(unittest.TestCase):
         self.programs(dnf=f'case "$*" in *mold*) false;; *) {INSTALL};; esac', rpm="false")
         self.assertIn("dnf install -y ccache\n", self.installed())
 
+    def test_the_libraries_of_the_etcd_api_are_installed_if_they_can_be(self):
+        self.programs(rpm="false", dnf="false", cmake=f"""{FOUND}
+            grep -qs protozero installed || echo The etcd API is left out""")
+        self.assertEqual(self.installed(), "")
+        self.programs(dnf=INSTALL)
+        self.assertEqual(self.installed(), "dnf install -y libnghttp2-devel protozero-devel\n")
+        self.assertNotIn("left out", (self.dir / "build/configure.log").read_text())
+
     def test_make_serves_where_there_is_no_ninja(self):
         self.programs(dnf=INSTALL, rpm="false")
         self.installed()

@@ -8,7 +8,7 @@ build_packages=(
 )
 # These make the build or kvd faster. A system that lacks one does without it.
 optional_packages=(ccache mold libjemalloc-dev)
-# The programs speak etcd's API only with these. tools/test installs them, and the quickstart does not.
+# The programs speak etcd's API only with these.
 etcd_packages=(libnghttp2-dev libprotozero-dev)
 test_packages=(libgtest-dev libgmock-dev python3 python3-jsonschema)
 # PACKAGE:PROGRAM. Installing these packages would start servers, so they are only unpacked.
@@ -173,8 +173,6 @@ install_packages() {
   echo "error: $packages_problem" >&2
   return 1
 }
-
-install_etcd_packages() { install_packages "${etcd_packages[@]}"; }
 
 install_optional_packages() {
   local package

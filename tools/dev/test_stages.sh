@@ -34,22 +34,10 @@ packages_of() {
   esac
 }
 
-lacks_etcd_libraries() { grep -q 'The etcd API is left out' build/configure.log; }
-
-# A system that cannot have the libraries of the etcd API is tested without that API. Nothing is
-# installed beside a toolchain from conda-forge.
-provide_etcd_libraries() {
-  lacks_etcd_libraries || return 0
-  if [ ! -e build/conda/.complete ] && install_etcd_packages; then
-    configure_release -DCAIRN_TESTS=ON || return
-  fi
-  if lacks_etcd_libraries; then echo "going on without the etcd API"; fi
-}
-
 # provide_packages STAGES...
 provide_packages() {
   local name more
-  provide_toolchain ON && provide_etcd_libraries || return
+  provide_toolchain ON || return
   # The build tree remembers these options, so a later run without --quick compiles nothing again.
   if ${quick:?}; then
     configure_release -DCAIRN_FOLDER_BATCHES=ON -DCAIRN_SEPARATE_TESTS=ON || return

@@ -63,15 +63,17 @@ configure_release() {
   return 2
 }
 
-# provide_toolchain ON|OFF: leaves build/release configured, with or without the tests.
-provide_toolchain() {
+# provide_required ON|OFF: provides what no build can do without.
+provide_required() {
   local tests=-DCAIRN_TESTS=$1 packages=("${build_packages[@]}") status
   if [ "$1" = ON ]; then packages+=("${test_packages[@]}"); fi
   enter_conda
   if [ -z "${CAIRN_TOOLCHAIN-}" ] || [ -e "$conda_prefix/.complete" ]; then
     configure_release "$tests"
     status=$?
-    if [ $status -eq 0 ]; then echo "everything is there; nothing was installed"; fi
+    if [ $status -eq 0 ] && ! lacks_etcd_libraries; then
+      echo "everything is there; nothing was installed"
+    fi
     if [ $status -ne 1 ]; then return $status; fi
   fi
   if [ -n "${CAIRN_TOOLCHAIN-}" ] || [ -e "$conda_prefix/.complete" ]; then
@@ -93,4 +95,19 @@ provide_toolchain() {
   if make_conda_environment && enter_conda && configure_release --fresh "$tests"; then return; fi
   echo "error: the environment from conda-forge could not be made or used; see above and $configure_log" >&2
   return 1
+}
+
+lacks_etcd_libraries() { grep -q 'The etcd API is left out' "$configure_log"; }
+
+# provide_toolchain ON|OFF: leaves build/release configured, with or without the tests. A system
+# that cannot have the libraries of the etcd API does without that API.
+provide_toolchain() {
+  provide_required "$1" || return
+  lacks_etcd_libraries || return 0
+  if [ ! -e "$conda_prefix/.complete" ] && try_packages "${etcd_packages[@]}"; then
+    configure_release "-DCAIRN_TESTS=$1" || return
+  fi
+  if lacks_etcd_libraries; then
+    echo "going on without the etcd API, which needs ${etcd_packages[*]}"
+  fi
 }
