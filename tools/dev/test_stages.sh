@@ -25,6 +25,7 @@ packages_of() {
     long | alone) echo git clang ;;
     upgrade | newest-*) echo git ;;
     power-cuts) echo e2fsprogs xfsprogs btrfs-progs ;;
+    off-site) echo iproute2 e2fsprogs fscrypt ;;
     debian-13) echo git debootstrap ;;
     planted-bugs | stretched-bugs | stress-bugs | toy-request | tsan-build) echo ninja-build ;;
     aarch64) echo ninja-build g++-12-aarch64-linux-gnu qemu-user-static ;;
@@ -205,6 +206,10 @@ transfer() { python3 -B benchmarks/transfer.py | show; }
 pipelines() {
   conda_program >/dev/null || { skip "neither micromamba, mamba nor conda is on the PATH"; return; }
   tools/pipelines/install && run_tests release -L pipelines
+}
+off_site() {
+  conda_program >/dev/null || { skip "neither micromamba, mamba nor conda is on the PATH"; return; }
+  conda_packages "$PWD/build/s3" minio-server rclone && python3 -B tests/docs/off_site_test.py
 }
 coredns() { run_etcd_clients coredns; }
 patroni() { run_etcd_clients patroni; }
