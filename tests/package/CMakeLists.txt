@@ -5,13 +5,19 @@ if(CAIRN_SANITIZE OR NOT CAIRN_INSTALL)
 endif()
 
 set(options LABELS package TIMEOUT 900)
-cairn_add_test(package_make ${CMAKE_CPACK_COMMAND} --config ${PROJECT_BINARY_DIR}/CPackConfig.cmake
-               ${options} PROPERTIES FIXTURES_SETUP packages)
-cairn_python_test(package_supervisors supervisors_test.py ${PROJECT_SOURCE_DIR} ${options})
-
-function(package_test name folder)
-  cairn_python_test(package_${name} ${name}_test.py ${PROJECT_BINARY_DIR}/packages
-                    ${PROJECT_SOURCE_DIR}/${folder} ${options} PROPERTIES FIXTURES_REQUIRED packages)
+set(packages ${PROJECT_BINARY_DIR}/packages)
+function(package_test name)
+  cairn_python_test(package_${name} ${name}_test.py ${packages} ${ARGN} ${options}
+                    PROPERTIES FIXTURES_REQUIRED packages)
 endfunction()
-package_test(install tests/embed/find_package)
-package_test(containers docs/deploy)
+
+if(CAIRN_HAS_ETCD)
+  set(make ${PROJECT_SOURCE_DIR}/tools/release --build ${PROJECT_BINARY_DIR} ${packages})
+  package_test(tarball $<TARGET_FILE:kvd>)
+else()
+  set(make ${CMAKE_CPACK_COMMAND} --config ${PROJECT_BINARY_DIR}/CPackConfig.cmake)
+endif()
+cairn_add_test(package_make ${make} ${options} PROPERTIES FIXTURES_SETUP packages)
+cairn_python_test(package_supervisors supervisors_test.py ${PROJECT_SOURCE_DIR} ${options})
+package_test(install ${PROJECT_SOURCE_DIR}/tests/embed/find_package)
+package_test(containers)

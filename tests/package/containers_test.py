@@ -13,9 +13,10 @@ import sys
 import unittest
 from typing import Any, Sequence
 
+from manifests import DEPLOY, documented, environment_of, patched, read_yaml
 from root import TIME_SCALE, Root, enter_own_namespaces, wait_until
 
-PACKAGES, DEPLOY = "", ""
+PACKAGES = ""
 
 
 class Image:
@@ -34,33 +35,6 @@ class Image:
         self.user, self.place = known["USER"], known["WORKDIR"]
         self.entry: list[str] = json.loads(known["ENTRYPOINT"])
         self.health: list[str] = json.loads(known["HEALTHCHECK"].split(" CMD ", 1)[1])
-
-
-def read_yaml(name: str) -> list[dict[str, Any]]:
-    read = "import json, sys, yaml; print(json.dumps(list(yaml.safe_load_all(sys.stdin))))"
-    with open(os.path.join(DEPLOY, name), encoding="utf-8") as manifest:
-        parsed = subprocess.run(["/usr/bin/python3", "-c", read], stdin=manifest, check=True,
-                                capture_output=True).stdout
-    return list(json.loads(parsed))
-
-
-def patched(base: Any, patch: Any) -> Any:
-    """A strategic merge, as far as the patch needs it: null removes, and lists merge by name."""
-    if isinstance(base, dict) and isinstance(patch, dict):
-        both = base | {key: patched(base.get(key), value) for key, value in patch.items()}
-        return {key: value for key, value in both.items() if value is not None}
-    if isinstance(base, list) and isinstance(base[0], dict):
-        return list(patched(*({item["name"]: item for item in side}
-                              for side in (base, patch))).values())
-    return patch
-
-
-def documented(heading: str, word: str) -> str:
-    """The first block of commands below that heading which has the word."""
-    with open(os.path.join(DEPLOY, "..", "deploying.md"), encoding="utf-8") as page:
-        below = page.read().split(f"# {heading}\n")[1]
-    return str(next(block for block in re.findall(r"```sh\n(.*?)```", below, re.S)
-                    if word in block))
 
 
 def ask(address: str, port: int, path: str, host: str = "") -> tuple[int, str]:
@@ -86,14 +60,8 @@ class Pod:
         self.name = f"{stateful_set['metadata']['name']}-{ordinal}"
         self.address = f"192.0.2.{ordinal + 1}"
         self.root = root
-        fields = {"metadata.name": self.name, "metadata.namespace": "default"}
         self.environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"}
-        for variable in self.container["env"]:
-            value = variable.get("value")
-            if value is None:
-                value = fields[variable["valueFrom"]["fieldRef"]["fieldPath"]]
-            self.environment[variable["name"]] = re.sub(
-                r"\$\((\w+)\)", lambda name: self.environment[name[1]], value)
+        self.environment |= environment_of(self.container, self.name)
         self.host = f"{self.name}.{stateful_set['spec']['serviceName']}.default.svc.cluster.local"
         self.volume = "/volumes/" + self.name
         # Like a pod's sandbox, this process does nothing but hold the network.
@@ -259,5 +227,5 @@ class Containers(unittest.TestCase):
 
 if __name__ == "__main__":
     enter_own_namespaces()
-    PACKAGES, DEPLOY = sys.argv[1:3]
+    PACKAGES = sys.argv[1]
     unittest.main(argv=sys.argv[:1], verbosity=2)

@@ -6,7 +6,7 @@ import re
 LIBRARIES = ("raft", "wal", "net", "kv", "http")
 FOLDERS = LIBRARIES + ("tools", "tests", "benchmarks")
 SUFFIXES = (".h", ".cc", ".py", ".sh", ".capnp")
-SCRIPTS = ("tools/quickstart", "tools/test", ".ci/run")
+SCRIPTS = ("tools/quickstart", "tools/release", "tools/test", ".ci/run")
 
 _TOKEN = re.compile(
     r"""//[^\n]*|/\*.*?\*/|R"(\w*)\(.*?\)\1"|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])'""", re.S

@@ -1,0 +1,19 @@
+# A tag such as v0.7.0 makes a draft of a release, which the owner then publishes.
+name: release
+on:
+  push:
+    tags: ["v*"]
+permissions:
+  contents: write
+jobs:
+  release:
+    runs-on: ubuntu-latest
+    container: debian:12
+    steps:
+      - run: apt-get update && apt-get upgrade -y && apt-get install -y ca-certificates gh
+      - uses: actions/checkout@v4
+      - run: tools/release --publish "$GITHUB_REF_NAME" dist
+      - run: gh release create "$GITHUB_REF_NAME" dist/* --draft --notes "See CHANGELOG.md."
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
