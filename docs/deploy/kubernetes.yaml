@@ -129,6 +129,9 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /var/lib/cairn}
+            - {name: tmp, mountPath: /tmp}   # for large imports and exports by kvctl
+      volumes:
+        - {name: tmp, emptyDir: {}}
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -25,6 +25,10 @@ packages_of() {
     long | alone) echo git clang ;;
     upgrade | newest-*) echo git ;;
     power-cuts) echo e2fsprogs xfsprogs btrfs-progs ;;
+    containers)
+      echo podman podman-compose crun netavark aardvark-dns catatonit iptables iproute2
+      echo debootstrap dpkg-dev python3-yaml
+      ;;
     off-site) echo iproute2 e2fsprogs fscrypt ;;
     debian-13) echo git debootstrap ;;
     planted-bugs | stretched-bugs | stress-bugs | toy-request | tsan-build) echo ninja-build ;;
@@ -210,6 +214,15 @@ pipelines() {
 off_site() {
   conda_program >/dev/null || { skip "neither micromamba, mamba nor conda is on the PATH"; return; }
   conda_packages "$PWD/build/s3" minio-server rclone && python3 -B tests/docs/off_site_test.py
+}
+containers() {
+  if [ "$(id -u)" -ne 0 ]; then skip "namespaces of its own need root"; return; fi
+  compile release cairn_manuals && tests/containers/run build/release
+}
+workflow() {
+  conda_program >/dev/null || { skip "neither micromamba, mamba nor conda is on the PATH"; return; }
+  conda_packages "$PWD/build/actionlint" actionlint &&
+    build/actionlint/bin/actionlint .github/workflows/*.yml
 }
 coredns() { run_etcd_clients coredns; }
 patroni() { run_etcd_clients patroni; }
