@@ -249,6 +249,15 @@ class Tables(Reading):
         for wrong in (("--format", "env", "--key-column", "a"), ("--quoting", "sql")):
             self.kvctl("import", *wrong, status=2)
 
+    def test_numbers_within_the_width_are_positions_and_others_are_titles(self):
+        first_two = ("--key-column", "1", "--value-column", "2")
+        self.assertEqual(self.read("1,Ann,2\n2,Bob,7\n", *first_two), {"1": "Ann", "2": "Bob"})
+        self.assertIn("1 and 2 are taken as positions", self.said)
+        self.assertEqual(self.read("tea,40,7\ncup,1,2\n", *first_two), {"tea": "40", "cup": "1"})
+        self.assertNotIn("taken as positions", self.said)
+        self.assertEqual(self.read("2024,1\nx,a\n", "--key-column", "1", "--value-column", "2024"),
+                         {"a": "x"})
+
     def test_the_rule_below_a_header_is_no_key(self):
         for given in ("key,value\n---,-----\na,1\n", "| key | value |\n|---|:--|\n| a | 1 |\n",
                       " key | value\n-----+------\n a   | 1\n"):

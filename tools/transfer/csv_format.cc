@@ -86,19 +86,22 @@ std::string titles_of(const CsvRow& row, const std::vector<std::size_t>& but = {
   return titles;
 }
 
-/// The flags name no header, so both must be numbers.
-CsvLayout layout_by_numbers(const CsvSample& sample) {
+/// Reads the flags as positions, if both are numbers within the table's width.
+std::optional<CsvLayout> layout_by_numbers(const CsvSample& sample, SourceReport& report) {
   const CsvOptions& options = sample.options;
-  CsvLayout layout = widest_layout(sample);
-  const CsvRow first = std::exchange(layout.header, {});
   const std::uint64_t key = parse_number(options.key_column).value_or(0);
   const std::uint64_t value = parse_number(options.value_column).value_or(0);
-  if (std::min(key, value) == 0 || std::max(key, value) > first.cells.size())
-    throw BadInput("no header has the columns " +
-                   in_quotes(options.key_column.empty() ? "key" : options.key_column) + " and " +
-                   in_quotes(options.value_column.empty() ? "value" : options.value_column) +
-                   "; choose two of these with " + kAdviceOnColumns + ": " + titles_of(first));
-  return {layout.separator, {}, key - 1, value - 1, first.cells.size()};
+  if (std::min(key, value) == 0) return std::nullopt;
+  const CsvLayout widest = widest_layout(sample);
+  const std::size_t width = widest.header.cells.size();
+  if (std::max(key, value) > width) return std::nullopt;
+  const CsvRow first = sample.rows(widest.separator).front();
+  report.warnings.emplace_back("the columns are chosen by number, so the first row is stored too");
+  if (first.column(options.key_column) && first.column(options.value_column))
+    report.warnings.push_back(options.key_column + " and " + options.value_column +
+                              " are taken as positions, although the first row has such cells; if "
+                              "they are its titles, rename them");
+  return CsvLayout{widest.separator, {}, key - 1, value - 1, width};
 }
 
 /// Takes the separator that gives each row two columns, or else the first row.
@@ -123,16 +126,22 @@ CsvLayout layout_by_shape(const CsvSample& sample) {
   return {sample.separators[0]};
 }
 
-CsvLayout layout_of(CsvSample sample, bool has_tabs, SourceReport& report) {
+CsvLayout layout_of(const CsvSample& sample, bool has_tabs, SourceReport& report) {
+  const CsvOptions& options = sample.options;
+  const CsvSample without_header{sample.bytes, has_tabs ? "\t" : sample.separators, options};
+  if (auto numbered = layout_by_numbers(without_header, report)) return std::move(*numbered);
   if (auto named = layout_by_header(sample)) return std::move(*named);
-  if (has_tabs) sample.separators = "\t";
-  const bool is_chosen = !sample.options.key_column.empty() || !sample.options.value_column.empty();
+  if (!options.key_column.empty() || !options.value_column.empty())
+    throw BadInput("no header has the columns " +
+                   in_quotes(options.key_column.empty() ? "key" : options.key_column) + " and " +
+                   in_quotes(options.value_column.empty() ? "value" : options.value_column) +
+                   "; choose two of these with " + kAdviceOnColumns + ": " +
+                   titles_of(widest_layout(without_header).header));
   report.warnings.push_back(
-      is_chosen ? "the columns are chosen by number, so the first row is stored too"
-                : std::string("no header names the columns key and value, so the first row is "
-                              "stored too; name other titles with ") +
-                      kAdviceOnColumns);
-  return is_chosen ? layout_by_numbers(sample) : layout_by_shape(sample);
+      std::string("no header names the columns key and value, so the first row is stored too; "
+                  "name other titles with ") +
+      kAdviceOnColumns);
+  return layout_by_shape(without_header);
 }
 
 /// Reads the line with which Excel is told the separator.
