@@ -75,7 +75,7 @@ class Cases:
     def check_mistake(self, mistake: wrong_solutions.Wrong) -> None:
         if mistake.name in ("bad-pointer", "exits"):  # The grader outlives these, and goes on.
             status, said = self.run_here("./wrong", wrong=mistake.name)
-            self.assertIn("0 of 6 parts passed", said)
+            self.assertIn("0 of 7 parts passed", said)
         else:
             status, said = self.run_here("./wrong", mistake.part, "--until-broken",
                                          "--seeds", "1..100", wrong=mistake.name)

@@ -52,6 +52,8 @@ REGISTER = [
            "send(from, StoreReply{store.operation});"),
     before("counts-replies-not-nodes", "split", "LINEARIZABLE", "operation.replied.insert(from);",
            "if (operation.replied.contains(from)) from = -(int)operation.replied.size();"),
+    Wrong("reuses-operation-ids", "late-replies", "LINEARIZABLE", "{boot(), ++last_}",
+          "{WRONG ? 0 : boot(), ++last_}"),
 ]
 
 ELECTION = [

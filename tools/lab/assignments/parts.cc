@@ -104,6 +104,19 @@ Overrides half_written() {
   return overrides;
 }
 
+/// Node 1 restarts just after it has sent the first round of a read, and is asked for another read.
+/// The replies to the first read, which may be of another key, arrive before those to the second.
+Overrides late_replies() {
+  Overrides overrides = scripted(3, "kill 1 at 1005ms for 1ms", 900);
+  overrides.clients = 4;  // The first and the last are at node 1.
+  overrides.keys = 2;
+  overrides.script = {{1, milliseconds{400}, true},
+                      {2, milliseconds{700}, true},
+                      {0, milliseconds{1000}, false},
+                      {3, milliseconds{1008}, false}};
+  return overrides;
+}
+
 /// The disks stall before each blackout, so a write that is confirmed before it is saved gets lost.
 /// With a new key for each write, no later write hides that.
 Overrides power_cuts() {
@@ -161,6 +174,8 @@ std::vector<Protocol> register_parts(Protocol base) {
             {&kDurability});
   parts.add("split", "Two nodes are split from three, and messages are duplicated",
             contended(scripted(5, "duplicate at 0, split 1+2 at 600ms", 800)));
+  parts.add("late-replies", "A node restarts, and then gets replies to its earlier life",
+            late_replies());
   return parts.with_everything();
 }
 
