@@ -4,7 +4,14 @@ import platform
 import re
 import socket
 import subprocess
+import sys
 import time
+
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../tools/demos"))
+
+from variables import drop_deployment_variables  # noqa: E402
+
+drop_deployment_variables()  # All comparisons and process tests import this module.
 
 
 class Failed(Exception):

@@ -10,6 +10,12 @@ import tempfile
 import time
 from typing import Callable, Sequence
 
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../tools/demos"))
+
+from variables import drop_deployment_variables  # noqa: E402
+
+drop_deployment_variables()
+
 TIME_SCALE = float(os.environ.get("CAIRN_PATIENCE", "1"))
 
 

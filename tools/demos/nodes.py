@@ -14,6 +14,10 @@ import time
 from collections.abc import Callable, Iterator
 from typing import TypeVar
 
+from variables import drop_deployment_variables
+
+drop_deployment_variables()
+
 BIN = pathlib.Path(os.environ.get("CAIRN_BIN", "build/release/bin"))
 TIMEOUT_SECONDS = 60
 
