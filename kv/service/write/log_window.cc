@@ -19,12 +19,12 @@ std::uint64_t LogWindow::bytes_ahead_of(raft::GroupId group) const {
   return bytes;
 }
 
-bool LogWindow::has_room(raft::GroupId group, Time now) const {
+bool LogWindow::has_room(raft::GroupId group, Time now, std::uint64_t bytes_max) const {
   const auto own = groups_.find(group);
   // Admit an idle group's write now and then, to probe whether it commits faster than the others.
   if (own == groups_.end() && now - last_proposed_at_ >= kTarget / 2) return true;
   const bool is_overdue = own != groups_.end() && now - own->second.writes.front().at > target();
-  return bytes_ahead_of(group) < (is_overdue ? kBytesMin : window_);
+  return bytes_ahead_of(group) < (is_overdue ? kBytesMin : std::min(window_, bytes_max));
 }
 
 void LogWindow::proposed(raft::GroupId group, raft::Index index, std::uint64_t bytes, Time now) {

@@ -25,7 +25,9 @@ class LogWindow {
 
   /// Sets the network round trip, which is added to the target latency because it is not queueing.
   void set_round_trip(Time round_trip) { round_trip_ = round_trip; }
-  [[nodiscard]] bool has_room(raft::GroupId group, Time now) const;
+  /// `bytes_max` narrows the window of a node that has little memory.
+  [[nodiscard]] bool has_room(raft::GroupId group, Time now,
+                              std::uint64_t bytes_max = kBytesMax) const;
   void proposed(raft::GroupId group, raft::Index index, std::uint64_t bytes, Time now);
   void committed(raft::GroupId group, raft::Index index, Time now);
   /// Drops the writes of a group that will not commit them here.

@@ -122,6 +122,11 @@ Error write_more_slowly(const std::string& why) {
   return overloaded(why + ": write more slowly").because(ErrorReason::kMergeBacklog);
 }
 
+/// With little memory, this bounds both the uncommitted writes and a burst that waits behind them.
+std::uint64_t memory_for_writes(const Options& options) {
+  return std::max<std::uint64_t>(options.memory_bytes / 8, 4u << 20);
+}
+
 }  // namespace
 
 double WritePacer::share_of(const WriteLimit& limit) const {
@@ -169,7 +174,7 @@ const char* WritePacer::obstacle_to(const Replica& leader, WriteCost cost, raft:
   if (LogWindow::is_negligible(cost.bytes, index - leader.commit())) return nullptr;
   const Micros now = runtime_.now();
   log_.committed(leader.group(), leader.commit(), now);
-  if (log_.has_room(leader.group(), now)) return nullptr;
+  if (log_.has_room(leader.group(), now, memory_for_writes(runtime_.options()))) return nullptr;
   return kLogIsSlow;
 }
 
@@ -218,9 +223,10 @@ void WritePacer::hold(raft::GroupId group, WriteCost cost, Wait wait, Micros dea
   const Micros now = runtime_.now();
   Queue& queue = queues_[group];
   const bool for_rate = queue.obstacle == nullptr;
-  const auto bytes_max = std::clamp<std::uint64_t>(runtime_.options().memory_bytes / 4,
-                                                   kPacedBytesMin, kPacedBytesMax) +
-                         (for_rate ? 0 : kPacedBurstBytes);
+  const std::uint64_t memory = runtime_.options().memory_bytes;
+  const std::uint64_t bytes_max =
+      std::clamp(memory / 4, kPacedBytesMin, kPacedBytesMax) +
+      (for_rate ? 0 : std::min(memory_for_writes(runtime_.options()), kPacedBurstBytes));
   if (wait != Wait::kEvenIfFull && (size_ >= kPacedWritesMax || bytes_ >= bytes_max)) {
     ++refused_;
     refused_at_ = now;

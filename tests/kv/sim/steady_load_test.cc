@@ -185,11 +185,21 @@ TEST(SteadyLoadTest, UploadsThatOutrunTheLog_AreRefused_AndRenewalsGoOn) {
 }
 
 TEST(SteadyLoadTest, BurstOfUploadsOnASoundDisk_IsNotRefused_AndHardlyWaits) {
-  SteadyLoad story(Story::newest(1, 1));
+  SteadyLoad story(
+      Story::newest(1, 1, [](Options& o) { o.memory_bytes = Options().memory_bytes; }));
   std::vector<CallPtr<PutResult>> calls(30);
   for (auto& call : calls) call = story.world.put(1, "key", std::string(1'000'000, 'v'));
   story.world.run_for(milliseconds{100});
   for (const auto& call : calls) EXPECT_TRUE(call->ok());
+}
+
+TEST(SteadyLoadTest, BurstOfUploads_IsHeldOnlyAsFarAsASmallMemoryAllows) {
+  SteadyLoad story(Story::newest(1, 1, [](Options& o) { o.memory_bytes = 32u << 20; }));
+  std::vector<CallPtr<PutResult>> calls(30);
+  for (auto& call : calls) call = story.world.put(1, "key", std::string(1'000'000, 'v'));
+  story.world.run_for(seconds{2});
+  EXPECT_TRUE(calls[15]->ok());
+  EXPECT_FALSE(calls.back()->ok());
 }
 
 /// Fills the window and commits it, again and again. Returns the bytes of the last round.
