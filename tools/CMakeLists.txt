@@ -40,7 +40,8 @@ target_link_libraries(cairn_tools PUBLIC cairn::net_tls cairn::http_text Boost::
 cairn_library(server
   kvd/kvd.cc kvd/log.cc kvd/options.cc kvd/admin_token.cc kvd/flags.cc kvd/live_settings.cc
   kvd/backup_files.cc kvd/backup_schedule.cc kvd/etcd.cc kvd/etcd_hints.cc
-  kvd/otlp_exporter.cc kvd/otlp_json.cc kvd/otlp_options.cc kvd/events.cc kvd/start_checks.cc)
+  kvd/otlp_exporter.cc kvd/otlp_json.cc kvd/otlp_options.cc kvd/events.cc kvd/start_checks.cc
+  kvd/data_directory.cc kvd/setting_warnings.cc)
 target_link_libraries(cairn_server PUBLIC cairn::tools cairn::http cairn::kv
                       PRIVATE cairn::etcd_server cairn::http_text cairn::kv_offline)
 cairn_program(kvd LIBS cairn_heap cairn::server SOURCES kvd/start.cc)

@@ -12,9 +12,9 @@ from cluster import BIN, Cluster, wait_until
 from events import Watch
 
 
-def kvd(*flags):
+def kvd(*flags, **variables):
     return subprocess.run([os.path.join(BIN, "kvd"), *flags], capture_output=True, text=True,
-                          timeout=60)
+                          timeout=60, env=os.environ | variables)
 
 
 def must(cluster, *words, node=None):
@@ -58,6 +58,56 @@ class Files(unittest.TestCase):
         node.kill(signal.SIGHUP)
         await_line(node, last_words, seen)
         return node.log_text()[seen:]
+
+    def test_a_variable_that_overrides_a_file_is_named_with_it(self):
+        self.site.write_text('backup_dir = "b"\nbackup_ship = "send --password one"\n')
+        said = kvd(*self.flags, "--check-config", CAIRN_TIMEOUT="9s",
+                   CAIRN_BACKUP_SHIP="send --password two").stderr
+        self.assertIn(f'CAIRN_TIMEOUT = "9s" overrides {self.base}:1: timeout = "7s"', said)
+        self.assertIn("CAIRN_BACKUP_SHIP overrides", said)
+        self.assertNotIn("password", said)
+        self.assertEqual(kvd(*self.flags, "--check-config", CAIRN_TIMEOUT="7000ms").stderr, "")
+
+    def test_the_fallback_directory_gives_way_to_a_file_unless_it_holds_a_store(self):
+        def check(fallback, wanted, *flags, warns=False, **variables):
+            ran = kvd("--print-config", *flags, CAIRN_FALLBACK_DATA_DIR=fallback, **variables)
+            self.assertIn(f'data_dir = "{wanted}"', ran.stdout)
+            self.assertEqual("holds a store" in ran.stderr, warns, ran.stderr)
+        self.site.write_text('data_dir = "mounted"\n')
+        empty = str(self.site.parent)
+        check(empty, empty)
+        check(empty, "mounted", *self.flags)
+        with Cluster(1) as cluster:
+            used = cluster.nodes[0].data_dir
+            check(used, used, *self.flags, warns=True)
+            check(used, "flag", *self.flags, "--data-dir", "flag")
+            check(used, "variable", *self.flags, CAIRN_DATA_DIR="variable")
+
+    def test_a_setting_without_its_switch_is_warned_of(self):
+        for setting, switch in (("--client-idle-timeout=1m", "--client=127.0.0.1:7001"),
+                                ("--trace-sample=5%", "--otlp-endpoint=http://127.0.0.1:4318"),
+                                ("--audit-skip-reads", "--audit-log=-"),
+                                ("--history-bytes-max=16MiB", "--history=1h")):
+            self.assertRegex(kvd("--check-config", setting).stderr,
+                             f"{setting.split('=')[0]} has no effect .*{switch.split('=')[0]}")
+            self.assertEqual(kvd("--check-config", setting, switch).stderr, "")
+        self.site.write_text(kvd("--print-config", "--memory", "32MiB").stdout)
+        self.assertEqual(kvd(*self.flags, "--check-config").stderr, "")
+
+    def test_a_setting_takes_effect_or_the_log_names_what_in_the_cluster_prevents_it(self):
+        with Cluster(1, flags=["--history-bytes-max", "16MiB", "--user-leases-max", "5",
+                               "--timeout", "7s"]) as cluster:
+            node = cluster.nodes[0]
+            await_line(node, "--user-leases-max has no effect until access control is on")
+            self.assertEqual(node.ask("PUT", "/v1/history", '{"serves_etcd":true}').status, 200)
+            wait_until(lambda: int(node.ask("GET", "/v1/history").json()["bytes_max"]) == 16 << 20,
+                       5, "the history of etcd mode has the limit")
+            self.assertEqual(node.ask("PUT", "/v1/history", '{"bytes_max":33554432}').status, 200)
+            change(node, timeout="9s")
+            node.stop()
+            cluster.start()
+            await_line(node, "--history-bytes-max has no effect, because another value was set")
+            await_line(node, "--timeout has no effect: the cluster's value holds")
 
     def test_without_create_if_missing_only_a_node_that_has_data_starts(self):
         self.site.write_text("create_if_missing = false\n")

@@ -48,6 +48,15 @@ TEST_F(ControlGroupTest, UnitOfSystemd_ItsOwnLimitCounts) {
   EXPECT_EQ(port::memory_limit(root_), 256 * kMiB);
 }
 
+TEST_F(ControlGroupTest, LimitBelowTheLeastMemory_IsWarnedOf) {
+  write("/proc/self/mountinfo", kVersion2);
+  write("/proc/self/cgroup", "0::/pod");
+  write("/sys/fs/cgroup/pod/memory.max", std::to_string(128 * kMiB));
+  EXPECT_EQ(low_memory_warning(root_), std::nullopt);
+  write("/sys/fs/cgroup/pod/memory.max", std::to_string(96 * kMiB));
+  EXPECT_TRUE(low_memory_warning(root_).value_or("").ends_with("at least 128MiB"));
+}
+
 TEST_F(ControlGroupTest, Cores_AreTheWholeOnesOfTheLeastQuota) {
   write("/proc/self/mountinfo", kVersion2);
   write("/proc/self/cgroup", "0::/pod/container");

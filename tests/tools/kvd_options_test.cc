@@ -21,6 +21,16 @@ class KvdOptionsTest : public testing::Test {
   KvdOptions options_;
 };
 
+TEST_F(KvdOptionsTest, SmallMemory_LowersTheBuffersThatWereNotSet) {
+  ASSERT_EQ(read({"--memory", "32MiB", "--client", "127.0.0.1:7001"}), "");
+  EXPECT_EQ(options_.http.buffer_bytes_max, 32u << 20);
+  EXPECT_EQ(options_.store.client_limits.bytes_max, 32u << 20);
+  ASSERT_EQ(
+      read({"--memory", "32MiB", "--client", "127.0.0.1:7001", "--client-bytes-max", "128MiB"}),
+      "");
+  EXPECT_EQ(options_.store.client_limits.bytes_max, 128u << 20);
+}
+
 TEST_F(KvdOptionsTest, Nothing_OneNodeWithTheContractsDefaults) {
   ASSERT_EQ(read({}), "");
   const kv::Options defaults;

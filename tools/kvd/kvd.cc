@@ -14,11 +14,11 @@
 #include <utility>
 
 #include "cairn/kv/store.h"
-#include "kv/command/count_text.h"
 #include "kv/command/open_ports.h"
 #include "kv/host/store_loop.h"
 #include "tools/kvd/admin_token.h"
 #include "tools/kvd/backup_schedule.h"
+#include "tools/kvd/data_directory.h"
 #include "tools/kvd/etcd.h"
 #include "tools/kvd/etcd_hints.h"
 #include "tools/kvd/events.h"
@@ -26,12 +26,14 @@
 #include "tools/kvd/live_settings.h"
 #include "tools/kvd/log.h"
 #include "tools/kvd/otlp_exporter.h"
+#include "tools/kvd/setting_warnings.h"
 #include "tools/kvd/start_checks.h"
 #include "tools/lib/output/console.h"
 #include "tools/lib/output/secrets.h"
 #include "tools/lib/process/service_manager.h"
 #include "tools/lib/settings/environment.h"
 #include "tools/lib/settings/setting_values.h"
+#include "wal/port/heap_policy.h"
 #include "wal/port/system.h"
 
 namespace cairn::tools {
@@ -42,6 +44,8 @@ constexpr std::chrono::milliseconds kHttpStopTimeout{1500};
 constexpr int kReadyPollMs = 10;
 constexpr int kObstaclePollMs = 500;
 constexpr std::chrono::seconds kObstacleReminder{30};
+/// Below this --memory, the freed pages that an allocator keeps would outweigh the caches.
+constexpr std::uint64_t kSmallMemory = 64u << 20;
 
 enum Exit { kClean = 0, kCannotGoOn = 1, kBadConfiguration = 2 };
 
@@ -96,17 +100,6 @@ void grow_descriptor_table(std::size_t file_limit) {
   if (const int copy = fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, highest); copy >= 0) close(copy);
 }
 
-// A flag that was read when the cluster was made is not passed over in silence.
-void look_at_replicas(const kv::Store& store, std::uint32_t asked, const Log& log) {
-  const std::uint32_t wanted = store.cluster().replicas;
-  if (asked == 0 || wanted == 0 || asked == wanted) return;
-  const std::string number = std::to_string(asked);
-  log.write({kv::LogLine::Level::kWarning,
-             "--replicas " + number + " changes nothing: this cluster keeps " +
-                 kv::count_text(wanted, "replica") + " of each partition; kvctl replicas " +
-                 number + " changes that"});
-}
-
 /// Returns false while --admin-token-to has to wait for the cluster, and if it fails for good.
 bool hand_out_admin_token(Events& events, kv::Store& store, const std::string& file,
                           const Log& log) {
@@ -152,7 +145,8 @@ int fail_to_start(const kv::Error& error, const kv::Options& options) {
     return fail(kCannotGoOn, error.message() +
                                  "; stop the process that listens there, or choose another port "
                                  "with --http, --peer, --client or --etcd");
-  if (error.code != kv::Errc::kConfiguration) return fail(kCannotGoOn, error.message());
+  if (error.code != kv::Errc::kConfiguration)
+    return fail(kCannotGoOn, error.message() + advice_on_owner(options.data_dir));
   const auto obstacle = find_start_obstacle(options);
   const bool may_pass = obstacle && obstacle->kind == StartObstacle::Kind::kMayPass;
   return fail(may_pass ? kCannotGoOn : kBadConfiguration, error.message());
@@ -204,7 +198,8 @@ Events::Kind serve(Events& events, kv::Store& store, const http::Server& server,
           "ready node=" + std::to_string(store.node_id()) + " http=" + server.address();
       log.say_ready(store.node_id(), what);
       tell_service_manager("READY=1\nSTATUS=" + what);
-      look_at_replicas(store, options.replicas_asked, log);
+      for (std::string& text : warnings_in_cluster(live.own(), store))
+        log.write({kv::LogLine::Level::kWarning, std::move(text)});
     }
   }
 }
@@ -263,7 +258,7 @@ int run(KvdOptions options, const OpenStore& open, Log& log, LiveSettings& live)
   live.save_copy();
   options.drain_time = live.options().drain_time;
   const bool failed = event == Events::Kind::kFailure;
-  if (failed) fail(kCannotGoOn, events.failure());
+  if (failed) fail(kCannotGoOn, events.failure() + advice_on_owner(store->options().data_dir));
   tell_service_manager("STOPPING=1\nSTATUS=" + (failed ? events.failure() : "stopping"));
   events.next_signal_ends_at_once(kCannotGoOn);
   if (event == Events::Kind::kSignal && options.drain_time.count() > 0) {
@@ -301,30 +296,36 @@ int kvd_main(const std::vector<std::string>& arguments, const OpenStore& open) {
   if (settings.on("version")) return printed("kvd " CAIRN_VERSION "\n");
   if (auto wrong = settings.unexpected())
     return fail(kBadConfiguration, with_etcd_hints(*wrong, settings, arguments));
+  const std::optional<std::string> of_fallback = apply_fallback_data_dir(settings);
   KvdOptions options;
   if (auto error = read_valid_options(settings, options)) return fail(kBadConfiguration, *error);
   const auto live = std::make_shared<LiveSettings>(settings, arguments);
   const std::size_t file_limit = port::raise_file_limit();
-  const std::vector<std::string> of_etcd = etcd_warnings(options.store, process_variables());
+  std::vector<std::string> warnings = etcd_warnings(options.store, process_variables());
+  for (std::string& text : setting_warnings(settings)) warnings.push_back(std::move(text));
+  for (const auto& text : {of_fallback, low_memory_warning()})
+    if (text) warnings.push_back(*text);
   if (settings.on("print-config") || settings.on("check-config")) {
-    for (const std::string& text : of_etcd) say("warning: " + text);
+    for (const std::string& text : warnings) say("warning: " + text);
     return printed(settings.on("print-config") ? without_secrets(live->print_config(file_limit))
                                                : "the settings are valid\n");
   }
   options = live->options();
   options.store.config_handler = live;
   if (!options.core_dumps) forbid_core_dumps();
+  if (options.store.memory_bytes < kSmallMemory) port::keep_heap_small();
   grow_descriptor_table(file_limit);  // before the log makes the first thread
   using Level = kv::LogLine::Level;
   Log log(options.log_format, options.log_level);
   log.write({Level::kInfo, "kvd " CAIRN_VERSION ", data directory " +
                                std::filesystem::absolute(options.store.data_dir).string()});
   auto known = settings.variables();
+  known.emplace_back(kFallbackDataDir);
   known.insert(known.end(), {"CAIRN_ENDPOINTS", "CAIRN_TOKEN", "CAIRN_TOKEN_FILE", "CAIRN_CA",
                              "CAIRN_CERT", "CAIRN_CERT_KEY"});  // of the tools
   for (std::string& unread : unread_variables(process_variables(), known, false))
     log.write({Level::kWarning, std::move(unread)});
-  for (const std::string& text : of_etcd) log.write({Level::kWarning, text});
+  for (const std::string& text : warnings) log.write({Level::kWarning, text});
   if (auto fewer = fit_connections(file_limit, options))
     log.write({Level::kWarning, std::move(*fewer)});
   std::signal(SIGCHLD, SIG_DFL);  // If it were ignored, --backup-ship would have no exit status.

@@ -26,8 +26,6 @@ struct KvdOptions {
   http::ServerOptions http;
   OtlpOptions otlp;
   BackupPlan backups;
-  /// Asked for by people; 0: not at all.
-  std::uint32_t replicas_asked = 0;
   LogFormat log_format = LogFormat::kText;
   kv::LogLine::Level log_level = kv::LogLine::Level::kInfo;
   /// After SIGTERM: for a load balancer to see that /readyz says so.
@@ -56,6 +54,10 @@ struct KvdOptions {
 /// A quarter of the memory that this process may use: the machine's, or less by a control group, as
 /// found below `root` (wal/port/limits.h).
 [[nodiscard]] std::uint64_t default_memory(const std::string& root = "");
+/// Warns if that is less than a node needs under load, even with the least --memory.
+[[nodiscard]] std::optional<std::string> low_memory_warning(const std::string& root = "");
+/// Lowers the defaults of the native port's buffers to fit a small --memory.
+[[nodiscard]] Settings with_memory_defaults(Settings settings);
 /// Returns what `--io-threads auto` means for a process that may use so many cores.
 [[nodiscard]] std::size_t io_threads_for(std::uint64_t cores);
 

@@ -5,7 +5,9 @@
 #include <filesystem>
 #include <utility>
 
+#include "tools/kvd/data_directory.h"
 #include "tools/kvd/etcd.h"
+#include "tools/kvd/setting_warnings.h"
 #include "tools/lib/output/secrets.h"
 #include "tools/lib/settings/toml_file.h"
 #include "tools/lib/text/near_name.h"
@@ -58,6 +60,12 @@ LiveSettings::LiveSettings(const Settings& own, std::vector<std::string> argumen
   else
     tell(LineLevel::kWarning, copy.error + "; the cluster will replace it", "setting_refused");
   in_force_ = compose(options_);
+  for (const Row& row : rows_)
+    if (own_.given(row.flag) && !in_force_.equals(row.flag, own_.text(row.flag)))
+      tell(LineLevel::kWarning,
+           own_.where(row.flag) +
+               " has no effect: the cluster's value holds until kvctl config unset " + row.key,
+           "setting_overridden");
 }
 
 KvdOptions LiveSettings::options() const {
@@ -108,7 +116,7 @@ std::optional<std::string> LiveSettings::lay_over(const kv::ConfigValue& value,
 }
 
 Settings LiveSettings::compose(KvdOptions& options) {
-  Settings all = with_etcd_defaults(own_);
+  Settings all = with_memory_defaults(with_etcd_defaults(own_));
   (void)read_valid_options(all, options);  // The node's own were checked when they were read.
   cluster_warnings_.clear();
   for (const kv::ConfigValue& value : cluster_) {
@@ -152,6 +160,7 @@ std::optional<std::string> LiveSettings::read_files(Settings& fresh) const {
       return path + " is no regular file, so it cannot be read again";
   fresh = Settings(fresh.table());
   if (auto wrong = fresh.load(arguments_, Settings::process_environment())) return wrong;
+  (void)apply_fallback_data_dir(fresh);
   KvdOptions options;
   return read_valid_options(fresh, options);
 }
@@ -181,6 +190,8 @@ void LiveSettings::reload() {
            "setting_overridden");
     }
   }
+  for (const std::string& text : setting_warnings(fresh))
+    tell(LineLevel::kWarning, "reload: " + text, "setting_overridden");
   const std::size_t changed = put_into_force("reload");
   tell(LineLevel::kInfo, "reload: done; settings changed: " + std::to_string(changed), "reloaded");
 }

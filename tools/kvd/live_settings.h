@@ -25,6 +25,8 @@ class LiveSettings final : public kv::ConfigHandler {
   LiveSettings(const Settings& own, std::vector<std::string> arguments);
 
   [[nodiscard]] KvdOptions options() const;
+  /// Returns the settings without those of the cluster. Only the thread that reloads may call it.
+  [[nodiscard]] const Settings& own() const { return own_; }
   [[nodiscard]] std::string print_config(std::size_t files_max) const;
   /// Changes take effect from now on, and so do those that have arrived since the start.
   void attach(Log log, Enforce enforce);

@@ -151,6 +151,18 @@ std::string name_flags(const Settings& settings, std::string text) {
   return text;
 }
 
+std::uint64_t usable_memory(const std::string& root) {
+  const auto pages = static_cast<std::uint64_t>(std::max(0l, sysconf(_SC_PHYS_PAGES)));
+  const std::uint64_t memory = pages * static_cast<std::uint64_t>(sysconf(_SC_PAGESIZE));
+  return std::min(memory, port::memory_limit(root).value_or(memory));
+}
+
+/// Returns the most that one port buffers. That always holds the largest batch, which base64 makes
+/// half as large again, in a string that has grown by doubling.
+std::uint64_t buffer_bytes_within(std::uint64_t memory) {
+  return std::max(memory / 2, 4 * kv::option_ranges::kBatchBytesMax.max);
+}
+
 }  // namespace
 
 kv::Error with_flag_names(kv::Error error) {
@@ -207,10 +219,27 @@ Settings with_file_limit(Settings settings, KvdOptions options, std::size_t file
 }
 
 std::uint64_t default_memory(const std::string& root) {
-  const auto pages = static_cast<std::uint64_t>(std::max(0l, sysconf(_SC_PHYS_PAGES)));
-  std::uint64_t memory = pages * static_cast<std::uint64_t>(sysconf(_SC_PAGESIZE));
-  if (auto limit = port::memory_limit(root)) memory = std::min(memory, *limit);
-  return std::max(kv::option_ranges::kMemoryBytes.min, memory / 4);
+  return std::max(kv::option_ranges::kMemoryBytes.min, usable_memory(root) / 4);
+}
+
+std::optional<std::string> low_memory_warning(const std::string& root) {
+  constexpr std::uint64_t kLeast = 4 * kv::option_ranges::kMemoryBytes.min;
+  const std::uint64_t usable = usable_memory(root);
+  if (usable == 0 || usable >= kLeast) return std::nullopt;
+  return "this process may use only " + format_bytes(usable) +
+         " of memory, so it may be killed under load: allow it at least " + format_bytes(kLeast);
+}
+
+Settings with_memory_defaults(Settings settings) {
+  std::uint64_t total = std::max(buffer_bytes_within(settings.number("memory")),
+                                 settings.number("client-frame-bytes-max"));
+  // The port's total must not undercut what a single connection was given.
+  for (const char* flag : {"client-in-flight-bytes-max", "client-unsent-bytes-max"})
+    if (settings.given(flag)) total = std::max(total, settings.number(flag));
+  const char* const flag = "client-bytes-max";
+  if (!settings.text("client").empty() && !settings.given(flag) && total < settings.number(flag))
+    (void)settings.replace(flag, format_bytes(total), "default with this --memory");
+  return settings;
 }
 
 /// Two cores are left to the loop and the storage. The loop cannot keep more than kMost busy.
@@ -265,9 +294,11 @@ std::optional<std::string> read_kvd_options(const Settings& settings, KvdOptions
     if (!net::parse_ip_network(network))
       return settings.where("exempt-addresses") + ": \"" + network +
              "\" is not an IP address, or a network such as 10.0.0.0/8";
-  if (settings.given("replicas")) options.replicas_asked = store.replicas;
+  store.client_limits.bytes_max = with_memory_defaults(settings).number("client-bytes-max");
   http::ServerOptions& server = options.http;
   server.listen = store.http;
+  server.buffer_bytes_max =
+      std::min<std::uint64_t>(server.buffer_bytes_max, buffer_bytes_within(store.memory_bytes));
   server.body_bytes_max = store.value_bytes_max;
   // JSON and base64 make a batch up to half as large again.
   server.txn_body_bytes_max = std::max(store.batch_bytes_max / 2 * 3, server.body_bytes_max);

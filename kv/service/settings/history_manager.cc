@@ -104,17 +104,38 @@ void HistoryManager::before_proposal(Replica& leader, const Command& command) {
 }
 
 /// Proposes this node's history options for the group, once per term. A node without
-/// Options::history proposes nothing, so that it never discards existing history.
+/// Options::history keeps the group's window, so that it never discards existing history.
 void HistoryManager::suggest_settings(Replica& leader) {
-  const HistorySettings wanted{runtime_.options().history, runtime_.options().history_bytes_max};
+  HistorySettings wanted{runtime_.options().history, runtime_.options().history_bytes_max};
   const raft::GroupId group = leader.group();
-  if (wanted.window.count() == 0 || group == kMetadataGroup || !storage_.has_engine()) return;
+  if (wanted == HistorySettings() || group == kMetadataGroup || !storage_.has_engine()) return;
   Duty& duty = duties_[group];
-  if (std::exchange(duty.suggested_in, leader.core().term()) == leader.core().term()) return;
+  if (duty.suggested_in == leader.core().term()) return;
   const GroupMaintenance maintenance = storage_.engine().maintenance(group);
+  if (wanted.window.count() == 0 && leader.serves()) wanted.window = maintenance.history.window;
+  if (wanted.window.count() == 0) return;
+  duty.suggested_in = leader.core().term();
   if (maintenance.history_chosen || (leader.serves() && maintenance.history == wanted)) return;
   propose_ahead(leader, history_command({HistoryCommand::Kind::kSuggest, wanted}),
                 duty.suggested_in);
+}
+
+/// Compares only once, so that an operator who changes the history of a running node is not warned.
+void HistoryManager::warn_of_unused_options(raft::GroupId group) {
+  if (group == kMetadataGroup || !storage_.has_engine() ||
+      std::exchange(has_compared_options_, true))
+    return;
+  const Options& options = runtime_.options();
+  const GroupMaintenance kept = storage_.engine().maintenance(group);
+  if (!kept.history_chosen) return;
+  const auto warn = [this](const std::string& flag) {
+    runtime_.log(LogLine::Level::kWarning,
+                 flag + " has no effect, because another value was set later: see kvctl history");
+  };
+  if (options.history.count() != 0 && options.history != kept.history.window) warn("--history");
+  if (options.history_bytes_max != HistorySettings().bytes_max &&
+      options.history_bytes_max != kept.history.bytes_max)
+    warn("--history-bytes-max");
 }
 
 void HistoryManager::propose_limits(Replica& leader) {
@@ -150,6 +171,7 @@ void HistoryManager::tick() {
   for (const auto& [group, replica] : replicas_) {
     if (!replica->serves()) continue;
     suggest_settings(*replica);
+    warn_of_unused_options(group);
     const Duty& duty = duties_[group];
     if (duty.busy || runtime_.now() < duty.rests_until) continue;
     if (auto task = next_task(*replica)) propose_task(group, std::move(*task));

@@ -50,6 +50,7 @@ class HistoryManager {
   [[nodiscard]] std::chrono::milliseconds revisions_ahead() const;
   void before_proposal(Replica& leader, const Command& command);
   void suggest_settings(Replica& leader);
+  void warn_of_unused_options(raft::GroupId group);
   void propose_limits(Replica& leader);
   /// Proposes the command, and sets `done_in` back to 0 if it does not take effect.
   void propose_ahead(Replica& leader, Command command, raft::Term& done_in);
@@ -64,6 +65,7 @@ class HistoryManager {
   FeatureLevels& levels_;
   ReplicaHost& driver_;
   std::map<raft::GroupId, Duty> duties_;
+  bool has_compared_options_ = false;
 };
 
 }  // namespace cairn::kv

@@ -146,6 +146,7 @@ std::optional<std::string> Settings::load(const std::vector<std::string>& argume
     if (auto error = load_file(path)) return error;
   }
   std::erase(files_, "");
+  file_values_ = values_;
   if (auto error = load_environment(environment)) return error;
   for (auto& [name, value] : flags) {
     if (auto error = set(*find(name), value.text, value.origin)) return error;
@@ -233,6 +234,35 @@ std::optional<std::string> Settings::load_environment(const Environment& environ
     if (auto error = set(setting, std::move(*value), variable)) return error;
   }
   return std::nullopt;
+}
+
+std::vector<std::string> Settings::overridden_by_variables() const {
+  std::vector<std::string> sentences;
+  for (const auto& [name, in_file] : file_values_) {
+    const Setting& setting = *find(name);
+    const Value& winner = value(name);
+    if (in_file.origin.empty() || winner.origin != variable_of(setting) ||
+        equals(name, in_file.text))
+      continue;
+    const auto shown = [&setting](const Value& one) {
+      // A command or a URL may hold a secret.
+      if (setting.kind == Setting::Kind::kText || one.text.find("://") != std::string::npos)
+        return one.origin;
+      return one.origin + " = " + toml_quoted(one.text);
+    };
+    sentences.push_back("the variable " + shown(winner) + " overrides " + shown(in_file) +
+                        "; remove one of them");
+  }
+  return sentences;
+}
+
+bool Settings::equals(std::string_view name, const std::string& other) const {
+  if (text(name) == other) return true;
+  const Setting::Kind kind = find(name)->kind;
+  if (kind == Setting::Kind::kDuration) return parse_duration(other) == duration(name);
+  if (kind == Setting::Kind::kList) return split_list(other) == list(name);
+  return (kind == Setting::Kind::kBytes || kind == Setting::Kind::kNumber) &&
+         parse_bytes(other) == number(name);
 }
 
 const Settings::Value& Settings::value(std::string_view name) const {

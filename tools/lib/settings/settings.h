@@ -63,6 +63,9 @@ class Settings {
   /// Returns the files that load() has read.
   [[nodiscard]] const std::vector<std::string>& files() const { return files_; }
 
+  /// Returns a sentence for each variable that has overridden another value in one of those files.
+  [[nodiscard]] std::vector<std::string> overridden_by_variables() const;
+
   [[nodiscard]] const std::string& text(std::string_view name) const;
   [[nodiscard]] std::vector<std::string> list(std::string_view name) const;
   [[nodiscard]] bool on(std::string_view name) const;
@@ -70,6 +73,8 @@ class Settings {
   [[nodiscard]] std::chrono::milliseconds duration(std::string_view name) const;
   /// Was it set anywhere, or is it the default?
   [[nodiscard]] bool given(std::string_view name) const;
+  /// Says whether the setting has this value, in any spelling: 1s is 1000ms.
+  [[nodiscard]] bool equals(std::string_view name, const std::string& other) const;
   /// For an error found later: where the value came from, as "cairn.toml:3: heartbeat".
   [[nodiscard]] std::string where(std::string_view name) const;
 
@@ -107,6 +112,7 @@ class Settings {
 
   std::vector<Setting> table_;
   std::map<std::string, Value, std::less<>> values_;
+  std::map<std::string, Value, std::less<>> file_values_;  // before variables and flags were read
   std::vector<std::string> positional_;
   std::vector<std::string> files_;
 };

@@ -16,6 +16,8 @@
 #include <sstream>
 #include <string>
 
+#include "wal/port/heap_policy.h"
+
 // This is null unless jemalloc is the program's heap, by linking or by LD_PRELOAD.
 extern "C" [[gnu::weak]] int mallctl(const char* name, void* old_value, std::size_t* old_size,
                                      void* new_value, std::size_t new_size);
@@ -32,6 +34,18 @@ std::uint64_t system_random() noexcept {
 
 void prefer_huge_pages(void* begin, std::size_t bytes) noexcept {
   (void)::madvise(begin, bytes, MADV_HUGEPAGE);
+}
+
+void keep_heap_small() noexcept {
+  if (::mallctl != nullptr) {
+    ssize_t milliseconds = 0;
+    for (const char* name : {"arena.0.dirty_decay_ms", "arenas.dirty_decay_ms"})
+      ::mallctl(name, nullptr, nullptr, &milliseconds, sizeof milliseconds);
+    return;
+  }
+#ifdef __GLIBC__
+  ::mallopt(M_MMAP_THRESHOLD, 256 << 10);
+#endif
 }
 
 void trim_heap() noexcept {

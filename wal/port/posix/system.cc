@@ -14,6 +14,8 @@
 #include <mach/mach.h>
 #endif
 
+#include "wal/port/heap_policy.h"
+
 namespace cairn::port {
 namespace {
 
@@ -31,6 +33,8 @@ std::uint64_t system_random() noexcept {
 }
 
 void prefer_huge_pages(void* /*begin*/, std::size_t /*bytes*/) noexcept {}
+
+void keep_heap_small() noexcept {}
 
 void trim_heap() noexcept {}
 
