@@ -62,6 +62,7 @@ cairn_library(bench_load
   bench/measure/audit.cc
   bench/verdicts/bottleneck.cc
   bench/drivers/call_driver.cc
+  bench/verdicts/capacity_search.cc
   bench/cluster/chaos.cc
   bench/cluster/chaos_plan.cc
   bench/verdicts/check.cc
@@ -162,7 +163,7 @@ cairn_program(kvctl
 cairn_program(kvbench
   LIBS cairn_heap cairn::bench_load cairn::kv
   SOURCES bench/kvbench.cc bench/session.cc bench/session_verdict.cc bench/drivers/native_target.cc
-    bench/drivers/store_target.cc)
+    bench/drivers/store_target.cc bench/session_steps.cc)
 # For tools/bench-peers.
 add_executable(link_relay EXCLUDE_FROM_ALL bench/cluster/link_relay.cc)
 cairn_compile_settings(link_relay)

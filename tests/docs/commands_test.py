@@ -36,8 +36,6 @@ def shell(stage: Stage, script: str) -> str:
         "CAIRN_ENDPOINTS": ",".join(f"http://{n.host}:{n.http_port}" for n in stage.listed)}
     if EIGHT:
         environment["CAIRN_PARTITIONS"] = "8"
-    if "kvbench --cluster" in script:  # It starts its own nodes, and refuses to be given others.
-        del environment["CAIRN_ENDPOINTS"]
     with tempfile.TemporaryFile("w+", encoding="utf-8", errors="replace") as output:
         process = subprocess.Popen(["bash", "-e", "-o", "pipefail", "-c", stage.localise(script)],
                                    cwd=stage.dir, env=environment, stdin=subprocess.DEVNULL,

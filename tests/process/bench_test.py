@@ -4,8 +4,10 @@
 import json
 import os
 import pathlib
+import re
 import signal
 import subprocess
+import sys
 import tempfile
 import unittest
 
@@ -63,6 +65,57 @@ class BenchTest(unittest.TestCase):
         self.assertGreater(report["longest_write_gap"]["ms"], 20)
         self.assertEqual({stage["stage"] for stage in report["stages"]} & {"loop", "log"},
                          {"loop", "log"})
+
+    def test_its_nodes_take_only_tuning_from_the_environment(self):
+        folder = self.folder.name
+        self.environment |= {
+            "CAIRN_CONFIG": f"{folder}/real.toml", "CAIRN_BACKUP_DIR": f"{folder}/backups",
+            "CAIRN_BACKUP_EVERY": "1s", "CAIRN_TOKEN_FILE": f"{folder}/token",
+            "CAIRN_ENDPOINTS": f"embedded:{folder}/real", "CAIRN_VALUE_BYTES_MAX": "100"}
+        report = self.bench("--cluster", "1", "--no-load", "--warmup", "0", "--ops", "5", status=1)
+        self.assertEqual(report["errors_by_code"], {"too_large": 5})
+
+    def test_all_that_start_nodes_drop_the_same_variables(self):
+        root = pathlib.Path(__file__).resolve().parents[2]
+        usage = subprocess.check_output([os.path.join(BIN, "kvd"), "--help"], text=True)
+        kinds = {"CAIRN_" + flag.upper().replace("-", "_"): kind
+                 for flag, kind in re.findall(r"(?m)^  --([a-z0-9-]+) ?(\S*)", usage)}
+
+        def names_said_by(*command):
+            return set(re.findall(r"CAIRN_\w+", subprocess.run(
+                command, env=dict.fromkeys(kinds, "1"), cwd=root / "tools/demos", text=True,
+                stdout=subprocess.PIPE, stderr=subprocess.STDOUT).stdout))
+        kept = set(kinds) - names_said_by(os.path.abspath(KVBENCH), "--cluster", "1", "--ops", "0")
+        self.assertLessEqual({kinds[name].partition("|")[0] for name in kept},
+                             {"", "N", "SIZE", "TIME", "PPM", "FORMAT", "LEVEL"})
+        self.assertEqual(kept, names_said_by(sys.executable, "-Bc",
+                                             "import nodes, os; print(*os.environ)"))
+        script = subprocess.check_output(["grep", "-rhA9", "^drop_deployment_variables() {",
+                                          root / "tools"], text=True).partition("\n}")[0]
+        self.assertEqual(kept, names_said_by("bash", "-c",
+                                             script + "\n}; drop_deployment_variables; env"))
+
+    def test_native_clients_use_the_connections_that_are_asked_for(self):
+        address = f"127.0.0.1:{free_ports(1)[0]}"
+        with Cluster(1, flags=["--client", address]):
+            for flags, count in (((), 1), (("--connections", "5"), 5)):
+                report = self.bench("--endpoints", f"cairn://{address}", "--keys", "100",
+                                    "--warmup", "0", "--ops", "500", *flags)
+                self.assertEqual(report["applied"]["connections"], count)
+
+    @unittest.skipIf(os.environ.get("CAIRN_SANITIZE"), "a sanitizer takes memory of its own")
+    def test_uploads_fit_the_least_memory_and_so_does_the_largest_batch(self):
+        with Cluster(1, flags=["--memory", "32MiB", "--timeout", "1m"]) as cluster:
+            node = cluster.nodes[0]
+            self.bench("--endpoints", f"{node.host}:{node.http_port}", "--no-load", "--warmup", "0",
+                       "--value-size", "1M", "--clients", "48", "--ops", "300",
+                       "--slo", "errors<300")
+            status = pathlib.Path(f"/proc/{node.process.pid}/status").read_text()
+            peak, mapped = map(int, re.findall(r"(?:VmHWM|RssFile):\s*(\d+)", status))
+            self.assertLess(peak - mapped, 128 << 10)
+            puts = [{"put": str(i), "value_base64": "AAAA" * 349_000} for i in range(8)]
+            answer = node.ask("POST", "/v1/txn", json.dumps({"then": puts}), timeout=60)
+            self.assertEqual(answer.status, 200, answer.body)
 
     def test_a_link_has_its_round_trip_and_its_rate(self):
         puts = ("--cluster", "3", "--workload", "put", "--keys", "10", "--no-load", "--warmup", "0")

@@ -95,6 +95,18 @@ def check_on_a_phone(page):
     return [f"at 390 pixels the page is {width} wide, and the charts' text is {height} high"]
 
 
+def check_capacity(kvbench):
+    command = [kvbench, "--cluster", "1", "--node-flags", "--address-requests-per-second 200",
+               "--no-load", "--warmup", "0", "--capacity", "--slo", "p99<5s", "--duration", "1s",
+               "--report"]
+    with browser.Page(command, SIZE) as page:
+        drawing = Drawing(page.drawn())
+    if (re.search(r"(?s)Capacity: [\d,]+ a second.*Limit: .*Latency over", "".join(drawing.text))
+            and drawing.by_chart["ramp", "target"] == 1 and drawing.by_chart["ramp", "step"] > 2):
+        return []
+    return ["the report of --capacity does not lead with its answer and its chart"]
+
+
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("kvbench")
@@ -112,7 +124,7 @@ def main():
                     page.picture(options.picture or page.folder / "light.png") +
                     page.picture(options.dark or page.folder / "dark.png",
                                  "--blink-settings=preferredColorScheme=0") +
-                    check_on_a_phone(page))
+                    check_on_a_phone(page) + check_capacity(options.kvbench))
 
     return browser.exit_status(test)
 

@@ -172,6 +172,7 @@ class KvbenchTest(DoorTest):
         self.assertEqual(status, 1, err)
         self.assertEqual(json.loads(out)["verify"]["lost"], 1)
         self.assertIn("error: 1 acknowledged writes are lost", err)
+        self.assertIn("another writer", err)
 
     def test_check_finds_a_stale_read(self):
         # One key: load, overwrite, and a read of what it held before.
@@ -205,7 +206,7 @@ class KvbenchTest(DoorTest):
         report = self.report("--ramp", "1:3:1/1s", "--slo", "p99<5s,errors=0")
         self.assertEqual([step["offered"] for step in report["ramp"]], [1, 2, 3])
         self.assertEqual((report["knee"], report["knee_found"]), (3, False))
-        self.door.script = ["ok"] * 52 + [(500, "internal", False, "no")]  # in the second step
+        self.door.script = ["ok"] * 52 + [(500, "internal", False, "no")] * 2  # in both tries
         report = self.report("--ramp", "1:3:1/1s", "--slo", "p99<5s,errors=0")
         self.assertEqual((report["knee"], report["knee_found"]), (1, True))
         status, out, _ = run(KVBENCH, "--endpoints", self.door.url, *SMALL[:-2],

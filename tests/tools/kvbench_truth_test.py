@@ -257,10 +257,11 @@ class ForPeople(Bench):
                       ["--fill", "1M", "--keys", "5"], ["--readers", "2"], ["--ops", "k"]):
             self.bench(*wrong, status=2)
 
-    def test_the_help_begins_with_six_flags(self):
+    def test_the_help_begins_with_the_main_flags(self):
         first = run(KVBENCH, "--help")[1].decode().split("\n\n")[2].splitlines()[1:]
         self.assertEqual([line.split()[0] for line in first], [
-            "--endpoints", "--workload", "--clients", "--duration", "--rate", "--report"])
+            "--endpoints", "--workload", "--clients", "--duration", "--rate", "--capacity",
+            "--report"])
 
 
 if __name__ == "__main__":

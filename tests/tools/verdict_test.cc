@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "tools/bench/cluster/chaos_plan.h"
+#include "tools/bench/verdicts/capacity_search.h"
 #include "tools/bench/verdicts/compare.h"
 #include "tools/bench/verdicts/slo.h"
 #include "tools/bench/verdicts/statistics.h"
@@ -99,6 +100,43 @@ TEST(Chaos, Nonsense_Refused) {
     std::vector<ChaosStep> steps;
     EXPECT_NE(parse_chaos(text, steps), std::nullopt) << text;
   }
+}
+
+/// Returns the rate that is confirmed on a server that takes `burst` only for a short step.
+double capacity_found(double burst, double lasting) {
+  CapacitySearch search;
+  double found = 0;
+  int steps = 0;
+  for (auto step = search.next(); step && ++steps < 30; step = search.next()) {
+    const bool held = step->rate <= (step->is_long ? lasting : burst);
+    if (held && step->is_long) found = step->rate;
+    search.record(held);
+  }
+  EXPECT_LT(steps, 30);
+  return found;
+}
+
+TEST(CapacitySearch, EndsJustBelowTheRateThatLasts) {
+  for (const double capacity : {0, 1, 2, 7, 249, 250, 3333, 70'000, 2'500'000}) {
+    EXPECT_NEAR(capacity_found(capacity, capacity), 0.97 * capacity, 0.0301 * capacity);
+    EXPECT_NEAR(capacity_found(3 * capacity + 5, capacity), 0.9 * capacity, 0.1001 * capacity);
+  }
+}
+
+TEST(ClientCount, RisesOnlyIfTheAnswersAreQuickEnough_AndFallsIfConnectionsAreLost) {
+  std::vector<Clause> clauses;
+  ASSERT_EQ(parse_slo("p99<200ms", clauses), std::nullopt);
+  ClientCount count(clauses, 1000);
+  Tally quick, slow;
+  quick.applied = slow.applied = {.clients = 64, .slots = 64};
+  quick.service.record(100'000'000);
+  slow.service.record(300'000'000);
+  EXPECT_EQ(count.after_failure(slow, 2000), std::nullopt);
+  EXPECT_EQ(count.after_failure(quick, 500), std::nullopt);
+  EXPECT_EQ(count.after_failure(quick, 2000), 256u);
+  slow.errors_by_code["connection_lost"] = 1;
+  EXPECT_EQ(count.after_failure(slow, 2000), 64u);
+  EXPECT_EQ(count.after_failure(quick, 2000), std::nullopt);
 }
 
 TEST(Ramp, FromToStepHold) {

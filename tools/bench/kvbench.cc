@@ -7,6 +7,7 @@
 #include <atomic>
 #include <cerrno>
 #include <csignal>
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <system_error>
@@ -18,6 +19,7 @@
 #include "tools/bench/session.h"
 #include "tools/bench/verdicts/compare.h"
 #include "tools/lib/output/console.h"
+#include "tools/lib/settings/environment.h"
 
 namespace cairn::tools::bench {
 namespace {
@@ -160,6 +162,28 @@ int run_session(const Options& options) {
   return interrupts.signal() != 0 ? 128 + interrupts.signal() : status;
 }
 
+/// Keeps a real cluster's variables from the nodes of --cluster, and from kvbench's own settings.
+/// It must run before the first thread starts.
+void drop_deployment_variables() {
+  std::string dropped;
+  for (const std::string& entry : process_variables()) {
+    const std::string name = entry.substr(0, entry.find('='));
+    if (!is_deployment_variable(name)) continue;
+    ::unsetenv(name.c_str());
+    dropped.append(dropped.empty() ? "" : ", ").append(name);
+  }
+  if (!dropped.empty())
+    say("this run starts its own store, and so ignores " + dropped +
+        "; --node-flags gives such settings to the nodes of --cluster");
+}
+
+bool starts_own_store(const std::vector<std::string>& arguments) {
+  Settings flags(bench_settings());
+  const auto no_variables = [](const std::string&) { return std::optional<std::string>(); };
+  return !flags.load(arguments, no_variables) &&
+         (flags.given("cluster") || flags.text("endpoints").starts_with("embedded:"));
+}
+
 int kvbench_main(const std::vector<std::string>& arguments) {
   open_missing_streams();
   if (!arguments.empty() && arguments[0] == "compare") {
@@ -170,6 +194,7 @@ int kvbench_main(const std::vector<std::string>& arguments) {
     if (text.empty()) return fail(kUsage, "completion is for bash or zsh: kvbench completion bash");
     return printed(text);
   }
+  if (starts_own_store(arguments)) drop_deployment_variables();
   Settings settings(bench_settings());
   if (auto error = settings.load(arguments, Settings::process_environment()))
     return fail(kUsage, with_advice_on_words(*error, settings, arguments));

@@ -50,26 +50,6 @@ bool overwrites(const Mix& mix) {
                              [&mix](Kind kind) { return mix.share(kind) > 0; });
 }
 
-std::string outcome_of(const RampStep& step) {
-  const Tally& tally = step.run.tally;
-  if (step.met()) return "p99 " + format_latency(static_cast<double>(tally.latency.quantile(0.99)));
-  std::string failed = step.reached ? "" : "that rate (" + fixed(tally.per_second(), 0) + " done)";
-  for (const ClauseVerdict& clause : step.clauses)
-    if (!clause.met)
-      failed += (failed.empty() ? "" : ", ") + clause.text + " (" + clause.found + ")";
-  return "not met: " + failed;
-}
-
-void warn_of_low_start(const Ramp& ramp, const std::vector<Clause>& clauses) {
-  for (const Clause& clause : clauses) {
-    const bool is_floor =
-        clause.relation == Clause::Relation::kMore || clause.relation == Clause::Relation::kAtLeast;
-    if (clause.what == Clause::What::kRate && is_floor && clause.bound > ramp.rate(0))
-      say("warning: each step must meet " + clause.text + ", but the first offers only " +
-          fixed(ramp.rate(0), 0) + " a second; let --ramp begin higher");
-  }
-}
-
 bool on_loopback(const std::vector<Endpoint>& endpoints) {
   return std::all_of(endpoints.begin(), endpoints.end(), [](const Endpoint& e) {
     return e.host == "localhost" || e.host == "::1" || e.host.starts_with("127.");
@@ -135,7 +115,8 @@ std::optional<Trouble> Session::open() {
     options_.work.txns = txns_.get();
   }
   driver_ = make_driver();
-  if (auto error = driver_->open(); !error.empty()) return Trouble{kUnreachable, error};
+  if (auto error = driver_->open(options_.concurrency); !error.empty())
+    return Trouble{kUnreachable, error};
   report_.environment = look_around(options_.data_dir);
   if (!options_.watched().empty() && !options_.etcd) {
     watcher_ = std::make_unique<Watcher>(options_.watched(), marks_);
@@ -155,34 +136,31 @@ std::unique_ptr<Driver> Session::make_driver() {
     if (const net::TlsFiles& tls = options_.tls; !tls.ca.empty())
       client.tls = kv::TlsOptions{tls.cert, tls.key, tls.ca};
     client.calls_max = 10'000'000;  // kvbench bounds them itself
-    const std::size_t threads =
-        std::min(options_.concurrency.threads, options_.concurrency.clients);
     return std::make_unique<CallDriver>(
         options_.work,
-        std::make_unique<NativeTarget>(options_.work, options_.native, threads, client),
-        options_.concurrency, audit_.get());
+        std::make_unique<NativeTarget>(options_.work, options_.native, options_.concurrency,
+                                       client),
+        audit_.get());
   }
+  const Work& work = options_.work;
   if (!over_http()) {
     return std::make_unique<CallDriver>(
-        options_.work, std::make_unique<StoreTarget>(options_.work, options_.embedded),
-        options_.concurrency, audit_.get());
+        work, std::make_unique<StoreTarget>(work, options_.embedded), audit_.get());
   }
-  if (options_.grpc) {
-    const LoopMaker loops = grpc_loops(options_.work, options_.stamps(), options_.endpoints,
-                                       options_.concurrency.pipeline, options_.timeout);
-    return std::make_unique<HttpDriver>(options_.work, loops, options_.concurrency, audit_.get());
-  }
-  auto protocol = options_.etcd ? etcd_protocol(options_.work, options_.stamps())
-                                : cairn_protocol(options_.work, options_.stamps());
-  return std::make_unique<HttpDriver>(options_.work, std::move(protocol), options_.endpoints,
-                                      options_.concurrency, options_.timeout, audit_.get());
+  const auto protocol = options_.etcd ? etcd_protocol : cairn_protocol;
+  LoopMaker loops =
+      options_.grpc
+          ? grpc_loops(work, options_.stamps(), options_.endpoints, options_.timeout)
+          : http_loops(protocol(work, options_.stamps()), options_.endpoints, options_.timeout);
+  return std::make_unique<HttpDriver>(work, std::move(loops), audit_.get());
 }
 
 void Session::describe() {
   const Work& work = options_.work;
   report_.workload = work.mix->name;
   report_.clients = options_.concurrency.clients - work.readers;
-  report_.open_loop = options_.phase.rate > 0 || options_.ramp;
+  report_.open_loop = options_.phase.rate > 0 || options_.has_steps();
+  report_.seeks_capacity = options_.capacity;
   report_.pipeline = options_.concurrency.pipeline;
   report_.threads = options_.concurrency.threads;
   report_.target = options_.grpc   ? "gRPC"
@@ -272,7 +250,12 @@ std::optional<Trouble> Session::load() {
   const RunResult result = run_phase(phase, "load");
   if (!result.lost.empty()) return Trouble{kUnreachable, result.lost};
   // The lanes take the keys in turns, so a load that ends early has not come further.
-  keys_reached_ = std::min(keys_reached_, result.tally.operations * options_.concurrency.threads);
+  const Tally& tally = result.tally;
+  const std::uint64_t waiting = std::min<std::uint64_t>(tally.put_off, tally.applied.slots);
+  keys_reached_ = std::min(keys_reached_, (tally.operations + waiting) * tally.applied.threads);
+  if (tally.put_off > 0)
+    say("load: " + kv::count_text(tally.put_off, "write") +
+        " met an overloaded server, and waited");
   if (result.tally.errors == 0) return std::nullopt;
   std::string text = "loading failed:";
   for (const auto& [code, count] : result.tally.errors_by_code) {
@@ -288,10 +271,27 @@ std::optional<Trouble> Session::warm_up() {
   phase.operations = UINT64_MAX;
   phase.duration = options_.warmup;
   if (options_.ramp) phase.rate = options_.ramp->from;
+  if (options_.capacity) phase.rate = CapacitySearch().next()->rate;
   const RunResult result = run_phase(phase, "warmup");
   next_insert_ = std::max(next_insert_, result.tally.next_insert);
   if (!result.lost.empty()) return Trouble{kUnreachable, result.lost};
   return std::nullopt;
+}
+
+ClientUse Session::known_use(const Tally& tally) const {
+  ClientUse use;
+  use.in_process = !options_.embedded.empty();
+  use.cores = report_.environment.cores;
+  use.same_machine = !options_.watched().empty() && on_loopback(options_.watched());
+  for (const RampStep& step : report_.ramp) {
+    const auto median = static_cast<double>(step.run.tally.service.quantile(0.5));
+    if (step.met() && (use.unloaded == 0 || median < use.unloaded)) use.unloaded = median;
+  }
+  use.link_round_trip = std::chrono::duration<double, std::nano>(options_.link.round_trip).count();
+  if (const auto rate = static_cast<double>(options_.link.bytes_per_second); rate > 0)
+    use.link_share = tally.per_second() * (1 - options_.work.mix->reads() / 1000.0) *
+                     static_cast<double>(options_.work.item_size()) / rate;
+  return use;
 }
 
 std::optional<Trouble> Session::run_once(const Phase& phase, const std::string& label, bool chaos,
@@ -300,9 +300,10 @@ std::optional<Trouble> Session::run_once(const Phase& phase, const std::string& 
   with_inserts.first_insert = next_insert_;
   if (watcher_) watcher_->begin_run();
   marks_.take();
-  const auto begin = Clock::now();
-  const double cpu = own_cpu_seconds();
   const MachineTicks ticks = machine_ticks();
+  Look own_store{Clock::now(), driver_->own_metrics()};
+  const auto begin = Clock::now();
+  const double cpu = own_cpu_seconds(), thread_cpu = thread_cpu_seconds();
   RunResult result;
   {
     std::optional<Chaos> trouble;
@@ -316,16 +317,18 @@ std::optional<Trouble> Session::run_once(const Phase& phase, const std::string& 
   if (interrupted_ || !result.lost.empty())
     count_unsent_until(interrupted_ ? interrupted_at_.load() : end, run);
   include_last_interval(run);
-  ClientUse use;
-  const double span = std::chrono::duration<double>(end - begin).count();
-  use.cpu = (own_cpu_seconds() - cpu) / std::max(span, 1e-9);
-  use.share = use.cpu / static_cast<double>(options_.concurrency.threads);
-  use.in_process = !options_.embedded.empty();
-  use.cores = report_.environment.cores;
-  use.same_machine = !options_.watched().empty() && on_loopback(options_.watched());
-  use.machine_share = machine_ticks().busy_since(ticks);
-  run.client_share = use.share;
+  const double span = std::max(std::chrono::duration<double>(end - begin).count(), 1e-9);
+  ClientUse use = known_use(run.tally);
+  use.cpu = (own_cpu_seconds() - cpu) / span;
+  run.client_share = use.cpu / static_cast<double>(run.tally.applied.threads);
+  use.share = use.in_process ? (thread_cpu_seconds() - thread_cpu) / span : run.client_share;
+  const MachineTicks ticks_after = machine_ticks();
+  use.machine_share = ticks_after.busy_since(ticks);
+  run.others_share = ticks_after.others_since(ticks);
   Watched watched = watcher_ ? watcher_->end_run() : Watched();
+  if (use.in_process)
+    watched.spans.push_back(
+        {"the store", std::move(own_store), {Clock::now(), driver_->own_metrics()}});
   run.servers = std::move(watched.servers);
   run.marks = marks_.take();
   mark_stalls(run);
@@ -351,7 +354,7 @@ void Session::mark_stalls(RunReport& run) const {
 std::optional<Trouble> Session::measure() {
   if (auto trouble = warm_up()) return trouble;
   if (interrupted_) return Trouble{kFailed, kInterrupted};
-  auto trouble = options_.ramp ? climb() : measure_runs();
+  auto trouble = options_.capacity ? seek_capacity() : options_.ramp ? climb() : measure_runs();
   if (trouble) report_.cut_short = trouble->text;
   return trouble;
 }
@@ -381,42 +384,6 @@ std::optional<Trouble> Session::measure_runs() {
   });
   if (!order.empty()) report_.median = order[(order.size() - 1) / 2];
   return trouble;
-}
-
-std::optional<Trouble> Session::climb() {
-  const Ramp& ramp = *options_.ramp;
-  std::vector<Clause> clauses = options_.slo;
-  if (clauses.empty() && parse_slo("p99<10ms,errors=0", clauses)) clauses.clear();
-  // Those two are looked at once, when all is over.
-  std::erase_if(clauses, [](const Clause& clause) {
-    return clause.what == Clause::What::kLinearizable || clause.what == Clause::What::kVerified;
-  });
-  warn_of_low_start(ramp, clauses);
-  for (std::size_t i = 0; i < ramp.steps(); ++i) {
-    Phase phase = options_.phase;
-    phase.duration = ramp.hold;
-    phase.rate = ramp.rate(i);
-    phase.round = i + 1;
-    RampStep step;
-    const std::string label = "at " + fixed(phase.rate, 0) + " a second";
-    if (auto trouble = run_once(phase, label, false, step.run)) {
-      // A part of a step makes no knee. It is shown only if there is nothing else.
-      if (i == 0 && step.run.tally.operations > 0) report_.runs.push_back(std::move(step.run));
-      return trouble;
-    }
-    const Tally& tally = step.run.tally;
-    step.reached = tally.reaches(phase.rate);
-    for (const Clause& clause : clauses) {
-      step.clauses.push_back(bench::judge(clause, tally, {}));
-    }
-    const bool met = step.met();
-    say(label + ": " + outcome_of(step));
-    if (met) report_.knee = i;
-    report_.ramp.push_back(std::move(step));
-    if (!met) return std::nullopt;
-  }
-  say("warning: no step of the ramp has failed, so its last rate is no knee");
-  return std::nullopt;
 }
 
 }  // namespace cairn::tools::bench

@@ -100,24 +100,32 @@ std::optional<Trouble> Session::check_serializable() {
 
 std::optional<std::string> Session::complaint() const {
   if (report_.shown().tally.operations == 0) return "no operation ended";
-  if (report_.check && !report_.check->linearizable) return "the history is not linearizable";
+  // Nobody else knows of a store that kvbench has started.
+  const std::string other_cause = cluster_ || !options_.embedded.empty()
+                                      ? ""
+                                      : "; another writer of these keys, such as a second kvbench, "
+                                        "would cause this too: give each run its own --prefix";
+  if (report_.check && !report_.check->linearizable)
+    return "the history is not linearizable" + other_cause;
   if (report_.serializable && !report_.serializable->good())
-    return "the history is not serializable";
+    return "the history is not serializable" + other_cause;
   if (report_.verify && !report_.verify->good()) {
     return std::to_string(report_.verify->lost) + " acknowledged writes are lost, " +
-           kv::count_text(report_.verify->unreadable, "key") + " cannot be read";
+           kv::count_text(report_.verify->unreadable, "key") + " cannot be read" +
+           (report_.verify->lost > 0 ? other_cause : "");
   }
   const Tally& shown = report_.shown().tally;
   if (shown.of(Kind::kPut).count() < report_.fill_keys && report_.cut_short.empty())
     return "the fill has stopped, because no write is acknowledged any more" +
            (shown.errors > 0 ? ": " + shown.errors_text() : "");
-  if (!options_.slo.empty() || options_.ramp) {
+  if (!options_.slo.empty() || options_.has_steps()) {
     std::string failed;
     for (const ClauseVerdict& verdict : report_.slo) {
       if (verdict.met) continue;
       failed += (failed.empty() ? "not met: " : ", ") + verdict.text + " (" + verdict.found + ")";
     }
     if (!failed.empty()) return failed;
+    if (options_.capacity && !report_.found_capacity()) return "no capacity was found";
     if (!report_.ramp.empty() && !report_.knee) return "the first step of the ramp has failed";
     return std::nullopt;
   }

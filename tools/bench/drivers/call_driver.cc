@@ -25,23 +25,25 @@ struct CallDriver::Station {
   bool reported = false;  // its end is counted
 };
 
-CallDriver::CallDriver(const Work& work, std::unique_ptr<CallTarget> target,
-                       const Concurrency& concurrency, Audit* audit)
-    : work_(work),
-      target_(std::move(target)),
-      slots_(concurrency.clients * concurrency.pipeline),
-      audit_(audit) {}
+CallDriver::CallDriver(const Work& work, std::unique_ptr<CallTarget> target, Audit* audit)
+    : work_(work), target_(std::move(target)), audit_(audit) {}
 
 CallDriver::~CallDriver() = default;
 
+std::string CallDriver::open(const Concurrency& concurrency) {
+  concurrency_ = concurrency;
+  return std::exchange(is_open_, true) ? "" : target_->open();
+}
+
 RunResult CallDriver::run(const Phase& phase, const Progress& progress) {
   const auto start = Clock::now();
-  const std::size_t count = std::min(target_->doors(), slots_);
+  const std::size_t count = std::min(target_->doors(), concurrency_.slots());
+  std::size_t connections = 0;
   const WriteTimes writes;
   // A late callback may look once more after run() has returned: it shares the station.
   std::vector<std::shared_ptr<Station>> stations;
   for (std::size_t i = 0; i < count; ++i) {
-    const std::size_t slots = slots_ / count + (i < slots_ % count ? 1 : 0);
+    const std::size_t slots = share(concurrency_.slots(), i, count);
     stations.push_back(std::make_shared<Station>(
         i, slots, std::make_unique<Lane>(work_, phase, i, count, start, audit_, writes)));
   }
@@ -70,10 +72,14 @@ RunResult CallDriver::run(const Phase& phase, const Progress& progress) {
       Advance advance{start};
       for (auto& station : stations) station->lane->add_to(advance);
       progress(advance);
+      connections = std::max(connections, target_->connections());
     }
     for (auto& station : stations) pump(station);
   }
   RunResult result;
+  result.tally.applied = {concurrency_.clients, concurrency_.slots(),
+                          std::max(connections, target_->connections()), concurrency_.connections,
+                          count};
   for (auto& station : stations) {
     std::lock_guard lock(station->mutex);  // the last callback may still hold it
     result.tally.merge(station->lane->tally());

@@ -10,11 +10,11 @@ namespace cairn::tools::bench {
 
 class CallDriver final : public Driver {
  public:
-  CallDriver(const Work& work, std::unique_ptr<CallTarget> target, const Concurrency& concurrency,
-             Audit* audit);
+  CallDriver(const Work& work, std::unique_ptr<CallTarget> target, Audit* audit);
   ~CallDriver() override;
 
-  std::string open() override { return target_->open(); }
+  std::string open(const Concurrency& concurrency) override;
+  MetricsPage own_metrics() const override { return target_->own_metrics(); }
   RunResult run(const Phase& phase, const Progress& progress) override;
 
  private:
@@ -29,7 +29,8 @@ class CallDriver final : public Driver {
 
   const Work& work_;
   const std::unique_ptr<CallTarget> target_;
-  const std::size_t slots_;  // operations under way at once, over all doors
+  Concurrency concurrency_;  // over all doors
+  bool is_open_ = false;
   Audit* const audit_;
 
   std::mutex mutex_;  // guards busy_

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "tools/bench/drivers/lane.h"
+#include "tools/bench/measure/metrics_page.h"
 
 namespace cairn::tools::bench {
 
@@ -19,19 +20,25 @@ struct RunResult {
 /// Called about every second while a phase runs.
 using Progress = std::function<void(const Advance&)>;
 
-class Driver {
- public:
-  virtual ~Driver() = default;
-  /// Why no operation could even be tried; empty: ready for run().
-  [[nodiscard]] virtual std::string open() = 0;
-  [[nodiscard]] virtual RunResult run(const Phase& phase, const Progress& progress) = 0;
-};
-
 /// How many operations are under way at once: each client has up to `pipeline`.
 struct Concurrency {
   std::size_t clients = 64;
   std::size_t pipeline = 1;
-  std::size_t threads = 1;  // of the load generator, over HTTP
+  std::size_t threads = 1;      // of the load generator
+  std::size_t connections = 0;  // that the clients share; 0: the target's default
+
+  [[nodiscard]] std::size_t slots() const { return clients * pipeline; }
+};
+
+class Driver {
+ public:
+  virtual ~Driver() = default;
+  /// Why no operation could even be tried; empty: ready for run(). Between runs it may be called
+  /// again with another number of clients.
+  [[nodiscard]] virtual std::string open(const Concurrency& concurrency) = 0;
+  [[nodiscard]] virtual RunResult run(const Phase& phase, const Progress& progress) = 0;
+  /// Returns the metrics of a store in this process, and otherwise none.
+  [[nodiscard]] virtual MetricsPage own_metrics() const { return {}; }
 };
 
 /// A library that is called: a store in this process, or a client of the native door.
@@ -43,6 +50,8 @@ class CallTarget {
   /// Parts that are called independently (stores, connections), each with its share of the clients
   /// and a lane of its own. At least 1; asked after open().
   [[nodiscard]] virtual std::size_t doors() const = 0;
+  [[nodiscard]] virtual std::size_t connections() const { return 0; }
+  [[nodiscard]] virtual MetricsPage own_metrics() const { return {}; }
 
   using Done = std::function<void(Outcome)>;
   /// Any thread; several calls at once, clients x pipeline over all doors at most. `done` is called

@@ -17,15 +17,17 @@ namespace {
 struct GrpcRun {
   GrpcRequests requests;
   std::vector<Endpoint> endpoints;
-  std::size_t pipeline;
   Clock::duration timeout;
 };
 
 class GrpcLoop final : public LoadLoop {
  public:
-  GrpcLoop(std::shared_ptr<GrpcRun> run, std::size_t first, std::size_t connections)
-      : run_(std::move(run)), is_first_(first == 0), clients_(connections) {
-    for (Client& client : clients_) client.endpoint = first++ % run_->endpoints.size();
+  GrpcLoop(std::shared_ptr<GrpcRun> run, std::size_t first, const std::vector<std::size_t>& depths)
+      : run_(std::move(run)), is_first_(first == 0), clients_(depths.size()) {
+    for (std::size_t i = 0; i < depths.size(); ++i) {
+      clients_[i].endpoint = (first + i) % run_->endpoints.size();
+      clients_[i].depth = depths[i];
+    }
     epoll_event event{.events = EPOLLIN | EPOLLET, .data = {.ptr = nullptr}};
     ::epoll_ctl(epoll_, EPOLL_CTL_ADD, timer_, &event);
   }
@@ -48,6 +50,7 @@ class GrpcLoop final : public LoadLoop {
 
   std::string run(Lane& lane) override {
     lane_ = &lane;
+    most_ready_ = ready();
     auto last_ready = Clock::now();
     for (Client& client : clients_) serve(client, last_ready);
     std::string lost;
@@ -62,6 +65,8 @@ class GrpcLoop final : public LoadLoop {
     return lost;
   }
 
+  std::size_t connections() const override { return most_ready_; }
+
  private:
   static constexpr std::chrono::milliseconds kSweepEvery{50};
   static constexpr std::chrono::seconds kConnectTime{5};
@@ -73,7 +78,7 @@ class GrpcLoop final : public LoadLoop {
   };
   struct Client {
     std::unique_ptr<grpc::Connection> connection;
-    std::size_t endpoint = 0;
+    std::size_t endpoint = 0, depth = 1;
     Clock::time_point connect_until{};
     bool watches_writes = false;
     std::vector<Pending> pending;
@@ -129,7 +134,7 @@ class GrpcLoop final : public LoadLoop {
   }
 
   bool begin_next(Client& client, Clock::time_point now) {
-    if (!client.is_ready() || client.pending.size() >= run_->pipeline) return false;
+    if (!client.is_ready() || client.pending.size() >= client.depth) return false;
     auto operation = lane_->take(now);
     if (!operation) return false;
     client.pending.push_back(start(*client.connection, {std::move(*operation)}, now));
@@ -179,6 +184,7 @@ class GrpcLoop final : public LoadLoop {
   /// Connects what is not connected, and ends the connections that are late.
   void sweep(Clock::time_point now) {
     next_sweep_ = now + kSweepEvery;
+    most_ready_ = std::max(most_ready_, ready());
     for (Client& client : clients_) {
       if (!client.connection) {
         client.connection = std::make_unique<grpc::Connection>(run_->endpoints[client.endpoint]);
@@ -216,7 +222,7 @@ class GrpcLoop final : public LoadLoop {
   const int timer_ = ::timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC);
   std::vector<Client> clients_;
   Lane* lane_ = nullptr;
-  std::size_t under_way_ = 0, refusals_ = 0, cursor_ = 0;
+  std::size_t under_way_ = 0, refusals_ = 0, cursor_ = 0, most_ready_ = 0;
   Clock::time_point next_sweep_{};
   std::string last_error_;
 };
@@ -224,11 +230,11 @@ class GrpcLoop final : public LoadLoop {
 }  // namespace
 
 LoopMaker grpc_loops(const Work& work, bool stamps, std::vector<Endpoint> endpoints,
-                     std::size_t pipeline, Clock::duration timeout) {
-  const auto run = std::make_shared<GrpcRun>(
-      GrpcRun{GrpcRequests(work, stamps), std::move(endpoints), pipeline, timeout});
-  return [run](std::size_t first, std::size_t connections) {
-    return std::make_unique<GrpcLoop>(run, first, connections);
+                     Clock::duration timeout) {
+  const auto run =
+      std::make_shared<GrpcRun>(GrpcRun{GrpcRequests(work, stamps), std::move(endpoints), timeout});
+  return [run](std::size_t first, const std::vector<std::size_t>& depths) {
+    return std::make_unique<GrpcLoop>(run, first, depths);
   };
 }
 

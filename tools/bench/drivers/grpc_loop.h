@@ -1,7 +1,6 @@
 // Load over etcd's gRPC API, on etcd or on Cairn.
 #pragma once
 
-#include <cstddef>
 #include <vector>
 
 #include "tools/bench/drivers/load_loop.h"
@@ -9,9 +8,9 @@
 
 namespace cairn::tools::bench {
 
-/// Each connection has up to `pipeline` calls under way. `stamps`: a get tells what it has read.
+/// `stamps`: a get tells what it has read.
 /// In a build without gRPC the loops fail to open, and say what is missing.
 [[nodiscard]] LoopMaker grpc_loops(const Work& work, bool stamps, std::vector<Endpoint> endpoints,
-                                   std::size_t pipeline, Clock::duration timeout);
+                                   Clock::duration timeout);
 
 }  // namespace cairn::tools::bench

@@ -11,13 +11,14 @@ class MissingGrpcLoop final : public LoadLoop {
            "build it again";
   }
   std::string run(Lane& /*lane*/) override { return open(); }
+  std::size_t connections() const override { return 0; }
 };
 
 }  // namespace
 
 LoopMaker grpc_loops(const Work& /*work*/, bool /*stamps*/, std::vector<Endpoint> /*endpoints*/,
-                     std::size_t /*pipeline*/, Clock::duration /*timeout*/) {
-  return [](std::size_t, std::size_t) { return std::make_unique<MissingGrpcLoop>(); };
+                     Clock::duration /*timeout*/) {
+  return [](std::size_t, const auto&) { return std::make_unique<MissingGrpcLoop>(); };
 }
 
 }  // namespace cairn::tools::bench

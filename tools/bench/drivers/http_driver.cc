@@ -7,37 +7,29 @@
 
 namespace cairn::tools::bench {
 
-HttpDriver::HttpDriver(const Work& work, std::unique_ptr<Protocol> protocol,
-                       std::vector<Endpoint> endpoints, const Concurrency& concurrency,
-                       Clock::duration timeout, Audit* audit)
-    : work_(work), audit_(audit), protocol_(std::move(protocol)) {
-  const auto make = [&](std::size_t first, std::size_t connections) {
-    return std::make_unique<HttpLoop>(*protocol_, endpoints, first, connections,
-                                      concurrency.pipeline, timeout);
+LoopMaker http_loops(std::shared_ptr<Protocol> protocol, std::vector<Endpoint> endpoints,
+                     Clock::duration timeout) {
+  return [=](std::size_t first, const std::vector<std::size_t>& depths) {
+    return std::make_unique<HttpLoop>(*protocol, endpoints, first, depths, timeout);
   };
-  make_loops(make, concurrency);
 }
 
-HttpDriver::HttpDriver(const Work& work, const LoopMaker& make, const Concurrency& concurrency,
-                       Audit* audit)
-    : work_(work), audit_(audit) {
-  make_loops(make, concurrency);
-}
+HttpDriver::HttpDriver(const Work& work, LoopMaker make, Audit* audit)
+    : work_(work), audit_(audit), make_(std::move(make)) {}
 
-void HttpDriver::make_loops(const LoopMaker& make, const Concurrency& concurrency) {
-  const std::size_t threads = std::min(concurrency.threads, concurrency.clients);
-  std::size_t first = 0;
-  for (std::size_t i = 0; i < threads; ++i) {
-    const std::size_t share =
-        concurrency.clients / threads + (i < concurrency.clients % threads ? 1 : 0);
-    loops_.push_back(make(first, share));
-    first += share;
-  }
-}
-
-std::string HttpDriver::open() {
-  for (auto& loop : loops_) {
-    if (auto error = loop->open(); !error.empty()) return error;
+std::string HttpDriver::open(const Concurrency& concurrency) {
+  const std::size_t connections =
+      concurrency.connections != 0 ? concurrency.connections : concurrency.clients;
+  const std::size_t threads = std::min(concurrency.threads, connections);
+  applied_ = {concurrency.clients, concurrency.slots(), 0, connections, threads};
+  loops_.clear();
+  for (std::size_t i = 0, first = 0; i < threads; ++i) {
+    std::vector<std::size_t> depths(share(connections, i, threads));
+    for (std::size_t k = 0; k < depths.size(); ++k)
+      depths[k] = share(concurrency.slots(), first + k, connections);
+    if (auto error = loops_.emplace_back(make_(first, depths))->open(); !error.empty())
+      return error;
+    first += depths.size();
   }
   return "";
 }
@@ -72,6 +64,8 @@ RunResult HttpDriver::run(const Phase& phase, const Progress& progress) {
   }
   for (std::thread& thread : threads) thread.join();
   for (const auto& lane : lanes) result.tally.merge(lane->tally());
+  result.tally.applied = applied_;
+  for (const auto& loop : loops_) result.tally.applied.connections += loop->connections();
   return result;
 }
 

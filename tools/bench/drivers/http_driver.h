@@ -6,22 +6,21 @@
 
 namespace cairn::tools::bench {
 
+[[nodiscard]] LoopMaker http_loops(std::shared_ptr<Protocol> protocol,
+                                   std::vector<Endpoint> endpoints, Clock::duration timeout);
+
 class HttpDriver final : public Driver {
  public:
-  HttpDriver(const Work& work, std::unique_ptr<Protocol> protocol, std::vector<Endpoint> endpoints,
-             const Concurrency& concurrency, Clock::duration timeout, Audit* audit);
-  /// With other loops, such as those of gRPC.
-  HttpDriver(const Work& work, const LoopMaker& make, const Concurrency& concurrency, Audit* audit);
+  HttpDriver(const Work& work, LoopMaker make, Audit* audit);
 
-  std::string open() override;
+  std::string open(const Concurrency& concurrency) override;
   RunResult run(const Phase& phase, const Progress& progress) override;
 
  private:
-  void make_loops(const LoopMaker& make, const Concurrency& concurrency);
-
   const Work& work_;
   Audit* const audit_;
-  std::unique_ptr<Protocol> protocol_;
+  const LoopMaker make_;
+  AppliedLoad applied_;
   std::vector<std::unique_ptr<LoadLoop>> loops_;
 };
 

@@ -28,18 +28,17 @@ constexpr std::size_t kRecordsRead = 64u << 10;
 }  // namespace
 
 HttpLoop::HttpLoop(const Protocol& protocol, std::vector<Endpoint> endpoints, std::size_t first,
-                   std::size_t connections, std::size_t pipeline, Clock::duration timeout)
+                   const std::vector<std::size_t>& depths, Clock::duration timeout)
     : protocol_(protocol),
       endpoints_(std::move(endpoints)),
-      pipeline_(pipeline),
       timeout_(timeout),
       epoll_(::epoll_create1(EPOLL_CLOEXEC)),
       timer_(::timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC)) {
   for (const Endpoint& endpoint : endpoints_) {
     hosts_.push_back(endpoint.head_fields());
   }
-  for (std::size_t i = 0; i < connections; ++i) {
-    connections_.emplace_back(pipeline).endpoint = (first + i) % endpoints_.size();
+  for (std::size_t i = 0; i < depths.size(); ++i) {
+    connections_.emplace_back(depths[i]).endpoint = (first + i) % endpoints_.size();
   }
   epoll_event event{};
   event.events = EPOLLIN;
@@ -70,6 +69,7 @@ std::string HttpLoop::open() {
 
 std::string HttpLoop::run(Lane& lane) {
   lane_ = &lane;
+  most_open_ = open_count_;
   auto now = Clock::now();
   if (!lane.open_loop()) {
     for (Connection& connection : connections_) fill(connection, now);
@@ -80,7 +80,7 @@ std::string HttpLoop::run(Lane& lane) {
     if (lane.open_loop()) {
       start_due(now);
       send();
-      arm_timer();
+      arm_timer(now);
     }
     poll_once(static_cast<int>(kSweep.count()));
     now = Clock::now();
@@ -92,6 +92,7 @@ std::string HttpLoop::run(Lane& lane) {
       break;
     }
   }
+  for (Connection& connection : connections_) fail_in_flight(connection, "connection_lost", now);
   lane_ = nullptr;
   return lost;
 }
@@ -130,7 +131,12 @@ void HttpLoop::connected(Connection& connection, Clock::time_point now) {
 
 void HttpLoop::opened(Connection& connection, Clock::time_point now) {
   connection.state = Connection::State::kOpen;
-  ++open_count_;
+  connection.was_told_to_close = false;
+  connection.prompt_tries = 0;
+  most_open_ = std::max(most_open_, ++open_count_);
+  for (std::size_t i = 0; i < connection.in_flight.size(); ++i)
+    append_request(connection, connection.in_flight.at(i));
+  if (!connection.in_flight.empty()) send_later(connection);
   if (lane_) fill(connection, now);
 }
 
@@ -153,6 +159,14 @@ void HttpLoop::lose(Connection& connection, const std::string& code, Clock::time
   connection.records.clear();
   connection.reader.clear();
   second_steps_ = false;
+  if (!connection.was_told_to_close) fail_in_flight(connection, code, now);
+  if (connection.prompt_tries == 0) return;
+  --connection.prompt_tries;
+  connect(connection, now);
+}
+
+void HttpLoop::fail_in_flight(Connection& connection, const std::string& code,
+                              Clock::time_point now) {
   in_flight_ -= connection.in_flight.size();
   while (!connection.in_flight.empty()) {
     lane_->ended(connection.in_flight.pop(), {Outcome::Result::kError, code}, now);
@@ -257,16 +271,26 @@ bool HttpLoop::take_answers(Connection& connection, Clock::time_point now) {
     --in_flight_;
     const auto second = lane_->ended(operation, protocol_.judge(operation, answer), now);
     if (second) {
-      // On a connection that ends it fails with the rest.
       begin(connection, *second);
       second_steps_ = true;
     }
-    if (answer.closes) return false;
+    if (!answer.closes) continue;
+    connection.was_told_to_close = true;
+    // A server that turns connections away is given the pause.
+    if (answer.status != 429 && answer.status < 500) connection.prompt_tries = endpoints_.size();
+    return false;
   }
 }
 
-void HttpLoop::begin(Connection& connection, const Operation& operation) {
+void HttpLoop::append_request(Connection& connection, const Operation& operation) {
+  const std::size_t start = connection.out.size();
   protocol_.append(connection.out, operation, hosts_[connection.endpoint]);
+  if (const std::string& path = endpoints_[connection.endpoint].path; !path.empty())
+    connection.out.insert(connection.out.find('/', start), path);
+}
+
+void HttpLoop::begin(Connection& connection, const Operation& operation) {
+  append_request(connection, operation);
   connection.in_flight.push(operation);
   ++in_flight_;
 }
@@ -274,7 +298,7 @@ void HttpLoop::begin(Connection& connection, const Operation& operation) {
 void HttpLoop::fill(Connection& connection, Clock::time_point now) {
   if (connection.state != Connection::State::kOpen) return;
   bool any = std::exchange(second_steps_, false);
-  while (connection.in_flight.size() < pipeline_) {
+  while (!connection.in_flight.full()) {
     auto operation = lane_->take(now);
     if (!operation) break;
     begin(connection, *operation);
@@ -288,8 +312,7 @@ void HttpLoop::start_due(Clock::time_point now) {
   while (lane_->next_due() <= now && busy < connections_.size()) {
     Connection& connection = connections_[cursor_];
     cursor_ = (cursor_ + 1) % connections_.size();
-    const bool free =
-        connection.state == Connection::State::kOpen && connection.in_flight.size() < pipeline_;
+    const bool free = connection.state == Connection::State::kOpen && !connection.in_flight.full();
     if (!free) {
       ++busy;
       continue;
@@ -341,6 +364,9 @@ void HttpLoop::sent(Connection& connection, int result) {
 void HttpLoop::sweep(Clock::time_point now) {
   next_sweep_ = now + kSweep;
   for (Connection& connection : connections_) {
+    const bool is_late =
+        !connection.in_flight.empty() && now - connection.in_flight.front().asked > timeout_;
+    if (is_late && connection.was_told_to_close) fail_in_flight(connection, "client_timeout", now);
     switch (connection.state) {
       case Connection::State::kClosed:
         if (now >= connection.retry_at) connect(connection, now);
@@ -350,10 +376,10 @@ void HttpLoop::sweep(Clock::time_point now) {
         if (now >= connection.connect_until) lose(connection, "no connection in time", now);
         break;
       case Connection::State::kOpen:
-        if (!connection.in_flight.empty() && now - connection.in_flight.front().asked > timeout_) {
+        if (is_late) {
           lose(connection, "client_timeout", now);
         } else if (lane_ != nullptr && !lane_->open_loop()) {
-          fill(connection, now);  // No answer wakes a client of --fill that has paused.
+          fill(connection, now);  // No answer wakes a client that has paused.
         }
         break;
     }
@@ -361,7 +387,7 @@ void HttpLoop::sweep(Clock::time_point now) {
   send();
 }
 
-void HttpLoop::arm_timer() {
+void HttpLoop::arm_timer(Clock::time_point now) {
   // The clock of time_point is the timer's: CLOCK_MONOTONIC. All in the past: at once.
   const auto due =
       std::chrono::duration_cast<std::chrono::nanoseconds>(lane_->next_due().time_since_epoch());
@@ -369,7 +395,7 @@ void HttpLoop::arm_timer() {
   when.it_value.tv_sec = due.count() / 1'000'000'000;
   when.it_value.tv_nsec = due.count() % 1'000'000'000;
   // What is due already waits for a free connection, not for the timer.
-  if (lane_->next_due() <= Clock::now()) return;
+  if (lane_->next_due() <= now) return;
   ::timerfd_settime(timer_, TFD_TIMER_ABSTIME, &when, nullptr);
 }
 

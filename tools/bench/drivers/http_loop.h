@@ -22,6 +22,10 @@ class InFlight {
   explicit InFlight(std::size_t capacity) : ring_(capacity) {}
   [[nodiscard]] std::size_t size() const { return size_; }
   [[nodiscard]] bool empty() const { return size_ == 0; }
+  [[nodiscard]] bool full() const { return size_ == ring_.size(); }
+  [[nodiscard]] const Operation& at(std::size_t i) const {
+    return ring_[(first_ + i) % ring_.size()];
+  }
   [[nodiscard]] const Operation& front() const { return ring_[first_]; }
   void push(const Operation& operation) { ring_[(first_ + size_++) % ring_.size()] = operation; }
   Operation pop() {
@@ -42,13 +46,14 @@ class HttpLoop final : public LoadLoop {
   /// Connection i of this loop begins at endpoint (first + i) of the list, and goes to the next one
   /// when it is lost.
   HttpLoop(const Protocol& protocol, std::vector<Endpoint> endpoints, std::size_t first,
-           std::size_t connections, std::size_t pipeline, Clock::duration timeout);
+           const std::vector<std::size_t>& depths, Clock::duration timeout);
   ~HttpLoop() override;
   HttpLoop(const HttpLoop&) = delete;
   HttpLoop& operator=(const HttpLoop&) = delete;
 
   [[nodiscard]] std::string open() override;
   [[nodiscard]] std::string run(Lane& lane) override;
+  [[nodiscard]] std::size_t connections() const override { return most_open_; }
 
  private:
   struct Connection {
@@ -58,6 +63,8 @@ class HttpLoop final : public LoadLoop {
     enum class State { kClosed, kConnecting, kSecuring, kOpen } state = State::kClosed;
     bool wants_write = false;
     std::size_t endpoint = 0;
+    bool was_told_to_close = false;  // So the server has not acted on what is still in flight.
+    std::size_t prompt_tries = 0;    // to connect again, which are made without a pause
     Clock::time_point retry_at{};
     Clock::time_point connect_until{};
     std::shared_ptr<net::TlsSession> tls;
@@ -72,8 +79,10 @@ class HttpLoop final : public LoadLoop {
 
   void connect(Connection& connection, Clock::time_point now);
   void connected(Connection& connection, Clock::time_point now);
-  /// Closes it; what is in flight has failed.
+  /// Closes it. What is in flight has failed, unless it can be sent again after an orderly close.
   void lose(Connection& connection, const std::string& code, Clock::time_point now);
+  void fail_in_flight(Connection& connection, const std::string& code, Clock::time_point now);
+  void append_request(Connection& connection, const Operation& operation);
   void handle(Connection& connection, std::uint32_t events, Clock::time_point now);
   /// Reads them together; then what their answers bring about leaves.
   void receive(std::span<Connection* const> from);
@@ -93,17 +102,17 @@ class HttpLoop final : public LoadLoop {
   void watch(Connection& connection, bool wants_write);
   void poll_once(int timeout_ms);
   void sweep(Clock::time_point now);
-  void arm_timer();
+  void arm_timer(Clock::time_point now);
 
   const Protocol& protocol_;
   std::vector<Endpoint> endpoints_;
   std::vector<std::string> hosts_;
-  std::size_t pipeline_;
   Clock::duration timeout_;
   std::vector<Connection> connections_;
   std::size_t cursor_ = 0;     // open loop: who gets the next operation
   std::size_t in_flight_ = 0;  // of all connections
   std::size_t open_count_ = 0;
+  std::size_t most_open_ = 0;
   std::size_t refusals_ = 0;       // connections that were not made
   Clock::time_point last_open_{};  // when some connection was last seen open
   Clock::time_point next_sweep_{};

@@ -12,12 +12,8 @@ using Action = Operation::Action;
 
 constexpr std::uint64_t kLaneSeeds = 0x9e3779b97f4a7c15;
 constexpr std::uint32_t kConflictsMax = 10'000;  // of one transaction
-constexpr int kFillTimeouts = 6;  // A fill gives up after so many without an acknowledged write.
+constexpr int kFillTimeouts = 6;  // A fill or a load gives up after so many without a success.
 constexpr std::chrono::milliseconds kPublishEvery{100};
-
-std::uint64_t share(std::uint64_t all, std::uint64_t index, std::uint64_t count) {
-  return all == UINT64_MAX ? all : all / count + (index < all % count ? 1 : 0);
-}
 
 std::uint64_t nanoseconds(Clock::duration d) {
   const auto n = std::chrono::duration_cast<std::chrono::nanoseconds>(d).count();
@@ -63,7 +59,7 @@ Lane::Lane(const Work& work, const Phase& phase, std::uint64_t index, std::uint6
 }
 
 bool Lane::spent(Clock::time_point now) const {
-  if (left_ == 0) return true;
+  if (left_ == 0 && put_off_.empty()) return true;
   if (work_.interrupted != nullptr && *work_.interrupted && phase_.what != Phase::What::kCleanup)
     return true;
   if (fill_) return fill_->is_complete() || now >= give_up_;
@@ -74,6 +70,13 @@ bool Lane::spent(Clock::time_point now) const {
 std::optional<Operation> Lane::take(Clock::time_point now) {
   if (spent(now) || (open_loop() && next_due_ > now)) return std::nullopt;
   Operation operation;
+  if (!put_off_.empty()) {
+    if (put_off_.front().asked > now) return std::nullopt;
+    operation = std::move(put_off_.front());
+    put_off_.pop_front();
+    operation.asked = now;
+    return operation;
+  }
   if (fill_ && !fill_->choose(operation, random_, now)) return std::nullopt;
   --left_;
   if (tally_.not_sent > 0) --tally_.not_sent;
@@ -87,6 +90,17 @@ std::optional<Operation> Lane::take(Clock::time_point now) {
     if (witness_ != nullptr) operation.stamp = witness_->next_stamp();
   }
   return operation;
+}
+
+bool Lane::puts_off(const Operation& operation, const Outcome& outcome, Clock::time_point now) {
+  constexpr std::chrono::milliseconds kPause{50};
+  if (phase_.what == Phase::What::kMeasure || tally_.errors > 0) return false;
+  const std::string& code = outcome.code;
+  if (code != "overloaded" && code != "http_429" && code != "grpc_8") return false;
+  if (now > std::max(start_, tally_.last) + kFillTimeouts * work_.timeout) return false;
+  ++tally_.put_off;
+  put_off_.emplace_back(operation).asked = now + kPause;
+  return true;
 }
 
 Kind Lane::choose_kind() {
@@ -210,6 +224,7 @@ std::optional<Operation> Lane::next_in_queue(const Operation& done, const Outcom
 
 std::optional<Operation> Lane::ended(const Operation& operation, const Outcome& outcome,
                                      Clock::time_point now) {
+  if (puts_off(operation, outcome, now)) return std::nullopt;
   if (operation.action == Action::kTxn) return txn_ended(operation, outcome, now);
   if (phase_.what == Phase::What::kVerify) {
     verified(operation, outcome, now);
@@ -295,6 +310,7 @@ void Lane::failed(const Operation& operation, const std::string& code, Clock::ti
   ++tally_.errors;
   ++tally_.errors_by_code[code];
   tally_.failing.record(nanoseconds(now - operation.due));
+  tally_.failing_service += now - operation.began;
   tally_.series.failed(now - start_);
   count(now);
   failures_.store(tally_.errors, std::memory_order_release);

@@ -4,6 +4,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <deque>
 #include <mutex>
 #include <optional>
 
@@ -23,6 +24,12 @@ struct Advance {
   std::uint64_t puts = 0;    // that were acknowledged
   CoarseHistogram recent{};  // the latencies since the lanes were last asked
 };
+
+/// Returns the `index`-th of `count` nearly equal parts of `all`. No limit stays no limit.
+[[nodiscard]] inline std::uint64_t share(std::uint64_t all, std::uint64_t index,
+                                         std::uint64_t count) {
+  return all == UINT64_MAX ? all : all / count + (index < all % count ? 1 : 0);
+}
 
 class Lane {
  public:
@@ -49,6 +56,9 @@ class Lane {
   void add_to(Advance& advance);
 
  private:
+  /// Outside a measurement, an operation that is refused for overload is repeated after a pause.
+  [[nodiscard]] bool puts_off(const Operation& operation, const Outcome& outcome,
+                              Clock::time_point now);
   Kind choose_kind();
   void choose(Operation& operation);
   void choose_txn(Operation& operation);
@@ -80,6 +90,7 @@ class Lane {
   Random random_;
   KeyChooser chooser_;
   std::optional<Fill> fill_;
+  std::deque<Operation> put_off_;  // Each waits until its `asked`. No new one begins meanwhile.
   Audit* const audit_;
   Witness* const witness_;
   Tally tally_;

@@ -5,6 +5,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "tools/bench/drivers/lane.h"
 
@@ -17,10 +18,13 @@ class LoadLoop {
   [[nodiscard]] virtual std::string open() = 0;
   /// Works until the lane is spent and every answer is in; an error if no server is left.
   [[nodiscard]] virtual std::string run(Lane& lane) = 0;
+  /// Returns the most connections that were open at once in the last run.
+  [[nodiscard]] virtual std::size_t connections() const = 0;
 };
 
-/// Makes the loop for so many connections, of which the first has this number among all.
-using LoopMaker =
-    std::function<std::unique_ptr<LoadLoop>(std::size_t first, std::size_t connections)>;
+/// Makes the loop whose first connection has this number among all. `depths` says for each
+/// connection how many operations it may have in flight.
+using LoopMaker = std::function<std::unique_ptr<LoadLoop>(std::size_t first,
+                                                          const std::vector<std::size_t>& depths)>;
 
 }  // namespace cairn::tools::bench

@@ -1,5 +1,6 @@
 #include "tools/bench/drivers/native_target.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "tools/bench/drivers/library_calls.h"
@@ -7,20 +8,34 @@
 namespace cairn::tools::bench {
 
 NativeTarget::NativeTarget(const Work& work, std::vector<std::string> endpoints,
-                           std::size_t threads, kv::ClientOptions options)
+                           const Concurrency& concurrency, kv::ClientOptions options)
     : work_(work),
       endpoints_(std::move(endpoints)),
-      threads_(threads),
+      concurrency_(concurrency),
       options_(options),
       values_(work.value_size, work.seed) {}
 
 std::string NativeTarget::open() {
-  for (std::size_t i = 0; i < threads_; ++i) {
-    auto client = kv::Client::connect(endpoints_, options_);
+  constexpr std::size_t kPerClientMax = 64;
+  const std::size_t threads = std::min(concurrency_.threads, concurrency_.clients);
+  const std::size_t connections =
+      concurrency_.connections != 0 ? concurrency_.connections : threads;
+  const std::size_t count =
+      std::clamp(threads, (connections + kPerClientMax - 1) / kPerClientMax, connections);
+  for (std::size_t i = 0; i < count; ++i) {
+    kv::ClientOptions options = options_;
+    options.connections_per_node = share(connections, i, count);
+    auto client = kv::Client::connect(endpoints_, options);
     if (client.has_error()) return client.error().message();
     clients_.push_back(std::move(*client));
   }
   return "";
+}
+
+std::size_t NativeTarget::connections() const {
+  std::size_t open = 0;
+  for (const kv::Client& client : clients_) open += client.stats().connections;
+  return open;
 }
 
 void NativeTarget::call(std::size_t door, const Operation& operation, Done done) {

@@ -12,18 +12,20 @@ namespace cairn::tools::bench {
 
 class NativeTarget final : public CallTarget {
  public:
-  /// One client, with its thread and connections, for each thread of the load generator.
-  NativeTarget(const Work& work, std::vector<std::string> endpoints, std::size_t threads,
+  /// One client, with its thread and connections, for each thread of the load generator. They share
+  /// Concurrency::connections to each node.
+  NativeTarget(const Work& work, std::vector<std::string> endpoints, const Concurrency& concurrency,
                kv::ClientOptions options);
 
   std::string open() override;
   std::size_t doors() const override { return clients_.size(); }
+  std::size_t connections() const override;
   void call(std::size_t door, const Operation& operation, Done done) override;
 
  private:
   const Work& work_;
   const std::vector<std::string> endpoints_;
-  const std::size_t threads_;
+  const Concurrency concurrency_;
   const kv::ClientOptions options_;
   const ValuePool values_;
   std::vector<kv::Client> clients_;

@@ -17,6 +17,14 @@ std::string StoreTarget::open() {
   return "";
 }
 
+MetricsPage StoreTarget::own_metrics() const {
+  MetricsPage page;
+  for (const kv::Sample& sample : store_->metrics())
+    page[sample.labels.empty() ? sample.name : sample.name + '{' + sample.labels + '}'] =
+        sample.value;
+  return page;
+}
+
 void StoreTarget::call(std::size_t, const Operation& operation, Done done) {
   library_call(*store_, work_, values_, operation, std::move(done));
 }

@@ -16,6 +16,7 @@ class StoreTarget final : public CallTarget {
 
   std::string open() override;
   std::size_t doors() const override { return 1; }
+  MetricsPage own_metrics() const override;
   void call(std::size_t door, const Operation& operation, Done done) override;
 
  private:

@@ -13,6 +13,8 @@ void Tally::merge(const Tally& other) {
   items += other.items;
   conflicts += other.conflicts;
   not_sent += other.not_sent;
+  put_off += other.put_off;
+  failing_service += other.failing_service;
   for (const auto& [code, count] : other.errors_by_code) errors_by_code[code] += count;
   latency.merge(other.latency);
   service.merge(other.service);
@@ -35,6 +37,13 @@ double Tally::seconds() const {
 double Tally::per_second() const {
   const double span = seconds();
   return span > 0 ? static_cast<double>(operations - errors) / span : 0;
+}
+
+double Tally::in_flight() const {
+  const double waited = service.mean() / 1e9 * static_cast<double>(service.count()) +
+                        std::chrono::duration<double>(failing_service).count();
+  // The last answers of a closed loop come after its end.
+  return seconds() > 0 ? std::min(waited / seconds(), static_cast<double>(applied.slots)) : 0;
 }
 
 bool Tally::reaches(double offered) const {

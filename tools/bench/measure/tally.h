@@ -13,6 +13,15 @@
 
 namespace cairn::tools::bench {
 
+/// The load that a phase has really applied.
+struct AppliedLoad {
+  std::size_t clients = 0;
+  std::size_t slots = 0;        // the operations that they may have in flight
+  std::size_t connections = 0;  // the most that were open at once
+  std::size_t connections_asked = 0;
+  std::size_t threads = 0;
+};
+
 struct Tally {
   std::uint64_t operations = 0;  // ended, well or ill
   std::uint64_t errors = 0;
@@ -20,11 +29,14 @@ struct Tally {
   std::uint64_t items = 0;      // that scans returned
   std::uint64_t conflicts = 0;  // attempts of transactions whose conditions did not hold
   std::uint64_t not_sent = 0;   // due in an open loop that was too far behind
+  std::uint64_t put_off = 0;    // refusals outside a measurement, after which it was tried again
+  AppliedLoad applied;
   std::map<std::string, std::uint64_t> errors_by_code;
   Histogram latency;  // from due to end, in nanoseconds; of those that ended well
   Histogram service;  // from begin to end
   std::array<Histogram, kKinds> by_kind;  // as latency
   Histogram failing;                      // from due to end, of those that ended ill
+  Clock::duration failing_service{0};     // their sum from begin to end
   Series series;
   WriteTimes writes;
   std::vector<std::uint64_t> lost;  // of a verification: some keys that lost their last write
@@ -37,6 +49,8 @@ struct Tally {
   void merge(const Tally& other);
   [[nodiscard]] double seconds() const;
   [[nodiscard]] double per_second() const;  // operations that ended well
+  /// Returns the mean number of operations that were sent and not answered yet (Little's law).
+  [[nodiscard]] double in_flight() const;
   /// The ramp's rule: says whether all that was due was sent, and 95 % of this rate succeeded.
   [[nodiscard]] bool reaches(double offered) const;
   /// Returns how many seconds after its schedule an open loop of this rate ended.

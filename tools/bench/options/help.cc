@@ -21,6 +21,7 @@ Measures the throughput and latency of a Cairn cluster, an embedded store, or et
 
 constexpr const char* kExamples = R"(
 Examples:
+  kvbench --cluster 3 --capacity --slo 'p99<20ms'
   kvbench --cluster 3 --workload ycsb-a --duration 30s --report report.html
   kvbench --endpoints http://127.0.0.1:8001 --reads 90% --rate 5k --prefix bench/ --cleanup
   kvbench --endpoints embedded:bench-data --workload get --keys 1M
@@ -72,7 +73,7 @@ It exits with 1 if B is slower, has a higher p99 or has more errors, and with 2 
 Exit status:
   0      the run has passed
   1      a clause was not met, or without --slo an operation failed or was never sent
-  1      a check, a fill, the first step of a ramp or --cleanup has failed
+  1      a check, a fill, the first step of a ramp, --capacity or --cleanup has failed
   2      the command has a mistake
   3      no server can be reached
   128+N  signal N has cut the run short; a second signal ends kvbench at once
@@ -106,10 +107,9 @@ std::string help_text() {
 std::string with_advice_on_words(std::string error, const Settings& settings,
                                  const std::vector<std::string>& arguments) {
   using Translation = std::pair<std::string_view, const char*>;
-  constexpr Translation kForeignFlags[] = {{"-c", "--clients"},  {"--connections", "--clients"},
-                                           {"-d", "--duration"}, {"-z", "--duration"},
-                                           {"-t", "--threads"},  {"-n", "--ops"},
-                                           {"-R", "--rate"},     {"-q", "--rate"}};
+  constexpr Translation kForeignFlags[] = {
+      {"-c", "--clients"}, {"-d", "--duration"}, {"-z", "--duration"}, {"-t", "--threads"},
+      {"-n", "--ops"},     {"-R", "--rate"},     {"-q", "--rate"}};
   std::string advice;
   for (std::size_t at = 0; at < arguments.size();) {
     const std::string& word = arguments[at];

@@ -15,9 +15,11 @@ std::vector<Setting> main_flags() {
        .fallback = "http://127.0.0.1:8001",
        .help = "http://HOST:PORT, cairn://HOST:PORT or embedded:DIR; also CAIRN_ENDPOINTS"},
       word_flag("workload", "NAME", "put", "put, get, mixed, or another of the workloads below"),
-      number_flag("clients", "N", "64", "connections, or callers of an embedded store", 1, 100'000),
+      number_flag("clients", "N", "64", "callers, each of which waits for its answer", 1, 100'000),
       time_flag("duration", "10s", "how long to measure", 0, kFlagDayMs),
       word_flag("rate", "R", "", "send R operations a second on a schedule (an open loop)"),
+      switch_flag("capacity",
+                  "find the highest rate that meets --slo (p99<10ms without one), and its limit"),
       path_flag("report", "FILE", "write an HTML page with charts")};
 }
 
@@ -74,6 +76,10 @@ std::vector<Setting> load_flags() {
       number_flag("runs", "N", "1", "measure N times, and show the median run and the spread", 1,
                   1000),
       number_flag("pipeline", "N", "1", "the operations that each client has in flight", 1, 1024),
+      number_flag(
+          "connections", "N", "",
+          "that the clients share; otherwise one a client, or with cairn:// one a thread and node",
+          1, 100'000),
       number_flag("threads", "N", "1", "the threads of the load generator", 1, 64),
       time_flag("timeout", "10s", "how long to wait for an answer", 0, kFlagDayMs)};
 }

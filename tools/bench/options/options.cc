@@ -137,6 +137,9 @@ Wrong read_target(const Settings& settings, Options& options) {
     return bad_choice(settings, "target", "cairn, etcd or grpc");
   if (options.etcd && options.endpoints.empty())
     return "--target " + target + " needs HTTP endpoints";
+  if (options.grpc &&
+      std::ranges::any_of(options.endpoints, [](const Endpoint& e) { return !e.path.empty(); }))
+    return "gRPC cannot be served below a path: leave it out of --endpoints";
   if (settings.given("node-flags") && options.nodes == 0) return "--node-flags needs --cluster";
   if (auto wrong = read_link(settings, options)) return wrong;
   std::istringstream flags(settings.text("node-flags"));
@@ -192,8 +195,8 @@ Wrong read_share_of_reads(const Settings& settings, Options& options) {
 Wrong read_fill(const Settings& settings, Options& options) {
   if (!settings.given("fill"))
     return settings.given("readers") ? Wrong("--readers needs --fill") : Wrong();
-  for (const char* other :
-       {"workload", "reads", "keys", "distribution", "duration", "ops", "rate", "ramp", "runs"})
+  for (const char* other : {"workload", "reads", "keys", "distribution", "duration", "ops", "rate",
+                            "ramp", "runs", "capacity"})
     if (settings.given(other))
       return "--fill and --" + std::string(other) + " contradict each other";
   if (settings.given("warmup") && settings.duration("warmup").count() > 0)
@@ -328,6 +331,24 @@ Wrong read_rates(const Settings& settings, Options& options) {
     }
     options.ramp = ramp;
   }
+  options.capacity = settings.on("capacity");
+  options.adds_clients = options.capacity && !settings.given("clients");
+  for (const char* other : {"rate", "ramp", "ops", "runs", "chaos"})
+    if (options.capacity && settings.given(other))
+      return "--capacity and --" + std::string(other) + " contradict each other";
+  return std::nullopt;
+}
+
+Wrong read_connections(const Settings& settings, Options& options) {
+  if (!settings.given("connections")) return std::nullopt;
+  if (!options.embedded.empty()) return "an embedded store has no --connections: give --clients";
+  if (options.work.fills && options.native.empty())
+    return "with --connections the readers of --fill would wait behind writes: give --clients";
+  Concurrency& load = options.concurrency;
+  load.connections = settings.number("connections");
+  if (!settings.given("clients")) load.clients = std::max(load.clients, load.connections);
+  if (load.connections > load.slots())
+    return "some of the --connections would be idle: raise --clients, or leave it out";
   return std::nullopt;
 }
 
@@ -350,6 +371,7 @@ Wrong read_load(const Settings& settings, Options& options) {
   options.work.timeout = options.timeout = settings.duration("timeout");
   if (options.timeout.count() == 0) return "--timeout must not be 0";
   options.runs = settings.number("runs");
+  if (auto error = read_connections(settings, options)) return error;
   return read_rates(settings, options);
 }
 

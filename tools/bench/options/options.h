@@ -38,6 +38,8 @@ struct Options {
   Concurrency concurrency;
   Phase phase;
   std::optional<Ramp> ramp;
+  bool capacity = false;
+  bool adds_clients = false;  // --capacity without --clients
   std::chrono::milliseconds warmup{0};
   std::chrono::milliseconds timeout{0};
   std::uint64_t runs = 1;
@@ -55,6 +57,7 @@ struct Options {
   [[nodiscard]] const std::vector<Endpoint>& watched() const {
     return watch.empty() ? endpoints : watch;
   }
+  [[nodiscard]] bool has_steps() const { return ramp || capacity; }
   [[nodiscard]] bool stamps() const { return check || verify; }
 };
 

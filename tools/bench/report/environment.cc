@@ -7,9 +7,11 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <chrono>
 #include <ctime>
+#include <filesystem>
 #include <fstream>
 #include <sstream>
 
@@ -101,6 +103,25 @@ void time_syncs(const std::string& directory, std::chrono::milliseconds time, Hi
   ::close(file);
 }
 
+std::map<std::uint64_t, double> ticks_of_run() {
+  std::map<std::uint64_t, double> ticks;
+  std::error_code unknown;
+  for (std::filesystem::directory_iterator entry("/proc", unknown), end; entry != end;
+       entry.increment(unknown)) {
+    const auto pid = parse_number(entry->path().filename().string());
+    if (!pid) continue;
+    std::ifstream stat(entry->path() / "stat");
+    std::string name, skipped;
+    stat >> skipped >> name;
+    if (name != "(kvd)" && name != "(etcd)" && *pid != static_cast<std::uint64_t>(::getpid()))
+      continue;
+    // Fields 14 and 15 are the user and the system time.
+    for (int field = 3; field < 14; ++field) stat >> skipped;
+    if (double user = 0, system = 0; stat >> user >> system) ticks[*pid] = user + system;
+  }
+  return ticks;
+}
+
 }  // namespace
 
 Environment look_around(const std::string& directory) {
@@ -145,10 +166,24 @@ double own_cpu_seconds() {
   return seconds(usage.ru_utime) + seconds(usage.ru_stime);
 }
 
+double thread_cpu_seconds() {
+  timespec time{};
+  ::clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
+  return static_cast<double>(time.tv_sec) + static_cast<double>(time.tv_nsec) / 1e9;
+}
+
+double MachineTicks::others_since(const MachineTicks& before) const {
+  double own = 0;
+  for (const auto& [pid, ticks] : of_run) own += ticks;
+  for (const auto& [pid, ticks] : before.of_run)
+    if (of_run.contains(pid)) own -= ticks;
+  return std::max(0.0, busy_since(before) - own / std::max(all - before.all, 1.0));
+}
+
 MachineTicks machine_ticks() {
   cpu_set_t allowed;
   if (::sched_getaffinity(0, sizeof allowed, &allowed) != 0) return {};
-  MachineTicks ticks;
+  MachineTicks ticks{.of_run = ticks_of_run()};
   std::ifstream stat("/proc/stat");
   for (std::string line; std::getline(stat, line) && line.starts_with("cpu");) {
     std::istringstream fields(line);

@@ -1,6 +1,8 @@
 // Where a run took place: what its figures cannot be compared without.
 #pragma once
 
+#include <cstdint>
+#include <map>
 #include <string>
 
 #include "tools/lib/histogram.h"
@@ -26,10 +28,16 @@ struct Environment {
 
 /// User and system time of this process so far, in seconds.
 [[nodiscard]] double own_cpu_seconds();
+/// The same of the calling thread.
+[[nodiscard]] double thread_cpu_seconds();
 
 /// The clock ticks so far of the processors on which this process may run.
 struct MachineTicks {
   double busy = 0, all = 0;
+  std::map<std::uint64_t, double> of_run{};  // by process: kvbench, and every kvd or etcd
+
+  /// Returns the share of the time that other programs have taken.
+  [[nodiscard]] double others_since(const MachineTicks& before) const;
 
   /// Returns the share of the time in which they were busy, or 0 if too little time has passed.
   [[nodiscard]] double busy_since(const MachineTicks& before) const {

@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include "kv/command/count_text.h"
+#include "tools/bench/text/text.h"
+
 namespace cairn::tools::bench {
 
 bool RampStep::met() const {
@@ -9,8 +12,26 @@ bool RampStep::met() const {
                                 [](const ClauseVerdict& verdict) { return verdict.met; });
 }
 
+std::string RampStep::outcome() const {
+  const Tally& tally = run.tally;
+  if (met()) return "p99 " + format_latency(static_cast<double>(tally.latency.quantile(0.99)));
+  std::string failed = reached ? "" : "that rate (" + fixed(tally.per_second(), 0) + " done)";
+  for (const ClauseVerdict& clause : clauses)
+    if (!clause.met)
+      failed += (failed.empty() ? "" : ", ") + clause.text + " (" + clause.found + ")";
+  return "not met: " + failed;
+}
+
+std::string applied_text(const Tally& tally) {
+  const AppliedLoad& load = tally.applied;
+  return kv::count_text(load.clients, "client") +
+         (load.connections > 0 ? " on " + kv::count_text(load.connections, "connection") : "") +
+         ", " + kv::count_text(load.threads, "thread") + ", " + fixed(tally.in_flight(), 1) +
+         " operations in flight on the mean";
+}
+
 const RunReport& Report::shown() const {
-  if (!ramp.empty()) return ramp[knee.value_or(0)].run;
+  if (!ramp.empty()) return ramp[knee.value_or(failed.value_or(0))].run;
   return runs[median];
 }
 

@@ -21,6 +21,7 @@ struct RunReport {
   Tally tally;
   std::vector<Mark> marks;
   double client_share = 0;  // of its threads' time on a processor
+  double others_share = 0;  // of the processors' time that other programs took
   Bottleneck bottleneck;
   std::vector<ServerSeries> servers;
 };
@@ -28,8 +29,12 @@ struct RunReport {
 struct RampStep {
   RunReport run;
   std::vector<ClauseVerdict> clauses;
-  bool reached = false;  // at least 95 % of the offered rate was done
+  bool reached = false;     // at least 95 % of the offered rate was done
+  bool confirms = false;    // It is a long step of --capacity.
+  std::string first_try{};  // what went wrong before it was repeated; empty: it was not
   [[nodiscard]] bool met() const;
+  /// Returns what it has not met, or else its p99.
+  [[nodiscard]] std::string outcome() const;
 };
 
 struct VerifyResult {
@@ -70,7 +75,10 @@ struct Report {
   std::vector<RunReport> runs;  // in the order of time
   std::size_t median = 0;       // the one of median throughput
   std::vector<RampStep> ramp;
-  std::optional<std::size_t> knee;  // the last step of the ramp that met everything
+  std::optional<std::size_t> knee;    // the highest step of the ramp that met everything
+  std::optional<std::size_t> failed;  // the lowest that did not
+  bool seeks_capacity = false;
+  std::vector<Clause> targets;  // of each step
   std::optional<CheckResult> check;
   std::optional<SerializableResult> serializable;
   std::optional<VerifyResult> verify;
@@ -79,7 +87,13 @@ struct Report {
   std::string failure;    // why the exit status is 1; empty: it is not
 
   /// A knee is found only if a step behind it has failed. Otherwise it may lie anywhere above.
-  [[nodiscard]] bool found_knee() const { return knee && *knee + 1 < ramp.size(); }
+  [[nodiscard]] bool found_knee() const { return knee && failed; }
+  [[nodiscard]] bool found_capacity() const { return found_knee() && ramp[*knee].confirms; }
+  /// Returns the run whose bottleneck is told: of a ramp that is the failed step.
+  [[nodiscard]] const RunReport& diagnosed() const { return failed ? ramp[*failed].run : shown(); }
+  [[nodiscard]] const std::string& bottleneck() const {
+    return failed ? diagnosed().bottleneck.limit : shown().bottleneck.verdict;
+  }
   /// What is shown: the median run, or of a ramp the knee.
   [[nodiscard]] const RunReport& shown() const;
   [[nodiscard]] std::string whole_target() const {
@@ -91,6 +105,8 @@ struct Report {
   }
 };
 
+/// Returns "64 clients on 64 connections, 1 thread, 12.5 operations in flight on the mean".
+[[nodiscard]] std::string applied_text(const Tally& tally);
 /// Returns what to change if values were refused as too large, and else "".
 [[nodiscard]] std::string advice_on_value_size(const Tally& tally, std::size_t value_size);
 /// Returns what limits the meaning of the figures, as sentences.

@@ -39,7 +39,8 @@ std::string csv_header() {
     for (const std::string& name : figure_names()) out += what + name;
   out += ",offered_per_second,not_sent,absent,conflicts,longest_write_gap_ms,client_cpu_percent";
   for (const Resource& resource : kResources) out += std::string(",server_max_") + resource.field;
-  return out + ",date,target,cut_short,failure,warnings,bottleneck\n";
+  return out +
+         ",date,target,cut_short,failure,warnings,bottleneck,connections,in_flight,capacity\n";
 }
 
 std::string report_csv(const Report& report) {
@@ -59,9 +60,10 @@ std::string report_csv(const Report& report) {
     warnings += (warnings.empty() ? "" : " | ") + warning;
   for (const std::string& text : {report.date, report.whole_target(),
                                   std::string(report.cut_short.empty() ? "false" : "true"),
-                                  report.failure, warnings, run.bottleneck.verdict})
+                                  report.failure, warnings, report.bottleneck()})
     out += "," + text_cell(text);
-  return out + "\n";
+  out += "," + std::to_string(tally.applied.connections) + "," + fixed(tally.in_flight(), 1) + ",";
+  return out + (report.found_capacity() ? fixed(run.offered, 0) : "") + "\n";
 }
 
 }  // namespace cairn::tools::bench

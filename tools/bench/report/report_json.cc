@@ -139,10 +139,10 @@ void add_bars(JsonWriter& json, const Histogram& histogram) {
   json.close_list();
 }
 
-void add_bottleneck(JsonWriter& json, const RunReport& run) {
-  const Bottleneck& b = run.bottleneck;
-  json.decimal("client_cpu_percent", 100 * run.client_share, 1);
-  json.text("bottleneck", b.verdict);
+void add_bottleneck(JsonWriter& json, const Report& report) {
+  const Bottleneck& b = report.diagnosed().bottleneck;
+  json.decimal("client_cpu_percent", 100 * report.shown().client_share, 1);
+  json.text("bottleneck", report.bottleneck());
   json.open_list("stages");
   for (const StageUse& use : b.stages) {
     json.open().text("node", use.node).text("stage", use.stage);
@@ -175,6 +175,8 @@ void add_runs(JsonWriter& json, const Report& report) {
     json.truth("reached", step.reached).truth("met", step.met());
     add_histogram(json, "latency_us", step.run.tally.latency);
     json.number("errors", step.run.tally.errors).number("not_sent", step.run.tally.not_sent);
+    json.number("clients", step.run.tally.applied.clients).truth("confirms", step.confirms);
+    json.truth("repeated", !step.first_try.empty()).text("outcome", step.outcome());
     json.close();
   }
   json.close_list();
@@ -184,6 +186,24 @@ void add_runs(JsonWriter& json, const Report& report) {
     json.null("knee");
   }
   json.truth("knee_found", report.found_knee());
+  if (report.failed) json.decimal("lowest_failed", report.diagnosed().offered, 1);
+  if (report.found_capacity())
+    json.decimal("capacity", report.shown().offered, 0);
+  else if (report.seeks_capacity)
+    json.null("capacity");
+  json.open_list("targets");
+  for (const Clause& clause : report.targets) {
+    json.open().text("clause", clause.text);
+    if (clause.what == Clause::What::kQuantile) json.decimal("us", micros(clause.bound), 1);
+    json.close();
+  }
+  json.close_list();
+}
+
+void add_applied(JsonWriter& json, const Tally& tally) {
+  json.open("applied").number("connections", tally.applied.connections);
+  json.number("threads", tally.applied.threads).decimal("in_flight", tally.in_flight(), 1);
+  json.text("text", applied_text(tally)).close();
 }
 
 void add_verdicts(JsonWriter& json, const Report& report) {
@@ -221,7 +241,8 @@ void add_setting(JsonWriter& json, const Report& report) {
   json.text("chaos", report.chaos).text("endpoints", report.endpoints);
   json.text("node_flags", report.node_flags).decimal("reads_percent", report.reads_percent, 1);
   json.number("scan_length", report.scan_length).decimal("duration_seconds", report.duration, 3);
-  json.number("readers", report.readers).truth("writes", report.writes).close();
+  json.number("readers", report.readers).truth("writes", report.writes);
+  json.number("connections", report.shown().tally.applied.connections_asked).close();
   const Environment& e = report.environment;
   json.open("environment").text("cpu", e.cpu).number("cores", e.cores).text("kernel", e.kernel);
   json.text("filesystem", e.filesystem).text("compiler", e.compiler).text("build", e.build);
@@ -253,7 +274,7 @@ std::string report_json(const Report& report) {
   if (tally.absent > 0) json.number("absent", tally.absent);
   add_outcome(json, report);
   add_gap(json, tally);
-  add_bottleneck(json, run);
+  add_bottleneck(json, report);
   add_verdicts(json, report);
   add_runs(json, report);
   add_marks(json, run);
@@ -264,6 +285,7 @@ std::string report_json(const Report& report) {
   add_fine_series(json, tally);
   add_servers(json, run);
   add_setting(json, report);
+  add_applied(json, tally);
   return json.close().str() + "\n";
 }
 

@@ -91,12 +91,27 @@ std::string runs_text(const Report& report) {
          format_latency(p99s.back()) + "); shown is the run of median throughput\n";
 }
 
+std::string capacity_text(const Report& report) {
+  const auto at = [&report](std::size_t step) {
+    return rate_text(report.ramp[step].run.offered) + " a second";
+  };
+  std::string out = report.found_capacity() ? "capacity: " + at(*report.knee)
+                    : report.knee
+                        ? "no capacity found: " + at(*report.knee) + " held, but is not confirmed"
+                        : "no capacity found: no rate has held";
+  if (!report.failed) return out + "\n";
+  return out + "\nlowest rate that failed: " + at(*report.failed) + ", " +
+         report.ramp[*report.failed].outcome() + "\nlimited by: " + report.bottleneck() + "\n";
+}
+
 std::string ramp_text(const Report& report) {
   if (report.ramp.empty()) return "";
   std::vector<Row> rows{{"offered", "done", "p50", "p99", "max", "errors", ""}};
   for (const RampStep& step : report.ramp) {
     const Tally& tally = step.run.tally;
-    std::string verdict = step.met() ? "met" : step.reached ? "" : "rate not reached";
+    std::string verdict = step.met()     ? (step.confirms ? "confirmed" : "met")
+                          : step.reached ? ""
+                                         : "rate not reached";
     for (const ClauseVerdict& clause : step.clauses) {
       if (!clause.met) verdict += (verdict.empty() ? "not " : ", not ") + clause.text;
     }
@@ -106,6 +121,7 @@ std::string ramp_text(const Report& report) {
                     format_latency(static_cast<double>(tally.latency.max())),
                     std::to_string(tally.errors), verdict});
   }
+  if (report.seeks_capacity) return capacity_text(report) + "\n" + in_columns(rows) + "\n";
   if (!report.knee) return in_columns(rows) + "no knee: the first step has failed\n";
   const std::string rate = rate_text(report.ramp[*report.knee].run.offered) + " a second";
   if (report.found_knee()) return in_columns(rows) + "knee: " + rate + "\n";
@@ -236,6 +252,7 @@ std::string report_table(const Report& report) {
   for (const auto& [code, count] : tally.errors_by_code) {
     out += "  " + std::to_string(count) + " " + printable(code) + "\n";
   }
+  out += "applied: " + applied_text(tally) + "\n";
   out += fill_text(report) + latency_table(report, tally) + histogram_text(tally.latency);
   if (report.open_loop && tally.service.count() > 0 &&
       static_cast<double>(tally.latency.quantile(0.99)) >
@@ -246,7 +263,7 @@ std::string report_table(const Report& report) {
            " from when they were sent: coordinated omission would have hidden the difference\n";
   }
   out += servers_text(run) + gap_text(report, tally) + marks_text(run);
-  out += "bottleneck: " + run.bottleneck.verdict + "\n";
+  out += "bottleneck: " + report.bottleneck() + "\n";
   out += verdicts_text(report);
   for (const std::string& warning : warnings_of(report))
     out += "warning: " + printable(warning) + "\n";

@@ -70,6 +70,37 @@ void add_other_runs(const Report& report, std::vector<std::string>& warnings) {
                        std::to_string(troubled - kNamedMax));
 }
 
+void add_missing_load(const Report& report, std::vector<std::string>& warnings) {
+  const Tally& tally = report.shown().tally;
+  const AppliedLoad& load = tally.applied;
+  const auto only = [](std::size_t some, std::size_t all) {
+    return "only " + std::to_string(some) + " of the " + std::to_string(all);
+  };
+  if (load.connections < load.connections_asked)
+    warnings.push_back(only(load.connections, load.connections_asked) +
+                       " connections were open at once: see ulimit -n, and the servers' limits");
+  if (load.threads != 0 && load.threads < report.threads)
+    warnings.push_back(only(load.threads, report.threads) +
+                       " --threads had work: each needs a connection of its own");
+  if (!report.open_loop && tally.in_flight() < static_cast<double>(load.slots) / 2)
+    warnings.push_back(
+        "on the mean only " + fixed(tally.in_flight(), 1) + " of " + std::to_string(load.slots) +
+        " operations were in flight, so the store saw fewer --clients than were asked for");
+}
+
+void add_disturbances(const Report& report, std::vector<std::string>& warnings) {
+  constexpr double kOthersMax = 0.3;
+  double others = std::max(report.shown().others_share, report.diagnosed().others_share);
+  for (const RunReport& run : report.runs) others = std::max(others, run.others_share);
+  if (others >= kOthersMax)
+    warnings.push_back("other programs took " + fixed(100 * others, 0) +
+                       " % of this machine's processors, so the figures may be too poor, and vary");
+  for (const RampStep& step : report.ramp)
+    if (step.met() && !step.first_try.empty())
+      warnings.push_back(fixed(step.run.offered, 0) +
+                         " a second held only when the step was repeated: " + step.first_try);
+}
+
 }  // namespace
 
 std::string advice_on_value_size(const Tally& tally, std::size_t value_size) {
@@ -94,6 +125,8 @@ std::vector<std::string> warnings_of(const Report& report) {
   const std::uint64_t one_in =
       std::max(report.check ? report.check->one_in : 1, report.verify ? report.verify->one_in : 1);
   if (one_in > 1) warnings.push_back("the checks cover only one key in " + std::to_string(one_in));
+  add_missing_load(report, warnings);
+  add_disturbances(report, warnings);
   return warnings;
 }
 

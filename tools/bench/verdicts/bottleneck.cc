@@ -11,6 +11,7 @@ namespace {
 
 constexpr double kBusy = 0.8;
 constexpr double kMachineBusy = 0.9;
+constexpr double kLinkBusy = 0.6;  // Headers and heartbeats take the rest.
 constexpr double kManyErrors = 0.05;
 constexpr const char* kThreads[] = {"loop", "log", "apply", "read", "background"};
 
@@ -122,17 +123,29 @@ std::string waiting_words(const Bottleneck& found, const Tally& tally, double re
   return text;
 }
 
-/// Returns the thread or the machine that is saturated, if one is.
+std::string stage_words(const StageUse& use) {
+  return std::string(about(use.stage)) + " of " + use.node + ": busy " + percent(use.share) +
+         " of the time (" + use.detail + ")";
+}
+
+std::string machine_words(const ClientUse& client) {
+  return "the processors of this machine: busy " + percent(client.machine_share) +
+         " of the time, with whatever else runs here";
+}
+
+/// Returns the thread, the link or the machine that is saturated, if one is.
 std::string saturated(const std::vector<Span>& spans, const Bottleneck& found,
                       const ClientUse& client) {
   if (!client.in_process && client.share >= kClientLimit)
     return "the load generator: " + percent(client.share) +
            " of a CPU core in its thread; give it --threads or a machine";
-  if (!found.stages.empty() && found.stages.front().share >= kBusy) {
-    const StageUse& top = found.stages.front();
-    return std::string(about(top.stage)) + " of " + top.node + ": busy " + percent(top.share) +
-           " of the time (" + top.detail + ")";
-  }
+  if (client.share >= kClientLimit)
+    return "the thread that calls the store: " + percent(client.share) + " of a CPU core";
+  if (client.link_share >= kLinkBusy)
+    return "the link between the nodes: keys and values alone take " + percent(client.link_share) +
+           " of --link-rate";
+  if (!found.stages.empty() && found.stages.front().share >= kBusy)
+    return stage_words(found.stages.front());
   const double used = servers_cpu(spans) + client.cpu;
   if (client.same_machine && used >= kMachineBusy * client.cores)
     return "the processors of this machine: servers and load generator use " + fixed(used, 1) +
@@ -149,13 +162,56 @@ std::string diagnosis(const std::vector<Span>& spans, const Bottleneck& found, c
   if (!spans.empty() && offered > 0 && tally.keeps_up_with(offered))
     return tally.errors > 0 ? "not known, because " + tally.errors_text()
                             : "none: the offered rate is below what the servers can do";
-  if (client.machine_share >= kBusy)
-    return "the processors of this machine: busy " + percent(client.machine_share) +
-           " of the time, with whatever else runs here";
+  if (client.machine_share >= kBusy) return machine_words(client);
   if (spans.empty())
     return "not known: too short a run, or no server that tells its stage times (--watch)";
   return waiting_words(found, tally, data_requests(spans).count) +
          (client.same_machine ? "" : "; other load on the servers' machines is not seen");
+}
+
+/// Names where the answers spend most of their time, when nothing is saturated.
+std::string longest_wait(const Bottleneck& found, const Tally& tally, const ClientUse& client) {
+  const double answer = tally.service.mean();
+  const std::string of_answer = " of the " + format_latency(answer) + " that an answer takes";
+  if (tally.latency.mean() > 2 * answer &&
+      2 * tally.in_flight() < static_cast<double>(tally.applied.slots))
+    return "operations were sent " + format_latency(tally.latency.mean() - answer) +
+           " late on the mean: kvbench was held up, or its --clients all waited through a pause";
+  if (const auto slowest = tally.service.quantile(0.99); slowest > 10 * tally.service.quantile(0.5))
+    return "pauses of the servers, a disk or the link: most answers are quick, but 1 % take " +
+           format_latency(static_cast<double>(slowest)) + " or more";
+  if (found.request > 0 && 2 * found.request < answer)
+    return "the link or a proxy between kvbench and the servers, which need only " +
+           format_latency(found.request) + of_answer;
+  if (3 * found.sync > answer)
+    return "the disk: a sync of the log takes " + format_latency(found.sync) + of_answer;
+  if (2 * found.round > answer && !client.in_process)
+    return "replication, by the link or a follower: a consensus round takes " +
+           format_latency(found.round) + of_answer;
+  return "the servers or the link to them: an answer takes " + format_latency(answer) +
+         (client.unloaded > 0 ? ", and " + format_latency(client.unloaded) + " under a light load"
+                              : "");
+}
+
+std::string limit_of_step(const std::vector<Span>& spans, const Bottleneck& found,
+                          const Tally& tally, const ClientUse& client) {
+  if (tally.errors > tally.operations / 1000) return "errors: " + tally.errors_text();
+  std::string limit = saturated(spans, found, client);
+  // A saturated server keeps all clients busy too, but then its answers have become slower.
+  const auto answer = static_cast<double>(tally.service.quantile(0.5));
+  const bool is_unloaded = client.unloaded > 0 ? answer < 1.5 * client.unloaded : limit.empty();
+  if (is_unloaded && client.share < kClientLimit &&
+      tally.in_flight() >= kBusy * static_cast<double>(tally.applied.slots))
+    return "kvbench's clients: all " + std::to_string(tally.applied.clients) +
+           " were waiting for answers, which take " + format_latency(answer) + "; raise --clients";
+  if (!limit.empty()) return limit;
+  if (4 * client.link_round_trip > static_cast<double>(tally.latency.quantile(0.99)))
+    return "the link between the nodes, with its round trip of " +
+           format_latency(client.link_round_trip);
+  limit =
+      client.machine_share >= kBusy ? machine_words(client) : longest_wait(found, tally, client);
+  return limit + (found.stages.empty() ? "; no server tells its stage times (--watch)"
+                                       : "; busiest is " + stage_words(found.stages.front()));
 }
 
 }  // namespace
@@ -174,6 +230,7 @@ Bottleneck find_bottleneck(const std::vector<Span>& spans, const Tally& tally, d
   rounds.add(spans, "consensus_round_duration_seconds", "");
   found.round = rounds.mean();
   found.verdict = diagnosis(spans, found, tally, offered, client);
+  if (offered > 0) found.limit = limit_of_step(spans, found, tally, client);
   if (offered > 0 && !tally.keeps_up_with(offered))
     found.verdict += "; the offered rate was missed";
   return found;

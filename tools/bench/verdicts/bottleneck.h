@@ -19,6 +19,7 @@ struct StageUse {
 
 struct Bottleneck {
   std::string verdict;  // one line
+  std::string limit;    // the same for an open loop that has failed its targets: never "none"
   std::vector<StageUse> stages;
   /// The server's own means, in nanoseconds; 0: not told.
   double request = 0;  // http_request_duration_seconds
@@ -28,11 +29,14 @@ struct Bottleneck {
 
 struct ClientUse {
   double share = 0;         // of its threads' time on a processor, 0 .. 1
-  bool in_process = false;  // the store runs in it: then the share says nothing
+  bool in_process = false;  // the store runs in it: then the share is of the calling thread
   unsigned cores = 1;
   bool same_machine = false;
   double cpu = 0;            // processors' worth that the client used
   double machine_share = 0;  // of its processors' time that all programs used; 0: not known
+  double unloaded = 0;    // the least median service time of earlier steps, in nanoseconds; 0: none
+  double link_share = 0;  // of --link-rate that the written keys and values take
+  double link_round_trip = 0;  // of --link, in nanoseconds
 };
 
 constexpr double kClientLimit = 0.8;

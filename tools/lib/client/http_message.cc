@@ -1,5 +1,6 @@
 #include "tools/lib/client/http_message.h"
 
+#include <algorithm>
 #include <boost/beast/core/buffers_to_string.hpp>
 #include <boost/beast/http/empty_body.hpp>
 #include <boost/beast/http/parser.hpp>
@@ -24,6 +25,22 @@ bool equal_ignoring_case(std::string_view a, std::string_view b) {
   return boost::beast::iequals({a.data(), a.size()}, {b.data(), b.size()});
 }
 
+/// Reads an endpoint that may have a path, if it has a scheme.
+std::optional<Endpoint> parse_url(std::string_view text) {
+  const std::size_t scheme = text.find("://");
+  const std::size_t slash = scheme == text.npos ? scheme : text.find('/', scheme + 3);
+  auto endpoint = parse_endpoint(text.substr(0, slash));
+  if (!endpoint || slash == text.npos) return endpoint;
+  std::string_view path = text.substr(slash);
+  while (path.ends_with('/')) path.remove_suffix(1);
+  if (!std::ranges::all_of(path, [](char c) { return unreserved(c) || c == '%'; }))
+    return std::nullopt;
+  // A URL that was copied from curl or from the console names a route of the API itself.
+  if (path == "/v1" || path.starts_with("/v1/") || path == "/ui") return std::nullopt;
+  endpoint->path = path;
+  return endpoint;
+}
+
 }  // namespace
 
 std::string Endpoint::authority() const {
@@ -32,7 +49,7 @@ std::string Endpoint::authority() const {
 }
 
 std::string Endpoint::url() const {
-  return (https ? "https://" : "http://") + authority();
+  return (https ? "https://" : "http://") + authority() + path;
 }
 
 std::string Endpoint::head_fields() const {
@@ -58,7 +75,7 @@ std::optional<std::string> parse_endpoints(std::string_view text,
   for (const std::string& part : split_list(text)) {
     // What stands before an @ may be a password, and is not repeated.
     if (part.find('@') != std::string::npos) return "an endpoint takes no user name or password";
-    auto endpoint = parse_endpoint(part);
+    auto endpoint = parse_url(part);
     if (!endpoint) return "\"" + part + "\" is no endpoint, such as http://127.0.0.1:8001";
     endpoints.push_back(std::move(*endpoint));
   }
@@ -83,7 +100,7 @@ std::string HttpRequest::bytes(const Endpoint& endpoint) const {
   namespace http = boost::beast::http;
   http::request<http::empty_body> head;
   head.method_string(method);
-  head.target(target);
+  head.target(endpoint.path + target);
   head.insert(http::field::host, endpoint.authority());
   if (!endpoint.token.empty()) head.insert(http::field::authorization, "Bearer " + endpoint.token);
   for (const auto& [name, value] : fields) head.insert(name, value);

@@ -25,6 +25,7 @@ struct Endpoint {
   std::string token{};                     // A secret that every request shows; empty: none.
   /// If it is set, it is asked after a 401 for the token that holds now. Empty: there is none.
   std::function<std::string()> reread_token{};
+  std::string path{};  // A proxy serves the API below it. It has no slash at its end.
 
   [[nodiscard]] std::string authority() const;  // host:port, as Host has it
   [[nodiscard]] std::string url() const;
@@ -34,7 +35,7 @@ struct Endpoint {
 
 /// "http://host:port", "https://host:port" or "host:port", an IPv6 address in brackets.
 [[nodiscard]] std::optional<Endpoint> parse_endpoint(std::string_view text);
-/// A list with commas; an error names the entry that is none.
+/// A list with commas, whose URLs may have a path. An error names the entry that is none.
 [[nodiscard]] std::optional<std::string> parse_endpoints(std::string_view text,
                                                          std::vector<Endpoint>& endpoints);
 

@@ -1,6 +1,7 @@
 #include "tools/lib/settings/environment.h"
 
 #include <algorithm>
+#include <array>
 #include <cctype>
 #include <string_view>
 
@@ -18,6 +19,19 @@ bool made_by_kubernetes(std::string_view name, std::string_view value) {
   const auto has = [name](std::string_view part) { return name.find(part) != name.npos; };
   return value.starts_with("tcp://") || value.starts_with("udp://") || has("_SERVICE_HOST") ||
          has("_SERVICE_PORT") || has("_TCP_") || has("_UDP_");
+}
+
+bool is_deployment_variable(std::string_view name) {
+  constexpr std::string_view kNames =
+      " CONFIG ID DATA_DIR FALLBACK_DATA_DIR CREATE_IF_MISSING HTTP CLIENT ETCD ETCD_ADVERTISE "
+      "PEER CLUSTER ZONE INSECURE REQUIRE_CLIENT_CERT EXEMPT_ADDRESSES ADMIN_TOKEN_TO DRAIN_TIME "
+      "TRACE_SAMPLE ENDPOINTS TOKEN TOKEN_FILE CA CERT CERT_KEY ";
+  constexpr std::array kFamilies{"LEADER_", "TLS_",   "PEER_TLS_", "ALLOW_",
+                                 "OTLP_",   "AUDIT_", "BACKUP_"};
+  if (!name.starts_with(kVariablePrefix)) return name == "NOTIFY_SOCKET";
+  name.remove_prefix(kVariablePrefix.size());
+  return kNames.find(std::string(" ").append(name).append(" ")) != kNames.npos ||
+         std::ranges::any_of(kFamilies, [name](const char* one) { return name.starts_with(one); });
 }
 
 std::vector<std::string> process_variables() {

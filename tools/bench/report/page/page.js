@@ -299,31 +299,48 @@ function drawHistogram() {
 
 function drawRamp() {
   if (!run.ramp) return;
-  byId("ramp-panel").hidden = false;
-  const chart = new Chart("ramp", 230);
-  const all = run.ramp.flatMap((s) => [s.latency_us.p50, s.latency_us.p99]).filter((v) => v > 0);
-  chart.yScale(all.length ? logTicks(Math.min(...all), Math.max(...all)) : [1, 10], true, latency);
-  const last = run.ramp[run.ramp.length - 1].offered;
-  chart.xScale(run.ramp[0].offered * 0.9, last * 1.02);
-  for (const s of run.ramp) chart.xTick(s.offered, count(s.offered));
-  chart.line(run.ramp.map((s) => [s.offered, s.latency_us.p99]), css("second"));
-  chart.line(run.ramp.map((s) => [s.offered, s.latency_us.p50]), css("main"));
+  const chart = new Chart("ramp", 280);
+  // Of the steps at one rate, the last has decided.
+  const steps = [...new Map(run.ramp.map((s) => [s.offered, {x: s.offered, ...s}])).values()]
+      .sort((a, b) => a.x - b.x);
+  const targets = run.targets.filter((t) => t.us > 0);
+  const tail = targets.map((t) => t.clause.split(/[<=>]/)[0].replace(".", ""))
+      .find((name) => name !== "p50" && name in run.latency_us) ?? "p99";
+  const all = [...steps.flatMap((s) => [s.latency_us.p50, s.latency_us[tail]]),
+               ...targets.map((t) => 1.3 * t.us)].filter((v) => v > 0);
+  chart.yScale(all.length ? logTicks(Math.min(...all) / 1.3, Math.max(...all)) : [1, 10], true, latency);
+  const last = 1.03 * steps[steps.length - 1].x;
+  chart.xScale(0, last);
+  for (const t of ticks(last, chart.width / 110)) {
+    if (t <= last && Number.isInteger(t)) chart.xTick(t, count(t));
+  }
+  for (const target of targets) {
+    const y = chart.y(target.us);
+    chart.add("line", {class: "target", stroke: css("bad"), "stroke-dasharray": "6 4",
+                       x1: chart.x(0), x2: chart.x(last), y1: y, y2: y});
+    chart.add("text", {class: "mark-text chaos", x: chart.x(0) + 4, y: y - 5}, target.clause);
+  }
+  chart.line(steps.map((s) => [s.x, s.latency_us[tail]]), css("second"));
+  chart.line(steps.map((s) => [s.x, s.latency_us.p50]), css("main"));
+  for (const s of steps) {
+    chart.add("circle", {class: "step", cx: chart.x(s.x), cy: chart.y(s.latency_us[tail]), r: 4,
+                         fill: css(s.met ? "good" : "bad")});
+  }
   if (run.knee_found) {
     const x = chart.x(run.knee);
-    chart.add("line", {class: "mark chaos", x1: x, x2: x, y1: 10, y2: chart.height - 24});
-    chart.add("text", {class: "mark-text chaos", x: x + 4, y: 20}, "knee");
+    chart.add("line", {class: "mark", x1: x, x2: x, y1: 10, y2: chart.height - 24});
+    chart.add("text", {class: "mark-text", x: x + 4, y: 22}, count(run.knee));
   }
-  legend("ramp-legend", [[css("main"), "p50"], [css("second"), "p99"]]);
-  chart.hover(run.ramp.map((s) => ({x: s.offered, ...s})),
-              (s) => `${count(s.offered)} offered, ${count(s.ops_per_second)} done\n` +
-                     `p99 ${latency(s.latency_us.p99)}${s.met ? "" : "\nnot met"}`);
+  legend("ramp-legend", [[css("main"), "p50"], [css("second"), tail.replace("999", "99.9")],
+                         [css("good"), "held"], [css("bad"), "failed"]]);
+  chart.hover(steps, (s) => `${count(s.x)} offered, ${count(s.ops_per_second)} done\n${s.outcome}`);
 }
 
 // --- words --------------------------------------------------------------------------------------
 
 function table(id, titles, rows) {
   const made = html("table"), head = html("tr");
-  for (const title of titles) head.append(html("th", {}, title));
+  titles.forEach((title, i) => head.append(html("th", {class: rows[0]?.[i].className ?? ""}, title)));
   made.append(head);
   for (const row of rows) {
     const line = html("tr");
@@ -350,7 +367,7 @@ function head() {
       `of ${s.value_size} B, ${s.distribution}, ` +
       (run.fill ? "" : `${s.reads_percent} % `) +
       `${s.consistency} reads, seed ${s.seed}` + (s.node_flags ? `, nodes with ${s.node_flags}` : "") +
-      (s.chaos ? `, chaos ${s.chaos}` : "");
+      (s.chaos ? `, chaos ${s.chaos}` : "") + `. Applied: ${run.applied.text}.`;
   const verdict = (met, text) => byId("verdicts")
       .append(html("li", {class: met ? "met" : "failed"}, (met ? "✓ " : "✗ ") + text));
   if (run.cut_short) verdict(false, "cut short");
@@ -368,6 +385,18 @@ function head() {
       `${e.cpu}, ${e.cores} cores, ${e.kernel}; kvbench ${e.version}, ${e.build}, ${e.compiler}; ` +
       `${e.filesystem}, fdatasync in ${e.fdatasync_of} p50 ${latency(e.fdatasync_p50_us)}, p99 ` +
       latency(e.fdatasync_p99_us);
+}
+
+function answer() {
+  if (!run.ramp) return;
+  byId("ramp-panel").hidden = false;
+  const [name, rate] = "capacity" in run ? ["Capacity", run.capacity]
+                                         : ["Knee", run.knee_found && run.knee];
+  byId("answer").textContent = `${name}: ${rate ? `${count(rate)} a second` : "not found"}`;
+  byId("limit").textContent = `The targets are ${run.targets.map((t) => t.clause).join(", ")}. ` +
+      (run.lowest_failed ? `They were missed at ${count(run.lowest_failed)} a second. ` +
+                           `Limit: ${run.bottleneck}.`
+                         : "No step has failed.");
 }
 
 function tiles() {
@@ -451,6 +480,7 @@ function draw() {
 }
 
 head();
+answer();
 tiles();
 words();
 draw();
