@@ -83,6 +83,18 @@ class Members(unittest.TestCase):
             cluster.nodes.remove(leader)
             check_history(self, cluster, writers)
 
+    def test_Learner_IsToldHowToJoin_AndTheStatusSaysWhatItLacks(self):
+        with Cluster(1, flags=["--partitions", "4", "--replicas", "1"]) as cluster:
+            learner = cluster.add_node()
+            wait_until(lambda: "admitted this node; add this node" in learner.log_text(), 10,
+                       "the waiting node names the next move")
+            self.assertNotIn("start it", learner.log_text())
+            self.assertEqual(cluster.kvctl("member", "add", f"2={learner.peer}", "--learner")[0], 0)
+            wait_until(lambda: "standby: kvctl replicas 2" in cluster.kvctl("status")[1],
+                       10, "the status says what the learner lacks")
+            self.assertEqual(cluster.kvctl("replicas", "2")[0], 0)
+            wait_until(lambda: "standby" not in cluster.kvctl("status")[1], 10, "it has all")
+
     def test_DeadNode_IsReplaced(self):
         with Cluster() as cluster:
             writers = start_writers(cluster, 3, seed=2)

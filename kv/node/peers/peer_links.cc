@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "kv/command/feature_level.h"
+#include "kv/node/runtime/peer_trouble.h"
 #include "kv/replica/seams.h"
 #include "net/lookup_failures.h"
 #include "net/tls_failures.h"
@@ -26,7 +27,7 @@ std::string trouble_text(const char* reason) {
   if (std::strcmp(reason, "refused") == 0) return "connection refused";
   if (std::strcmp(reason, "timeout") == 0) return "no answer in time";
   if (std::strcmp(reason, "closed") == 0) return "it closed the connection";
-  if (std::strcmp(reason, "not_admitted") == 0) return "it runs, but has not admitted this node";
+  if (std::strcmp(reason, "not_admitted") == 0) return kPeerHasNotAdmitted;
   if (std::strcmp(reason, "unreachable") == 0) return "no route to host";
   if (const auto text = net::lookup_explanation(reason)) return std::string(*text);
   if (std::strcmp(reason, "garbage") == 0 || std::strcmp(reason, "wrong_door") == 0)

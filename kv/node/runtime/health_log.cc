@@ -6,6 +6,7 @@
 
 #include "kv/command/lease_id.h"
 #include "kv/command/plain_text.h"
+#include "kv/node/runtime/peer_trouble.h"
 #include "net/lookup_failures.h"
 
 namespace cairn::kv {
@@ -135,6 +136,11 @@ void HealthLog::look_at_peers(const HealthFacts& facts, Micros now) {
     if (peer.up)
       say(LogLine::Level::kInfo, "peer_up",
           who + (is_first ? " is connected" : " is back after " + span_text(*lasted)));
+    else if (peer.trouble == kPeerHasNotAdmitted)
+      say(LogLine::Level::kWarning, "peer_down",
+          who + ": " + peer.trouble +
+              (facts.founded ? "; see whether kvctl member list there has this node"
+                             : "; add this node with kvctl member add"));
     else
       say(LogLine::Level::kWarning, "peer_down",
           who + " cannot be reached" + (peer.trouble.empty() ? "" : ": " + peer.trouble) + "; " +

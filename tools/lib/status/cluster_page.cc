@@ -115,6 +115,7 @@ ClusterPage make_cluster_page(const json::object& cluster, std::vector<AskedNode
     page.resharding = json_part(cluster, "resharding");
   else if (std::string advice = advice_on_partitions(cluster); !advice.empty())
     page.notes.push_back(std::move(advice));
+  for (std::string& note : notes_on_learners(cluster)) page.notes.push_back(std::move(note));
   return page;
 }
 

@@ -86,6 +86,28 @@ std::string advice_on_partitions(const json::object& cluster, const json::object
   return advice_for(held, partitions, cluster);
 }
 
+std::vector<std::string> notes_on_learners(const json::object& cluster) {
+  const auto partitions = json_objects(cluster, "partitions");
+  ReplicasByNode held;
+  for (const json::object& partition : partitions)
+    for (const json::object& replica : json_objects(partition, "replicas"))
+      ++held[json_number(replica, "node")];
+  const auto nodes = json_objects(cluster, "nodes");
+  const auto members = std::ranges::count_if(
+      nodes, [](const json::object& node) { return json_text(node, "membership") != "removed"; });
+  std::vector<std::string> notes;
+  for (const json::object& node : nodes) {
+    const std::size_t count = held[json_number(node, "id")];
+    if (json_text(node, "learner") == "true" && json_text(node, "membership") == "active" &&
+        count < partitions.size())
+      notes.push_back("learner " + json_text(node, "id") + " holds only " + std::to_string(count) +
+                      " of " + std::to_string(partitions.size()) +
+                      " partitions, so it is no complete standby: kvctl replicas " +
+                      std::to_string(members) + " gives every node all of them");
+  }
+  return notes;
+}
+
 std::string warning_on_zones(const json::object& cluster, const json::object& change,
                              const json::object& plan) {
   if (!change.contains("zones") && !has_zones(cluster)) return "";

@@ -3,6 +3,7 @@
 
 #include <boost/json.hpp>
 #include <string>
+#include <vector>
 
 namespace cairn::tools {
 
@@ -16,6 +17,9 @@ namespace cairn::tools {
 [[nodiscard]] std::string advice_on_partitions(const boost::json::object& cluster,
                                                const boost::json::object& change,
                                                const boost::json::object& plan);
+
+/// Names each learner that lacks some partitions, and so could not restore the cluster alone.
+[[nodiscard]] std::vector<std::string> notes_on_learners(const boost::json::object& cluster);
 
 /// Warns if, after a plan that removes nodes or gives them zones, some zone must not fail.
 [[nodiscard]] std::string warning_on_zones(const boost::json::object& cluster,
