@@ -156,7 +156,7 @@ cairn_program(kvctl
   LIBS cairn::tools cairn::certificates cairn::transfer cairn::kv_offline cairn::http_text
   SOURCES kvctl/kvctl.cc kvctl/backup.cc kvctl/cert.cc kvctl/cluster.cc kvctl/completion.cc kvctl/data.cc
     kvctl/etcd_source.cc kvctl/flags.cc kvctl/history.cc kvctl/lease.cc kvctl/lock.cc kvctl/member.cc kvctl/nodes.cc
-    kvctl/offline.cc kvctl/operate.cc kvctl/recover.cc kvctl/states.cc kvctl/status.cc kvctl/txn.cc
+    kvctl/offline.cc kvctl/operate.cc kvctl/recover.cc kvctl/states.cc kvctl/status.cc kvctl/txn.cc kvctl/file_owner.cc
     kvctl/undo.cc kvctl/usage.cc kvctl/watch.cc kvctl/auth.cc kvctl/quota.cc
     kvctl/health.cc kvctl/transfer.cc kvctl/config.cc kvctl/partitions.cc
     kvctl/folder_keeper.cc kvctl/watch_command.cc kvctl/backup_summary.cc)

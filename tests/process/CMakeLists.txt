@@ -23,7 +23,7 @@ if(CAIRN_SANITIZE)
 endif()
 foreach(name alerts backup bench catch_up client_door clients corruption crash disk_full faults filesystems
              hostile hosts kvctl_coordination manners member operate operator partitions proxy recover rolling rot soak states tls
-             coordination access limits holdings audit secrets console_files caches
+             coordination access limits holdings audit secrets console_files caches service_user
              copies restore scheduled_backups settings spanning synced_folder transfer transfer_partitions import_dialects
              trust sites io_threads healing)
   set(command ${name}_test.py)

@@ -224,6 +224,35 @@ class StatusTest(DoorTest):
         code, out = self.status("--output", "json")
         self.assertEqual((code, [node["http"] for node in json.loads(out)["nodes"]]), (0, real))
 
+    def map_ports(self):
+        """Makes the nodes' own addresses useless, and returns the flag that reaches them."""
+        for node, door in zip(self.cluster["nodes"], self.nodes):
+            node["http"] = f"127.0.0.1:{free_port()}"
+            door.answers.update({"/v1/cluster": {**self.cluster, "node": node["id"]},
+                                 "/v1/node/drain": {}})
+        return "--endpoints=" + ",".join(door.url for door in self.nodes)
+
+    def drained(self):
+        return [number for number, door in enumerate(self.nodes, 1)
+                if any(request[0] == "POST" for request in door.requests)]
+
+    def test_nodes_behind_mapped_ports_are_reached_at_the_given_endpoints(self):
+        endpoints = self.map_ports()
+        self.assertEqual(self.status(endpoints)[0], 0)
+        self.assertEqual((run(KVCTL, "drain", "3", endpoints)[0], self.drained()), (0, [3]))
+
+    def test_neither_another_cluster_nor_a_balancer_is_taken_for_the_node(self):
+        endpoints = self.map_ports()
+        self.nodes[2].answers["/v1/cluster"]["cluster_id"] = "0000000000000bad"
+        balancer, serve = self.nodes[1], self.nodes[1].serve
+
+        def move_on_to_node_1(handler, body):
+            balancer.answers["/v1/node"] = status_of(2 if len(balancer.requests) < 3 else 1)
+            serve(handler, body)
+        balancer.serve = move_on_to_node_1
+        for node in "23":
+            self.assertEqual((run(KVCTL, "drain", node, endpoints)[0], self.drained()), (3, []))
+
     def test_compact_goes_on_past_a_node_that_is_down(self):
         self.cluster["nodes"][1]["http"] = ""
         for door in self.nodes:

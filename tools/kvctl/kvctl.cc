@@ -8,6 +8,7 @@
 #include <string_view>
 #include <utility>
 
+#include "tools/kvctl/file_owner.h"
 #include "tools/kvctl/flags.h"
 #include "tools/lib/settings/environment.h"
 #include "tools/lib/settings/tls_flags.h"
@@ -38,14 +39,14 @@ std::vector<VerbGroup> verb_groups() {
       {"Data in bulk, and its history",
        {export_verb(), import_verb(), du_verb(), history_verb(), undo_verb()}},
       {"Members and partitions",
-       {cluster_verb(), member_verb(), replicas_verb(), partitions_verb(), leader_verb(),
-        ring_verb()}},
+       {cluster_verb(), keeping_owner(member_verb(), "data-dir"), replicas_verb(),
+        partitions_verb(), leader_verb(), ring_verb()}},
       {"Maintenance",
        {health_verb(), drain_verb(), config_verb(), log_level_verb(), compact_verb(), etcd_verb()}},
       {"Security", {cert_verb(), auth_verb(), quota_verb()}},
       {"Backup and repair",
-       {backup_verb(), restore_verb(), verify_verb(), recover_verb(), diff_verb(), heal_verb(),
-        wal_verb()}}};
+       {backup_verb(), keeping_owner(restore_verb(), "data-dir"), verify_verb(),
+        keeping_owner(recover_verb(), "survivor"), diff_verb(), heal_verb(), wal_verb()}}};
 }
 
 /// What other tools call our commands. By spelling alone, `set` would suggest `get`.

@@ -18,6 +18,13 @@ using std::chrono::steady_clock;
 /// A node that is there answers at once; one that is not must not hold up the page.
 constexpr milliseconds kStatusTimeout{2'000};
 
+/// A balancer that picks among three nodes at random passes this test once in a million times.
+constexpr int kConnectionsBeforeActing = 12;
+
+milliseconds status_timeout(const Context& context) {
+  return std::min(kStatusTimeout, context.settings.duration("timeout"));
+}
+
 bool is_wildcard(const Endpoint& endpoint) {
   return endpoint.host == "0.0.0.0" || endpoint.host == "::";
 }
@@ -55,6 +62,7 @@ std::vector<AskedNode> members_of(const Context& context, const boost::json::obj
 Endpoint reached_like(Endpoint model, const Endpoint& address) {
   model.host = address.host;
   model.port = address.port;
+  model.path.clear();
   entrust(model, std::string(model.token));
   return model;
 }
@@ -115,7 +123,7 @@ std::optional<Endpoint> ask_status(const Context& context, AskedNode& node, mill
 
 /// What one of --endpoints says of its cluster. It is empty if that did not answer.
 struct EndpointView {
-  std::string url;
+  Endpoint endpoint;
   boost::json::object cluster;
 
   /// Returns an empty text for a node that belongs to no cluster.
@@ -132,18 +140,42 @@ std::vector<EndpointView> views_of_endpoints(const Context& context, boost::json
   const std::string asked = context.client.current().url();
   std::erase_if(others, [&asked](const Endpoint& one) { return one.url() == asked; });
   std::vector<EndpointView> views(others.size() + 1);
-  views[0] = {asked, std::move(answered)};
+  views[0] = {context.client.current(), std::move(answered)};
   std::vector<std::thread> threads;
   for (std::size_t i = 0; i < others.size(); ++i) {
     threads.emplace_back([&endpoint = others[i], &view = views[i + 1], timeout] {
       const Exchange got =
           HttpClient(endpoint).send({"GET", "/v1/cluster", {}, ""}, steady_clock::now() + timeout);
       if (got.response && got.response->status == 200)
-        view = {endpoint.url(), json_object(got.response->body)};
+        view = {endpoint, json_object(got.response->body)};
     });
   }
   for (std::thread& thread : threads) thread.join();
   return views;
+}
+
+/// Asks the node at one of --endpoints that has answered as this node of this cluster, and else at
+/// its own address, which may be of no use outside a container's network. The endpoint must reach
+/// the node on so many new `connections`, which tells it from a load balancer.
+std::optional<Endpoint> reach_node(const Context& context, const std::vector<EndpointView>& views,
+                                   const std::string& cluster_id, AskedNode& node,
+                                   int connections) {
+  const milliseconds timeout = status_timeout(context);
+  for (const bool https : {true, false}) {
+    for (const EndpointView& view : views) {
+      if (view.endpoint.https != https || view.cluster_id() != cluster_id ||
+          json_number(view.cluster, "node") != node.id)
+        continue;
+      if (view.endpoint.authority() == node.http) return ask_status(context, node, timeout);
+      AskedNode asked = node;
+      for (int i = 0; i < connections && asked.error.empty(); ++i)
+        ask_status_at(view.endpoint, asked, steady_clock::now() + timeout);
+      if (!asked.error.empty()) continue;
+      node = std::move(asked);
+      return view.endpoint;
+    }
+  }
+  return ask_status(context, node, timeout);
 }
 
 /// Names the endpoints that belong to another cluster than the page's, or to none.
@@ -152,9 +184,10 @@ void judge_endpoints(const std::vector<EndpointView>& views, ClusterPage& page) 
     const std::string id = view.cluster_id();
     if (view.cluster.empty() || id == page.cluster_id) continue;
     if (id.empty())
-      page.notes.push_back("the endpoint " + view.url + " belongs to no cluster at present");
+      page.notes.push_back("the endpoint " + view.endpoint.url() +
+                           " belongs to no cluster at present");
     else
-      page.problems.insert(page.problems.begin(), "the endpoint " + view.url +
+      page.problems.insert(page.problems.begin(), "the endpoint " + view.endpoint.url() +
                                                       " belongs to another cluster, " + id +
                                                       ": clients of both see different data");
   }
@@ -173,18 +206,19 @@ Answer ask_for_cluster(const Context& context) {
 int look_at_cluster(const Context& context, Answer answer, ClusterPage& page) {
   HttpResponse response;
   if (int status = accept_answer(std::move(answer), response)) return status;
-  const milliseconds timeout = std::min(kStatusTimeout, context.settings.duration("timeout"));
-  const auto views = views_of_endpoints(context, json_object(response.body), timeout);
+  const auto views =
+      views_of_endpoints(context, json_object(response.body), status_timeout(context));
   // A suspended member names its cluster, but knows neither its partitions nor who is up.
   const auto knowledge = [](const EndpointView& view) {
     return view.cluster_id().empty() ? 0 : json_array(view.cluster, "partitions").empty() ? 1 : 2;
   };
-  const boost::json::object& cluster = std::ranges::max_element(views, {}, knowledge)->cluster;
+  const EndpointView& best = *std::ranges::max_element(views, {}, knowledge);
+  const boost::json::object& cluster = best.cluster;
   std::vector<AskedNode> nodes = members_of(context, cluster);
   std::vector<std::thread> threads;
   threads.reserve(nodes.size());
   for (AskedNode& node : nodes)
-    threads.emplace_back([&context, &node, timeout] { ask_status(context, node, timeout); });
+    threads.emplace_back([&] { reach_node(context, views, best.cluster_id(), node, 1); });
   for (std::thread& thread : threads) thread.join();
   page = make_cluster_page(cluster, std::move(nodes));
   judge_endpoints(views, page);
@@ -195,11 +229,13 @@ int find_endpoints(const Context& context, const std::vector<std::uint64_t>& ids
                    std::vector<NodeEndpoint>& targets) {
   HttpResponse response;
   if (int status = exchange(context, {"GET", "/v1/cluster", {}, ""}, response)) return status;
-  for (AskedNode& node : members_of(context, json_object(response.body))) {
+  const auto views =
+      views_of_endpoints(context, json_object(response.body), status_timeout(context));
+  for (AskedNode& node : members_of(context, views.front().cluster)) {
     if (!ids.empty() && std::find(ids.begin(), ids.end(), node.id) == ids.end()) continue;
     // Nodes on different machines may all listen at 127.0.0.1:8001: never act on the wrong one.
     const auto endpoint =
-        ask_status(context, node, std::min(kStatusTimeout, context.settings.duration("timeout")));
+        reach_node(context, views, views.front().cluster_id(), node, kConnectionsBeforeActing);
     if (!node.status.empty() && !node.error.empty())
       return fail(kRefused, "node " + std::to_string(node.id) + ": " + node.error);
     targets.push_back({node.id, endpoint});
