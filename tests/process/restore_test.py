@@ -148,7 +148,7 @@ class Restore(unittest.TestCase):
                 node = new.nodes[0]
                 shutil.rmtree(node.data_dir)
                 ended, said = self.restore(new, node, file, "--end-locks")
-            self.assertNotRegex(said, "warning: .*lock")
+                self.assertNotRegex(said, "warning: .*lock")
                 self.assertEqual((ended["locks_held"], ended["locks_ended"]), (0, 1))
                 self.assertNotEqual(ended["cluster_id"], kept["cluster_id"])
                 self.assertEqual(new.kvctl("verify", node.data_dir, node=node)[0], 0)
