@@ -183,5 +183,29 @@ TEST(Bottleneck, TheServersPart_IsOfAllNodes_AndFitsIntoTheWhole) {
   EXPECT_EQ(verdict({span_of_requests(500, 0.001)}), whole) << "most are of other clients";
 }
 
+TEST(LimitOfAStep, TellsTheClientsFromAThreadADiskALinkAndTheGenerator) {
+  // In one second 100 answers take 100 ms each, so ten are in flight.
+  Tally tally;
+  tally.first = Clock::time_point();
+  tally.last = tally.first + std::chrono::seconds(1);
+  for (; tally.operations < 100; ++tally.operations) tally.service.record(100'000'000);
+  tally.latency = tally.service;
+  const auto limit = [&tally](std::size_t clients, const ClientUse& use, const std::string& thread,
+                              double busy) {
+    tally.applied = {.clients = clients, .slots = clients};
+    const std::string name = "cairn_thread_busy_seconds_total{thread=\"" + thread + "\"}";
+    const Span span{"node 1",
+                    {tally.first, {{name, 0}}},
+                    {tally.last, {{name, busy}, {"cairn_wal_syncs_total", 10}}}};
+    const std::string text = find_bottleneck({span}, tally, 200, use).limit;
+    return text.substr(0, text.find(':'));
+  };
+  EXPECT_EQ(limit(10, {.unloaded = 90e6}, "apply", 0.04), "kvbench's clients");
+  EXPECT_EQ(limit(10, {.unloaded = 1e6}, "apply", 0.95), "applying to LevelDB of node 1");
+  EXPECT_EQ(limit(64, {}, "log", 0.6), "the disk");
+  EXPECT_EQ(limit(64, {.link_share = 0.9}, "log", 0.01), "the link between the nodes");
+  EXPECT_EQ(limit(10, {.share = 0.99, .unloaded = 90e6}, "log", 0.01), "the load generator");
+}
+
 }  // namespace
 }  // namespace cairn::tools::bench
