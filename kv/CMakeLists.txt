@@ -74,6 +74,7 @@ cairn_library(kv_engine INTERNAL
   storage/database_values.cc
   storage/dead_ranges.cc
   storage/deletion_guard.cc
+  storage/file_fault.cc
   storage/flusher.cc
   storage/gap_hints.cc
   storage/garbage_collector.cc

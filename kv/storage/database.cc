@@ -9,6 +9,7 @@
 #include "kv/storage/manifest.h"
 #include "kv/storage/reopenable_db.h"
 #include "kv/storage/split_keys.h"
+#include "kv/storage/table_check.h"
 
 namespace cairn::kv {
 namespace {

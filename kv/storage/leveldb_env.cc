@@ -8,6 +8,7 @@
 
 #include "kv/storage/manifest.h"
 #include "kv/storage/resting_table.h"
+#include "kv/storage/table_check.h"
 #include "kv/storage/value_format.h"
 #include "wal/shortage.h"
 

@@ -12,7 +12,7 @@
 #include <string>
 #include <string_view>
 
-#include "kv/storage/table_check.h"
+#include "kv/storage/file_fault.h"
 #include "wal/file_system.h"
 
 namespace cairn::kv {

@@ -8,7 +8,6 @@
 #include "kv/storage/compression.h"
 #include "kv/storage/leveldb_bytes.h"
 #include "kv/storage/manifest.h"
-#include "wal/read_retries.h"
 
 namespace cairn::kv {
 namespace {
@@ -154,11 +153,6 @@ class TableCheck {
 };
 
 }  // namespace
-
-FileFault read_fault(std::uint64_t offset, const boost::system::error_code& why) {
-  if (wal::is_bad_place(why)) return {offset, wal::kBadPlaceText};
-  return {offset, "cannot be read: " + why.message(), true};
-}
 
 bool is_table(std::string_view path) {
   return path.ends_with(".ldb") || path.ends_with(".sst");
