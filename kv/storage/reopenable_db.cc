@@ -88,12 +88,14 @@ leveldb::Status ReopenableDb::Get(const leveldb::ReadOptions& options, const lev
 }
 
 leveldb::Iterator* ReopenableDb::NewIterator(const leveldb::ReadOptions& options) {
-  // Require a snapshot, because nothing else keeps a LevelDB instance open after this call returns.
-  if (options.snapshot == nullptr)
-    return leveldb::NewErrorIterator(leveldb::Status::NotSupported("an iterator needs a snapshot"));
   leveldb::ReadOptions own = options;
   const Instance db = instance_for(own);
-  return db->NewIterator(own);
+  std::unique_ptr<leveldb::Iterator> iterator(db->NewIterator(own));
+  // Without a snapshot, the iterator itself must keep its instance open.
+  if (options.snapshot == nullptr)
+    iterator->RegisterCleanup([](void* held, void*) { delete static_cast<Instance*>(held); },
+                              new Instance(db), nullptr);
+  return iterator.release();
 }
 
 const leveldb::Snapshot* ReopenableDb::GetSnapshot() {
