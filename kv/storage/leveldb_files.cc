@@ -18,6 +18,8 @@ namespace {
 constexpr std::size_t kBufferBytes = 64u << 10;
 /// In one go a table would hold up the syncs of the log.
 constexpr std::size_t kFilePieceBytes = 512u << 10;
+/// A manifest is compacted when it has this much more than twice the size that it began with.
+constexpr std::uint64_t kManifestSlackBytes = 256u << 10;
 
 class SequentialReader final : public LevelDbBase<leveldb::SequentialFile> {
  public:
@@ -199,9 +201,10 @@ class BufferedWriter final : public LevelDbBase<leveldb::WritableFile> {
 
 class ManifestWriter final : public LevelDbBase<leveldb::WritableFile> {
  public:
-  ManifestWriter(std::string path, std::unique_ptr<wal::File> file, DiskHealth& health,
-                 NameSync& names, KeysSplit keys_split)
-      : path_(std::move(path)),
+  ManifestWriter(wal::FileSystem& files, std::string path, std::unique_ptr<wal::File> file,
+                 DiskHealth& health, NameSync& names, KeysSplit keys_split)
+      : files_(files),
+        path_(std::move(path)),
         file_(std::move(file)),
         health_(health),
         names_(names),
@@ -217,19 +220,17 @@ class ManifestWriter final : public LevelDbBase<leveldb::WritableFile> {
   }
   leveldb::Status Flush() noexcept override { return leveldb::Status::OK(); }
 
-  leveldb::Status Sync() noexcept override {
+  leveldb::Status Sync() noexcept override try {
     if (edit_.empty()) return leveldb::Status::OK();
-    if (leveldb::Status s = report_split_keys(); !s.ok()) return s;
     if (leveldb::Status s = names_.sync_names(); !s.ok()) return s;
-    // The first edit needs no care: CURRENT does not name the file before that is durable.
-    const std::size_t place = offset_ == 0 ? edit_.size() : place_of_type(offset_);
-    char type = kUnfinishedEdit;
-    if (place < edit_.size()) std::swap(type, edit_[place]);
-    leveldb::Status s = put(offset_, edit_);
-    if (s.ok() && place < edit_.size()) s = put(offset_ + place, {&type, 1});
-    offset_ += edit_.size();
-    edit_.clear();
-    return s;
+    const std::string records = std::exchange(edit_, {});
+    const std::uint64_t given_at = std::exchange(given_, given_ + records.size());
+    if (given_at != 0) return append_edit(from_records(records, given_at));
+    // The first edits need no care: CURRENT does not name the file before they are durable.
+    begin_with(records.size());
+    return put(0, records);
+  } catch (...) {
+    return leveldb::Status::IOError(path_, "out of memory");
   }
 
   /// What was not synced is no edit.
@@ -239,16 +240,47 @@ class ManifestWriter final : public LevelDbBase<leveldb::WritableFile> {
   }
 
  private:
-  /// The first edit lists the tables that were there already.
-  leveldb::Status report_split_keys() noexcept {
-    if (offset_ == 0 || !keys_split_) return leveldb::Status::OK();
-    try {
-      if (auto keys = keys_split_by_edit(edit_, offset_); !keys.empty())
-        keys_split_(std::move(keys));
-    } catch (...) {
-      return leveldb::Status::IOError(path_, "out of memory");
+  void begin_with(std::uint64_t bytes) {
+    offset_ = bytes;
+    compact_at_ = 2 * bytes + kManifestSlackBytes;
+  }
+
+  leveldb::Status append_edit(std::string_view edit) {
+    if (auto keys = keys_split_by_edit(edit); keys_split_ && !keys.empty())
+      keys_split_(std::move(keys));
+    if (offset_ >= compact_at_ && !health_.broken())
+      if (leveldb::Status s = compact(); !s.ok()) return s;
+    std::string records = to_records(edit, offset_);
+    const std::size_t place = place_of_type(offset_);
+    const char type = std::exchange(records[place], kUnfinishedEdit);
+    leveldb::Status s = put(offset_, records);
+    if (s.ok()) s = put(offset_ + place, {&type, 1});
+    offset_ += records.size();
+    return s;
+  }
+
+  /// Replaces the file by a short one that says the same, so a crash may leave either. LevelDB does
+  /// not notice, as it reads its manifest only when it opens. If the new file cannot be made, the
+  /// old one serves on until the next attempt.
+  leveldb::Status compact() {
+    compact_at_ = offset_ + kManifestSlackBytes;
+    const std::optional<std::string> bytes = compacted_manifest(*file_, offset_);
+    if (!bytes) return leveldb::Status::OK();
+    const std::string directory = path_.substr(0, path_.rfind('/'));
+    // LevelDB never uses this number, and removes a leftover with such a name.
+    const std::string temporary = directory + '/' + numbered_name(0, ".dbtmp");
+    auto fresh = files_.open(temporary, wal::OpenMode::kCreateTruncate);
+    if (!fresh || !(*fresh)->write_at(0, *bytes) || !(*fresh)->sync()) {
+      (void)files_.remove(temporary);
+      return leveldb::Status::OK();
     }
-    return leveldb::Status::OK();
+    file_ = std::move(*fresh);
+    begin_with(bytes->size());
+    wal::Result<void> done = files_.rename(temporary, path_, wal::RenameMode::kReplace);
+    if (done) done = files_.sync_directory(directory);
+    if (done) return leveldb::Status::OK();
+    health_.record("replace", path_, done.error());
+    return to_status(path_, done.error());
   }
 
   leveldb::Status put(std::uint64_t offset, std::string_view bytes) noexcept {
@@ -264,13 +296,15 @@ class ManifestWriter final : public LevelDbBase<leveldb::WritableFile> {
     return to_status(path_, done.error());
   }
 
+  wal::FileSystem& files_;
   const std::string path_;
   std::unique_ptr<wal::File> file_;
   DiskHealth& health_;
   NameSync& names_;
   const KeysSplit keys_split_;
-  std::string edit_;  // not yet on disk
-  std::uint64_t offset_ = 0;
+  std::string edit_;         // not yet on disk
+  std::uint64_t given_ = 0;  // the size that LevelDB believes the file to have
+  std::uint64_t offset_ = 0, compact_at_ = 0;
 };
 
 }  // namespace
@@ -370,10 +404,11 @@ leveldb::WritableFile* make_table_file(std::string path, std::unique_ptr<wal::Fi
                             std::move(rest));
 }
 
-leveldb::WritableFile* make_manifest_file(std::string path, std::unique_ptr<wal::File> file,
-                                          DiskHealth& health, NameSync& names,
-                                          KeysSplit keys_split) {
-  return new ManifestWriter(std::move(path), std::move(file), health, names, std::move(keys_split));
+leveldb::WritableFile* make_manifest_file(wal::FileSystem& files, std::string path,
+                                          std::unique_ptr<wal::File> file, DiskHealth& health,
+                                          NameSync& names, KeysSplit keys_split) {
+  return new ManifestWriter(files, std::move(path), std::move(file), health, names,
+                            std::move(keys_split));
 }
 
 }  // namespace cairn::kv

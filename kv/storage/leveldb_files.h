@@ -79,8 +79,9 @@ leveldb::WritableFile* make_table_file(std::string path, std::unique_ptr<wal::Fi
 using KeysSplit = std::function<void(std::set<std::string>)>;
 /// What a sync makes durable is one edit, and there as a whole or not at all
 /// (kv/storage/manifest.h). `keys_split` may be null; it hears of an edit before that is written.
-leveldb::WritableFile* make_manifest_file(std::string path, std::unique_ptr<wal::File> file,
-                                          DiskHealth& health, NameSync& names,
-                                          KeysSplit keys_split);
+/// LevelDB only appends to its manifest, so the file compacts itself as it grows.
+leveldb::WritableFile* make_manifest_file(wal::FileSystem& files, std::string path,
+                                          std::unique_ptr<wal::File> file, DiskHealth& health,
+                                          NameSync& names, KeysSplit keys_split);
 
 }  // namespace cairn::kv

@@ -54,12 +54,15 @@ bool begins_edit(std::string_view rest) {
 struct TableKeys {
   std::uint64_t level = 0;
   std::string first, last;
+  std::string field;  // the bytes that have added the table
 };
 
 /// What the edits that were read add up to.
 struct EditedState {
   std::map<std::uint64_t, TableKeys> tables;
   std::uint64_t log_number = 0, last_sequence = 0;
+  /// The newest bytes of each other field, by tag and level.
+  std::map<std::pair<std::uint64_t, std::uint64_t>, std::string> fields;
 };
 
 bool take_sized(std::string_view& edit, std::string_view* bytes) {
@@ -79,6 +82,9 @@ bool take_edit(std::string_view edit, EditedState* state) {
   while (!edit.empty()) {
     std::uint64_t tag = 0, number = 0, level = 0, size = 0;
     std::string_view first, last;
+    const auto field = [from = edit, &edit] {
+      return std::string(from.substr(0, from.size() - edit.size()));
+    };
     if (!take_varint(edit, &tag)) return false;
     switch (tag) {
       case kComparator:
@@ -103,11 +109,12 @@ bool take_edit(std::string_view edit, EditedState* state) {
         if (!take_varint(edit, &level) || !take_varint(edit, &number) ||
             !take_varint(edit, &size) || !take_sized(edit, &first) || !take_sized(edit, &last))
           return false;
-        state->tables[number] = {level, user_key(first), user_key(last)};
+        state->tables[number] = {level, user_key(first), user_key(last), field()};
         break;
       default:
         return false;
     }
+    if (tag != kNewFile && tag != kDeletedFile) state->fields[{tag, level}] = field();
   }
   return true;
 }
@@ -131,20 +138,6 @@ std::size_t padding_at(std::uint64_t offset) {
   return left < kHeaderBytes ? left : 0;
 }
 
-void append_records(std::string& file, std::string_view content) {
-  for (bool begins = true; begins || !content.empty(); begins = false) {
-    file.append(padding_at(file.size()), '\0');
-    const std::string_view part =
-        content.substr(0, kBlockBytes - file.size() % kBlockBytes - kHeaderBytes);
-    content.remove_prefix(part.size());
-    const Type ending = begins ? kFull : kLast, going_on = begins ? kFirst : kMiddle;
-    std::string checked(1, content.empty() ? ending : going_on);
-    checked += part;
-    append_le(file, masked_crc(checked), static_cast<std::uint16_t>(part.size()));
-    file += checked;
-  }
-}
-
 class ManifestReader {
  public:
   explicit ManifestReader(const wal::File& file) : file_(file) {}
@@ -166,6 +159,8 @@ class ManifestReader {
     out_.last_sequence = state_.last_sequence;
     return std::move(out_);
   }
+
+  [[nodiscard]] const EditedState& state() const { return state_; }
 
  private:
   bool wrong(std::uint64_t offset, std::string what) {
@@ -262,7 +257,23 @@ std::size_t place_of_type(std::uint64_t offset) {
   return padding_at(offset) + kTypeAt;
 }
 
-std::set<std::string> keys_split_by_edit(std::string_view records, std::uint64_t offset) {
+std::string to_records(std::string_view content, std::uint64_t offset) {
+  std::string records;
+  for (bool begins = true; begins || !content.empty(); begins = false) {
+    records.append(padding_at(offset + records.size()), '\0');
+    const std::string_view part =
+        content.substr(0, kBlockBytes - (offset + records.size()) % kBlockBytes - kHeaderBytes);
+    content.remove_prefix(part.size());
+    const Type ending = begins ? kFull : kLast, going_on = begins ? kFirst : kMiddle;
+    std::string checked(1, content.empty() ? ending : going_on);
+    checked += part;
+    append_le(records, masked_crc(checked), static_cast<std::uint16_t>(part.size()));
+    records += checked;
+  }
+  return records;
+}
+
+std::string from_records(std::string_view records, std::uint64_t offset) {
   std::string edit;
   for (ByteReader in(records); !in.rest().empty();) {
     in.take(padding_at(offset + records.size() - in.rest().size()) + sizeof(std::uint32_t));
@@ -270,6 +281,10 @@ std::set<std::string> keys_split_by_edit(std::string_view records, std::uint64_t
     in.take(sizeof(Type));
     edit += in.take(length);
   }
+  return edit;
+}
+
+std::set<std::string> keys_split_by_edit(std::string_view edit) {
   EditedState state;
   (void)take_edit(edit, &state);
   return split_keys_in(state);
@@ -277,15 +292,14 @@ std::set<std::string> keys_split_by_edit(std::string_view records, std::uint64_t
 
 std::string log_of_deletions(std::span<const std::string> keys, std::uint64_t sequence) {
   constexpr char kDeletion = 0;
-  std::string batch, log;
+  std::string batch;
   append_le(batch, sequence, static_cast<std::uint32_t>(keys.size()));
   for (const std::string& key : keys) {
     batch += kDeletion;
     append_varint(batch, key.size());
     batch += key;
   }
-  append_records(log, batch);
-  return log;
+  return to_records(batch, 0);
 }
 
 Current read_current(const wal::File& file) {
@@ -308,6 +322,15 @@ Current read_current(const wal::File& file) {
 
 Manifest read_manifest(const wal::File& file) {
   return ManifestReader(file).run();
+}
+
+std::optional<std::string> compacted_manifest(const wal::File& file, std::uint64_t end) {
+  ManifestReader reader(file);
+  if (const Manifest read = reader.run(); read.fault || read.end != end) return std::nullopt;
+  std::string edit;
+  for (const auto& [tag, field] : reader.state().fields) edit += field;
+  for (const auto& [number, table] : reader.state().tables) edit += table.field;
+  return to_records(edit, 0);
 }
 
 std::string manifest_in_use(wal::FileSystem& files, const std::string& directory) {

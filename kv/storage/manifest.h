@@ -41,9 +41,16 @@ struct Manifest {
 };
 [[nodiscard]] Manifest read_manifest(const wal::File& file);
 
-/// Returns the split keys among the new tables of one edit, whose records begin at `offset`.
-[[nodiscard]] std::set<std::string> keys_split_by_edit(std::string_view records,
-                                                       std::uint64_t offset);
+/// Returns a manifest whose only edit has the effect of all edits in `file`. Returns nothing unless
+/// those are intact and end at `end`.
+[[nodiscard]] std::optional<std::string> compacted_manifest(const wal::File& file,
+                                                            std::uint64_t end);
+
+/// Convert between one edit and its records, which begin at `offset` of their file.
+[[nodiscard]] std::string to_records(std::string_view content, std::uint64_t offset);
+[[nodiscard]] std::string from_records(std::string_view records, std::uint64_t offset);
+/// Returns the split keys among the new tables of one edit.
+[[nodiscard]] std::set<std::string> keys_split_by_edit(std::string_view edit);
 /// Returns the bytes of a log of LevelDB, whose records are like those of a manifest. It deletes
 /// the keys, with sequence numbers from `sequence` on.
 [[nodiscard]] std::string log_of_deletions(std::span<const std::string> keys,
