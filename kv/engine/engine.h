@@ -253,7 +253,8 @@ class StateView {
   };
   [[nodiscard]] virtual boost::system::result<Page> page(const Range& range) const = 0;
   /// What the records add up to as they are, counted in steps; `after` is empty when all were. What
-  /// the disk does not give is an error here and harms nothing else.
+  /// the disk does not give is an error here and harms nothing else. One thread at a time may
+  /// count.
   struct Count {
     StateBuckets buckets{};
     std::string after;

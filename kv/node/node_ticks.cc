@@ -167,7 +167,7 @@ void maintain_replicas(NodeParts& parts) {
   parts.backup_cuts.tick();
   if (parts.disk.low())  // Drop pinned read views, which keep deleted data on the disk.
     parts.routes.partitions() > 1 ? parts.reads.pins().shed() : parts.reads.pins().clear();
-  parts.states.tick();
+  parts.states.tick(parts.disk.low());
 }
 
 void maintain_placement(NodeParts& parts) {

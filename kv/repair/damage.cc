@@ -253,14 +253,14 @@ void Damage::end_life(const std::string& why, bool names_file, std::uint64_t suc
 
 // --- what the scrub finds -----------------------------------------------------------------------
 
-void Damage::tick() {
+void Damage::tick(bool disk_is_low) {
   if (const auto engine = data_.shared_engine())
     for (const std::string& what : engine->database().value_files().take_unneeded_damage())
       runtime_.log(
           LogLine::Level::kWarning,
           what + "; no key needs the damaged bytes, and the file is collected: check the disk");
   bad_places_.tick();
-  scrubber_.tick(runtime_.now());
+  scrubber_.tick(runtime_.now(), disk_is_low);
   tend_find();
 }
 

@@ -58,7 +58,7 @@ class Damage {
   void superseded(std::uint64_t successor, const std::string& why);
 
   /// A few times a second.
-  void tick();
+  void tick(bool disk_is_low);
   void stop() { scrubber_.stop(); }
   [[nodiscard]] const ScrubCounters& scrubbed() const { return scrubber_.counters(); }
 

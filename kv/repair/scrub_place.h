@@ -14,7 +14,7 @@ enum class ScrubPhase : std::uint8_t { kResting, kIdentity, kLog, kTables, kValu
 struct ScrubPlace {
   ScrubPhase phase = ScrubPhase::kResting;
   bool gave_up = false;      // This scrub has abandoned a state hash check as too costly.
-  bool must_count = false;   // The previous scrub abandoned a hash check, so this one must not.
+  bool must_count = false;   // The previous scrub abandoned a hash check, so this one tries harder.
   std::uint64_t number = 0;  // the last segment that is done, or the next group
   std::string file{};        // the name of the next table or value file
   friend bool operator==(const ScrubPlace&, const ScrubPlace&) = default;

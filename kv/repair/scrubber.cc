@@ -52,7 +52,8 @@ void Scrubber::stop() {
   segment_.reset();
 }
 
-void Scrubber::tick(microseconds now) {
+void Scrubber::tick(microseconds now, bool disk_is_low) {
+  disk_is_low_ = disk_is_low;
   if (rate_ == 0) return;
   if (last_ == microseconds{0}) {
     last_ = now;
@@ -270,7 +271,8 @@ void Scrubber::step_items() {
 }
 
 void Scrubber::end_costly_count() {
-  if (must_count_ || !counting_->is_costly(patience_)) return;
+  const bool must_end = disk_is_low_ || counting_->is_over_limit();
+  if (!must_end && (must_count_ || !counting_->is_costly(patience_))) return;
   counting_.reset();
   gave_up_ = true;
   ++counters_.given_up;

@@ -8,7 +8,8 @@
 // A pass begins soon after the start, where the last run left off, and then now and then. While a
 // group is counted, what is overwritten there keeps its place on the disk, and what was written
 // since is passed over: that costs time and counts no bytes, so time has a bound of its own. If a
-// count keeps too much garbage it is given up, and the next pass gives up none.
+// count keeps too much garbage it is given up, and the next pass gives up only at a hard limit or
+// on a nearly full disk.
 #pragma once
 
 #include <cstdint>
@@ -63,7 +64,7 @@ class Scrubber {
         patience_(patience) {}
 
   /// A few times a second.
-  void tick(std::chrono::microseconds now);
+  void tick(std::chrono::microseconds now, bool disk_is_low = false);
   void stop();
   [[nodiscard]] const ScrubCounters& counters() const { return counters_; }
 
@@ -98,6 +99,7 @@ class Scrubber {
   std::uint64_t rate_;
   Phase phase_ = Phase::kResting;
   bool busy_ = false;
+  bool disk_is_low_ = false;
   std::chrono::microseconds last_{0}, next_pass_{0};
   std::int64_t credit_ = 0;  // bytes that may be read now; below 0: read ahead of time
   std::chrono::microseconds time_credit_{0};

@@ -15,6 +15,8 @@ constexpr std::uint64_t kCountSlices = 256, kCountSliceBytesMin = 1u << 20;
 constexpr std::uint64_t kKeptGarbageShare = 16, kKeptGarbageBytesMin = 1u << 20;
 /// The estimated bytes of table data that one log entry overwrites.
 constexpr std::uint64_t kGarbagePerEntry = 128;
+/// No view outlasts writes of the database's size, or of this much if that is more.
+constexpr std::uint64_t kOutlastedBytesMin = 64u << 20;
 
 }  // namespace
 
@@ -79,6 +81,11 @@ StateBuckets StateCount::difference() const {
   StateBuckets by = view_->buckets();
   for (std::size_t i = 0; i < by.size(); ++i) by[i] ^= sum_.buckets[i];
   return by;
+}
+
+bool StateCount::is_over_limit() const {
+  return view_ && engine_->metrics().written_bytes - at_view_.written_bytes >
+                      std::max(all_bytes_, kOutlastedBytesMin);
 }
 
 bool StateCount::is_costly(std::uint64_t entries_min) const {

@@ -31,6 +31,8 @@ class StateCount {
   /// Says whether the current view keeps too much garbage on the disk. The limit on entries applied
   /// since the view was taken is at least `entries_min`.
   [[nodiscard]] bool is_costly(std::uint64_t entries_min) const;
+  /// Says whether more has been written beside the current view than any count may keep.
+  [[nodiscard]] bool is_over_limit() const;
   /// After kDone: the last view, and the XOR of its recorded hash with the recomputed hash.
   [[nodiscard]] const StateView& view() const { return *view_; }
   [[nodiscard]] StateBuckets difference() const;

@@ -134,7 +134,13 @@ std::string States::judge(NodeNumber from, const std::vector<StateWord>& words) 
 }
 
 /// What was said of groups that others lead now, and of who is in a group no more, is forgotten.
-void States::tick() {
+void States::tick(bool disk_is_low) {
+  // Older views may be what fills the disk. Later ones keep little, since writes are refused.
+  if (!std::exchange(disk_was_low_, disk_is_low) && disk_is_low) {
+    views_.stop();
+    repair_.stop(
+        Error(Errc::kTimeout, "the comparison gave way to a nearly full disk: start it again"));
+  }
   views_.tick();
   repair_.tick();
   for (const auto& [group, r] : replicas_.all()) {

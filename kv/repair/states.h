@@ -57,7 +57,7 @@ class States {
   void counted(raft::GroupId group, const StateView& moment, const StateBuckets& by);
 
   /// A few times a second.
-  void tick();
+  void tick(bool disk_is_low);
   /// The group's state is about to be replaced, or to leave: what holds it back ends.
   void release(raft::GroupId group) { repair_.end(group); }
   void forget(raft::GroupId group);
@@ -104,6 +104,7 @@ class States {
   std::map<raft::GroupId, Differs> differs_;     // and nobody is known to be diverged
   std::map<raft::GroupId, raft::Index> healed_;  // at which: one count may be of before
   std::set<NodeNumber> words_under_way_;
+  bool disk_was_low_ = false;
 };
 
 }  // namespace cairn::kv

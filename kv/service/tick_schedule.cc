@@ -74,7 +74,7 @@ void maintain_with_disk(Services& parts) {
   parts.quota_manager.tick();
   follow_cluster_record(parts);
   parts.resharder.reconcile();
-  parts.damage.tick();
+  parts.damage.tick(parts.disk.low());
   parts.upkeep.remove_old_states();
 }
 

@@ -22,6 +22,7 @@ Cursor::Cursor(const Database& database, std::string prefix, const Moment& momen
     : database_(database),
       prefix_(std::move(prefix)),
       moment_(moment ? moment : database.moment()),
+      merges_before_(database.flusher_.merges()),
       checks_each_step_(!moment) {
   const WriteBuffer::Frozen& buffer = moment_->buffer;
   if (buffer.filling) buffer_[0].emplace(database.buffer_, *buffer.filling, buffer.at);
@@ -38,6 +39,7 @@ Cursor::Cursor(const Database& database, std::string prefix, const Moment& momen
 Cursor::~Cursor() {
   if (moment_->reports) database_.garbage_.count(tables_->blocks_read(), marks_passed_);
   tables_.reset();
+  if (database_.flusher_.merges() != merges_before_) database_.flusher_.note_obsolete_tables();
   database_.flusher_.count_reads(1);
   database_.settle();
 }

@@ -110,6 +110,7 @@ class Cursor {
   const Database& database_;
   const std::string prefix_;
   const Moment moment_;
+  const std::uint64_t merges_before_;
   // The newest first: what an earlier one says of a key holds.
   std::array<std::optional<WriteBuffer::Cursor>, 2> buffer_;
   std::optional<TableCursor> tables_;

@@ -207,6 +207,7 @@ void Flusher::begin_round(Calls& calls) {
   running_ = std::move(round);
   buffer_.seal();
   ++begun_;
+  has_obsolete_tables_ = false;
   filling_bytes_ = 0;
   calls.push_back([this] { turn(); });
 }
@@ -239,6 +240,7 @@ bool Flusher::item_begins(LevelDbEnv::Item item) {
     return false;
   }
   lock.unlock();
+  is_merging_ = !env_.flushing();
   deletions_.before_work();
   return true;
 }
@@ -246,6 +248,7 @@ bool Flusher::item_begins(LevelDbEnv::Item item) {
 /// Split keys wait for the next flush while LevelDB is busy. Once it is idle they get a flush of
 /// their own, because garbage is kept until then.
 void Flusher::item_ended() {
+  if (is_merging_.exchange(false)) ++merges_;
   deletions_.after_work();
   Calls calls;
   {

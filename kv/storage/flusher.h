@@ -89,6 +89,12 @@ class Flusher {
   void count_look_up() noexcept;
   /// Counts readers' look-ups in the tables. Any thread may call it.
   void count_reads(std::size_t reads);
+  /// Counts the merges that have ended. Any thread may call it, and the next two.
+  [[nodiscard]] std::uint64_t merges() const noexcept { return merges_; }
+  /// Notes the end of a cursor that has outlived a merge. LevelDB removes the tables that it kept
+  /// only after the next flush or merge, and an idle database has none.
+  void note_obsolete_tables() noexcept { has_obsolete_tables_ = true; }
+  [[nodiscard]] bool has_obsolete_tables() const noexcept { return has_obsolete_tables_; }
   /// Says whether a piece of LevelDB's background work may run now, and otherwise defers it.
   [[nodiscard]] bool item_begins(LevelDbEnv::Item item);
   /// A piece of LevelDB's background work has ended.
@@ -168,6 +174,8 @@ class Flusher {
   std::atomic<std::size_t> look_up_lead_{0};     // look-ups of writes, less those of readers
   std::atomic<bool> hurried_{false};
   std::atomic<bool> closing_{false};
+  std::atomic<std::uint64_t> merges_{0};
+  std::atomic<bool> is_merging_{false}, has_obsolete_tables_{false};
 
   // Held while the memtable is rotated, never while records are written anywhere nor in a callback.
   mutable std::mutex mutex_;

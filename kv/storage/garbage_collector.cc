@@ -198,6 +198,7 @@ GarbageMap::Terms GarbageCollector::terms(bool calm) const {
 
 bool GarbageCollector::has_work(bool calm) const {
   if (runs_.has_probes() || database_.has_value_garbage(calm)) return true;
+  if (calm && database_.can_compact() && database_.flusher().has_obsolete_tables()) return true;
   if (database_.can_compact() && map_.may_have_work(terms(calm))) return true;
   const std::lock_guard lock(mutex_);
   return !reported_.empty();
@@ -211,6 +212,7 @@ bool GarbageCollector::step(bool calm) {
   }
   const bool has_collected = database_.collect_values(calm);
   if (!database_.can_compact()) return has_collected;
+  if (calm && database_.flusher().has_obsolete_tables()) database_.flusher().run_round();
   const std::optional<KeyRange> keys = map_.take(
       terms(calm), {[this](const KeyRange& range) { return database_.table_bytes(range); },
                     [this](const std::string& start, std::uint64_t bytes) {

@@ -57,10 +57,7 @@ class GroupStateView final : public StateView {
     StateHash sum;
     sum.set_buckets(so_far.buckets);
     const std::uint64_t end = so_far.bytes + bytes_max;
-    Cursor cursor(database_, generation_prefix(group_, record_.generation), moment_, false,
-                  Cursor::Begin::kNowhere);
-    cursor.leave_values_in_files();
-    cursor.seek(so_far.after.empty() ? "" : so_far.after + '\0');
+    Cursor& cursor = cursor_after(so_far.after);
     so_far.after.clear();
     for (; cursor.valid(); cursor.next()) {
       if (!so_far.until.empty() && cursor.key() > so_far.until) break;
@@ -71,7 +68,9 @@ class GroupStateView final : public StateView {
       break;
     }
     so_far.buckets = sum.buckets();
-    return cursor.passed();
+    const EngineResult<void> passed = cursor.passed();
+    if (so_far.after.empty()) counting_.reset();
+    return passed;
   }
 
   boost::system::result<std::optional<std::string>> record(std::string_view key) const override {
@@ -89,6 +88,20 @@ class GroupStateView final : public StateView {
   }
 
  private:
+  /// Goes on with the cursor of the last step, if that ended at `key`. A new cursor would have to
+  /// pass the records that were written since the view was taken, at each step again.
+  Cursor& cursor_after(const std::string& key) const {
+    if (counting_ && counting_->key() == key) {
+      counting_->next();
+      return *counting_;
+    }
+    counting_ = std::make_unique<Cursor>(database_, generation_prefix(group_, record_.generation),
+                                         moment_, false, Cursor::Begin::kNowhere);
+    counting_->leave_values_in_files();
+    counting_->seek(key.empty() ? "" : key + '\0');
+    return *counting_;
+  }
+
   const Database& database_;
   const Schema& schema_;
   const Moment moment_;
@@ -97,6 +110,7 @@ class GroupStateView final : public StateView {
   const GroupRecord record_;
   const std::string prefix_;  // of the items
   const StateBuckets buckets_;
+  mutable std::unique_ptr<Cursor> counting_;  // between two steps of a count
 };
 
 }  // namespace
