@@ -1,7 +1,6 @@
 #include "kv/storage/database.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include "kv/command/range.h"
 #include "kv/storage/compression.h"
@@ -65,7 +64,8 @@ Database::Database(wal::FileSystem& files, const std::string& directory,
       flusher_(*env_, buffer_, value_mover_, deletions_, options.write_buffer_bytes,
                std::bind_front(&Database::fail_flush, this)),
       cache_(counting_blocks(
-          std::unique_ptr<leveldb::Cache>(leveldb::NewLRUCache(options.block_cache_bytes)))),
+          std::unique_ptr<leveldb::Cache>(leveldb::NewLRUCache(options.block_cache_bytes)),
+          inserted_block_bytes_)),
       filter_(leveldb::NewBloomFilterPolicy(kBloomBitsPerKey)),
       cache_bytes_max_(options.block_cache_bytes),
       buffer_bytes_(options.write_buffer_bytes),
@@ -292,7 +292,7 @@ Moment Database::moment() const {
 bool Database::next_scan_fills_cache() const noexcept {
   constexpr auto kRelaxed = std::memory_order_relaxed;
   if ((scans_.fetch_add(1, kRelaxed) + 1) % 16 != 0) return cache_has_room_.load(kRelaxed);
-  cache_has_room_.store(cached_bytes() < cache_bytes_max_ - cache_bytes_max_ / 32, kRelaxed);
+  cache_has_room_.store(cache_->TotalCharge() < cache_bytes_max_ - cache_bytes_max_ / 32, kRelaxed);
   return true;
 }
 
@@ -307,13 +307,9 @@ std::uint64_t Database::table_bytes(const KeyRange& keys) const {
   return bytes;
 }
 
-int Database::level0_files() const {
-  std::string text;
-  int files = 0;
-  if (db_->GetProperty("leveldb.num-files-at-level0", &text)) {
-    std::from_chars(text.data(), text.data() + text.size(), files);
-  }
-  return files;
+/// Blocks leave the cache only to make room for others.
+std::uint64_t Database::cached_bytes() const {
+  return std::min<std::uint64_t>(inserted_block_bytes_, cache_bytes_max_);
 }
 
 }  // namespace cairn::kv

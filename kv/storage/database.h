@@ -199,10 +199,11 @@ class Database {
   std::size_t buffer_bytes(const Memtable& table) const { return buffer_.bytes_of(table); }
   /// Frees the memory that is kept for the next table of the write buffer.
   void free_spare_memory() { buffer_.free_spare_memory(); }
-  int level0_files() const;
+  /// This and cached_bytes() take none of LevelDB's locks, because the event loop asks for them.
+  int level0_files() const { return flusher_.level0_files(); }
   /// With a MergeTimer it also runs the work that is due, so it must be called regularly.
   MergeBacklog backlog() const;
-  std::uint64_t cached_bytes() const { return cache_->TotalCharge(); }
+  std::uint64_t cached_bytes() const;
   std::uint64_t cached_record_bytes() const { return records_.bytes(); }
   /// True while the cache has room, and then for one scan in sixteen. What is read often gets into
   /// the cache all the same; what is not costs more to put in, and to push out, than to read again.
@@ -267,6 +268,7 @@ class Database {
   ValueMover value_mover_;
   DeletionGuard deletions_;
   mutable Flusher flusher_;
+  std::atomic<std::uint64_t> inserted_block_bytes_{0};
   std::unique_ptr<leveldb::Cache> cache_;
   std::unique_ptr<const leveldb::FilterPolicy> filter_;
   std::unique_ptr<leveldb::Logger> silence_;

@@ -51,6 +51,7 @@ void Flusher::attach(leveldb::DB* db) {
 
 void Flusher::measure_levels() {
   if (db_ != nullptr && db_->GetProperty("leveldb.stats", &stats_)) levels_ = parse_levels(stats_);
+  measured_level0_files_ = static_cast<int>(levels_.level0_files);
 }
 
 MergeBacklog Flusher::backlog() const {

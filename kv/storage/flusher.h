@@ -106,6 +106,7 @@ class Flusher {
   /// While true, flushes and merges take no rests.
   void hurry(bool on) { hurried_ = on; }
   [[nodiscard]] MergeBacklog backlog() const;
+  [[nodiscard]] int level0_files() const noexcept { return measured_level0_files_; }
   /// Returns what is on disk, whoever has asked for its flush. Any thread may call it.
   [[nodiscard]] FlushPoint flushed() const;
   /// Says whether write() would wait for a flush. Apply thread.
@@ -172,6 +173,7 @@ class Flusher {
   std::atomic<std::size_t> filling_bytes_{0};    // of the buffer's table that fills
   std::atomic<int> level0_files_{0};             // when the last memtable was rotated
   std::atomic<std::size_t> look_up_lead_{0};     // look-ups of writes, less those of readers
+  std::atomic<int> measured_level0_files_{0};    // as in `levels_`
   std::atomic<bool> hurried_{false};
   std::atomic<bool> closing_{false};
   std::atomic<std::uint64_t> merges_{0};

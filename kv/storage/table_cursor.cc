@@ -16,7 +16,9 @@ thread_local std::uint64_t blocks_read_by_thread = 0;
 
 class BlockCountingCache final : public LevelDbBase<leveldb::Cache> {
  public:
-  explicit BlockCountingCache(std::unique_ptr<leveldb::Cache> cache) : cache_(std::move(cache)) {}
+  BlockCountingCache(std::unique_ptr<leveldb::Cache> cache,
+                     std::atomic<std::uint64_t>& inserted_bytes)
+      : cache_(std::move(cache)), inserted_bytes_(inserted_bytes) {}
 
   Handle* Lookup(const leveldb::Slice& key) override {
     ++blocks_read_by_thread;
@@ -24,23 +26,29 @@ class BlockCountingCache final : public LevelDbBase<leveldb::Cache> {
   }
   Handle* Insert(const leveldb::Slice& key, void* value, std::size_t charge,
                  void (*deleter)(const leveldb::Slice&, void*)) override {
+    inserted_bytes_.fetch_add(charge, std::memory_order_relaxed);
     return cache_->Insert(key, value, charge, deleter);
   }
   void Release(Handle* handle) override { cache_->Release(handle); }
   void* Value(Handle* handle) override { return cache_->Value(handle); }
   void Erase(const leveldb::Slice& key) override { cache_->Erase(key); }
   std::uint64_t NewId() override { return cache_->NewId(); }
-  void Prune() override { cache_->Prune(); }
+  void Prune() override {
+    cache_->Prune();
+    inserted_bytes_ = cache_->TotalCharge();
+  }
   [[nodiscard]] std::size_t TotalCharge() const override { return cache_->TotalCharge(); }
 
  private:
   const std::unique_ptr<leveldb::Cache> cache_;
+  std::atomic<std::uint64_t>& inserted_bytes_;
 };
 
 }  // namespace
 
-std::unique_ptr<leveldb::Cache> counting_blocks(std::unique_ptr<leveldb::Cache> cache) {
-  return std::make_unique<BlockCountingCache>(std::move(cache));
+std::unique_ptr<leveldb::Cache> counting_blocks(std::unique_ptr<leveldb::Cache> cache,
+                                                std::atomic<std::uint64_t>& inserted_bytes) {
+  return std::make_unique<BlockCountingCache>(std::move(cache), inserted_bytes);
 }
 
 /// Runs `move` and counts the blocks that it reads. Returns true if it crossed a long unknown gap.

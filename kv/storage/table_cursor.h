@@ -7,6 +7,7 @@
 #include <leveldb/cache.h>
 #include <leveldb/iterator.h>
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -24,8 +25,9 @@ namespace cairn::kv {
 inline constexpr std::string_view kPastAllKeys = "\xff\xff";
 
 /// Wraps LevelDB's block cache, which is asked for every block, so that cursors can count blocks.
+/// `inserted_bytes` adds up the blocks that have entered since the cache was last emptied.
 [[nodiscard]] std::unique_ptr<leveldb::Cache> counting_blocks(
-    std::unique_ptr<leveldb::Cache> cache);
+    std::unique_ptr<leveldb::Cache> cache, std::atomic<std::uint64_t>& inserted_bytes);
 
 class TableCursor {
  public:
