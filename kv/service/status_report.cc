@@ -93,6 +93,7 @@ void add_findings(const Services& parts, const Principal* viewer, NodeStatus& st
   add_zone_warning(parts, status.warnings);
   add_network_warnings(parts, status.warnings);
   parts.pacer.add_warnings(status.warnings);
+  parts.storage.add_warnings(status.warnings);
   if (options.idempotency_keys_max == 0)
     status.warnings.push_back(
         {"idempotency_keys_max is 0, so it refuses every write with an idempotency key, and kvctl "

@@ -50,7 +50,10 @@ void Flusher::attach(leveldb::DB* db) {
 }
 
 void Flusher::measure_levels() {
-  if (db_ != nullptr && db_->GetProperty("leveldb.stats", &stats_)) levels_ = parse_levels(stats_);
+  if (db_ == nullptr) return;
+  if (!db_->GetProperty("leveldb.stats", &stats_)) stats_.clear();
+  levels_ = parse_levels(stats_);
+  knows_levels_ = levels_.is_known;
   measured_level0_files_ = static_cast<int>(levels_.level0_files);
 }
 

@@ -107,6 +107,8 @@ class Flusher {
   void hurry(bool on) { hurried_ = on; }
   [[nodiscard]] MergeBacklog backlog() const;
   [[nodiscard]] int level0_files() const noexcept { return measured_level0_files_; }
+  /// Returns false if LevelDB's statistics cannot be parsed, so that the backlog seems empty.
+  [[nodiscard]] bool knows_levels() const noexcept { return knows_levels_; }
   /// Returns what is on disk, whoever has asked for its flush. Any thread may call it.
   [[nodiscard]] FlushPoint flushed() const;
   /// Says whether write() would wait for a flush. Apply thread.
@@ -174,6 +176,7 @@ class Flusher {
   std::atomic<int> level0_files_{0};             // when the last memtable was rotated
   std::atomic<std::size_t> look_up_lead_{0};     // look-ups of writes, less those of readers
   std::atomic<int> measured_level0_files_{0};    // as in `levels_`
+  std::atomic<bool> knows_levels_{true};
   std::atomic<bool> hurried_{false};
   std::atomic<bool> closing_{false};
   std::atomic<std::uint64_t> merges_{0};

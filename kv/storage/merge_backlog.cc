@@ -19,12 +19,14 @@ constexpr std::uint64_t kLevelSlack = 2;
 }  // namespace
 
 TableLevels parse_levels(const std::string& stats) {
+  const std::size_t rule = stats.find("-\n", stats.find("Level  Files Size(MB)"));
+  if (rule == std::string::npos) return {.is_known = false};
   TableLevels levels;
-  for (auto at = stats.find('\n'); at != std::string::npos; at = stats.find('\n', at + 1)) {
+  for (auto at = rule + 1; at < stats.size() - 1; at = stats.find('\n', at + 1)) {
     std::uint64_t level = 0, files = 0, mebibytes = 0;
     const int fields = std::sscanf(stats.c_str() + at, "%" SCNu64 "%" SCNu64 "%" SCNu64, &level,
                                    &files, &mebibytes);
-    if (fields != 3 || level >= levels.bytes.size()) continue;
+    if (fields != 3 || level >= levels.bytes.size()) return {.is_known = false};
     levels.bytes[level] = mebibytes << 20;
     if (level == 0) levels.level0_files = files;
   }
@@ -35,7 +37,7 @@ bool has_full_level(const TableLevels& levels) {
   std::uint64_t target = kLevel1TargetBytes;
   for (std::size_t level = 1; level + 1 < levels.bytes.size(); ++level, target *= kLevelGrowth)
     if (levels.bytes[level] >= target) return true;
-  return levels.level0_files >= kLevel0MergeFiles;
+  return !levels.is_known || levels.level0_files >= kLevel0MergeFiles;
 }
 
 /// Assumes that each level's excess is merged down, and rewrites the same share of the next level.

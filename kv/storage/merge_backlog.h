@@ -19,6 +19,7 @@ inline constexpr std::uint64_t kLevel0StopFiles = 12;
 struct TableLevels {
   std::uint64_t level0_files = 0;
   std::array<std::uint64_t, 7> bytes{};
+  bool is_known = true;  // It is false if the statistics had an unknown form.
 };
 
 /// Reads LevelDB's property "leveldb.stats", which rounds the sizes to MiB.

@@ -285,6 +285,13 @@ void NodeStorage::engine_failed(const std::string& what) {
     life_.mark_faulted("the engine " + what);
 }
 
+void NodeStorage::add_warnings(std::vector<NodeWarning>& out) const {
+  if (has_engine() && !engine_->database().flusher().knows_levels())
+    out.push_back(
+        {"it cannot parse the statistics of its LevelDB, so heavy writes may stall instead of "
+         "being throttled: link LevelDB 1.23"});
+}
+
 void NodeStorage::mark_diverged(raft::GroupId group, raft::Index index) {
   using Marked = boost::system::result<void>;
   apply_->run<Marked>([group, index](Engine& engine) { return engine.mark_odd(group, index); },

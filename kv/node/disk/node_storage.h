@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "cairn/kv/options.h"
+#include "cairn/kv/status.h"
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/command/feature_level.h"
 #include "kv/engine/engine.h"
@@ -97,6 +98,7 @@ class NodeStorage final : public LocalData {
   bool engine_damaged();
   /// Handles the failure of an engine, which takes no more writes until it is opened again.
   void engine_failed(const std::string& what);
+  void add_warnings(std::vector<NodeWarning>& out) const;
   /// Records durably that the group's state has diverged at `index`.
   void mark_diverged(raft::GroupId group, raft::Index index);
 
