@@ -14,9 +14,8 @@ namespace {
 constexpr std::uint64_t kLowFlushBytes = 256u << 10;
 /// How often the database's size is measured while the disk has ample room.
 constexpr Micros kMeasureEvery = std::chrono::seconds{10};
-/// A step of a compaction merges a table with those that it overlaps in the next level. LevelDB
-/// ends a table when that overlap exceeds ten.
-constexpr std::uint64_t kTablesPerCompactionStep = 16;
+/// LevelDB widens a step of a compaction to at most this many tables.
+constexpr std::uint64_t kTablesPerCompactionStep = 25;
 
 /// Adds up the files of a directory, and of its subdirectories down to `depth`.
 std::uint64_t bytes_in(wal::FileSystem& files, const std::string& directory, int depth = 0) {
