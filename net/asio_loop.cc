@@ -20,6 +20,7 @@
 #include "net/poller.h"
 #include "wal/port/system.h"
 #include "wal/port/threads.h"
+#include "wal/process.h"
 #include "wal/thread_executor.h"
 
 namespace cairn::net {
@@ -220,8 +221,9 @@ struct AsioLoop::Impl {
   }
 };
 
-AsioLoop::AsioLoop(std::string name, std::function<void(std::exception_ptr)> on_broken)
-    : impl_(std::make_unique<Impl>(std::move(name), std::move(on_broken))) {
+AsioLoop::AsioLoop(std::string name, std::function<void(std::exception_ptr)> on_broken) {
+  wal::reserve_standard_descriptors();  // Asio and the poller open descriptors of their own.
+  impl_ = std::make_unique<Impl>(std::move(name), std::move(on_broken));
   impl_->await_socket_events();
 }
 

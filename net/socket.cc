@@ -107,7 +107,8 @@ result<Socket> Socket::own(int descriptor) {
 }
 
 result<Socket> Socket::bind(const SocketAddress& address) {
-  auto socket = own(port::open_socket(address.storage_.ss_family, SOCK_STREAM));
+  auto socket = own(wal::open_above_standard(
+      [&] { return port::open_socket(address.storage_.ss_family, SOCK_STREAM); }));
   if (!socket) return socket;
   socket->set(SOL_SOCKET, SO_REUSEADDR, 1);
   if (::bind(socket->descriptor_, address.data(), address.size_) != 0) return system_code(errno);
@@ -125,13 +126,14 @@ result<Socket> Socket::listen(const SocketAddress& address) {
 result<Socket> Socket::accept() const {
   int accepted = -1;
   do {
-    accepted = port::accept_socket(descriptor_);
+    accepted = wal::open_above_standard([&] { return port::accept_socket(descriptor_); });
   } while (accepted < 0 && (errno == EINTR || errno == ECONNABORTED));
   return own(accepted);
 }
 
 result<Socket> Socket::connect(const SocketAddress& address) {
-  auto socket = own(port::open_socket(address.storage_.ss_family, SOCK_STREAM));
+  auto socket = own(wal::open_above_standard(
+      [&] { return port::open_socket(address.storage_.ss_family, SOCK_STREAM); }));
   if (!socket) return socket;
   if (::connect(socket->descriptor_, address.data(), address.size_) != 0 && errno != EINPROGRESS)
     return system_code(errno);

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "wal/process.h"
+
 namespace cairn::net {
 namespace {
 
@@ -34,6 +36,7 @@ void SocketCalls::perform(std::span<SocketCall> calls) {
   // Made here and not with this object: when a ring goes, the kernel interrupts whatever the thread
   // that made it waits for, and that may be somebody else's.
   if (may_have_ring_ && calls.size() > 1) {
+    wal::reserve_standard_descriptors();
     ring_ = port::SocketRing::make();
     may_have_ring_ = false;
   }

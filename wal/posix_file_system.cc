@@ -66,7 +66,8 @@ class Descriptor {
 };
 
 Descriptor open_descriptor(const std::string& path, int flags) noexcept {
-  Descriptor fd(uninterrupted([&] { return ::open(path.c_str(), flags | O_CLOEXEC, kFileMode); }));
+  const auto open = [&] { return ::open(path.c_str(), flags | O_CLOEXEC, kFileMode); };
+  Descriptor fd(uninterrupted([&] { return open_above_standard(open); }));
   if (fd.valid()) close_in_children(fd.get());
   // The program's umask may have taken rights that the next open needs.
   struct stat st {};

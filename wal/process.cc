@@ -1,5 +1,6 @@
 #include "wal/process.h"
 
+#include <fcntl.h>
 #include <pthread.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -7,6 +8,7 @@
 #include <algorithm>
 #include <array>
 #include <atomic>
+#include <cerrno>
 #include <cstddef>
 #include <mutex>
 #include <utility>
@@ -82,6 +84,24 @@ void close_in_children(int descriptor) noexcept {
   std::size_t end = descriptors_end;
   while (end <= place && !descriptors_end.compare_exchange_weak(end, place + 1)) {
   }
+}
+
+void reserve_standard_descriptors() noexcept {
+  for (int standard = 0; standard <= STDERR_FILENO; ++standard) {
+    if (::fcntl(standard, F_GETFD) != -1) continue;
+    int placeholder = ::open("/dev/null", O_RDONLY | O_CLOEXEC);
+    if (placeholder < 0) placeholder = ::open("/", O_RDONLY | O_CLOEXEC);  // as in a chroot
+    if (placeholder > STDERR_FILENO) ::close(placeholder);  // Another thread was faster.
+  }
+}
+
+int move_above_standard(int descriptor) noexcept {
+  if (descriptor < 0 || descriptor > STDERR_FILENO) return descriptor;
+  const int moved = ::fcntl(descriptor, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+  const int error = errno;
+  ::close(descriptor);
+  errno = error;
+  return moved;
 }
 
 }  // namespace cairn::wal

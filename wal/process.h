@@ -43,4 +43,19 @@ void keep_for_good(std::shared_ptr<const void> object);
 /// need not be unregistered before it is closed. Descriptors above 65,535 are ignored.
 void close_in_children(int descriptor) noexcept;
 
+/// Puts a read-only placeholder at each of the descriptors 0 to 2 that is closed. Otherwise the
+/// next file or socket would get that number, and with it whatever the program prints.
+void reserve_standard_descriptors() noexcept;
+/// Moves a descriptor from 0 to 2 to a higher number, or closes it and returns -1 with errno set.
+/// Returns any other value as it is.
+[[nodiscard]] int move_above_standard(int descriptor) noexcept;
+
+/// Returns the descriptor that `open` makes, or its -1. It is above 2, even if the program closes a
+/// standard stream at this very moment.
+template <class Open>
+[[nodiscard]] int open_above_standard(Open open) noexcept {
+  reserve_standard_descriptors();
+  return move_above_standard(open());
+}
+
 }  // namespace cairn::wal

@@ -91,7 +91,8 @@ class AuditFile final : public SinkAtPath {
 
   bool open() override {
     const int flags = O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NONBLOCK | O_NOCTTY;
-    if (!adopt(::open(path().c_str(), flags, 0600)) || ::fstat(descriptor(), &file_) != 0)
+    if (!adopt(wal::open_above_standard([&] { return ::open(path().c_str(), flags, 0600); })) ||
+        ::fstat(descriptor(), &file_) != 0)
       return false;
     may_end_in_a_line_ = true;
     return true;
@@ -316,7 +317,7 @@ class AuditSyslog final : public SinkAtPath {
     if (path().size() >= sizeof address.sun_path) return false;
     path().copy(address.sun_path, path().size());
     is_stream_ = kind == SOCK_STREAM;
-    if (adopt(port::open_socket(AF_UNIX, kind)) &&
+    if (adopt(wal::open_above_standard([&] { return port::open_socket(AF_UNIX, kind); })) &&
         ::connect(descriptor(), reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0)
       return true;
     close();
