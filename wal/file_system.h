@@ -106,6 +106,8 @@ class FileSystem {
   [[nodiscard]] virtual Result<bool> exists(const std::string& path) noexcept = 0;
   [[nodiscard]] virtual Result<std::uint64_t> file_size(const std::string& path) noexcept = 0;
   /// Fails with errc::resource_unavailable_try_again when held, by this process or another.
+  /// A file named LOCK stands for its directory. Where the directory can be locked too, the lock
+  /// stays held and in place if only that file is removed.
   [[nodiscard]] virtual Result<std::unique_ptr<FileLock>> lock(
       const std::string& path) noexcept = 0;
 };

@@ -209,10 +209,23 @@ class PosixFile final : public File {
   bool takes_direct_ = true;
 };
 
+/// Returns 0 if `path` leads to the open file, EEXIST if it leads to another, and ENOENT if it
+/// leads to none. Where that cannot be told, it returns 0.
+int compare_with_path(const Descriptor& fd, const std::string& path) noexcept {
+  struct stat held {};
+  struct stat named {};
+  if (::fstat(fd.get(), &held) != 0) return 0;
+  if (::stat(path.c_str(), &named) != 0)
+    return errno == ENOENT || errno == ENOTDIR || held.st_nlink == 0 ? ENOENT : 0;
+  return held.st_nlink != 0 && held.st_ino == named.st_ino && held.st_dev == named.st_dev ? 0
+                                                                                          : EEXIST;
+}
+
 class PosixLock final : public FileLock {
  public:
-  PosixLock(Descriptor fd, std::string path) noexcept
-      : fd_(std::move(fd)), path_(std::move(path)) {}
+  /// `directory` is the lock on the file's directory, or null.
+  PosixLock(Descriptor fd, std::string path, std::unique_ptr<FileLock> directory) noexcept
+      : directory_(std::move(directory)), fd_(std::move(fd)), path_(std::move(path)) {}
   /// Closing is not enough, because a child that was just forked may still have the descriptor.
   ~PosixLock() override {
     if (::getpid() == owner_) ::flock(fd_.get(), LOCK_UN);
@@ -221,19 +234,27 @@ class PosixLock final : public FileLock {
   PosixLock& operator=(const PosixLock&) = delete;
 
   bool in_place() const noexcept override {
-    struct stat held {
-    }, named{};
-    if (::fstat(fd_.get(), &held) != 0) return true;
-    if (held.st_nlink == 0) return false;
-    if (::stat(path_.c_str(), &named) != 0) return errno != ENOENT && errno != ENOTDIR;
-    return held.st_ino == named.st_ino && held.st_dev == named.st_dev;
+    const int difference = compare_with_path(fd_, path_);
+    return difference == 0 || (difference == ENOENT && directory_ && directory_->in_place());
   }
 
  private:
+  const std::unique_ptr<FileLock> directory_;
   Descriptor fd_;
   const std::string path_;
   const pid_t owner_ = ::getpid();
 };
+
+Result<std::unique_ptr<FileLock>> take_lock(const std::string& path, int flags,
+                                            std::unique_ptr<FileLock> directory) {
+  Descriptor fd = open_descriptor(path, flags);
+  if (!fd.valid()) return last_error();
+  if (uninterrupted([&] { return ::flock(fd.get(), LOCK_EX | LOCK_NB); }) != 0) {
+    return last_error();  // held: EWOULDBLOCK, which is EAGAIN
+  }
+  return std::unique_ptr<FileLock>(
+      std::make_unique<PosixLock>(std::move(fd), path, std::move(directory)));
+}
 
 int open_flags(OpenMode mode) noexcept {
   switch (mode) {
@@ -386,12 +407,14 @@ Result<std::uint64_t> PosixFileSystem::file_size(const std::string& path) noexce
 }
 
 Result<std::unique_ptr<FileLock>> PosixFileSystem::lock(const std::string& path) noexcept try {
-  Descriptor fd = open_descriptor(path, O_RDWR | O_CREAT);
-  if (!fd.valid()) return last_error();
-  if (uninterrupted([&] { return ::flock(fd.get(), LOCK_EX | LOCK_NB); }) != 0) {
-    return last_error();  // held: EWOULDBLOCK, which is EAGAIN
+  std::unique_ptr<FileLock> directory;
+  if (path.ends_with("/LOCK")) {
+    // Some file systems, such as NFS, cannot lock a directory. There the file alone must do.
+    auto taken = take_lock(path.substr(0, path.rfind('/') + 1), O_RDONLY | O_DIRECTORY, nullptr);
+    if (!taken && taken.error() == system_error(EWOULDBLOCK)) return taken;
+    if (taken) directory = std::move(*taken);
   }
-  return std::unique_ptr<FileLock>(std::make_unique<PosixLock>(std::move(fd), path));
+  return take_lock(path, O_RDWR | O_CREAT, std::move(directory));
 } catch (const std::bad_alloc&) {
   return system_error(ENOMEM);
 }
