@@ -104,6 +104,11 @@ class SegmentCheck {
   [[nodiscard]] virtual Result<std::uint64_t> go_on(std::uint64_t bytes_max, std::string* what) = 0;
 };
 
+struct LiveSegment {
+  std::string path;
+  std::uint64_t file_bytes = 0;
+};
+
 class Wal {
  public:
   /// Ends with the first error once the log is fenced; then every later one fails alike.
@@ -205,6 +210,8 @@ class Wal {
                                                     std::uint64_t upto) const = 0;
   /// Of the oldest segment whose number is above `after`; null: there is none.
   [[nodiscard]] virtual std::unique_ptr<SegmentCheck> check_segment(std::uint64_t after) const = 0;
+  /// Returns the files that the log consists of now. One that has left the list never returns.
+  [[nodiscard]] virtual std::vector<LiveSegment> live_segments() const = 0;
   /// File, offset and what: of the last read() that ended with kCorrupt.
   [[nodiscard]] virtual const std::string& damage() const = 0;
 };

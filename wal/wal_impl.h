@@ -59,6 +59,7 @@ class WalImpl final : public Wal {
   std::uint64_t bytes_between(GroupId group, std::uint64_t after,
                               std::uint64_t upto) const override;
   std::unique_ptr<SegmentCheck> check_segment(std::uint64_t after) const override;
+  std::vector<LiveSegment> live_segments() const override;
   const std::string& damage() const override { return damage_; }
 
  private:

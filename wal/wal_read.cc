@@ -101,6 +101,13 @@ std::unique_ptr<SegmentCheck> WalImpl::check_segment(std::uint64_t after) const 
                                         newest ? durable_end_ : 0, options_.record_bytes_max);
 }
 
+std::vector<LiveSegment> WalImpl::live_segments() const {
+  std::vector<LiveSegment> live;
+  for (const auto& [sequence, info] : segments_)
+    if (info.file) live.push_back({info.file->path, info.file->file_bytes});
+  return live;
+}
+
 void WalImpl::wake_reads() {
   if (waiting_reads_.empty()) return;  // Even an empty deque allocates.
   std::deque<WaitingRead> waiting = std::exchange(waiting_reads_, {});

@@ -49,4 +49,13 @@ States::Quarantined NodeParts::on_quarantine() {
   };
 }
 
+Damage::TrimLog NodeParts::trim_log() {
+  return [this](std::function<void()> done) {
+    if (life.ended()) return;
+    upkeep.drop_flushed_log();
+    storage.wal().commit(
+        runtime.guard([done = std::move(done)](const wal::Result<void>&) { done(); }));
+  };
+}
+
 }  // namespace cairn::kv

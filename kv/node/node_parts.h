@@ -107,9 +107,9 @@ struct NodeParts {
   Backups backups{runtime, routes.map(), requests, router, replicas, storage, reads, backup_cuts};
   States states{runtime, routes.map(),   requests,       replicas,
                 storage, runtime.self(), on_quarantine()};
-  Damage damage =
-      Damage(runtime, requests, replicas, storage, life, membership, states, runtime.seams(),
-             runtime.options(), std::bind_front(&NodeDirectory::change_identity, &directory));
+  Damage damage = Damage(runtime, requests, replicas, storage, life, membership, states,
+                         runtime.seams(), runtime.options(),
+                         std::bind_front(&NodeDirectory::change_identity, &directory), trim_log());
   LogArchive archive{runtime, storage};
   MemberPositions positions{runtime, storage, replicas, links, requests};
   RaftDriver driver{life,        runtime, ticker, storage, replicas, links,
@@ -145,6 +145,7 @@ struct NodeParts {
   wal::Task before_install();
   SnapshotInbox::WriteRate install_rate();
   States::Quarantined on_quarantine();
+  [[nodiscard]] Damage::TrimLog trim_log();
 };
 
 }  // namespace cairn::kv

@@ -66,7 +66,8 @@ std::uint64_t scrub_rate_of(const Options& options) {
 
 Damage::Damage(Runtime& runtime, PeerCalls& peers, const LocalReplicas& replicas, LocalData& data,
                Lifecycle& life, const Membership& membership, States& states,
-               const NodeSeams& seams, const Options& options, ChangeIdentity change_identity)
+               const NodeSeams& seams, const Options& options, ChangeIdentity change_identity,
+               TrimLog trim_log)
     : runtime_(runtime),
       peers_(peers),
       replicas_(replicas),
@@ -74,6 +75,7 @@ Damage::Damage(Runtime& runtime, PeerCalls& peers, const LocalReplicas& replicas
       life_(life),
       membership_(membership),
       change_identity_(std::move(change_identity)),
+      trim_log_(std::move(trim_log)),
       seams_(seams),
       options_(options),
       self_(membership.self()),
@@ -155,17 +157,46 @@ void Damage::note_find(const std::string& what, const std::string& path) {
 void Damage::log_found(const std::string& what) {
   const std::string path = options_.data_dir + "/wal/";
   if (bad_places_.judge(path).state == BadPlaces::State::kUndecided) return note_find(what, path);
-  found(what, true);
+  give_up_log(what);
+}
+
+void Damage::found(const std::string& what, bool names_file) {
+  if (!leaving_ && life_.works()) leave(what, names_file, withdraw(what));
+}
+
+/// A node that keeps its data also trims its log. If that frees the damaged segment, it starts
+/// again.
+void Damage::give_up_log(const std::string& what) {
+  if (no_database_) return found(what, true);
+  if (leaving_ || !life_.works()) return;
+  const bool spared = withdraw(what);
+  is_flushing_ = true;
+  const auto go_on = [this, what, spared] {
+    is_flushing_ = false;
+    leave(what, true, spared);
+  };
+  // Wait for the apply thread first: answered writes may still be on their way to the engine.
+  data_.on_engine([](Engine&) {},
+                  [this, spared, go_on] {
+                    data_.flush_engine([this, spared, go_on](bool flushed) {
+                      flushed && !spared ? trim_log_(go_on) : go_on();
+                    });
+                  });
 }
 
 /// From here on this replica promises and serves nothing; leadership goes away first.
-void Damage::found(const std::string& what, bool names_file) {
-  if (leaving_ || !life_.works()) return;
+bool Damage::withdraw(const std::string& what) {
   const bool spared = others_suffice(Others::kAll);
   show(spared ? Distrust::kSetsAside : Distrust::kServesNone, what);
+  const std::string why = "its data are damaged: " + what;
+  if (spared) runtime_.log(LogLine::Level::kError, why);
+  life_.withdraw(spared ? "its data are damaged, and come back from its peers: " + what
+                        : why + (may_look() ? "" : kRemedy));
+  return spared;
+}
+
+void Damage::leave(const std::string& what, bool names_file, bool spared) {
   if (!spared) return doubt("its data are damaged: " + what);
-  runtime_.log(LogLine::Level::kError, "its data are damaged: " + what);
-  life_.withdraw("its data are damaged, and come back from its peers: " + what);
   end_life(what, names_file, 0, [this, what] { life_.report(Error(Errc::kFenced, what)); });
 }
 
@@ -173,9 +204,8 @@ void Damage::found(const std::string& what, bool names_file) {
 /// database again if the log has everything, and else names the place and refuses. If it finds
 /// nothing, once is enough.
 void Damage::doubt(const std::string& why) {
-  if (!seams_.reopen || looked_) return life_.mark_faulted(why + kRemedy, Errc::kCorrupt);
+  if (!may_look()) return life_.report(Error(Errc::kCorrupt, why + kRemedy));
   runtime_.log(LogLine::Level::kError, why + "; all of them are looked through");
-  life_.withdraw(why);
   leaving_ = true;
   change_identity_([files = seams_.files,
                     dir = options_.data_dir](Identity&) { return doubt_engine(*files, dir); },
@@ -307,7 +337,8 @@ void Damage::tend_find() {
   }
   const bool waits = runtime_.now() < found_at_ + turn() || !others_are_well();
   if (waits && others_suffice(Others::kAll)) return lead_nothing();
-  found(std::exchange(find_, {}), true);
+  const std::string what = std::exchange(find_, {});
+  find_path_.ends_with("/wal/") ? give_up_log(what) : found(what, true);
 }
 
 Micros Damage::turn() const {

@@ -30,10 +30,12 @@ class Damage {
   /// Runs its first argument where identity files are written, then its second on home.
   using ChangeIdentity =
       std::function<void(std::function<Result<void>(Identity&)>, Callback<void>)>;
+  /// Trims the log to what the database has on disk, and then runs its argument.
+  using TrimLog = std::function<void(std::function<void()>)>;
 
   Damage(Runtime& runtime, PeerCalls& peers, const LocalReplicas& replicas, LocalData& data,
          Lifecycle& life, const Membership& membership, States& states, const NodeSeams& seams,
-         const Options& options, ChangeIdentity change_identity);
+         const Options& options, ChangeIdentity change_identity, TrimLog trim_log);
 
   /// Found while the directory was opened, before this node said a word. The next open() begins
   /// anew.
@@ -45,7 +47,11 @@ class Damage {
   void found_none() { looked_ = true; }
   /// Found while it runs. `what` names the file, or the database is looked through for it.
   void found(const std::string& what, bool names_file);
-  /// Like found(), for a read of the log, which may have met an error that passes.
+  /// Like found(), for damage to the log. The node withdraws, and then flushes what it has applied,
+  /// since memory may hold the only good copy.
+  void give_up_log(const std::string& what);
+  [[nodiscard]] bool is_flushing() const { return is_flushing_; }
+  /// Like give_up_log(), for a read of the log, which may have met an error that passes.
   void log_found(const std::string& what);
   /// By what it read, while it runs; said again and again from then on.
   void database_failed();
@@ -68,6 +74,10 @@ class Damage {
   [[nodiscard]] bool is_here(raft::NodeId member) const;
   [[nodiscard]] bool others_are_well() const;
   void show(Distrust what, const std::string& why) const;
+  /// Returns whether the others can go on without this node.
+  bool withdraw(const std::string& what);
+  void leave(const std::string& what, bool names_file, bool spared);
+  [[nodiscard]] bool may_look() const { return seams_.reopen && !looked_; }
   void doubt(const std::string& why);
   /// `successor`: the cluster that it asks for a place in its next life; 0: the same one.
   void end_life(const std::string& why, bool names_file, std::uint64_t successor,
@@ -90,6 +100,7 @@ class Damage {
   Lifecycle& life_;
   const Membership& membership_;
   const ChangeIdentity change_identity_;
+  const TrimLog trim_log_;
   const NodeSeams& seams_;
   const Options& options_;
   const NodeNumber self_;
@@ -100,6 +111,7 @@ class Damage {
   Micros found_at_{0};
   bool no_database_ = false;
   bool looked_ = false;
+  bool is_flushing_ = false;
   bool leaving_ = false;  // the host was asked to open this node anew
 };
 

@@ -111,7 +111,7 @@ void Shutdown::advance() {
       step_ = Step::kFlushing;
       deadline_ = parts_.runtime.now() + kFlushMax;
       if (parts_.life.withdrawn()) {
-        finish();
+        if (!parts_.damage.is_flushing()) finish();
         return;
       }
       if (parts_.disk.exhausted())
@@ -121,6 +121,8 @@ void Shutdown::advance() {
       return;
     }
     case Step::kFlushing:
+      if (parts_.life.withdrawn() && !parts_.damage.is_flushing()) return finish();
+      [[fallthrough]];
     case Step::kClosing:
       if (!late) return;
       parts_.runtime.write(

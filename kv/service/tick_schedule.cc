@@ -1,6 +1,7 @@
 #include "kv/service/tick_schedule.h"
 
 #include <algorithm>
+#include <functional>
 #include <tuple>
 #include <utility>
 
@@ -107,7 +108,9 @@ void TickSchedule::tick() {
   const std::uint64_t look = now - before > 1 ? kTicksPerUpkeep : kTicksPerDiskLook;
   const bool looks = life.running() && (!is_unused(parts_) || comes(kTicksPerIdleLook));
   if (looks && comes(look)) parts_.disk_monitor.look();
-  if (looks && comes(kTicksPerDirectoryLook)) parts_.directory.check_in_place();
+  if (looks && comes(kTicksPerDirectoryLook))
+    parts_.directory.check_in_place(parts_.storage.wal(),
+                                    std::bind_front(&Damage::give_up_log, &parts_.damage));
   if (comes(kTicksPerUpkeep)) parts_.adjust_date();
   if (comes(kTicksPerUpkeep) && parts_.suspension.active())
     parts_.suspension.tick();

@@ -14,6 +14,24 @@
 #include "kv/replica/seams.h"
 
 namespace cairn::kv {
+namespace {
+
+bool is_known_absent(wal::FileSystem& files, const std::string& path) {
+  const wal::Result<bool> there = files.exists(path);
+  return there && !*there;
+}
+
+/// Returns the path of the newest segment that is gone or too short, or an empty string.
+std::string lost_segment(wal::FileSystem& files, const std::vector<wal::LiveSegment>& segments) {
+  std::string lost;
+  for (const auto& [path, file_bytes] : segments) {
+    const wal::Result<std::uint64_t> size = files.file_size(path);
+    if (size ? *size < file_bytes : is_known_absent(files, path)) lost = path;
+  }
+  return lost;
+}
+
+}  // namespace
 
 Result<void> NodeDirectory::lock() {
   const NodeSeams& seams = runtime_.seams();
@@ -35,16 +53,31 @@ Result<void> NodeDirectory::lock() {
   return {};
 }
 
-void NodeDirectory::check_in_place() {
-  auto in_place = std::make_shared<bool>(true);
+void NodeDirectory::check_in_place(const wal::Wal& log,
+                                   std::function<void(const std::string&)> log_lost) {
+  struct Found {
+    bool in_place = true;
+    std::string lost;
+  };
+  const auto found = std::make_shared<Found>();
   runtime_.run(
-      Worker::kLog, [lock = lock_, in_place] { *in_place = lock->in_place(); },
-      [this, in_place] {
-        if (!*in_place)
-          life_.mark_faulted(
+      Worker::kLog,
+      [lock = lock_, found, files = runtime_.seams().files, dir = runtime_.options().data_dir,
+       segments = log.live_segments()] {
+        found->lost = lost_segment(*files, segments);
+        const bool is_emptied = !found->lost.empty() && is_known_absent(*files, dir + "/identity");
+        found->in_place = !is_emptied && lock->in_place();
+      },
+      [this, found, &log, log_lost = std::move(log_lost)] {
+        if (!found->in_place)
+          return life_.mark_faulted(
               runtime_.options().data_dir +
                   ": the directory was removed, moved or replaced while this node ran on it",
               Errc::kIo);
+        if (found->lost.empty() || !life_.works()) return;
+        // The log itself may have given the segment up meanwhile.
+        if (std::ranges::count(log.live_segments(), found->lost, &wal::LiveSegment::path) != 0)
+          log_lost(found->lost + " was removed or cut short while this node ran");
       });
 }
 

@@ -5,11 +5,13 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "kv/cluster/identity/identity.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/replica/lifecycle.h"
+#include "wal/wal.h"
 
 namespace cairn::kv {
 
@@ -24,8 +26,9 @@ class NodeDirectory {
   [[nodiscard]] Result<void> lock();
   void unlock() { lock_.reset(); }
   /// Fences the node if the directory is gone. Otherwise its open files would still take writes,
-  /// which would be lost when the process ends.
-  void check_in_place();
+  /// which would be lost when the process ends. For the same reason it tells `log_lost` of a
+  /// segment that was removed or cut short.
+  void check_in_place(const wal::Wal& log, std::function<void(const std::string&)> log_lost);
 
   /// Reads the identity, and durably records this boot in it.
   [[nodiscard]] Result<void> open_identity();
