@@ -409,6 +409,7 @@ cairn_library(kv
   host/change_notifier.cc
   host/closing_hosts.cc
   host/host.cc
+  host/host_stop.cc
   host/host_metrics.cc
   host/io_thread.cc
   host/io_threads.cc

@@ -10,7 +10,6 @@
 #include <utility>
 
 #include "kv/cluster/identity/quarantine.h"
-#include "kv/host/closing_hosts.h"
 #include "kv/host/lack_of_resources.h"
 #include "kv/host/process.h"
 #include "wal/memory_file_system.h"
@@ -23,9 +22,6 @@ namespace {
 using std::chrono::milliseconds;
 using Priority = wal::ThreadExecutor::Priority;
 
-// The node promises about two seconds; what is left is for joining.
-constexpr milliseconds kNodeStop{2'300};
-constexpr milliseconds kStop{3'000};
 constexpr milliseconds kSpaceRetry{1'000};
 constexpr milliseconds kMemoryRetry{10};
 constexpr std::size_t kFilesToBegin = 32;  // log, a few tables, peers
@@ -299,6 +295,7 @@ NodeSeams Host::seams() {
       out.push_back({transport_->listen_warning()});
   };
   seams.reopen = [this] { reopen(); };
+  seams.stop_advances = [this] { stop_advanced_at_ = std::chrono::steady_clock::now(); };
   seams.hold_keep_alives = [this](std::chrono::microseconds time) { keep_alives_.hold_for(time); };
   return seams;
 }
@@ -353,54 +350,6 @@ void Host::revoke_views(bool for_good) {
   for (const auto& weak : views) {
     if (const auto view = weak.lock()) view->revoke();
   }
-}
-
-// --- the end -----------------------------------------------------------------------------------
-
-void Host::stop() {
-  port::Thread closer;
-  if (!stopped_.exchange(true)) {
-    note_closing(shared_from_this());
-    closer = watchdog_.retire_to([self = shared_from_this()] {
-      self->closer_ = std::this_thread::get_id();
-      self->stop_node();
-      self->tear_down();
-    });
-  }
-  const bool closed = await_closed(kStop);
-  if (!closer.joinable()) return;
-  if (closed) {
-    closer.join();
-  } else {
-    closer.detach();  // it owns us, and ends when what it waits for does
-  }
-}
-
-bool Host::await_closed(milliseconds most) {
-  if (loop_.on_loop_thread() || closer_ == std::this_thread::get_id()) return false;
-  std::unique_lock lock(mutex_);
-  return closed_cv_.wait_for(lock, most, [this] { return closed_; });
-}
-
-void Host::stop_node() {
-  struct Done {
-    std::mutex mutex;
-    std::condition_variable set;
-    bool is_set = false;
-  };
-  auto done = std::make_shared<Done>();
-  loop_.post([this, done] {
-    if (door_) door_->stop_accepting();
-    node_->stop([this, done] {
-      if (door_) door_->finish();
-      const std::lock_guard lock(done->mutex);
-      done->is_set = true;
-      done->set.notify_one();
-    });
-    changes_.look();
-  });
-  std::unique_lock lock(done->mutex);
-  done->set.wait_for(lock, kNodeStop, [&] { return done->is_set; });
 }
 
 void Host::reopen() {

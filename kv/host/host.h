@@ -176,6 +176,10 @@ class Host : public std::enable_shared_from_this<Host> {
                                                 wal::ThreadExecutor::Priority priority, bool lasts);
   void log_error(const char* what) noexcept;
   void stop_node();
+  /// Calls `wait` with `usual`, and again for as long as Options::stop_flush_wait prolongs the
+  /// stop.
+  bool await_stop(std::chrono::milliseconds usual,
+                  const std::function<bool(std::chrono::milliseconds)>& wait);
   /// The node asks to begin anew over the same directory: loop thread.
   void reopen();
   [[nodiscard]] bool may_open_again(const Error& error);
@@ -227,6 +231,7 @@ class Host : public std::enable_shared_from_this<Host> {
   bool waits_for_space_ = false;  // to open the node anew; loop thread
 
   std::atomic<bool> stopped_{false};  // stop() has begun
+  std::atomic<std::chrono::steady_clock::time_point> stop_advanced_at_{};
   std::atomic<std::thread::id> closer_{};
   std::mutex mutex_;  // guards the two below
   std::condition_variable closed_cv_;

@@ -116,6 +116,8 @@ struct NodeSeams {
   /// The most file descriptors that the database's tables may use.
   std::size_t table_descriptors = 512;
   MergeTimer* merge_timer = nullptr;  // null except in the simulator
+  /// Tells the host that a stop takes longer than usual, and still advances. It may be empty.
+  std::function<void()> stop_advances;
 };
 
 }  // namespace cairn::kv

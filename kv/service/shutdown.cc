@@ -77,6 +77,7 @@ void Shutdown::stop(std::function<void()> done) {
   stopped_ = std::move(done);
   step_ = Step::kDraining;
   deadline_ = parts_.runtime.now() + kDrainMax;
+  flush_limit_ = parts_.runtime.now() + parts_.runtime.options().stop_flush_wait;
   parts_.direct_reads.refresh();
   parts_.ticker.wake_after(0);
   parts_.states.end_comparison(Error(Errc::kShuttingDown, "this node is stopping"));
@@ -110,6 +111,7 @@ void Shutdown::advance() {
       parts_.links.stop();
       step_ = Step::kFlushing;
       deadline_ = parts_.runtime.now() + kFlushMax;
+      table_progress_ = parts_.storage.table_progress();
       if (parts_.life.withdrawn()) {
         if (!parts_.damage.is_flushing()) finish();
         return;
@@ -121,18 +123,32 @@ void Shutdown::advance() {
       return;
     }
     case Step::kFlushing:
-      if (parts_.life.withdrawn() && !parts_.damage.is_flushing()) return finish();
-      [[fallthrough]];
+      return await_flush();
     case Step::kClosing:
-      if (!late) return;
-      parts_.runtime.write(
-          {LogLine::Level::kWarning,
-           "stopped before the disk had taken everything: the next start recovers as after a "
-           "crash, and loses nothing",
-           "stopped"});
-      finish();
+      if (late) give_up();
       return;
   }
+}
+
+/// The flush queues behind a running merge, so it may be late on a sound disk.
+void Shutdown::await_flush() {
+  if (parts_.life.withdrawn() && !parts_.damage.is_flushing()) return finish();
+  const Micros now = parts_.runtime.now();
+  const std::uint64_t progress = parts_.storage.table_progress();
+  if (std::exchange(table_progress_, progress) != progress) advanced_at_ = now;
+  if (now < deadline_) return;
+  if (now >= advanced_at_ + kFlushMax) return give_up();
+  if (now >= flush_limit_) return parts_.life.withdrawn() ? give_up() : close_log(true);
+  if (const auto& tell = parts_.runtime.seams().stop_advances; tell && advanced_at_ == now) tell();
+}
+
+void Shutdown::give_up() {
+  parts_.runtime.write(
+      {LogLine::Level::kWarning,
+       "stopped before the disk had taken everything: the next start recovers as after a "
+       "crash, and loses nothing",
+       "stopped"});
+  finish();
 }
 
 void Shutdown::release() {
@@ -181,12 +197,15 @@ void Shutdown::reopen_with_room() {
   });
 }
 
-void Shutdown::close_log() {
+void Shutdown::close_log(bool gave_up_flush) {
   if (step_ != Step::kFlushing) return;
   step_ = Step::kClosing;
   deadline_ = parts_.runtime.now() + kCloseMax;
-  parts_.storage.close_log([this](bool clean) {
-    if (clean) parts_.runtime.write({LogLine::Level::kInfo, "stopped cleanly", "stopped"});
+  parts_.storage.close_log([this, gave_up_flush](bool clean) {
+    const char* const text =
+        gave_up_flush ? "stopped while tables were being written: the next start replays the log"
+                      : "stopped cleanly";
+    if (clean) parts_.runtime.write({LogLine::Level::kInfo, text, "stopped"});
     finish();
   });
 }

@@ -1,6 +1,7 @@
 // Stops a node's parts in order: at shutdown, after a storage fault, and after a fatal error.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <string>
 
@@ -28,12 +29,17 @@ class Shutdown final : private Lifecycle::Observer {
   void on_report(const Error& error) override;
 
   void reopen_with_room();
-  void close_log();
+  void await_flush();
+  void close_log(bool gave_up_flush = false);
+  void give_up();
   void finish();
 
   Services& parts_;
   Step step_ = Step::kDraining;
   Micros deadline_{0};
+  Micros flush_limit_{0};  // by Options::stop_flush_wait
+  Micros advanced_at_{0};  // when `table_progress_` last rose during the flush
+  std::uint64_t table_progress_ = 0;
   std::function<void()> stopped_;
 };
 

@@ -212,6 +212,7 @@ class Database {
   std::uint64_t table_bytes(const std::string& prefix) const;
   std::uint64_t table_bytes(const KeyRange& keys) const;
   std::uint64_t all_table_bytes() const;
+  std::uint64_t table_bytes_written() const noexcept { return env_->table_bytes_written(); }
   /// Returns the key that lies about `bytes` of tables after `from`, or none if less is left.
   std::optional<std::string> end_of_tables(const std::string& from, std::uint64_t bytes) const;
   /// Once true, for good: close and reopen.

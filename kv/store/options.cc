@@ -90,6 +90,8 @@ std::optional<Error> wrong_members(const Options& o) {
 std::optional<Error> wrong_storage(const Options& o) {
   if (o.storage != Storage::kDurable && (!o.peer.empty() || !o.cluster.empty()))
     return wrong("storage", "must be kDurable with peers, who rely on what a member has stored");
+  if (o.stop_flush_wait.count() < 0 || o.stop_flush_wait > std::chrono::minutes{1})
+    return wrong("stop_flush_wait", "must be between 0 and a minute");
   if (o.caller_syncs && (o.storage != Storage::kDurable || !o.peer.empty() || !o.client.empty()))
     return wrong("caller_syncs", "needs Storage::kDurable, and neither a peer nor a client port");
   if (o.storage == Storage::kMemory) {

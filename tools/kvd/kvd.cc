@@ -39,7 +39,9 @@
 namespace cairn::tools {
 namespace {
 
-// With the store's own bound of about three seconds the whole stop stays below five.
+// With the store's own bound of about three seconds the whole stop stays below five, unless
+// tables are being written.
+constexpr std::chrono::seconds kStopFlushWait{8};
 constexpr std::chrono::milliseconds kHttpStopTimeout{1500};
 constexpr int kReadyPollMs = 10;
 constexpr int kObstaclePollMs = 500;
@@ -232,6 +234,7 @@ int run(KvdOptions options, const OpenStore& open, Log& log, LiveSettings& live)
   options.store.log = [&log](const kv::LogLine& line) { log.write(line); };
   options.store.on_failure = [&events](const kv::Error& error) { events.store_failed(error); };
   options.store.name_kvd_flags = true;
+  options.store.stop_flush_wait = kStopFlushWait;
   options.store.awaits_access_control = !options.admin_token_to.empty();
   options.http.stop_timeout = kHttpStopTimeout;
   options.http.more_metrics = log_metrics;

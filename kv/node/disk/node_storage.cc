@@ -308,6 +308,12 @@ void NodeStorage::start_flush() {
   flush([](bool) {}, FlushPace::kSteady);
 }
 
+std::uint64_t NodeStorage::table_progress() const {
+  const wal::Executor* const background = runtime_.seams().background;
+  return engine_->database().table_bytes_written() +
+         (background != nullptr ? background->activity().steps : 0);
+}
+
 void NodeStorage::note_flushed(const FlushPoint& point) {
   for (const auto& [group, index] : point.applied)
     flushed_[group] = std::max(flushed_[group], index);

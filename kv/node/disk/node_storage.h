@@ -111,6 +111,8 @@ class NodeStorage final : public LocalData {
   /// Starts a flush of the engine, without a completion callback.
   void start_flush();
   [[nodiscard]] bool flush_under_way() const { return flush_under_way_; }
+  /// Returns a number that rises while flushes and merges advance.
+  [[nodiscard]] std::uint64_t table_progress() const;
   /// Returns the group's applied index that is on disk.
   [[nodiscard]] raft::Index flushed(raft::GroupId group) const;
   void set_flushed(raft::GroupId group, raft::Index index) { flushed_[group] = index; }

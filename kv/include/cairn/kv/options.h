@@ -255,6 +255,10 @@ struct Options {
   /// wake-ups. While that sync lasts, neither this call nor any other can time out. It needs
   /// Storage::kDurable, and neither `peer` nor `client`.
   bool caller_syncs = false;
+  /// Lets stop() wait up to this long for its flush while tables are being written, as during a
+  /// merge; at most a minute. Without the flush, the next start replays the log. A disk that hangs
+  /// is not waited for.
+  std::chrono::milliseconds stop_flush_wait{0};
 };
 
 /// Checks ranges and consistency; the error's detail names the field.

@@ -157,7 +157,8 @@ class Store : public KeyValue {
   /// again is a no-op. Any thread may call it while others wait in calls, as a program does on
   /// Ctrl-C: theirs end at once, with kShuttingDown, with kNoLeader if they were waiting for one,
   /// or with kOutcomeUnknown for a write that may have taken effect; later calls with
-  /// kShuttingDown. Destroy the store when they have returned.
+  /// kShuttingDown. Destroy the store when they have returned. Options::stop_flush_wait raises the
+  /// three seconds to a second more than its value.
   void stop();
 
   struct Impl;
