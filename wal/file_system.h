@@ -31,6 +31,12 @@ using Result = boost::system::result<T>;
   return e == boost::system::errc::no_space_on_device || e == system_error(EDQUOT);
 }
 
+/// A write that covers only part of a page makes the system read that page, unless it is cached.
+inline constexpr std::uint64_t kCachePageBytes = 4096;
+[[nodiscard]] constexpr std::uint64_t round_up_to_page(std::uint64_t offset) {
+  return (offset + kCachePageBytes - 1) / kCachePageBytes * kCachePageBytes;
+}
+
 /// An open file. One owner; pread-like reads may come from several threads at once, writes from
 /// one.
 class File {

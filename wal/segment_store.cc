@@ -28,11 +28,20 @@ constexpr std::uint64_t kFilledAheadBytes = 256u << 10;
 
 Result<void> write_zeros(File& file, std::uint64_t from, std::uint64_t to) {
   static const std::vector<char> zeros(kZerosBytes, '\0');
-  for (; from < to; from += zeros.size()) {
-    const std::size_t n = std::min<std::uint64_t>(zeros.size(), to - from);
+  for (std::size_t n = 0; from < to; from += n) {
+    n = std::min<std::uint64_t>(zeros.size() - from % kCachePageBytes, to - from);
     if (auto written = file.write_at(from, {zeros.data(), n}); !written) return written;
   }
   return {};
+}
+
+/// Fills the new pages in which an append and its clean-stop mark will end with zeros, so that the
+/// system need not read them. The page with the previous mark, at `offset`, stays untouched.
+Result<void> zero_last_pages(File& file, std::uint64_t file_bytes, std::uint64_t offset,
+                             std::uint64_t end) {
+  const std::uint64_t unused = offset == 0 ? 0 : round_up_to_page(offset + kRecordHeaderBytes);
+  return write_zeros(file, std::max(unused, end - end % kCachePageBytes),
+                     std::min(round_up_to_page(end + kRecordHeaderBytes), file_bytes));
 }
 
 /// A failure while no live segment was touched.
@@ -214,7 +223,7 @@ Result<void> SegmentStore::fill_ahead(SegmentFile& segment, std::uint64_t end) {
   if (end <= segment.filled || batch_bytes_ > kSmallBatchBytes || deferred_ != nullptr ||
       segment.file_bytes < kAllocatedSegmentMin)
     return {};
-  segment.filled = std::min(segment.file_bytes, end + kFilledAheadBytes);
+  segment.filled = std::min(segment.file_bytes, round_up_to_page(end + kFilledAheadBytes));
   return write_zeros(*segment.file, end, segment.filled);
 }
 
@@ -260,7 +269,10 @@ void SegmentStore::discard(Spare spare) {
 }
 
 WriteOutcome SegmentStore::bear(const SegmentHeader& header, std::span<const char> birth) {
-  return bear(header, [birth](File& file) { return file.write_at(0, birth); });
+  return bear(header, [&](File& file) {
+    const Result<void> zeroed = zero_last_pages(file, header.file_bytes, 0, birth.size());
+    return zeroed ? file.write_at(0, birth) : zeroed;
+  });
 }
 
 WriteOutcome SegmentStore::bear(const SegmentHeader& header, const Fill& fill) {
@@ -301,7 +313,9 @@ WriteOutcome SegmentStore::write(const SegmentFilePtr& segment, std::uint64_t of
                                  std::span<const char> bytes, std::span<const char> mark,
                                  std::uint64_t batch) {
   batch_bytes_ = (3 * batch_bytes_ + bytes.size()) / 4;
-  Result<void> written = segment->file->write_at(offset, bytes);
+  Result<void> written =
+      zero_last_pages(*segment->file, segment->file_bytes, offset, offset + bytes.size());
+  if (written) written = segment->file->write_at(offset, bytes);
   if (written && !mark.empty()) written = fill_ahead(*segment, offset + bytes.size());
   if (!written) return WriteOutcome::broken(written.error());
   const LogReached reached{cluster_id_, node_id_, segment->sequence, offset + bytes.size(), batch};

@@ -26,12 +26,13 @@ class LogAllocation : public LogTest {
   }
 };
 
-// A batch takes three writes and a birth one. Filling a segment would take sixteen more.
+// A batch takes three writes and a birth one, and each one more if it ends in a new page.
+// Filling a segment would take sixteen more.
 TEST_F(LogAllocation, LargeBatches_WriteNoZeros_UnlessTheDiskCannotAllocate) {
   write_batches(10, kLarge);
-  EXPECT_EQ(write_batches(10, kLarge), 10 * 3 + 2U);
+  EXPECT_EQ(write_batches(10, kLarge), 10 * 4 + 2 * 2U);
   files.fail(Call::kTruncate, 1, ENOTSUP, true);
-  EXPECT_EQ(write_batches(10, kLarge), 10 * 3 + 2 * 17U);
+  EXPECT_EQ(write_batches(10, kLarge), 10 * 4 + 2 * 18U);
   power_cut();
   ASSERT_FALSE(open()) << detail;
   EXPECT_TRUE(consistent());
@@ -39,7 +40,7 @@ TEST_F(LogAllocation, LargeBatches_WriteNoZeros_UnlessTheDiskCannotAllocate) {
 
 TEST_F(LogAllocation, SmallBatchesAfterLargeOnes_TakeZerosAlongNowAndThen) {
   write_batches(11, kLarge);
-  EXPECT_EQ(write_batches(40, 100), 40 * 3 + 4U);
+  EXPECT_EQ(write_batches(40, 100), 40 * 3 + 2 + 5U);  // two new pages, and 256 KiB of zeros
   power_cut();
   ASSERT_FALSE(open()) << detail;
   EXPECT_TRUE(consistent());

@@ -79,7 +79,7 @@ TEST_F(LogSegments, Spare_PreparedBeforehand_RotationWritesNoZeros) {
   commit();
   const auto writes = files.calls(Call::kWrite);
   disk.run_one();
-  EXPECT_EQ(files.calls(Call::kWrite) - writes, 4u);  // birth, batch, its mark, how far it came
+  EXPECT_EQ(files.calls(Call::kWrite) - writes, 5u);  // one page, birth, batch, mark, `reached`
   EXPECT_EQ(files_named("spare-"), 0u);
   run();
   EXPECT_EQ(files_named("spare-"), 1u);

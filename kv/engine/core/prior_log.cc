@@ -154,9 +154,14 @@ void PriorLog::write_block() {
     if (turn.file == nullptr)
       if (auto file = files_.open(path(turn_ % turns_.size()), wal::OpenMode::kCreate))
         turn.file = std::move(*file);
+    // Fill a new page to its end, so that the system does not read it first.
+    const std::uint64_t end = turn.size + block_.size();
+    if (end > wal::round_up_to_page(turn.size))
+      block_.resize(std::min<std::uint64_t>(wal::round_up_to_page(end), file_bytes_max_) -
+                    turn.size);
     // What follows a block that was not written would not be read.
     const bool written = turn.file != nullptr && turn.file->write_at(turn.size, block_);
-    turn.size = written ? turn.size + block_.size() : file_bytes_max_;
+    turn.size = written ? end : file_bytes_max_;
     turn.holds_any = turn.file != nullptr;
   }
   block_.clear();

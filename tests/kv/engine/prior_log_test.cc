@@ -102,7 +102,8 @@ TEST_F(PriorLogTest, DamagedBlock_EndsItsFileAndInventsNothing) {
   note(log, 1, kAll);
   auto undamaged = begin();
   const std::size_t all = recalled(undamaged);
-  const std::size_t size = disk_.read_file("e/priors.1").size();
+  // Zeros fill the last page.
+  const std::size_t size = disk_.read_file("e/priors.1").find_last_not_of('\0') + 1;
   ASSERT_GT(size, 0u);
   for (std::size_t at = 0; at < size; at += 7) {
     disk_.flip_bit("e/priors.1", at, at % 8);
