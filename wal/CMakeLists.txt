@@ -1,6 +1,7 @@
 cairn_library(wal
   birth.cc
   log_read.cc
+  log_salvage.cc
   memory_faults.cc
   memory_file_system.cc
   memory_node.cc

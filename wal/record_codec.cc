@@ -55,6 +55,14 @@ std::uint64_t hash(std::uint64_t seed, const char* bytes, std::size_t size) {
   return XXH3_64bits_withSeed(bytes, size, seed);
 }
 
+/// The hash of no bytes is a reversible mix of the seed and a constant. This undoes the mix; the
+/// factors are the inverses of xxHash's third and second 64-bit primes.
+std::uint64_t unmix(std::uint64_t word) {
+  word = (word ^ word >> 32) * 0xe9e9f4c41d6df849;
+  word = (word ^ word >> 29 ^ word >> 58) * 0xba79078168d4baf;
+  return word ^ word >> 33;
+}
+
 }  // namespace
 
 void encode_segment_header(SegmentHeader* header, char* out) {
@@ -154,6 +162,15 @@ std::size_t find_record_magic(std::span<const char> bytes) {
          get_u32(bytes.data() + at + kMagicAt) != kRecordMagic)
     at += kAlignment;
   return at;
+}
+
+std::optional<std::uint64_t> recover_seed(const char* bytes) {
+  const std::uint64_t if_first = get_u64(bytes + 16);
+  const std::uint64_t if_empty = unmix(get_u64(bytes + 8)) ^ unmix(hash(0, bytes, 0));
+  RecordHeader header;
+  for (const std::uint64_t seed : {if_first, if_empty})
+    if (decode_record_header(seed, bytes, &header)) return seed;
+  return std::nullopt;
 }
 
 bool payload_matches(std::uint64_t seed, const RecordHeader& header,

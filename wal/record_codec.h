@@ -29,6 +29,10 @@ void encode_record_header(std::uint64_t seed, RecordHeader* header, char* out);
 [[nodiscard]] bool decode_record_header(std::uint64_t seed, const char* bytes,
                                         RecordHeader* header);
 
+/// Works out the seed from the kRecordHeaderBytes at `bytes`, for a segment that has lost its
+/// header. That is possible for its first record, and for any record without a payload.
+[[nodiscard]] std::optional<std::uint64_t> recover_seed(const char* bytes);
+
 /// The first place in `bytes`, in steps of kAlignment, at which a header may stand; else where the
 /// search goes on with the bytes that follow.
 [[nodiscard]] std::size_t find_record_magic(std::span<const char> bytes);

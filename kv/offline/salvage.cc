@@ -21,8 +21,8 @@
 #include "kv/offline/key_owners.h"
 #include "kv/offline/overlay_file_system.h"
 #include "kv/offline/survivor.h"
-#include "kv/offline/wal_dump.h"
-#include "wal/format.h"
+#include "wal/log_salvage.h"
+#include "wal/segment.h"
 
 namespace cairn::kv {
 namespace {
@@ -34,7 +34,7 @@ bool is_there(wal::FileSystem& files, const std::string& path) {
 
 class Salvager {
  public:
-  Salvager(wal::FileSystem& files, const std::string& dir) {
+  Salvager(wal::FileSystem& files, const std::string& dir) : disk_(files) {
     node_.dir = dir;
     node_.overlay = std::make_unique<OverlayFileSystem>(files);
     node_.files = node_.overlay.get();
@@ -109,50 +109,37 @@ class Salvager {
     return {};
   }
 
-  /// Opens the log. A damaged log is cut off at the damage, in the overlay only.
   void open_log() {
-    wal::FileSystem& files = *node_.files;
-    if (owner_of_log(files, node_.dir) && node_.open_log(node_.owner.cluster)) return;
-    std::optional<WalLine> damage;
-    std::set<std::string> later;
-    (void)dump_wal(files, node_.dir, [&](const WalLine& line) {
-      if (damage && line.file != damage->file) later.insert(line.file);
-      if (!damage && line.kind == "bad") damage = line;
-    });
-    if (damage) {
-      later.insert(node_.dir + "/wal/" + std::string(wal::kReachedName));
-      for (const std::string& path : later) (void)files.remove(path);
-      const auto file = files.open(damage->file, wal::OpenMode::kReadWrite);
-      if (const auto size = file ? (*file)->size() : file.error(); size && *size > damage->offset)
-        (void)(*file)->write_at(damage->offset, std::string(*size - damage->offset, '\0'));
-      // If the log still does not open, the segment's beginning is damaged: remove the segment.
-      if (node_.open_log(node_.owner.cluster) ||
-          (files.remove(damage->file) && node_.open_log(node_.owner.cluster)))
-        return out_.lacks.push_back(damage->file + " is damaged at " +
-                                    std::to_string(damage->offset) +
-                                    ", so the writes after that may be missing");
-    }
-    out_.lacks.emplace_back("there is no log that can be read, so the latest writes are missing");
+    const auto names = disk_.list(node_.dir + "/wal");
+    has_segments_ = names && std::ranges::any_of(*names, [](const std::string& name) {
+                      return wal::parse_segment_name(name).has_value();
+                    });
+    if (!has_segments_)
+      out_.lacks.emplace_back(
+          "there is no log that can be read, so any writes since the last flush are missing");
+    else if (const Result<void> opened = node_.open_log(node_.owner.cluster); !opened)
+      out_.lacks.push_back(
+          "the log is damaged (" + opened.error().detail +
+          "): it is read past the damage, but the last writes of a partition may be missing");
   }
 
   /// Falls back to an empty database, since a log that was never trimmed still has everything.
   Result<void> open_engine() {
     Result<void> opened = node_.open_engine(node_.owner.cluster, node_.dir + "/engine");
-    if (opened || !node_.log || opened.error().code == Errc::kNewerFormat) return opened;
+    if (opened || !has_segments_ || opened.error().code == Errc::kNewerFormat) return opened;
     out_.lacks.push_back("the database cannot be opened, so only the log is read: " +
                          opened.error().detail);
     return node_.open_engine(node_.owner.cluster, node_.dir + "/no-engine");
   }
 
   void apply_logs() {
-    if (!node_.log) return;
+    if (!node_.log) return apply_remains({});
+    std::set<raft::GroupId> whole;
     std::map<raft::GroupId, EngineGroup> states;
     for (const EngineGroup& state : node_.engine->groups()) states[state.group] = state;
     for (const wal::RecoveredGroup& log : node_.log->recovered()) {
       const EngineGroup& state = states[log.group];
-      if (is_partition(state) && state.applied < log.start_index)
-        out_.lacks.push_back("the database has an old state of " + name_of(log.group) +
-                             ", and the log begins later, so newer writes are missing");
+      if (state.applied >= log.start_index) whole.insert(log.group);
       if (state.applied >= log.last_index || state.applied < log.start_index) continue;
       // Skip an older leader's log that extends past the snapshot which replaced it.
       if (state.applied > log.start_index &&
@@ -161,6 +148,30 @@ class Salvager {
       if (!node_.apply_log(log.group, state.applied, log.last_index) && log.group != kMetadataGroup)
         out_.lacks.push_back("the end of the log of " + name_of(log.group) + " cannot be applied");
     }
+    if (whole.size() < node_.log->recovered().size()) apply_remains(whole);
+  }
+
+  /// Applies what the log's files still hold for all groups but the `whole` ones.
+  void apply_remains(const std::set<raft::GroupId>& whole) {
+    Engine& engine = *node_.engine;
+    wal::LogSalvage wanted{.node_id = node_.owner.node, .has_peers = record_.nodes.size() != 1};
+    for (const EngineGroup& state : engine.groups())
+      wanted.applied[state.group] = {state.applied, state.applied_term};
+    wanted.take = [&](raft::GroupId group, wal::LogEntry&& entry) {
+      if (whole.contains(group)) return false;
+      if (entry.index == 1 && !engine.create_group(group, {}, PartitionMap::kFoundingEpoch))
+        return false;
+      const std::vector<ApplyItem> items{
+          {group,
+           {entry.index, entry.term, static_cast<raft::EntryKind>(entry.kind),
+            std::make_shared<const std::string>(std::move(entry.data))}}};
+      return engine.apply(items).has_value();
+    };
+    for (const auto& [group, missing] : wal::salvage_log(disk_, node_.dir + "/wal", wanted))
+      if (group != kMetadataGroup && !whole.contains(group))
+        out_.lacks.push_back(
+            "the log of " + name_of(group) + " has a gap, so the writes of its entries " +
+            std::to_string(missing.first) + " to " + std::to_string(missing.last) + " are missing");
   }
 
   void read_record() {
@@ -289,12 +300,14 @@ class Salvager {
     out_.lacks.push_back(std::move(text));
   }
 
+  wal::FileSystem& disk_;  // without the overlay, in which opening the log drops segments
   Survivor node_;
   ClusterRecord record_;
   std::map<raft::GroupId, Revision> revisions_;  // as found, before the salvage applied commands
   Salvage out_;
   LostValues lost_values_;  // in the group that is being read
-  bool ended_ = false;      // `take` has returned false
+  bool has_segments_ = false;
+  bool ended_ = false;  // `take` has returned false
 };
 
 }  // namespace
