@@ -49,6 +49,21 @@ class Healing(unittest.TestCase):
             writer.stop()
             check_history(self, cluster, [writer])
 
+    def test_the_log_names_an_obstacle_only_when_the_replicas_are_due_to_move(self):
+        with Cluster(3, ["--replace-after", "1h"]) as cluster:
+            stopped = next(n for n in cluster.nodes if not n.metric("cairn_is_metadata_leader"))
+            other = cluster.nodes[stopped.id % 3]
+            stopped.stop()
+
+            def is_logged():
+                return any("no spare node" in node.log_text() for node in cluster.nodes)
+            wait_until(lambda: "no spare node" in cluster.kvctl("status")[1], 10, "it is shown")
+            wait_until(lambda: other.ask("PUT", "/v1/kv/brief?ttl=2").status == 200, 10, "a put")
+            wait_until(lambda: other.get("brief").status == 404, 10, "time passes")
+            self.assertFalse(is_logged())
+            self.assertEqual(cluster.kvctl("config", "set", "replace_after", "3s")[0], 0)
+            wait_until(is_logged, 10, "it is logged")
+
     def test_below_its_level_the_cluster_takes_no_setting_that_older_nodes_lack(self):
         with Cluster(1, ["--feature-level", "5"]) as cluster:
             for setting in (["replace_after", "1h"], ["leader_node", "1"], ["leader_zone", "a"]):

@@ -193,6 +193,11 @@ bool Healer::awaits_even_placement() const {
 void Healer::log_changes(const std::vector<Prospect>& prospects) {
   const auto before = std::exchange(logged_, {});
   for (const Prospect& prospect : prospects) {
+    // An obstacle matters only once the replicas are due to move, and not at every restart.
+    if (const auto seen = seen_.find(prospect.node);
+        prospect.state == Prospect::State::kBlocked && seen != seen_.end() &&
+        runtime_.now() - seen->second.since < runtime_.options().replace_after)
+      continue;
     // Include replace_after, so that a new due time is logged too.
     const auto& now = logged_[prospect.node] = {
         prospect.state, prospect.reason + std::to_string(runtime_.options().replace_after.count())};
