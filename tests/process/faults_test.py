@@ -52,6 +52,20 @@ class SlowLeader(unittest.TestCase):
             wait_until(handed_over, 15, "a node with a faster disk leads")
 
 
+class SlowTables(unittest.TestCase):
+    def test_a_stop_waits_for_them_up_to_its_limit_and_closes_the_log_either_way(self):
+        with FaultyCluster(1, ["--value-file-threshold", "off"]) as cluster:
+            node = cluster.nodes[0]
+            for values, words in ((9, "stopped cleanly"), (40, "the next start replays the log")):
+                cluster.start()
+                for i in range(values):
+                    node.write(f"key{i}", os.urandom(70_000))
+                node.fail("write:1+:200ms@.ldb")  # Each value takes two writes.
+                self.assertEqual(node.stop(10), 0)
+                self.assertTrue(node.lines(words), node.log_tail())
+                node.fail()
+
+
 class Faults(unittest.TestCase):
     """One cluster for all: each test leaves it whole."""
 

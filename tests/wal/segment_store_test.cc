@@ -6,6 +6,9 @@
 #include <string>
 #include <string_view>
 
+#include "tests/kv/store/hanging_disk.h"
+#include "tests/wal/page_cache.h"
+#include "wal/manual_executor.h"
 #include "wal/memory_file_system.h"
 
 namespace cairn::wal::test {
@@ -32,6 +35,30 @@ TEST(Spares, NextSpareIsMade_WhileTheSpareOfTheLastRunIsWritten_AndTakesAnotherN
     ASSERT_EQ(outcome.kind, WriteOutcome::Kind::kDurable);
     EXPECT_TRUE(left.read_file("log/" + segment_name(1)).starts_with("acknowledged"));
     EXPECT_EQ(left.image().files.size(), 2u) << "there is no new spare";
+  }
+}
+
+TEST(Appends, ToASegmentThatHasLeftTheCache_ReadOnlyThePageWithRecords) {
+  kv::HangingDisk files;
+  PageCache cache;
+  files.before_write = [&cache](const std::string& path, std::uint64_t from, std::uint64_t to) {
+    if (!path.ends_with(kReachedName)) cache.write(from, to);
+  };
+  WalOptions options;
+  options.cluster_id = options.node_id = 1;
+  options.segment_bytes = 4u << 20;
+  options.spare_segments = 0;
+  ManualExecutor home, disk;
+  std::uint64_t index = 0;
+  for (int life = 0; life < 2; ++life) {  // The second also fills the segment ahead with zeros.
+    const auto log = Wal::open(files, "log", options, home, disk, nullptr).value();
+    cache = {};
+    for (std::size_t bytes = 0; bytes < 9000; bytes += 31) {
+      log->append(1, ++index, 1, 1, std::string(bytes, 'x'));
+      log->commit([](const Result<void>& done) { EXPECT_TRUE(done); });
+      run_until_idle(home, disk);
+    }
+    EXPECT_EQ(cache.reads, 1);
   }
 }
 

@@ -4,9 +4,13 @@
 #include <optional>
 
 #include <gmock/gmock.h>
+#include <chrono>
+#include <future>
+#include <vector>
 
 #include "kv/storage/database.h"
 #include "tests/kv/engine/fixture.h"
+#include "tests/kv/store/hanging_disk.h"
 #include "wal/manual_executor.h"
 
 namespace cairn::kv::test {
@@ -243,6 +247,22 @@ TEST(FlushAtItsEase, Background_RestsWhileThereIsRoom_NotWhenSomebodyWaits) {
   EXPECT_THAT(rests_after(10'800'000, std::nullopt), Contains(0.0)) << "writes would soon wait";
   EXPECT_EQ(rests_after(2'000'000, FlushPace::kSteady).back(), 2.0);
   engine.reset();
+}
+
+TEST(EngineMetrics, WhileLevelDbHoldsItsMutex_AreGivenAtOnce) {
+  HangingDisk disk;
+  std::string detail;
+  const auto engine =
+      Engine::open(disk, "e", kCluster, kNode, small_options(), nullptr, &detail).value();
+  ASSERT_TRUE(engine->create_group(kGroup, three_voters(), kEpoch));
+  std::vector<std::future<EngineMetrics>> scrapes;
+  disk.before_list = [&] {  // LevelDB lists its files under its mutex.
+    scrapes.push_back(std::async(std::launch::async, [&engine] { return engine->metrics(); }));
+    EXPECT_EQ(scrapes.back().wait_for(std::chrono::seconds{20}), std::future_status::ready);
+  };
+  engine->database().flush([](const auto& point) { EXPECT_TRUE(point); });
+  disk.before_list = nullptr;
+  EXPECT_FALSE(scrapes.empty());
 }
 
 }  // namespace

@@ -10,6 +10,8 @@
 #include <vector>
 
 #include "tests/kv/engine/fixture.h"
+#include "tests/kv/store/hanging_disk.h"
+#include "tests/wal/page_cache.h"
 #include "wal/memory_file_system.h"
 
 namespace cairn::kv::test {
@@ -266,6 +268,17 @@ TEST_F(RecallTest, MoreKeysThanTheTableHolds_NewOnesNeedNoRead_AndOldOnesKeepThe
   EXPECT_LT(misses(), kKeys / 10);
   put_all("", 3);
   put_all("-second", 2);
+}
+
+TEST_F(PriorLogTest, Notes_MakeTheSystemReadNoPage) {
+  HangingDisk disk;
+  wal::test::PageCache cache;
+  disk.before_write = [&cache](const auto&, auto from, auto to) { cache.write(from, to); };
+  ASSERT_TRUE(disk.create_directories("e"));
+  PriorLog log(disk, "e", kCluster, kBufferBytes);
+  note(log, 1, 500);
+  EXPECT_GT(cache.cached.size(), 5u);
+  EXPECT_EQ(cache.reads, 0);
 }
 
 }  // namespace

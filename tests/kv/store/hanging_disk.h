@@ -3,6 +3,7 @@
 
 #include <atomic>
 #include <cerrno>
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -19,6 +20,9 @@ class HangingDisk final : public wal::FileSystem {
     hangs_.notify_all();
   }
   void fail_writes() { fails_writes_ = true; }
+  /// These run before each write and each listing. Set them before the disk is used.
+  std::function<void(const std::string& path, std::uint64_t from, std::uint64_t to)> before_write;
+  std::function<void()> before_list;
   /// Counts what the calling thread has written to any such disk.
   static inline thread_local int writes_of_this_thread = 0, syncs_of_this_thread = 0;
 
@@ -26,7 +30,7 @@ class HangingDisk final : public wal::FileSystem {
                                                wal::OpenMode mode) noexcept override {
     auto file = disk_.open(path, mode);
     if (!file) return file;
-    return std::unique_ptr<wal::File>(std::make_unique<HangingFile>(std::move(*file), *this));
+    return std::unique_ptr<wal::File>(std::make_unique<HangingFile>(path, std::move(*file), *this));
   }
   wal::Result<void> sync_directory(const std::string& path) noexcept override {
     hangs_.wait(true);
@@ -44,6 +48,7 @@ class HangingDisk final : public wal::FileSystem {
     return disk_.remove_directory(path);
   }
   wal::Result<std::vector<std::string>> list(const std::string& path) noexcept override {
+    if (before_list) before_list();
     return disk_.list(path);
   }
   wal::Result<bool> exists(const std::string& path) noexcept override { return disk_.exists(path); }
@@ -57,8 +62,8 @@ class HangingDisk final : public wal::FileSystem {
  private:
   class HangingFile final : public wal::File {
    public:
-    HangingFile(std::unique_ptr<wal::File> file, const HangingDisk& owner)
-        : file_(std::move(file)), owner_(owner) {}
+    HangingFile(std::string path, std::unique_ptr<wal::File> file, const HangingDisk& owner)
+        : path_(std::move(path)), file_(std::move(file)), owner_(owner) {}
 
     wal::Result<void> sync() noexcept override {
       ++syncs_of_this_thread;
@@ -72,6 +77,7 @@ class HangingDisk final : public wal::FileSystem {
     wal::Result<void> write_at(std::uint64_t offset,
                                std::span<const char> bytes) noexcept override {
       ++writes_of_this_thread;
+      if (owner_.before_write) owner_.before_write(path_, offset, offset + bytes.size());
       if (owner_.fails_writes_) return wal::system_error(EIO);
       return file_->write_at(offset, bytes);
     }
@@ -81,6 +87,7 @@ class HangingDisk final : public wal::FileSystem {
     }
 
    private:
+    const std::string path_;  // at the time of opening
     std::unique_ptr<wal::File> file_;
     const HangingDisk& owner_;
   };

@@ -286,5 +286,18 @@ TEST(TurnsOfMembers, LogThreadsBorrow_WhileCallbacksStayOnTheLoopsThread) {
   load.await_progress();
 }
 
+TEST(StopFlushWait, DiskThatHangs_IsNotWaitedFor) {
+  EXPECT_FALSE(validate({.data_dir = "d", .stop_flush_wait = seconds{61}}));
+  const auto disk = std::make_shared<HangingDisk>();
+  Store store =
+      StoreAccess::open({.data_dir = "/store", .stop_flush_wait = kLongTimeout}, disk).value();
+  store.put("k", "v").value();
+  disk->hang(true);
+  const auto stopped = std::async(std::launch::async, [&store] { store.stop(); });
+  EXPECT_EQ(stopped.wait_for(kLongTimeout / 2), std::future_status::ready);
+  disk->hang(false);
+  EXPECT_TRUE(StoreAccess::host(store).await_closed(kLongTimeout));
+}
+
 }  // namespace
 }  // namespace cairn::kv
