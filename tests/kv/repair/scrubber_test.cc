@@ -13,6 +13,7 @@
 
 #include "kv/cluster/identity/identity.h"
 #include "kv/repair/state_count.h"
+#include "kv/repair/states.h"
 #include "kv/storage/database.h"
 #include "tests/kv/replica/fake_roles.h"
 #include "tests/kv/replica/world.h"
@@ -173,6 +174,82 @@ TEST_F(ScrubberTest, ManyBytesDeletedBesideACount_ItLetsThemGo_AndTheNextPassCou
   EXPECT_EQ(scrubber->counters().passes, 2u);
   EXPECT_EQ(scrubber->counters().given_up, 1u);
   EXPECT_GT(scrubber->counters().bytes, 1'000'000u);
+}
+
+TEST_F(ScrubberTest, SecondAttemptAtACount_StillEndsAtItsLimit) {
+  small = std::make_unique<test::SmallEngine>(std::vector<raft::NodeId>{1});
+  for (int i = 0; i < 20; ++i) small->put("item" + std::to_string(i), std::string(10'000, 'v'));
+  save_scrub_place(disk, "node", {.must_count = true});
+  beside = [&] {
+    if (scrubber->counters().bytes == 0) return;
+    for (int i = 0; i < 25; ++i) small->put("busy", std::string(1'000'000, 'v'));
+  };
+  pass();
+  EXPECT_EQ(scrubber->counters().given_up, 1u);
+}
+
+TEST_F(ScrubberTest, SecondAttemptAtACount_GivesWayToALowDisk) {
+  small = std::make_unique<test::SmallEngine>(std::vector<raft::NodeId>{1});
+  for (int i = 0; i < 20; ++i) small->put("item" + std::to_string(i), std::string(10'000, 'v'));
+  save_scrub_place(disk, "node", {.must_count = true});
+  a_look_takes = std::chrono::milliseconds{100};
+  for (int i = 0; i < 1000 && scrubber->counters().passes == 0; ++i)
+    scrubber->tick(clock += std::chrono::milliseconds{200}, scrubber->counters().bytes > 0);
+  EXPECT_EQ(scrubber->counters().given_up, 1u);
+}
+
+TEST(StateCount, RecordsThatAreNewerThanItsView_AreNotReadAtEachStep) {
+  test::SmallEngine small({1});
+  const std::string value(10'000, 'v');
+  for (int i = 0; i < 100; ++i) small.put("a" + std::to_string(i), value);
+  StateCount count(small.engine, test::kGroup);
+  count.step();
+  for (int i = 0; i < 100; ++i) small.put("b" + std::to_string(i), value);
+  small.engine->database().flush([](const auto& point) { EXPECT_TRUE(point); });
+  while (count.next() == StateCount::Next::kRead) count.step();
+  ASSERT_EQ(count.next(), StateCount::Next::kDone);
+  EXPECT_EQ(count.difference(), StateBuckets{});
+  EXPECT_LT(small.engine->metrics().garbage.blocks_read, 300u);
+}
+
+class ComparedLeader : public ::testing::Test, protected test::FakeRoles {
+ protected:
+  Result<std::string> ask(StateAsk::What what, std::uint64_t token = 0) {
+    Result<std::string> answer = Error(Errc::kInternal, "no answer");
+    states.serve(2, RequestKind::kStateView,
+                 encode_state_ask({what, test::kGroup, 0, token, {}, 0, {}}), Micros::max(),
+                 [&answer](Result<std::string> given) { answer = std::move(given); });
+    return answer;
+  }
+  std::uint64_t open_view() {
+    return decode_state_opened(ask(StateAsk::What::kOpen).value()).value_or(StateOpened()).token;
+  }
+  Micros now() const override { return {}; }
+  void run(Worker, std::function<void()> work, std::function<void()> done) override {
+    work();
+    done();
+  }
+  Replica* find(raft::GroupId) const override { return leader.replica.get(); }
+  const Replicas& all() const override { return none; }
+  std::shared_ptr<Engine> shared_engine() const override { return small.engine; }
+
+  test::SmallEngine small{{1}};
+  test::QuietReplica leader{{1}, 1, small.state()};
+  Replicas none;
+  PartitionMap map;
+  States states{*this, map, *this, *this, *this, 1, nullptr};
+};
+
+TEST_F(ComparedLeader, DiskBecomesLow_TheViewGivesWay_AndANewOneIsServed) {
+  leader.lead();
+  const std::uint64_t first = open_view();
+  states.tick(false);
+  EXPECT_TRUE(ask(StateAsk::What::kPage, first));
+  states.tick(true);
+  EXPECT_FALSE(ask(StateAsk::What::kPage, first));
+  const std::uint64_t second = open_view();
+  states.tick(true);
+  EXPECT_TRUE(ask(StateAsk::What::kPage, second));
 }
 
 TEST(StateCount, InSlicesUnderWrites_ReadsEachItemOnce_AndConfirmsADifference) {

@@ -159,5 +159,86 @@ TEST(Manifest, OfADatabase_NamesTheTablesThatAreThere) {
   EXPECT_EQ(files_in_use(disk, "e"), there);
 }
 
+/// Each flush of these long keys adds 8 kB to the manifest, and merges add more.
+class GrowingManifest : public ::testing::Test {
+ protected:
+  GrowingManifest() { open(); }
+  void open() {
+    std::string detail;
+    database_.reset();
+    database_ = Database::open(disk_, "d", small_options(), nullptr, &detail).value();
+  }
+  static std::string key_of(int number) {
+    return std::string(4000, 'k') + std::to_string(number % 3);
+  }
+  bool store(int number) {
+    RecordBatch batch;
+    batch.put(key_of(number), std::to_string(number));
+    bool flushed = false;
+    if (database_->write(batch, {}))
+      database_->flush([&](const auto& point) { flushed = point.has_value(); });
+    return flushed;
+  }
+  bool holds(int number, const Moment& moment = nullptr) const {
+    std::string value;
+    return database_->get(key_of(number), &value, moment).value() &&
+           value == std::to_string(number);
+  }
+  std::uint64_t bytes() { return disk_.file_size(manifest_in_use(disk_, "d")).value(); }
+
+  Disk disk_;
+  std::unique_ptr<Database> database_;
+};
+
+TEST_F(GrowingManifest, StaysSmall_BesideAnOpenSnapshot_AndLevelDbReadsIt) {
+  ASSERT_TRUE(store(0));
+  Moment old = database_->moment();
+  for (int i = 1; i < 300; ++i) {
+    ASSERT_TRUE(store(i));
+    ASSERT_LT(bytes(), 600'000u) << i;
+  }
+  EXPECT_TRUE(holds(0, old));
+  EXPECT_EQ(find_damage(disk_, "d"), "");
+  old.reset();
+  open();
+  EXPECT_TRUE(holds(297) && holds(298) && holds(299));
+}
+
+TEST_F(GrowingManifest, FailureAtAnyStepOfItsCompaction_LosesNothingThatWasFlushed) {
+  int last = -1;
+  std::uint64_t steps = 0;
+  for (std::uint64_t before = 0; bytes() >= before;) {
+    before = bytes();
+    steps = disk_.changes();
+    ASSERT_TRUE(store(++last) && last < 100);
+    steps = disk_.changes() - steps;
+  }
+  for (std::uint64_t step = 1; step <= steps + 1; ++step) {
+    for (const bool lasts : {true, false}) {
+      SCOPED_TRACE(step);
+      database_.reset();
+      disk_.load({});
+      open();
+      for (int i = 0; i < last; ++i) ASSERT_TRUE(store(i));
+      disk_.fail_changes(step, ENOSPC, lasts);
+      const bool flushed = store(last);
+      disk_.crash(lasts ? Disk::Crash::kRandomTorn : Disk::Crash::kLoseUnsynced, step);
+      open();
+      EXPECT_TRUE(holds(last - 2) && holds(last - 1) && (!flushed || holds(last)));
+      EXPECT_FALSE(disk_.exists("d/000000.dbtmp").value());
+    }
+  }
+}
+
+TEST_F(GrowingManifest, StatisticsOfThisLevelDb_AreUnderstood_AndOthersAreNot) {
+  EXPECT_TRUE(database_->flusher().knows_levels());
+  for (int i = 0; i < 4; ++i) ASSERT_TRUE(store(0));
+  EXPECT_TRUE(database_->flusher().knows_levels());
+  EXPECT_EQ(database_->level0_files(), 2);  // The first two tables went to deeper levels.
+  for (const char* other :
+       {"", "Level Size(GB)\n--\n0 1 2\n", "Level  Files Size(MB)\n--\nL0 1 2\n"})
+    EXPECT_FALSE(parse_levels(other).is_known) << other;
+}
+
 }  // namespace
 }  // namespace cairn::kv::test

@@ -147,5 +147,18 @@ TEST_F(Reopening, ReadersOnOtherThreads_NeverSeeAnOlderValueOrAnError) {
   }
 }
 
+TEST_F(Reopening, TablesThatOnlyACursorHasKept_GoOnceWritesPause) {
+  open(&thread_);
+  for (const char letter : {'x', 'y'}) ASSERT_TRUE(store("a/", letter));
+  {
+    const Cursor count(*database_, "a/", database_->moment(), false);
+    ASSERT_TRUE(database_->compact(KeyRange{"a", "b"}));
+    ASSERT_TRUE(store("b/", 'z'));
+  }
+  EXPECT_EQ(table_files(), 4U);
+  while (database_->garbage().has_work(true)) (void)database_->garbage().step(true);
+  EXPECT_EQ(table_files(), 2U);
+}
+
 }  // namespace
 }  // namespace cairn::kv::test
