@@ -56,6 +56,7 @@ process_test(reshard reshard_test.py Quick LABELS process THREADS full)
 process_test(resharded_clients resharded_clients_test.py Present LABELS full)
 process_test(traces traces_test.py AcrossNodes OneNode LABELS process THREADS process)
 process_test(upgrade upgrade_test.py Held LABELS process)
+process_test(mishaps mishaps_test.py LABELS process)
 # A node is stalled only after ten seconds, and a link counts as broken only after several.
 process_test(status_causes stalls_test.py Status LABELS process TIMEOUT 900)
 process_test(stalls stalls_test.py Stalls Absences LABELS full TIMEOUT 900)

@@ -127,6 +127,31 @@ TEST_F(StoreProcessTest, Log_ThatThrows_CostsItsLineAlone) {
   EXPECT_GT(lines, 0);
 }
 
+TEST_F(StoreProcessTest, StandardStreamsThatAreClosed_NeverLeadToAFileOrSocketOfOurs) {
+  const pid_t child = ::fork();
+  if (child == 0) {
+    ChildChecks check;
+    const auto without_streams = [&check](const std::function<void()>& work) {
+      for (const int stream : {0, 1, 2}) ::close(stream);
+      work();
+      for (const int stream : {0, 1, 2}) {
+        std::error_code closed;
+        const fs::path target = fs::read_symlink("/proc/self/fd/" + std::to_string(stream), closed);
+        check.that((closed || target == "/dev/null") && ::write(stream, "stray", 5) < 0);
+      }
+      if (check.failed() != 0) ::_exit(check.failed());
+    };
+    without_streams([this] { open_everything(); });
+    without_streams([] { static_store->put("large", std::string(500'000, 'v')).value(); });
+    without_streams([] { Client::connect(static_cluster->client_endpoints())->get("k").value(); });
+    static_cluster.reset();
+    ::_exit(0);
+  }
+  ASSERT_EQ(status_of(child), 0);
+  open();
+  EXPECT_EQ(get("k"), "v");
+}
+
 TEST_F(StoreProcessTest, Signals_AreBlockedByEveryThreadOfOurs) {
   std::set<std::string> of_the_program;
   for (const auto& task : fs::directory_iterator("/proc/self/task"))
