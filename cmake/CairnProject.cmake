@@ -108,7 +108,10 @@ function(cairn_compile_settings target)
   if(CAIRN_PORTABLE)
     target_compile_definitions(${target} PUBLIC ${cairn_portable_definitions})
   endif()
-  if(CAIRN_WERROR)
+  if(CAIRN_WERROR AND CAIRN_CCACHE)
+    set_property(TARGET ${target} PROPERTY CXX_COMPILER_LAUNCHER
+                 sh ${PROJECT_SOURCE_DIR}/cmake/warnings_as_errors.sh ${CMAKE_CXX_COMPILER_LAUNCHER})
+  elseif(CAIRN_WERROR)
     target_compile_options(${target} PRIVATE -Werror)
   endif()
   # A project that has us in its tree builds only the libraries that it links.
