@@ -132,6 +132,7 @@ HEADER_TEXT = """\
 #pragma once
 
 #include <cstdint>
+#include <cstdlib>
 
 namespace cairn_planted {
 
@@ -143,7 +144,9 @@ constexpr std::uint64_t hash_of(const char* name) {
   return hash;
 }
 
-extern std::uint64_t chosen;  // hash of its name; 0: none
+// The hash of its name, or 0. Programs that know nothing of bugs are told by the environment.
+// It is inline, because no library is linked by all tests.
+inline std::uint64_t chosen = std::getenv("CAIRN_BUG") ? hash_of(std::getenv("CAIRN_BUG")) : 0;
 
 struct Name {
   consteval Name(const char* name) : hash(hash_of(name)) {}
@@ -152,17 +155,6 @@ struct Name {
 
 inline bool on(Name name) { return chosen == name.hash; }
 
-}  // namespace cairn_planted
-"""
-
-CHOSEN_TEXT = """\
-#include "cairn_planted.h"
-
-#include <cstdlib>
-
-namespace cairn_planted {
-// Programs that know nothing of bugs, such as the tests, are told by the environment.
-std::uint64_t chosen = std::getenv("CAIRN_BUG") ? hash_of(std::getenv("CAIRN_BUG")) : 0;
 }  // namespace cairn_planted
 """
 
@@ -216,13 +208,6 @@ def wanted_tree(bugs):
     for path, left in edits.items():
         raise Refused(f"{path}: there is no such file, says bug {left[0].bug.name}")
     tree[HEADER] = HEADER_TEXT.encode()
-    # In the lowest library, which everything links.
-    tree["raft/planted.cc"] = CHOSEN_TEXT.encode()
-    lists = tree["raft/CMakeLists.txt"].decode()
-    if lists.count("cairn_library(raft\n") != 1:
-        raise Refused("raft/CMakeLists.txt: no cairn_library(raft to add planted.cc to")
-    lists = lists.replace("cairn_library(raft\n", "cairn_library(raft\n  planted.cc\n")
-    tree["raft/CMakeLists.txt"] = lists.encode()
     if TABLE not in tree:
         raise Refused(f"{TABLE}: there is no such file to put the table in")
     tree[TABLE] = table_text(bugs).encode()

@@ -4,6 +4,8 @@
 
 #include <gtest/gtest.h>
 
+#include "tools/sim/bug_run.h"
+
 namespace cairn::sim_tool {
 namespace {
 
@@ -11,6 +13,13 @@ using kv::sim::Fault;
 using kv::sim::Plan;
 using kv::sim::RunRequest;
 using kv::sim::Time;
+
+TEST(PlantedBugs, ARunThatCannotStart_CatchesNothing) {
+  for (const char* run : {"test no_such_program Any.*", "no such run"}) {
+    const SeedOutcome outcome = run_for_bug("", run, 1);
+    EXPECT_FALSE(outcome.ok || outcome.catches()) << run;
+  }
+}
 
 /// In place of a simulator: runs fail while they have what the bug needs.
 class SimShrink : public testing::Test {

@@ -45,7 +45,7 @@ SeedOutcome run_test(const std::string& program, const std::string& filter, std:
   const std::string command = "'" + directory_of_this_program() + "/" + program +
                               "' --gtest_brief=1 --gtest_filter='" + filter + "' 2>&1";
   FILE* const pipe = popen(command.c_str(), "r");
-  if (pipe == nullptr) return {false, "HARNESS: " + program + " cannot be started"};
+  if (pipe == nullptr) return {false, "HARNESS: " + program + " cannot be started", false};
   std::string said;
   std::array<char, 4096> bytes{};
   for (std::size_t n = 0; (n = fread(bytes.data(), 1, bytes.size(), pipe)) > 0;) {
@@ -53,8 +53,8 @@ SeedOutcome run_test(const std::string& program, const std::string& filter, std:
   }
   const int status = pclose(pipe);
   if (status == 0) return {true, {}};
-  if (WIFEXITED(status) && WEXITSTATUS(status) == 127) {
-    return {false, "HARNESS: there is no " + program};
+  if (WIFEXITED(status) && (WEXITSTATUS(status) == 126 || WEXITSTATUS(status) == 127)) {
+    return {false, "HARNESS: there is no " + program, false};
   }
   return {false, program + ": " + verdict_in(said, seed)};
 }
@@ -70,7 +70,7 @@ SeedOutcome run_for_bug(std::string_view bug, std::string_view run, std::uint64_
   }
   kv::sim::RunRequest request;
   if (const std::string wrong = kv::sim::parse_line(run, &request); !wrong.empty()) {
-    return {false, "HARNESS: " + wrong};
+    return {false, "HARNESS: " + wrong, false};
   }
   request.seed = seed;
   plant(bug);

@@ -32,7 +32,7 @@ struct Task {
   bool under_way = false;
 
   [[nodiscard]] bool done() const { return ended && (!ended->ok || seed == last); }
-  [[nodiscard]] bool caught() const { return ended && !ended->ok; }
+  [[nodiscard]] bool caught() const { return ended && ended->catches(); }
 };
 
 /// A process that runs one seed, and the pipe by which it tells the outcome.
@@ -48,7 +48,8 @@ struct Child {
   (void)setrlimit(RLIMIT_CORE, &no_core);
   const char* const bug = task.bug != nullptr ? task.bug->name : "";
   const SeedOutcome outcome = run_seed(bug, task.run, task.seed);
-  const std::string words = (outcome.ok ? "+" : "-") + outcome.oracle.substr(0, kOracleBytesMax);
+  const char* const mark = outcome.ok ? "+" : outcome.ran ? "-" : "?";
+  const std::string words = mark + outcome.oracle.substr(0, kOracleBytesMax);
   const bool told = write(pipe, words.data(), words.size()) == static_cast<ssize_t>(words.size());
   _exit(told ? 0 : 1);
 }
@@ -57,7 +58,9 @@ SeedOutcome outcome_of(int pipe, int status) {
   char words[kOracleBytesMax + 1];
   const ssize_t n = read(pipe, words, sizeof words);  // all of it: it was written at once
   close(pipe);
-  if (n > 0) return {words[0] == '+', std::string(words + 1, static_cast<std::size_t>(n - 1))};
+  if (n > 0)
+    return {words[0] == '+', std::string(words + 1, static_cast<std::size_t>(n - 1)),
+            words[0] != '?'};
   if (WIFSIGNALED(status) && (WTERMSIG(status) == SIGXCPU || WTERMSIG(status) == SIGKILL)) {
     return {false, "hangs"};
   }
@@ -157,7 +160,7 @@ void print_table(const std::vector<Task>& tasks) {
   for (const Task& task : tasks) {
     const std::string seeds = std::to_string(task.seed) + " of " + std::to_string(task.last);
     std::printf("%-*s  %-6s  %9s  %s\n", width, task.bug->name, task.bug->hazard, seeds.c_str(),
-                task.caught() ? task.ended->oracle.c_str() : "NOTHING");
+                (task.caught() ? task.ended->oracle : "NOTHING " + task.ended->oracle).c_str());
   }
 }
 
@@ -181,7 +184,7 @@ int run_mutants(const MutantsOptions& options, const RunSeed& run_seed) {
   std::fprintf(stderr, "the same seeds without a bug: %zu runs\n", controls.size());
   std::vector<std::string> red;
   const bool controlled = worked && pool.work(controls, [&](const Task& task) {
-    if (!task.caught()) return;
+    if (task.ended->ok) return;
     red.push_back("without a bug, " + task.run + " seed=" + std::to_string(task.seed) +
                   " fails: " + task.ended->oracle);
   });

@@ -11,6 +11,9 @@ namespace cairn::sim_tool {
 struct SeedOutcome {
   bool ok = false;
   std::string oracle;  // that saw it, when not ok
+  bool ran = true;     // false if the run could not start; `oracle` then says why
+
+  [[nodiscard]] bool catches() const { return ran && !ok; }
 };
 
 /// Runs one seed in this process, with that bug; "": without any.
