@@ -40,3 +40,7 @@ cairn_second_tier(
   "process_(bench|catch_up|corruption|faults|rolling|rot|soak|trust)" demo_chaos
   "process_(audit|backup|coordination|hostile|limits|manners|openapi|tls|traces)_threads"
   "embed_(simulated|examples|linking|optimised)")
+
+# These get the label "slow". The stages more-embed and foreign leave them to tools/test --full.
+set(cairn_slow_tests embed_linking embed_optimised clients_packages process_clients_threads
+  process_filesystems process_hosts process_proxy_threads)

@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
-"""Lints every file that is newer than the first release: clang-tidy, flake8, mypy, shellcheck.
+"""Lints the files that are newer than the first release: clang-tidy, flake8, mypy, shellcheck.
 
 usage: lint.py BUILD_DIR JOBS [--all]
        lint.py --changed
 
-BUILD_DIR is a configured tree with the tests; its flags and targets are used. With --all clang-tidy
-reads the older sources as well, but no older tests. mypy looks at the folders whose Python is
+BUILD_DIR is a configured tree with the tests; its flags and targets are used. clang-tidy reads the
+sources that have changed since the newest release, and one for each changed header. With --all it
+reads all sources but the first release's tests. mypy looks at the folders whose Python is
 annotated. The compiler's own warnings are left to clang_syntax.py.
 
 With --changed only the changed scripts are read, by those of the three quick tools that are there.
@@ -22,7 +23,7 @@ import tempfile
 from collections.abc import Callable, Iterable
 
 from join_tests import isolated_text
-from sources import Source, changed_files, new_files, shared_flags, sources_of
+from sources import Source, changed_files, headers_of, new_files, shared_flags, sources_of
 
 # The compiler finds reserved names for free, where clang-tidy's check takes a fifth of its time.
 # Templates that nobody instantiates, nearly all of them foreign, need not be parsed.
@@ -77,13 +78,17 @@ class Shortcuts:
         return ["-include-pch", self._precompiled[source.precompiled]] if source.precompiled else []
 
 
+def text_of(path: pathlib.Path, index: int) -> str:
+    return f'#include "{path.resolve()}"' if path.suffix == ".h" else isolated_text(path, index)
+
+
 def tidy_together(sources: list[Source], headers: str, shortcuts: Shortcuts) -> bool:
     """Runs clang-tidy once, since most of its time goes to the headers that the sources share.
 
     The sources are joined rather than included, because some checks see the main file alone.
     """
     lines = [(f"{source.path}:{number}", line) for index, source in enumerate(sources)
-             for number, line in enumerate(isolated_text(source.path, index).split("\n"), 1)]
+             for number, line in enumerate(text_of(source.path, index).split("\n"), 1)]
     with tempfile.NamedTemporaryFile("w", suffix=".cc") as joined:
         joined.write("\n".join(line for _, line in lines))
         joined.flush()
@@ -133,17 +138,34 @@ def script_checks(files: list[str]) -> dict[str, Callable[[], tuple[int, int]]]:
     }
 
 
+def sources_with_changes(sources: list[Source], new: set[str]) -> list[Source]:
+    """Returns the new sources that have changed, and one that includes each changed header."""
+    changed = changed_files()
+    changed = new if ".clang-tidy" in changed else changed & new
+    chosen = [source for source in sources if str(source.path) in changed]
+    headers = {source.path: headers_of(source.path) for source in sources}
+    for header in sorted(pathlib.Path(name) for name in changed if name.endswith(".h")):
+        users = [source for source in sources if header in headers[source.path]]
+        if not users or any(user in chosen for user in users):
+            continue
+        user = min(users, key=lambda one: (str(one.path) not in new, one.path.stem != header.stem))
+        # An old source is not linted, so it only lends its flags to the header.
+        chosen.append(user if str(user.path) in new else user._replace(path=header))
+    return chosen
+
+
 def tidied_sources(build: str, everything: bool) -> list[Source]:
     root = pathlib.Path.cwd()
     new = set(new_files())
-    sources = [source for source in sources_of(root, root / build) if str(source.path) in new
-               or (everything and source.path.parts[0] != "tests")]
+    sources = list(sources_of(root, root / build))
     unread = {name for name in new if re.fullmatch(r"benchmarks/.*\.cc", name)}
     unread -= {str(source.path) for source in sources}
     if unread:
         sys.exit(f"{build} does not know {', '.join(sorted(unread))}: install Google Benchmark and "
                  "LMDB, and configure it again")
-    return sources
+    if not everything:
+        return sources_with_changes(sources, new)
+    return [one for one in sources if str(one.path) in new or one.path.parts[0] != "tests"]
 
 
 def main() -> int:

@@ -4,6 +4,7 @@ A build compiles sources in batches, and its compile_commands.json names the bat
 names the sources, so that a tool can read each of them alone.
 """
 
+import functools
 import json
 import pathlib
 import re
@@ -16,10 +17,11 @@ from join_tests import listed_sources
 
 # Files that it had are not linted.
 FIRST_RELEASE = "6c6af68"
-NEWEST_RELEASE = "4f4d1fe0"
+NEWEST_RELEASE = "fa13db68"
 
 _PRECOMPILED = re.compile(r"-include (\S+/cmake_pch\.hxx) ")
 _BATCHED = re.compile(r'^#include "(/.+)"$', re.M)
+_INCLUDED = re.compile(r'^#include ["<](.+?)[">]', re.M)
 
 
 class Source(NamedTuple):
@@ -71,6 +73,24 @@ def sources_of(root: pathlib.Path, build: pathlib.Path) -> Iterator[Source]:
                          pathlib.Path(ahead[1]) if ahead else None)
 
 
+@functools.cache
+def _included_by(file: pathlib.Path) -> list[pathlib.Path]:
+    folders = (".", file.parent, "kv/include", "http/include")
+    return [path for name in _INCLUDED.findall(file.read_text()) for folder in folders
+            if (path := pathlib.Path(folder, name)).is_file()]
+
+
+def headers_of(source: pathlib.Path) -> set[pathlib.Path]:
+    """The headers of this tree that a source includes, directly or through others."""
+    found: set[pathlib.Path] = set()
+    unread = [source]
+    while unread:
+        further = set(_included_by(unread.pop())) - found
+        found |= further
+        unread += further
+    return found
+
+
 def _git(*arguments: str) -> list[str]:
     done = subprocess.run(["git", *arguments], capture_output=True, text=True, check=True)
     return done.stdout.splitlines()
@@ -96,9 +116,7 @@ def new_files() -> list[str]:
 
 
 def changed_files() -> set[str]:
-    """Files that differ from the upstream branch, or without one from the newest release."""
-    try:
-        base = _git("merge-base", "HEAD", "@{upstream}")[0]
-    except subprocess.CalledProcessError:
-        base = NEWEST_RELEASE
-    return {*_git("diff", "--name-only", base), *_git("ls-files", "--others", "--exclude-standard")}
+    """Files that differ from the newest release. The upstream branch is no use as a base, because
+    in a fresh clone nothing differs from it."""
+    return {*_git("diff", "--name-only", NEWEST_RELEASE),
+            *_git("ls-files", "--others", "--exclude-standard")}

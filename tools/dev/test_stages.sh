@@ -16,7 +16,7 @@ packages_of() {
   case $1 in
     style) echo clang clang-format ;;
     package) echo dpkg-dev file iproute2 python3-yaml ;;
-    foreign | asan-process | tsan-process) echo git "${foreign[@]}" ;;
+    foreign | slow-foreign | asan-process | tsan-process) echo git "${foreign[@]}" ;;
     lint | lint-all)
       echo git clang clang-tidy libclang-14-dev llvm-14-dev flake8 mypy shellcheck
       echo libbenchmark-dev liblmdb-dev
@@ -137,17 +137,17 @@ build_all() { await_head_start && compile release all; }
 more_unit() { run_tests release -L checks -LE "$other_labels"; }
 more_seeds() {
   local kvsim=(build/release/bin/kvsim --jobs "$jobs")
-  "${kvsim[@]}" --seeds 21..400 --profile small && "${kvsim[@]}" --seeds 21..200 &&
-    "${kvsim[@]}" --seeds 1..4 --profile hours && seeds_of_each_profile 4..20
+  "${kvsim[@]}" --seeds 21..100 --profile small && "${kvsim[@]}" --seeds 21..40 &&
+    seeds_of_each_profile 4..6
 }
 stress_quick() { build/release/bin/kvstress --seed 1 --seconds 55 --run-seconds 8; }
-more_embed() { run_tests release -L 'embed|interfaces' -L checks; }
+more_embed() { run_tests release -L 'embed|interfaces' -L checks -LE slow; }
 style() {
   find kv raft wal net http tests benchmarks tools \( -name '*.h' -o -name '*.cc' \) -print0 |
     xargs -0 clang-format --dry-run -Werror && run_tests release -L style
 }
 package() { run_tests release -L package; }
-foreign() { run_tests release -L foreign; }
+foreign() { run_tests release -L foreign -LE slow; }
 # run_etcd_clients NAME: the tests of tests/etcd with the label etcd-NAME.
 run_etcd_clients() {
   if lacks_etcd_libraries; then skip "the programs are built without the etcd API"; return; fi
@@ -166,7 +166,7 @@ browser() {
   why=$(sed -n 's/^SKIPPED: //p' build/release/Testing/Temporary/LastTest.log | head -n 1)
   if [ -n "$why" ]; then skip "$why"; fi
 }
-lint() { lint_tree; }
+lint() { python3 -B tests/style/lint_test.py && lint_tree; }
 lint_changed() { run_linters --changed | show; }
 # The tree is configured again, so that it finds the libraries of the benchmarks.
 lint_tree() { cmake build/release >/dev/null && run_linters build/release "$jobs" "$@"; }
@@ -187,17 +187,26 @@ configure_asan_quick() {
   cmake --preset asan-quick -DCAIRN_TESTS=ON
 }
 start_asan_quick() {
-  configure_asan_quick >/dev/null 2>&1 && build_ahead asan-quick kvsim "${quickly_sanitized[@]}"
+  configure_asan_quick >/dev/null 2>&1 && build_ahead asan-quick "${quickly_sanitized[@]}"
 }
 asan_quick() {
   await_head_start && configure_asan_quick || return
-  compile asan-quick kvsim "${quickly_sanitized[@]}" || return
+  compile asan-quick "${quickly_sanitized[@]}" || return
   CAIRN_SEEDS_PERCENT=20 run_tests asan-quick -R "^($(IFS='|' && echo "${quickly_sanitized[*]}"))\$"
 }
-same_hash() { python3 -B tests/sim/same_hash.py build/{release,asan-quick}/bin/kvsim; }
 
 # --- The tier "full" ---
 
+same_hash() {
+  compile asan-quick kvsim && python3 -B tests/sim/same_hash.py build/{release,asan-quick}/bin/kvsim
+}
+many_seeds() {
+  local kvsim=(build/release/bin/kvsim --jobs "$jobs")
+  "${kvsim[@]}" --seeds 101..400 --profile small && "${kvsim[@]}" --seeds 41..200 &&
+    "${kvsim[@]}" --seeds 1..4 --profile hours && seeds_of_each_profile 7..20
+}
+slow_embed() { run_tests release -L slow -LE foreign; }
+slow_foreign() { run_tests release -L slow -L foreign; }
 # also_with_etcd_clients PRESET LABEL: runs those tests too, unless the API is left out.
 also_with_etcd_clients() {
   lacks_etcd_libraries || { tests/etcd/install clients && run_tests "$1" -L "$2"; }
