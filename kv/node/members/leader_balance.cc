@@ -68,21 +68,42 @@ void LeaderBalance::ask_to_lead() {
   if (rank_.broken_links == 0 &&
       own_.preference != preference_in_settings(runtime_.options(), record.node(runtime_.self())))
     return;
+  if (has_asked_for_all()) return check_for_lost_leads();
+  check_leads_at_ = runtime_.now() + kSettlesIn;
   while (lead_next_ < map_.serving()) {
     const std::uint32_t partition = lead_next_++;
-    const raft::GroupId group = map_.group_of_partition(partition);
-    const Replica* here = replicas_.find(group);
-    if (here == nullptr || here->leads() || gives_keys(group) || gossip_.was_moved(*here) ||
-        favourite(group) != membership_.member())
-      continue;
-    // A preferred node need not ask: the leader hands over once that node's backoff has ended.
-    const NodeNumber leader = node_of(here->core().leader());
-    if (rank_of(leader) < rank_ ||
-        (monitor_.reports_links(leader) && links_.fitness(leader).preference < own_.preference))
-      continue;
+    if (!should_ask_for(partition)) continue;
     asks_to_lead_ = true;
     return admin_.move_leader({partition, runtime_.self()}, ticker_.deadline_of({}),
                               [this](const Result<std::uint64_t>&) { asks_to_lead_ = false; });
+  }
+}
+
+bool LeaderBalance::should_ask_for(std::uint32_t partition) const {
+  const raft::GroupId group = map_.group_of_partition(partition);
+  const Replica* here = replicas_.find(group);
+  if (here == nullptr || here->leads() || gives_keys(group) || gossip_.was_moved(*here) ||
+      favourite(group) != membership_.member())
+    return false;
+  // A preferred node need not ask: the leader hands over once that node's backoff has ended.
+  const NodeNumber leader = node_of(here->core().leader());
+  return rank_of(leader) >= rank_ &&
+         (!monitor_.reports_links(leader) || links_.fitness(leader).preference >= own_.preference);
+}
+
+void LeaderBalance::check_for_lost_leads() {
+  const Micros now = runtime_.now();
+  if (now < check_leads_at_) return;
+  check_leads_at_ = now + kSettlesIn;
+  for (std::uint32_t partition = 0; partition < map_.serving(); ++partition) {
+    // An outage is no failure of this node, and there is nobody to ask.
+    if (!should_ask_for(partition) ||
+        replicas_.find(map_.group_of_partition(partition))->core().leader() == raft::kNobody)
+      continue;
+    lost_leads_.failed(now);
+    ask_anew();
+    lead_after_ = now + kSettlesIn + lost_leads_.length();
+    return;
   }
 }
 

@@ -52,7 +52,7 @@ class LeaderBalance {
         admin_(admin) {}
 
   /// Asks to lead the partitions that this node is meant to lead, once the node has caught up and
-  /// the cluster record has been unchanged for a while. Asks only once for each partition.
+  /// the cluster record has been unchanged for a while. It asks again if it loses one.
   void ask_to_lead();
   [[nodiscard]] bool has_asked_for_all() const {
     return lead_epoch_ == membership_.record().epoch && lead_next_ >= map_.serving() &&
@@ -84,6 +84,10 @@ class LeaderBalance {
 
  private:
   void ask_anew();
+  [[nodiscard]] bool should_ask_for(std::uint32_t partition) const;
+  /// Schedules another round of requests if another node leads a partition of this one. The wait
+  /// grows each time, so that a node that keeps losing does not keep disturbing its groups.
+  void check_for_lost_leads();
   /// Says whether this node is a caught-up voter in every group that the record assigns to it.
   [[nodiscard]] bool holds_its_share() const;
   void follow_preference();
@@ -135,7 +139,8 @@ class LeaderBalance {
   std::uint64_t leaving_epoch_ = 0;
   std::uint64_t lead_epoch_ = 0;  // the epoch of the record that ask_to_lead() follows
   std::uint32_t lead_next_ = 0;   // the next partition to ask for
-  Micros lead_after_{0};
+  Micros lead_after_{0}, check_leads_at_{0};
+  Probation lost_leads_;
   bool asks_to_lead_ = false;
 };
 

@@ -237,6 +237,28 @@ TEST(SimLeadersRest, APreferredLeaderKeepsStallingOrCrashing_ItSoonLeadsNoMore) 
   }
 }
 
+TEST(SimLeadersRest, ANodePauses_ItLeadsAgain_LaterEachTime_AndAnOperatorsChoiceStays) {
+  Linked s(1, 0, 3);
+  const auto time_until_it_leads_again = [&s] {
+    s.world.pause(3, seconds{1});
+    s.world.run_for(seconds{2});
+    EXPECT_FALSE(s.leaders().contains(3));
+    const Time lost = s.world.now();
+    EXPECT_TRUE(s.world.run_until([&] { return s.leaders() == Leading{1, 2, 3}; }, seconds{120}));
+    s.world.run_for(seconds{1});
+    return s.world.now() - lost;
+  };
+  ASSERT_LT(time_until_it_leads_again(), seconds{30});
+  time_until_it_leads_again();
+  time_until_it_leads_again();
+  EXPECT_GT(time_until_it_leads_again(), seconds{45});
+
+  const NodeId chosen = s.other_than(s.world.leader(1));
+  ASSERT_TRUE(s.ask(1, MoveLeaderRequest{0, chosen}));
+  s.world.run_for(seconds{120});
+  EXPECT_EQ(s.world.leader(1), chosen);
+}
+
 TEST(SimLeadersRest, ALinkKeepsBreaking_ItsEndsSoonAskForTheirPartitionsNoMore) {
   Linked s(1, 0, 3);
   int spread = 0;
