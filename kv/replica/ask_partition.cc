@@ -21,6 +21,17 @@ bool Reads::reads_here(raft::GroupId group, const Freshness& fresh) const {
   return fresh.eventual && engine && engine->revision(group) >= fresh.min_revision;
 }
 
+void Reads::await_here(raft::GroupId group, Freshness fresh, Micros deadline,
+                       std::function<void(std::optional<Error>)> done) {
+  await(group, fresh, deadline, [=, this, done = std::move(done)](std::optional<Error> error) {
+    const Replica* const here = replicas_.find(group);
+    if (error && here != nullptr && here->is_far_behind() &&
+        may_ask_again({group, deadline}, *error))
+      return await(group, fresh, deadline, done);
+    done(std::move(error));
+  });
+}
+
 bool Reads::lost_replica(raft::GroupId group, const Error& error) const {
   // The engine reports a group that it has dropped as an I/O error.
   if (!life_.works() || (error.code != Errc::kNoLeader && error.code != Errc::kIo)) return false;

@@ -94,6 +94,10 @@ class Reads {
   /// Calls `done` once the local replica, which must exist, has a state that satisfies `fresh`.
   void await(raft::GroupId group, Freshness fresh, Micros deadline,
              std::function<void(std::optional<Error>)> done);
+  /// Like await(), for a caller that cannot ask another node. It goes on waiting when the replica
+  /// turns out to be far behind.
+  void await_here(raft::GroupId group, Freshness fresh, Micros deadline,
+                  std::function<void(std::optional<Error>)> done);
 
   using View = std::shared_ptr<const EngineView>;
   /// Returns a view that keeps the engine alive.

@@ -283,6 +283,7 @@ void Replica::expire() {
     sample_growth();
   else
     growth_.clear();
+  notice_lag();
   std::vector<Pending> unknown;
   const auto late = [&](Pending& p) {
     if (p.deadline > now) return false;

@@ -153,7 +153,7 @@ class Replica {
     caught_up_ = false;
     host_.mark_dirty(*this);
   }
-  /// A snapshot is arriving, or no read index has been reached since one did.
+  /// A snapshot is arriving or a read index has stayed out of reach, and none was reached since.
   [[nodiscard]] bool is_far_behind() const { return far_behind_ && !leads(); }
   /// False for one that has just begun, until its first snapshot: what is applied here is nothing.
   [[nodiscard]] bool has_state() const { return applied_ > 0 || !core_.config().voters.empty(); }
@@ -310,6 +310,7 @@ class Replica {
   };
 
   [[nodiscard]] bool holds_back();
+  void notice_lag();
   void tell_batcher();
   raft::Core& awake();
   void propose_gathered();
@@ -390,6 +391,7 @@ class Replica {
   std::vector<Waiter> reads_gathered_;
   std::deque<Round> rounds_;                         // asked, no index yet
   std::multimap<raft::Index, Round> reads_waiting_;  // for apply
+  Grown unreached_;  // the first read index that was ahead of `applied_`, even if its reads ended
   std::uint64_t last_request_ = 0;
   RoundPace read_pace_;
   std::optional<Micros> confirmed_at_;

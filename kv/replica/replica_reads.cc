@@ -15,6 +15,8 @@ constexpr std::size_t kRoundsMax = 4096;
 /// After a read has had to wait for a write that was answered before it was applied, no write is
 /// answered early for this long. Otherwise all reads beside a bulk load would wait.
 constexpr Micros kLateAnswersFor = std::chrono::milliseconds{250};
+/// A follower that needs longer than this to reach a read index forwards its reads.
+constexpr Micros kFarBehindAfter = std::chrono::seconds{1};
 
 }  // namespace
 
@@ -90,6 +92,15 @@ void Replica::seek_readiness() {
   await_read_index(host_.now() + kRound, [this](ReadIndexResult) { seeking_readiness_ = false; });
 }
 
+void Replica::notice_lag() {
+  if (far_behind_ || leads() || core_.leader() == raft::kNobody || unreached_.last <= applied_ ||
+      host_.now() - unreached_.at < kFarBehindAfter)
+    return;
+  far_behind_ = true;
+  redirect_reads(Micros{0});
+  host_.mark_dirty(*this);
+}
+
 void Replica::batch_applied() {
   batch_timings_.applied(applied_);
   while (!unapplied_.empty() && unapplied_.front().last <= applied_) unapplied_.pop_front();
@@ -125,6 +136,7 @@ void Replica::read_state(std::uint64_t request, raft::Index index) {
   for (auto round = rounds_.begin(); round != rounds_.end(); ++round) {
     if (round->request != request) continue;
     round->answered = host_.now();
+    if (unreached_.last <= applied_) unreached_ = {index, round->answered};
     reads_waiting_.emplace(index, std::move(*round));
     rounds_.erase(round);
     return;

@@ -35,10 +35,10 @@ void PartitionStream::next(const std::shared_ptr<PartitionStream>& self,
                            Callback<std::optional<std::string>> done) {
   if (self->source_) return read(self, std::move(done));
   if (self->cut_.point && self->cut_.point->is_complete()) return open(self, std::move(done));
-  self->reads_.await(self->group_, Freshness{}, self->runtime_.now() + kFreshWithin,
-                     [self, done = std::move(done)](std::optional<Error> error) {
-                       error ? done(std::move(*error)) : open(self, done);
-                     });
+  self->reads_.await_here(self->group_, Freshness{}, self->runtime_.now() + kFreshWithin,
+                          [self, done = std::move(done)](std::optional<Error> error) {
+                            error ? done(std::move(*error)) : open(self, done);
+                          });
 }
 
 void PartitionStream::open(const std::shared_ptr<PartitionStream>& self,

@@ -34,6 +34,7 @@ void CatchUp::see(const Look& look) {
     slowdown_.reset();
   }
   if (before.at == look.at || before.by_snapshot != look.by_snapshot) return begin_period(look);
+  if (!look.answers) return skip_time_away(look, look.at - before.at);
   written_ += (look.last - std::min(look.last, before.last)) * look.entry_bytes;
   if (look.by_snapshot)
     taken_ += look.snapshot_bytes - std::min(look.snapshot_bytes, before.snapshot_bytes);
@@ -44,6 +45,17 @@ void CatchUp::see(const Look& look) {
   rates_ = {static_cast<std::uint64_t>(static_cast<double>(written_) / seconds),
             static_cast<std::uint64_t>(static_cast<double>(taken_) / seconds), look.by_snapshot};
   if (look.may_slow_writers) adjust_slowdown(look);
+  begin_period(look);
+}
+
+/// A follower loses no ground while it is away. A short silence, as on a thin link, only pauses the
+/// period. After a longer one the follower is measured anew.
+void CatchUp::skip_time_away(const Look& look, Time away) {
+  period_began_ += away;
+  if (advanced_at_ && look.at - *advanced_at_ <= kPeriod) return;
+  periods_lost_ = 0;
+  slowdown_.reset();
+  rates_ = {};
   begin_period(look);
 }
 

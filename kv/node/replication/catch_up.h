@@ -28,6 +28,7 @@ class CatchUp {
     bool may_slow_writers = false;
     std::uint64_t partition_bytes = 0;
     std::uint64_t room = 0;  // the bytes by which the leader's log may still grow
+    bool answers = true;
   };
   /// The rates at which the leader writes and the follower receives, in bytes a second.
   struct Rates {
@@ -54,6 +55,7 @@ class CatchUp {
     double scale = 1;                  // the bytes that the pacer counts for a byte of the log
   };
 
+  void skip_time_away(const Look& look, Time away);
   void begin_period(const Look& look);
   /// Returns the write rate that still lets the follower catch up.
   [[nodiscard]] double allowed_rate(const Look& look) const;

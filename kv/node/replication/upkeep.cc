@@ -365,7 +365,8 @@ void Upkeep::follow(const Replica& replica, const KeptLog& log, const raft::Peer
                          .by_snapshot = by_snapshot,
                          .may_slow_writers = follower.is_returning && needed >= log.start,
                          .partition_bytes = sent != 0 ? partition_bytes(log.group) : 0,
-                         .room = log.room});
+                         .room = log.room,
+                         .answers = peer.recently_active});
   follower.is_behind = is_behind && peer.recently_active;
   if (!is_behind) follower.lacks_room = false;
 }

@@ -225,7 +225,7 @@ void Queries::view(ReadOptions options, Callback<std::shared_ptr<const Partition
       error ? ended(std::move(*error)) : ended({});
     };
     const Freshness needed = fresh_since(last_handover(routes_.map(), group), fresh);
-    reads_.await(group, needed, deadline, [=, this](std::optional<Error> error) {
+    reads_.await_here(group, needed, deadline, [=, this](std::optional<Error> error) {
       const Replica* const here = replicas_.find(group);
       if (error && here != nullptr && here->is_far_behind()) return settled(std::move(error));
       if (error && error->code == Errc::kNoLeader && !reads_.reads_here(group))

@@ -157,6 +157,31 @@ TEST(SimKeptLog, ServesAMemberThatWasAway_AfterTheLeaderHasChanged_AndThenGoes) 
   for (NodeId id = 1; id <= 3; ++id) EXPECT_TRUE(s.archive(id).empty()) << id;
 }
 
+TEST(SimKeptLog, AMemberThatCatchesUpFromIt_ForwardsItsReads) {
+  for (const milliseconds timeout : {milliseconds{5000}, milliseconds{900}}) {
+    Absence s(Absence::default_log);
+    s.world.isolate(s.absent);
+    s.load(12);
+    ASSERT_TRUE(s.put(s.leader, "last", "1"));
+    s.world.network().set_rate(s.leader, s.absent, 600'000);
+    s.world.rejoin(s.absent);
+    s.world.run_for(seconds{3});
+    // A call with a short timeout ends before the member knows that it lags.
+    for (int i = 0; i < 3 && timeout < seconds{1}; ++i)
+      s.get(s.absent, "last", {.timeout = timeout});
+    ASSERT_EQ(s.reasons(), "");
+    for (int i = 0; i < 3; ++i) EXPECT_EQ(s.get(s.absent, "last", {.timeout = timeout}), "1");
+    EXPECT_EQ(s.get(s.absent, "last", {.consistency = Consistency::kEventual}), "-");
+
+    ASSERT_TRUE(s.catches_up_within(seconds{60}));
+    s.world.run_for(seconds{5});
+    s.world.isolate(s.absent);
+    const ReadOptions recent{.consistency = Consistency::kBounded, .max_age = seconds{60}};
+    EXPECT_EQ(s.get(s.absent, "last", recent), "1") << "it reads here again";
+    EXPECT_EQ(s.snapshots(), 0);
+  }
+}
+
 TEST(SimKeptLog, GoesWhenASnapshotIsAboutAsCheap) {
   Absence s(Absence::default_log);
   s.miss_small_writes(12);
@@ -229,6 +254,17 @@ TEST(SimCatchUpUnderLoad, TheMemberIsSlowerThanTheWriters_TheyAreSlowedUntilItHa
   s.world.merges(s.absent).set_rate(Absence::kFastTables);
   s.world.run_for(seconds{2});
   EXPECT_GT(s.puts_within(seconds{2}), 34);
+}
+
+TEST(SimCatchUpUnderLoad, TheMemberIsSlowJustAfterItsReturn_ItsTimeAwayDoesNotCount) {
+  Absence s(Absence::default_log);
+  s.world.crash(s.absent, CrashKind::kProcess);
+  s.write_steadily();
+  s.world.run_for(seconds{22});
+  s.world.network().set_rate(s.leader, s.absent, 300'000);
+  ASSERT_TRUE(s.world.start(s.absent));
+  for (int i = 0; i < 6; ++i) EXPECT_GT(s.puts_within(seconds{2}), 32) << i;
+  EXPECT_TRUE(s.within(seconds{20}, [&] { return s.is_slowed(); })) << "it keeps losing ground";
 }
 
 TEST(SimCatchUpUnderLoad, TheMemberStops_TheWritersAreNoLongerSlowed) {
