@@ -36,7 +36,9 @@ struct ContextDraft {
     const TlsRole role = settings.role;
     const bool mutual = role == TlsRole::kPeer || settings.requires_certificate;
     SSL_CTX* const c = context.get();
-    SSL_CTX_set_min_proto_version(c, TLS1_2_VERSION);
+    // The system's configuration may demand more.
+    if (SSL_CTX_get_min_proto_version(c) < TLS1_2_VERSION)
+      SSL_CTX_set_min_proto_version(c, TLS1_2_VERSION);
     SSL_CTX_set_cipher_list(c, kTls12Ciphers);
     SSL_CTX_set_ciphersuites(c, kTls13Ciphers);
     SSL_CTX_set_options(c, SSL_OP_NO_RENEGOTIATION | SSL_OP_CIPHER_SERVER_PREFERENCE);

@@ -10,6 +10,7 @@ import ssl
 import threading
 import unittest
 from contextlib import suppress
+from unittest import mock
 
 from certificates import FOLDER, make, make_bad_ones, make_good_ones, path, run, trusting
 from cluster import PATIENCE, Answer, Cluster, Node, free_ports, wait_until
@@ -109,6 +110,14 @@ class Tls(unittest.TestCase):
                 self.assertGreater(json.loads(load.stdout)["ops"], 0)
             plain = run("kvctl", "--endpoints", f"{one.host}:{one.http_port}", "get", "large")
             self.assertIn("use https://", plain.stderr)
+
+    def test_the_systems_minimum_version_is_not_lowered(self):
+        with open(path("strict.cnf"), "w") as file:
+            file.write("openssl_conf = a\n[a]\nssl_conf = b\n[b]\nsystem_default = c\n"
+                       "[c]\nMinProtocol = TLSv1.3\n")
+        older = trusting(version=ssl.TLSVersion.TLSv1_2)
+        with mock.patch.dict(os.environ, OPENSSL_CONF=file.name), SecureCluster(1) as cluster:
+            self.assertRaises(OSError, cluster.nodes[0].connect, older)
 
     def test_kvctl_works_while_only_some_nodes_speak_it(self):
         with HalfSecureCluster(size=2) as cluster:
