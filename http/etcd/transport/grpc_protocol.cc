@@ -10,6 +10,12 @@
 #include "http/etcd/transport/protocol.h"
 #include "http/etcd/wire/grpc.h"
 
+#ifdef __ELF__
+// It is weak, because the library at run time may be newer than its header was.
+extern "C" [[gnu::weak]] void nghttp2_option_set_glitch_rate_limit(nghttp2_option*, std::uint64_t,
+                                                                   std::uint64_t);
+#endif
+
 namespace cairn::http::etcd {
 namespace {
 
@@ -36,6 +42,15 @@ std::string_view text_at(const std::uint8_t* bytes, std::size_t size) {
   return {reinterpret_cast<const char*>(bytes), size};
 }
 
+/// nghttp2 1.67 and 1.68 count each frame that is still on its way to a refused call as a glitch,
+/// and end the connection after a thousand.
+void lift_glitch_limit([[maybe_unused]] nghttp2_option* options) {
+#if defined(__ELF__) || NGHTTP2_VERSION_NUM >= 0x014300
+  if (const auto set_limit = &nghttp2_option_set_glitch_rate_limit)
+    set_limit(options, UINT64_MAX, 0);
+#endif
+}
+
 class GrpcProtocol final : public Protocol {
  public:
   GrpcProtocol(Owner& owner, const ServerOptions& limits) : Protocol(owner, limits) {
@@ -49,6 +64,7 @@ class GrpcProtocol final : public Protocol {
       // etcd's client 3.5.0 sends an :authority that is no host name, which nghttp2 would refuse.
       // Nothing here reads that field or a content-length, and no request is passed on.
       nghttp2_option_set_no_http_messaging(options, 1);
+      lift_glitch_limit(options);
 #ifdef CAIRN_NGHTTP2_LIMITS_RESETS
       // count_reset() has the limit. nghttp2 would queue its GOAWAY without telling us, and go on
       // passing us calls that it excludes, which their clients send again.
