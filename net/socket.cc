@@ -184,8 +184,8 @@ void Socket::set_dead_peer_timeout(std::chrono::milliseconds timeout) const {
   port::set_dead_peer_timeout(descriptor_, timeout);
 }
 
-void Socket::set_reset_on_close() const {
-  const linger at_once{1, 0};
+void Socket::set_reset_on_close(bool on) const {
+  const linger at_once{on ? 1 : 0, 0};
   ::setsockopt(descriptor_, SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
 }
 

@@ -82,7 +82,7 @@ class Socket {
   /// Breaks the connection when bytes or keep-alive probes stay unacknowledged for `timeout`.
   void set_dead_peer_timeout(std::chrono::milliseconds timeout) const;
   /// Makes close() reset the connection, which tells the other side that something went wrong.
-  void set_reset_on_close() const;
+  void set_reset_on_close(bool on = true) const;
 
   /// Shuts down the write side. Returns false if the connection is gone.
   bool end_output() const;

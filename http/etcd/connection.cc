@@ -93,6 +93,8 @@ void Connection::serve() {
     protocol_->drain();
   if (sending_.empty()) {
     protocol_->produce(sending_);
+    // An orderly close would mark such a body as complete, even if the process were killed.
+    if (protocol_->ends_body_by_close()) stream_.socket().set_reset_on_close();
     if (!sending_.empty()) stream_.send({&sending_, 1});
   }
   if (protocol_->can_advance()) stream_.notify_at_turn_end();
@@ -100,6 +102,7 @@ void Connection::serve() {
   // Closing on unread bytes would reset the connection, and the client might miss the last answer.
   protocol_->cancel_all();
   closing_since_ = Clock::now();
+  if (protocol_->ends_body_by_close()) stream_.socket().set_reset_on_close(false);
   if (!stream_.end_output() || host().is_shutting_down()) close();
 }
 

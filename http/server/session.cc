@@ -142,7 +142,6 @@ bool Session::settle() {
   send_continue();
   write();
   if (cut_short_ && !writing_) {
-    if (!in_chunks_) stream_.socket().set_reset_on_close();
     close();
     return false;
   }
@@ -284,6 +283,8 @@ void Session::send_done() {
     if (e->response.stream) {
       streaming_ = e->response.stream;  // it stays at the front until its body's end
       in_chunks_ = !e->response.until_close;
+      // An orderly close would mark this body as complete, even if the process were killed.
+      if (!in_chunks_) stream_.socket().set_reset_on_close();
       if (e->response.type == ContentType::kEvents) {
         use_budget(Budget::kStreams);
         watching_ = true;
@@ -406,6 +407,7 @@ Session::Time Session::write_deadline() const {
 // The last answer is sent. What the client still sends is dropped for a while: closing on unread
 // bytes would reset the connection, and the client might never see the answer.
 void Session::linger() {
+  if (!in_chunks_) stream_.socket().set_reset_on_close(false);
   if (!stream_.end_output() || end_of_input_ || !said_close_ || watching_) return close();
   lingering_ = true;
   lingering_since_ = Clock::now();

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "http/text/grammar.h"
+#include "http/text/json_text.h"
 #include "http/wire/field_rules.h"
 
 namespace cairn::http {
@@ -14,7 +15,8 @@ constexpr std::size_t kRequestLineSlack = kMethodBytesMax + sizeof "  HTTP/1.1\r
 constexpr std::size_t kLengthDigitsMax = 18;  // below 2^63
 
 bool has_only_target_bytes(std::string_view text) {
-  return std::ranges::all_of(text, [](char c) { return c > 0x20 && c < 0x7F && c != '#'; });
+  const auto is_allowed = [](unsigned char c) { return c > 0x20 && c != 0x7F && c != '#'; };
+  return std::ranges::all_of(text, is_allowed) && is_utf8(text);
 }
 
 // For who came by a name that this node does not know as its own: a container's, or a proxy's.

@@ -225,5 +225,32 @@ class ServiceManagerTest(Started):
         self.assertEqual(self.heard(), ["READY=1", "STATUS=waiting for the other members"])
 
 
+class PlainClients(unittest.TestCase):
+    def ask(self, node, target):
+        connection = self.enterContext(socket.create_connection((node.host, node.http_port), 60))
+        connection.sendall(f"GET {target} HTTP/1.0\r\n\r\n".encode())
+        answer = self.enterContext(connection.makefile("rb"))
+        self.assertIn(b" 200 ", answer.readline())
+        return answer
+
+    def test_a_backup_that_a_stop_or_a_kill_cuts_off_ends_with_a_reset(self):
+        with Cluster(1) as cluster:
+            node = cluster.nodes[0]
+            for number in range(24):  # more than the sockets hold
+                node.write(str(number), bytes(1_000_000))
+            self.assertGreater(len(self.ask(node, "/v1/backup").read()), 24_000_000)
+            for end in (node.kill, node.stop):
+                cluster.start()
+                backup = self.ask(node, "/v1/backup")
+                end()
+                self.assertRaises(ConnectionResetError, backup.read)
+
+    def test_utf_8_in_a_target_is_taken_as_it_is(self):
+        with Cluster(1) as cluster:
+            cluster.nodes[0].write("größe/a", b"found")
+            for target in ("/v1/kv?prefix=größe", "/v1/kv/größe/a"):
+                self.assertIn(b"found", self.ask(cluster.nodes[0], target).read())
+
+
 if __name__ == "__main__":
     unittest.main(verbosity=2)

@@ -100,6 +100,7 @@ class GatewayProtocol final : public Protocol {
   }
 
   bool is_done() const override { return closing_ && !has_calls(); }
+  bool ends_body_by_close() const override { return !in_chunks_; }
   std::size_t held_bytes() const override { return Protocol::held_bytes() + reader_.body_bytes(); }
 
  private:

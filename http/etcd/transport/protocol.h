@@ -60,6 +60,7 @@ class Protocol {
   void drain();
   /// Says whether the connection is over once all that was produced is sent.
   [[nodiscard]] virtual bool is_done() const = 0;
+  [[nodiscard]] virtual bool ends_body_by_close() const { return false; }
   void cancel_all();
 
   [[nodiscard]] Delays tick(Time now);
