@@ -433,6 +433,11 @@ cairn_library(kv
   store/test_cluster.cc)
 # A program that restores nothing then links nothing of kv/offline.
 cairn_compile_alone(store/restore.cc)
+cairn_add_part(cairn_kv schedule
+  schedule/backup_files.cc
+  schedule/backup_schedule.cc
+  schedule/change_queue.cc
+  schedule/change_writer.cc)
 target_include_directories(cairn_kv PUBLIC
   $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>
   $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)

@@ -8,7 +8,8 @@ cairn_shared_program(raft_tests raft_test raft_scenario_test raft_random_test)
 cairn_shared_program(codec_tests removed_files_test net_codec_test kv_command_test etcd_wire_test)
 cairn_shared_program(store_tests
   kv_store_test kv_store_threads_test kv_store_turns_test kv_store_stop_test kv_store_embedding_test
-  kv_held_calls_test kv_test_cluster_test kv_key_value_async_test kv_limits_embedded_test)
+  kv_held_calls_test kv_test_cluster_test kv_key_value_async_test kv_limits_embedded_test
+  kv_backup_schedule_test)
 cairn_shared_program(client_tests
   kv_client_test kv_breaker_test kv_door_test kv_key_value_test kv_saga_test)
 cairn_shared_program(http_tests http_test http_threads_test)
@@ -37,7 +38,7 @@ cairn_second_tier(
   kv_store_space_test
   docs_examples_test "fuzz_.*" errno_sweep "alloc_sweep.*" assignments_test lessons_on_real_nodes
   "kvsim_(seeds|membership|resharding|healing|regressions|same_hash|links)"
-  "process_(bench|catch_up|corruption|faults|rolling|rot|soak|trust)" demo_chaos
+  "process_(bench|catch_up|continuous_backup|corruption|faults|rolling|rot|soak|trust)" demo_chaos
   "process_(audit|backup|coordination|hostile|limits|manners|openapi|tls|traces)_threads"
   "embed_(simulated|examples|linking|optimised)")
 

@@ -39,7 +39,7 @@ target_link_libraries(cairn_tools PUBLIC cairn::net_tls cairn::http_text Boost::
 # All of kvd but its main(), which a test replaces to give it a faulty disk.
 cairn_library(server
   kvd/kvd.cc kvd/log.cc kvd/options.cc kvd/admin_token.cc kvd/flags.cc kvd/live_settings.cc
-  kvd/backup_files.cc kvd/backup_schedule.cc kvd/etcd.cc kvd/etcd_hints.cc
+  kvd/ship_command.cc kvd/etcd.cc kvd/etcd_hints.cc
   kvd/otlp_exporter.cc kvd/otlp_json.cc kvd/otlp_options.cc kvd/events.cc kvd/start_checks.cc
   kvd/data_directory.cc kvd/setting_warnings.cc)
 target_link_libraries(cairn_server PUBLIC cairn::tools cairn::http cairn::kv
@@ -154,7 +154,8 @@ endif()
 
 cairn_program(kvctl
   LIBS cairn::tools cairn::certificates cairn::transfer cairn::kv_offline cairn::http_text
-  SOURCES kvctl/kvctl.cc kvctl/backup.cc kvctl/cert.cc kvctl/cluster.cc kvctl/completion.cc kvctl/data.cc
+  SOURCES kvctl/kvctl.cc kvctl/backup.cc kvctl/backup_folder.cc kvctl/restore.cc
+    kvctl/cert.cc kvctl/cluster.cc kvctl/completion.cc kvctl/data.cc
     kvctl/etcd_source.cc kvctl/flags.cc kvctl/history.cc kvctl/lease.cc kvctl/lock.cc kvctl/member.cc kvctl/nodes.cc
     kvctl/offline.cc kvctl/operate.cc kvctl/recover.cc kvctl/states.cc kvctl/status.cc kvctl/txn.cc kvctl/file_owner.cc
     kvctl/undo.cc kvctl/usage.cc kvctl/watch.cc kvctl/auth.cc kvctl/quota.cc

@@ -322,6 +322,20 @@ tests:
           - exp_labels: {severity: ticket, job: cairn}
             exp_annotations: {summary: "The last good backup is older than two intervals of its schedule"}
 
+  - name: change files are no longer shipped after ten minutes
+    interval: 1m
+    input_series:
+      - {series: 'cairn_backup_lag_seconds{job="cairn",instance="n1"}', values: "9x10 60+60x10"}
+      - {series: 'cairn_backup_lag_seconds{job="cairn",instance="n2"}', values: "0x21"}
+      - {series: 'cairn_backup_changes_interval_seconds{job="cairn",instance="n1"}', values: "10x21"}
+    alert_rule_test:
+      - {alertname: CairnBackupLags, eval_time: 10m}
+      - alertname: CairnBackupLags
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: cairn}
+            exp_annotations: {summary: "The continuous backup has not shipped the writes of the last minutes"}
+
   - name: many keys expire at once; later expiry stays behind
     interval: 1m
     input_series:

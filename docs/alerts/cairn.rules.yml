@@ -206,6 +206,12 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "The last good backup is older than two intervals of its schedule"
+      - alert: CairnBackupLags
+        expr: max by (job) (cairn_backup_lag_seconds) > 3 * max by (job) (cairn_backup_changes_interval_seconds) + 60
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The continuous backup has not shipped the writes of the last minutes"
       - alert: CairnAuditLogIncomplete
         expr: increase(cairn_audit_lost_total[1h]) > 0 or increase(cairn_audit_refused_total[1h]) > 0
         labels: {severity: ticket}

@@ -34,6 +34,16 @@ BackupStatus read_backup_status(ByteReader& in, std::uint64_t version) {
   return read;
 }
 
+ChangeBackupStatus read_change_status(ByteReader& in, std::uint64_t version) {
+  ChangeBackupStatus read{.version = version};
+  for (std::uint64_t* field : {&read.cluster, &read.writer, &read.destination, &read.shipped_upto,
+                               &read.quiet_upto, &read.complete_ms})
+    *field = in.le<std::uint64_t>();
+  read.needs_full_backup = in.le<std::uint8_t>() != 0;
+  read.has_access_control = in.le<std::uint8_t>() != 0;
+  return read;
+}
+
 }  // namespace
 
 std::string earlier_config_key(std::uint64_t version) {
@@ -50,6 +60,8 @@ std::optional<std::uint64_t> add_config_record(std::string_view key, std::string
   const auto version = in.le<std::uint64_t>();
   if (key == kBackupStatusKey)
     state.backup = read_backup_status(in, version);
+  else if (key == kChangeBackupKey)
+    state.changes = read_change_status(in, version);
   else if (key == kPresentConfigKey || key == earlier_config_key(version))
     state.versions.push_back(read_config_version(in, version));
   else
@@ -74,6 +86,15 @@ Command config_command(const BackupStatus& next) {
        {next.taken_ms, next.node, next.bytes, next.writer, next.first_due_ms})
     append_le(command.record, field);
   append_sized(command.record, next.file);
+  return command;
+}
+
+Command config_command(const ChangeBackupStatus& next) {
+  Command command = begin_config_command(kChangeBackupKey, next.version);
+  command.level = kChangeBackupLevel;
+  append_le(command.record, next.cluster, next.writer, next.destination, next.shipped_upto,
+            next.quiet_upto, next.complete_ms, std::uint8_t{next.needs_full_backup},
+            std::uint8_t{next.has_access_control});
   return command;
 }
 

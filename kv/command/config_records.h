@@ -21,6 +21,9 @@ inline constexpr std::size_t kConfigRecordBytesMax = 16u << 10;
 /// The current records share a prefix, so they can be read without the earlier versions.
 inline constexpr std::string_view kPresentConfigPrefix = "p";
 inline constexpr std::string_view kBackupStatusKey = "pb", kPresentConfigKey = "ps";
+inline constexpr std::string_view kChangeBackupKey = "pc";
+/// The table may have the record kChangeBackupKey, and the setting `backup_changes_every`.
+inline constexpr FeatureLevel kChangeBackupLevel = kNinthLevel;
 [[nodiscard]] std::string earlier_config_key(std::uint64_t version);
 
 /// Adds a record to `state`, and returns its version. Returns nullopt if the bytes are no record.
@@ -32,5 +35,6 @@ inline constexpr std::string_view kBackupStatusKey = "pb", kPresentConfigKey = "
 /// are answered with kRevisionMismatch.
 [[nodiscard]] Command config_command(const ConfigVersion& next);
 [[nodiscard]] Command config_command(const BackupStatus& next);
+[[nodiscard]] Command config_command(const ChangeBackupStatus& next);
 
 }  // namespace cairn::kv

@@ -36,4 +36,32 @@ Result<void> replace_backup_status(const Store& store, const BackupStatus& next)
                                              });
 }
 
+void log_backup_event(const Store& store, LogLine::Level level, const std::string& text,
+                      const char* event) {
+  Host& host = StoreAccess::host(store);
+  host.run([=, &host] { host.node().backup_ledger().log({level, text, event}); });
+}
+
+ChangeBackupView change_backup_view(const Store& store) {
+  return StoreAccess::impl(store).look(
+      ChangeBackupView(), [](Node& node) { return node.backup_ledger().change_view(); });
+}
+
+Result<void> replace_change_status(const Store& store, const ChangeBackupStatus& next) {
+  const auto replace = [next](Node& node, Callback<void> done) {
+    node.backup_ledger().replace_changes(next, std::move(done));
+  };
+  return StoreAccess::impl(store).wait<void>(Committed::kUnknown, replace);
+}
+
+void report_change_backup(const Store& store, const ChangeBackupReport& report) {
+  Host& host = StoreAccess::host(store);
+  host.run([=, &host] { host.node().backup_ledger().report_changes(report); });
+}
+
+void report_backup_hole(const Store& store, const std::string& text) {
+  Host& host = StoreAccess::host(store);
+  host.run([=, &host] { host.node().backup_ledger().report_hole(text); });
+}
+
 }  // namespace cairn::kv

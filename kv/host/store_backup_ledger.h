@@ -8,6 +8,7 @@
 #include <string>
 
 #include "cairn/kv/store.h"
+#include "kv/service/settings/change_backup.h"
 
 namespace cairn::kv {
 
@@ -19,5 +20,13 @@ void report_backup_schedule(const Store& store, std::chrono::milliseconds every,
 /// date.
 [[nodiscard]] std::chrono::milliseconds time_since(const Store& store, std::uint64_t date_ms);
 [[nodiscard]] Result<void> replace_backup_status(const Store& store, const BackupStatus& next);
+void log_backup_event(const Store& store, LogLine::Level level, const std::string& text,
+                      const char* event);
+
+[[nodiscard]] ChangeBackupView change_backup_view(const Store& store);
+[[nodiscard]] Result<void> replace_change_status(const Store& store,
+                                                 const ChangeBackupStatus& next);
+void report_change_backup(const Store& store, const ChangeBackupReport& report);
+void report_backup_hole(const Store& store, const std::string& text);
 
 }  // namespace cairn::kv

@@ -2,6 +2,10 @@
 cairn_library(kv_offline COLD
   addresses.cc
   backup_file.cc
+  backup_folder.cc
+  change_file.cc
+  roll_forward.cc
+  scratch_map.cc
   lost_identity.cc
   overlay_file_system.cc
   recover.cc

@@ -78,7 +78,8 @@ Result<net::FoundingRecord> new_cluster(const RestoreOptions& options, const Bac
 bool is_left_out(std::string_view key, const RestoreOptions& options) {
   const auto space = static_cast<std::uint8_t>(key.front());
   key.remove_prefix(1);
-  if (space == kConfigTable) return key == kBackupStatusKey;  // The new cluster has no backup yet.
+  // The new cluster has no backup yet.
+  if (space == kConfigTable) return key == kBackupStatusKey || key == kChangeBackupKey;
   return options.without_users && space == kPolicyTable && key != kPolicyHeadKey &&
          !key.starts_with(role_record_key(""));
 }
@@ -89,9 +90,10 @@ class Installer final : public BackupVisitor {
   /// `ending` is null unless the locks are to end.
   Installer(Engine& engine, const ClusterRecord& record, std::uint64_t self, Revision revision,
             const LockCensus* ending, const Progress& progress, std::uint64_t total,
-            const RestoreOptions& options)
+            const RestoreOptions& options, const LaterChanges* later)
       : engine_(engine),
         options_(options),
+        later_(later),
         cluster_(record.cluster_id),
         wanted_(record),
         self_(self),
@@ -112,6 +114,8 @@ class Installer final : public BackupVisitor {
     if (!here_) return true;
     auto record = decode_replicated(old.replicated);
     if (!record) return failed(EngineError::kCorrupt);
+    // Later changes need a state to go into.
+    if (later_ != nullptr && record->applied == 0) record->applied = record->applied_term = 1;
     record->config = {};
     record->config.voters.assign(members.begin(), members.end());
     std::sort(record->config.voters.begin(), record->config.voters.end());
@@ -120,7 +124,8 @@ class Installer final : public BackupVisitor {
     // A group that never applied anything begins as any new one does.
     fresh_ = record->applied == 0;
     // However long a partition had been idle, the backup has all of it up to its own beginning.
-    const Revision known = options_.at != 0 ? options_.at : std::max(record->last_revision, begun_);
+    const Revision at = later_ != nullptr ? later_->upto : options_.at;
+    const Revision known = at != 0 ? at : std::max(record->last_revision, begun_);
     if (auto noted = engine_.open_gap(group, known, fresh_ ? 0 : revision_, 0); !noted)
       return failed(noted.error());
     if (fresh_) return true;
@@ -166,6 +171,7 @@ class Installer final : public BackupVisitor {
 
   Engine& engine_;
   const RestoreOptions& options_;
+  const LaterChanges* const later_;
   const std::uint64_t cluster_;
   const ClusterRecord wanted_;
   const PartitionMap map_ = wanted_.partition_map();
@@ -231,15 +237,6 @@ Result<void> begin_log(wal::FileSystem& files, std::uint64_t cluster, std::uint6
   return {};
 }
 
-Result<void> rewind_engine(Engine& engine, const PartitionMap& map, const HistoryCensus& history,
-                           Revision revision, RewindLosses& losses) {
-  for (const EngineGroup& group : engine.groups())
-    if (const auto done = rewind_group(engine, map, group.group, revision, history, losses); !done)
-      return Error(Errc::kIo,
-                   "the backup could not be taken back to that time: " + done.error().message());
-  return {};
-}
-
 Result<std::uint64_t> count_owned_items(const Engine& engine) {
   std::uint64_t items = 0;
   for (const EngineGroup& group : engine.groups()) {
@@ -284,14 +281,15 @@ Result<ClusterRecord> restored_record(const net::FoundingRecord& founding,
 Result<void> fill_engine(wal::FileSystem& files, const BackupFile& backup,
                          const ClusterRecord& record, std::uint64_t self,
                          const RestoreOptions& options, const LockCensus& census,
-                         const HistoryCensus& history, const Progress& progress, Restored* out) {
+                         const HistoryCensus& history, const LaterChanges* later,
+                         const Progress& progress, Restored* out) {
   const std::string& dir = options.data_dir;
   std::string detail;
   auto engine = Engine::open(files, dir + "/engine", record.cluster_id, self, EngineOptions(),
                              nullptr, &detail);
   if (!engine) return Error(Errc::kIo, dir + "/engine: " + detail);
   Installer installer(**engine, record, self, out->revision, options.end_locks ? &census : nullptr,
-                      progress, backup.size(), options);
+                      progress, backup.size(), options, later);
   const auto walked = backup.walk(installer);
   if (installer.error())
     return Error(Errc::kIo, dir + "/engine could not be written: " + installer.error()->message());
@@ -300,12 +298,13 @@ Result<void> fill_engine(wal::FileSystem& files, const BackupFile& backup,
       !finished)
     return Error(Errc::kIo, dir + "/engine could not be written: " + finished.error().message());
   out->items = installer.items();
-  if (options.at != 0)
-    if (auto done =
-            rewind_engine(**engine, record.partition_map(), history, options.at, out->losses);
+  const bool rewinds = options.at != 0 || later != nullptr;
+  if (rewinds)
+    if (auto done = rewind_groups(
+            {files, **engine, record.partition_map(), history, options, later, out->losses});
         !done)
       return done;
-  if (options.at != 0 || census.transactions().map().has_foreign_items()) {
+  if (rewinds || census.transactions().map().has_foreign_items()) {
     const Result<std::uint64_t> items = count_owned_items(**engine);
     if (!items) return items.error();
     out->items = *items;
@@ -330,13 +329,24 @@ Result<Restored> restore_backup(wal::FileSystem& files, const RestoreOptions& op
 
 Result<Restored> restore_backup(wal::FileSystem& files, const BackupFile& backup,
                                 const RestoreOptions& options, const Random64& random,
-                                const Progress& progress) {
+                                const Progress& progress, const LaterChanges* later) {
+  if (later == nullptr &&
+      (options.up_to_hole || options.allow_open || options.leased_ttl || options.skip_leased) &&
+      !files.list(options.backup))
+    return Error(Errc::kConfiguration,
+                 "--up-to-hole and --allow-open and --leased are only for a folder of backups");
   LockCensus locks;
   const auto summary = backup.walk(locks);
   if (!summary) return summary.error();
+  if (later != nullptr && later->has_access_control && !locks.has_access_control() &&
+      !options.allow_open)
+    return Error(Errc::kConfiguration,
+                 "access control was turned on after the last full backup, so the restored keys "
+                 "would be open to all: add a later backup, or accept that with --allow-open");
   HistoryCensus history;
-  if (options.at != 0) {
+  if (options.at != 0 || later != nullptr)
     if (const auto walked = backup.walk(history); !walked) return walked.error();
+  if (options.at != 0) {
     const Result<void> covered = history.covers(options.at, options.by_time);
     // The time in a backup's name is a moment before its revision, and stands for that.
     if (!covered && options.by_time &&
@@ -363,7 +373,8 @@ Result<Restored> restore_backup(wal::FileSystem& files, const BackupFile& backup
 
   const auto lock = claim(files, options.data_dir);
   if (!lock) return lock.error();
-  if (auto done = fill_engine(files, backup, *first, self, options, locks, history, progress, &out);
+  if (auto done =
+          fill_engine(files, backup, *first, self, options, locks, history, later, progress, &out);
       !done) {
     return done.error();
   }

@@ -19,8 +19,10 @@ namespace cairn::kv {
 [[nodiscard]] Result<Restored> restore_backup(wal::FileSystem& files, const RestoreOptions& options,
                                               const Random64& random, const Progress& progress);
 /// The same of a backup that is open, whatever RestoreOptions::backup says. It is read twice.
+/// With `later` it is rolled forward, and RestoreOptions::at must be 0.
 [[nodiscard]] Result<Restored> restore_backup(wal::FileSystem& files, const BackupFile& backup,
                                               const RestoreOptions& options, const Random64& random,
-                                              const Progress& progress);
+                                              const Progress& progress,
+                                              const LaterChanges* later = nullptr);
 
 }  // namespace cairn::kv

@@ -30,6 +30,10 @@ bool LockCensus::partition_begin(std::uint32_t partition, const StreamHead& head
 
 bool LockCensus::entry(std::uint32_t partition, std::string_view key, std::string_view value) {
   transactions_.note(partition, key, value);
+  if (lies_in(Space::kPolicy, key) && key.substr(1) == kPolicyHeadKey)
+    if (Policy head;
+        add_policy_record(kPolicyHeadKey, value, head) && head.revision > policy_.revision)
+      policy_ = head;
   if (is_waiter_timer(key)) ++waiter_timers_[partition];
   if (!lies_in(Space::kLock, key)) return true;
   if (LockRecord lock; decode_record(value, lock) && lock.holder) {

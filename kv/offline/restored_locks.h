@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "kv/backup/backup_format.h"
+#include "kv/command/policy.h"
 #include "kv/engine/core/keyspace.h"
 #include "kv/offline/restored_txns.h"
 
@@ -27,6 +28,8 @@ class LockCensus final : public BackupVisitor {
   [[nodiscard]] const std::map<std::uint32_t, Revision>& last_changes() const {
     return last_changes_;
   }
+  /// Says whether the newest policy of all partitions has access control on.
+  [[nodiscard]] bool has_access_control() const { return policy_.enabled; }
   [[nodiscard]] std::uint64_t held() const { return held_; }
   /// Returns the names of the first few locks that are held.
   [[nodiscard]] const std::vector<std::string>& names() const { return names_; }
@@ -35,6 +38,7 @@ class LockCensus final : public BackupVisitor {
 
  private:
   RestoredTxns transactions_;
+  Policy policy_;  // only its head
   std::map<std::uint32_t, Revision> last_changes_;
   std::uint64_t held_ = 0;
   std::vector<std::string> names_;

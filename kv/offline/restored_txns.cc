@@ -21,15 +21,20 @@ boost::system::result<void> apply_next(Engine& engine, EngineGroup& group, const
   return {};
 }
 
+Command raise_to(FeatureLevel level) {
+  Command raise;
+  raise.kind = CommandKind::kRaiseLevel;
+  raise.level = level;
+  return raise;
+}
+
 /// Gives the group an Ownership. Without one it would count as an equal share of the founding
 /// partitions, and the new cluster may be founded with a different number of them.
 boost::system::result<void> record_ownership(Engine& engine, EngineGroup& group,
                                              const PartitionMap& map) {
   if (engine.ownership(group.group)) return {};
-  Command raise;  // A backup has each partition at the lowest level that its records need.
-  raise.kind = CommandKind::kRaiseLevel;
-  raise.level = kReshardingLevel;
-  if (auto done = apply_next(engine, group, raise); !done) return done;
+  // A backup has each partition at the lowest level that its records need.
+  if (auto done = apply_next(engine, group, raise_to(kReshardingLevel)); !done) return done;
   return apply_next(
       engine, group,
       handover_table_command({.kind = HandoverCommand::Kind::kCancel,
@@ -79,6 +84,13 @@ boost::system::result<void> RestoredTxns::finish_in(Engine& engine,
     if (auto done = record_ownership(engine, group, restored); !done) return done;
   }
   return {};
+}
+
+boost::system::result<void> raise_restored_group(Engine& engine, raft::GroupId group,
+                                                 FeatureLevel level) {
+  for (EngineGroup one : engine.groups())
+    if (one.group == group) return apply_next(engine, one, raise_to(level));
+  return EngineError::kNoGroup;
 }
 
 }  // namespace cairn::kv

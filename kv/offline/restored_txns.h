@@ -31,4 +31,8 @@ class RestoredTxns {
   DecidedOutcomes outcomes_;
 };
 
+/// Applies the entry that raises a group's feature level, as every member of the new cluster does.
+[[nodiscard]] boost::system::result<void> raise_restored_group(Engine& engine, raft::GroupId group,
+                                                               FeatureLevel level);
+
 }  // namespace cairn::kv

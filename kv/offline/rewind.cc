@@ -4,6 +4,7 @@
 #include <chrono>
 #include <memory>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include "kv/command/history_command.h"
@@ -16,6 +17,7 @@
 #include "kv/engine/snapshot/snapshot_chunk.h"
 #include "kv/engine/usage/usage_records.h"
 #include "kv/offline/restored_locks.h"
+#include "kv/offline/scratch_map.h"
 #include "kv/offline/state_installer.h"
 #include "kv/replica/revision_clock.h"
 
@@ -23,8 +25,8 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::size_t kRewindChunkBytes = 256u << 10;
-/// How far a backup's revisions may be ahead of its date. A restore puts revisions a minute ahead.
-constexpr Revision kAheadOfBackupMax = Revision{90'000} << kRevisionCounterBits;
+/// Keys get this ttl if their lease had ended before its ttl could be saved.
+constexpr std::chrono::minutes kTtlOfUnknownLease{1};
 
 std::string key_in(Space space, std::string_view key) {
   return std::string(1, static_cast<char>(space)).append(key);
@@ -35,18 +37,19 @@ std::optional<HistoryHead> history_head_in(std::string_view key, std::string_vie
   return decode_history_head(value);
 }
 
-std::string revision_time_text(Revision revision) {
-  const auto since_1970 = time_of(revision).time_since_epoch();
-  std::string text;
-  append_utc_time(text, static_cast<std::uint64_t>(since_1970 / std::chrono::milliseconds{1}));
-  return text;
+/// Returns the prefix of a group's keys among the folded changes.
+std::string changes_prefix(raft::GroupId group) {
+  std::string prefix;
+  append_be(prefix, group);
+  return prefix;
 }
 
-/// Installs the earlier state as a snapshot. Items are streamed, and other records are in memory.
+/// Installs the other state as a snapshot. Items are streamed, and other records wait on disk.
 class GroupRewind {
  public:
-  GroupRewind(Engine& engine, raft::GroupId group, Revision revision, RewindLosses& losses)
-      : engine_(engine), group_(group), revision_(revision), losses_(losses) {}
+  /// `changes` has the last change of each key, or is null on the way back.
+  GroupRewind(const Rewind& job, raft::GroupId group, const ScratchMap* changes)
+      : job_(job), group_(group), changes_(changes) {}
 
   EngineResult<void> run(const HistoryCensus& history, const PartitionMap& map) {
     const std::uint32_t partition = map.partition_of_group(group_);
@@ -56,9 +59,12 @@ class GroupRewind {
     // Count the items' timers in a first pass, because the snapshot's header holds their number.
     if (done) done = for_each_item(&GroupRewind::account_for);
     if (!done) return done;
-    for (const auto& [prefix, quota] : quotas_)
-      append_quota_record(records_[key_in(Space::kQuota, kQuotaKeyLead + prefix)], quota);
-    records_[key_in(Space::kUsage, kUsageProgressKey)] = std::string(1, '\0');  // the least key
+    for (const auto& [prefix, quota] : quotas_) {
+      std::string bytes;
+      append_quota_record(bytes, quota);
+      records_.put(key_in(Space::kQuota, kQuotaKeyLead + prefix), bytes);
+    }
+    records_.put(key_in(Space::kUsage, kUsageProgressKey), std::string(1, '\0'));  // the least key
     record_.counts.set(Space::kSession, 0);
     record_.counts.set(Space::kIdempotency, 0);
     record_.last_change = record_.last_revision;
@@ -94,15 +100,14 @@ class GroupRewind {
     std::string scratch;
     if (const auto old = history_head_in(key, value)) {
       append_history_head(
-          records_[std::string(key)],
-          {.settings = history, .chosen = old->chosen, .floor = record_.last_revision});
+          scratch, {.settings = history, .chosen = old->chosen, .floor = record_.last_revision});
+      records_.put(key, scratch);
     } else if (space == Space::kQuota) {
       keep_quota(std::string(key.substr(2)), decode_quota_record(value).value_or(QuotaRecord()));
     } else if (space == kHoldingsSpace) {
-      if (const auto kept = with_holdings_uncounted(key, value, scratch))
-        records_.emplace(key, *kept);
+      if (const auto kept = with_holdings_uncounted(key, value, scratch)) records_.put(key, *kept);
     } else if (space > Space::kIdempotencyExpiry && space != Space::kUsage) {
-      records_.emplace(key, value);
+      records_.put(key, value);
     }
   }
 
@@ -122,7 +127,7 @@ class GroupRewind {
     state.changes.clear();
     state.known_from = record_.last_revision;
     state.has_leftovers = true;
-    records_[key_in(kHandoverSpace, kOwnershipKey)] = encode_ownership(state);
+    records_.put(key_in(kHandoverSpace, kOwnershipKey), encode_ownership(state));
     for (const auto& [prefix, quota] : all_quotas) {
       if (hashed_part(prefix) == prefix) continue;
       if (state.owned.contains(prefix))
@@ -135,27 +140,75 @@ class GroupRewind {
 
   EngineResult<void> for_each_item(ItemStep step) {
     EngineView::Range range;
-    range.revision = revision_;
-    for (;;) {
+    range.revision = job_.options.at;
+    std::unique_ptr<Cursor> changed;
+    if (changes_ != nullptr) {
+      auto opened = changes_->walk(changes_prefix(group_));
+      if (!opened) return opened.error();
+      changed = std::move(*opened);
+    }
+    for (bool more = true; more;) {
       const auto page = view_->scan(group_, range);
       if (!page) return page.error();
-      for (std::size_t i = 0; i < page->items.size(); ++i)
-        if (auto done = (this->*step)(page->items[i]); !done) return done;
-      if (!page->more) return {};
+      for (std::size_t i = 0; i < page->items.size(); ++i) {
+        const PackedItems::View item = page->items[i];
+        bool is_replaced = false;
+        for (; changed && changed->valid() && changed->key() <= item.key; changed->next()) {
+          is_replaced = changed->key() == item.key;
+          if (auto done = pass_change(changed->value(), step); !done) return done;
+        }
+        note_progress(item.key.size() + item.value.size());
+        if (is_replaced) continue;
+        if (auto done = (this->*step)(item); !done) return done;
+      }
+      more = page->more;
       range.start = page->last_key + '\0';
     }
+    for (; changed && changed->valid(); changed->next())
+      if (auto done = pass_change(changed->value(), step); !done) return done;
+    return changed ? changed->status() : EngineResult<void>();
+  }
+
+  void note_progress(std::size_t bytes) {
+    unreported_ += bytes;
+    if (job_.later != nullptr && unreported_ > kRewindChunkBytes)
+      job_.later->merged(std::exchange(unreported_, 0));
+  }
+
+  /// Passes the item that a change has left. It keeps its lease only if the backup has that lease
+  /// in this partition.
+  EngineResult<void> pass_change(std::string_view bytes, ItemStep step) {
+    note_progress(bytes.size());
+    const std::optional<SavedChange> saved = take_saved_change(bytes);
+    if (!saved) return EngineError::kCorrupt;
+    const ChangeView& put = saved->change;
+    if (put.removed) return {};
+    PackedItems::View item{put.key,      put.value,   put.create_revision,
+                           put.revision, put.version, put.lease};
+    const LeaseId id = lease_in_word(put.lease);
+    LeaseRecord lease;
+    if (id == 0 || (find(numbered_key(id), lease) && lease.state == LeaseState::kHere))
+      return (this->*step)(item);
+    const bool counts = step == &GroupRewind::account_for;
+    if (counts) ++losses_.of_later_leases;
+    if (job_.options.skip_leased) return {};
+    item.lease = ttl_word(job_.options.leased_ttl.value_or(
+        saved->lease_ttl.count() != 0 ? saved->lease_ttl : kTtlOfUnknownLease));
+    const EngineResult<void> done = (this->*step)(item);
+    if (counts && item.lease != 0) restore_ttl(item, 0);  // The lease may just have been renewed.
+    return done;
   }
 
   template <class Record>
-  bool find(std::string_view key, Record& record) const {
-    const auto found = records_.find(key_in(Record::kSpace, key));
-    return found != records_.end() && decode_record(found->second, record);
+  bool find(std::string_view key, Record& record) {
+    const std::optional<std::string> found = records_.find(key_in(Record::kSpace, key));
+    return found && decode_record(*found, record);
   }
 
   /// Says whether the item's lease is gone. Leases are not rewound, so the key would never expire.
-  bool has_lost_its_lease(const PackedItems::View& item, LeaseRecord& lease) const {
+  bool has_lost_its_lease(const PackedItems::View& item, LeaseRecord& lease) {
     const LeaseId id = lease_in_word(item.lease);
-    return id != 0 && (!find(numbered_key(id), lease) || lease.ended());
+    return id != 0 && (!find(numbered_key(id), lease) || (lease.ended() && changes_ == nullptr));
   }
 
   EngineResult<void> account_for(const PackedItems::View& item) {
@@ -170,13 +223,14 @@ class GroupRewind {
       quota.used.bytes += item.key.size() + item.value.size();
     }
     if (const LeaseId id = lease_in_word(item.lease); id != 0) {
-      std::string& attached = records_[key_in(Space::kLeaseKey, numbered_key(id, item.key))];
-      if (attached.empty()) ++lease.keys;
-      attached = encode_revision(item.mod_revision);
-      records_[key_in(Space::kLease, numbered_key(id))] = encode_record(lease);
+      const std::string attached = key_in(Space::kLeaseKey, numbered_key(id, item.key));
+      if (!records_.find(attached)) ++lease.keys;
+      records_.put(attached, encode_revision(item.mod_revision));
+      records_.put(key_in(Space::kLease, numbered_key(id)), encode_record(lease));
     } else if (item.lease != 0) {
-      restore_ttl(item);
-    } else if (record_.level < kItemTtlLevel || item.mod_revision <= record_.ttls_unknown_until) {
+      restore_ttl(item, lived_ms_of(item));
+    } else if (changes_ == nullptr &&
+               (record_.level < kItemTtlLevel || item.mod_revision <= record_.ttls_unknown_until)) {
       const auto present = view_->get(group_, item.key);
       if (!present && present.error() != EngineError::kMoved) return present.error();
       if (!present || present->value_or(Item()).mod_revision != item.mod_revision)
@@ -185,8 +239,17 @@ class GroupRewind {
     return {};
   }
 
+  /// Returns how much of the ttl that the item shows had passed at the target revision. On the way
+  /// forward, an item of the backup shows what it had left then.
+  std::uint64_t lived_ms_of(const PackedItems::View& item) const {
+    if (job_.later == nullptr)
+      return record_.log_time_of(job_.options.at) - record_.log_time_of(item.mod_revision);
+    const Revision since = std::clamp(item.mod_revision, job_.later->after, job_.later->upto);
+    return (job_.later->upto - since) >> kRevisionCounterBits;
+  }
+
   /// Restores a key's ttl with the time that the key had left.
-  void restore_ttl(const PackedItems::View& item) {
+  void restore_ttl(const PackedItems::View& item, std::uint64_t lived_ms) {
     KeyLifeRecord life;
     const auto timer = [&] {
       return key_in(Space::kTimer, timer_key(life.timer_ms, Space::kKeyLife, item.key));
@@ -196,13 +259,11 @@ class GroupRewind {
     else
       record_.counts.set(Space::kTimer, record_.counts.of(Space::kTimer) + 1);
     const auto ttl_ms = static_cast<std::uint64_t>(ttl_in_word(item.lease).count());
-    const std::uint64_t lived_ms =
-        record_.log_time_of(revision_) - record_.log_time_of(item.mod_revision);
     life.deadline_ms = life.timer_ms =
         record_.lease_elapsed + ttl_ms - std::min(ttl_ms, lived_ms) + kLifeGraceMs;
     life.mod_revision = item.mod_revision;
-    records_[timer()] = "";
-    records_[key_in(Space::kKeyLife, item.key)] = encode_record(life);
+    records_.put(timer(), "");
+    records_.put(key_in(Space::kKeyLife, item.key), encode_record(life));
   }
 
   EngineResult<void> write_item(const PackedItems::View& item) {
@@ -217,22 +278,58 @@ class GroupRewind {
   EngineResult<void> install() {
     EngineResult<void> done = state_.begin(engine_, head_.cluster, group_, record_);
     if (done) done = for_each_item(&GroupRewind::write_item);
-    for (const auto& [key, value] : records_)
-      if (done) done = state_.add(key, value);
+    const auto rest = records_.walk("");
+    if (!rest) return rest.error();
+    for (Cursor& record = **rest; done && record.valid(); record.next())
+      done = state_.add(record.key(), record.value());
+    if (done) done = (*rest)->status();
     return done ? state_.finish() : done;
   }
 
-  Engine& engine_;
+  const Rewind& job_;
   const raft::GroupId group_;
-  const Revision revision_;
-  RewindLosses& losses_;
+  const ScratchMap* const changes_;
+  Engine& engine_ = job_.engine;
+  RewindLosses& losses_ = job_.losses;
+  std::uint64_t unreported_ = 0;
   const std::unique_ptr<EngineView> view_ = engine_.view();
   StreamHead head_;
   GroupRecord record_;
-  std::map<std::string, std::string> records_;  // by key, whose first byte is the Space
-  std::map<std::string, QuotaRecord> quotas_;   // by prefix
+  /// The first byte of each key is its Space.
+  ScratchMap records_{job_.files, job_.options.data_dir + "/scratch-records"};
+  std::map<std::string, QuotaRecord> quotas_;  // by prefix
   StateInstaller state_;
 };
+
+/// Keeps the last change of each key that belongs here. The backup's map assigns the keys, so later
+/// splits do not matter.
+Result<void> fold_changes(const Rewind& job, ScratchMap& changes) {
+  std::set<raft::GroupId> here;
+  for (const EngineGroup& group : job.engine.groups()) here.insert(group.group);
+  std::string bytes;
+  return job.later->read([&](const SavedChange& saved) {
+    const raft::GroupId group = job.map.group_of(saved.change.key);
+    if (!here.contains(group)) return;
+    bytes.clear();
+    append_saved_change(bytes, saved);
+    changes.put(changes_prefix(group).append(saved.change.key), bytes);
+  });
+}
+
+EngineResult<void> rewind_group(const Rewind& job, raft::GroupId group, const ScratchMap* changes) {
+  // A backup has the lowest level that its own records need, but a change may bring a ttl.
+  if (changes != nullptr)
+    if (auto raised = raise_restored_group(job.engine, group, kItemTtlLevel); !raised)
+      return raised;
+  // A group below this level has no history, so covers() has ensured that it is unchanged.
+  if (job.engine.level(group) < kCoordinationLevel) return {};
+  if (auto done = GroupRewind(job, group, changes).run(job.history, job.map); !done) return done;
+  for (;;) {  // Remove the state that was replaced.
+    const auto more = job.engine.maintain();
+    if (!more) return more.error();
+    if (!*more) return {};
+  }
+}
 
 }  // namespace
 
@@ -310,18 +407,24 @@ std::string_view with_endless_history(std::string_view key, std::string_view val
   return scratch;
 }
 
-EngineResult<void> rewind_group(Engine& engine, const PartitionMap& map, raft::GroupId group,
-                                Revision revision, const HistoryCensus& history,
-                                RewindLosses& losses) {
-  // A group below this level has no history, so covers() has ensured that it is unchanged.
-  if (engine.level(group) < kCoordinationLevel) return {};
-  if (auto done = GroupRewind(engine, group, revision, losses).run(history, map); !done)
-    return done;
-  for (;;) {  // Remove the state that was replaced.
-    const auto more = engine.maintain();
-    if (!more) return more.error();
-    if (!*more) return {};
+std::string revision_time_text(Revision revision) {
+  const auto since_1970 = time_of(revision).time_since_epoch();
+  std::string text;
+  append_utc_time(text, static_cast<std::uint64_t>(since_1970 / std::chrono::milliseconds{1}));
+  return text;
+}
+
+Result<void> rewind_groups(const Rewind& job) {
+  std::optional<ScratchMap> changes;
+  if (job.later != nullptr) {
+    changes.emplace(job.files, job.options.data_dir + "/scratch-changes");
+    if (auto folded = fold_changes(job, *changes); !folded) return folded;
   }
+  for (const EngineGroup& group : job.engine.groups())
+    if (const auto done = rewind_group(job, group.group, changes ? &*changes : nullptr); !done)
+      return Error(Errc::kIo,
+                   "the backup could not be taken to that time: " + done.error().message());
+  return {};
 }
 
 }  // namespace cairn::kv

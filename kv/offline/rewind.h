@@ -1,9 +1,10 @@
-// Rewinds a restored store to a revision within its history. Items get their values and revisions
-// of that time, and the counters and timers that depend on items are rebuilt to match. The result
-// depends only on the backup and the revision, so it is the same on all members.
+// Moves a restored store to another revision: back within its history, or forward by the changes of
+// a continuous backup. Items get their values and revisions of that time, and the counters and
+// timers that depend on items are rebuilt to match. The result is the same on all members.
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <string>
 #include <string_view>
@@ -13,13 +14,20 @@
 #include "cairn/kv/restore.h"
 #include "kv/backup/backup_format.h"
 #include "kv/cluster/placement/partition_map.h"
+#include "kv/command/limits.h"
 #include "kv/command/quota_command.h"
 #include "kv/engine/core/timeline.h"
 #include "kv/engine/engine.h"
 #include "kv/engine/history/history_records.h"
+#include "kv/offline/change_file.h"
 #include "kv/storage/database.h"
 
 namespace cairn::kv {
+
+/// How far a backup's revisions may be ahead of its date. A restore puts revisions a minute ahead.
+inline constexpr Revision kAheadOfBackupMax = Revision{90'000} << kRevisionCounterBits;
+
+[[nodiscard]] std::string revision_time_text(Revision revision);
 
 /// Collects the extent and settings of the history during a scan of a backup.
 class HistoryCensus : public BackupVisitor {
@@ -53,10 +61,27 @@ class HistoryCensus : public BackupVisitor {
 [[nodiscard]] std::string_view with_endless_history(std::string_view key, std::string_view value,
                                                     std::string& scratch);
 
-/// Rewinds one group, which must have no prepared transactions. Its history begins anew with the
-/// same settings, and it owns what `map` gives it.
-[[nodiscard]] EngineResult<void> rewind_group(Engine& engine, const PartitionMap& map,
-                                              raft::GroupId group, Revision revision,
-                                              const HistoryCensus& history, RewindLosses& losses);
+/// The changes that follow a backup.
+struct LaterChanges {
+  Revision after = 0, upto = 0;
+  bool has_access_control = false;
+  /// Passes all of them to the function, in order.
+  std::function<Result<void>(const std::function<void(const SavedChange&)>&)> read{};
+  std::function<void(std::uint64_t bytes)> merged{};  // for reports of progress
+};
+
+struct Rewind {
+  wal::FileSystem& files;
+  Engine& engine;
+  const PartitionMap& map;
+  const HistoryCensus& history;
+  const RestoreOptions& options;
+  const LaterChanges* later;  // If it is null, the groups go back to RestoreOptions::at.
+  RewindLosses& losses;
+};
+
+/// Rewinds all groups, which must have no prepared transactions. Their history begins anew with the
+/// same settings, and each owns what the map gives it.
+[[nodiscard]] Result<void> rewind_groups(const Rewind& job);
 
 }  // namespace cairn::kv

@@ -41,6 +41,22 @@ struct FieldList<EffectiveSetting> : FieldListOf<EffectiveSetting> {
 };
 
 template <>
+struct FieldList<ChangeBackupStatus> : FieldListOf<ChangeBackupStatus> {
+  static constexpr std::string_view kName = "ChangeBackupStatus";
+  static void list(auto& f, auto& x) {
+    f(1, x.version);
+    f(2, x.cluster);
+    f(3, x.writer);
+    f(4, x.destination);
+    f(5, x.shipped_upto);
+    f(6, x.quiet_upto);
+    f(7, x.complete_ms);
+    f(8, x.needs_full_backup);
+    f(9, x.has_access_control);
+  }
+};
+
+template <>
 struct FieldList<ConfigState> : FieldListOf<ConfigState> {
   static constexpr std::string_view kName = "Config";
   static void list(auto& f, auto& x) {
@@ -51,6 +67,7 @@ struct FieldList<ConfigState> : FieldListOf<ConfigState> {
     f(5, x.revision);
     f(6, x.timing);
     f(7, x.history);
+    f(8, x.changes);
   }
 };
 

@@ -102,6 +102,7 @@ class Assessment {
     note_healing();
     judge_warnings();
     note_last_backup();
+    note_backup_lag();
     compare_versions();
     compare_feature_levels();
     if (std::ranges::any_of(statuses_, &NodeStatus::serves_etcd))
@@ -414,6 +415,14 @@ class Assessment {
     const BackupStatus& backup = newest->backup;
     note("last good backup: " + age_text(newest->backup_age.count()) + " ago, " +
          size_text(backup.bytes) + ", on " + node_name(backup.node) + " in " + backup.file);
+  }
+
+  void note_backup_lag() {
+    std::int64_t ms = -1;
+    for (const NodeStatus& status : statuses_)
+      if (status.saves_changes) ms = std::max<std::int64_t>(ms, status.backup_lag.count());
+    if (ms == 0) note("continuous backup: all writes are shipped");
+    if (ms > 0) note("continuous backup: the oldest unshipped write is " + age_text(ms) + " old");
   }
 
   void compare_versions() {

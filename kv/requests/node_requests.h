@@ -121,6 +121,9 @@ struct FieldList<NodeStatus> : FieldListOf<NodeStatus> {
     f.json("backup_age_ms", x.backup_age.count(), style::only_if(x.backup.taken_ms != 0));
     f(20, "serves_etcd", x.serves_etcd, style::kIfSet);
     f(21, "healing", x.healing, style::kIfSet);
+    f(22, "saves_changes", x.saves_changes, style::kIfSet);
+    f(23, x.backup_lag);
+    f.json("backup_lag_ms", x.backup_lag.count(), style::only_if(x.saves_changes));
   }
 };
 

@@ -81,7 +81,7 @@ struct Services : NodeParts {
   QuotaService quotas{quota_partitions, quota_manager};
   ConfigService config{
       {runtime, routes, storage, replicas, levels, reads, all_partition_reads, writes}};
-  BackupLedger backup_ledger{life, runtime, stalls, config};
+  BackupLedger backup_ledger{life, runtime, stalls, membership, access.copy, config};
 
   // Leases, locks and fencing tokens.
   LeaseCalls lease_calls{life, runtime, membership, storage, reads, writes};

@@ -7,7 +7,9 @@
 #include <utility>
 
 #include "kv/offline/backup_file.h"
+#include "kv/offline/backup_folder.h"
 #include "kv/offline/restore.h"
+#include "kv/offline/roll_forward.h"
 #include "kv/offline/salvage.h"
 #include "kv/offline/verify.h"
 #include "wal/port/system.h"
@@ -24,6 +26,9 @@ Error naming_restore_options(Error error) {
                                                                  {"--data-dir", "data_dir"},
                                                                  {"--end-locks", "end_locks"},
                                                                  {"--id", "node_id"},
+                                                                 {"--allow-open", "allow_open"},
+                                                                 {"--leased", "leased_ttl"},
+                                                                 {"--up-to-hole", "up_to_hole"},
                                                                  {"--partitions", "partitions"}};
   for (const auto& [flag, field] : kNames)
     if (const std::size_t at = error.detail.find(flag);
@@ -47,7 +52,9 @@ Result<Restored> restore(const RestoreOptions& options, const Progress& progress
   if (options.revisions_past >= Revision{1} << 53 || options.at >= Revision{1} << 53)
     return Error(Errc::kConfiguration, "revisions_past and at: must be revisions, below 2^53");
   wal::PosixFileSystem files;
-  Result<Restored> restored = restore_backup(files, options, port::system_random, progress);
+  Result<Restored> restored = files.list(options.backup)
+                                  ? restore_folder(files, options, port::system_random, progress)
+                                  : restore_backup(files, options, port::system_random, progress);
   if (restored) return restored;
   return naming_restore_options(restored.error());
 }
@@ -64,6 +71,11 @@ Result<BackupReport> verify_backup(const StringArg& file, const Progress& progre
                       .bytes = whole->bytes,
                       .revision = whole->header.moment,
                       .has_copies = whole->has_copies};
+}
+
+Result<BackupFolderReport> verify_backup_folder(const StringArg& folder, const Progress& progress) {
+  wal::PosixFileSystem files;
+  return verify_backup_folder(files, folder, progress);
 }
 
 Result<DirectoryReport> verify_directory(const StringArg& directory) {

@@ -7,6 +7,7 @@
 
 #include "cairn/kv/store.h"
 #include "kv/backup/backup_compression.h"
+#include "wal/file_appender.h"
 #include "wal/posix_file_system.h"
 
 namespace cairn::kv {
@@ -38,16 +39,16 @@ Result<void> outcome_at(const std::string& path, const wal::Result<void>& done) 
 
 Result<void> write_synced_backup(Store& store, wal::FileSystem& files, const std::string& path,
                                  const BackupOptions& options) {
-  const auto file = files.open(path, wal::OpenMode::kCreateTruncate);
+  auto file = files.open(path, wal::OpenMode::kCreateTruncate);
   if (!file) return outcome_at(path, file.error());
-  std::uint64_t size = 0;
+  wal::FileAppender out(std::move(*file));
   wal::Result<void> written;
   const auto append = [&](std::string_view piece) {
-    written = (*file)->write_at(std::exchange(size, size + piece.size()), piece);
+    written = out.append(piece);
     return written.has_value();
   };
   if (auto taken = store.backup(append, options); !taken && written) return taken;
-  return outcome_at(path, written ? (*file)->sync() : written);
+  return outcome_at(path, written ? out.file().sync() : written);
 }
 
 }  // namespace

@@ -37,7 +37,7 @@ KV_FLOORS = (
     ("door", "offline"),
     ("host",),
     ("client", "saga", "sim"),
-    ("store",),
+    ("store", "schedule"),
 )
 _KV_FLOOR = {folder: floor for floor, folders in enumerate(KV_FLOORS) for folder in folders}
 

@@ -181,7 +181,8 @@ run_linters() {
 # An optimised build of everything with the sanitizers takes as long as all other checks together.
 # These tests read bytes from outside or end calls midway, and are quick without optimisation.
 quickly_sanitized=(http_test kv_door_test kv_store_stop_test kv_txn_story_test
-  net_asio_test fuzz_{backup,command,door,frame,request,snapshot_stream,table_record,wal}_replay)
+  net_asio_test fuzz_{backup,command,door,frame,request,snapshot_stream,table_record,wal}_replay
+  fuzz_change_file_replay)
 configure_asan_quick() {
   lacks_etcd_libraries || quickly_sanitized+=(fuzz_etcd_{connection,wire}_replay)
   cmake --preset asan-quick -DCAIRN_TESTS=ON

@@ -4,8 +4,10 @@
 #include <cinttypes>
 #include <cstdio>
 
+#include "kv/offline/backup_folder.h"
 #include "kv/offline/verify.h"
 #include "kv/offline/wal_dump.h"
+#include "tools/kvctl/backup_folder.h"
 #include "tools/kvctl/kvctl.h"
 #include "tools/lib/output/progress_line.h"
 #include "tools/lib/text/text_table.h"
@@ -97,7 +99,9 @@ int verify_directory(const Context& context, const std::string& dir) {
 
 int verify(const Context& context) {
   const std::string& path = context.arguments[0];
-  if (path != "-" && wal::PosixFileSystem().list(path)) return verify_directory(context, path);
+  wal::PosixFileSystem files;
+  if (path != "-" && kv::is_backup_folder(files, path)) return verify_backup_folder(context, path);
+  if (path != "-" && files.list(path)) return verify_directory(context, path);
   return verify_backup(context);
 }
 
@@ -148,7 +152,7 @@ int wal(const Context& context) {
 Verb verify_verb() {
   return {"verify",
           "DIR|FILE|-",
-          "check a stopped node's directory, or a backup",
+          "check a stopped node's directory, a backup, or a folder of backups",
           "kvctl verify cairn-data\n  zcat monday.cairn.gz | kvctl verify -",
           1,
           1,

@@ -15,6 +15,7 @@
 #include "tools/kvctl/etcd_source.h"
 #include "tools/kvctl/flags.h"
 #include "tools/kvctl/kvctl.h"
+#include "tools/lib/output/piecewise_sync.h"
 #include "tools/lib/output/progress_line.h"
 #include "tools/lib/status/cluster_page.h"
 #include "tools/lib/text/text_table.h"
@@ -57,7 +58,8 @@ int status_of_transfer(Work work, const char* advice = nullptr) {
 }
 
 void print_or_throw(std::string_view text) {
-  if (!print(text)) throw transfer::Failure("the output could not be written");
+  if (!print(text) || !sync_full_piece(STDOUT_FILENO, text.size()))
+    throw transfer::Failure("the output could not be written");
 }
 
 void print_lines(const transfer::Export& result) {

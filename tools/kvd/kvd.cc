@@ -17,7 +17,6 @@
 #include "kv/command/open_ports.h"
 #include "kv/host/store_loop.h"
 #include "tools/kvd/admin_token.h"
-#include "tools/kvd/backup_schedule.h"
 #include "tools/kvd/data_directory.h"
 #include "tools/kvd/etcd.h"
 #include "tools/kvd/etcd_hints.h"
@@ -214,13 +213,14 @@ std::string whole_path(const std::string& path) {
 }
 
 void follow_settings(LiveSettings& live, kv::Store& store, http::Server& server,
-                     http::etcd::Server* etcd, BackupSchedule& backups, const Log& log) {
+                     http::etcd::Server* etcd, kv::BackupSchedule& backups, const Log& log) {
   const auto enforce = [&, etcd](const KvdOptions& before, const KvdOptions& now) {
     if (const auto taken = store.reconfigure(now.store); !taken)
       log.write({kv::LogLine::Level::kError, taken.error().message(), "setting_refused"});
     server.raise_body_limits(now.http);
     if (etcd != nullptr) etcd->raise_body_limits(now.http);
-    backups.set_plan(now.backups);
+    // The settings have the plan's ranges, so it is valid.
+    if (now.backups != before.backups) (void)backups.set_plan(backup_plan(now.backups, store));
     // Otherwise a level from kvctl log-level stays.
     if (now.log_level != before.log_level) store.set_log_level(now.log_level);
   };
@@ -252,7 +252,7 @@ int run(KvdOptions options, const OpenStore& open, Log& log, LiveSettings& live)
   if (server.has_error()) return fail_to_start(server.error(), store->options());
   warn_of_open_ports(*store, log);
 
-  BackupSchedule backups(*store, options.backups);
+  kv::BackupSchedule backups(*store, backup_plan(options.backups, *store));
   follow_settings(live, *store, *server, etcd->get(), backups, log);
   if (reload) live.reload();
   const auto event = serve(events, *store, *server, member, options, log, live);

@@ -11,9 +11,9 @@
 #include "cairn/http/server.h"
 #include "cairn/kv/store.h"
 #include "kv/types/option_table.h"
-#include "tools/kvd/backup_files.h"
 #include "tools/kvd/log.h"
 #include "tools/kvd/otlp_options.h"
+#include "tools/kvd/ship_command.h"
 #include "tools/lib/settings/settings.h"
 
 namespace cairn::tools {
@@ -25,7 +25,7 @@ struct KvdOptions {
   kv::Options store;
   http::ServerOptions http;
   OtlpOptions otlp;
-  BackupPlan backups;
+  BackupSettings backups;
   LogFormat log_format = LogFormat::kText;
   kv::LogLine::Level log_level = kv::LogLine::Level::kInfo;
   /// After SIGTERM: for a load balancer to see that /readyz says so.

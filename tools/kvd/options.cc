@@ -66,7 +66,7 @@ kv::OptionRow io_threads_row(http::ServerOptions& http) {
           {.argument = "N|auto"}};
 }
 
-std::vector<kv::OptionRow> backup_rows(BackupPlan& b) {
+std::vector<kv::OptionRow> backup_rows(BackupSettings& b) {
   using namespace kv::option_ranges;
   // clang-format off
   return {
@@ -77,8 +77,11 @@ std::vector<kv::OptionRow> backup_rows(BackupPlan& b) {
      "time from one such backup to the next", {.live = true}},
     {"backups.keep", &b.keep, {kCount, 1, 100'000}, "backup-keep",
      "backups that are kept in that directory", {.live = true}},
+    {"backups.changes_every", &b.changes_every, {kMilliseconds, 0, kHour * 24},
+     "backup-changes-every", "also save the changes between full backups, in a file this often",
+     {.argument = "TIME|off", .zero_means = "off", .live = true}},
     {"backups.ship", &b.ship, {}, "backup-ship",
-     "a shell command that copies each verified backup elsewhere; the file is \"$1\"",
+     "a shell command that copies each verified file elsewhere; the file is \"$1\"",
      {.argument = "COMMAND", .live = true, .local = true, .verbatim = true}},
     {"backups.ship_timeout", &b.ship_timeout, {kMilliseconds, kSecond, kHour * 24 * 7},
      "backup-ship-timeout", "how long that command may take", {.live = true}},
@@ -102,7 +105,8 @@ namespace {
 
 std::optional<std::string> wrong_backup_flags(const Settings& settings) {
   const Settings defaults(settings.table());  // The output of --print-config gives them all.
-  for (const char* flag : {"backup-every", "backup-keep", "backup-ship", "backup-ship-timeout"})
+  for (const char* flag : {"backup-every", "backup-changes-every", "backup-keep", "backup-ship",
+                           "backup-ship-timeout"})
     if (settings.text(flag) != defaults.text(flag) && settings.text("backup-dir").empty() &&
         settings.where(flag) != kClusterSource)
       return settings.where(flag) + ": makes no backups: give --backup-dir as well";

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <utility>
 
+#include "tools/lib/output/piecewise_sync.h"
 #include "tools/transfer/failure.h"
 
 namespace cairn::tools::transfer {
@@ -55,7 +56,10 @@ class Descriptor {
     while (!bytes.empty()) {
       const ssize_t written = ::write(number_, bytes.data(), bytes.size());
       if (written < 0 && errno != EINTR) throw_system_failure("cannot write " + name);
-      if (written > 0) bytes.remove_prefix(static_cast<std::size_t>(written));
+      if (written <= 0) continue;
+      bytes.remove_prefix(static_cast<std::size_t>(written));
+      if (!sync_full_piece(number_, static_cast<std::size_t>(written)))
+        throw_system_failure("cannot sync " + name);
     }
   }
 

@@ -34,7 +34,8 @@ class ConfigTable final : public Table {
     ByteReader in(entry.command.record);
     const std::string key(in.sized<std::uint8_t>());
     const std::uint64_t version = config_version_of(key, in.rest());
-    if (version == 0 || !key.starts_with(kPresentConfigPrefix))
+    if (version == 0 || !key.starts_with(kPresentConfigPrefix) ||
+        (key == kChangeBackupKey && entry.command.level < kChangeBackupLevel))
       return refused_with(Errc::kBadRequest);
     const auto stored = entry.read_record(prefix_ + key);
     if (!stored) return stored.error();
@@ -82,7 +83,9 @@ TableType config_table() {
           .accepts = accepts_config,
           .hash = hash_whole_record,
           // The backup status can be left out: a restored cluster has no backup yet.
-          .dispensable = [](const TableRecord& record) { return record.key == kBackupStatusKey; }};
+          .dispensable = [](const TableRecord& record) {
+            return record.key == kBackupStatusKey || record.key == kChangeBackupKey;
+          }};
 }
 
 }  // namespace cairn::kv

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <utility>
 
+#include "kv/command/config_records.h"
 #include "kv/command/limits.h"
 #include "kv/command/policy.h"
 #include "kv/command/txn_codec.h"
@@ -46,6 +47,10 @@ class LoweredSnapshot final : public SnapshotSource {
       if (!more) return more.error();
       if (!*more) break;
       if (!schema_.has_table_for(level_, reader_.key())) continue;
+      // An older version knows the table of settings, but not this record in it.
+      if (reader_.key().starts_with(char{kConfigTable}) &&
+          reader_.key().substr(1) == kChangeBackupKey)
+        continue;
       add_retimed(reader_.key(), reader_.value());
     }
     std::optional<StreamTail> tail = reader_.tail();

@@ -11,12 +11,14 @@ constexpr std::chrono::minutes kBackupOverdueGrace{1};
 /// A backup that is dated more than this far in the future was dated by a wrong clock, and must not
 /// delay the next backup.
 constexpr std::chrono::minutes kBackupDateSlack{1};
+constexpr std::chrono::hours kHoleShownFor{1};
 
 }  // namespace
 
 void BackupLedger::set_schedule(std::chrono::milliseconds every, std::uint64_t failures,
                                 std::string failure) {
   if (std::exchange(every_, every).count() == 0) scheduled_at_ = runtime_.now();
+  config_.follow_backups(every.count() != 0);
   failures_ = failures;
   failure_ = std::move(failure);
 }
@@ -41,6 +43,57 @@ void BackupLedger::replace(const BackupStatus& next, Callback<void> done) {
         unshared_ = next;
         done({});
       });
+}
+
+ChangeBackupView BackupLedger::change_view() {
+  if (!life_.running()) return {};
+  return {config_.change_status(), membership_.record().cluster_id, runtime_.date_ms(),
+          policy_.policy().enabled};
+}
+
+void BackupLedger::replace_changes(ChangeBackupStatus next, Callback<void> done) {
+  if (!life_.works() || stalls_.stalled())
+    return done(Error(Errc::kNoLeader, "this node does not serve"));
+  ++next.version;
+  config_.replace_change_status(next, std::move(done));
+}
+
+void BackupLedger::report_changes(ChangeBackupReport report) {
+  if (changes_.every.count() == 0) changes_since_ = runtime_.now();
+  changes_ = std::move(report);
+}
+
+void BackupLedger::report_hole(std::string text) {
+  ++holes_;
+  hole_at_ = runtime_.now();
+  hole_ = text;
+  log({LogLine::Level::kError, std::move(text), "backup_hole"});
+}
+
+/// Only the writer knows of the latest writes. Others, and a node whose writer hangs, go by the
+/// replicated status once that is older than a working writer would let it become.
+std::chrono::milliseconds BackupLedger::change_lag() const {
+  using std::chrono::milliseconds;
+  const ChangeBackupStatus& status = config_.change_status();
+  if (status.version == 0)
+    return std::chrono::floor<milliseconds>(runtime_.now() - changes_since_) + milliseconds{1};
+  const auto age_of = [now_ms = runtime_.date_ms()](std::uint64_t date_ms) {
+    return milliseconds(now_ms > date_ms ? now_ms - date_ms : 1);
+  };
+  const milliseconds own = changes_.oldest_ms != 0 ? age_of(changes_.oldest_ms) : milliseconds{0};
+  const milliseconds shared = age_of(status.complete_ms);
+  const bool is_late = shared > 3 * changes_.every + std::chrono::seconds{3};
+  return is_late || status.needs_full_backup ? std::max(own, shared) : own;
+}
+
+void BackupLedger::add_change_status(NodeStatus& out) const {
+  if (changes_.every.count() == 0) return;
+  out.saves_changes = true;
+  out.backup_lag = change_lag();
+  if (!changes_.problem.empty()) out.warnings.push_back({changes_.problem});
+  if (holes_ != 0 && runtime_.now() - hole_at_ < kHoleShownFor) out.warnings.push_back({hole_});
+  if (out.backup_lag > 3 * changes_.every + kBackupOverdueGrace)
+    out.warnings.push_back({"the continuous backup lags: the nodes' logs say why", true});
 }
 
 bool BackupLedger::is_informed() const {
@@ -82,6 +135,7 @@ bool BackupLedger::is_older_than(std::chrono::milliseconds time) const {
 }
 
 void BackupLedger::add_status(NodeStatus& out) const {
+  add_change_status(out);
   out.backup = status();
   if (out.backup.taken_ms != 0) out.backup_age = age();
   if (every_.count() == 0) {
@@ -104,6 +158,13 @@ void BackupLedger::add_metrics(Samples& out) const {
   out.gauge("cairn_backup_interval_seconds", "--backup-every", Seconds(every_).count());
   out.counter("cairn_backup_failures_total", "attempts at a scheduled backup that failed here",
               failures_);
+  if (changes_.every.count() == 0) return;
+  out.gauge("cairn_backup_lag_seconds", "age of the oldest write that is not shipped yet",
+            Seconds(change_lag()).count());
+  out.gauge("cairn_backup_changes_interval_seconds", "--backup-changes-every",
+            Seconds(changes_.every).count());
+  out.counter("cairn_backup_holes_total", "times that events were gone before they were saved",
+              holes_);
 }
 
 }  // namespace cairn::kv

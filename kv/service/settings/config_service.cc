@@ -36,6 +36,8 @@ std::optional<Error> check_config_request(const ConfigRequest& asked) {
 /// Returns the feature level that the request needs. Newer settings need a higher level, because an
 /// older node refuses every change while the settings hold a name that it does not know.
 FeatureLevel level_needed_by(const ConfigRequest& asked) {
+  if (std::ranges::count(asked.set, "backup_changes_every", &ConfigValue::name) != 0)
+    return kChangeBackupLevel;
   const auto is_new = [](const ConfigValue& one) {
     return one.name == "leader_node" || one.name == "leader_zone" || one.name == "replace_after";
   };
@@ -132,6 +134,7 @@ void ConfigService::read(const ConfigRequest& asked, Micros deadline, Callback<C
     if (!state) return done(std::move(state));
     if (state->versions.empty()) return done(Error(Errc::kInternal, "a peer sent no version"));
     if (state->backup.version > backup_.version) backup_ = state->backup;
+    if (state->changes.version > changes_.version) changes_ = state->changes;
     adopt(state->versions.front());
     done(std::move(state));
   };
@@ -150,7 +153,7 @@ void ConfigService::adopt(const ConfigVersion& version) {
 }
 
 void ConfigService::tick() {
-  if (handler() == nullptr || polling_) return;
+  if ((handler() == nullptr && !follows_backups_) || polling_) return;
   // Ask a peer if the local replica is unreadable: a leaving or diverged replica may never recover.
   const Micros now = needs_.runtime.now();
   if (has_caught_up()) {
@@ -184,6 +187,14 @@ void ConfigService::replace_backup_status(const BackupStatus& next, Callback<voi
   submit(config_command(next), needs_.runtime.now() + kConfigTimeout,
          [this, next, done = std::move(done)](const Result<void>& stored) {
            if (stored && next.version > backup_.version) backup_ = next;
+           done(stored);
+         });
+}
+
+void ConfigService::replace_change_status(const ChangeBackupStatus& next, Callback<void> done) {
+  submit(config_command(next), needs_.runtime.now() + kConfigTimeout,
+         [this, next, done = std::move(done)](const Result<void>& stored) {
+           if (stored && next.version > changes_.version) changes_ = next;
            done(stored);
          });
 }

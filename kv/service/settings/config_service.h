@@ -40,6 +40,10 @@ class ConfigService {
   [[nodiscard]] bool sets_backups() const { return sets_backups_; }
   /// Stores `next`. Fails with kRevisionMismatch unless its version follows the stored version.
   void replace_backup_status(const BackupStatus& next, Callback<void> done);
+  [[nodiscard]] const ChangeBackupStatus& change_status() const { return changes_; }
+  void replace_change_status(const ChangeBackupStatus& next, Callback<void> done);
+  /// Makes tick() keep both up to date, even without a handler.
+  void follow_backups(bool on) { follows_backups_ = on; }
   [[nodiscard]] bool leads() const;
 
   /// Polls for new settings and passes them to Options::config_handler, if there is a handler.
@@ -72,9 +76,10 @@ class ConfigService {
   const Needs needs_;
   std::optional<std::uint64_t> adopted_;
   BackupStatus backup_;
+  ChangeBackupStatus changes_;
   std::optional<Revision> read_at_;  // the replica's revision when tick() last read it
   Micros next_poll_{0};
-  bool sets_backups_ = false;
+  bool sets_backups_ = false, follows_backups_ = false;
   bool polling_ = false;
 };
 

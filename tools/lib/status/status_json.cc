@@ -116,7 +116,9 @@ kv::NodeStatus status_in(const JsonObject& answer) {
                  .file = json_bytes(backup, "file").value_or(""),
                  .bytes = json_number(backup, "bytes")},
       .backup_age = time_member(answer, "backup_age_ms"),
-      .serves_etcd = flag_member(answer, "serves_etcd")};
+      .serves_etcd = flag_member(answer, "serves_etcd"),
+      .saves_changes = flag_member(answer, "saves_changes"),
+      .backup_lag = time_member(answer, "backup_lag_ms")};
   for (const JsonObject& peer : json_objects(answer, "peers"))
     status.peers.push_back({.node = json_number(peer, "node"),
                             .up = flag_member(peer, "up"),

@@ -33,6 +33,20 @@ struct EffectiveSetting {
   std::string source{};  // "cluster", "stored", "default", a flag, a variable, or a file's line
 };
 
+/// How far the cluster's continuous backup has come (docs/backups.md).
+struct ChangeBackupStatus {
+  std::uint64_t version = 0;  // rises every few seconds while the writer works; 0: never used
+  std::uint64_t cluster = 0;
+  std::uint64_t writer = 0;       // the node that has the turn
+  std::uint64_t destination = 0;  // tells the places apart where files end up
+  Revision shipped_upto = 0;      // the end of the last shipped change file
+  Revision quiet_upto = 0;        // No key has changed above `shipped_upto` and up to here.
+  std::uint64_t complete_ms = 0;  // All writes before this date can be restored.
+  bool needs_full_backup = false;
+  bool has_access_control = false;
+  friend bool operator==(const ChangeBackupStatus&, const ChangeBackupStatus&) = default;
+};
+
 struct ConfigState {
   std::vector<ConfigVersion> versions{};     // newest first; only kHistory gives more than one
   std::vector<EffectiveSetting> settings{};  // all that can be set, on the node that answers
@@ -41,6 +55,7 @@ struct ConfigState {
   Revision revision = 0;                     // always 0; every reply has this member
   TimingPtr timing{};
   HistorySettings history{};  // partition 0's history settings, however they were set
+  ChangeBackupStatus changes{};
 };
 
 /// Reads or changes the cluster's settings. Needs `admin` on all keys.

@@ -5,6 +5,7 @@
 //   auto store = cairn::kv::Store::open({.data_dir = "new"}).value();
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -23,7 +24,7 @@ namespace cairn::kv {
 using Progress = std::function<void(std::uint64_t done, std::uint64_t total)>;
 
 struct RestoreOptions {
-  std::string backup{};           // the path of the backup file
+  std::string backup{};           // a backup file, or a folder of backups and change files
   std::string data_dir{};         // absent or empty, but for the lost+found of a fresh disk
   std::uint64_t node_id = 0;      // 0 with an empty `cluster`: a store of one node
   std::vector<Member> cluster{};  // the new cluster's members; the same list for each of them
@@ -34,7 +35,8 @@ struct RestoreOptions {
   Revision revisions_past = 0;
   /// Frees all locks and makes their tokens stale. Like `token`, it is the same for all members.
   bool end_locks = false;
-  /// Restores the items as of this revision in the backup's history; 0 restores the latest state.
+  /// Restores the items as of this revision, which the backup's history or the folder's files must
+  /// cover; 0 restores the latest state.
   Revision at = 0;
   /// Leaves out users and tokens. Roles stay, and so does access control if it was on.
   bool without_users = false;
@@ -44,12 +46,24 @@ struct RestoreOptions {
   /// Set this if `at` comes from revision_of(). The restore is then refused if the revisions of
   /// that time got their timestamps from a wrong clock.
   bool by_time = false;
+
+  // The following options are only for a folder.
+
+  /// Restores as far as the files are whole, instead of failing at a hole or a damaged file.
+  bool up_to_hole = false;
+  /// Accepts a store without access control, although changes were written with it on.
+  bool allow_open = false;
+  /// The ttl of keys whose lease the full backup lacks; 0 makes them permanent. By default they get
+  /// their lease's ttl, or a minute if that is unknown.
+  std::optional<std::chrono::milliseconds> leased_ttl{};
+  bool skip_leased = false;  // leaves those keys out
 };
 
-/// What a restore to the past revision RestoreOptions::at could not recover.
+/// What a restore to another revision than the backup's own could not recover.
 struct RewindLosses {
   std::uint64_t of_ended_leases = 0;  // keys not restored, because their lease had ended
   std::uint64_t of_unknown_ttl = 0;   // keys restored without the ttl that they may have had
+  std::uint64_t of_later_leases = 0;  // keys whose lease the folder's full backup lacks
 };
 
 struct Restored {
@@ -61,11 +75,19 @@ struct Restored {
   std::uint64_t locks_held = 0;           // in all partitions, when the backup was taken
   std::vector<std::string> lock_names{};  // the names of the first few held locks
   RewindLosses losses{};                  // in the partitions here
+
+  // The following fields are set only by the restore of a folder, which also frees all locks.
+
+  std::string full_backup{};  // the file that gave the users, quotas, settings and leases
+  Revision reached = 0;       // the revision whose keys were restored; time_of() gives its time
+  std::uint64_t changes = 0;  // that were applied after the full backup
+  std::vector<std::string> notes{};  // on files that were not used
 };
 
 /// Makes the directory of a new store, or of one member of a new cluster, from a backup. Items keep
 /// their revisions. It checks the whole backup before it writes, and a restore that fails leaves no
-/// directory that opens. Errors: kConfiguration, kLocked, kCorrupt, kNewerFormat and kIo.
+/// directory that opens. Errors: kConfiguration, kLocked, kCorrupt, kNewerFormat and kIo, and
+/// kForeign for a folder with files of several clusters.
 [[nodiscard]] Result<Restored> restore(const RestoreOptions& options,
                                        const Progress& progress = {});
 
@@ -83,6 +105,25 @@ struct BackupReport {
 /// Reads all of a backup. Errors: kCorrupt, which names the offset, kNewerFormat and kIo.
 [[nodiscard]] Result<BackupReport> verify_backup(const StringArg& file,
                                                  const Progress& progress = {});
+
+struct RevisionSpan {
+  Revision from = 0, to = 0;
+};
+
+/// What a folder of backups and change files holds.
+struct BackupFolderReport {
+  std::uint64_t cluster_id = 0;
+  std::uint64_t backups = 0, change_files = 0;  // that are sound
+  std::vector<RevisionSpan> spans{};            // Each revision in these can be restored.
+  std::vector<RevisionSpan> holes{};            // The changes in these are missing.
+  std::vector<Error> damaged{};                 // one for each file that cannot be read
+  std::vector<std::string> notes{};
+};
+
+/// Reads all files of such a folder. It fails if they are of several clusters (kForeign), or if
+/// none is a full backup.
+[[nodiscard]] Result<BackupFolderReport> verify_backup_folder(const StringArg& folder,
+                                                              const Progress& progress = {});
 
 /// Damage in a data directory, and what to do about it.
 struct Finding {

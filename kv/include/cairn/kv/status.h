@@ -132,6 +132,9 @@ struct NodeStatus {
   std::chrono::milliseconds backup_age{0};
   bool serves_etcd = false;  // a replica here has the mark of HistoryRequest::serves_etcd
   std::vector<HealingStatus> healing{};
+  bool saves_changes = false;  // This node has continuous backup turned on.
+  /// The age of the oldest write that is not shipped yet. The largest value of all nodes counts.
+  std::chrono::milliseconds backup_lag{0};
 };
 
 /// Asks a node for what Store::status() returns.

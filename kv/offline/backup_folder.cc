@@ -1,0 +1,191 @@
+#include "kv/offline/backup_folder.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "kv/command/count_text.h"
+#include "kv/command/hex.h"
+#include "kv/engine/core/keyspace.h"
+#include "kv/engine/snapshot/snapshot_chunk.h"
+#include "kv/offline/backup_file.h"
+#include "kv/offline/rewind.h"
+#include "kv/replica/revision_clock.h"
+
+namespace cairn::kv {
+namespace {
+
+bool has_backup_suffix(std::string_view name) {
+  return !name.starts_with('.') && (name.ends_with(".cairn") || name.ends_with(kChangeFileSuffix));
+}
+
+/// Ends a walk at the first partition's head, which has the revision if there is no other.
+struct BackupHeadReader final : BackupVisitor {
+  bool header(const BackupHeader& read) override {
+    head = read;
+    return true;
+  }
+  bool partition_begin(std::uint32_t /*partition*/, const StreamHead& stream) override {
+    record = decode_replicated(stream.replicated);
+    return !record;
+  }
+  BackupHeader head;
+  std::optional<GroupRecord> record;
+};
+
+/// Returns the file's cluster.
+Result<std::uint64_t> add_to_folder(wal::FileSystem& files, const std::string& path,
+                                    BackupFolder& folder) {
+  if (path.ends_with(kChangeFileSuffix)) {
+    const Result<ChangeHeader> header = read_change_header(files, path);
+    if (!header) return header.error();
+    const auto bytes = files.file_size(path);
+    folder.changes.push_back({path, bytes ? *bytes : 0, *header});
+    folder.highest = std::max(folder.highest, header->upto);
+    return header->cluster;
+  }
+  const Result<FullBackup> backup = read_backup_head(files, path);
+  if (!backup) return backup.error();
+  folder.backups.push_back(*backup);
+  folder.highest = std::max(folder.highest, backup->revision);
+  return backup->cluster;
+}
+
+std::vector<RevisionSpan> spans_in(const BackupFolder& folder) {
+  std::vector<RevisionSpan> spans;
+  for (const FullBackup& backup : folder.backups) {
+    if (!spans.empty() && backup.revision <= spans.back().to) continue;
+    const std::vector<ChangeFile> chain = folder.chain(backup, UINT64_MAX);
+    spans.push_back({backup.revision, chain.empty() ? backup.revision : chain.back().header.upto});
+  }
+  return spans;
+}
+
+/// A span ends in a hole if a later change file does not connect to it. Full backups from before
+/// the first change file, and those of an idle store, leave no hole between them.
+std::vector<RevisionSpan> holes_in(const BackupFolder& folder,
+                                   const std::vector<RevisionSpan>& spans) {
+  std::vector<RevisionSpan> holes;
+  for (std::size_t i = 0; i < spans.size(); ++i) {
+    const auto next = std::ranges::upper_bound(folder.changes, spans[i].to, {},
+                                               [](const auto& one) { return one.header.after; });
+    if (next == folder.changes.end()) break;
+    if (i + 1 == spans.size())
+      holes.push_back({spans[i].to, next->header.after});
+    else if (next != folder.changes.begin())
+      holes.push_back({spans[i].to, std::min(next->header.after, spans[i + 1].from)});
+  }
+  return holes;
+}
+
+}  // namespace
+
+Result<FullBackup> read_backup_head(wal::FileSystem& files, const std::string& path) {
+  const Result<BackupFile> file = BackupFile::open(files, path);
+  if (!file) return file.error();
+  BackupHeadReader read;
+  const Result<BackupSummary> walked = file->walk(read);
+  if (!read.record) return walked.error();
+  FullBackup backup{path, file->size(), read.head.cluster, read.head.wall_ms, read.head.moment};
+  if (backup.revision != 0) return backup;
+  backup.is_one_revision = read.head.partitions == 1;
+  backup.revision =
+      backup.is_one_revision ? read.record->last_revision : revision_at(backup.date_ms);
+  return backup;
+}
+
+Result<BackupFolder> BackupFolder::read(wal::FileSystem& files, const std::string& dir) {
+  const auto names = files.list(dir);
+  if (!names) return Error(Errc::kIo, dir + ": " + names.error().message());
+  BackupFolder folder;
+  std::map<std::uint64_t, std::string> examples;  // one file of each cluster
+  std::vector<std::string> ignored;
+  for (const std::string& name : *names) {
+    if (!has_backup_suffix(name)) {
+      if (!name.starts_with('.') && name != "lost+found") ignored.push_back(name);
+    } else if (const auto cluster = add_to_folder(files, dir + '/' + name, folder)) {
+      examples.emplace(folder.cluster = *cluster, name);
+    } else {
+      folder.unreadable.push_back(cluster.error());
+      if (const auto named = parse_change_file_name(name))
+        folder.highest = std::max(folder.highest, named->upto);
+    }
+  }
+  if (examples.size() > 1) {
+    std::string text = dir + " has files of several clusters; keep only those of one in it";
+    for (const auto& [cluster, name] : examples)
+      text += "; " + name + " is of " + padded_hex(cluster);
+    return Error(Errc::kForeign, std::move(text));
+  }
+  if (folder.backups.empty())
+    return folder.unreadable.empty()
+               ? Error(Errc::kIo, dir + " has no full backup: add a file that ends in .cairn")
+               : folder.unreadable.front();
+  if (!ignored.empty())
+    folder.notes.push_back("ignored " + count_text(ignored.size(), "file") +
+                           " without the ending .cairn or .changes, such as " + ignored.front());
+  std::ranges::stable_sort(folder.backups, {}, &FullBackup::revision);
+  std::ranges::stable_sort(folder.changes, {}, [](const auto& one) { return one.header.after; });
+  return folder;
+}
+
+std::vector<ChangeFile> BackupFolder::chain(const FullBackup& from, Revision target) const {
+  std::vector<ChangeFile> chosen;
+  Revision reached = from.revision;
+  for (const ChangeFile& file : changes) {
+    if (!from.is_one_revision || reached >= target || file.header.after > reached) break;
+    if (file.header.upto <= reached) continue;
+    chosen.push_back(file);
+    reached = file.header.upto;
+  }
+  return chosen;
+}
+
+void BackupFolder::set_aside(const std::string& path, Error why) {
+  const auto is_it = [&path](const auto& file) { return file.path == path; };
+  std::erase_if(changes, is_it);
+  std::erase_if(backups, is_it);
+  unreadable.push_back(std::move(why));
+}
+
+std::string dated_revision_text(Revision revision) {
+  return revision_time_text(revision) + " (revision " + std::to_string(revision) + ")";
+}
+
+bool is_backup_folder(wal::FileSystem& files, const std::string& path) {
+  const auto names = files.list(path);
+  const auto is_of_node = [](const auto& name) { return name == "identity" || name == "engine"; };
+  return names && std::ranges::any_of(*names, has_backup_suffix) &&
+         std::ranges::none_of(*names, is_of_node);
+}
+
+Result<BackupFolderReport> verify_backup_folder(wal::FileSystem& files, const std::string& dir,
+                                                const Progress& progress) {
+  const Result<BackupFolder> all = BackupFolder::read(files, dir);
+  if (!all) return all.error();
+  BackupFolder sound = *all;
+  std::uint64_t done = 0, total = 0;
+  for (const FullBackup& backup : all->backups) total += backup.bytes;
+  for (const ChangeFile& file : all->changes) total += file.bytes;
+  const auto show = [&](std::uint64_t more, std::uint64_t /*of*/) {
+    if (progress) progress(done + more, total);
+  };
+  for (const FullBackup& backup : all->backups) {
+    const Result<BackupFile> file = BackupFile::open(files, backup.path);
+    if (const auto whole = file ? file->check(show) : file.error(); !whole)
+      sound.set_aside(backup.path, whole.error());
+    done += backup.bytes;
+  }
+  for (const ChangeFile& file : all->changes) {
+    if (const auto whole = read_change_file(files, file.path); !whole)
+      sound.set_aside(file.path, whole.error());
+    show(file.bytes, file.bytes);
+    done += file.bytes;
+  }
+  const std::vector<RevisionSpan> spans = spans_in(sound);
+  return BackupFolderReport{sound.cluster, sound.backups.size(),   sound.changes.size(),
+                            spans,         holes_in(sound, spans), sound.unreadable,
+                            sound.notes};
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,69 @@
+// A file of continuous backup: all changes of a range of revisions, in order (kv/FORMAT.md).
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "cairn/kv/error.h"
+#include "kv/engine/core/change_sink.h"
+#include "wal/file_appender.h"
+
+namespace cairn::kv {
+
+inline constexpr std::string_view kChangeFileSuffix = ".changes";
+inline constexpr std::size_t kChangeHeaderBytes = 64;
+
+struct ChangeHeader {
+  std::uint64_t cluster = 0;
+  Revision after = 0, upto = 0;  // The file has every change above `after` and up to `upto`.
+  std::uint64_t date_ms = 0;     // the cluster's date when the file was closed
+  bool has_access_control = false;
+  std::uint64_t chain = 0;  // the check of the last block, which covers all blocks
+};
+
+struct SavedChange {
+  ChangeView change{};
+  /// The ttl of the change's lease. It is 0 without a lease, or if that had already ended.
+  std::chrono::milliseconds lease_ttl{0};
+};
+void append_saved_change(std::string& out, const SavedChange& saved);
+/// Reads the first change of `bytes`, and moves `bytes` past it.
+[[nodiscard]] std::optional<SavedChange> take_saved_change(std::string_view& bytes);
+
+/// Returns cairn-CLUSTER-AFTER-UPTO.changes. The names of a cluster sort by their revisions.
+[[nodiscard]] std::string change_file_name(const ChangeHeader& header);
+/// Returns the cluster and the revisions in such a name.
+[[nodiscard]] std::optional<ChangeHeader> parse_change_file_name(std::string_view name);
+
+class ChangeFileWriter {
+ public:
+  explicit ChangeFileWriter(std::unique_ptr<wal::File> file) : out_(std::move(file)) {}
+
+  [[nodiscard]] wal::Result<void> add(const SavedChange& saved);
+  /// Writes the last block and the header, and syncs the file.
+  [[nodiscard]] wal::Result<void> finish(const ChangeHeader& header);
+  [[nodiscard]] std::uint64_t bytes() const { return out_.size() + block_.size(); }
+
+ private:
+  [[nodiscard]] wal::Result<void> write_block();
+
+  wal::FileAppender out_;
+  std::string block_;
+  std::uint64_t chain_ = 0;
+};
+
+/// These fail with kIo, kCorrupt or kNewerFormat, and name the file.
+[[nodiscard]] Result<ChangeHeader> read_change_header(wal::FileSystem& files,
+                                                      const std::string& path);
+/// Checks the whole file, one block at a time. What `visit` got counts only if the call succeeds.
+[[nodiscard]] Result<ChangeHeader> read_change_file(
+    wal::FileSystem& files, const std::string& path,
+    const std::function<void(const SavedChange&)>& visit = {});
+
+}  // namespace cairn::kv

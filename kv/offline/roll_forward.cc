@@ -1,0 +1,213 @@
+#include "kv/offline/roll_forward.h"
+
+#include <algorithm>
+#include <functional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "cairn/kv/lease.h"
+#include "kv/command/limits.h"
+#include "kv/offline/backup_folder.h"
+#include "kv/offline/restore.h"
+#include "kv/replica/revision_clock.h"
+
+namespace cairn::kv {
+namespace {
+
+class FolderRestore {
+ public:
+  FolderRestore(wal::FileSystem& files, BackupFolder folder, const RestoreOptions& options,
+                const Random64& random, const Progress& progress)
+      : files_(files),
+        folder_(std::move(folder)),
+        options_(options),
+        random_(random),
+        progress_(progress) {
+    options_.end_locks = true;  // Locks make no events, so their holders are unknown.
+    options_.revisions_past = std::max(options.revisions_past, folder_.highest);
+  }
+
+  Result<Restored> run() {
+    const auto later =
+        std::ranges::upper_bound(folder_.backups, target_, {}, &FullBackup::revision);
+    const bool has_later = later != folder_.backups.end();
+    if (later == folder_.backups.begin()) return restore_from_history(*later);
+    base_ = *std::prev(later);
+    while (!check_chain()) {
+    }
+    if (is_misdated())
+      return Error(Errc::kConfiguration,
+                   "the revisions of that time do not tell when they were made, because the "
+                   "cluster's clock was wrong: give --at a revision");
+    if (const std::optional<Error> lack = shortfall()) {
+      if (has_later && is_in_history(*later)) return restore_from_history(*later);
+      if (!options_.up_to_hole || lack->code == Errc::kConfiguration) return *lack;
+      folder_.notes.push_back("the restore ends at a hole, and the folder's files go on to " +
+                              dated_revision_text(folder_.highest));
+    }
+    if (found_.has_long_lease && !options_.leased_ttl && !options_.skip_leased)
+      return Error(Errc::kConfiguration,
+                   "some keys have a lease of more than 30 days, which is the longest ttl of a "
+                   "key: say with --leased what becomes of them");
+    options_.at = 0;
+    const LaterChanges changes{base_.revision, reached_, found_.has_access_control,
+                               std::bind_front(&FolderRestore::fold, this),
+                               std::bind_front(&FolderRestore::advance, this)};
+    return restore_base(chain_.empty() ? nullptr : &changes);
+  }
+
+ private:
+  /// What the changes that will be applied have in them.
+  struct Found {
+    std::uint64_t changes = 0, digest = 0;
+    bool has_long_lease = false, has_access_control = false;
+  };
+
+  /// Visits each change up to the target once, however the files overlap. It stops at a damaged
+  /// file, which it sets aside.
+  bool walk_chain(const std::function<void(const ChangeFile&, const SavedChange&)>& visit) {
+    reached_ = base_.revision;
+    for (const ChangeFile& file : chain_) {
+      auto whole = read_change_file(files_, file.path, [&](const SavedChange& saved) {
+        if (saved.change.revision > reached_ && saved.change.revision <= target_)
+          visit(file, saved);
+      });
+      if (whole && whole->chain != file.header.chain)
+        whole = Error(Errc::kCorrupt, file.path + " has changed during the restore");
+      if (!whole) {
+        folder_.set_aside(file.path, whole.error());
+        return false;
+      }
+      reached_ = std::min(file.header.upto, target_);
+      advance(file.bytes);
+    }
+    return true;
+  }
+
+  /// Returns false after a damaged file, for which overlapping ones may stand in.
+  bool check_chain() {
+    chain_ = folder_.chain(base_, target_);
+    found_ = {};
+    work_done_ = 0;
+    bytes_ = base_.bytes;
+    for (const ChangeFile& file : chain_) bytes_ += file.bytes;
+    std::string bytes;
+    return walk_chain([&](const ChangeFile& file, const SavedChange& saved) {
+      bytes.clear();
+      append_saved_change(bytes, saved);
+      // A sum, because two writers may order the changes of one revision differently.
+      found_.digest += hash64(bytes);
+      ++found_.changes;
+      found_.has_long_lease |= saved.lease_ttl > kTtlMax;
+      found_.has_access_control |= file.header.has_access_control;
+    });
+  }
+
+  bool is_misdated() const {
+    const auto is_ahead_at_target = [this](const ChangeFile& file) {
+      const Revision date = revision_at(file.header.date_ms);
+      return file.header.upto > date + kAheadOfBackupMax &&
+             std::min(date, file.header.after) <= target_ && target_ <= file.header.upto;
+    };
+    return options_.by_time && std::ranges::any_of(folder_.changes, is_ahead_at_target);
+  }
+
+  /// Says why the chain does not reach what was asked for.
+  std::optional<Error> shortfall() const {
+    // A time stands for its whole millisecond, and a backup for the time in its name.
+    const Revision end = std::max(reached_, revision_at(base_.date_ms));
+    if (reached_ >= target_ ||
+        (options_.by_time && end >> kRevisionCounterBits >= target_ >> kRevisionCounterBits))
+      return std::nullopt;
+    const std::string there = dated_revision_text(reached_);
+    const std::string advice = "; --up-to-hole restores the state of " + there;
+    if (!folder_.unreadable.empty() && (has_unreadable_header_ || folder_.highest > reached_))
+      return Error(folder_.unreadable.back().code, folder_.unreadable.back().detail + advice);
+    if (folder_.highest > reached_)
+      return Error(Errc::kCorrupt, "there is a hole: no file has the changes that follow " +
+                                       (chain_.empty() ? base_.path : chain_.back().path) + advice);
+    if (options_.at == 0) return std::nullopt;
+    return Error(Errc::kConfiguration, "--at is after the last file, which ends at " + there +
+                                           ": leave it out to restore that state");
+  }
+
+  bool is_in_history(const FullBackup& backup) const {
+    HistoryCensus history;
+    const Result<BackupFile> file = BackupFile::open(files_, backup.path);
+    return file && file->walk(history) && history.covers(target_, options_.by_time);
+  }
+
+  Result<Restored> restore_from_history(const FullBackup& backup) {
+    base_ = backup;
+    reached_ = target_;
+    found_ = {};
+    return restore_base(nullptr);
+  }
+
+  Result<void> fold(const std::function<void(const SavedChange&)>& take) {
+    if (walk_chain([&take](const ChangeFile&, const SavedChange& saved) { take(saved); }))
+      return {};
+    return folder_.unreadable.back();
+  }
+
+  Result<Restored> restore_base(const LaterChanges* changes) {
+    // Members that were given different files must not take each other for peers.
+    const auto leased_ms = options_.leased_ttl.value_or(std::chrono::milliseconds{-1}).count();
+    for (const std::uint64_t fact :
+         {reached_, options_.revisions_past, found_.digest, static_cast<std::uint64_t>(leased_ms),
+          std::uint64_t{options_.skip_leased}})
+      options_.token.append("\n").append(std::to_string(fact));
+    const Result<BackupFile> file = BackupFile::open(files_, base_.path);
+    if (!file) return file.error();
+    std::uint64_t installed = 0;
+    const Progress installing = [&](std::uint64_t done, std::uint64_t /*total*/) {
+      advance(2 * (done - std::exchange(installed, done)));
+    };
+    Result<Restored> restored = restore_backup(
+        files_, *file, options_, random_, changes != nullptr ? installing : progress_, changes);
+    if (!restored) return restored;
+    advance(kPasses * bytes_);
+    restored->full_backup = base_.path;
+    restored->reached = reached_;
+    restored->changes = found_.changes;
+    restored->notes = folder_.notes;
+    for (const Error& error : folder_.unreadable)
+      restored->notes.push_back("not used: " + error.detail);
+    return restored;
+  }
+
+  void advance(std::uint64_t bytes) {
+    work_done_ += bytes;
+    if (progress_ && bytes_ != 0) progress_(std::min(work_done_ / kPasses, bytes_), bytes_);
+  }
+
+  static constexpr std::uint64_t kPasses = 4;  // Each byte is checked, stored, counted and merged.
+
+  wal::FileSystem& files_;
+  BackupFolder folder_;
+  RestoreOptions options_;
+  const Random64& random_;
+  const Progress& progress_;
+  const Revision target_ = options_.at != 0 ? options_.at : UINT64_MAX;
+  const bool has_unreadable_header_ = !folder_.unreadable.empty();  // It may hide the last changes.
+  FullBackup base_;
+  std::vector<ChangeFile> chain_;
+  Revision reached_ = 0;
+  Found found_;
+  std::uint64_t bytes_ = 0, work_done_ = 0;
+};
+
+}  // namespace
+
+Result<Restored> restore_folder(wal::FileSystem& files, const RestoreOptions& options,
+                                const Random64& random, const Progress& progress) {
+  if (const auto ttl = options.leased_ttl; ttl && ttl->count() != 0)
+    if (*ttl < kTtlMin || *ttl > kTtlMax)
+      return Error(Errc::kConfiguration, "--leased takes a ttl from 1s to 30d");
+  Result<BackupFolder> folder = BackupFolder::read(files, options.backup);
+  if (!folder) return folder.error();
+  return FolderRestore(files, std::move(*folder), options, random, progress).run();
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,162 @@
+// An embedded store backs itself up continuously, and a program restores the folder.
+#include "cairn/kv/backup_schedule.h"
+
+#include <condition_variable>
+#include <mutex>
+#include <stdexcept>
+
+#include "cairn/kv/restore.h"
+#include "kv/offline/change_file.h"
+#include "tests/kv/store/support.h"
+#include "wal/posix_file_system.h"
+
+namespace cairn::kv {
+namespace {
+
+class BackupScheduleTest : public StoreFixture {
+ protected:
+  ~BackupScheduleTest() override {
+    schedule_.reset();
+    close();
+  }
+
+  void open_with_log(Storage storage = Storage::kDurable) {
+    Options logged = options();
+    logged.storage = storage;
+    logged.log = [this](const LogLine& line) { change([&] { log_ += line.text + "\n"; }); };
+    open(logged);
+  }
+  void start(std::uint64_t unshipped_bytes_max = 1u << 30) {
+    schedule_.emplace(store(), BackupPlan{.dir = directory("b"),
+                                          .changes_every = milliseconds{20},
+                                          .ship = std::bind_front(&BackupScheduleTest::ship, this),
+                                          .unshipped_bytes_max = unshipped_bytes_max});
+    await_line("is written and verified, and shipped");
+  }
+  Result<void> ship(const std::string& path, const std::stop_token& stop) {
+    std::unique_lock lock(mutex_);
+    if (!changed_.wait(lock, stop, [this] { return !hangs_; })) return Error(Errc::kCancelled);
+    if (std::exchange(throws_, false)) throw std::runtime_error("no route");
+    if (const auto named = parse_change_file_name(path.substr(path.rfind('/') + 1)))
+      shipped_ = named->upto;
+    changed_.notify_all();
+    return {};
+  }
+  void change(const std::function<void()>& edit) {
+    const std::lock_guard lock(mutex_);
+    edit();
+    changed_.notify_all();
+  }
+  void await(const std::function<bool()>& holds) {
+    std::unique_lock lock(mutex_);
+    ASSERT_TRUE(changed_.wait_for(lock, seconds{60}, holds)) << log_;
+  }
+  void await_line(const std::string& words) {
+    await([&] { return log_.find(words) != std::string::npos; });
+  }
+  Revision put_shipped(const std::string& key, const WriteOptions& how = {}) {
+    const Revision revision = store().put(key, "1", how).value().revision;
+    await([&] { return shipped_ >= revision; });
+    return revision;
+  }
+  /// Restores the folder, and opens the result as store().
+  Result<Restored> restore_as(const std::string& name, RestoreOptions how = {}) {
+    schedule_.reset();
+    how.backup = directory("b");
+    how.data_dir = directory(name);
+    Result<Restored> restored = restore(how);
+    if (restored) open(options(name));
+    return restored;
+  }
+  Item item(const std::string& key) { return store().get(key).value().value(); }
+
+  std::mutex mutex_;
+  std::condition_variable_any changed_;
+  std::string log_;
+  Revision shipped_ = 0;
+  bool hangs_ = false, throws_ = false;
+  std::optional<BackupSchedule> schedule_;
+};
+
+TEST_F(BackupScheduleTest, TheNextProcessShipsWhatWasLeft_AndOverlappingFilesDoNoHarm) {
+  open_with_log(Storage::kBackgroundSync);
+  put("before", "0");
+  start();
+  const Revision first = put_shipped("a");
+  schedule_.reset();
+  store().remove("before").value();
+  open_with_log(Storage::kBackgroundSync);
+  start();
+  const Revision last = put_shipped("a");
+  schedule_.reset();
+
+  // Another writer's file has the changes of all these files, but for the last.
+  wal::PosixFileSystem files;
+  ChangeFileWriter other(files.open(directory("b/x.changes"), wal::OpenMode::kCreate).value());
+  ChangeHeader header;
+  const std::vector<std::string> names = files.list(directory("b")).value();
+  for (const std::string& name : names) {
+    if (!parse_change_file_name(name)) continue;
+    header = read_change_file(files, directory("b/" + name), [&](const SavedChange& saved) {
+               if (saved.change.revision < last) other.add(saved).value();
+             }).value();
+  }
+  other.finish({header.cluster, first - 1, last - 1, header.date_ms}).value();
+
+  const BackupFolderReport report = verify_backup_folder(directory("b")).value();
+  EXPECT_TRUE(report.holes.empty() && report.damaged.empty());
+  EXPECT_GE(restore_as("newest").value().reached, last);
+  EXPECT_EQ(item("a").version, 2u);
+  EXPECT_EQ(get("before"), "-");
+  EXPECT_EQ(restore_as("earlier", {.at = first}).value().changes, 1u);
+  EXPECT_EQ(item("a").mod_revision, first);
+  EXPECT_EQ(get("before"), "0");
+}
+
+TEST_F(BackupScheduleTest, KeysOfALaterLeaseGetATtl_AndLocksAreFree) {
+  open_with_log();
+  const LeaseId known = store().grant_lease(seconds{600}).value().id;
+  store().put("known", "0", {.lease = known}).value();
+  const Lock held = store().lock("job", {.ttl = seconds{600}}).value();
+  start();
+  put_shipped("known", {.lease = known});
+  const Revision middle =
+      put_shipped("later", {.lease = store().grant_lease(seconds{900}).value().id});
+  put_shipped("long", {.lease = store().grant_lease(std::chrono::days{40}).value().id});
+
+  EXPECT_EQ(restore_as("refused").error().code, Errc::kConfiguration);
+  EXPECT_EQ(restore_as("middle", {.at = middle}).value().losses.of_later_leases, 1u);
+  EXPECT_EQ(item("known").lease, known);
+  EXPECT_GT(item("later").ttl, seconds{800});
+  EXPECT_TRUE(store().lock("job", {.wait = seconds{0}}));
+  restore_as("permanent", {.leased_ttl = seconds{0}}).value();
+  EXPECT_EQ(item("long").ttl.count(), 0);
+  EXPECT_EQ(restore_as("skipped", {.skip_leased = true}).value().items, 1u);
+}
+
+TEST_F(BackupScheduleTest, ShipHangsAndThrows_WritesGoOn_AndTheFilesStayWithinTheirBound) {
+  open_with_log();
+  start(100'000);
+  change([this] { hangs_ = throws_ = true; });
+  for (int i = 0; i < 60; ++i) put(std::to_string(i), std::string(100'000, 'v'));
+  await_line("wait to be shipped");
+  std::uintmax_t bytes = 0;
+  for (const auto& file : std::filesystem::directory_iterator(directory("b")))
+    bytes += file.file_size();
+  EXPECT_LT(bytes, 2'000'000u);
+  EXPECT_GT(store().status().backup_lag.count(), 0);
+  change([this] { hangs_ = false; });
+  await_line("no route");
+  put_shipped("last");
+  EXPECT_EQ(restore_as("new").value().items, 61u);
+}
+
+TEST_F(BackupScheduleTest, AnInvalidPlanIsTold) {
+  open_with_log();
+  BackupSchedule schedule(store(), {.changes_every = seconds{1}});
+  await_line("BackupPlan::dir is needed");
+  EXPECT_EQ(schedule.set_plan({.dir = "b", .keep = 0}).error().code, Errc::kConfiguration);
+}
+
+}  // namespace
+}  // namespace cairn::kv

@@ -1,0 +1,70 @@
+// The files and pipes that backups are written to and read from.
+#pragma once
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <system_error>
+#include <utility>
+
+#include "tools/lib/output/piecewise_sync.h"
+
+namespace cairn::tools::ctl {
+
+inline std::string reason(int error) {
+  return std::generic_category().message(error);
+}
+
+/// A file that is closed with its owner.
+class Descriptor {
+ public:
+  explicit Descriptor(int number = -1) : number_(number) {}
+  ~Descriptor() { close(); }
+  Descriptor(Descriptor&& other) noexcept : number_(std::exchange(other.number_, -1)) {}
+  Descriptor& operator=(Descriptor&& other) noexcept {
+    close();
+    number_ = std::exchange(other.number_, -1);
+    return *this;
+  }
+  void close() {
+    if (number_ > STDERR_FILENO) ::close(number_);
+    number_ = -1;
+  }
+  [[nodiscard]] int number() const { return number_; }
+  [[nodiscard]] bool open() const { return number_ >= 0; }
+
+ private:
+  int number_;
+};
+
+/// False: errno says why.
+inline bool write_whole(int file, std::string_view bytes) {
+  const std::size_t size = bytes.size();
+  while (!bytes.empty()) {
+    const ssize_t n = ::write(file, bytes.data(), bytes.size());
+    if (n < 0 && errno == EINTR) continue;
+    if (n <= 0) return false;
+    bytes.remove_prefix(static_cast<std::size_t>(n));
+  }
+  return sync_full_piece(file, size);
+}
+
+/// stdin or a pipe: what can be read once. Nothing: a file or directory, or there is none.
+inline std::optional<Descriptor> open_stream(const std::string& path) {
+  if (path == "-") return Descriptor(STDIN_FILENO);
+  struct stat there {};
+  if (::stat(path.c_str(), &there) != 0 || S_ISREG(there.st_mode) || S_ISDIR(there.st_mode))
+    return std::nullopt;
+  return Descriptor(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOCTTY));
+}
+
+inline std::string stream_name(const std::string& path) {
+  return path == "-" ? "stdin" : path;
+}
+
+}  // namespace cairn::tools::ctl

@@ -1,0 +1,254 @@
+// The verb that restores a backup from a file, a pipe or a folder.
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <boost/json.hpp>
+#include <cstdlib>
+#include <filesystem>
+#include <optional>
+
+#include "http/text/times.h"
+#include "kv/command/count_text.h"
+#include "kv/offline/backup_file.h"
+#include "kv/offline/restore.h"
+#include "kv/offline/roll_forward.h"
+#include "tools/kvctl/backup_folder.h"
+#include "tools/kvctl/backup_streams.h"
+#include "tools/kvctl/flags.h"
+#include "tools/kvctl/kvctl.h"
+#include "tools/lib/output/progress_line.h"
+#include "tools/lib/settings/setting_values.h"
+#include "tools/lib/text/text_table.h"
+#include "tools/lib/text/units.h"
+#include "wal/port/system.h"
+#include "wal/posix_file_system.h"
+
+namespace cairn::tools::ctl {
+namespace {
+
+/// Copies a pipe into a file without a name on the disk that is restored to: a restore reads twice.
+std::string keep_copy(int from, const std::string& data_dir, Descriptor& copy) {
+  std::filesystem::path dir(data_dir);
+  std::error_code ignored;
+  while (!dir.empty() && !std::filesystem::is_directory(dir, ignored)) dir = dir.parent_path();
+  std::string name = (dir.empty() ? "." : dir.string()) + "/restore-XXXXXX";
+  copy = Descriptor(::mkostemp(name.data(), O_CLOEXEC));
+  if (!copy.open()) return "cannot create " + name + ": " + reason(errno);
+  ::unlink(name.c_str());
+  ProgressLine progress("reading:");
+  std::string piece(256u << 10, '\0');
+  for (std::uint64_t done = 0;;) {
+    const ssize_t n = ::read(from, piece.data(), piece.size());
+    if (n == 0) return "";
+    if (n < 0 && errno == EINTR) continue;
+    if (n < 0) return "cannot read the backup: " + reason(errno);
+    const auto size = static_cast<std::size_t>(n);
+    if (!write_whole(copy.number(), std::string_view(piece).substr(0, size)))
+      return "not enough free space for a copy of the backup beside " + data_dir + ": " +
+             reason(errno);
+    progress.show(done += size, 0);
+  }
+}
+
+/// What the flags ask for. An answer is an error.
+std::optional<std::string> read_restore_options(const Settings& settings,
+                                                kv::RestoreOptions& options) {
+  options.data_dir = settings.text("data-dir");
+  if (options.data_dir.empty()) return "restore needs --data-dir DIR";
+  if (auto wrong = leads_nowhere(options.data_dir)) return wrong;
+  options.node_id = settings.number("id");
+  for (const std::string& text : settings.list("cluster")) {
+    auto member = parse_member(text);
+    if (!member) return "--cluster: \"" + text + "\" is not ID=HOST:PORT";
+    options.cluster.push_back({member->id, std::move(member->peer)});
+  }
+  if (!options.cluster.empty() && options.node_id == 0)
+    return "--cluster needs --id, to say which member this directory is for";
+  options.replicas = static_cast<std::uint32_t>(settings.number("replicas"));
+  if (settings.given("partitions"))
+    options.partitions = static_cast<std::uint32_t>(settings.number("partitions"));
+  options.token = settings.text("token");
+  options.revisions_past = settings.number("revisions-past");
+  options.end_locks = settings.on("end-locks");
+  options.without_users = settings.on("without-users");
+  if (auto wrong = read_folder_options(settings, options)) return wrong;
+  if (!settings.given("at")) return std::nullopt;
+  const auto [kind, value] = past_named(settings.text("at"));
+  options.by_time = kind == "at";
+  if (!options.by_time) {
+    options.at = parse_number(value).value_or(0);
+    return options.at != 0 ? std::nullopt : std::optional<std::string>("--at: 0 is no revision");
+  }
+  if (value.starts_with('-') && options.cluster.size() > 1)
+    return "--at must be the same for all members: give a time such as 2026-12-20T10:00:00Z";
+  const auto now = std::chrono::floor<std::chrono::milliseconds>(std::chrono::system_clock::now());
+  const auto time = http::parse_time(value, now);
+  if (!time) return "--at is neither a time such as 2026-12-20T10:00:00Z or 10m, nor a revision";
+  if (*time > now + std::chrono::days{1}) return "--at is a time in the future";
+  options.at = std::max<kv::Revision>(kv::revision_of(std::max(*time, http::WallTime())), 1);
+  return std::nullopt;
+}
+
+void tell_of_locks(const kv::Restored& restored, bool ended) {
+  if (restored.locks_held == 0) return;
+  std::string names;
+  for (const std::string& name : restored.lock_names)
+    names += (names.empty() ? "" : ", ") + printable(name);
+  if (restored.locks_held > restored.lock_names.size())
+    names += " and " + std::to_string(restored.locks_held - restored.lock_names.size()) + " more";
+  if (ended) return say("these locks were held in the backup, and are free now: " + names);
+  say("warning: these locks go back to whoever held them when the backup was taken, even if they "
+      "have passed to others since: " +
+      names + ". To free them, restore every member again with --end-locks");
+}
+
+int print_restored(const Context& context, const std::string& dir, const kv::Restored& restored) {
+  const std::string cluster = format_id(restored.cluster_id);
+  const bool is_of_folder = !restored.full_backup.empty();
+  const std::string reached = is_of_folder ? tell_of_roll_forward(restored) : "";
+  const bool ended = is_of_folder || context.settings.on("end-locks");
+  tell_of_locks(restored, ended);
+  if (context.settings.given("at") && restored.partitions_here > 0 && restored.items == 0)
+    say("warning: this node's partitions had no keys at that time; check --at");
+  if (const std::uint64_t keys = restored.losses.of_ended_leases)
+    say("warning: keys left out because their leases had ended: " + std::to_string(keys));
+  if (const std::uint64_t keys = restored.losses.of_unknown_ttl)
+    say("warning: keys from below feature level 5 are back without any ttl that they had: " +
+        std::to_string(keys));
+  if (context.settings.given("partitions") &&
+      context.settings.number("partitions") != restored.partitions)
+    say("the keys move to the new partitions while the cluster serves; kvctl status shows how far");
+  if (context.settings.on("without-users"))
+    say("users and tokens are left out; kvd --admin-token-to FILE makes a new administrator");
+  if (context.output == Output::kTable) {
+    return print(reached + dir + ": cluster " + cluster + ", " +
+                 std::to_string(restored.partitions_here) + " of " +
+                 kv::count_text(restored.partitions, "partition") + ", " +
+                 kv::count_text(restored.items, "key") + "; new revisions are above " +
+                 std::to_string(restored.revision) + "\n")
+               ? kDone
+               : kRefused;
+  }
+  boost::json::object out{{"data_dir", dir},
+                          {"cluster_id", cluster},
+                          {"partitions", restored.partitions},
+                          {"partitions_here", restored.partitions_here},
+                          {"keys", std::to_string(restored.items)},
+                          {"revision", restored.revision},
+                          {"locks_held", ended ? 0 : restored.locks_held},
+                          {"locks_ended", ended ? restored.locks_held : 0}};
+  if (is_of_folder)
+    out.insert({{"full_backup", restored.full_backup},
+                {"changes", std::to_string(restored.changes)},
+                {"reached", restored.reached},
+                {"reached_time", kv::revision_time_text(restored.reached)}});
+  return print(boost::json::serialize(out) + "\n") ? kDone : kRefused;
+}
+
+kv::Result<kv::BackupFile> open_to_restore(wal::FileSystem& files,
+                                           const kv::RestoreOptions& options, Descriptor& copy) {
+  const auto stream = open_stream(options.backup);
+  if (!stream) return kv::BackupFile::open(files, options.backup);
+  if (!stream->open()) return kv::Error(kv::Errc::kIo, "cannot read " + options.backup);
+  if (auto wrong = keep_copy(stream->number(), options.data_dir, copy); !wrong.empty())
+    return kv::Error(kv::Errc::kIo, wrong);
+  auto file = files.open("/proc/self/fd/" + std::to_string(copy.number()), wal::OpenMode::kRead);
+  if (!file) return kv::Error(kv::Errc::kIo, "cannot read a copy: " + file.error().message());
+  const auto size = (*file)->size();
+  if (!size) return kv::Error(kv::Errc::kIo, "cannot read a copy: " + size.error().message());
+  return kv::BackupFile::of(stream_name(options.backup), std::move(*file), *size);
+}
+
+/// The restore itself claims its directory only after it has read the whole backup.
+int check_directory_to_restore(const std::string& data_dir) {
+  namespace fs = std::filesystem;
+  std::error_code unknown;
+  for (fs::directory_iterator entry(data_dir, unknown); entry != fs::directory_iterator();
+       entry.increment(unknown))
+    if (const fs::path name = entry->path().filename(); name != "LOCK" && name != "lost+found")
+      return fail(kUsage,
+                  kv::Error(kv::Errc::kConfiguration,
+                            data_dir + " is not empty: name another --data-dir, or remove it first")
+                      .message());
+  fs::path nearest = fs::absolute(data_dir, unknown);
+  while (nearest.has_relative_path() && !fs::exists(nearest, unknown))
+    nearest = nearest.parent_path();
+  if (::access((nearest / ".").c_str(), W_OK | X_OK) == 0) return kDone;
+  return fail(kRefused, kv::Error(kv::Errc::kIo, data_dir + ": " + reason(errno)).message());
+}
+
+kv::Result<kv::Restored> restore_with_progress(const kv::RestoreOptions& options) {
+  wal::PosixFileSystem files;
+  ProgressLine line("restore:");
+  const auto show = [&line](std::uint64_t done, std::uint64_t all) { line.show(done, all); };
+  if (options.backup != "-" && files.list(options.backup))
+    return kv::restore_folder(files, options, port::system_random, show);
+  Descriptor copy;
+  const auto opened = open_to_restore(files, options, copy);
+  if (!opened) return opened.error();
+  return kv::restore_backup(files, *opened, options, port::system_random, show);
+}
+
+int restore(const Context& context) {
+  kv::RestoreOptions options;
+  if (auto wrong = read_restore_options(context.settings, options)) return fail(kUsage, *wrong);
+  if (const int status = check_directory_to_restore(options.data_dir)) return status;
+  options.backup = context.arguments[0];
+  const kv::Result<kv::Restored> restored = restore_with_progress(options);
+  if (restored) return print_restored(context, options.data_dir, *restored);
+  const bool usage = restored.error().code == kv::Errc::kConfiguration;
+  return fail(usage ? kUsage : kRefused, restored.error().message());
+}
+
+}  // namespace
+
+Verb restore_verb() {
+  return {
+      "restore",
+      "FILE|DIR|-",
+      "make a member of a new cluster from a backup, or a folder of them",
+      "kvctl restore monday.cairn --data-dir n1 --id 1 --cluster 1=10.0.0.1:9001,2=10.0.0.2:9001\n"
+      "  zcat monday.cairn.gz | kvctl restore - --data-dir new",
+      1,
+      1,
+      {path_flag("data-dir", "DIR", "the directory to make; it must not exist, or be empty"),
+       {.name = "id",
+        .kind = Setting::Kind::kNumber,
+        .argument = "N",
+        .fallback = "0",
+        .help = "the member this directory is for",
+        .max = UINT32_MAX,
+        .flag_only = true,
+        .fallback_comment = "a store of one node"},
+       text_flag("cluster", "ID=HOST:PORT,...",
+                 "the new cluster's members, the same for each of their restores",
+                 Setting::Kind::kList),
+       number_flag("replicas", "N", "3", "of each partition; all members if there are fewer", 1, 7),
+       text_flag("token", "TEXT",
+                 "tells apart two clusters restored from the same file to the same members"),
+       switch_flag(
+           "end-locks",
+           "free all locks and make their tokens stale; say it for every member or for none"),
+       text_flag("at", "TIME",
+                 "restore the keys of 2026-12-20T10:00:00Z, of 10m ago, or of a revision"),
+       switch_flag("up-to-hole", "restore a folder as far as its change files are whole"),
+       switch_flag(
+           "allow-open",
+           "restore a folder although its backup lacks the access control that its changes had"),
+       text_flag("leased", "skip|permanent|TTL",
+                 "what becomes of keys whose lease is newer than a folder's full backup"),
+       switch_flag("without-users", "leave out users and tokens, so that the copy refuses them"),
+       number_flag("partitions", "N", "",
+                   "the cluster changes to so many once it runs; the same for every member", 1,
+                   4096),
+       {.name = "revisions-past",
+        .kind = Setting::Kind::kNumber,
+        .argument = "REV",
+        .fallback = "0",
+        .help = "new revisions are above this one too",
+        .max = (std::uint64_t{1} << 53) - 1,
+        .flag_only = true}},
+      restore};
+}
+
+}  // namespace cairn::tools::ctl
