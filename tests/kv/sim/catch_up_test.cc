@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "kv/node/replication/catch_up.h"
 #include "kv/storage/database.h"
 #include "tests/kv/sim/story.h"
 
@@ -69,6 +70,11 @@ class Absence : public Story {
       ++written;
       world.at(world.now() + milliseconds{50}, [this] { write_steadily(); });
     };
+  }
+  /// Limits both links, since a node with a better one would take the lead.
+  void limit_links_to_absent(std::uint64_t bytes_per_second) {
+    for (const NodeId from : {leader, third})
+      world.network().set_rate(from, absent, bytes_per_second);
   }
   int puts_within(Time span) {
     const int before = written;
@@ -163,7 +169,7 @@ TEST(SimKeptLog, AMemberThatCatchesUpFromIt_ForwardsItsReads) {
     s.world.isolate(s.absent);
     s.load(12);
     ASSERT_TRUE(s.put(s.leader, "last", "1"));
-    s.world.network().set_rate(s.leader, s.absent, 600'000);
+    s.limit_links_to_absent(600'000);
     s.world.rejoin(s.absent);
     s.world.run_for(seconds{3});
     // A call with a short timeout ends before the member knows that it lags.
@@ -256,15 +262,26 @@ TEST(SimCatchUpUnderLoad, TheMemberIsSlowerThanTheWriters_TheyAreSlowedUntilItHa
   EXPECT_GT(s.puts_within(seconds{2}), 34);
 }
 
-TEST(SimCatchUpUnderLoad, TheMemberIsSlowJustAfterItsReturn_ItsTimeAwayDoesNotCount) {
-  Absence s(Absence::default_log);
-  s.world.crash(s.absent, CrashKind::kProcess);
-  s.write_steadily();
-  s.world.run_for(seconds{22});
-  s.world.network().set_rate(s.leader, s.absent, 300'000);
-  ASSERT_TRUE(s.world.start(s.absent));
-  for (int i = 0; i < 6; ++i) EXPECT_GT(s.puts_within(seconds{2}), 32) << i;
-  EXPECT_TRUE(s.within(seconds{20}, [&] { return s.is_slowed(); })) << "it keeps losing ground";
+TEST(CatchUpRates, AMemberReturnsAndIsSlow_ItsTimeAwayDoesNotCountAsLostGround) {
+  CatchUp member;
+  CatchUp::Look look{
+      .last = 1, .match = 1, .reached = 1, .entry_bytes = 1000, .may_slow_writers = true};
+  const auto seconds_until_slowed = [&](int seconds_max, raft::Index taken_a_second) {
+    look.answers = taken_a_second != 0;
+    for (int passed = 1; passed < seconds_max; ++passed) {
+      look.at += seconds{1};
+      look.last += 100;
+      look.reached = look.match += taken_a_second;
+      member.see(look);
+      if (member.write_limit(look.at)) return passed;
+    }
+    return seconds_max;
+  };
+  for (int absence = 0; absence < 2; ++absence) {
+    seconds_until_slowed(19, 0);
+    EXPECT_EQ(seconds_until_slowed(60, 60), 15);
+    EXPECT_EQ(member.write_limit(look.at), 30'000u);
+  }
 }
 
 TEST(SimCatchUpUnderLoad, TheMemberStops_TheWritersAreNoLongerSlowed) {
