@@ -20,7 +20,7 @@ USER cairn
 WORKDIR /var/lib/cairn
 VOLUME /var/lib/cairn
 EXPOSE 8001 7001 9001
-ENV CAIRN_DATA_DIR=/var/lib/cairn CAIRN_HTTP=0.0.0.0:8001
+ENV CAIRN_FALLBACK_DATA_DIR=/var/lib/cairn CAIRN_HTTP=0.0.0.0:8001
 # It needs no token. With TLS it reads CAIRN_ENDPOINTS and CAIRN_CA: see docs/deploying.md.
 HEALTHCHECK --interval=10s --timeout=5s --start-period=1h CMD ["kvctl", "health", "--live", "--timeout", "3s"]
 ENTRYPOINT ["kvd"]

@@ -102,6 +102,14 @@ class Alone(Engine):
         self.sh("podman stop cairn")
         self.assertEqual(self.sh("podman inspect -f '{{.State.ExitCode}}' cairn"), "0\n")
 
+    def test_AMountedFile_ChoosesTheDataDirectory(self) -> None:
+        self.sh("install -d -o 900 data; echo 'data_dir = \"/data\"' > a.toml; chmod 644 a.toml")
+        for command in ("kvctl put a 1", "kvctl get a"):
+            self.sh("docker run -d --name cairn -v $PWD/data:/data -v $PWD/a.toml:/a.toml "
+                    "cairn --config /a.toml")
+            self.inside("cairn", f"{HEALTHY}; {command}")
+            self.sh("podman rm -f --volumes cairn")
+
 
 class Compose(Engine):
     def setUp(self) -> None:
@@ -118,7 +126,7 @@ class Compose(Engine):
 
     def test_TheHost_OperatesThroughTheMappedPorts(self) -> None:
         endpoints = ",".join(f"http://127.0.0.1:800{i}" for i in (1, 2, 3))
-        self.sh(f"export CAIRN_ENDPOINTS={endpoints}; {HEALTHY}; kvctl compact; kvctl drain 2")
+        self.sh(f"export CAIRN_ENDPOINTS={endpoints}; kvctl compact; {HEALTHY}; kvctl drain 2")
 
     def test_ABackupIsRestored_AndOneNodeRecovered(self) -> None:
         self.sh(documented("Restore and recover", "down --volumes"))
