@@ -37,7 +37,7 @@ HEALTHY = f"kvctl status --wait --wait-timeout {120 * TIME_SCALE:.0f}s"
 # Each line runs inside a pod. The store has the keys data/0 and up, and a history.
 OPERATOR_COMMANDS = """
 kvctl put a 1 && kvctl get a && kvctl txn 'add n 1' && kvctl del a
-kvctl scan data/ >/dev/null && kvctl du && kvctl ring a && kvctl cluster && kvctl health
+kvctl scan data/ >/dev/null && kvctl ls && kvctl du && kvctl ring a && kvctl cluster && kvctl health
 timeout 2 kvctl watch data/ || [ $? = 124 ]
 kvctl lease grant 10s && kvctl lock job -- kvctl locks
 kvctl export data/ | kvctl import --strip-prefix data/ --prefix copy/
