@@ -225,6 +225,7 @@ cairn_library(kv_node INTERNAL
   replica/ask_partition.cc
   replica/batch_timings.cc
   replica/fan_out.cc
+  replica/folders.cc
   replica/forwarder.cc
   replica/leader_calls.cc
   replica/lifecycle.cc

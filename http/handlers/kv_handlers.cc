@@ -179,6 +179,7 @@ void list(HandlerContext& context, Call&& call, Responder&& respond) {
   options.start = params.text("start").value_or("");
   options.end = params.text("end").value_or("");
   options.limit = params.number("limit", context.options.list_limit_default);
+  options.delimiter = params.text("delimiter").value_or("");
   options.reverse = params.flag("reverse");
   options.keys_only = params.flag("keys_only");
   options.count_only = params.flag("count_only");
@@ -192,11 +193,12 @@ void list(HandlerContext& context, Call&& call, Responder&& respond) {
     return answer_bad_request(call, "the parameter count_only excludes keys_only and cursor",
                               respond);
   }
+  const bool folds = !options.delimiter.empty();
   context.backend.scan(
-      std::move(options), [respond, keys_only = options.keys_only,
+      std::move(options), [respond, folds, keys_only = options.keys_only,
                            count_only = options.count_only](kv::Result<kv::ScanResult> result) {
         if (!result) return answer_error(result.error(), false, false, respond);
-        Response r = reply_response(*result, render_scan(*result, keys_only, count_only));
+        Response r = reply_response(*result, render_scan(*result, keys_only, count_only, folds));
         r.served = result->served;
         respond(std::move(r));
       });
@@ -257,6 +259,8 @@ struct PageShape : kv::FieldListOf<kv::ScanResult> {
   static constexpr std::string_view kName = "Page";
   static void list(auto& f, auto& x) {
     f.json("items", x.items, style::kOptional);
+    f.json("prefixes", x.prefixes, style::kOptional);
+    f.json("prefixes_base64", x.prefixes, style::kOptional);
     f.json("next", x.next, style::kCursor | style::kOptional);
     f.json("count", x.count, style::kQuoted | style::kOptional);
     f.json("revision", x.revision);
@@ -295,6 +299,10 @@ constexpr Parameter kKeysOnly{
     .name = "keys_only", .type = Type::kFlag, .help = "Leave out the values."};
 constexpr Parameter kCountOnly{
     .name = "count_only", .type = Type::kFlag, .help = "Count the whole range."};
+constexpr Parameter kDelimiter{
+    .name = "delimiter",
+    .type = Type::kText,
+    .help = "List one level: keys with this text after the prefix are folded into `prefixes`."};
 constexpr Parameter kDeletedPrefix{.name = "prefix",
                                    .type = Type::kText,
                                    .help = "An empty one means all keys.",
@@ -352,7 +360,8 @@ std::vector<Route> kv_routes() {
        .access = Access::kRead,
        .handler = list,
        .parameters = {kPrefix, kStart, kEnd, kLimit, kCursor, kReverse, kKeysOnly, kCountOnly,
-                      kConsistency, kMaxAge, kRevision, kAt, kMinRevision, kFence, kAnyTag},
+                      kConsistency, kMaxAge, kRevision, kAt, kMinRevision, kFence, kAnyTag,
+                      kDelimiter},
        .body = {RouteBody::Kind::kRefused},
        .answers = {{"One page, or the count.", schema_as<PageShape>}},
        .errors = {Code::kCompacted}},

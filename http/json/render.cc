@@ -12,6 +12,15 @@ void append_previous(std::string& out, const std::optional<kv::Item>& previous) 
   append_item_or_null(out, previous);
 }
 
+void append_prefixes(std::string& out, const std::vector<std::string>& prefixes) {
+  std::vector<std::string_view> texts;
+  std::vector<std::string> others;
+  for (const std::string& prefix : prefixes)
+    is_utf8(prefix) ? texts.push_back(prefix) : append_base64(others.emplace_back(), prefix);
+  JsonWriter(out).json("prefixes", texts);
+  JsonWriter(out).json("prefixes_base64", others, style::kIfSet);
+}
+
 }  // namespace
 
 void append_filtered(std::string& out, bool filtered) {
@@ -85,7 +94,8 @@ std::string render_remove(const kv::RemoveResult& result, bool with_previous) {
   return out;
 }
 
-std::string render_scan(const kv::ScanResult& result, bool keys_only, bool count_only) {
+std::string render_scan(const kv::ScanResult& result, bool keys_only, bool count_only,
+                        bool with_prefixes) {
   std::string out;
   if (count_only) {
     out += "{\"count\":";
@@ -95,6 +105,7 @@ std::string render_scan(const kv::ScanResult& result, bool keys_only, bool count
     append_array(out, result.items, [keys_only](std::string& to, const kv::Item& item) {
       append_item(to, item, !keys_only);
     });
+    if (with_prefixes) append_prefixes(out, result.prefixes);
     JsonWriter(out).json("next", result.next, style::kCursor);
   }
   out += ",\"revision\":";

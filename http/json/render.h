@@ -19,7 +19,7 @@ void append_item_or_null(std::string& out, const std::optional<kv::Item>& item);
 [[nodiscard]] std::string render_item(const kv::Item& item);
 [[nodiscard]] std::string render_put(const kv::PutResult& result, bool with_previous);
 [[nodiscard]] std::string render_remove(const kv::RemoveResult& result, bool with_previous);
-[[nodiscard]] std::string render_scan(const kv::ScanResult& result, bool keys_only,
-                                      bool count_only);
+[[nodiscard]] std::string render_scan(const kv::ScanResult& result, bool keys_only, bool count_only,
+                                      bool with_prefixes = false);
 
 }  // namespace cairn::http

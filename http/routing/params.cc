@@ -36,8 +36,11 @@ bool is_visible(char c) {
 /// does, because kvctl recognises a node that lacks one of its parameters by it.
 std::string unknown_parameter_text(const std::string& name) {
   std::string text = "the parameter \"" + printable(name) + "\" is not known here";
-  if (name == "recurse" || name == "recursive" || name == "keys")
+  if (name == "recurse" || name == "recursive")
     text += ": for all keys below dir/, use /v1/kv?prefix=dir/";
+  if (name == "keys") text += ": for keys without values, use /v1/kv?prefix=dir/&keys_only";
+  if (name == "count") text += ": to count keys, use /v1/kv?prefix=dir/&count_only";
+  if (name == "separator") text += ": for one level of keys, use /v1/kv?prefix=dir/&delimiter=/";
   if (name == "ttl") text += R"(: a put and a lock take it; a lease takes the body {"ttl":60})";
   if (name == "pretty") text += ": to indent the answer, pipe it to jq";
   return text;

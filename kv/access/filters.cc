@@ -46,6 +46,8 @@ class PartedList : public std::enable_shared_from_this<PartedList> {
           parts_.back().contains(decode_cursor(cursor.position).value_or(ScanCursor()).key);
       position_ = cursor.position;
       if (!inside) options_.cursor.clear();
+      // The cursor's folder may reach into the next part.
+      if (!inside && !parts_.back().empty()) parts_.back() = intersection(parts_.back(), left);
     }
     read_parts();
   }
@@ -57,10 +59,10 @@ class PartedList : public std::enable_shared_from_this<PartedList> {
     if (std::exchange(looping_, true)) return;
     while (std::exchange(again_, false)) {
       ScanOptions part = options_;
-      part.prefix.clear();
       part.start = parts_.back().start;
       part.end = parts_.back().end;
-      part.limit -= static_cast<std::uint32_t>(page_.items.size());
+      if (part.delimiter.empty()) part.prefix.clear();
+      part.limit -= static_cast<std::uint32_t>(entries_of(page_));
       scan_(std::move(part), [self = shared_from_this()](Result<ScanResult> read) {
         self->part_read(std::move(read));
       });
@@ -78,16 +80,39 @@ class PartedList : public std::enable_shared_from_this<PartedList> {
     if (!read) return done_(std::move(read));
     add(*read);
     options_.cursor.clear();
+    const KeyRange finished = std::move(parts_.back());
     parts_.pop_back();
+    if (ends_with_folder()) skip_folder(page_.prefixes.back());
     if (page_.next || parts_.empty()) return done_(std::move(page_));
-    if (page_.items.size() < options_.limit && bytes_ <= kPartedPageBytesMax) return read_parts();
-    page_.next = encode_cursor({0, page_.items.back().key});
+    if (entries_of(page_) < options_.limit && bytes_ <= kPartedPageBytesMax) return read_parts();
+    page_.next =
+        ends_with_folder()
+            ? encode_cursor({kAfterFolder, std::max(page_.prefixes.back(), finished.start)})
+            : encode_cursor({0, page_.items.back().key});
     if (const Revision past = options_.read.revision; past != 0)
       page_.next = encode_list_cursor({.revision = past, .past = true}, *page_.next);
     done_(std::move(page_));
   }
 
+  [[nodiscard]] bool ends_with_folder() const {
+    if (page_.prefixes.empty() || page_.items.empty()) return !page_.prefixes.empty();
+    return (page_.prefixes.back() < page_.items.back().key) == options_.reverse;
+  }
+
+  /// Takes a folder out of the remaining parts, so that it is listed only once.
+  void skip_folder(const std::string& folder) {
+    const KeyRange beyond =
+        options_.reverse ? KeyRange{"", folder} : KeyRange{prefix_end(folder), ""};
+    if (beyond == KeyRange()) parts_.clear();  // No key follows a folder of 0xFF bytes.
+    for (; !parts_.empty(); parts_.pop_back()) {
+      parts_.back() = intersection(parts_.back(), beyond);
+      if (!parts_.back().empty()) break;
+    }
+  }
+
   void add(ScanResult& part) {
+    for (const std::string& folder : part.prefixes) bytes_ += folder.size();
+    std::ranges::move(part.prefixes, std::back_inserter(page_.prefixes));
     for (const Item& item : part.items) bytes_ += item.key.size() + item.value.size();
     std::move(part.items.begin(), part.items.end(), std::back_inserter(page_.items));
     page_.count += part.count;

@@ -29,7 +29,9 @@ ResponseInfo response_info_of(const ReadResult& result) {
 }
 
 ResponseInfo response_info_of(const ScanResult& result) {
-  return {.revision = result.revision, .bytes = carried_by(result.items)};
+  std::uint64_t bytes = carried_by(result.items);
+  for (const std::string& folder : result.prefixes) bytes += folder.size();
+  return {.revision = result.revision, .bytes = bytes};
 }
 
 ResponseInfo response_info_of(const RemovePrefixResult& result) {

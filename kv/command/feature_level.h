@@ -74,6 +74,8 @@ inline constexpr FeatureLevel kValueFilesLevel = kSeventhLevel;
 inline constexpr FeatureLevel kKeepTtlLevel = kEighthLevel;
 /// A lease may last longer than 30 days.
 inline constexpr FeatureLevel kLongLeasesLevel = kEighthLevel;
+/// A peer's scan may have a delimiter.
+inline constexpr FeatureLevel kFoldersLevel = kNinthLevel;
 
 /// The highest level that this build can apply.
 inline constexpr FeatureLevel kNewestLevel = kNinthLevel;

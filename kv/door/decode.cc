@@ -194,6 +194,7 @@ const char* read_scan(wire::Scan::Reader from, ScanOptions& to) {
   take(start, to.start);
   take(end, to.end);
   take(cursor, to.cursor);
+  take(from.getDelimiter(), to.delimiter);
   to.limit = from.getLimit();
   to.reverse = from.getReverse();
   to.keys_only = from.getKeysOnly();
@@ -301,6 +302,9 @@ bool read_page(wire::Page::Reader from, ScanResult& to) {
   if (items.size() > kItemsMax || next.size() > kCursorBytesMax) return false;
   for (const wire::Item::Reader item : items)
     if (!read_item(item, to.items.emplace_back())) return false;
+  const auto prefixes = from.getPrefixes();
+  if (prefixes.size() > kItemsMax) return false;
+  for (const capnp::Data::Reader folder : prefixes) take(folder, to.prefixes.emplace_back());
   if (from.getMore()) take(next, to.next.emplace());
   to.count = from.getCount();
   to.filtered = from.getFiltered();

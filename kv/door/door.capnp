@@ -179,6 +179,7 @@ struct Scan {
   consistency @8 :UInt8;
   minRevision @9 :UInt64;
   extras @10 :ReadExtras;  # null: none
+  delimiter @11 :Data;  # since version 6
 }
 
 struct OpenSession {
@@ -274,4 +275,5 @@ struct Page {
   path @5 :UInt8;
   ageMs @6 :Int64 = -1;
   filtered @7 :Bool;  # since version 4
+  prefixes @8 :List(Data);  # since version 6
 }

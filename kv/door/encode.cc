@@ -93,7 +93,8 @@ std::size_t body_words(const Get& get) {
 }
 std::size_t body_words(const ScanOptions& s) {
   return capnp::sizeInWords<wire::Scan>() + words_of(s.prefix.size()) + words_of(s.start.size()) +
-         words_of(s.end.size()) + words_of(s.cursor.size()) + extra_words(s.read);
+         words_of(s.end.size()) + words_of(s.cursor.size()) + words_of(s.delimiter.size()) +
+         extra_words(s.read);
 }
 std::size_t body_words(const OpenSession&) {
   return capnp::sizeInWords<wire::OpenSession>();
@@ -128,6 +129,7 @@ std::size_t body_words(const ReadResult& r) {
 std::size_t body_words(const ScanResult& s) {
   std::size_t n = capnp::sizeInWords<wire::Page>() + (s.next ? words_of(s.next->size()) : 0) +
                   list_words<wire::Item>(s.items.size());
+  for (const std::string& folder : s.prefixes) n += 1 + words_of(folder.size());
   for (const Item& item : s.items) n += words_of(item.key.size()) + words_of(item.value.size());
   return n;
 }
@@ -291,6 +293,7 @@ struct BodyOfRequest {
     set_bytes(from.start, scan, &wire::Scan::Builder::setStart);
     set_bytes(from.end, scan, &wire::Scan::Builder::setEnd);
     set_bytes(from.cursor, scan, &wire::Scan::Builder::setCursor);
+    set_bytes(from.delimiter, scan, &wire::Scan::Builder::setDelimiter);
     scan.setLimit(from.limit);
     scan.setReverse(from.reverse);
     scan.setKeysOnly(from.keys_only);
@@ -361,6 +364,11 @@ struct BodyOfReply {
     fill_served(from.served, page);
     page.setMore(from.next.has_value());
     if (from.next) set_bytes(*from.next, page, &wire::Page::Builder::setNext);
+    if (!from.prefixes.empty()) {
+      auto prefixes = page.initPrefixes(static_cast<capnp::uint>(from.prefixes.size()));
+      for (capnp::uint i = 0; i < prefixes.size(); ++i)
+        prefixes.set(i, kj::arrayPtr(from.prefixes[i].data(), from.prefixes[i].size()).asBytes());
+    }
     if (from.items.empty()) return;
     auto items = page.initItems(static_cast<capnp::uint>(from.items.size()));
     for (capnp::uint i = 0; i < items.size(); ++i) fill(from.items[i], items[i]);
@@ -466,6 +474,8 @@ ReadOptions* read_options_of(Request& request) {
 }
 
 std::uint16_t protocol_needed(const Request& request) {
+  const auto* const scan = std::get_if<ScanOptions>(&request.body);
+  if (scan != nullptr && !scan->delimiter.empty()) return 6;
   const auto* const step = std::get_if<RemovePrefix>(&request.body);
   if (step != nullptr && has_bounds(step->options)) return 5;
   bool first = std::holds_alternative<OpenSession>(request.body);

@@ -128,6 +128,10 @@ class EngineView {
     /// No other group is asked. So the scan fails with kMoved unless this one owns all of the
     /// range, and with kCompacted if it did not at `revision`.
     bool whole = false;
+    /// scan() ignores these two. With a delimiter, scan_step() returns only the first key of each
+    /// folder, and looks for the delimiter after a key's first `prefix_bytes`.
+    std::string delimiter{};
+    std::size_t prefix_bytes = 0;
   };
   struct Page {
     PackedItems items;

@@ -66,6 +66,9 @@ struct PageWalk {
 
   [[nodiscard]] std::optional<Error> refusal() const {
     if (options.count_only) return Error(Errc::kBadRequest, "count_only has no items: use scan()");
+    if (std::is_same_v<Visited, Item> && !options.delimiter.empty())
+      return Error(Errc::kBadRequest,
+                   "for_each cannot visit folders: give the delimiter to for_each_page()");
     if (!visit) return Error(Errc::kBadRequest, "for_each needs a function");
     return std::nullopt;
   }

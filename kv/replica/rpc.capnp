@@ -42,6 +42,9 @@ struct ScanRequest {
   list @13 :UInt64;
   pinUse @14 :UInt8;
   byTime @15 :Bool;
+  delimiter @16 :Data;
+  # From feature level 9 on. The answer is then a folded page (folders.h).
+  prefixBytes @17 :UInt32;
 }
 
 struct BackupRequest {

@@ -300,6 +300,10 @@ std::string encode_request(const ScanRequest& request) {
   to.setReverse(request.range.reverse);
   to.setKeysOnly(request.range.keys_only);
   to.setCountOnly(request.range.count_only);
+  if (!request.range.delimiter.empty()) {
+    to.setDelimiter(data_of(request.range.delimiter));
+    to.setPrefixBytes(static_cast<std::uint32_t>(request.range.prefix_bytes));
+  }
   write_freshness(request.fresh, to);
   to.setList(request.pin.list);
   to.setPinUse(static_cast<std::uint8_t>(request.pin.use));
@@ -355,6 +359,9 @@ std::optional<ScanRequest> decode_scan_request(std::string_view bytes) {
     to.range.reverse = from.getReverse();
     to.range.keys_only = from.getKeysOnly();
     to.range.count_only = from.getCountOnly();
+    to.range.delimiter = string_of(from.getDelimiter());
+    to.range.prefix_bytes = from.getPrefixBytes();
+    if (to.range.count_only && !to.range.delimiter.empty()) return std::nullopt;
     to.fresh = read_freshness(from);
     if (from.getPinUse() > static_cast<int>(PinRequest::Use::kAdvance)) return std::nullopt;
     to.pin = {from.getList(), static_cast<PinRequest::Use>(from.getPinUse())};

@@ -12,6 +12,7 @@
 #include "kv/command/bounds.h"
 #include "kv/command/hex.h"
 #include "kv/command/range.h"
+#include "kv/replica/folders.h"
 #include "kv/replica/list_cursor.h"
 #include "kv/replica/read_routing.h"
 
@@ -77,7 +78,7 @@ std::size_t page_bytes_max(std::size_t groups, ListSize size) {
 
 Callback<ScanResult> refusing_cut_short(std::uint32_t limit, Callback<ScanResult> done) {
   return [limit, done = std::move(done)](Result<ScanResult> result) {
-    const bool is_cut_short = result && result->next && result->items.size() < limit;
+    const bool is_cut_short = result && result->next && entries_of(*result) < limit;
     is_cut_short ? done(Error(Errc::kTooLarge)) : done(std::move(result));
   };
 }
@@ -91,6 +92,17 @@ Callback<PageReply> dropping_large(std::size_t bytes_max, Callback<PageReply> do
       bytes += reply->page.items[i].key.size() + reply->page.items[i].value.size();
     bytes > 2 * bytes_max ? done(Error(Errc::kTooLarge)) : done(std::move(reply));
   };
+}
+
+/// Moves the items that stand for folders to the page's prefixes.
+void name_folders(const ScanOptions& options, ScanResult& page) {
+  for (Item& item : std::exchange(page.items, {})) {
+    const std::string_view folder = folder_of(item.key, options.prefix.size(), options.delimiter);
+    if (folder.empty())
+      page.items.push_back(std::move(item));
+    else
+      page.prefixes.emplace_back(folder);
+  }
 }
 
 }  // namespace
@@ -126,6 +138,10 @@ std::optional<ScanCursor> decode_cursor(std::string_view text) {
 Result<EngineView::Range> range_of(const ScanOptions& options) {
   if (options.limit < 1 || options.limit > kListMax)
     return Error(Errc::kBadRequest, "limit must be 1 to 10000");
+  if (options.delimiter.size() > kDelimiterBytesMax)
+    return Error(Errc::kBadRequest, "a delimiter has at most 256 bytes");
+  if (options.count_only && !options.delimiter.empty())
+    return Error(Errc::kBadRequest, "count_only counts keys, not folders: leave out the delimiter");
   if (!options.prefix.empty())
     if (auto bad = check_bounds(options.prefix, options)) return std::move(*bad);
   KeyRange keys = range_of_prefix(options.prefix, options.start, options.end);
@@ -136,6 +152,8 @@ Result<EngineView::Range> range_of(const ScanOptions& options) {
   range.reverse = options.reverse;
   range.keys_only = options.keys_only;
   range.count_only = options.count_only;
+  range.delimiter = options.delimiter;
+  range.prefix_bytes = options.prefix.size();
   if (options.cursor.empty()) return range;
   const auto whole = decode_list_cursor(options.cursor);
   const auto cursor = whole ? decode_cursor(whole->position) : std::nullopt;
@@ -143,10 +161,8 @@ Result<EngineView::Range> range_of(const ScanOptions& options) {
   const bool inside = !cursor->key.empty() && cursor->key >= range.start &&
                       (range.end.empty() || cursor->key < range.end);
   if (!inside) return Error(Errc::kBadRequest, "cursor belongs to another range");
-  if (options.reverse)
-    range.end = cursor->key;
-  else
-    range.start = cursor->key + '\0';
+  const std::string_view folder = folder_of(cursor->key, range.prefix_bytes, range.delimiter);
+  skip_past(cursor->key, cursor->partition == kAfterFolder ? folder : "", range);
   return range;
 }
 
@@ -179,6 +195,7 @@ std::vector<raft::GroupId> pinned_groups(const ListMoment& moment, const ScanOpt
 
 boost::system::result<bool> scan_step(const EngineView& view, raft::GroupId group,
                                       EngineView::Range& range, EngineView::Page& page) {
+  if (!range.delimiter.empty()) return fold_step(view, group, range, page);
   if (range.count_only) range.limit = kListMax;
   auto part = view.scan(group, range);
   if (!part) return {boost::system::in_place_error, part.error()};
@@ -227,6 +244,14 @@ boost::system::result<EngineView::Page> scan_fully(const EngineView& view, raft:
   }
   if (options.count_only) return result;
   std::ranges::sort(all, before, &PackedItems::View::key);
+  const auto folder = [&options](std::string_view key) {
+    return folder_of(key, options.prefix.size(), options.delimiter);
+  };
+  const auto share_folder = [&folder](const PackedItems::View& a, const PackedItems::View& b) {
+    return !folder(a.key).empty() && folder(a.key) == folder(b.key);
+  };
+  if (!options.delimiter.empty())
+    all.erase(std::unique(all.begin(), all.end(), share_folder), all.end());
   const auto item_at = [&](std::size_t i) { return only != nullptr ? (*only)[i] : all[i]; };
   const std::size_t found = only != nullptr ? only->size() : all.size();
   std::size_t count = std::min<std::size_t>(found, options.limit);
@@ -239,10 +264,13 @@ boost::system::result<EngineView::Page> scan_fully(const EngineView& view, raft:
   }
   const bool more = horizon || result.items.size() < found;
   // A truncated page should have an item. If a peer sent an empty one, resume after its last key.
-  if (more && !result.items.empty())
-    result.next = encode_cursor({0, result.items.back().key});
-  else if (horizon && !horizon->empty())
+  if (more && !result.items.empty()) {
+    const std::string& last = result.items.back().key;
+    result.next = encode_cursor({folder(last).empty() ? 0 : kAfterFolder, last});
+  } else if (horizon && !horizon->empty()) {
     result.next = encode_cursor({0, *horizon});
+  }
+  if (!options.delimiter.empty()) name_folders(options, result);
   result.count = result.items.size();
   return result;
 }
@@ -311,6 +339,43 @@ void fill_page(const PartitionMap& map, const std::shared_ptr<PageJob>& job,
       [done](const Result<void>&) { done(); }, {.attempts_max = 1});
 }
 
+/// Folds one group's page on the node that was asked, because below kFoldersLevel the group answers
+/// with an ordinary page. A page that is folded already costs no further read.
+struct GroupFold {
+  /// After this many further reads, or a failed one, the page stays short.
+  static constexpr int kReadsMax = 64;
+  static constexpr std::uint64_t kItemsMin = 32;
+
+  std::shared_ptr<PageJob> job;
+  PageSource same_moment;
+  std::size_t index;
+  EngineView::Range rest;
+  Callback<void> ended;
+  int reads = 0;
+
+  void take(const EngineView::Page& part) {
+    EngineView::Page& page = job->pages[index].page;
+    if (fold_into(part, rest, page) || page.count == rest.limit || !same_moment ||
+        ++reads > kReadsMax)
+      return ended({});
+    same_moment(index, job->groups[index], next_part(rest, page, kItemsMin),
+                [next = *this](const Result<PageReply>& more) mutable {
+                  more ? next.take(more->page) : next.ended({});
+                });
+  }
+};
+
+void fold_pages(const PartitionMap& map, const std::shared_ptr<PageJob>& job,
+                const PageSource& same_moment, const std::function<void()>& done) {
+  auto fold = [job, same_moment](std::size_t index, raft::GroupId, const Callback<void>& ended) {
+    GroupFold{job, same_moment, index, job->range, ended}.take(
+        std::exchange(job->pages[index].page, {}));
+  };
+  visit_partitions(
+      map, [job](const PartitionMap&) { return job->groups; }, std::move(fold),
+      [done](const Result<void>&) { done(); }, {.attempts_max = 1});
+}
+
 }  // namespace
 
 void scan_groups(const PartitionMap& map, SelectGroups select, ScanOptions options,
@@ -318,7 +383,8 @@ void scan_groups(const PartitionMap& map, SelectGroups select, ScanOptions optio
                  PageSource same_moment, ListSize size) {
   auto whole = range_of(options);
   if (!whole) return done(whole.error());
-  const bool shares = same_moment && !options.count_only;
+  // Every group may have keys in every folder, so each must supply a whole page of folders.
+  const bool shares = same_moment && !options.count_only && options.delimiter.empty();
   const auto job = std::make_shared<PageJob>(PageJob{std::move(options), std::move(*whole)});
   if (size == ListSize::kSmall) done = refusing_cut_short(job->options.limit, std::move(done));
   auto select_and_share = [job, shares, size,
@@ -337,9 +403,12 @@ void scan_groups(const PartitionMap& map, SelectGroups select, ScanOptions optio
   auto merge = [&map, job, same_moment = std::move(same_moment),
                 done = std::move(done)](Result<std::vector<PageReply>> pages) {
     if (!pages) return done(pages.error());
-    if (job->range.limit == job->options.limit) return done(merge_pages(job->options, *pages));
+    const bool folds = !job->options.delimiter.empty();
+    if (!folds && job->range.limit == job->options.limit)
+      return done(merge_pages(job->options, *pages));
     job->pages = std::move(*pages);
-    fill_page(map, job, same_moment, [job, done] { done(merge_pages(job->options, job->pages)); });
+    const auto complete = folds ? fold_pages : fill_page;
+    complete(map, job, same_moment, [job, done] { done(merge_pages(job->options, job->pages)); });
   };
   auto gathered = [job, second_round = std::move(second_round),
                    merge = std::move(merge)](Result<std::vector<PageReply>> pages) {

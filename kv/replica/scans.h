@@ -27,10 +27,12 @@ struct PrefixPass {
 
 /// Where a scan or a prefix delete goes on: opaque to clients, printable, at most 8 KiB.
 struct ScanCursor {
-  std::uint32_t partition = 0;  // prefix delete only
+  std::uint32_t partition = 0;  // of a prefix delete; a scan has 0 or kAfterFolder
   std::string key;              // last one done; empty: from the partition's start
   PrefixPass pass{};
 };
+/// Marks the cursor of a scan that has returned the folder of the cursor's key.
+inline constexpr std::uint32_t kAfterFolder = 1;
 [[nodiscard]] std::string encode_cursor(const ScanCursor& cursor);
 [[nodiscard]] std::optional<ScanCursor> decode_cursor(std::string_view text);
 
@@ -61,6 +63,11 @@ void note_pinned_groups(const ScanOptions& options, const PartitionMap& map, Lis
 [[nodiscard]] boost::system::result<EngineView::Page> scan_fully(
     const EngineView& view, raft::GroupId group, EngineView::Range range,
     const std::atomic<bool>* given_up = nullptr);
+
+/// Returns how much of ScanOptions::limit a page has used.
+[[nodiscard]] inline std::size_t entries_of(const ScanResult& page) {
+  return page.items.size() + page.prefixes.size();
+}
 
 /// Merges what the partitions answered to the same range, in key order, up to the limit.
 [[nodiscard]] ScanResult merge_pages(const ScanOptions& options,

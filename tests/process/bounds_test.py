@@ -42,6 +42,26 @@ class Present(unittest.TestCase):
             line = node.line_with(action="delete_prefix", user="ann", prefix="log/", result="ok")
             self.assertEqual((line["start"], line["end"]), ("log/2", "log/4"))
 
+    def test_a_delimiter_lists_one_level_for_curl_and_kvctl(self):
+        with Cluster(1, ["--partitions", "2"]) as cluster:
+            node = cluster.nodes[0]
+            for key in ("app/a/1", "app/a/2", "app/b", "app/c/d/3", "app/%ff/4", "top"):
+                self.assertEqual(node.ask("PUT", "/v1/kv/" + key, b"v").status, 200)
+            page = node.ask("GET", "/v1/kv?prefix=app/&delimiter=/").json()
+            self.assertEqual([item["key"] for item in page["items"]], ["app/b"])
+            self.assertEqual(page["prefixes"], ["app/a/", "app/c/"])
+            self.assertEqual(page["prefixes_base64"], ["YXBwL/8v"])
+            for query, hint in (("delimiter=/&count_only", "leave out the delimiter"),
+                                ("count", "count_only"), ("keys", "keys_only")):
+                self.assertIn(hint, node.ask("GET", "/v1/kv?" + query).json()["detail"])
+            self.assertEqual(node.ask("DELETE", "/v1/kv?prefix=app/&delimiter=/").status, 400)
+
+            self.assertEqual(cluster.kvctl("ls")[1], "app/\ntop\n")
+            self.assertEqual(cluster.kvctl("ls", "app/", "--reverse")[1].split(),
+                             ["app/\\xff/", "app/c/", "app/b", "app/a/"])
+            page = json.loads(cluster.kvctl("ls", "app/", "--limit", "2", "--output", "json")[1])
+            self.assertEqual((page["prefixes"], len(page["items"])), (["app/a/"], 1))
+
     def test_a_cursor_goes_on_only_with_the_bounds_of_its_delete(self):
         with Cluster(size=1, flags=["--partitions", "2"]) as cluster:
             node = cluster.nodes[0]

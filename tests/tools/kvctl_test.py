@@ -285,7 +285,7 @@ class KvctlTest(DoorTest):
             self.assertEqual(self.ok("help", verb), self.ok(verb, "--help"))
 
     def test_the_words_of_other_tools_suggest_the_right_command(self):
-        for word, ours in (("set", "put"), ("delete", "del"), ("rm", "del"), ("ls", "scan"),
+        for word, ours in (("set", "put"), ("delete", "del"), ("rm", "del"), ("dir", "ls"),
                            ("list", "scan"), ("stauts", "status")):
             self.assertEqual(self.refused(2, word, "k"),
                              f'error: there is no command "{word}"; did you mean {ours}?\n')

@@ -1,8 +1,10 @@
-// The verbs that read and write: put, get, del, scan.
+// The verbs that read and write: put, get, del, scan, ls.
 #include <unistd.h>
 
+#include <algorithm>
 #include <optional>
 
+#include "http/text/json_text.h"
 #include "kv/command/count_text.h"
 #include "tools/kvctl/flags.h"
 #include "tools/kvctl/kvctl.h"
@@ -202,11 +204,30 @@ bool warn_if_filtered(const boost::json::object& answer) {
   return true;
 }
 
+/// Returns the keys and folders of a page, one on each line, in the order of the list.
+std::string level_lines(const Context& context, const boost::json::object& answer) {
+  std::vector<std::string> names;
+  for (const boost::json::object& item : json_objects(answer, "items"))
+    names.push_back(bytes_or(item, "key"));
+  for (const auto& folder : json_array(answer, "prefixes"))
+    if (folder.is_string()) names.emplace_back(folder.get_string());
+  for (const auto& folder : json_array(answer, "prefixes_base64"))
+    if (folder.is_string())
+      names.push_back(http::decode_padded_base64(folder.get_string()).value_or(""));
+  std::ranges::sort(names);
+  if (context.settings.on("reverse")) std::ranges::reverse(names);
+  std::string lines;
+  for (const std::string& name : names)
+    lines += (context.output == Output::kRaw ? name : printable(name)) + "\n";
+  return lines;
+}
+
+constexpr const char* kListsOfPage[] = {"items", "prefixes", "prefixes_base64"};
+
 // The pages of a scan as one answer, or printed as they come.
 class ScanOutput {
  public:
-  explicit ScanOutput(const Context& context)
-      : context_(context), keys_only_(context.settings.on("keys-only")) {}
+  ScanOutput(const Context& context, bool keys_only) : context_(context), keys_only_(keys_only) {}
 
   int page(const boost::json::object& answer) {
     const std::uint64_t revision = json_number(answer, "revision");
@@ -219,9 +240,14 @@ class ScanOutput {
     revision_ = revision;
     filtered_ = filtered_ || warn_if_filtered(answer);
     if (context_.output == Output::kJson) {
-      for (const auto& item : json_array(answer, "items")) items_.push_back(item);
+      for (const char* name : kListsOfPage) {
+        if (!answer.contains(name)) continue;
+        auto& list = lists_.emplace(name, boost::json::array()).first->value().get_array();
+        for (const auto& entry : json_array(answer, name)) list.push_back(entry);
+      }
       return kDone;
     }
+    if (answer.contains("prefixes")) return show(level_lines(context_, answer));
     TextTable table(item_titles(keys_only_));
     std::string raw;
     for (const auto& value : json_array(answer, "items")) {
@@ -238,7 +264,8 @@ class ScanOutput {
 
   int end(const std::string& next) {
     if (context_.output == Output::kJson) {
-      boost::json::object all{{"items", std::move(items_)}, {"next", nullptr}};
+      boost::json::object all = std::move(lists_);
+      all["next"] = nullptr;
       if (!next.empty()) all["next"] = next;
       all["revision"] = revision_.value_or(0);
       if (filtered_) all["filtered"] = true;
@@ -251,7 +278,7 @@ class ScanOutput {
  private:
   const Context& context_;
   bool keys_only_;
-  boost::json::array items_;
+  boost::json::object lists_;
   std::optional<std::uint64_t> revision_;  // of the page before
   bool filtered_ = false;
 };
@@ -310,18 +337,12 @@ int count_keys(const Context& context, const Target& range) {
               "\n");
 }
 
-int scan(const Context& context) {
+int list_pages(const Context& context, Target range, bool keys_only) {
   const Settings& settings = context.settings;
-  Target range("/v1/kv");
-  if (!add_range(context, range)) return fail(kUsage, "give only one prefix");
-  HttpResponse response;
-  if (settings.on("count")) {
-    if (settings.given("limit")) return fail(kUsage, "--count counts all keys: leave out --limit");
-    return count_keys(context, range);
-  }
   if (settings.on("reverse")) range.with_flag("reverse");
-  if (settings.on("keys-only")) range.with_flag("keys_only");
-  ScanOutput output(context);
+  if (keys_only) range.with_flag("keys_only");
+  ScanOutput output(context, keys_only);
+  HttpResponse response;
   std::uint64_t left = settings.given("limit") ? settings.number("limit") : UINT64_MAX;
   std::string cursor;
   do {
@@ -332,10 +353,48 @@ int scan(const Context& context) {
     if (int status = exchange(context, read_request(context, target), response)) return status;
     const auto answer = json_object(response.body);
     if (int status = output.page(answer)) return status;
-    left -= std::min<std::uint64_t>(left, json_array(answer, "items").size());
+    for (const char* name : kListsOfPage)
+      left -= std::min<std::uint64_t>(left, json_array(answer, name).size());
     cursor = json_text(answer, "next");
   } while (!cursor.empty() && left > 0);
   return output.end(cursor);
+}
+
+int scan(const Context& context) {
+  const Settings& settings = context.settings;
+  Target range("/v1/kv");
+  if (!add_range(context, range)) return fail(kUsage, "give only one prefix");
+  if (!settings.on("count")) return list_pages(context, range, settings.on("keys-only"));
+  if (settings.given("limit")) return fail(kUsage, "--count counts all keys: leave out --limit");
+  return count_keys(context, range);
+}
+
+int list_level(const Context& context) {
+  const Settings& settings = context.settings;
+  Target range("/v1/kv");
+  if (!add_range(context, range)) return fail(kUsage, "give only one prefix");
+  const std::string delimiter = settings.given("delimiter") ? settings.text("delimiter") : "/";
+  if (delimiter.empty()) return fail(kUsage, "--delimiter is empty: kvctl scan lists all keys");
+  range.with("delimiter", delimiter);
+  return list_pages(context, range, true);
+}
+
+std::vector<Setting> with_list_flags(const std::vector<Setting>& own) {
+  std::vector<Setting> flags{
+      text_flag("prefix", "P", "only keys with this prefix"),
+      text_flag("start", "KEY", "from this key on"),
+      text_flag("end", "KEY", "up to this key, which is excluded"),
+      {.name = "limit",
+       .kind = Kind::kNumber,
+       .argument = "N",
+       .help = "how many at most",
+       .min = 1,
+       .flag_only = true,
+       .fallback_comment = "all"},
+      switch_flag("reverse", "last key first"),
+      switch_flag("allow-changes", "go on if later pages are of a newer revision")};
+  flags.insert(flags.end(), own.begin(), own.end());
+  return with_read_flags(std::move(flags));
 }
 
 Setting if_revision() {
@@ -378,28 +437,26 @@ Verb del_verb() {
 }
 
 Verb scan_verb() {
-  return {
-      "scan",
-      "[PREFIX]",
-      "list keys and values in order",
-      "kvctl scan user/ --limit 10\n  kvctl scan --start a --end b --keys-only --reverse",
-      0,
-      1,
-      with_read_flags({text_flag("prefix", "P", "only keys with this prefix"),
-                       text_flag("start", "KEY", "from this key on"),
-                       text_flag("end", "KEY", "up to this key, which is excluded"),
-                       {.name = "limit",
-                        .kind = Kind::kNumber,
-                        .argument = "N",
-                        .help = "how many at most",
-                        .min = 1,
-                        .flag_only = true,
-                        .fallback_comment = "all"},
-                       switch_flag("reverse", "last key first"),
-                       switch_flag("keys-only", "without values"),
-                       switch_flag("allow-changes", "go on if later pages are of a newer revision"),
-                       switch_flag("count", "print only the number of keys")}),
-      scan};
+  return {"scan",
+          "[PREFIX]",
+          "list keys and values in order",
+          "kvctl scan user/ --limit 10\n  kvctl scan --start a --end b --keys-only --reverse",
+          0,
+          1,
+          with_list_flags({switch_flag("keys-only", "without values"),
+                           switch_flag("count", "print only the number of keys")}),
+          scan};
+}
+
+Verb ls_verb() {
+  return {"ls",
+          "[PREFIX]",
+          "list one level of keys and folders",
+          "kvctl ls app/\n  kvctl ls user: --delimiter :",
+          0,
+          1,
+          with_list_flags({text_flag("delimiter", "TEXT", "what ends a folder's name, if not /")}),
+          list_level};
 }
 
 }  // namespace cairn::tools::ctl

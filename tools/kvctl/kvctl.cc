@@ -34,7 +34,8 @@ struct VerbGroup {
 std::vector<VerbGroup> verb_groups() {
   return {
       {"Everyday commands",
-       {put_verb(), get_verb(), del_verb(), scan_verb(), watch_verb(), txn_verb(), status_verb()}},
+       {put_verb(), get_verb(), del_verb(), scan_verb(), ls_verb(), watch_verb(), txn_verb(),
+        status_verb()}},
       {"Leases and locks", {lease_verb(), lock_verb(), locks_verb()}},
       {"Data in bulk, and its history",
        {export_verb(), import_verb(), du_verb(), history_verb(), undo_verb()}},
@@ -58,7 +59,7 @@ constexpr std::array<std::pair<std::string_view, const char*>, 21> kSynonyms{
      {"delete", "del"},
      {"remove", "del"},
      {"rm", "del"},
-     {"ls", "scan"},
+     {"dir", "ls"},
      {"list", "scan"},
      {"keys", "scan"},
      {"snapshot", "backup"},

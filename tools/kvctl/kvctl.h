@@ -45,6 +45,7 @@ struct Verb {
 [[nodiscard]] Verb get_verb();
 [[nodiscard]] Verb del_verb();
 [[nodiscard]] Verb scan_verb();
+[[nodiscard]] Verb ls_verb();
 [[nodiscard]] Verb cluster_verb();
 [[nodiscard]] Verb ring_verb();
 [[nodiscard]] Verb backup_verb();

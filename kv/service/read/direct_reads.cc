@@ -34,9 +34,10 @@ bool is_plain_read(const ReadOptions& options) {
          (options.max_age.count() == 0 || (has_bound && options.max_age.count() > 0));
 }
 
-/// Says whether a scan may bypass the event loop. A count may not: the loop queues counts fairly.
+/// Says whether a scan may bypass the event loop. A count or a list of folders may not: it takes
+/// many steps, which the loop queues fairly.
 bool is_plain_list(const ScanOptions& options) {
-  return is_plain_read(options.read) && !options.count_only;
+  return is_plain_read(options.read) && !options.count_only && options.delimiter.empty();
 }
 
 /// Returns the highest revision that all groups have reached, unless a group has a later change.

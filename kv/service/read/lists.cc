@@ -178,7 +178,7 @@ void Lists::read_first_page(const JobPtr& job, std::size_t index, raft::GroupId 
     const bool fits = job->moment.past ? reply->epoch <= known.epoch : reply->epoch == known.epoch;
     fits ? done(std::move(reply)) : done(keys_moved());
   };
-  read_page_({group, std::move(range), fresh, pin}, job->deadline, std::move(was_read));
+  read_page_({group, for_peers(std::move(range)), fresh, pin}, job->deadline, std::move(was_read));
 }
 
 void Lists::cut_at_one_revision(const JobPtr& job, const EngineView::Range& range,
@@ -217,7 +217,7 @@ void Lists::cut_at_one_revision(const JobPtr& job, const EngineView::Range& rang
       advanced({});
     };
     ScanRequest request{
-        group, range, {.revision = revision}, {moment.list, PinRequest::Use::kAdvance}};
+        group, for_peers(range), {.revision = revision}, {moment.list, PinRequest::Use::kAdvance}};
     const NodeNumber holder = elsewhere(moment.holders[index]);
     if (holder == raft::kNobody) return cuts_.advance(std::move(request), job->deadline, was_read);
     reads_.pinned_page(holder, std::move(request), job->deadline, was_read);
@@ -236,7 +236,7 @@ PageSource Lists::pinned_pages(const JobPtr& job, Micros timeout) {
   return [=, this, moment = job->moment](std::size_t index, raft::GroupId group,
                                          EngineView::Range range, Callback<PageReply> page) {
     const NodeNumber holder = elsewhere(moment.holders[index]);
-    reads_.pinned_page(holder, {group, std::move(range), fresh, {moment.list}},
+    reads_.pinned_page(holder, {group, for_peers(std::move(range)), fresh, {moment.list}},
                        holder == raft::kNobody ? job->deadline : timeout, std::move(page));
   };
 }
@@ -263,6 +263,11 @@ void Lists::resume_moment(const JobPtr& job) {
       return job->done(std::move(result));
     begin_moment(job);
   });
+}
+
+EngineView::Range Lists::for_peers(EngineView::Range range) const {
+  if (!range.delimiter.empty() && levels_.agreed() < kFoldersLevel) range.delimiter.clear();
+  return range;
 }
 
 void Lists::answer(Job& job, ScanResult result) {

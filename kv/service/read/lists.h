@@ -61,6 +61,8 @@ class Lists {
   void resume_moment(const JobPtr& job);
   [[nodiscard]] PageSource pinned_pages(const JobPtr& job, Micros timeout);
   void read_pins(const JobPtr& job, Micros timeout, Callback<ScanResult> done);
+  /// Drops the delimiter while a peer may not know it. scan_groups() then folds the pages.
+  [[nodiscard]] EngineView::Range for_peers(EngineView::Range range) const;
   void answer(Job& job, ScanResult result);
   void finish(const Job& job);
   /// Returns `holder`, or kNobody if `holder` is this node. Reads takes kNobody to mean this node.

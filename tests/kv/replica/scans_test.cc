@@ -175,6 +175,22 @@ TEST(ScanFully, Count_GoesOverManyPages_BothWays) {
   }
 }
 
+TEST(ScanFully, TenFolders_CostASeekEach) {
+  Content content;
+  for (int i = 0; i < 3000; ++i) content[std::to_string(i % 10) + "/" + std::to_string(i)] = "v";
+  for (const bool reverse : {false, true}) {
+    const FakeView view(content);
+    EXPECT_EQ(scan_fully(view, 1, *range_of({.reverse = reverse, .delimiter = "/"}))->count, 10u);
+    EXPECT_EQ(view.scans, 11);
+  }
+}
+
+TEST(Merge, PageThatEndsAtAHiddenKey_DoesNotSkipItsFolder) {
+  ScanOptions options{.delimiter = "/"};
+  options.cursor = merge_pages(options, {{.page = {.more = true, .last_key = "a/1"}}}).next.value();
+  EXPECT_LT(range_of(options)->start, "a/2");
+}
+
 TEST(ScanFully, NobodyWaitsAnyMore_TheCountEnds) {
   Content content;
   for (int i = 0; i < 300; ++i) content["k" + std::to_string(1000 + i)] = std::string(50, 'v');

@@ -15,8 +15,10 @@
 #include <string_view>
 #include <type_traits>
 
+#include "cairn/kv/follower.h"
 #include "cairn/kv/held_lease.h"
 #include "cairn/kv/item.h"
+#include "cairn/kv/lease.h"
 #include "cairn/kv/lock.h"
 #include "cairn/kv/transaction.h"
 #include "cairn/kv/watch.h"
@@ -139,6 +141,7 @@ struct BracedScanOptions {
   std::string_view cursor{};
   Read read{};
   bool allow_changes = false;
+  std::string_view delimiter{};
   operator ScanOptions() const {  // NOLINT: converts
     return {.prefix = std::string(prefix),
             .start = std::string(start),
@@ -149,7 +152,8 @@ struct BracedScanOptions {
             .count_only = count_only,
             .cursor = std::string(cursor),
             .read = read,
-            .allow_changes = allow_changes};
+            .allow_changes = allow_changes,
+            .delimiter = std::string(delimiter)};
   }
 };
 
@@ -218,6 +222,21 @@ struct BracedHeldLeaseOptions {
   }
 };
 
+struct BracedLeaseListRequest {
+  std::uint32_t limit = LeaseListRequest().limit;
+  std::string_view cursor{};
+  std::uint64_t granted_by = 0;
+  Timeout timeout{};
+  bool explain = false;
+  operator LeaseListRequest() const {  // NOLINT: converts
+    return {.limit = limit,
+            .cursor = std::string(cursor),
+            .granted_by = granted_by,
+            .timeout = timeout,
+            .explain = explain};
+  }
+};
+
 struct BracedWatchOptions {
   std::string_view key{};
   std::string_view prefix{};
@@ -244,6 +263,21 @@ struct BracedWatchOptions {
             .bytes_max = bytes_max,
             .initial = initial,
             .cursor_per_event = cursor_per_event};
+  }
+};
+
+struct BracedFollowOptions {
+  std::string_view key{};
+  std::string_view prefix{};
+  std::string_view start{};
+  std::string_view end{};
+  std::size_t bytes_max = FollowOptions().bytes_max;
+  operator FollowOptions() const {  // NOLINT: converts
+    return {.key = std::string(key),
+            .prefix = std::string(prefix),
+            .start = std::string(start),
+            .end = std::string(end),
+            .bytes_max = bytes_max};
   }
 };
 

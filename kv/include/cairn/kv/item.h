@@ -256,6 +256,10 @@ struct ScanOptions {
   /// Lets for_each() continue on a newer snapshot instead of failing with kCompacted. scan() and
   /// for_each_page() always do so, since each page reports its revision.
   bool allow_changes = false;
+  /// Lists one level, like a directory. Keys that contain the delimiter after `prefix` are left
+  /// out, and their folders are returned in ScanResult::prefixes. A folder counts towards `limit`
+  /// like an item. At most 256 bytes. `count_only` and for_each() refuse it.
+  std::string delimiter{};
 };
 
 struct ScanResult {
@@ -267,6 +271,9 @@ struct ScanResult {
   TimingPtr timing{};
   /// The user may not read all of the range, so the items and the count may lack keys.
   bool filtered = false;
+  /// The folders of a scan with a delimiter, in the scan's order. Each ends with the delimiter,
+  /// holds a key of the range that the user may read, and appears on only one page.
+  std::vector<std::string> prefixes{};
 };
 
 /// Narrows a prefix to its keys from `start` on and before `end`. Both are whole keys, which begin
