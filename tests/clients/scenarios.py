@@ -71,6 +71,16 @@ class Keys:
         client.close()
         self.fails(cairn.ClosedError, client.get, "k")
 
+    def test_AListWithADelimiter_CollectsFolders(self):
+        for key in (b"ls/a/1", b"ls/a/2", b"ls/b", b"ls/b\xff/3", b"ls/c/d/4"):
+            self.client.put(key, "v")
+        level = self.client.list("ls/", delimiter="/")
+        for _ in range(2):
+            self.assertEqual(keys(level), ["ls/b"])
+            self.assertEqual(level.prefixes, ["ls/a/", "ls/b\udcff/", "ls/c/"])
+        level = self.client.list("ls/", delimiter="/", reverse=True, limit=3, page_size=2)
+        self.assertEqual((keys(level), level.prefixes), (["ls/b"], ["ls/c/", "ls/b\udcff/"]))
+
     def test_AList_PagesByItself_ThroughAKill(self):
         names = [f"n/{number:04}" for number in range(1500)]
         for part in (names[:750], names[750:]):

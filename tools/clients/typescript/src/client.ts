@@ -108,8 +108,8 @@ export class Client implements AsyncDisposable {
   /** Iterates over the items with the prefix, and fetches pages as they are needed. */
   list(prefix?: Data, options: ListOptions = {}): Listing {
     checkOptions("list", options);
-    const { start, end, reverse, keysOnly, limit, pageSize } = options;
-    const query = { prefix, start, end, reverse, keys_only: keysOnly };
+    const { start, end, reverse, keysOnly, limit, pageSize, delimiter } = options;
+    const query = { prefix, start, end, reverse, keys_only: keysOnly, delimiter };
     return new Listing(this.#cluster, this.#read("/v1/kv", query, options), limit, pageSize);
   }
 

@@ -1,8 +1,10 @@
 import type { Cluster, Request } from "./cluster.js";
-import { type Item, itemOf, type WireItem } from "./wire.js";
+import { fromBinary, type Item, itemOf, toBinary, toKey, type WireItem } from "./wire.js";
 
 interface WirePage {
   items: WireItem[];
+  prefixes?: string[];
+  prefixes_base64?: string[];
   next: string | null;
   revision: number;
   filtered?: boolean;
@@ -14,6 +16,8 @@ export class Listing implements AsyncIterable<Item> {
   revision = 0;
   /** Whether the server reports that it left out keys which the user may not read. */
   filtered = false;
+  /** With a delimiter, the folders of the pages that have been read so far. */
+  prefixes: string[] = [];
 
   constructor(
     private readonly cluster: Cluster, private readonly request: Request,
@@ -26,15 +30,20 @@ export class Listing implements AsyncIterable<Item> {
   async *pages(): AsyncGenerator<Item[], void> {
     let cursor: string | undefined;
     this.filtered = false;
+    this.prefixes = [];
     for (let left = this.limit; left > 0;) {
       const query = { ...this.request.query, limit: Math.min(left, this.pageSize), cursor };
       const page: WirePage = await this.cluster.ask({ ...this.request, query });
       this.revision = page.revision;
       this.filtered ||= page.filtered ?? false;
+      const folders = [...(page.prefixes ?? []).map(toBinary),
+        ...(page.prefixes_base64 ?? []).map((folder) => atob(folder))].sort();
+      if (this.request.query?.reverse) folders.reverse();
+      this.prefixes.push(...folders.map((folder) => toKey(fromBinary(folder))));
       yield page.items.map(itemOf);
       if (page.next === null) return;
       cursor = page.next;
-      left -= page.items.length;
+      left -= page.items.length + folders.length;
     }
   }
 

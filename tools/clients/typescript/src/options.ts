@@ -10,7 +10,7 @@ const OPTIONS = {
   "Client": ["token", "fetch", "timeoutMs", "attemptTimeoutMs"],
   "get": READ,
   "count": READ,
-  "list": [...READ, "start", "end", "limit", "reverse", "keysOnly", "pageSize"],
+  "list": [...READ, "start", "end", "limit", "reverse", "keysOnly", "pageSize", "delimiter"],
   "put": [...DELETE, ...LIFETIME],
   "delete": DELETE,
   "deletePrefix": CALL,

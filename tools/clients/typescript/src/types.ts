@@ -58,6 +58,8 @@ export interface ListOptions extends ReadOptions {
   /** Leaves the values empty. */
   keysOnly?: boolean;
   pageSize?: number;
+  /** Lists one level. Keys that contain it after the prefix are folded into `Listing.prefixes`. */
+  delimiter?: Data;
 }
 
 export interface WriteOptions extends CallOptions {

@@ -51,7 +51,7 @@ export function toBinary(data: Data): string {
   return binary;
 }
 
-function fromBinary(binary: string): Uint8Array {
+export function fromBinary(binary: string): Uint8Array {
   const bytes = new Uint8Array(binary.length);
   for (let at = 0; at < bytes.length; at++) bytes[at] = binary.charCodeAt(at);
   return bytes;

@@ -79,6 +79,11 @@ class Listing:
         """Whether the server reports that it left out keys which the user may not read."""
         return self._inner.filtered
 
+    @property
+    def prefixes(self) -> list[str]:
+        """With a delimiter, the folders of the pages that have been read so far."""
+        return self._inner.prefixes
+
     def pages(self) -> Iterator[list[Item]]:
         """Yields the items of one answer at a time."""
         return _iterate(self._inner.pages())

@@ -138,11 +138,13 @@ class AsyncClient:
              end: Data | None = None, limit: int | None = None, reverse: bool = False,
              keys_only: bool = False, page_size: int = 1000,
              consistency: Consistency | None = None, max_age: Duration | None = None,
-             revision: int | None = None, fence: Fencing | None = None) -> AsyncListing:
+             revision: int | None = None, fence: Fencing | None = None,
+             delimiter: Data | None = None) -> AsyncListing:
         """Iterates over a prefix, or from `start` up to but not including `end`. With `keys_only`
-        the values are empty."""
+        the values are empty. With a `delimiter` it lists one level: keys that contain it after the
+        prefix are left out, and the listing collects their folders in `prefixes`."""
         query = {"prefix": prefix, "start": start, "end": end, "reverse": reverse,
-                 "keys_only": keys_only}
+                 "keys_only": keys_only, "delimiter": delimiter}
         request = self._read("/v1/kv", query, consistency, max_age, revision, fence)
         return AsyncListing(self._cluster, request, limit, page_size)
 

@@ -1,11 +1,12 @@
 """A list that fetches its pages as it is read."""
 
+import base64
 from collections.abc import AsyncGenerator, AsyncIterator
 from dataclasses import replace
 
 from ._cluster import Cluster, Request
 from ._types import Item
-from ._wire import item_of
+from ._wire import item_of, to_bytes, to_key
 
 
 class AsyncListing:
@@ -19,6 +20,8 @@ class AsyncListing:
         """The revision of the latest page. It rises only if the cluster lost the first moment."""
         self.filtered = False
         """Whether the server reports that it left out keys which the user may not read."""
+        self.prefixes: list[str] = []
+        """With a delimiter, the folders of the pages that have been read so far."""
         self._cluster = cluster
         self._request = request
         self._limit = limit
@@ -27,17 +30,21 @@ class AsyncListing:
     async def pages(self) -> AsyncGenerator[list[Item], None]:
         """Yields the items of one answer at a time."""
         left, cursor, self.filtered = self._limit, None, False
+        self.prefixes = []
         while left is None or left > 0:
             size = self._page_size if left is None else min(left, self._page_size)
             query = {**self._request.query, "limit": size, "cursor": cursor}
             page = await self._cluster.ask(replace(self._request, query=query))
             self.revision = page["revision"]
             self.filtered |= page.get("filtered", False)
+            folders = [*map(to_bytes, page.get("prefixes", ())),
+                       *map(base64.b64decode, page.get("prefixes_base64", ()))]
+            self.prefixes += map(to_key, sorted(folders, reverse=bool(query.get("reverse"))))
             yield [item_of(each) for each in page["items"]]
             if (cursor := page["next"]) is None:
                 return
             if left is not None:
-                left -= len(page["items"])
+                left -= len(page["items"]) + len(folders)
 
     async def __aiter__(self) -> AsyncIterator[Item]:
         async for page in self.pages():
