@@ -15,6 +15,15 @@ if((CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_
   message(FATAL_ERROR "Cairn needs gcc 12, clang 14 or a newer one, and ${CMAKE_CXX_COMPILER} is "
                       "version ${CMAKE_CXX_COMPILER_VERSION}. Name another in CXX.")
 endif()
+if(CMAKE_CXX_COMPILER_ID MATCHES "Clang" AND NOT CAIRN_HAS_STOP_TOKEN)
+  try_compile(CAIRN_HAS_STOP_TOKEN SOURCE_FROM_CONTENT stop_token.cc
+              "#include <stop_token>\nint main() { return std::stop_token().stop_requested(); }\n"
+              CXX_STANDARD 20)
+  if(NOT CAIRN_HAS_STOP_TOKEN)
+    message(FATAL_ERROR "Cairn needs std::stop_token, which the standard library of "
+                        "${CMAKE_CXX_COMPILER} lacks. Use libstdc++, or libc++ 20 (Xcode 26) or newer.")
+  endif()
+endif()
 
 # A program that has Cairn as a subdirectory links these through our libraries, from a directory
 # above this one.

@@ -20,7 +20,7 @@ option(CAIRN_INSTALL "Make the install target" ${PROJECT_IS_TOP_LEVEL})
 option(CAIRN_BENCHMARKS "Build the benchmarks" OFF)
 option(CAIRN_FUZZ "Build the libFuzzer programs (clang)" OFF)
 option(CAIRN_COVERAGE "Count which lines of the product are run (gcc)" OFF)
-option(CAIRN_PORTABLE "Use plain POSIX calls in place of those that only Linux has" OFF)
+option(CAIRN_PORTABLE "Use plain POSIX calls in place of those that only Linux has" ${APPLE})
 option(CAIRN_WERROR "Treat warnings as errors" OFF)
 set(CAIRN_SANITIZE "" CACHE STRING "Sanitizers, as -fsanitize= takes them (address,undefined or thread)")
 

@@ -5,6 +5,7 @@
 #include <ostream>
 #include <utility>
 
+#include "cairn/kv/asio_checks.h"
 #include "cairn/kv/build_checks.h"
 
 namespace cairn::kv {
@@ -121,6 +122,12 @@ std::ostream& operator<<(std::ostream& out, detail::Operand<Error> error) {
 void throw_exception_from_error(const Error& e, const boost::source_location& /*where*/) {
   throw Exception(e);
 }
+
+#if defined(CAIRN_MATCHING_ASIO) && !defined(BOOST_ASIO_DISABLE_THREADS)
+bool detail::CAIRN_MATCHING_ASIO() noexcept {
+  return true;
+}
+#endif
 
 bool detail::CAIRN_MATCHING_BUILD() noexcept {
   return true;

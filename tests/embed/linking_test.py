@@ -20,6 +20,14 @@ set(PACKAGE_VERSION 1.999.0)
 set(PACKAGE_VERSION_COMPATIBLE TRUE)
 """
 OTHER_BOOST_TARGETS = "add_library(Boost::headers INTERFACE IMPORTED)\n"
+INTERFACE_LEVELDB = """
+add_library(CONAN_LIB::leveldb UNKNOWN IMPORTED)
+set_property(TARGET CONAN_LIB::leveldb PROPERTY
+             IMPORTED_LOCATION ${CMAKE_CURRENT_LIST_DIR}/libleveldb.a)
+add_library(leveldb::leveldb INTERFACE IMPORTED)
+set_property(TARGET leveldb::leveldb PROPERTY
+             INTERFACE_LINK_LIBRARIES $<$<CONFIG:Release>:CONAN_LIB::leveldb>)
+"""
 OPENS_A_STORE = """
 #include <cairn/kv/store.h>
 int main() {
@@ -127,6 +135,20 @@ class Linking(unittest.TestCase):
         status, output = self.build(OPENS_A_STORE, "-D_GLIBCXX_DEBUG", "-Wl,--gc-sections")
         self.assertNotEqual(status, 0)
         self.assertIn("needs_a_cairn_that_is_built_with_GLIBCXX_DEBUG", output)
+
+    def test_asio_macros_that_would_crash_do_not_link_and_are_named(self):
+        for macro in ("BOOST_ASIO_DISABLE_THREADS", "BOOST_ASIO_ENABLE_HANDLER_TRACKING"):
+            status, output = self.build(OPENS_A_STORE, "-D" + macro)
+            self.assertNotEqual(status, 0)
+            self.assertIn(macro, output)
+        self.expect_to_run(OPENS_A_STORE, "-DBOOST_ASIO_NO_DEPRECATED", "-DBOOST_ASIO_NO_TYPEID")
+
+    def test_cairn_configures_with_the_interface_targets_of_a_package_manager(self):
+        (self.dir / "leveldb-config.cmake").write_text(INTERFACE_LEVELDB)
+        (self.dir / "libleveldb.a").touch()
+        self.succeed(CMAKE, "-S", HERE.parents[1], "-B", "tree", "-DCAIRN_TESTS=OFF",
+                     "-DCAIRN_TOOLS=OFF", f"-Dleveldb_DIR={self.dir}")
+        self.assertIn(f"-L{self.dir.resolve()} ", (self.dir / "tree/cairn.pc").read_text())
 
     def test_without_exceptions_only_transact_gets_a_warning(self):
         self.expect_to_run(OPENS_A_STORE, "-fno-exceptions", "-fno-rtti")

@@ -35,6 +35,7 @@
 #include <string_view>
 #include <vector>
 
+#include "cairn/kv/asio_checks.h"
 #include "cairn/kv/error.h"
 #include "cairn/kv/key_value.h"
 #include "cairn/kv/secret.h"

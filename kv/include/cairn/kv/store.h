@@ -36,6 +36,7 @@
 #include <string_view>
 #include <vector>
 
+#include "cairn/kv/asio_checks.h"
 #include "cairn/kv/auth.h"
 #include "cairn/kv/backup_stream.h"
 #include "cairn/kv/error.h"
