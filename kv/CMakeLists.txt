@@ -405,6 +405,7 @@ cairn_library(kv
   host/audit_sinks.cc
   host/audit_writer.cc
   host/borrowed_turns.cc
+  host/call_metrics.cc
   host/callback_executor.cc
   host/certificates.cc
   host/change_notifier.cc

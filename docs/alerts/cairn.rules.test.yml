@@ -240,6 +240,20 @@ tests:
           - exp_labels: {severity: page, job: cairn}
             exp_annotations: {summary: "20% of the HTTP requests fail"}
 
+  - name: an embedded node loses its majority
+    interval: 1m
+    input_series:
+      - {series: 'cairn_calls_total{job="cairn",instance="n1",kind="put",outcome="revision_mismatch"}', values: '0+60x60'}
+      - {series: 'cairn_calls_total{job="cairn",instance="n1",kind="get",outcome="ok"}', values: '0+180x60'}
+      - {series: 'cairn_calls_total{job="cairn",instance="n1",kind="put",outcome="no_leader"}', values: '0x29 60+60x30'}
+    alert_rule_test:
+      - {alertname: CairnCallsFail, eval_time: 29m}
+      - alertname: CairnCallsFail
+        eval_time: 50m
+        exp_alerts:
+          - exp_labels: {severity: page, job: cairn, instance: n1}
+            exp_annotations: {summary: "20% of the embedded calls on n1 fail"}
+
   - name: the audit log fails for a while
     interval: 1m
     input_series:

@@ -56,6 +56,16 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $value | humanizePercentage }} of the HTTP requests fail"
+      # These are the calls of a program that embeds the node. A failed condition is no failure.
+      - alert: CairnCallsFail
+        expr: >
+          sum by (job, instance) (rate(cairn_calls_total{job="cairn",
+            outcome=~"no_leader|timeout|outcome_unknown|shutting_down|fenced|io|corrupt|internal"}[5m]))
+          / sum by (job, instance) (rate(cairn_calls_total{job="cairn"}[5m])) > 0.05
+        for: 10m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the embedded calls on {{ $labels.instance }} fail"
       - alert: CairnAuditLogFailing
         expr: cairn_audit_failing == 1
         for: 1m

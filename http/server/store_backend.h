@@ -23,7 +23,7 @@ class StoreBackend : public Backend {
   kv::Result<std::vector<std::shared_ptr<Backend>>> on_io_threads(std::size_t count) override;
   void run_on_loop(const std::function<void()>& task) override { kv::run_on_loop(store_, task); }
   std::shared_ptr<Backend> as(const kv::Credentials& credentials) override {
-    return with_handle(store_.as(credentials));
+    return with_handle(kv::server_guest(store_, credentials));
   }
   std::shared_ptr<Backend> traced(const kv::TraceParent& parent) override {
     return with_handle(store_.traced(parent));

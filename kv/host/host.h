@@ -18,6 +18,7 @@
 #include "kv/door/door_server.h"
 #include "kv/host/audit_writer.h"
 #include "kv/host/borrowed_turns.h"
+#include "kv/host/call_metrics.h"
 #include "kv/host/callback_executor.h"
 #include "kv/host/certificates.h"
 #include "kv/host/change_notifier.h"
@@ -141,6 +142,7 @@ class Host : public std::enable_shared_from_this<Host> {
   }
   [[nodiscard]] DirectReads& direct_reads() { return direct_reads_; }
   [[nodiscard]] WaitingCalls& waiting_calls() { return waiting_calls_; }
+  [[nodiscard]] CallMetrics& call_metrics() { return call_metrics_; }
   [[nodiscard]] IoThreads& io_threads() { return io_threads_; }
   [[nodiscard]] std::string thread_name(const std::string& what) const;
   /// Is told by any of our threads what has escaped one of its tasks.
@@ -204,6 +206,7 @@ class Host : public std::enable_shared_from_this<Host> {
   const std::shared_ptr<wal::DeferredSyncs> deferred_syncs_;
   Certificates certificates_;
   RecentRefusals refusals_;
+  CallMetrics call_metrics_;
   net::AsioLoop loop_;
   /// TracingOptions::on_spans is called from inside the node, and must run on the loop's thread.
   const std::shared_ptr<void> no_borrowing_ =

@@ -33,6 +33,7 @@ std::vector<Sample> Host::metrics() const {
   certificates_.add_metrics(samples);
   audit_.add_metrics(samples);
   watchdog_.add_metrics(samples);
+  call_metrics_.add_metrics(samples);
   samples.push_back({"cairn_direct_reads_total", "", static_cast<double>(direct_reads_.answered()),
                      Sample::Type::kCounter, "gets and pages that ran on their caller's thread"});
   samples.push_back({"cairn_calls_refused_total", "", static_cast<double>(waiting_calls_.refused()),

@@ -46,9 +46,12 @@ class OneAnswer {
 
   /// The node has been asked: from now on a write that gets lost may have taken effect.
   void begin() { begun_ = true; }
+  /// Lets the answer end `call`.
+  void count_as(CallMetrics::Call call) { call_ = call; }
   /// Again: nothing.
   void give(Result<T> result) {
     if (!done_) return;
+    std::exchange(call_, {}).end(result ? std::nullopt : std::optional(result.error().code));
     // No answer overtakes a callback or a log line that has been deferred.
     if (net::AsioLoop::has_deferred() ||
         (embedder_ != nullptr && !only_wakes_ && net::AsioLoop::in_borrowed_turn()))
@@ -81,6 +84,7 @@ class OneAnswer {
   }
 
   Callback<T> done_;
+  CallMetrics::Call call_;
   Host* const embedder_;
   Committed dropped_;
   const bool only_wakes_;

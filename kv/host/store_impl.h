@@ -28,7 +28,8 @@ struct Store::Impl final : Driver {
         stop_tasks(store.stop_tasks),
         turns(store.turns),
         who(std::move(guest)),
-        is_inner(inner_driver) {}
+        is_inner(inner_driver),
+        is_counted(store.is_counted) {}
 
   /// Says whether this is the store itself, and not a handle from Store::as().
   [[nodiscard]] bool owns_host() const { return who.kind == Caller::Kind::kProgram; }
@@ -82,6 +83,11 @@ struct Store::Impl final : Driver {
   }
   void hand_over(std::function<void()>&& task) override { host->hand_over(std::move(task)); }
 
+  /// `what` is a CallMetrics::Kind or a Request.
+  [[nodiscard]] CallMetrics::Call begin_call(const auto& what) const {
+    return is_counted ? host->call_metrics().begin(what) : CallMetrics::Call();
+  }
+
   template <class T>
   [[nodiscard]] Callback<T> for_caller(Callback<T>&& done) const {
     return is_inner ? std::move(done) : host->for_program(std::move(done));
@@ -90,9 +96,10 @@ struct Store::Impl final : Driver {
   /// `begin` is called with the node and a callback, on the loop; `done` runs there too, once.
   /// After stop() there is no loop left and `done` runs inside this call.
   template <class T, class Begin>
-  void submit(Committed if_dropped, Callback<T> done, Begin&& begin,
-              Host* embedder = nullptr) const {
+  void submit(Committed if_dropped, Callback<T> done, Begin&& begin, Host* embedder = nullptr,
+              CallMetrics::Call call = {}) const {
     auto answer = std::make_shared<OneAnswer<T>>(std::move(done), if_dropped, embedder);
+    answer->count_as(call);
     if (host->left_behind()) return answer->give(forked_away());
     host->run(task_of(std::move(answer), std::forward<Begin>(begin)));
   }
@@ -105,13 +112,15 @@ struct Store::Impl final : Driver {
         };
   }
   /// Takes a keep-alive that names no timeout, which need not wake the loop.
-  void keep_alive(LeaseId lease, Callback<Reply>&& done) const;
+  void keep_alive(LeaseId lease, CallMetrics::Call call, Callback<Reply>&& done) const;
 
   /// For callbacks of the embedding program.
   template <class T, class Begin>
-  void async(Committed if_dropped, Callback<T> done, Begin&& begin) const {
+  void async(Committed if_dropped, Callback<T> done, Begin&& begin,
+             CallMetrics::Call call = {}) const {
     if (!done) done = [](Result<T>) {};
-    submit<T>(if_dropped, for_caller(std::move(done)), std::forward<Begin>(begin), host.get());
+    submit<T>(if_dropped, for_caller(std::move(done)), std::forward<Begin>(begin), host.get(),
+              call);
   }
 
   [[nodiscard]] std::optional<Error> refuse_waiting() const {
@@ -153,6 +162,7 @@ struct Store::Impl final : Driver {
   const std::shared_ptr<RetryTurns> turns = std::make_shared<RetryTurns>();
   const Caller who{};
   const bool is_inner = false;  // Its callbacks stay on the loop; see Driver::inner().
+  bool is_counted = true;  // False in a server's handle, since a server counts its requests itself.
 };
 
 /// For the doors that serve on a store's loop, and for tests that give it a disk of theirs.
@@ -168,6 +178,11 @@ struct StoreAccess {
   [[nodiscard]] static const Store::Impl& impl(const Store& store) { return *store.impl_; }
   [[nodiscard]] static Host& host(const Store& store) { return *store.impl_->host; }
   [[nodiscard]] static const Caller& caller(const Store& store) { return store.impl_->who; }
+  [[nodiscard]] static Store server_guest(const Store& store, Credentials credentials) {
+    Store guest = store.as(std::move(credentials));
+    guest.impl_->is_counted = false;
+    return guest;
+  }
   [[nodiscard]] static Store on_terms(const Store& guest, CallTerms terms) {
     Caller who = guest.impl_->who;
     who.terms = terms;

@@ -79,6 +79,10 @@ void catch_up(const Store& store, Revision written, Timeout timeout, std::functi
   StoreAccess::host(store).node().catch_up(written, timeout, deferred_if_borrowed(std::move(done)));
 }
 
+Store server_guest(const Store& store, Credentials credentials) {
+  return StoreAccess::server_guest(store, std::move(credentials));
+}
+
 Store on_terms(const Store& store, CallTerms terms) {
   return StoreAccess::on_terms(store, terms);
 }

@@ -53,6 +53,8 @@ void run_on_loop(const Store& store, const std::function<void()>& callback);
 /// Calls `done` once this node has applied a write that it made in the first partition, or has
 /// given up on that. Only the loop's thread may call it.
 void catch_up(const Store& store, Revision written, Timeout timeout, std::function<void()> done);
+/// Like Store::as(), but the handle's calls are not counted as the program's own.
+[[nodiscard]] Store server_guest(const Store& store, Credentials credentials);
 /// Returns a handle for the same caller that applies the per-call options `terms`.
 [[nodiscard]] Store on_terms(const Store& store, CallTerms terms);
 

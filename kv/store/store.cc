@@ -202,15 +202,16 @@ bool is_brief_write(const First& first, const Others&... /*others*/) {
 /// Runs `(node.*Method)(arguments..., done, who)` on the loop, unless too many calls are queued.
 /// Blocking calls and calls without a payload, such as a lock renewal, are exempt from that limit.
 template <auto Method, class T, class... Arguments>
-void call_node(const Store::Impl& store, Committed if_dropped, Callback<T>& done,
-               Arguments&... arguments) {
+void call_node(const Store::Impl& store, CallMetrics::Call call, Committed if_dropped,
+               Callback<T>& done, Arguments&... arguments) {
   const bool is_plain = PlainCallScope::active();
   const std::size_t bytes = is_plain || store.is_inner ? 0 : (waiting_bytes(arguments) + ...);
   WaitingCalls& waiting = store.host->waiting_calls();
   if (bytes != 0 && !waiting.admit(bytes)) {
-    return store.async<T>(Committed::kNo, std::move(done), [](Node&, const Callback<T>& answer) {
+    const auto refuse = [](Node&, const Callback<T>& answer) {
       answer(overloaded("too many calls wait for the store: wait for answers before making more"));
-    });
+    };
+    return store.async<T>(Committed::kNo, std::move(done), refuse, call);
   }
   const bool is_plain_write = is_plain && is_brief_write<T>(arguments...) && only_wakes(done);
   auto begin = [&waiting, bytes, is_plain, who = store.who, ... kept = std::move(arguments)](
@@ -219,8 +220,9 @@ void call_node(const Store::Impl& store, Committed if_dropped, Callback<T>& done
     who.terms.blocks_thread = is_plain;
     (node.*Method)(std::move(kept)..., std::move(answer), std::move(who));
   };
-  if (!is_plain_write) return store.async<T>(if_dropped, std::move(done), std::move(begin));
+  if (!is_plain_write) return store.async<T>(if_dropped, std::move(done), std::move(begin), call);
   auto answer = std::make_shared<OneAnswer<T>>(std::move(done), if_dropped, store.host.get(), true);
+  answer->count_as(call);
   // If another thread runs this write, there are concurrent writes, so let it share their batch.
   store.host->run_plain_write([host = store.host.get(), caller = std::this_thread::get_id(),
                                submit =
@@ -233,33 +235,40 @@ void call_node(const Store::Impl& store, Committed if_dropped, Callback<T>& done
 
 void Store::Impl::put(std::string&& key, std::string&& value, WriteOptions&& options,
                       Callback<PutResult>&& done) {
-  call_node<&Node::put>(*this, Committed::kUnknown, done, key, value, options);
+  call_node<&Node::put>(*this, begin_call(CallMetrics::Kind::kPut), Committed::kUnknown, done, key,
+                        value, options);
 }
 
 void Store::Impl::remove(std::string&& key, WriteOptions&& options, Callback<RemoveResult>&& done) {
-  call_node<&Node::remove>(*this, Committed::kUnknown, done, key, options);
+  call_node<&Node::remove>(*this, begin_call(CallMetrics::Kind::kRemove), Committed::kUnknown, done,
+                           key, options);
 }
 
 void Store::Impl::write(WriteBatch&& batch, WriteOptions&& options, Callback<BatchResult>&& done) {
-  call_node<&Node::write>(*this, Committed::kUnknown, done, batch, options);
+  call_node<&Node::write>(*this, begin_call(CallMetrics::Kind::kWrite), Committed::kUnknown, done,
+                          batch, options);
 }
 
 void Store::Impl::remove_prefix(std::string&& prefix, RemovePrefixOptions&& options,
                                 Callback<RemovePrefixResult>&& done) {
-  call_node<&Node::remove_prefix>(*this, Committed::kUnknown, done, prefix, options);
+  call_node<&Node::remove_prefix>(*this, begin_call(CallMetrics::Kind::kRemovePrefix),
+                                  Committed::kUnknown, done, prefix, options);
 }
 
 void Store::Impl::get(std::string&& key, ReadOptions&& options, Callback<ReadResult>&& done) {
-  call_node<&Node::get>(*this, Committed::kNo, done, key, options);
+  call_node<&Node::get>(*this, begin_call(CallMetrics::Kind::kGet), Committed::kNo, done, key,
+                        options);
 }
 
 void Store::Impl::scan(ScanOptions&& options, Callback<ScanResult>&& done) {
-  call_node<&Node::scan>(*this, Committed::kNo, done, options);
+  call_node<&Node::scan>(*this, begin_call(CallMetrics::Kind::kScan), Committed::kNo, done,
+                         options);
 }
 
-void Store::Impl::keep_alive(LeaseId lease, Callback<Reply>&& done) const {
+void Store::Impl::keep_alive(LeaseId lease, CallMetrics::Call call, Callback<Reply>&& done) const {
   auto answer = std::make_shared<OneAnswer<Reply>>(for_caller(std::move(done)), Committed::kUnknown,
                                                    host.get());
+  answer->count_as(call);
   if (host->left_behind()) return answer->give(forked_away());
   host->run_keep_alive(
       task_of(std::move(answer), [who = who, lease](Node& node, Callback<Reply> kept) mutable {
@@ -270,7 +279,7 @@ void Store::Impl::keep_alive(LeaseId lease, Callback<Reply>&& done) const {
 
 void Store::Impl::request(Request&& request, Callback<Reply>&& done) {
   if (const auto* lease = std::get_if<LeaseRequest>(&request); lease && is_plain_keep_alive(*lease))
-    return keep_alive(lease->id, std::move(done));
+    return keep_alive(lease->id, begin_call(request), std::move(done));
   if (auto* events = std::get_if<EventsRequest>(&request); events && events->take) {
     // Call `take` inline, not deferred to the loop's thread: the node needs its result at once.
     events->take = [h = host.get(), no_borrowing = host->loop().forbid_borrowing(),
@@ -281,7 +290,7 @@ void Store::Impl::request(Request&& request, Callback<Reply>&& done) {
     };
   }
   const Committed if_dropped = may_write(request) ? Committed::kUnknown : Committed::kNo;
-  call_node<&Node::request>(*this, if_dropped, done, request);
+  call_node<&Node::request>(*this, begin_call(request), if_dropped, done, request);
 }
 
 void Store::Impl::after(microseconds delay, Callback<void>&& done) {

@@ -9,14 +9,21 @@
 namespace cairn::kv {
 
 std::optional<ReadResult> Store::Impl::try_get(std::string_view key, const ReadOptions& options) {
-  if (is_sampled()) return std::nullopt;
-  return host->read_directly([&] { return host->direct_reads().get(key, options, who); });
+  const CallMetrics::Call call = begin_call(CallMetrics::Kind::kGet);
+  auto found = is_sampled() ? std::nullopt : host->read_directly([&] {
+    return host->direct_reads().get(key, options, who);
+  });
+  if (found) call.end();
+  return found;
 }
 
 std::optional<ScanResult> Store::Impl::try_scan(const ScanOptions& options) {
   if (is_sampled()) return std::nullopt;
-  return host->read_directly(
+  const CallMetrics::Call call = begin_call(CallMetrics::Kind::kScan);
+  auto page = host->read_directly(
       [&] { return host->direct_reads().scan(options, who, port::system_random); });
+  if (page) call.end();
+  return page;
 }
 
 std::shared_ptr<RevocableView> Store::Impl::try_view(const ReadOptions& options) {
@@ -34,12 +41,16 @@ bool Store::Impl::try_for_each(ScanOptions& options, const std::function<bool(co
   // Copy `host` and `who`, because the visitor may destroy the store.
   const std::shared_ptr<Host> kept = host;
   const Caller caller = who;
+  const auto finish = [&kept, counts = is_counted] {
+    if (counts) kept->call_metrics().count(CallMetrics::Kind::kScan);
+    return true;
+  };
   DirectReads::Walk walk(kept->direct_reads(), options, caller);
   while (const Item* const item = kept->read_directly([&walk] { return walk.next(); })) {
     ++visited;
-    if (!visit(*item)) return true;
+    if (!visit(*item)) return finish();
   }
-  if (walk.ended()) return true;
+  if (walk.ended()) return finish();
   options.cursor = walk.cursor();
   return false;
 }

@@ -167,6 +167,7 @@ class Runbook(unittest.TestCase):
             for _ in range(5):
                 self.assertEqual(cluster.nodes[0].put("k", b"v").status, 503)
             self.assertIn("node 2 is down", self.follow(cluster, "CairnRequestsFail"))
+            self.assertIn("node 2 is down", self.follow(cluster, "CairnCallsFail"))
 
     def test_audit_log_failing(self):
         cluster = Cluster(size=1, flags=["--audit-log", "/dev/full"])

@@ -61,6 +61,8 @@ class Present(unittest.TestCase):
                              ["app/\\xff/", "app/c/", "app/b", "app/a/"])
             page = json.loads(cluster.kvctl("ls", "app/", "--limit", "2", "--output", "json")[1])
             self.assertEqual((page["prefixes"], len(page["items"])), (["app/a/"], 1))
+            self.assertIn(b'cairn_calls_total{kind="put",outcome="ok"} 0\n',
+                          node.ask("GET", "/metrics").body)
 
     def test_a_cursor_goes_on_only_with_the_bounds_of_its_delete(self):
         with Cluster(size=1, flags=["--partitions", "2"]) as cluster:

@@ -54,16 +54,17 @@ class Samples {
   std::vector<Sample>& list_;
 };
 
-/// Adds a histogram's _bucket, _sum and _count samples.
-inline void add_histogram(const char* family, const char* help, const Durations& durations,
-                          const Labels& labels, Samples& out) {
+/// Adds a histogram's _bucket, _sum and _count samples. It is read like Durations.
+template <class Histogram>
+void add_histogram(const char* family, const char* help, const Histogram& durations,
+                   const Labels& labels, Samples& out) {
   std::uint64_t total = 0;
-  for (std::size_t i = 0; i <= Durations::kBoundsMicros.size(); ++i) {
+  for (std::size_t i = 0; i <= Histogram::kBoundsMicros.size(); ++i) {
     total += durations.count(i);
     std::string bound = "+Inf";
-    if (i < Durations::kBoundsMicros.size()) {
+    if (i < Histogram::kBoundsMicros.size()) {
       char text[24];
-      const double seconds = static_cast<double>(Durations::kBoundsMicros[i]) / 1e6;
+      const double seconds = static_cast<double>(Histogram::kBoundsMicros[i]) / 1e6;
       bound.assign(
           text,
           std::to_chars(text, text + sizeof text, seconds, std::chars_format::general, 6).ptr);
