@@ -9,6 +9,8 @@
 #include <utility>
 
 #include "kv/command/txn_codec.h"
+#include "kv/key_value/attempt.h"
+#include "kv/key_value/waiting.h"
 
 namespace cairn::kv::calls {
 namespace {
@@ -133,6 +135,31 @@ void read_pinned(const KeyValue& kv, const std::vector<TxnOp>& reads, const Read
   for (std::size_t i = 0, count = reads.size(); i < count; ++i)
     read_one_pinned(kv, reads[i], options,
                     [all, i](Result<TxnOpResult> result) { all->take(i, std::move(result)); });
+}
+
+void read_unchanged(const KeyValue& kv, const std::vector<TxnOp>& reads, const ReadOptions& options,
+                    Callback<std::vector<TxnOpResult>> done) {
+  const Micros deadline = kv.now() + options.timeout.or_else(kv.driver()->timeout());
+  auto compare = [kv, reads, past = options, deadline,
+                  done = std::move(done)](Result<TxnResult> present) mutable {
+    if (!present) return done(present.error());
+    if (present->results.size() != reads.size())
+      return done(Error(Errc::kInternal, "a read was answered without its result"));
+    const auto is_old = [&past](const TxnOpResult& result) {
+      return result.item && result.item->mod_revision <= past.revision;
+    };
+    if (std::ranges::all_of(present->results, is_old)) return done(std::move(present->results));
+    // An absent key or a list does not show when it last changed, so read the past too.
+    const auto seen = std::make_shared<Attempt>();
+    seen->learn(reads, std::move(present->results));
+    past.timeout = time_until(*kv.driver(), deadline);
+    read_pinned(kv, reads, past, [seen, done](Result<std::vector<TxnOpResult>> pinned) {
+      if (pinned && !seen->has_seen(*pinned)) return done(Error(Errc::kTxnConflict));
+      done(std::move(pinned));
+    });
+  };
+  KeyValue(kv).async_txn({.then = reads, .timeout = options.timeout, .fence = options.fence},
+                         std::move(compare));
 }
 
 }  // namespace cairn::kv::calls

@@ -24,4 +24,8 @@ void release_pin(const KeyValue& kv, Pin pin);
 void read_pinned(const KeyValue& kv, const std::vector<TxnOp>& reads, const ReadOptions& options,
                  Callback<std::vector<TxnOpResult>> done);
 
+/// Like read_pinned(), but fails with kTxnConflict if the results have changed since that revision.
+void read_unchanged(const KeyValue& kv, const std::vector<TxnOp>& reads, const ReadOptions& options,
+                    Callback<std::vector<TxnOpResult>> done);
+
 }  // namespace cairn::kv::calls

@@ -1,12 +1,11 @@
 // Optimistic transactions built on Txn requests. The function always sees one consistent state: a
 // read is a Txn whose conditions check the reads before it, or else is made at a pinned revision.
 // The commit is a Txn whose conditions check all reads. A run pins a revision once it has made many
-// reads, or from its start if writers have kept it from reading. Runs that update the same key
-// queue up.
+// reads, or from its start if writers have kept it from reading. A function that writes leaves
+// its pin when it meets a newer key, since it could not commit. Runs that update one key queue up.
 #pragma once
 
 #include <algorithm>
-#include <bit>
 #include <chrono>
 #include <cstdint>
 #include <exception>
@@ -107,6 +106,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
     if (interrupted()) throw LeaveFunction();
     if (first_key_.empty()) first_key_ = operation.key;
     may_pin_ = false;  // A retry that writes must read the latest state, not a pinned one.
+    has_written_ = true;
     if (auto noted = attempt_.write(std::move(operation)); !noted) fail(noted.error());
   }
 
@@ -132,6 +132,10 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   /// to pin a revision at this many round trips, and at each double of it while it has no pin. A
   /// shorter run does without, because a pin may cost each idle partition a log entry.
   static constexpr std::uint32_t kFetchesBeforePin = 64;
+  /// Leaving a pin costs a check of all earlier reads, so a run does it only this often. It pins
+  /// again after a few more reads: a busy key is usually among the last that a function reads.
+  static constexpr std::uint32_t kUnpinsMax = 8;
+  static constexpr std::uint32_t kFetchesBetweenPins = 16;
 
   /// Thrown through the program's function when that cannot go on without the answer of a read.
   struct LeaveFunction {};
@@ -190,7 +194,8 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
     if (attempt_.guards().empty()) first_key_ = wanted_.front().key;
     ++fetches_;
     if (pin_.revision != 0) return fetch_pinned(done);
-    if (fetches_ < kFetchesBeforePin || !std::has_single_bit(fetches_)) return fetch_present(done);
+    if (fetches_ < next_pin_at_) return fetch_present(done);
+    next_pin_at_ = 2 * fetches_;
     // Allow a tenth of the time left: a pin needs even unrelated partitions to have a leader.
     pin_within(10, [self = shared_from_this(), done](const Result<void>& pinned) {
       pinned ? self->check_pin(done) : self->fetch_present(done);
@@ -232,19 +237,29 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   /// Reads `wanted_` at the pinned revision. On an error it falls back to fetch_present(), which
   /// reports the error if it persists.
   void fetch_pinned(const Callback<void>& done) {
-    read_pinned(wanted_, [self = shared_from_this(), done](Result<Results> results) {
+    auto was_read = [self = shared_from_this(), done](Result<Results> results) {
+      if (!results && results.error().code == Errc::kTxnConflict) {
+        ++self->unpins_;
+        self->next_pin_at_ = self->fetches_ + kFetchesBetweenPins;
+      }
       if (!results) return self->fetch_present(done);
       self->moment_ = self->pin_.revision;
       self->attempt_.learn(std::exchange(self->wanted_, {}), std::move(*results));
       done({});
-    });
+    };
+    if (!has_written_ || unpins_ >= kUnpinsMax) return read_pinned(wanted_, was_read);
+    calls::read_unchanged(kv_, wanted_, at_pin(),
+                          kv_.cancellable<Results>(options_.stop, Committed::kNo, was_read));
+  }
+
+  [[nodiscard]] ReadOptions at_pin() const {
+    return {.timeout = calls::time_until(driver_, deadline_),
+            .revision = pin_.revision,
+            .fence = options_.fence};
   }
 
   void read_pinned(const std::vector<TxnOp>& reads, Callback<Results> done) {
-    calls::read_pinned(kv_, reads,
-                       {.timeout = calls::time_until(driver_, deadline_),
-                        .revision = pin_.revision,
-                        .fence = options_.fence},
+    calls::read_pinned(kv_, reads, at_pin(),
                        kv_.cancellable(options_.stop, Committed::kNo, std::move(done)));
   }
 
@@ -342,7 +357,8 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
     }
     const std::string updated = std::exchange(attempt_, {}).updated_key();
     conflict_ = false;
-    fetches_ = 0;
+    fetches_ = unpins_ = 0;
+    next_pin_at_ = kFetchesBeforePin;
     unpin();
     const bool began_pinned = std::exchange(began_pinned_, false);
     if (may_pin_ && !began_pinned) return begin_pinned(std::move(done));
@@ -454,6 +470,9 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   Revision moment_ = 0;
   calls::Pin pin_;             // the revision that this run reads at; 0 reads the latest state
   std::uint32_t fetches_ = 0;  // round trips for reads in this run
+  std::uint32_t next_pin_at_ = kFetchesBeforePin;
+  std::uint32_t unpins_ = 0;  // how often this run has left a pin for the present
+  bool has_written_ = false;  // in this run or an earlier one
   bool began_pinned_ = false;
   bool may_pin_ = true;  // The next run may start at a pinned revision.
   using Place = RetryTurns::Place;

@@ -84,6 +84,33 @@ TEST_P(Contract, ManyReads_CostInProportionToTheirNumber) {
   EXPECT_TRUE(eventually(kv(), [&] { return counted->lists_ended == 1; })) << "the pin is released";
 }
 
+TEST_P(Contract, ManyReads_AndThenABusyKey_Commit_AtALinearCost) {
+  const auto keys = half_filled_keys(kv(), "busy/" + GetParam(), 300);
+  const auto counted = std::make_shared<KeyCountingDriver>(kv());
+  const auto invoice = [&](Transaction& t) {
+    const std::int64_t sum = sum_of_keys(t, keys);
+    kv().txn({.then = {TxnOp::add(key("number"), 1)}}).value();
+    t.put(key("number"), t.number(key("number")) + sum);
+  };
+  EXPECT_EQ(outcome_of(KeyValue(counted).transact(invoice, {.attempts_max = 2})), "ok");
+  EXPECT_EQ(at("number"), "152");
+  EXPECT_LT(counted->keys, 25 * keys.size());
+}
+
+TEST_P(Contract, ManyReads_ThatLeaveTheirPin_NeverSeeTwoMoments) {
+  const auto keys = half_filled_keys(kv(), "left/" + GetParam(), 72);
+  set("late", "5");
+  int runs = 0;
+  const auto add_up = [&](Transaction& t) {
+    t.put(key("early"), "");
+    const std::int64_t sum = sum_of_keys(t, keys);
+    if (++runs == 1) kv().write(WriteBatch().put(keys[1], "5").remove(key("late"))).value();
+    if (runs == 2) kv().write(WriteBatch().remove(keys[1]).put(key("late"), "5")).value();
+    EXPECT_EQ(sum + t.number(key("late")), 41);
+  };
+  EXPECT_EQ(kv().transact(add_up, {.timeout = 2min}).value().attempts, 3u);
+}
+
 TEST_P(Contract, ManyReads_WhosePinIsLost_GoOnInThePresent) {
   const auto keys = half_filled_keys(kv(), "unpinned/" + GetParam(), 72);
   const auto counted = std::make_shared<KeyCountingDriver>(kv());
