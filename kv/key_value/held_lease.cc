@@ -110,8 +110,9 @@ Result<HeldLease> KeyValue::hold_lease(const HeldLeaseOptions& options) {
 }
 
 void KeyValue::async_hold_lease(const HeldLeaseOptions& options, Callback<HeldLease> done) {
-  std::make_shared<HeldLease::State>(*this, options)
-      ->begin(options, calls::handed_over(driver_, std::move(done)));
+  const auto state = std::make_shared<HeldLease::State>(*this, options);
+  state->mark_asynchronous();
+  state->begin(options, calls::handed_over(driver_, std::move(done)));
 }
 
 }  // namespace cairn::kv

@@ -264,8 +264,9 @@ Result<void> KeyValue::run_with_lock(StringViewArg name, const LockedTask& task,
 }
 
 void KeyValue::async_lock(StringArg name, LockOptions options, Callback<Lock> done) {
-  std::make_shared<Lock::State>(*this, std::move(name), std::move(options))
-      ->begin(calls::handed_over(driver_, std::move(done)));
+  const auto state = std::make_shared<Lock::State>(*this, std::move(name), std::move(options));
+  state->mark_asynchronous();
+  state->begin(calls::handed_over(driver_, std::move(done)));
 }
 
 }  // namespace cairn::kv

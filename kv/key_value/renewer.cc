@@ -1,6 +1,8 @@
 #include "kv/key_value/renewer.h"
 
 #include <algorithm>
+#include <atomic>
+#include <exception>
 #include <utility>
 
 namespace cairn::kv::calls {
@@ -9,6 +11,8 @@ namespace {
 /// The holder gives up 1 / kDriftParts of the ttl early, in case its clock is slow.
 constexpr int kDriftParts = 100;
 constexpr int kRenewalsPerTtl = 3;
+/// The headers promise 250 ms, which leaves room for a late timer.
+constexpr std::chrono::milliseconds kUnwindingWait{200};
 
 }  // namespace
 
@@ -161,12 +165,25 @@ void Renewer::async_release(std::shared_ptr<Renewer> renewer, Callback<void> don
   renewer->begin_release(handed_over(renewer->kv_.driver(), std::move(done)));
 }
 
+Result<void> Renewer::release_briefly() {
+  return driver().wait([this](Driver::Wake wake) {
+    const auto wake_once = [wake = std::move(wake),
+                            woken = std::make_shared<std::atomic<bool>>()](const Result<void>&) {
+      if (!woken->exchange(true)) wake();
+    };
+    begin_release(wake_once);
+    // An exception must not end the wait while the release can still call `wake`.
+    if (!guarded([&] { kv_.async_sleep(kUnwindingWait, wake_once); })) wake_once({});
+  });
+}
+
 void Renewer::release_quietly(const std::shared_ptr<Renewer>& renewer) noexcept {
   if (!renewer) return;
   // If there is no memory for the request, the lock or lease ends with its ttl.
   (void)guarded([&renewer] {
-    // If release() was refused because this thread must not wait, this sends the request.
-    if (!release(renewer)) async_release(renewer, nullptr);
+    const bool hurries = renewer->asynchronous_ && std::uncaught_exceptions() > 0;
+    // If the wait was refused because this thread must not wait, this sends the request.
+    if (!(hurries ? renewer->release_briefly() : release(renewer))) async_release(renewer, nullptr);
   });
 }
 

@@ -24,12 +24,15 @@ class Renewer : public std::enable_shared_from_this<Renewer> {
   virtual ~Renewer() = default;
 
   [[nodiscard]] bool held() const;
+  /// Notes that the holder probably runs on an event loop. Call it before asking for the grant.
+  void mark_asynchronous() { asynchronous_ = true; }
 
   // The release calls of a Lock or HeldLease handle, whose `renewer` is null if it holds nothing.
   // Both functions copy the pointer, because a callback that runs at once may destroy the handle.
   [[nodiscard]] static Result<void> release(std::shared_ptr<Renewer> renewer);
   static void async_release(std::shared_ptr<Renewer> renewer, Callback<void> done);
   /// Releases the lock or lease, ignoring errors. Waits for the answer if this thread may block.
+  /// An asynchronous holder cannot await a release while an exception unwinds, so it waits briefly.
   static void release_quietly(const std::shared_ptr<Renewer>& renewer) noexcept;
 
  protected:
@@ -92,6 +95,7 @@ class Renewer : public std::enable_shared_from_this<Renewer> {
 
   void driver_stops();
   void begin_release(Callback<void> done);
+  [[nodiscard]] Result<void> release_briefly();
   void release_until(Micros deadline, unsigned failures, Callback<void> done);
 
   const Terms terms_;
@@ -99,6 +103,7 @@ class Renewer : public std::enable_shared_from_this<Renewer> {
   Phase phase_ = Phase::kAcquiring;
   Micros valid_until_{0};
   unsigned failed_renewals_ = 0;
+  bool asynchronous_ = false;
 };
 
 }  // namespace cairn::kv::calls

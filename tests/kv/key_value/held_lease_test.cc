@@ -69,6 +69,34 @@ TEST_F(HeldLeaseTest, ThatAnotherRevokes_IsLostAtTheNextRenewal) {
   EXPECT_EQ(lost_, std::vector{Errc::kLeaseNotFound});
 }
 
+TEST_F(HeldLeaseTest, FromAnAsynchronousCall_HoldsUpAnExceptionOnlyBriefly) {
+  KeyValue& kv = cluster_.node(1);
+  Answers<HeldLease> leases;
+  Answers<Lock> locks;
+  for (int i = 0; i < 2; ++i) kv.async_hold_lease({.ttl = 1h}, leases.callback());
+  kv.async_lock("job", {.ttl = 1h, .timeout = 1min}, locks.callback());
+  HeldLease first = leases.take(kv).value(), second = leases.take(kv).value();
+  Lock lock = locks.take(kv).value();
+  HeldLease blocking = kv.hold_lease({.ttl = 1h}).value();
+  const auto time_to_destroy = [&kv](auto handle, bool throws) {
+    const auto began = kv.now();
+    try {
+      const auto scoped = std::move(handle);
+      if (throws) throw Exception(Error(Errc::kTimeout));
+    } catch (const Exception&) {
+      EXPECT_TRUE(throws);
+    }
+    return kv.now() - began;
+  };
+  cluster_.isolate(1);
+  EXPECT_GT(time_to_destroy(std::move(blocking), true), 1s);
+  EXPECT_GT(time_to_destroy(std::move(first), false), 1s);
+  EXPECT_LE(time_to_destroy(std::move(second), true), 250ms);
+  EXPECT_LE(time_to_destroy(std::move(lock), true), 250ms);
+  cluster_.heal_all();
+  EXPECT_TRUE(eventually(kv, [&] { return !cluster_.node(2).inspect_lock("job").value().held; }));
+}
+
 TEST(HeldLeaseOfAMember, ThatStops_IsRevoked) {
   // A stop waits only briefly for the revocation, so no sync may take long.
   auto cluster = TestCluster::start(3, [](Options& o) { o.storage = Storage::kMemory; }).value();

@@ -34,7 +34,8 @@ class HeldLease {
   /// Makes an object that holds no lease.
   HeldLease() = default;
   /// Revokes the lease and waits for that, for HeldLeaseOptions::timeout at most. It does not wait
-  /// in a callback, or after async_revoke().
+  /// in a callback, or after async_revoke(). While an exception unwinds the stack, a lease from
+  /// async_hold_lease() waits 250 ms at most. Its revocation then goes on in the background.
   ~HeldLease();
   HeldLease(HeldLease&&) noexcept = default;
   /// Revokes this lease, and takes over the other.

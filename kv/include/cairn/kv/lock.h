@@ -47,7 +47,8 @@ class Lock {
   /// Makes an object that holds no lock.
   Lock() = default;
   /// Releases the lock and waits for that, for LockOptions::timeout at most. It does not wait in a
-  /// callback, or after async_release().
+  /// callback, or after async_release(). While an exception unwinds the stack, a lock from
+  /// async_lock() waits 250 ms at most. Its release then goes on in the background.
   ~Lock();
   Lock(Lock&&) noexcept = default;
   /// Releases this lock, and takes over the lock of `other`.
