@@ -143,6 +143,13 @@ Result<void> Store::wait_ready(milliseconds timeout) {
   return impl_->wait_ready(timeout);
 }
 
+void Store::async_wait_ready(milliseconds timeout, Callback<void> done) {
+  impl_->async<void>(Committed::kNo, std::move(done),
+                     [h = impl_->host.get(), timeout](Node&, Callback<void> ready) {
+                       std::make_shared<ReadyWait>(*h, timeout, std::move(ready))->look();
+                     });
+}
+
 Result<void> Store::flush() {
   return impl_->host->left_behind() ? forked_away() : impl_->host->flush();
 }

@@ -23,7 +23,9 @@ _SLEEPS = re.compile(r"\b(?:sleep_(?:for|until)|usleep|nanosleep)\b|(?<![\w.>:])
 _SCRIPT_SLEEPS = re.compile(
     r"^(?!.*# between two looks).*(?:\btime\.sleep\b|import sleep\b|^\s*sleep\s+[\d$])", re.M
 )
-_THREADS = re.compile(r"\bport::Thread\b|\bstd::j?thread\b|\bstd::async\b|\bpthread_create\b")
+_THREADS = re.compile(
+    r"\bport::Thread\b|\bstd::j?thread\b(?!::id\b)|\bstd::async\b|\bpthread_create\b"
+)
 _CLOCKS = re.compile(
     r"\b(?:steady|system|high_resolution)_clock::now\b|\bclock_gettime\b|\bgettimeofday\b"
     r"|\bport::read_clock\b"
@@ -111,7 +113,7 @@ _NAMED_BRACES = re.compile(r"[(,]\s*[\w:]+(?:<[^<>]*>)?\s*\{")
 # Where braces alone make what has no destructor (cairn/kv/async.h).
 _TAKES_BRACES = re.compile(
     r"\basync_(?:put|remove(?:_prefix)?|write|get|scan|for_each(?:_page)?|transact|update|watch"
-    r"|next|lock|hold_lease)\("
+    r"|next|lock|hold_lease|follow|list_leases)\("
 )
 
 

@@ -4,6 +4,7 @@
 #include <boost/asio/bind_executor.hpp>
 #include <boost/asio/cancellation_signal.hpp>
 #include <boost/asio/co_spawn.hpp>
+#include <boost/asio/deferred.hpp>
 #include <boost/asio/detached.hpp>
 #include <boost/asio/experimental/awaitable_operators.hpp>
 #include <boost/asio/io_context.hpp>
@@ -56,7 +57,18 @@ asio::awaitable<void> await_each(KeyValue& kv, const std::string& id) {
   const std::string below = id + "/", end = id + "/a";
   const auto none = (co_await async_remove_prefix(kv, below, {.end = end}, token)).value();
   EXPECT_EQ(none.deleted, 0u);
+  const LeaseList leases = (co_await async_list_leases(kv, {.limit = 1}, token)).value();
+  EXPECT_EQ(leases.leases.size(), 1u);
   (co_await async_revoke(held, token)).value();
+
+  const FollowCallbacks ignore{.reset = [] {}, .apply = [](const EventBatch&) {}};
+  Follower follower = (co_await async_follow(kv, {.prefix = id}, ignore, token)).value();
+  (co_await async_sync(follower, 1min, token)).value();
+  EXPECT_TRUE(follower.status().value().loaded);
+  (co_await async_wait_for_replicas(kv, 3, 1min, token)).value();
+  const MemberChange change{.promote = 9};
+  const auto changed = co_await async_change_members(kv, change, token);
+  EXPECT_EQ(outcome_of(changed), "unknown_node");
 
   (co_await async_usage(kv, UsageRequest(), token)).value();
   (co_await async_history(kv, HistoryRequest(), token)).value();
@@ -151,6 +163,45 @@ TEST_F(Tokens, EveryCall_CanBeAwaited_AndCancelled) {
     EXPECT_EQ(write.code, Errc::kCancelled);
     EXPECT_EQ(write.committed, Committed::kUnknown);
   }
+}
+
+TEST_F(Tokens, CallThatIsRefusedAtOnce_CompletesOnlyAfterItHasReturned) {
+  KeyValue stopped_store = cluster_.node(1);
+  cluster_.stop(1);
+  asio::io_context context;
+  std::string story;
+  const auto note = [&story](auto result) { story += outcome_of(result) + " "; };
+  asio::post(context, [&] {
+    Lock none;
+    async_put(stopped_store, "k", "v", asio::bind_executor(context, note));
+    async_release(none, asio::bind_executor(context, note));
+    story += "returned ";
+  });
+  context.run();
+  EXPECT_EQ(story, "returned shutting_down ok ");
+}
+
+TEST_F(Tokens, DeferredCall_OwnsItsArguments_AndTakesAMoveOnlyHandler) {
+  auto put = async_put(client_, std::string(60, 'k'), "v", asio::deferred);
+  EXPECT_EQ(value_at(client_, std::string(60, 'k')), "-");
+  asio::io_context context;
+  std::move(put)(asio::bind_executor(
+      context, [only = std::make_unique<int>()](auto result) { result.value(); }));
+  context.run();
+  EXPECT_EQ(value_at(client_, std::string(60, 'k')), "v");
+}
+
+TEST_F(Tokens, WaitsForTheCluster_Succeed_TimeOut_AndAreCancelled) {
+  Store& store = cluster_.node(1);
+  Answers<void> answers;
+  async_wait_ready(store, 1min, answers.callback());
+  EXPECT_EQ(outcome_of(answers.take(store)), "ok");
+  store.drain(true);
+  async_wait_ready(store, 1ms, answers.callback());
+  EXPECT_EQ(outcome_of(answers.take(store)), "timeout");
+  EXPECT_EQ(cancelled([&](auto t) { async_wait_ready(store, 1h, t); }).code, Errc::kCancelled);
+  EXPECT_EQ(cancelled([&](auto t) { async_wait_for_replicas(store, 4, 1h, t); }).code,
+            Errc::kCancelled);
 }
 
 TEST_F(Tokens, NextOrTimer_InALoop_LosesNoEvent) {

@@ -5,7 +5,8 @@
 //   auto got = co_await cairn::kv::async_get(store, "k", {.timeout = 1s}, use_awaitable);
 //
 // Each does what the member function of the same name does. The handler has the signature
-// void(Result<T>). It runs on its associated executor, or else where callbacks run.
+// void(Result<T>). It runs on its associated executor, and then never inside the call that starts
+// it. A handler without an executor runs where callbacks run. Its allocator is not used.
 //
 // The token's cancellation slot ends a call with kCancelled. A call that may write takes only
 // terminal cancellation, and Error::committed is kUnknown if the write may still take effect.
@@ -63,6 +64,7 @@ auto initiate_stoppable(bool writes, std::optional<std::stop_token> given, Start
         pending->connect(writes, of_caller);
         go(*pending, Callback<Answer>(
                          [pending](Result<Answer> result) { pending->answer(std::move(result)); }));
+        pending->initiated();
       },
       token, std::move(given), std::move(start));
 }
@@ -316,6 +318,25 @@ auto async_next(Watch& watch, Token&& token) {
   return async_next(watch, {}, std::forward<Token>(token));
 }
 
+/// `callbacks` run where callbacks run, not on the token's executor.
+template <class Options = detail::BracedFollowOptions, std::same_as<FollowCallbacks> Named,
+          class Token>
+auto async_follow(const KeyValue& kv, Options keys, Named callbacks, Token&& token) {
+  return detail::initiate<Follower>(kv, detail::kReads, std::forward<Token>(token),
+                                    &KeyValue::async_follow, FollowOptions(std::move(keys)),
+                                    std::move(callbacks));
+}
+
+/// This wait is not cancelled by the token: it ends with its timeout, or with Follower::cancel().
+template <class Token>
+auto async_sync(Follower& follower, Timeout timeout, Token&& token) {
+  auto start = [&follower, timeout](detail::PendingCall&, Callback<Revision> done) {
+    follower.async_sync(timeout, std::move(done));
+  };
+  return detail::initiate_stoppable<Revision>(detail::kReads, std::nullopt, start,
+                                              std::forward<Token>(token));
+}
+
 template <class Token>
 auto async_grant_lease(KeyValue& kv, std::chrono::milliseconds ttl, StringArg near, Token&& token) {
   return detail::initiate<Lease>(kv, detail::kWrites, std::forward<Token>(token),
@@ -363,6 +384,17 @@ auto async_revoke_lease(KeyValue& kv, LeaseId lease, Token&& token) {
                                  &KeyValue::async_revoke_lease, lease);
 }
 
+template <class Options = detail::BracedLeaseListRequest, class Token>
+auto async_list_leases(const KeyValue& kv, Options request, Token&& token) {
+  return detail::initiate<LeaseList>(kv, detail::kReads, std::forward<Token>(token),
+                                     &KeyValue::async_list_leases,
+                                     LeaseListRequest(std::move(request)));
+}
+template <class Token>
+auto async_list_leases(const KeyValue& kv, Token&& token) {
+  return async_list_leases(kv, {}, std::forward<Token>(token));
+}
+
 /// The Lock's destructor waits for its release, which async_release() spares a coroutine. A lock
 /// that is granted after a cancellation is given back.
 template <class Options = detail::BracedLockOptions, class Token>
@@ -390,6 +422,36 @@ template <class Token>
 auto async_inspect_lock(const KeyValue& kv, StringArg name, Token&& token) {
   return detail::initiate<LockState>(kv, detail::kReads, std::forward<Token>(token),
                                      &KeyValue::async_inspect_lock, std::move(name));
+}
+
+// --- the cluster, and time ---------------------------------------------------------------------
+
+template <class Token>
+auto async_wait_ready(const Store& store, std::chrono::milliseconds timeout, Token&& token) {
+  // A handle, unlike a reference, stays valid if the store moves before a deferred call starts.
+  auto start = [handle = std::make_shared<Store>(store.traced({})), timeout](
+                   detail::PendingCall& pending, Callback<void> done) {
+    handle->async_wait_ready(
+        timeout, handle->cancellable(pending.stop_token(), Committed::kNo, std::move(done)));
+  };
+  return detail::initiate_stoppable<void>(detail::kReads, std::nullopt, std::move(start),
+                                          std::forward<Token>(token));
+}
+
+template <std::same_as<MemberChange> Named, class Token>
+auto async_change_members(KeyValue& kv, Named change, Token&& token) {
+  return async_ask(kv, std::move(change), std::forward<Token>(token));
+}
+
+template <class Token>
+auto async_wait_for_replicas(const KeyValue& kv, std::uint32_t count, Timeout timeout,
+                             Token&& token) {
+  return detail::initiate<void>(kv, detail::kReads, std::forward<Token>(token),
+                                &KeyValue::async_wait_for_replicas, count, timeout);
+}
+template <class Token>
+auto async_wait_for_replicas(const KeyValue& kv, std::uint32_t count, Token&& token) {
+  return async_wait_for_replicas(kv, count, {}, std::forward<Token>(token));
 }
 
 template <class Token>

@@ -2,6 +2,7 @@
 // name anything here.
 #pragma once
 
+#include <atomic>
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/associated_cancellation_slot.hpp>
 #include <boost/asio/associated_executor.hpp>
@@ -11,6 +12,7 @@
 #include <boost/asio/execution/executor.hpp>
 #include <boost/asio/execution_context.hpp>
 #include <boost/asio/executor_work_guard.hpp>
+#include <boost/asio/post.hpp>
 #include <boost/asio/query.hpp>
 #include <boost/asio/system_executor.hpp>
 #include <concepts>
@@ -19,10 +21,12 @@
 #include <mutex>
 #include <optional>
 #include <stop_token>
+#include <thread>
 #include <unordered_map>
 #include <utility>
 
 #include "cairn/kv/error.h"
+#include "cairn/kv/held_lease.h"
 #include "cairn/kv/lock.h"
 #include "cairn/kv/watch.h"
 
@@ -126,7 +130,7 @@ boost::asio::execution_context* context_of(const Executor& executor) {
 
 // The hand_over() overloads call the handler, on its executor. A call may be cancelled while its
 // answer is queued there. Asio's `a || b` then discards the answer, which therefore must not
-// consume a watch's batch or hold a lock.
+// consume a watch's batch or hold a lock or lease.
 
 template <class T, class Handler>
 void hand_over(Result<T> result, bool /*cancelled*/, Handler& handler) {
@@ -141,6 +145,15 @@ void hand_over(Result<Lock> lock, bool cancelled, Handler& handler) {
   }
   lock->async_release(nullptr);
   std::move(handler)(Result<Lock>(call_cancelled(Committed::kUnknown)));
+}
+
+template <class Handler>
+void hand_over(Result<HeldLease> lease, bool cancelled, Handler& handler) {
+  if (lease && cancelled) {
+    lease->async_revoke(nullptr);
+    lease = call_cancelled(Committed::kUnknown);
+  }
+  std::move(handler)(std::move(lease));
 }
 
 template <class Handler>
@@ -178,6 +191,9 @@ class PendingHandler final : public PendingCall {
     }
   }
 
+  /// Notes that the initiating function is about to return.
+  void initiated() { initiator_ = std::thread::id(); }
+
   template <class T>
   void answer(Result<T> result) {
     // The handler may have run before dispatch() is done with the executor. Until then the mutex
@@ -186,11 +202,19 @@ class PendingHandler final : public PendingCall {
     if (!waiting_) return;
     const Registration until_dispatched = std::move(registration_);
     const auto work = waiting_->work;
-    boost::asio::dispatch(work.get_executor(), [waiting = std::move(waiting_), stop = stop_token(),
-                                                result = std::move(result)]() mutable {
+    auto complete = [waiting = std::move(waiting_), stop = stop_token(),
+                     result = std::move(result)]() mutable {
       boost::asio::get_associated_cancellation_slot(waiting->handler).clear();
       detail::hand_over(std::move(result), stop.stop_requested(), waiting->handler);
-    });
+    };
+    if constexpr (kHasExecutor) {
+      // A handler must not run inside its initiating function, or a loop of calls would recurse.
+      if (initiator_.load() == std::this_thread::get_id()) {
+        boost::asio::post(work.get_executor(), std::move(complete));
+        return;
+      }
+    }
+    boost::asio::dispatch(work.get_executor(), std::move(complete));
   }
 
   void abandon() override {
@@ -202,6 +226,11 @@ class PendingHandler final : public PendingCall {
   }
 
  private:
+  /// Posting a handler without an executor would move it to Asio's system threads.
+  static constexpr bool kHasExecutor =
+      !std::same_as<boost::asio::associated_executor_t<Handler>,
+                    boost::asio::associated_executor_t<void (*)()>>;
+
   struct Waiting {
     explicit Waiting(Handler&& given)
         : work(boost::asio::get_associated_executor(given)), handler(std::move(given)) {}
@@ -216,6 +245,7 @@ class PendingHandler final : public PendingCall {
 
   Registration registration_{nullptr, Unregister{nullptr}};
   std::unique_ptr<Waiting> waiting_;
+  std::atomic<std::thread::id> initiator_{std::this_thread::get_id()};
   std::optional<std::stop_callback<std::function<void()>>> on_stop_;
 };
 

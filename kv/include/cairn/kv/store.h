@@ -122,6 +122,8 @@ class Store : public KeyValue {
   /// cluster of one, whatever Options::cluster lists, until change_members() adds the others. Use
   /// wait_for_replicas() to be sure that the data are replicated.
   [[nodiscard]] Result<void> wait_ready(std::chrono::milliseconds timeout);
+  /// Like wait_ready(), with the result given to `done`.
+  void async_wait_ready(std::chrono::milliseconds timeout, Callback<void> done);
   /// Empty: ready. Otherwise why not, a short line each.
   [[nodiscard]] std::vector<std::string> not_ready_reasons() const;
 
