@@ -63,6 +63,6 @@ export function rateTiles(points, node) {
   return h("div.tiles", {},
     tile("Commits", "cluster", points, [["commits", "entries/s"]], short),
     tile("Requests", here, points, requests, short),
-    tile("HTTP reads", here, points, [["read50", "p50"], ["read99", "p99"]], duration),
-    tile("HTTP writes", here, points, [["write50", "p50"], ["write99", "p99"]], duration));
+    tile("Read latency", here, points, [["read50", "p50"], ["read99", "p99"]], duration),
+    tile("Write latency", here, points, [["write50", "p50"], ["write99", "p99"]], duration));
 }

@@ -1,19 +1,22 @@
 // This view shows a summary of the cluster.
+/** @import { Listing } from "./folders.js" */
 /** @import { Monitor } from "./monitor.js" */
-/** @import { Cluster, Health, Member, NodeStatus, Totals } from "./types.js" */
+/** @import { Cluster, Health, Member, NodeStatus, Partition } from "./types.js" */
 import { rateTiles } from "./charts.js";
 import { h, render } from "./dom.js";
 import { clock, count, duration, number, short, size } from "./format.js";
 import { isUp, leaderOf, nodesUp, statesOf } from "./health.js";
 import { repeat } from "./pace.js";
-import { nodeChip, partitionTable, showPartition } from "./partitions.js";
+import { nodeChip, partitionTable, replicaTable, showPartition } from "./partitions.js";
 import { arcsOf, partitionAt, ring } from "./ring.js";
 import { may } from "./session.js";
+import { sizeCard } from "./sizes.js";
 import { usageOf } from "./store.js";
 import { badge, card, choice, facts, icon, meter, notice } from "./widgets.js";
 
 const COLOURS = 9;
 const FINDINGS_MAX = 8;
+const FOLDERS_MAX = 200;
 const ROUND_TRIPS_MAX = 6;
 
 /** @param {Cluster} cluster */
@@ -36,6 +39,20 @@ function ownCard({ node, running_ms: running, disk, peers }) {
     meter(1 - free / total), roundTrips(peers));
 }
 
+/** A ring of one partition would say nothing. @param {Cluster} cluster */
+const onlyPartition = ({ partitions, resharding }) =>
+  partitions.length === 1 && !resharding ? partitions[0] : undefined;
+
+/** @param {number} spare How many more nodes may fail. */
+const toleranceBadge = spare => spare > 0 ? badge("good", `Tolerates ${count(spare, "failure")}`)
+  : badge(spare < 0 ? "bad" : "warn", spare < 0 ? "Writes fail" : "Tolerates no failure");
+
+/** @param {Partition} partition @param {Cluster} cluster @param {Health} health
+ * @param {(node: number) => string} colourOf */
+const replicasCard = (partition, cluster, health, colourOf) =>
+  card("Replication", toleranceBadge(health.failures_tolerated),
+    replicaTable(partition, colourOf, nodesUp(cluster)));
+
 export class ClusterView {
   /** @type {"Nodes" | "Zones"} */
   #colourBy = "Nodes";
@@ -44,7 +61,7 @@ export class ClusterView {
   /** The node whose replicas stand out. @type {number | undefined} */
   #focus;
   #firstRow = 0;
-  /** @type {Totals | undefined} */
+  /** @type {Listing["totals"]} */
   #totals;
 
   /** @param {HTMLElement} root @param {AbortSignal} signal @param {Monitor} monitor */
@@ -56,7 +73,8 @@ export class ClusterView {
     monitor.addEventListener("change", () => { this.show(); }, { signal });
     if (!may("read", "")) return;
     void repeat(signal, () => 10e3, async () => {
-      this.#totals = await usageOf("", 1, signal).catch(() => undefined);
+      const folders = (monitor.latest?.cluster.partitions.length ?? 1) === 1 ? FOLDERS_MAX : 1;
+      this.#totals = await usageOf("", folders, signal).catch(() => undefined);
       if (!signal.aborted) this.show();
     });
   }
@@ -74,6 +92,7 @@ export class ClusterView {
     }
     const { cluster, status, health } = latest;
     const colourOf = this.#colours(cluster);
+    const only = onlyPartition(cluster);
     render(this.root,
       h("div.page-head", {}, h("h1", {}, "Cluster"), h("p.summary", {}, [
         count(cluster.nodes.length, "node"), count(cluster.partitions.length, "partition"),
@@ -85,7 +104,8 @@ export class ClusterView {
       h("div.stack", { class: error && "stale" },
         rateTiles(rates.points, status.node),
         h("div.overview", {},
-          this.#ringCard(cluster, health, colourOf),
+          only ? h("div.stack.single", {}, replicasCard(only, cluster, health, colourOf),
+            sizeCard("", this.#totals)) : this.#ringCard(cluster, health, colourOf),
           h("div.stack.members", {}, this.#nodesCard(cluster, colourOf), ownCard(status)),
           h("div.stack.news", {}, this.#findingsCard(), this.#activityCard())),
         partitionTable(this.monitor, colourOf, this.#firstRow, first => {
@@ -180,18 +200,16 @@ export class ClusterView {
         meter(percent / 100), h("span", {}, `to ${count(to, "partition")}`)];
     }
     const serving = cluster.partitions.filter(one => stateOf(one).spare >= 0).length;
-    const spare = health.failures_tolerated;
     return [
       h("strong", {}, number(serving)),
       h("span", {}, `of ${count(cluster.partitions.length, "partition")} serving`),
-      spare > 0 && serving > 0 ? badge("good", `Tolerates ${count(spare, "failure")}`)
-        : badge(spare < 0 ? "bad" : "warn", spare < 0 ? "Writes fail" : "Tolerates no failure"),
+      toleranceBadge(Math.min(health.failures_tolerated, serving > 0 ? Infinity : 0)),
     ];
   }
 
   /** @param {Cluster} cluster @param {(node: number) => string} colourOf */
   #nodesCard(cluster, colourOf) {
-    const up = nodesUp(cluster);
+    const [up, only] = [nodesUp(cluster), onlyPartition(cluster)];
     /** @param {Member} node */
     const row = node => {
       const leads = cluster.partitions.filter(one => leaderOf(one, up) === node.id).length;
@@ -201,7 +219,10 @@ export class ClusterView {
         this.#focus = this.#focus === node.id ? undefined : node.id;
         this.show();
       };
-      return h("li", { "data-id": node.id }, h(`button.node.${colourOf(node.id)}`, {
+      return h("li", { "data-id": node.id }, h(`button.node.${colourOf(node.id)}`, only ? {
+        click: () => { showPartition(this.monitor, only.id, colourOf); },
+        title: "Show the replicas",
+      } : {
         click, "aria-pressed": this.#focus === node.id, title: "Show its replicas on the ring",
       },
       nodeChip(node.id, colourOf, up),

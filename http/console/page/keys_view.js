@@ -1,54 +1,28 @@
 // The page of keys: the tree or the search on one side, a key or a prefix on the other.
-/** @import { Listing } from "./folders.js" */
 /** @import { KeyChange } from "./live.js" */
 /** @import { Monitor } from "./monitor.js" */
 /** @import { Bytes } from "./types.js" */
 import { folderOf, foldersOf, showKey } from "./bytes.js";
 import { find, h, render } from "./dom.js";
 import { createKey } from "./editor.js";
-import { clock, count, number, size, timeOf } from "./format.js";
+import { clock, count, number, timeOf } from "./format.js";
 import { KeyPane } from "./key_pane.js";
 import { follow } from "./live.js";
 import { Latest, coalesce, pause, repeat } from "./pace.js";
 import { Search } from "./search.js";
 import { grantedIn, may, mayEdit } from "./session.js";
+import { sizeCard } from "./sizes.js";
 import { Tree } from "./tree.js";
 import { undoChanges } from "./undo.js";
-import { badge, card, empty, facts, icon, keyLink, keysAddress, notice, table } from "./widgets.js";
+import {
+  badge, card, empty, icon, keyLabel, keyLink, keysAddress, notice, table,
+} from "./widgets.js";
 
 const CHANGES_MAX = 12;
-const SHARES_MAX = 7;
 const CRUMBS_MAX = 8;
 const GRANTS_MAX = 50;
 const REFRESH_MS = 500;
 const ELSEWHERE_MS = 15e3;
-
-/** Shows how the bytes of a prefix divide among its largest folders.
- * @param {Bytes} prefix @param {Listing} listing */
-function sizeCard(prefix, { totals }) {
-  if (!totals) return null;
-  const shares = totals.children.toSorted((a, b) => b.bytes - a.bytes).slice(0, SHARES_MAX);
-  /** @param {number} bytes */
-  const percent = bytes => `${(100 * bytes / totals.bytes).toFixed(1)}%`;
-  return card("Size", null,
-    h("div.large", {}, facts([
-      ["Keys", number(totals.keys)], ["Keys and values", size(totals.bytes)],
-      ["Average", size(Math.round(totals.bytes / (totals.keys || 1)))],
-    ])),
-    shares.length > 0 && [
-      h("div.shares", { "aria-hidden": true }, shares.map(({ bytes }, i) =>
-        h(`span.colour${i}`, { style: `width:${percent(bytes)}` }))),
-      table("Largest folders", ["Folder", "Keys", "Size", "Share"], shares.map((share, i) =>
-        h("tr", {},
-          h("td.cut", {}, h(`span.dot.colour${i}`),
-            h("a.mono", { href: keysAddress("prefix", share.prefix) },
-              showKey(share.prefix.slice(prefix.length)))),
-          h("td", {}, number(share.keys)), h("td", {}, size(share.bytes)),
-          h("td", {}, percent(share.bytes))))),
-    ],
-    totals.more && shares.length > 0 && h("p.muted.small", {},
-      `These are the largest of the first ${count(totals.children.length, "folder")}.`));
-}
 
 /** Shows a restricted user where she may work, since the tree cannot tell her.
  * @param {Bytes} scope @param {(prefix: Bytes) => void} create */
@@ -59,7 +33,7 @@ function rightsCard(scope, create) {
   }
   const rows = prefixes.slice(0, GRANTS_MAX).map(prefix => h("tr", {},
     h("td.cut", {}, h("a.mono", { href: keysAddress("prefix", folderOf(prefix)) },
-      showKey(prefix) || "All keys")),
+      keyLabel(showKey(prefix)) || "All keys")),
     h("td.wrap", {}, ["read", "write", "lease", "admin", "backup"]
       .filter(right => may(right, prefix)).join(", ")),
     h("td", {}, mayEdit(prefix) ? h("button.link", {
@@ -208,7 +182,7 @@ export class KeysView {
       listing?.filtered && grantedIn(scope).length > 0 &&
         notice("info", "You see only the keys that you may read."),
       rightsCard(scope, this.#create),
-      listing && sizeCard(scope, listing),
+      sizeCard(scope, listing?.totals),
       !this.#polling && card("Latest changes",
         rows.length > 0 && h("span.muted.small", {}, `the last ${count(rows.length, "change")}`),
         rows.length > 0 ? table("Latest changes", ["Time", "Event", "Key", "Value"], rows)

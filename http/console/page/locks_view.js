@@ -5,7 +5,9 @@ import { fromJson, fromText, preview, showKey } from "./bytes.js";
 import { h, render } from "./dom.js";
 import { clock, count, duration, timeOf } from "./format.js";
 import { repeat } from "./pace.js";
-import { Dialog, badge, card, empty, keyLink, meter, notice, pager, table } from "./widgets.js";
+import {
+  Dialog, badge, card, empty, keyLabel, keyLink, meter, notice, pager, table,
+} from "./widgets.js";
 
 const PAGE_ROWS = 25;
 const KEYS_SHOWN_MAX = 200;
@@ -61,7 +63,7 @@ class Pages {
 function lockRow(lock) {
   const name = showKey(fromJson(lock.name, lock.name_base64));
   return h("tr", { "data-id": name },
-    h("td.cut.mono", { title: name }, name),
+    h("td.cut.mono", {}, keyLabel(name)),
     h("td.cut.mono", {}, preview(fromJson(lock.value, lock.value_base64)) || "–"),
     h("td", {}, clock(timeOf(lock.token))),
     h("td", {}, duration(1000 * lock.remaining)),

@@ -18,7 +18,7 @@ export const nodeChip = (node, colourOf, up) =>
     h("span.unseen", {}, "node "), node, h("span.unseen", {}, up.has(node) ? " " : " (down) "));
 
 /** @param {Partition} partition @param {ColourOf} colourOf @param {Set<number>} up */
-function replicaTable(partition, colourOf, up) {
+export function replicaTable(partition, colourOf, up) {
   return table("Replicas", ["Node", "Role", "State", "Behind"], partition.replicas.map(replica => {
     const known = up.has(replica.node) && leaderOf(partition, up) !== null;
     const behind = Math.max(0, Number(partition.commit) - Number(replica.match));

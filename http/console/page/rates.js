@@ -15,13 +15,25 @@ const PERCENTILE_MS = 5e3;
 const BUCKET = /^http_request_duration_seconds_bucket\{(.*)\} (\S+)$/gm;
 const DATA_ROUTE = /endpoint="\/v1\/(?:kv|txn|leases|locks)/;
 // The native protocol has one verb for leases, locks, watches and more, whether they read or write.
-const CALLS = /^cairn_(?:client_requests|etcd_calls)_total\{(?:verb|method)="(\w+)".*\} (\S+)$/gm;
+const CALLS =
+  /^cairn_(?:client_requests|etcd_calls|calls)_total\{(?:verb|method|kind)="(\w+)".*\} (\S+)$/gm;
+const EMBEDDED_BUCKET = /^cairn_call_seconds_bucket\{kind="(\w+)",(.*)\} (\S+)$/gm;
 /** @type {[Kind, RegExp][]} */
 const KINDS_OF_CALLS = [
-  ["reads", /^(?:get|scan|Range|LeaseTimeToLive|LeaseLeases)$/],
-  ["writes", /^(?:write|remove_prefix|Put|DeleteRange|Txn|LeaseGrant|LeaseRevoke|Lock|Unlock)$/],
-  ["others", /^request$/],
+  ["reads", /^(?:get|scan|range|leases|locks|Range|LeaseTimeToLive|LeaseLeases)$/],
+  ["writes", /^(?:put|remove|write|remove_prefix|txn|range_txn)$/],
+  ["writes", /^(?:Put|DeleteRange|Txn|LeaseGrant|LeaseRevoke|Lock|Unlock)$/],
+  ["others", /^(?:request|lease|lock|events)$/],
 ];
+
+/** @param {string} name */
+const kindOf = name => KINDS_OF_CALLS.find(([, names]) => names.test(name))?.[0];
+
+/** @param {Histogram} histogram @param {string} labels @param {string | undefined} value */
+function addBucket(histogram, labels, value) {
+  const bound = 1000 * Number(/le="([\d.e-]+)"/.exec(labels)?.[1] ?? Infinity);
+  histogram.set(bound, (histogram.get(bound) ?? 0) + Number(value));
+}
 
 /** @param {string} metrics @param {Cluster} cluster @returns {Counters} */
 function readCounters(metrics, cluster) {
@@ -37,15 +49,19 @@ function readCounters(metrics, cluster) {
   for (const [, labels = "", value] of metrics.matchAll(BUCKET)) {
     if (!DATA_ROUTE.test(labels)) continue;
     const histogram = /method="(?:GET|HEAD)"/.test(labels) ? counters.reads : counters.writes;
-    const bound = 1000 * Number(/le="([\d.e-]+)"/.exec(labels)?.[1] ?? Infinity);
-    histogram.set(bound, (histogram.get(bound) ?? 0) + Number(value));
+    addBucket(histogram, labels, value);
   }
   for (const [, name = "", value] of metrics.matchAll(CALLS)) {
-    const kind = KINDS_OF_CALLS.find(([, names]) => names.test(name))?.[0];
+    const kind = kindOf(name);
     if (kind) counters.calls[kind] += Number(value);
   }
   counters.calls.reads += counters.reads.get(Infinity) ?? 0;
   counters.calls.writes += counters.writes.get(Infinity) ?? 0;
+  // These are only a sample of the calls, so they add to the percentiles but not to the rates.
+  for (const [, name = "", labels = "", value] of metrics.matchAll(EMBEDDED_BUCKET)) {
+    const kind = kindOf(name);
+    if (kind && kind !== "others") addBucket(counters[kind], labels, value);
+  }
   return counters;
 }
 
@@ -59,7 +75,7 @@ const growth = (now, before, bound) =>
 function percentile(now, before, share) {
   const rank = share * growth(now, before, Infinity);
   let [low, below] = [0, 0];
-  for (const bound of rank > 0 ? now.keys() : []) {
+  for (const bound of rank > 0 ? [...now.keys()].sort((a, b) => a - b) : []) {
     const upTo = growth(now, before, bound);
     if (bound === Infinity) return low;
     if (upTo >= rank) return low + (bound - low) * (rank - below) / (upTo - below);

@@ -2,7 +2,7 @@
 /** @import { Query } from "./api.js" */
 /** @import { Bytes, Item, JsonItem, JsonUsage, NodeStatus } from "./types.js" */
 import { ApiError, codeOf, request } from "./api.js";
-import { fromJson, percentEncode } from "./bytes.js";
+import { fromJson, fromText, percentEncode } from "./bytes.js";
 
 /**
  * @typedef {object} Write
@@ -29,8 +29,11 @@ export const itemOf = json => ({
 /** @param {Query} query @param {AbortSignal} signal */
 export async function list(query, signal) {
   const page = /** @type {{items: JsonItem[], next: string | null, revision: number,
-    filtered?: boolean}} */ (await request("v1/kv", { query, signal }));
-  return { ...page, items: page.items.map(itemOf) };
+    filtered?: boolean, prefixes?: string[], prefixes_base64?: string[]}} */ (
+    await request("v1/kv", { query, signal }));
+  const prefixes = [...(page.prefixes ?? []).map(fromText),
+    ...(page.prefixes_base64 ?? []).map(prefix => atob(prefix))];
+  return { ...page, items: page.items.map(itemOf), prefixes };
 }
 
 /** @param {Bytes} key */

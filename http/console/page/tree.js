@@ -6,7 +6,7 @@ import { foldersOf, percentEncode, showKey } from "./bytes.js";
 import { h } from "./dom.js";
 import { listFolder } from "./folders.js";
 import { count, short, size } from "./format.js";
-import { icon, keysAddress, meter } from "./widgets.js";
+import { icon, keyLabel, keysAddress, meter } from "./widgets.js";
 
 /** @typedef {{starts: Bytes[], listing?: Listing, error?: string, asked: number}} Folder */
 /** @typedef {{id: string, depth: number, parent: string, content: import("./dom.js").Child[],
@@ -110,7 +110,7 @@ export class Tree {
       content: [
         h("span.twist", { click: !item && click }, !item && icon("chevron")),
         icon(item ? "item" : "folder"),
-        h("span.label", { class: name && "mono", title: label }, label),
+        h("span.label", { class: name && "mono", title: label }, keyLabel(label)),
         item && (item.lease ?? item.expires) && h("span.amount", {}, item.lease ? "lease" : "ttl"),
         known && h("span.amount", { title: count(known.keys, "key") }, short(known.keys),
           h("span.unseen", {}, " keys, ")),

@@ -9,7 +9,7 @@ import { diffView } from "./diff.js";
 import { fieldValue, h } from "./dom.js";
 import { clock, count, number, timeOf } from "./format.js";
 import { commit, list, ttlsUnknownUntil } from "./store.js";
-import { Dialog, badge, notice, pager, table } from "./widgets.js";
+import { Dialog, badge, keyLabel, notice, pager, table } from "./widgets.js";
 
 /** @typedef {{key: Bytes, now?: Item, past?: Item, action: string}} Difference */
 
@@ -169,7 +169,8 @@ class Undo {
       return h("tr", { class: one === this.#opened && "chosen" },
         h("td", {}, badge(tone, one.action)),
         h("td.cut", {}, h("button.link.mono", {
-          type: "button", click, "aria-pressed": one === this.#opened }, showKey(one.key))),
+          type: "button", click, "aria-pressed": one === this.#opened,
+        }, keyLabel(showKey(one.key)))),
         [one.now, one.past].map(item =>
           item ? h("td.cut.mono", {}, preview(item.value)) : h("td.muted", {}, "absent")));
     });

@@ -6,6 +6,8 @@ import { percentEncode, showKey } from "./bytes.js";
 import { find, h, render } from "./dom.js";
 import { pause } from "./pace.js";
 
+const KEY_END_CHARACTERS = 14;
+
 /** @typedef {"good" | "info" | "warn" | "bad"} Tone */
 
 const DOUBLE_CLICK_MS = 400;
@@ -85,7 +87,19 @@ export const keysAddress = (kind, name) =>
   `#/keys?${kind}=${percentEncode(name).replaceAll("%2f", "/")}`;
 
 /** @param {Bytes} key */
-export const keyLink = key => h("a.mono", { href: keysAddress("key", key) }, showKey(key));
+export const keyLink = key =>
+  h("a.mono", { href: keysAddress("key", key) }, keyLabel(showKey(key)));
+
+/** Shows a key on one line. If it does not fit, the middle gives way, since similar keys mostly
+ * differ at the end. @param {string} text */
+export function keyLabel(text) {
+  const characters = Array.from(text);
+  if (characters.length <= KEY_END_CHARACTERS) return text;
+  const end = characters.splice(-KEY_END_CHARACTERS).join("");
+  // The two halves would be read and copied as two words, so they are drawn by the style sheet.
+  return h("span.shortened", { title: text }, h("span.unseen", {}, text),
+    h("span.halves", { "aria-hidden": true, "data-start": characters.join(""), "data-end": end }));
+}
 
 let toastTimer = 0;
 

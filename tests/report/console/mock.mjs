@@ -42,7 +42,22 @@ function firstAtOrAfter(key) {
 
 const itemOf = key => ({ key, create_revision: 1, mod_revision: 1, version: "1" });
 
+function listLevel(query) {
+  const prefix = query.get("prefix") ?? "";
+  const page = { items: [], prefixes: [], revision: 1 };
+  const end = firstAtOrAfter(`${prefix}~`);
+  let at = firstAtOrAfter(query.get("start") ?? prefix);
+  for (let left = Number(query.get("limit")); left > 0 && at < end; left--) {
+    const folder = keyAt(at).slice(0, keyAt(at).indexOf("/", prefix.length) + 1);
+    if (folder) page.prefixes.push(folder);
+    else page.items.push(itemOf(keyAt(at)));
+    at = folder ? firstAtOrAfter(`${folder}~`) : at + 1;
+  }
+  return { ...page, next: at < end ? "more" : null };
+}
+
 function list(query) {
+  if (query.has("delimiter")) return listLevel(query);
   const prefix = query.get("prefix");
   const first = firstAtOrAfter(prefix ?? query.get("start") ?? "");
   const end = firstAtOrAfter(prefix === null ? query.get("end") ?? "~" : `${prefix}~`);

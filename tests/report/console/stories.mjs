@@ -343,7 +343,43 @@ test("the node's findings are shown, and only a problem needs attention", story(
   await see(page.locator(".findings code"), "kvctl member");
   await see(page, "Needs attention");
   health.failures_tolerated = -1;
-  await see(page.locator(".hub"), "Writes fail");
+  await see(page.locator(".single"), "Writes fail");
+}));
+
+test("one partition shows replicas and largest folders in place of a ring", story(async page => {
+  const cluster = clusterOf(3, 1);
+  await mockApi(page, cluster);
+  await open(page, "cluster");
+  await page.getByRole("link", { name: "tenants/" }).waitFor();
+  await see(page.locator(".single"), "Behind");
+  assert.equal(await page.getByRole("slider").count(), 0);
+  await checkAccessibility(page, "light", "phone");
+  cluster.resharding = { to: 2, percent: 0 };
+  await page.getByRole("slider").waitFor();
+}));
+
+test("long keys that differ only at the end look different", story(async page => {
+  const names = [1, 2].map(number => `${"customer-".repeat(12)}${number}`);
+  for (const name of names) await put(`long/${name}`, "1");
+  await open(page, "keys?prefix=long/");
+  const picture = name => row(page, name).locator(".label").screenshot();
+  assert.ok(!(await picture(names[0])).equals(await picture(names[1])));
+  await checkAccessibility(page, "phone");
+}));
+
+test("rates and latencies count the calls of an embedding program", story(async page => {
+  await mockApi(page, clusterOf(1, 1));
+  let looks = 0;
+  await page.route(/\/metrics$/, route => {
+    looks++;
+    return route.fulfill({ body: [
+      'cairn_calls_total{kind="get",outcome="ok"}', 'cairn_calls_total{kind="put",outcome="ok"}',
+      ...["1e-05", "+Inf"].map(bound => `cairn_call_seconds_bucket{kind="get",le="${bound}"}`),
+    ].map(name => `${name} ${100 * looks}\n`).join("") });
+  });
+  await open(page, "cluster");
+  for (const kind of ["reads", "writes"]) await see(page, new RegExp(`^[1-9]\\S* ${kind}/s$`));
+  await see(page.locator(".tile", { hasText: "Read latency" }), /^5(\.0+)? µs$/);
 }));
 
 test("1,024 partitions and a million keys take few requests and elements", story(async page => {
@@ -361,14 +397,14 @@ test("1,024 partitions and a million keys take few requests and elements", story
   await withinBounds(0, 0);
   await open(page, "keys?key=flat/765432");
   await row(page, "765433").waitFor();
-  await withinBounds(2, 200);
+  await withinBounds(3, 102);
   // From here on the bounds leave room for one round of refreshing the open folders.
   await row(page, "tenants/").click();
   await row(page, "049/").waitFor();
-  await withinBounds(1, 100);
+  await withinBounds(1 + 3, 51);
   await page.getByRole("searchbox").fill("tenants/999/9");
   await see(page, /10 found. Searched the first \d+,000 keys/);
-  await withinBounds(11 + 1, 10110);
+  await withinBounds(11 + 3, 10110);
 }));
 
 test("the page polls and says so if the cluster cannot watch a prefix", story(async page => {
@@ -421,7 +457,7 @@ test("the rate tiles show what a real node has served", story(async page => {
   await see(page, /^30 reads\/s$/);
   await see(page, /^10 writes\/s$/);
   await see(page, /^1\d entries\/s$/);  // Sessions and clocks add a few to those of the puts.
-  const tile = page.locator(".tile", { hasText: "HTTP reads" });
+  const tile = page.locator(".tile", { hasText: "Read latency" });
   const shown = await tile.locator(".figures strong").allInnerTexts();
   const unitMs = { "µs": 1e-3, "ms": 1, "s": 1e3 };
   const [p50, p99] = shown.map(text => parseFloat(text) * unitMs[text.split(" ")[1]]);
@@ -433,7 +469,7 @@ test("a leader can be moved, and a failover can be watched", story(async page =>
   await page.goto(NODES[0].url);
   await see(page, "Tolerates 1 failure");
   await put("traffic", "1");
-  await page.locator(".tile", { hasText: "HTTP writes" }).getByText("peak").waitFor();
+  await page.locator(".tile", { hasText: "Write latency" }).getByText("peak").waitFor();
   await checkAccessibility(page, "light");
 
   const partition = (await call("GET", "cluster")).partitions.find(({ leader }) => leader !== 3);
