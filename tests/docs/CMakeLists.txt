@@ -12,7 +12,7 @@ set(examples ${CMAKE_CURRENT_BINARY_DIR}/examples.cc)
 add_custom_command(OUTPUT ${examples} DEPENDS examples_program.py ${manual}
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/examples_program.py ${examples})
 cairn_test(docs_examples_test LIBS cairn::sim LABELS unit simulated SOURCES ${examples}
-  OPTIONS -Wno-unused-variable -Wno-shadow)
+  OPTIONS -Wno-shadow)
 
 cairn_python_test(docs_reference reference_test.py LABELS process interfaces TIMEOUT 900)
 cairn_python_test(docs_commands commands_test.py LABELS process interfaces TIMEOUT 900

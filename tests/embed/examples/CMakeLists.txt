@@ -34,6 +34,11 @@ add_executable(coroutines ../add_subdirectory/main.cc)
 target_link_libraries(coroutines PRIVATE cairn::kv)
 add_test(NAME coroutines COMMAND coroutines)
 
+add_executable(asio_queue ${examples}/asio_queue.cc)
+target_link_libraries(asio_queue PRIVATE cairn::kv)
+add_test(NAME asio_queue COMMAND python3 -B ${PROJECT_SOURCE_DIR}/asio_queue_test.py $<TARGET_FILE:asio_queue>)
+set_tests_properties(asio_queue PROPERTIES TIMEOUT 120)
+
 find_path(LEVELDB_HEADERS leveldb/db.h REQUIRED)
 find_library(LEVELDB_LIBRARY leveldb REQUIRED)
 add_executable(from_leveldb from_leveldb.cc)

@@ -23,8 +23,8 @@ VISITS, KVCTL = (os.path.abspath(sys.argv.pop(1)) for _ in range(2))
 class Growing(unittest.TestCase):
     def setUp(self):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        addresses = [f"127.0.0.1:{port}" for port in free_ports(6)]
-        self.http, self.peers = addresses[:3], addresses[3:]
+        addresses = [f"127.0.0.1:{port}" for port in free_ports(8)]
+        self.http, self.peers, self.fourth_peer = addresses[:4], addresses[4:7], addresses[7]
 
     def start(self, node, *peers):
         with open(self.folder / f"log{node}", "w") as log:
@@ -74,8 +74,20 @@ class Growing(unittest.TestCase):
         other = reporter % 3 + 1
         wait_until(lambda: re.match(f"4 visits, says node [^{reporter}]", self.report(other)),
                    30, "another node reports")
-        self.start(reporter, *self.peers)
+        nodes[reporter] = self.start(reporter, *self.peers)
         self.await_serving(reporter)
+
+        nodes[1].terminate()
+        self.assertEqual(nodes[1].wait(), 0)
+        for node in (1, 4):
+            self.start(node, *self.peers, self.fourth_peer)
+        self.await_serving(1, 4)
+
+    def test_ANodeThatWaitsToJoin_StopsAtASignal(self):
+        waiting = self.start(2, *self.peers)
+        wait_until(lambda: self.log(2), 30, "a line in the log")
+        waiting.terminate()
+        self.assertEqual(waiting.wait(30), 0)
 
     def test_TheCodeOnThePage_IsInTheExample(self):
         def words(text):

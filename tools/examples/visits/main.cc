@@ -3,7 +3,9 @@
 // usage: visits ID HTTP_ADDRESS [PEER_ADDRESS_1 PEER_ADDRESS_2 ...]
 #include <cairn/http/server.h>
 #include <cairn/kv/store.h>
+#include <unistd.h>
 
+#include <algorithm>
 #include <csignal>
 #include <iostream>
 #include <thread>
@@ -22,11 +24,23 @@ Store open_store(std::uint64_t id, const std::vector<Member>& members) {
 
 /// Adds the listed nodes that are not members yet.
 void grow(Store& store, const std::vector<Member>& members) {
+  const std::vector<NodeView> present = store.cluster().nodes;
   MemberChange change;
   for (const Member& member : members)
-    if (member.id != store.node_id()) change.add.push_back({member.id, member.peer});
-  auto added = store.change_members(change);
-  if (!added && added.error() != Errc::kMemberExists) throw Exception(added.error());
+    if (std::ranges::count(present, member.id, &NodeView::id) == 0)
+      change.add.push_back({member.id, member.peer});
+  if (!change.add.empty()) store.change_members(change).value();
+}
+
+/// Waits until the node serves, and then reports until it is stopped.
+void work(Store& store, const std::vector<Member>& members, const std::stop_token& stop) {
+  store.wait_ready(1min).value();
+  if (store.node_id() == 1) grow(store, members);
+  if (auto safe = store.wait_for_replicas(members.empty() ? 1 : 3, 1min); !safe)
+    std::cerr << "some replicas are missing: " << safe.error() << '\n';
+  visits::admit(store, "ann").value();
+  std::cout << "node " << store.node_id() << " serves" << std::endl;
+  visits::keep_reporting(store, std::to_string(store.node_id()), stop).value();
 }
 
 void serve(std::uint64_t id, const std::string& http, const std::vector<Member>& members) {
@@ -37,21 +51,25 @@ void serve(std::uint64_t id, const std::string& http, const std::vector<Member>&
 
   Store store = open_store(id, members);
   auto server = cairn::http::Server::start(store, {.listen = http}).value();
-  store.wait_ready(1min).value();
-  if (id == 1 && !members.empty()) grow(store, members);
-  if (auto safe = store.wait_for_replicas(members.empty() ? 1 : 3, 1min); !safe)
-    std::cerr << "some replicas are missing: " << safe.error() << '\n';
-
-  std::jthread reporter([&](std::stop_token stop) {
-    auto ended = visits::keep_reporting(store, std::to_string(id), stop);
-    if (ended.error() != Errc::kCancelled) std::cerr << ended.error() << '\n';
+  std::exception_ptr failure;
+  std::jthread worker([&](const std::stop_token& stop) {
+    try {
+      work(store, members, stop);
+    } catch (const std::exception&) {
+      if (stop.stop_requested()) return;
+      failure = std::current_exception();
+      kill(getpid(), SIGTERM);
+    }
   });
-  visits::admit(store, "ann").value();
-  std::cout << "node " << id << " serves" << std::endl;
 
   for (int signal = 0; sigwait(&signals, &signal) == 0 && signal == SIGUSR1;)
     if (auto saved = store.backup_to_file("visits.cairn"); !saved)
       std::cerr << saved.error() << '\n';
+  worker.request_stop();
+  server.stop();
+  store.stop();  // This ends the call that the worker waits in.
+  worker.join();
+  if (failure) std::rethrow_exception(failure);
 }
 
 int main(int argc, char** argv) try {
