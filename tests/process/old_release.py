@@ -24,6 +24,7 @@ import tempfile
 from cluster import HERE, Cluster, Node, free_ports, wait_until
 
 FIRST, SECOND, THIRD, FOURTH, FIFTH = "6c6af68", "3cf798d", "7eaad2bf", "63f4cf4a", "4f4d1fe0"
+SIXTH = "fa13db68"
 ROOT = os.path.normpath(os.path.join(HERE, "..", ".."))
 
 
@@ -188,6 +189,15 @@ def fill_value_files(cluster):
     delete_large(node, "b", "c", {})
 
 
+def fill_long_lease(node):
+    """Leaves a lease of a year, and a counter that has kept it through an add."""
+    wait_until(lambda: node.metric("cairn_feature_level") >= 8, 10, "feature level 8")
+    lease = node.ask("POST", "/v1/leases", '{"ttl":31536000}').json()["id"]
+    assert node.ask("PUT", f"/v1/kv/large/year?lease={lease}", "1").status == 200
+    add = '{"then":[{"add":"large/year","by":1,"keep_ttl":true}]}'
+    assert node.ask("POST", "/v1/txn", add).status == 200
+
+
 def write_golden(release, directory, when=None):
     """tests/kv/offline/golden_test.cc expects these items."""
     if when == "background-sync":
@@ -204,6 +214,8 @@ def write_golden(release, directory, when=None):
         has_value_files = release not in (FIRST, SECOND, THIRD, FOURTH)
         if has_value_files:
             fill_value_files(cluster)
+        if has_value_files and release != FIFTH:
+            fill_long_lease(cluster.nodes[0])
         admin = {}
         if release != FIRST:
             admin["Authorization"] = "Bearer " + fill_tables(cluster.nodes[0])[0]

@@ -9,7 +9,8 @@ import unittest
 
 from cluster import BIN, PATIENCE, Cluster, Writer, check_history, wait_until
 from events import Watch
-from old_release import FIFTH, FIRST, FOURTH, SECOND, THIRD, MixedCluster, fill_tables, old_kvd
+from old_release import (FIFTH, FIRST, FOURTH, SECOND, SIXTH, THIRD, MixedCluster, fill_tables,
+                         old_kvd)
 
 HOLD = ("--feature-level", "1")
 NEWEST = 9
@@ -422,6 +423,16 @@ class FromFifthRelease(Upgrade, unittest.TestCase):
                 self.assertEqual({item["key"]: item["value"] for item in items}, expected)
 
 
+class FromSixthRelease(Upgrade, unittest.TestCase):
+    release, level, refusal = SIXTH, 8, "feature level"
+
+    @staticmethod
+    def newer_write(node):
+        """A request that needs level 9."""
+        return node.ask("POST", "/v1/config",
+                        '{"set":[{"name":"backup_changes_every","value":"10s"}]}')
+
+
 class StartedByMistake(unittest.TestCase):
     """A release is started on a cluster of this build that has been split and given zones."""
 
@@ -461,7 +472,7 @@ class StartedByMistake(unittest.TestCase):
         before = files()
         node.old = True
         stories = (FromFirstRelease, FromSecondRelease, FromThirdRelease, FromFourthRelease,
-                   FromFifthRelease)
+                   FromFifthRelease, FromSixthRelease)
         for cluster.release in (story.release for story in stories if story.level < NEWEST):
             self.assertIn("newer_format", refused_start(node))
             self.assertEqual(files(), before)
@@ -475,6 +486,9 @@ class StartedByMistake(unittest.TestCase):
 
     def test_held_at_level_7_the_fifth_release_serves(self):
         self.expect_to_serve(self.split_cluster("--feature-level", "7"), FIFTH)
+
+    def test_held_at_level_8_the_sixth_release_serves(self):
+        self.expect_to_serve(self.split_cluster("--feature-level", "8"), SIXTH)
 
     def test_what_the_second_release_has_quarantined_comes_back_as_the_status_says(self):
         cluster = self.split_cluster("--feature-level", "5")

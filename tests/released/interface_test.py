@@ -156,6 +156,13 @@ FIFTH_REQUESTS = (
     ("DELETE /v1/kv?prefix=log/&start=log/2&end=log/3", None),
     ("DELETE /v1/kv?prefix=log/&end=outside", None),
 )
+# From fa13db68 on.
+SIXTH_REQUESTS = (
+    ("POST /v1/txn Idempotency-Key:keep",
+     '{"then":[{"add":"hits","by":1,"ttl":60,"keep_ttl":true}]}'),
+    ("POST /v1/leases Idempotency-Key:long", '{"ttl":31536000}'),
+    ("GET /v1/kv?prefix=log/&start=log/1&end=log/3", None),
+)
 
 
 def help_of(command: str) -> str:
@@ -199,7 +206,7 @@ def remember(members: dict[str, object], answer: dict) -> None:
 def routes(node: Node) -> Topics:
     members: dict[str, object] = {}
     for request, body in (*REQUESTS, *LATER_REQUESTS, *THIRD_REQUESTS, *FOURTH_REQUESTS,
-                          *FIFTH_REQUESTS):
+                          *FIFTH_REQUESTS, *SIXTH_REQUESTS):
         method, target, *fields = (re.sub(r"\$(\w+)", lambda name: str(members[name[1]]), word)
                                    for word in request.split())
         answer = node.ask(method, target, body, dict(field.split(":") for field in fields))
@@ -360,7 +367,7 @@ def observe() -> dict[str, set[str]]:
         assert three.nodes[0].put("key", b"value").status == 200
         wait_until(lambda: "cairn_disk_free_bytes" in dict(metrics(node)), 10,
                    "the node has looked at its disk, and shows cairn_disk_free_bytes")
-        wait_until(lambda: all(each.metric("cairn_feature_level") >= 7
+        wait_until(lambda: all(each.metric("cairn_feature_level") >= 8
                                for each in (node, *three.nodes)), 10, "the last release's level")
         return dict([*flags(), *routes(node), *parameters(node), *events(node), *python_client(),
                      *follower_answers(three), *replaced_node(), *guarded_metrics(),

@@ -372,6 +372,25 @@ TEST(Golden, BackupOfTheFifthRelease_IsRestoredWithItsLargeValues_AtItsLevelOrTh
   }
 }
 
+TEST(Golden, ClusterAndBackupOfTheSixthRelease_KeepEveryTable_AndALeaseOfAYear) {
+  for (const FeatureLevel level : {kEighthLevel, kNewestLevel}) {
+    for (const bool restores : {false, true}) {
+      Story story(level, 3);
+      for (NodeId id = 1; id <= 3; ++id) story.world.offer_level(id, level);
+      restores ? restore_golden(story, "backup-fa13db68")
+               : load_whole_cluster(story, "cluster-fa13db68", level);
+      ASSERT_TRUE(story.up() && story.at_level(level));
+      expect_tables_of_fourth_release(story, "1h");
+      expect_kept_result(story);
+      expect_large_values(story);
+      const Item counter = story.finish(story.world.get(1, "large/year")).value().item.value();
+      EXPECT_EQ(counter.value, "2");
+      EXPECT_EQ(story.ask(2, LeaseRequest{.id = counter.lease}).value().ttl,
+                std::chrono::days{365});
+    }
+  }
+}
+
 TEST(Golden, LogOfVersion1_IsDumped) {
   wal::MemoryFileSystem disk;
   disk.load(golden_node());
