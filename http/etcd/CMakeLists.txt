@@ -29,7 +29,8 @@ cairn_library(etcd_server
   services/claim.cc)
 target_link_libraries(cairn_etcd_server
   PUBLIC cairn::http
-  PRIVATE cairn::etcd_wire cairn::http_text cairn::net CairnNghttp2::nghttp2 OpenSSL::Crypto)
+  PRIVATE cairn::etcd_wire cairn::http_text cairn::net CairnNghttp2::nghttp2 OpenSSL::Crypto
+          ${CMAKE_DL_LIBS})
 
 # nghttp2 has this limit from 1.57 on, and distributions have added it to older versions.
 file(STRINGS ${CAIRN_NGHTTP2_INCLUDE_DIR}/nghttp2/nghttp2.h limits_resets

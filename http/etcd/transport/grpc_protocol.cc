@@ -1,4 +1,5 @@
 // gRPC on HTTP/2. nghttp2's callbacks only move bytes, and the calls act later, in advance().
+#include <dlfcn.h>
 #include <nghttp2/nghttp2.h>
 
 #include <algorithm>
@@ -9,12 +10,6 @@
 
 #include "http/etcd/transport/protocol.h"
 #include "http/etcd/wire/grpc.h"
-
-#ifdef __ELF__
-// It is weak, because the library at run time may be newer than its header was.
-extern "C" [[gnu::weak]] void nghttp2_option_set_glitch_rate_limit(nghttp2_option*, std::uint64_t,
-                                                                   std::uint64_t);
-#endif
 
 namespace cairn::http::etcd {
 namespace {
@@ -44,10 +39,14 @@ std::string_view text_at(const std::uint8_t* bytes, std::size_t size) {
 
 /// nghttp2 1.67 and 1.68 count each frame that is still on its way to a refused call as a glitch,
 /// and end the connection after a thousand.
-void lift_glitch_limit([[maybe_unused]] nghttp2_option* options) {
-#if defined(__ELF__) || NGHTTP2_VERSION_NUM >= 0x014300
-  if (const auto set_limit = &nghttp2_option_set_glitch_rate_limit)
-    set_limit(options, UINT64_MAX, 0);
+void lift_glitch_limit(nghttp2_option* options) {
+#if NGHTTP2_VERSION_NUM >= 0x014300
+  nghttp2_option_set_glitch_rate_limit(options, UINT64_MAX, 0);
+#else
+  // The library at run time may be newer than its header.
+  using SetLimit = void (*)(nghttp2_option*, std::uint64_t, std::uint64_t);
+  if (void* const found = ::dlsym(RTLD_DEFAULT, "nghttp2_option_set_glitch_rate_limit"))
+    reinterpret_cast<SetLimit>(found)(options, UINT64_MAX, 0);
 #endif
 }
 
