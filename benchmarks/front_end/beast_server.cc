@@ -11,7 +11,7 @@
 namespace {
 
 namespace asio = boost::asio;
-namespace http = boost::beast::http;
+namespace beast = boost::beast;
 using Tcp = asio::ip::tcp;
 using Socket = Tcp::socket::rebind_executor<asio::io_context::executor_type>::other;
 
@@ -19,30 +19,31 @@ class Connection : public std::enable_shared_from_this<Connection> {
  public:
   explicit Connection(Socket socket) : socket_(std::move(socket)) {
     socket_.set_option(Tcp::no_delay(true));
-    response_.set(http::field::date, "Thu, 01 Jan 2026 00:00:00 GMT");
-    response_.set(http::field::cache_control, "no-store");
-    response_.set(http::field::content_type, "application/json");
+    response_.set(beast::http::field::date, "Thu, 01 Jan 2026 00:00:00 GMT");
+    response_.set(beast::http::field::cache_control, "no-store");
+    response_.set(beast::http::field::content_type, "application/json");
     response_.body() = "{\"status\":\"ok\"}\n";
     response_.prepare_payload();
   }
 
   void read() {
     request_ = {};
-    http::async_read(socket_, buffer_, request_, [self = shared_from_this()](auto error, auto) {
-      if (!error) self->write();
-    });
+    beast::http::async_read(socket_, buffer_, request_,
+                            [self = shared_from_this()](auto error, auto) {
+                              if (!error) self->write();
+                            });
   }
   void write() {
-    http::async_write(socket_, response_, [self = shared_from_this()](auto error, auto) {
+    beast::http::async_write(socket_, response_, [self = shared_from_this()](auto error, auto) {
       if (!error) self->read();
     });
   }
 
  private:
   Socket socket_;
-  boost::beast::flat_buffer buffer_;
-  http::request<http::empty_body> request_;
-  http::response<http::string_body> response_;
+  beast::flat_buffer buffer_;
+  beast::http::request<beast::http::empty_body> request_;
+  beast::http::response<beast::http::string_body> response_;
 };
 
 void accept_next(asio::io_context& loop, Tcp::acceptor& acceptor) {
