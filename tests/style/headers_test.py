@@ -13,7 +13,7 @@ import unittest
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 HEADERS = {path.name: path.read_text() for path in (ROOT / "kv/include/cairn/kv").glob("*.h")}
 COMPILER = sys.argv.pop(1)
-FIELD = re.compile(r"^  (?!operator|///)\S.*? (\w+)(?:\{0?\}| = [^;]*);", re.M)
+FIELD = re.compile(r"^  (?!operator|using |///)\S.*? (\w+)(?:\{0?\}| = [^;]*);", re.M)
 
 # A program has defined its own operators, which must win over those of Error.
 OWN_OPERATORS = """
