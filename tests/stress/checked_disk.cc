@@ -10,6 +10,7 @@
 #include <thread>
 
 #include "tests/stress/failure.h"
+#include "tests/stress/reach.h"
 
 namespace cairn::stress {
 namespace {
@@ -128,8 +129,9 @@ class CheckedDisk::CheckedFile final : public wal::File {
  private:
   template <class Call>
   wal::Result<void> change(Call call) {
-    return disk_.delayed([&] {
+    return disk_.delayed([&]() -> wal::Result<void> {
       if (is_removed) fail(path + " is written after its removal");
+      if (const int error = disk_.error_for(*this)) return wal::system_error(error);
       return call();
     });
   }
@@ -137,6 +139,21 @@ class CheckedDisk::CheckedFile final : public wal::File {
   CheckedDisk& disk_;
   const std::unique_ptr<wal::File> file_;
 };
+
+void CheckedDisk::fail_writes(const std::string& directory, int error) {
+  const std::lock_guard lock(mutex_);
+  failing_directory_ = directory + '/';
+  write_error_ = error;
+}
+
+int CheckedDisk::error_for(const CheckedFile& file) {
+  const int error = write_error_.load(std::memory_order_relaxed);
+  if (error == 0) return 0;
+  const std::lock_guard lock(mutex_);
+  if (!file.path.starts_with(failing_directory_)) return 0;
+  reach(error == EIO ? "EIO" : "ENOSPC");
+  return error;
+}
 
 void CheckedDisk::refuse_if_written(const std::string& path, const char* deed) const {
   for (const CheckedFile* file : written_)
@@ -151,6 +168,7 @@ wal::Result<std::unique_ptr<wal::File>> CheckedDisk::open(const std::string& pat
       refuse_if_written(path, "emptied");
     auto opened = disk_.open(path, mode);
     if (!opened) return opened;
+    if (path.find("/wal/archive-") != std::string::npos) reach("log archived");
     auto file = std::make_unique<CheckedFile>(*this, path, std::move(*opened));
     if (mode != wal::OpenMode::kRead) written_.insert(file.get());
     return std::unique_ptr<wal::File>(std::move(file));
@@ -163,6 +181,7 @@ wal::Result<void> CheckedDisk::rename(const std::string& from, const std::string
   return delayed([&] {
     const std::lock_guard lock(mutex_);
     refuse_if_written(to, "replaced");
+    if (to.find("/MANIFEST-") != std::string::npos) reach("manifest compacted");
     const wal::Result<void> done = disk_.rename(from, to, mode);
     if (!done && done.error() == boost::system::errc::file_exists)
       fail(from + " is renamed to " + to + ", which exists");

@@ -45,6 +45,9 @@ class CheckedDisk final : public wal::FileSystem {
   CheckedDisk(std::shared_ptr<Delays> delays, bool syncs)
       : delays_(std::move(delays)), syncs_(syncs) {}
 
+  /// From now on, writes to the files below `directory` fail with this errno; 0 ends that.
+  void fail_writes(const std::string& directory, int error);
+
   wal::Result<std::unique_ptr<wal::File>> open(const std::string& path,
                                                wal::OpenMode mode) noexcept override;
   wal::Result<void> rename(const std::string& from, const std::string& to,
@@ -82,6 +85,7 @@ class CheckedDisk final : public wal::FileSystem {
     delays_->pause();
     return result;
   }
+  int error_for(const CheckedFile& file);
   /// The mutex must be held.
   void refuse_if_written(const std::string& path, const char* deed) const;
 
@@ -90,6 +94,8 @@ class CheckedDisk final : public wal::FileSystem {
   wal::PosixFileSystem disk_;
   std::mutex mutex_;  // It makes a change of names and its note in `written_` one step.
   std::set<CheckedFile*> written_;
+  std::string failing_directory_;
+  std::atomic<int> write_error_{0};
 };
 
 }  // namespace cairn::stress

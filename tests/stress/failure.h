@@ -3,6 +3,7 @@
 
 #include <unistd.h>
 
+#include <atomic>
 #include <chrono>
 #include <iostream>
 #include <string>
@@ -41,6 +42,14 @@ bool eventually(Holds holds, std::chrono::seconds limit = kWaitMax) {
     std::this_thread::sleep_for(std::chrono::milliseconds{10});
   }
   return true;
+}
+
+/// Set once this life has made a member's disk fail.
+inline std::atomic<bool> has_harmed_a_disk{false};
+
+inline bool is_of_a_harmed_disk(const kv::Error& error) {
+  return has_harmed_a_disk &&
+         (error.code == kv::Errc::kFenced || error.code == kv::Errc::kDiskFull);
 }
 
 /// Repeats a call for as long as its error invites that. A call that `is_idempotent` is also

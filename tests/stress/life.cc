@@ -10,7 +10,10 @@
 
 #include "tests/stress/failure.h"
 #include "tests/stress/model.h"
+#include "tests/stress/monitor.h"
+#include "tests/stress/outage.h"
 #include "tests/stress/reader.h"
+#include "tests/stress/shared_keys.h"
 #include "tests/stress/space.h"
 #include "tests/stress/writer.h"
 
@@ -49,6 +52,12 @@ class Life {
         write_and_read(worker, revision);
       });
     checked.arrive_and_wait();
+    std::vector<std::jthread> monitors;
+    for (std::size_t node = 0; node < nodes_.size(); ++node)
+      monitors.emplace_back([this, node](const std::stop_token& stop) {
+        monitor_node(stop, site_, run_, life_, nodes_, node);
+      });
+    go_through_outage(site_, life_, nodes_, is_quiet_);
     ends_at_ms_ = now_ms() + life_.length.count();
     const std::jthread operator_thread([this] { operate(); });
     while (goes_on()) pause_a_loop();
@@ -60,11 +69,14 @@ class Life {
   void check_and_close() {
     // These two checks wait for the store's timers, so only some lives with large data make them.
     const bool is_large = live_bytes() >= (8u << 20);
-    if (is_large && nodes_.size() == 1 && dice_.one_in(4)) delete_on_a_full_disk();
+    if (is_large && nodes_.size() == 1 && !run_.has_default_limits && dice_.one_in(4))
+      delete_on_a_full_disk();
     const bool checks_metrics = is_large && dice_.one_in(8);
     for (Worker& worker : workers_) worker.reader.check_replicas();
     for (std::size_t node = 0; node < nodes_.size(); ++node) {
-      check_space(site_.directory_of(node), live_bytes());
+      run_.has_default_limits
+          ? check_default_space(*nodes_.at(node), site_.directory_of(node), live_bytes())
+          : check_space(site_.directory_of(node), live_bytes());
       if (checks_metrics) check_space_metrics(*nodes_.at(node), site_.directory_of(node));
     }
     for (std::size_t node = 0; node < nodes_.size(); ++node) nodes_.close(node);
@@ -79,6 +91,8 @@ class Life {
     Writer writer(run_, life_, nodes_, worker.model, worker.dice, revision);
     std::uint64_t writes = 0;
     do {
+      (void)eventually([this] { return !is_quiet_; });
+      if (life_.shares_keys && worker.dice.one_in(8)) use_shared_keys(nodes_, worker.dice);
       worker.reader.expect_events(writer.write());
       if (!worker.dice.one_in(life_.reads_one_in)) continue;
       for (std::uint64_t reads = worker.dice.below(3); reads > 0; --reads)
@@ -138,6 +152,7 @@ class Life {
   Nodes nodes_;
   std::atomic<std::int64_t> ends_at_ms_{INT64_MAX};
   std::atomic<std::size_t> finished_{0};
+  std::atomic<bool> is_quiet_{false};
   std::size_t loop_pauses_ = 0;
   std::deque<Worker> workers_;
 };

@@ -20,6 +20,7 @@
 #include "tests/stress/failure.h"
 #include "tests/stress/life.h"
 #include "tests/stress/model.h"
+#include "tests/stress/reach.h"
 
 namespace cairn::stress {
 namespace {
@@ -99,8 +100,11 @@ class Run {
       life.length = std::clamp(milliseconds{ends_at - now_ms()}, milliseconds{1}, life.length);
       life.options.partitions =
           fs::exists(site_.directory_of(0) + "/identity") ? 0 : shape_.partitions;
-      if (!arguments_.power_switch.empty()) prepare_for_a_cut(life, dice);
       is_last = now_ms() >= ends_at || is_cancelled != 0;
+      if (!arguments_.power_switch.empty())
+        prepare_for_a_cut(life, dice);
+      else if (!is_last)
+        draw_outage(shape_, lives_ == 0, life);
       life.is_killed = life.is_killed && !is_last;
       if (!lives_and_ends(life, follows_kill) || !are_directories_sound()) {
         std::cout << "FAILED in life " << lives_ + 1 << " (" << describe(life)
@@ -204,6 +208,7 @@ int run_seeds(const Arguments& arguments, std::uint64_t first, std::uint64_t str
        seed += stride) {
     RunShape shape = draw_run(seed, arguments.nodes);
     if (arguments.run_seconds != 0) shape.length = std::chrono::seconds{arguments.run_seconds};
+    if (!arguments.power_switch.empty()) shape.has_default_limits = false;  // Its disks are small.
     std::cout << "seed " << seed << ": " << describe(shape) << std::endl;
     if (!Run(arguments, shape).passes()) return 1;
   }
@@ -222,9 +227,21 @@ int run_side_by_side(const Arguments& arguments) {
   const int result = run_seeds(arguments, arguments.seed + (child == 0 ? 1 : 0), 2);
   if (result != 0) ::kill(child == 0 ? parent : child, SIGUSR1);
   int status = 0;
-  if (child != 0) ::waitpid(child, &status, 0);
+  if (child == 0) std::exit(result);  // NOLINT(concurrency-mt-unsafe): it has no other thread
+  ::waitpid(child, &status, 0);
   if (status != 0) std::cout << "FAILED: a run of the second process, see above\n";
   return status != 0 ? 1 : result;
+}
+
+int run_and_report(const Arguments& arguments) {
+  constexpr std::uint64_t kSecondsToReachAll = 3600;
+  begin_counting_paths();
+  const int result = run_side_by_side(arguments);
+  const bool must_reach_all = arguments.seconds >= kSecondsToReachAll && arguments.nodes == 0 &&
+                              arguments.run_seconds == 0 && arguments.power_switch.empty();
+  if (print_paths(std::cout) || !must_reach_all || result != 0) return result;
+  std::cout << "FAILED: a path was never reached\n";
+  return 1;
 }
 
 }  // namespace
@@ -232,7 +249,7 @@ int run_side_by_side(const Arguments& arguments) {
 
 int main(int argc, char** argv) try {
   const auto arguments = cairn::stress::parse({argv + 1, argv + argc});
-  if (arguments) return cairn::stress::run_side_by_side(*arguments);
+  if (arguments) return cairn::stress::run_and_report(*arguments);
   std::cerr << cairn::stress::kUsage;
   return 2;
 } catch (const std::exception& thrown) {

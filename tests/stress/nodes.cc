@@ -8,6 +8,7 @@
 #include "kv/host/store_impl.h"
 #include "tests/stress/failure.h"
 #include "tests/stress/model.h"
+#include "tests/stress/reach.h"
 
 namespace cairn::stress {
 
@@ -24,7 +25,6 @@ Nodes::Nodes(const Site& site, const RunShape& run, const LifeShape& life)
     const std::lock_guard lock(mutex_);
     log_ << now_ms() << " node " << line.node << ": " << line.text << std::endl;
   };
-  options_.on_failure = [](const kv::Error& error) { fail("a node fails: " + error.message()); };
   for (std::size_t node = 0; node < size(); ++node) open(node);
 }
 
@@ -36,6 +36,9 @@ std::shared_ptr<kv::Store> Nodes::at(std::size_t node) const {
 void Nodes::open(std::size_t node) {
   kv::Options options = options_;
   options.data_dir = site_.directory_of(node);
+  options.on_failure = [this, node](const kv::Error& error) {
+    require(node == out_ && has_harmed_a_disk, "a node fails: " + error.message());
+  };
   if (!site_.members.empty()) {
     options.node_id = site_.members.at(node).id;
     options.peer = site_.members.at(node).peer;
@@ -47,14 +50,18 @@ void Nodes::open(std::size_t node) {
   stores_.at(node).swap(store);
 }
 
-void Nodes::close(std::size_t node) {
+void Nodes::close(std::size_t node, bool was_damaged) {
   constexpr std::array<std::string_view, 4> kAlarms{"cairn_quarantines", "cairn_scrub_finds_total",
                                                     "cairn_state_divergence",
                                                     "cairn_value_file_miscounts_total"};
   const std::shared_ptr<kv::Store> store = at(node);
-  for (const kv::Sample& sample : store->metrics())
-    require(sample.value == 0 || std::ranges::count(kAlarms, sample.name) == 0,
+  for (const kv::Sample& sample : store->metrics()) {
+    if (sample.value == 0) continue;
+    reach(sample.name);
+    require(std::ranges::count(kAlarms, sample.name) == 0 ||
+                (was_damaged && sample.name == "cairn_quarantines"),
             site_.directory_of(node) + " reports " + sample.name);
+  }
   store->stop();
   require(kv::StoreAccess::host(*store).await_closed(kWaitMax), "a store does not close");
 }

@@ -1,6 +1,7 @@
 // The stores of one life: a lone one, or three members in this process.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <fstream>
@@ -34,17 +35,25 @@ class Nodes {
 
   [[nodiscard]] std::size_t size() const { return stores_.size(); }
   [[nodiscard]] std::shared_ptr<kv::Store> at(std::size_t node) const;
-  [[nodiscard]] std::shared_ptr<kv::Store> any(Dice& dice) const { return at(dice.below(size())); }
+  /// Avoids the member that has an outage, as a load balancer would.
+  [[nodiscard]] std::shared_ptr<kv::Store> any(Dice& dice) const {
+    const std::size_t node = dice.below(size());
+    return at(node == out_ ? (node + 1) % size() : node);
+  }
+  /// Names the member that has an outage, and so may fail. SIZE_MAX names none.
+  void set_out(std::size_t node) { out_ = node; }
+  [[nodiscard]] CheckedDisk& disk() const { return *disk_; }
   [[nodiscard]] Delays& delays() const { return *delays_; }
   void open(std::size_t node);
   /// Fails if the node has reported damage or a difference from its peers.
-  void close(std::size_t node);
+  void close(std::size_t node, bool was_damaged = false);
 
  private:
   const Site site_;
   kv::Options options_;
   const std::shared_ptr<Delays> delays_;
   const std::shared_ptr<CheckedDisk> disk_;
+  std::atomic<std::size_t> out_{SIZE_MAX};
   mutable std::mutex mutex_;  // guards the two below
   std::ofstream log_;
   std::vector<std::shared_ptr<kv::Store>> stores_;

@@ -72,6 +72,7 @@ kv::Result<void> Reader::check_pages(const Scan& scan, KeySpan span, std::span<c
 
 void Reader::require_restart(const kv::Result<void>& outcome, const char* what) const {
   if (outcome || (nodes_.size() > 1 && outcome.error().code == kv::Errc::kShuttingDown)) return;
+  if (is_of_a_harmed_disk(outcome.error())) return;
   fail(std::string(what) + " has failed: " + outcome.error().message());
 }
 

@@ -9,7 +9,30 @@ namespace {
 
 constexpr std::uint64_t kKiB = 1024, kMiB = 1024 * kKiB;
 
+/// Only the history is smaller than a user's, so that it fills up within a run.
+kv::Options draw_default_options(const RunShape& run, Dice& dice) {
+  kv::Options options;
+  options.feature_level = run.feature_level;
+  if (run.nodes == 1) options.timeout = std::chrono::seconds{60};
+  options.history_bytes_max = 16 * kMiB;
+  if (!dice.one_in(3)) options.history = std::chrono::minutes{15};
+  // The store keeps its events as etcd's clients need them. It neither binds nor dials the address.
+  if (options.history != milliseconds{} && dice.one_in(2)) options.etcd = "127.0.0.1:1";
+  return options;
+}
+
+/// One run in eight is sure to begin with a snapshot, so that even a brief test has one.
+bool begins_with_snapshot(const RunShape& run) {
+  return run.seed % 8 == 2;
+}
+
+/// Likewise for the log's archive, which needs default limits.
+bool begins_with_archive(const RunShape& run) {
+  return run.seed % 16 == 7;
+}
+
 kv::Options draw_options(const RunShape& run, Dice& dice) {
+  if (run.has_default_limits) return draw_default_options(run, dice);
   kv::Options options;
   options.feature_level = run.feature_level;
   options.memory_bytes = dice.among<std::uint64_t>({32, 32, 32, 64}) * kMiB;
@@ -44,7 +67,7 @@ std::uint64_t Dice::of_any_size(std::uint64_t low, std::uint64_t high) {
 RunShape draw_run(std::uint64_t seed, std::size_t nodes) {
   Dice dice(seed);
   RunShape run{.seed = seed};
-  run.nodes = dice.one_in(4) ? 3 : 1;
+  run.nodes = dice.one_in(4) || begins_with_snapshot(run) || begins_with_archive(run) ? 3 : 1;
   if (nodes != 0) run.nodes = nodes;
   run.writers = dice.between(1, 4);
   run.key_bytes_max = dice.among<std::size_t>({9, 40, 400, 2000, 4096});
@@ -57,6 +80,9 @@ RunShape draw_run(std::uint64_t seed, std::size_t nodes) {
   run.feature_level = dice.one_in(5) ? 7 : 0;
   run.length = std::chrono::seconds{is_large ? 90 : 30};
   run.life_max = is_large ? milliseconds{60'000} : milliseconds{run.nodes == 1 ? 500 : 5'000};
+  run.has_default_limits =
+      (dice.one_in(3) && !begins_with_snapshot(run)) || begins_with_archive(run);
+  if (begins_with_archive(run)) run.feature_level = 0;
   return run;
 }
 
@@ -81,14 +107,32 @@ LifeShape draw_life(const RunShape& run, Dice& dice) {
     life.writes_max = dice.of_any_size(1, 30);
     if (life.hold_max != milliseconds{}) life.delay_one_in = 0;
   }
+  life.shares_keys = life.writes_max == UINT64_MAX && life.seed % 2 == 0;
   return life;
+}
+
+void draw_outage(const RunShape& run, bool is_first, LifeShape& life) {
+  using enum Outage;
+  Dice dice(life.seed + run.seed);
+  if (run.nodes == 1 || !(is_first || dice.one_in(4))) return;
+  life.outage = dice.among({kShortAbsence, kLongAbsence, kNoSpace, kIoError, kDeletedLog});
+  if (is_first && begins_with_snapshot(run)) life.outage = kShortAbsence;
+  if (is_first && begins_with_archive(run)) life.outage = kLongAbsence;
+  if (life.outage == kLongAbsence &&
+      (!run.has_default_limits || run.length < std::chrono::seconds{30}))
+    life.outage = kShortAbsence;
+  life.is_killed = false;
+  life.slow_thread.clear();
+  if (life.outage != kLongAbsence) return;
+  life.delay_one_in = 0;  // It takes many small writes.
+  life.hold_max = {};
 }
 
 std::string describe(const RunShape& run) {
   std::ostringstream text;
   text << "nodes " << run.nodes << ", writers " << run.writers << " with " << run.keys
        << " keys each, keys up to " << run.key_bytes_max << " bytes, values up to "
-       << run.value_bytes_max;
+       << run.value_bytes_max << (run.has_default_limits ? ", default limits" : "");
   return text.str();
 }
 
@@ -99,7 +143,7 @@ std::string describe(const LifeShape& life) {
        << ", segments of " << options.segment_bytes << ", threshold "
        << options.value_file_threshold << ", history " << options.history.count()
        << " ms, delays at 1 in " << life.delay_one_in << ", holds of " << life.hold_max.count()
-       << " ms, slow thread '" << life.slow_thread << "'"
+       << " ms, slow thread '" << life.slow_thread << "', outage " << static_cast<int>(life.outage)
        << (options.storage == kv::Storage::kDurable ? "" : ", synced in the background");
   return text.str();
 }

@@ -44,9 +44,13 @@ struct RunShape {
   std::size_t key_bytes_max = 0, value_bytes_max = 0;
   std::uint32_t partitions = 1, feature_level = 0;
   milliseconds length{0}, life_max{0};
+  bool has_default_limits = false;
 
   [[nodiscard]] bool is_large() const { return seed % 2 == 1; }
 };
+
+/// What happens to one of three members at the beginning of a life.
+enum class Outage { kNone, kShortAbsence, kLongAbsence, kNoSpace, kIoError, kDeletedLog };
 
 /// A life begins when a process opens the directories, and ends with that process.
 struct LifeShape {
@@ -63,11 +67,15 @@ struct LifeShape {
   std::uint64_t work_percent = 0;  // of its last pause, for which a thread then works undisturbed
   std::string slow_thread;         // the end of the name of the thread that also pauses for seconds
   milliseconds hold_max{0};        // how long a thread is held, or gives way; 0: never
+  Outage outage = Outage::kNone;
+  bool shares_keys = false;
 };
 
 /// If `nodes` is 0, the seed decides that too.
 [[nodiscard]] RunShape draw_run(std::uint64_t seed, std::size_t nodes);
 [[nodiscard]] LifeShape draw_life(const RunShape& run, Dice& dice);
+/// Gives some lives an outage. Such a life is closed, and not killed.
+void draw_outage(const RunShape& run, bool is_first, LifeShape& life);
 [[nodiscard]] std::string describe(const RunShape& run);
 [[nodiscard]] std::string describe(const LifeShape& life);
 

@@ -48,6 +48,17 @@ void check_space(const std::string& directory, std::uint64_t live_bytes) {
   await_size(directory, live_bytes, 3 * live_bytes + (160u << 20));
 }
 
+void check_default_space(const kv::Store& store, const std::string& directory,
+                         std::uint64_t live_bytes) {
+  constexpr std::uint64_t kAnswerBytes = 200, kPartitionsAtMost = 5;
+  const kv::Options limits;
+  live_bytes += sum_of(store, {"cairn_history_bytes"}) +
+                kAnswerBytes * sum_of(store, {"cairn_idempotency_records"});
+  await_size(directory + "/engine", live_bytes, 3 * live_bytes + (24u << 20));
+  await_size(directory + "/wal", live_bytes,
+             4 * (kPartitionsAtMost * limits.log_bytes_kept + limits.segment_bytes));
+}
+
 void check_space_metrics(const kv::Store& store, const std::string& directory) {
   std::uint64_t told = 0, found = 0;
   const bool agree = eventually([&] {

@@ -10,6 +10,9 @@ namespace cairn::stress {
 
 /// Waits until the directory has come down to its bound, or fails.
 void check_space(const std::string& directory, std::uint64_t live_bytes);
+/// Does the same for a store with default limits, by the bounds of docs/disks.md.
+void check_default_space(const kv::Store& store, const std::string& directory,
+                         std::uint64_t live_bytes);
 /// Waits until the store's metrics add up to the size of its directory, or fails.
 void check_space_metrics(const kv::Store& store, const std::string& directory);
 
