@@ -3,6 +3,7 @@ or of all at random moments, round after round; then every acknowledged write is
 node.
 
   soak.py [--rounds N | --minutes M] [--writers W] [--seed S]
+  soak.py --endurance [--minutes M] [--seed S]      90 minutes of steady work: see endurance.py
 
 The last line says what was survived. CTest runs a short form."""
 import argparse
@@ -14,6 +15,7 @@ import time
 
 import cluster as processes
 from cluster import Cluster, read_all, wait_until
+from endurance import Endurance, LastingCluster
 
 
 class LoggingWriter(threading.Thread):
@@ -22,9 +24,10 @@ class LoggingWriter(threading.Thread):
 
     KEYS = 40
 
-    def __init__(self, cluster, number, directory, seed):
+    def __init__(self, cluster, number, directory, seed, nodes=None, pause=0):
         super().__init__(daemon=True)
         self.cluster, self.number = cluster, number
+        self.nodes, self.pause = nodes or cluster.nodes, pause
         self.random = random.Random(seed)
         self.stopped = threading.Event()
         self.log = open(os.path.join(directory, f"writer-{number}.log"), "a+", buffering=1)
@@ -42,10 +45,10 @@ class LoggingWriter(threading.Thread):
 
     def write(self):
         value = 0
-        while not self.stopped.is_set():
+        while not self.stopped.wait(self.pause):
             value += 1
             key = self.key(self.random.randrange(self.KEYS))
-            node = self.random.choice(self.cluster.nodes)
+            node = self.random.choice(self.nodes)
             self.log.write(f"try {key} {value}\n")
             try:
                 answer = node.put(key, str(value).encode(), **{"Content-Type": "text/plain"})
@@ -90,7 +93,7 @@ def check(cluster, writers):
     """The number of writes looked at; an exception for the first that is wrong."""
     looked = 0
     for node in cluster.nodes:
-        items = read_all(node)
+        items = read_all(node, "&prefix=soak/")
         for writer in writers:
             for key, values in writer.possible().items():
                 found = items.get(key)
@@ -99,6 +102,28 @@ def check(cluster, writers):
                         f"node {node.id}: {key} is {found!r}, promised was one of {values}")
                 looked += 1
     return looked
+
+
+def stop_all(writers: list[LoggingWriter]) -> None:
+    for writer in writers:
+        writer.stopped.set()
+    for writer in writers:
+        writer.join(30 * processes.PATIENCE)
+        if writer.failure or writer.is_alive():
+            raise writer.failure or AssertionError("a writer does not end")
+
+
+def endure(arguments: argparse.Namespace) -> str:
+    with LastingCluster() as cluster:
+        writer = LoggingWriter(cluster, 0, cluster.dir, arguments.seed, cluster.nodes[:2], 0.02)
+        writer.start()
+        endurance = Endurance(cluster, arguments.seed)
+        try:
+            endurance.run(60 * (arguments.minutes or 90))
+        finally:
+            stop_all([writer])
+        assert check(cluster, [writer]) > 0, "nothing was tested"
+        return f"{writer.acknowledged} checked writes, 0 lost, {endurance.judge()}"
 
 
 def soak(arguments):
@@ -123,12 +148,7 @@ def soak(arguments):
             cluster.start()
             if rounds % 20 == 0:
                 print(f"round {rounds}: {kills} kills, {goal} writes", file=sys.stderr)
-        for writer in writers:
-            writer.stopped.set()
-        for writer in writers:
-            writer.join(30 * processes.PATIENCE)
-            if writer.failure or writer.is_alive():
-                raise writer.failure or AssertionError("a writer does not end")
+        stop_all(writers)
         cluster.start()
         looked = check(cluster, writers)
         acknowledged = sum(w.acknowledged for w in writers)
@@ -142,9 +162,10 @@ def main():
     parser.add_argument("--minutes", type=float, default=0)
     parser.add_argument("--writers", type=int, default=4)
     parser.add_argument("--seed", type=int, default=int(time.time()))
+    parser.add_argument("--endurance", action="store_true")
     arguments = parser.parse_args()
     print(f"seed {arguments.seed}", file=sys.stderr)
-    print(soak(arguments))
+    print(endure(arguments) if arguments.endurance else soak(arguments))
 
 
 if __name__ == "__main__":
