@@ -183,6 +183,10 @@ Result<BackupFolderReport> verify_backup_folder(wal::FileSystem& files, const st
     done += file.bytes;
   }
   const std::vector<RevisionSpan> spans = spans_in(sound);
+  if (spans.size() > holes_in(sound, spans).size() + 1)
+    sound.notes.emplace_back(
+        "between some spans the store was idle, or no changes were saved, or all their files are "
+        "missing");
   return BackupFolderReport{sound.cluster, sound.backups.size(),   sound.changes.size(),
                             spans,         holes_in(sound, spans), sound.unreadable,
                             sound.notes};

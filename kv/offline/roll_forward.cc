@@ -34,6 +34,8 @@ class FolderRestore {
     const bool has_later = later != folder_.backups.end();
     if (later == folder_.backups.begin()) return restore_from_history(*later);
     base_ = *std::prev(later);
+    // An earlier backup and a longer chain may stand in for a damaged one.
+    if (std::prev(later) != folder_.backups.begin() && !check_base()) return run();
     while (!check_chain()) {
     }
     if (is_misdated())
@@ -85,6 +87,13 @@ class FolderRestore {
     return true;
   }
 
+  bool check_base() {
+    const Result<BackupFile> file = BackupFile::open(files_, base_.path);
+    const auto whole = file ? file->check({}) : file.error();
+    if (!whole) folder_.set_aside(base_.path, whole.error());
+    return whole.has_value();
+  }
+
   /// Returns false after a damaged file, for which overlapping ones may stand in.
   bool check_chain() {
     chain_ = folder_.chain(base_, target_);
@@ -124,6 +133,11 @@ class FolderRestore {
     const std::string advice = "; --up-to-hole restores the state of " + there;
     if (!folder_.unreadable.empty() && (has_unreadable_header_ || folder_.highest > reached_))
       return Error(folder_.unreadable.back().code, folder_.unreadable.back().detail + advice);
+    if (folder_.highest > reached_ &&
+        (folder_.changes.empty() || folder_.changes.back().header.upto <= reached_))
+      return Error(
+          Errc::kCorrupt,
+          "no change file covers that time: the store was idle, or files are missing" + advice);
     if (folder_.highest > reached_)
       return Error(Errc::kCorrupt, "there is a hole: no file has the changes that follow " +
                                        (chain_.empty() ? base_.path : chain_.back().path) + advice);

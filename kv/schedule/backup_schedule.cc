@@ -73,6 +73,7 @@ class BackupSchedule::Impl {
   void take_turn(BackupStatus status, const BackupPlan& plan, const std::stop_token& stop);
   [[nodiscard]] Result<BackupStatus> produce(const BackupPlan& plan, std::uint64_t wanted,
                                              const std::stop_token& stop);
+  void space_extra_backups(const std::string& extra, const BackupPlan& plan);
   void prune(const BackupPlan& plan, std::uint64_t newest_ms) const;
   void end_turn(const Result<BackupStatus>& made, const std::stop_token& stop);
   void tell(LogLine::Level level, const std::string& text, const char* event) const {
@@ -86,6 +87,7 @@ class BackupSchedule::Impl {
   Clock::time_point rests_until_{};
   Clock::time_point extra_after_{};  // when the changes may next make a backup due
   milliseconds extra_backoff_{0};
+  std::string last_extra_;
   std::uint64_t written_for_ = 0;  // ChangeWriter::full_backup_wanted() before the newest file
   std::uint64_t failures_ = 0;
   std::string failure_;
@@ -131,6 +133,7 @@ void BackupSchedule::Impl::follow_plan(BackupPlan& plan, const std::stop_token& 
     rests_until_ = extra_after_ = {};
     not_due_at_ = Clock::now();
     written_for_ = 0;
+    extra_backoff_ = {};
     must_prune_ = true;
     changes_.reset();
   }
@@ -204,14 +207,8 @@ void BackupSchedule::Impl::take_turn(BackupStatus status, const BackupPlan& plan
     failure_.clear();
     // Whatever the dates say, no node fills its directory faster than by the plan.
     rests_until_ = begun + plan.every;
-    if (wanted != 0) {
-      changes_->full_backup_done(wanted);
-      extra_backoff_ =
-          std::clamp(extra_backoff_ * kExtraBackupBackoff, kScheduleLookMax, plan.every);
-    } else {
-      extra_backoff_ = {};
-    }
-    extra_after_ = Clock::now() + extra_backoff_;
+    if (wanted != 0) changes_->full_backup_done(wanted);
+    space_extra_backups(wanted != 0 ? made->file : "", plan);
     tell(LogLine::Level::kInfo,
          "the backup " + made->file + " is written and verified" +
              (plan.ship ? ", and shipped" : ""),
@@ -226,6 +223,21 @@ void BackupSchedule::Impl::take_turn(BackupStatus status, const BackupPlan& plan
     tell(LogLine::Level::kError, "the scheduled backup failed: " + failure_, "backup_failed");
   }
   end_turn(made, stop);
+}
+
+/// `extra` is the new backup if the changes have made it due, and otherwise empty. In a long series
+/// each replaces the one before, so that the scheduled backups of earlier days stay.
+void BackupSchedule::Impl::space_extra_backups(const std::string& extra, const BackupPlan& plan) {
+  const std::string previous = std::exchange(last_extra_, extra);
+  if (extra.empty()) {
+    extra_backoff_ = {};
+  } else {
+    if (extra_backoff_ > kExtraBackupBackoff * kScheduleLookMax && extra_backoff_ < plan.every &&
+        previous != extra)
+      (void)wal::PosixFileSystem().remove(previous);
+    extra_backoff_ = std::clamp(extra_backoff_ * kExtraBackupBackoff, kScheduleLookMax, plan.every);
+  }
+  extra_after_ = Clock::now() + extra_backoff_;
 }
 
 /// A file that could not be shipped is offered again, also after a restart. A new one for each

@@ -13,6 +13,7 @@ namespace {
 
 constexpr std::uint64_t kChangeFileBytes = 64u << 20;
 constexpr std::chrono::seconds kShipHangsAfter{30};
+constexpr int kShipDoublingsMax = 10;
 constexpr std::chrono::milliseconds kShipRetryMin{1000}, kShipRetryMax{10'000};
 constexpr std::chrono::seconds kRoomMeasuredEvery{10};
 /// Change files leave a tenth of their disk to the store's growth, but no more than this.
@@ -70,7 +71,7 @@ void ChangeQueue::skip_to(ChainPosition place, std::uint64_t date_ms) {
   }
 }
 
-Result<void> ChangeQueue::make_room() {
+Result<void> ChangeQueue::make_room(Revision shipped_upto) {
   std::uint64_t waiting = open_ ? open_->writer.bytes() : 0;
   for (const Closed& file : closed_) waiting += file.bytes;
   if (!closed_.empty() && waiting >= plan_.unshipped_bytes_max)
@@ -87,7 +88,7 @@ Result<void> ChangeQueue::make_room() {
   if (room_->takes(spared_bytes_)) return {};
   // The copies of shipped files give way, oldest first.
   for (const ChangeHeader& named : list_change_files(plan_.dir, cluster_)) {
-    if (!plan_.ship || named.upto > shipped().after) break;
+    if (!plan_.ship || named.upto > shipped_upto) break;
     (void)files_.remove(plan_.dir + '/' + change_file_name(named));
     log_backup_event(store_, LogLine::Level::kWarning,
                      plan_.dir + " is short of space, so shipped change files are removed from it",
@@ -148,10 +149,15 @@ Result<void> ChangeQueue::close() {
 
 const Result<void>& ChangeQueue::ship() {
   if (shipping_.valid()) {
+    // The limit doubles with each attempt, so that a file gets through a slow link in the end.
+    if (Clock::now() - ship_began_ > (kShipHangsAfter + plan_.changes_every) * (1 << hangs_) &&
+        stop_.request_stop())
+      hangs_ = std::min(hangs_ + 1, kShipDoublingsMax);
     if (shipping_.wait_for(std::chrono::seconds{0}) != std::future_status::ready) return last_ship_;
     last_ship_ = shipping_.get();
     if (last_ship_) {
       closed_.pop_front();
+      hangs_ = 0;
     } else if (const auto there = files_.exists(closed_.front().path); there && !*there) {
       // Somebody has removed the file, so its changes are read again.
       drop_open();
@@ -163,6 +169,7 @@ const Result<void>& ChangeQueue::ship() {
   if (!last_ship_ && Clock::now() - ship_began_ < rest) return last_ship_;
   if (closed_.empty()) return last_ship_ = {};
   ship_began_ = Clock::now();
+  stop_ = std::stop_source();
   shipping_ = std::async(std::launch::async, ship_file, std::cref(plan_), closed_.front().path,
                          stop_.get_token());
   return last_ship_;

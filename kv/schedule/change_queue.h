@@ -29,6 +29,7 @@ class ChangeQueue {
       : store_(store), plan_(plan), cluster_(cluster) {}
   ~ChangeQueue() { stop_.request_stop(); }
 
+  [[nodiscard]] std::uint64_t cluster() const { return cluster_; }
   /// Returns the revision up to which all changes have been added.
   [[nodiscard]] Revision position() const { return open_ ? open_->upto : next_.quiet; }
   /// Returns the place up to which all changes have been shipped.
@@ -40,8 +41,9 @@ class ChangeQueue {
 
   /// Goes on at a later place, and takes over the files that an earlier process has left there.
   void skip_to(ChainPosition place, std::uint64_t date_ms);
-  /// Fails with kDiskFull if the queue or the disk has no room for more changes.
-  [[nodiscard]] Result<void> make_room();
+  /// Fails with kDiskFull if the queue or the disk has no room for more changes. Files up to
+  /// `shipped_upto` may be removed for that.
+  [[nodiscard]] Result<void> make_room(Revision shipped_upto);
   /// Adds the changes up to a revision. If this or close() fails, the open file is dropped, and
   /// position() goes back to its beginning.
   [[nodiscard]] Result<void> add(std::span<const SavedChange> changes, Revision upto,
@@ -83,6 +85,7 @@ class ChangeQueue {
   std::uint64_t spared_bytes_ = 0;
   Result<void> last_ship_;
   Clock::time_point ship_began_{}, room_measured_{};
+  int hangs_ = 0;  // of `ship`, since it last succeeded
   std::stop_source stop_;
   std::future<Result<void>> shipping_;  // last, so that its thread ends first
 };

@@ -26,7 +26,7 @@ ChangeWriter::ChangeWriter(Store& store, BackupPlan plan)
     : store_(store),
       plan_(std::move(plan)),
       renewal_(std::clamp(plan_.changes_every, kRenewalMin, kRenewalMax)),
-      destination_(plan_.ship ? 1 : hash64(plan_.dir, store.node_id())),
+      destination_(plan_.ship ? hash64(plan_.destination) : hash64(plan_.dir, store.node_id())),
       unshipped_after_(change_backup_view(store).status.shipped_upto),
       thread_("cairn-changes", [this] { run(); }) {}
 
@@ -63,7 +63,9 @@ void ChangeWriter::look() {
   const ChangeBackupView now = change_backup_view(store_);
   if (now.status.version != view_.status.version) seen_since_ = Clock::now();
   // A node that was opened anew knows nothing yet.
-  if (now.cluster != 0 && now.status.version >= view_.status.version) view_ = now;
+  if (now.cluster != 0 &&
+      (now.cluster != view_.cluster || now.status.version >= view_.status.version))
+    view_ = now;
   if (has_turn_ && view_.has_access_control && !std::exchange(has_access_control_, true))
     ++full_wanted_;
 }
@@ -74,23 +76,38 @@ std::chrono::milliseconds ChangeWriter::step() {
     report({});
     return kStandByPause;
   }
-  if (!queue_) queue_.emplace(store_, plan_, view_.cluster);
+  if (!queue_ || queue_->cluster() != view_.cluster) {  // A node may join a recovered cluster.
+    queue_.emplace(store_, plan_, view_.cluster);
+    has_turn_ = false;
+  }
   if (view_.status.writer != store_.node_id()) has_turn_ = false;
   Result<void> outcome = !has_turn_ && may_claim() ? claim() : Result<void>();
-  const Result<bool> more = has_turn_ ? save_changes() : false;
+  const Result<void> room = queue_->make_room(unshipped_after_);  // also for a former writer
+  Result<bool> more = false;
+  if (has_turn_) more = room ? save_changes() : room.error();
   if (stop_.stop_requested()) return {};
   if (!more) outcome = more.error();
   is_behind_ = !more || *more;
-  if (!has_turn_ || queue_->is_due(view_.date_ms))
+  if (!has_turn_ || queue_->is_due(view_.date_ms)) {
     if (auto closed = queue_->close(); !closed) outcome = closed;
+    if (!is_behind_) lease_ttls_.clear();  // An id may be granted again, with another ttl.
+    if (has_turn_ && full_backup_wanted() == 0 && has_lost_full_backup()) ++full_wanted_;
+  }
   const bool has_saved = has_turn_ && outcome;
   if (const Result<void>& shipped = queue_->ship(); !shipped) outcome = shipped;
-  unshipped_after_ = queue_->oldest_ms() != 0 ? queue_->shipped().after : UINT64_MAX;
+  unshipped_after_ = queue_->oldest_ms() != 0 ? queue_->shipped().after : view_.status.shipped_upto;
   if (outcome) worked_ = Clock::now();
   if (has_saved && !queue_->is_stuck()) renew();
   report(outcome);
   if (!has_saved) return kStandByPause;
   return *more ? std::chrono::milliseconds{0} : kGatherTime;
+}
+
+bool ChangeWriter::has_lost_full_backup() const {
+  if (plan_.ship) return false;  // It may have moved the file.
+  const BackupStatus last = backup_status_of(store_);
+  const auto is_there = wal::PosixFileSystem().exists(last.file);
+  return last.node == store_.node_id() && last.writer == 0 && is_there && !*is_there;
 }
 
 // --- the turn ----------------------------------------------------------------------------------
@@ -130,7 +147,7 @@ Result<void> ChangeWriter::claim() {
 
 void ChangeWriter::renew() {
   ChangeBackupStatus next = view_.status;
-  if (next.writer != store_.node_id()) return;
+  if (next.writer != store_.node_id() || view_.cluster != queue_->cluster()) return;
   const ChainPosition shipped = queue_->shipped();
   next.shipped_upto = std::max(next.shipped_upto, shipped.after);
   next.needs_full_backup = full_backup_wanted() != 0;
@@ -170,12 +187,10 @@ Result<std::chrono::milliseconds> ChangeWriter::ttl_of(LeaseId lease) {
   const Result<Lease> found = store_.inspect_lease(lease);
   if (!found && found.error().code != Errc::kLeaseNotFound) return found.error();
   if (stop_.stop_requested()) return Error(Errc::kCancelled);
-  if (lease_ttls_.size() == kLeaseTtlsMax) lease_ttls_.clear();
   return lease_ttls_[lease] = found ? found->ttl : std::chrono::milliseconds{0};
 }
 
 Result<bool> ChangeWriter::save_changes() {
-  if (auto room = queue_->make_room(); !room) return room.error();
   const ChangeBackupView before = view_;
   const Revision position = queue_->position();
   const Result<EventBatch> batch = poll(position);
@@ -187,11 +202,16 @@ Result<bool> ChangeWriter::save_changes() {
     return false;
   }
   if (!batch) return batch.error();
+  const Clock::time_point polled = Clock::now();
   std::vector<SavedChange> changes;
   changes.reserve(batch->events.size());
   for (const Event& event : batch->events) {
     const Item& item = event.item;
     const bool removed = event.kind == Event::Kind::kRemove;
+    // Many new leases must not cost the turn. The next step gets this batch again, and knows more.
+    if (!removed && item.lease != 0 && !lease_ttls_.contains(item.lease) &&
+        Clock::now() - polled > kIdleWait)
+      return true;
     const Result<std::chrono::milliseconds> lease_ttl = ttl_of(removed ? 0 : item.lease);
     if (!lease_ttl) return lease_ttl.error();
     changes.push_back({{.key = item.key,
@@ -203,7 +223,9 @@ Result<bool> ChangeWriter::save_changes() {
                         .removed = removed},
                        *lease_ttl});
   }
+  if (lease_ttls_.size() > kLeaseTtlsMax) lease_ttls_.clear();
   look();
+  if (view_.cluster != queue_->cluster()) return true;
   if (auto added = queue_->add(changes, batch->revision, view_.date_ms, has_access_control_);
       !added)
     return added.error();

@@ -37,6 +37,7 @@ class ChangeWriter {
   /// Returns how long to pause before the next step.
   [[nodiscard]] std::chrono::milliseconds step();
   void look();
+  [[nodiscard]] bool has_lost_full_backup() const;
   [[nodiscard]] bool may_claim() const;
   [[nodiscard]] Result<void> claim();
   void renew();

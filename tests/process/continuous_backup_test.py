@@ -174,6 +174,23 @@ class Local(Shipped):
         self.expect_state(model, early, "--at", time_of_early)
         for revision in sorted(model.states)[::7]:
             self.expect_state(model, revision, "--at", revision)
+        newest = max(self.dir.glob("*.cairn"))
+        newest.write_bytes(newest.read_bytes()[:-1])
+        self.expect_state(model, model.revision)
+
+    def test_a_new_destination_and_an_emptied_directory_get_a_full_backup(self):
+        with Scheduled(1, ["--backup-changes-every", "300ms"]) as cluster:
+            node = cluster.nodes[0]
+            os.remove(wait_until(lambda: last_backup(node), 20, "a backup")["file"])
+            node.write("a", b"1")
+            wait_until(node.files, 20, "another backup")
+            for cluster.flags in (cluster.flags + ["--backup-ship", "true"], self.flags()):
+                before = len(node.files())
+                self.assertEqual(node.stop(), 0)
+                cluster.start()
+                wait_until(lambda: len(node.files()) > before, 30, "a backup for the new place")
+                self.await_no_lag(cluster)
+        self.assertEqual(kvctl("verify", self.dir).returncode, 0)
 
     def test_holes_and_bad_files_are_named_before_anything_is_written(self):
         with Scheduled(1, self.flags()) as cluster:

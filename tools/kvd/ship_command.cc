@@ -74,6 +74,8 @@ kv::Result<void> await_ship_command(pid_t child, pollfd pipe, std::chrono::milli
   }
   ::kill(-child, SIGKILL);
   ::waitpid(child, nullptr, 0);
+  if (stop.stop_requested())
+    return kv::Error(kv::Errc::kIo, "--backup-ship did not end, and was killed");
   return kv::Error(kv::Errc::kTimeout, "--backup-ship was killed after --backup-ship-timeout");
 }
 
@@ -98,6 +100,7 @@ kv::BackupPlan backup_plan(const BackupSettings& settings, const kv::Store& stor
   if (settings.dir.empty()) return {};  // The cluster's settings also reach nodes without one.
   kv::BackupPlan plan{settings.dir, settings.every, settings.keep, settings.changes_every};
   if (settings.ship.empty()) return plan;
+  plan.destination = settings.ship;
   plan.ship = [settings, &store](const std::string& file, const std::stop_token& stop) {
     std::string output;
     kv::Result<void> shipped = run_ship_command(settings, file, stop, output);

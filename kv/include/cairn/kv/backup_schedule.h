@@ -29,6 +29,8 @@ struct BackupPlan {
   std::function<Result<void>(const std::string& path, std::stop_token stop)> ship{};
   /// No further changes are saved while this many bytes of them wait for `ship`.
   std::uint64_t unshipped_bytes_max = std::uint64_t{1} << 30;
+  /// Names the place that `ship` copies to. When it changes, a full backup is sent there at once.
+  std::string destination{};
 };
 
 /// A BackupSchedule is thread-safe. Its store must outlive it, and must not be moved meanwhile.
