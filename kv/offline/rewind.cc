@@ -187,7 +187,7 @@ class GroupRewind {
                            put.revision, put.version, put.lease};
     const LeaseId id = lease_in_word(put.lease);
     LeaseRecord lease;
-    if (id == 0 || (find(numbered_key(id), lease) && lease.state == LeaseState::kHere))
+    if (id == 0 || (find(numbered_key(id), lease) && lease.state <= LeaseState::kHere))
       return (this->*step)(item);
     const bool counts = step == &GroupRewind::account_for;
     if (counts) ++losses_.of_later_leases;
@@ -225,6 +225,7 @@ class GroupRewind {
     if (const LeaseId id = lease_in_word(item.lease); id != 0) {
       const std::string attached = key_in(Space::kLeaseKey, numbered_key(id, item.key));
       if (!records_.find(attached)) ++lease.keys;
+      if (lease.state == LeaseState::kUnbound) lease.state = LeaseState::kHere;
       records_.put(attached, encode_revision(item.mod_revision));
       records_.put(key_in(Space::kLease, numbered_key(id)), encode_record(lease));
     } else if (item.lease != 0) {

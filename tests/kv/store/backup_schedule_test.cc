@@ -116,7 +116,6 @@ TEST_F(BackupScheduleTest, TheNextProcessShipsWhatWasLeft_AndOverlappingFilesDoN
 TEST_F(BackupScheduleTest, KeysOfALaterLeaseGetATtl_AndLocksAreFree) {
   open_with_log();
   const LeaseId known = store().grant_lease(seconds{600}).value().id;
-  store().put("known", "0", {.lease = known}).value();
   const Lock held = store().lock("job", {.ttl = seconds{600}}).value();
   start();
   put_shipped("known", {.lease = known});
