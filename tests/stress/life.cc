@@ -71,6 +71,10 @@ class Life {
     const bool is_large = live_bytes() >= (8u << 20);
     if (is_large && nodes_.size() == 1 && !run_.has_default_limits && dice_.one_in(4))
       delete_on_a_full_disk();
+    // With history, a table ends with a short key, and so adds little to the manifest.
+    if (!run_.is_large() && nodes_.size() == 1 && life_.options.history == milliseconds{} &&
+        dice_.one_in(30))
+      check_aged_manifest(*nodes_.at(0), site_.directory_of(0));
     const bool checks_metrics = is_large && dice_.one_in(8);
     for (Worker& worker : workers_) worker.reader.check_replicas();
     for (std::size_t node = 0; node < nodes_.size(); ++node) {

@@ -71,6 +71,18 @@ void check_space_metrics(const kv::Store& store, const std::string& directory) {
                      std::to_string(told));
 }
 
+void check_aged_manifest(kv::Store& store, const std::string& directory) {
+  const std::string key(4000, 'z');
+  for (int i = 0; i < 140; ++i) {
+    must(insist([&] { return store.put(key, "v"); }), "a put");
+    must(insist([&] { return store.compact(); }), "a compaction");
+  }
+  must(insist([&] { return store.remove(key); }), "a delete");
+  for (const auto& file : std::filesystem::directory_iterator(directory + "/engine"))
+    if (file.path().filename().string().starts_with("MANIFEST-"))
+      require(file.file_size() < (512u << 10), directory + " has too large a manifest");
+}
+
 /// The store's threshold depends on the free space that it sees, so the size is found in steps.
 FullDisk::FullDisk(const kv::Store& store, const std::string& directory) {
   const auto shrink = [&] {

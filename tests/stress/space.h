@@ -15,6 +15,8 @@ void check_default_space(const kv::Store& store, const std::string& directory,
                          std::uint64_t live_bytes);
 /// Waits until the store's metrics add up to the size of its directory, or fails.
 void check_space_metrics(const kv::Store& store, const std::string& directory);
+/// Ages a small store by many flushes of a long key, and fails if its manifest keeps them all.
+void check_aged_manifest(kv::Store& store, const std::string& directory);
 
 /// While it lives, this process is told that its disk is so small that a lone store refuses writes
 /// until it has freed a quarter of its database. No write of a file fails for that.
