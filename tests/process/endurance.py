@@ -60,7 +60,8 @@ class LastingCluster(Cluster):
 
     def __init__(self) -> None:
         super().__init__(flags=["--memory", str(MEMORY), "--backup-every", f"{BACKUP_EVERY}s",
-                                "--backup-keep", "2"], on_disk=True)
+                                "--backup-keep", "2", "--backup-changes-every", "10s"],
+                         on_disk=True)
         taken = {port for node in self.nodes for port in (node.http_port, node.peer_port)}
         relayed, *self.etcd_ports = (port for port in free_ports(10) if port not in taken)
         self.relay = Relay(relayed, self.nodes[2].peer_port)
@@ -177,6 +178,7 @@ class Endurance:
             assert self.elapsed() - passed_at < SCRUB_PASS_MAX, f"node {node.id}: the scrub stands"
             if self.elapsed() > MINUTE:
                 assert node.metric("cairn_backup_age_seconds") < 3 * BACKUP_EVERY, "backups stand"
+                assert node.metric("cairn_backup_lag_seconds") < 2 * MINUTE, "changes stand"
 
     def run(self, seconds: float) -> None:
         for i in range(min(1000, int(seconds))):

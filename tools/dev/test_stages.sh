@@ -245,6 +245,7 @@ fresh_seeds() {
   build/release/bin/kvsim --seeds "$first..$((first + count - 1))" --jobs "$jobs" --profile all
 }
 stress() { build/release/bin/kvstress --seconds "${CAIRN_STRESS_SECONDS:-3600}"; }
+endurance() { python3 -B tests/process/soak.py --endurance 2>&1 | show; }
 power_cuts() {
   if [ ! -e /dev/loop-control ]; then skip "this system has no loop devices"; return; fi
   as_root python3 -B tests/stress/power_cuts.py build/release/bin/kvstress
