@@ -41,8 +41,10 @@ class SpanningReadWorkload final : public SpanningWorkload {
     if (what == 1 && actor.number == 0) return back_up(actor);
     if (what <= 3) return view(actor);
     if (what <= 5) return list_weakly(actor);
-    Listing listing{{.read = {.timeout = plan().timeout}}, keys_below(area().prefix)};
+    Listing listing;
+    listing.rest = keys_below(area().prefix);
     ScanOptions& options = listing.options;
+    options.read.timeout = plan().timeout;
     if (chance(actor.random, 300)) {
       options.start = area().prefix + "k2";
       options.end = area().prefix + "x/2";
