@@ -171,10 +171,14 @@ bool Availability::excuse_by_leaders(std::set<NodeId>& nodes, const Scope& scope
 /// keep failing because of that leader. A congested link may or may not work, so it counts as
 /// working for the leader and as broken for the other voter.
 void Availability::judge_leaders() {
-  if (broken_.empty() || record_changes_ || !links_have_settled()) return;
   std::vector<NodeId> nodes = world_.running();
   std::erase_if(nodes, [this](NodeId node) { return world_.is_paused(node); });
-  if (!std::ranges::all_of(nodes, [this](NodeId node) { return is_sound(node); })) return;
+  if (!std::ranges::all_of(nodes, [this](NodeId node) { return is_sound(node); }))
+    unsound_at_ = world_.now();
+  // A node whose disk hangs completes no handshake, so its links show only after it has recovered.
+  if (broken_.empty() || record_changes_ || !links_have_settled() ||
+      world_.now() < unsound_at_ + kSilentLinkShowsWithin)
+    return;
   std::erase_if(nodes, [this](NodeId node) { return newest_record(world_).node(node) == nullptr; });
   const auto broken_links = [&](NodeId a) {
     return std::ranges::count_if(nodes, [&](NodeId b) { return is_broken(a, b); });

@@ -103,6 +103,7 @@ class Availability final : public Observer {
   Servers all_;
   std::map<Scope, Servers> by_scope_;
   NeededGroups needed_;
+  Time unsound_at_{0};  // when a running node was last seen unsound
   Time changed_at_{0};  // of the last fault, election or change of the links or of `all_`
   Time looked_at_{0};
   std::uint64_t record_epoch_ = 0;
