@@ -70,6 +70,7 @@ VERBS = [
     ("write", "put app/key v"),
     ("write", "del app/other"),
     ("", "scan app/"),
+    ("", "ls app/"),
     ("read", "txn get%app/key"),
     ("read", "watch app/ --after 0 --count 1"),
     ("lease", "lease grant 60s --near app/key"),

@@ -110,7 +110,8 @@ class Operate(unittest.TestCase):
             self.assertEqual(leads(node), [])
             self.assertIn("draining: other nodes lead its partitions", node.reasons())
             self.assertEqual(node.metric("cairn_draining"), 1)
-            self.assertEqual(cluster.kvctl("status")[0], 0, "it is meant to be so")
+            status, out, _ = cluster.kvctl("status")
+            self.assertEqual(status, 0, "it is meant to be so: " + out)
             node.write("through-it", b"v")
             self.assertEqual(cluster.kvctl("drain", "2", "--undo")[0], 0)
             wait_until(node.ready, 5, "it is ready again")
@@ -195,7 +196,7 @@ class Operate(unittest.TestCase):
             listed = set(re.findall(r"`([a-z0-9_]+)`", "".join(
                 line.split("|")[1] for line in file if line.startswith("| `"))))
         door = f"127.0.0.1:{free_ports(1)[0]}"
-        flags = ["--client", door, "--partitions", "2",
+        flags = ["--client", door, "--partitions", "2", "--backup-changes-every", "10s",
                  "--backup-dir", self.enterContext(tempfile.TemporaryDirectory())]
         with Cluster() as cluster, Cluster(1, flags) as alone:
             wait_until(lambda: "written and verified" in alone.nodes[0].log_text(), 10, "a backup")
