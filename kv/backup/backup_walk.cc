@@ -31,6 +31,8 @@ BackupFault what_else_it_is(std::string_view first_bytes) {
       return {.what = "this is compressed by " + std::string(name) + ": uncompress it first",
               .foreign_compression = true};
   }
+  if (first_bytes.starts_with("CAIRNCHG"))
+    return {.what = "this is a change file: name the folder that holds it and its full backup"};
   // The first page of a bbolt database has this number behind its header.
   if (first_bytes.size() >= 20 && first_bytes.substr(16, 4) == "\xed\xda\x0c\xed")
     return {.what =

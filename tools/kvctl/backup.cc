@@ -203,7 +203,8 @@ int verify_backup(const Context& context) {
       check_backup(*opened, [&](std::uint64_t done, std::uint64_t all) { line.show(done, all); });
   if (summary) return print_summary(context, stream_name(path), *summary);
   const std::string message = summary.error().message();
-  const bool may_be_whole = summary.error().code == kv::Errc::kNewerFormat ||
+  const bool may_be_whole = path.ends_with(".changes") ||
+                            summary.error().code == kv::Errc::kNewerFormat ||
                             summary.error().reason == kv::ErrorReason::kCompressedFile;
   return fail(kRefused,
               message + (may_be_whole ? "" : "; use another backup, this one cannot be restored"));
