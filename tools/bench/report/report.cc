@@ -19,6 +19,7 @@ std::string RampStep::outcome() const {
   for (const ClauseVerdict& clause : clauses)
     if (!clause.met)
       failed += (failed.empty() ? "" : ", ") + clause.text + " (" + clause.found + ")";
+  if (tally.errors > 0) failed += "; " + tally.errors_text();
   return "not met: " + failed;
 }
 
