@@ -102,8 +102,11 @@ class Files(unittest.TestCase):
         asked = set(NAME.findall(" ".join(queries()) + text("cairn.rules.yml")))
         with (tempfile.TemporaryDirectory() as backups,
               SecureCluster(flags=["--audit-log", os.devnull, "--backup-dir", backups,
+                                   "--backup-changes-every", "1s",
                                    "--partitions", "2"]) as cluster):
             cluster.nodes[0].write("k", b"v")
+            wait_until(lambda: b"backup_lag" in cluster.nodes[0].ask("GET", "/metrics").body, 10,
+                       "the continuous backup has begun")
             shown = set()
             for node in cluster.nodes:
                 page = node.ask("GET", "/metrics").body.decode()
@@ -167,7 +170,9 @@ class Runbook(unittest.TestCase):
             for _ in range(5):
                 self.assertEqual(cluster.nodes[0].put("k", b"v").status, 503)
             self.assertIn("node 2 is down", self.follow(cluster, "CairnRequestsFail"))
-            self.assertIn("node 2 is down", self.follow(cluster, "CairnCallsFail"))
+            # Requests over HTTP are no calls of the program. The rules' own test fires this alert.
+            script, = manual.commands("alerts/runbook.md", "CairnCallsFail")
+            self.assertIn("node 2 is down", manual.run(cluster, script)[1])
 
     def test_audit_log_failing(self):
         cluster = Cluster(size=1, flags=["--audit-log", "/dev/full"])

@@ -174,6 +174,7 @@ class Restore(WithFolder):
         self.addCleanup(new.__exit__, None, None, None)
         members = ",".join(f"{node.id}={node.peer}" for node in new.nodes)
         for node in new.nodes:
+            os.mkdir(node.data_dir)  # Otherwise root is warned of the new directory's owner.
             said = new.kvctl("restore", str(self.dir / "backup"), "--data-dir", node.data_dir,
                              "--id", str(node.id), "--cluster", members, *flags, node=node)[2]
         return new, said
