@@ -74,7 +74,7 @@ ELECTION = [
 ]
 
 # Faults of the program and not of the protocol. They are planted into the register.
-_FIRST_LINE = "const OperationId name{boot(), ++last_};"
+_FIRST_LINE = "const OperationId name{"
 CRASHES = [
     before("throws", "calm", r"SOUNDNESS.*node \d failed: .*map::at", _FIRST_LINE,
            "(void)operations_.at({});"),

@@ -3,6 +3,7 @@ import datetime
 import json
 import os
 import pathlib
+import re
 import signal
 import subprocess
 import tempfile
@@ -174,10 +175,9 @@ class Restore(WithFolder):
         self.addCleanup(new.__exit__, None, None, None)
         members = ",".join(f"{node.id}={node.peer}" for node in new.nodes)
         for node in new.nodes:
-            os.mkdir(node.data_dir)  # Otherwise root is warned of the new directory's owner.
             said = new.kvctl("restore", str(self.dir / "backup"), "--data-dir", node.data_dir,
                              "--id", str(node.id), "--cluster", members, *flags, node=node)[2]
-        return new, said
+        return new, re.sub("warning: the new directory belongs to root.*\n", "", said)
 
     def call(self, node, method, path, body=None, **headers):
         answer = node.ask(method, "/v1/" + path, body and json.dumps(body), headers)

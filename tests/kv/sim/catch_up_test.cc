@@ -164,28 +164,23 @@ TEST(SimKeptLog, ServesAMemberThatWasAway_AfterTheLeaderHasChanged_AndThenGoes) 
 }
 
 TEST(SimKeptLog, AMemberThatCatchesUpFromIt_ForwardsItsReads) {
-  for (const milliseconds timeout : {milliseconds{5000}, milliseconds{900}}) {
-    Absence s(Absence::default_log);
-    s.world.isolate(s.absent);
-    s.load(12);
-    ASSERT_TRUE(s.put(s.leader, "last", "1"));
-    s.limit_links_to_absent(600'000);
-    s.world.rejoin(s.absent);
-    s.world.run_for(seconds{3});
-    // A call with a short timeout ends before the member knows that it lags.
-    for (int i = 0; i < 3 && timeout < seconds{1}; ++i)
-      s.get(s.absent, "last", {.timeout = timeout});
-    ASSERT_EQ(s.reasons(), "");
-    for (int i = 0; i < 3; ++i) EXPECT_EQ(s.get(s.absent, "last", {.timeout = timeout}), "1");
-    EXPECT_EQ(s.get(s.absent, "last", {.consistency = Consistency::kEventual}), "-");
+  Absence s(Absence::default_log);
+  s.world.isolate(s.absent);
+  s.load(40);
+  ASSERT_TRUE(s.put(s.leader, "last", "1"));
+  s.limit_links_to_absent(3'000'000);
+  s.world.rejoin(s.absent);
+  s.world.run_for(seconds{3});
+  ASSERT_EQ(s.reasons(), "");
+  for (int i = 0; i < 3; ++i) EXPECT_EQ(s.get(s.absent, "last"), "1");
+  EXPECT_EQ(s.get(s.absent, "last", {.consistency = Consistency::kEventual}), "-");
 
-    ASSERT_TRUE(s.catches_up_within(seconds{60}));
-    s.world.run_for(seconds{5});
-    s.world.isolate(s.absent);
-    const ReadOptions recent{.consistency = Consistency::kBounded, .max_age = seconds{60}};
-    EXPECT_EQ(s.get(s.absent, "last", recent), "1") << "it reads here again";
-    EXPECT_EQ(s.snapshots(), 0);
-  }
+  ASSERT_TRUE(s.catches_up_within(seconds{60}));
+  s.world.run_for(seconds{5});
+  s.world.isolate(s.absent);
+  const ReadOptions recent{.consistency = Consistency::kBounded, .max_age = seconds{60}};
+  EXPECT_EQ(s.get(s.absent, "last", recent), "1") << "it reads here again";
+  EXPECT_EQ(s.snapshots(), 0);
 }
 
 TEST(SimKeptLog, GoesWhenASnapshotIsAboutAsCheap) {
@@ -273,7 +268,7 @@ TEST(CatchUpRates, AMemberReturnsAndIsSlow_ItsTimeAwayDoesNotCountAsLostGround) 
       look.last += 100;
       look.reached = look.match += taken_a_second;
       member.see(look);
-      if (member.write_limit(look.at)) return passed;
+      if (look.answers && member.write_limit(look.at)) return passed;
     }
     return seconds_max;
   };

@@ -185,7 +185,10 @@ TEST(SimLongLinks, ThousandsOfPutsAtAFollower_AreUnderWayTogether) {
 }
 
 TEST(SimLongLinks, LargeValues_AreNotHeldToFourMebibytesARoundTrip) {
-  Sites sites(1, [](Options& o) { o.watch_bytes_max = 64u << 10; });
+  Sites sites(1, [](Options& o) {
+    o.watch_bytes_max = 64u << 10;
+    o.memory_bytes = Options().memory_bytes;  // A small memory narrows the window.
+  });
   sites.link(milliseconds{100});
   const std::string value(256u << 10, 'v');
   const double puts_a_second = sites.rate_of<PutResult>(
