@@ -11,7 +11,7 @@ foreach(program kvd kvctl kvbench)
   get_target_property(libraries ${program} LINK_LIBRARIES)
   target_link_libraries(${static} PRIVATE static_support ${libraries})
   target_link_options(${static} PRIVATE -static-pie -s LINKER:--gc-sections
-                      LINKER:--wrap=malloc_trim,--wrap=X509_get_default_cert_file)
+                      LINKER:--wrap=malloc_trim,--wrap=mallopt,--wrap=X509_get_default_cert_file)
   set_target_properties(${static} PROPERTIES
     OUTPUT_NAME ${program} RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/static
     LINKER_LANGUAGE CXX SKIP_BUILD_RPATH ON

@@ -20,10 +20,14 @@ namespace {
 }  // namespace
 
 int skip_malloc_trim(std::size_t pad) asm("__wrap_malloc_trim");
+int skip_mallopt(int parameter, int value) asm("__wrap_mallopt");
 const char* system_ca_file() asm("__wrap_X509_get_default_cert_file");
 
-/// The real function would bring glibc's allocator along, whose names collide with jemalloc's.
+/// The real functions would bring glibc's allocator along, whose names collide with jemalloc's.
 int skip_malloc_trim(std::size_t /*pad*/) {
+  return 0;
+}
+int skip_mallopt(int /*parameter*/, int /*value*/) {
   return 0;
 }
 
