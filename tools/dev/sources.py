@@ -75,7 +75,7 @@ def sources_of(root: pathlib.Path, build: pathlib.Path) -> Iterator[Source]:
 
 @functools.cache
 def _included_by(file: pathlib.Path) -> list[pathlib.Path]:
-    folders = (".", file.parent, "kv/include", "http/include")
+    folders = (".", str(file.parent), "kv/include", "http/include")
     return [path for name in _INCLUDED.findall(file.read_text()) for folder in folders
             if (path := pathlib.Path(folder, name)).is_file()]
 
