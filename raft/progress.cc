@@ -13,7 +13,7 @@ void Inflights::add(Index last, std::size_t bytes) {
     ring_ = std::move(bigger);
     first_ = 0;
   }
-  ring_[(first_ + count_) % ring_.size()] = Sent{last, bytes};
+  ring_[(first_ + count_) % ring_.size()] = Sent{last, bytes, period_};
   ++count_;
   bytes_ += bytes;
 }
@@ -22,9 +22,19 @@ void Inflights::release(Index index) {
   while (count_ > 0 && ring_[first_].last <= index) {
     bytes_ -= ring_[first_].bytes;
     answered_ += ring_[first_].bytes;
+    if (catch_up_window_ != kUnbounded) adapt_catch_up_window(ring_[first_]);
     first_ = (first_ + 1) % ring_.size();
     --count_;
   }
+}
+
+void Inflights::adapt_catch_up_window(const Sent& answered) {
+  const std::uint64_t took = period_ - answered.period;
+  quickest_answer_ = std::min(quickest_answer_, took);
+  if (took > quickest_answer_ + kQueuedPeriodsMax)
+    catch_up_window_ -= std::min(answered.bytes / 2, catch_up_window_ - kCatchUpWindowMin);
+  else if (catch_up_window_ < kGrowthMax * bytes_max_)
+    catch_up_window_ += answered.bytes;
 }
 
 void Inflights::clear() {
@@ -32,6 +42,8 @@ void Inflights::clear() {
   count_ = 0;
   bytes_ = 0;
   answered_ = answered_before_ = 0;
+  catch_up_window_ = kCatchUpWindowMin;
+  quickest_answer_ = UINT64_MAX;
 }
 
 bool Progress::may_send() const {

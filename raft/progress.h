@@ -21,6 +21,9 @@ namespace cairn::raft {
 ///
 /// The bound on bytes grows to what the follower has answered within one period. So a long link or
 /// a slow sync does not limit the rate, while a link that stays thin gets no more than at first.
+///
+/// Until a follower has caught up after a probe, a second bound applies. It starts small, and grows
+/// only while answers stay prompt. Other messages share the link, and must not wait for seconds.
 class Inflights {
  public:
   Inflights(std::size_t messages_max, std::size_t bytes_max)
@@ -35,19 +38,31 @@ class Inflights {
   /// Everything up to `index` has been answered.
   void release(Index index);
   void clear();
-  void begin_period() { answered_before_ = std::exchange(answered_, 0); }
+  void begin_period() {
+    answered_before_ = std::exchange(answered_, 0);
+    ++period_;
+  }
+  void caught_up() { catch_up_window_ = kUnbounded; }
+  std::size_t catch_up_window() const { return catch_up_window_; }
 
  private:
   static constexpr std::size_t kGrowthMax = 4;
+  static constexpr std::size_t kCatchUpWindowMin = 256u << 10, kUnbounded = SIZE_MAX;
+  /// An answer is prompt if it took at most this many periods more than the quickest one.
+  static constexpr std::uint64_t kQueuedPeriodsMax = 1;
 
   std::size_t window() const {
-    return std::clamp(std::max(answered_, answered_before_), bytes_max_, kGrowthMax * bytes_max_);
+    const std::size_t answered = std::max(answered_, answered_before_);
+    return std::min(std::clamp(answered, bytes_max_, kGrowthMax * bytes_max_), catch_up_window_);
   }
 
   struct Sent {
     Index last = 0;
     std::size_t bytes = 0;
+    std::uint64_t period = 0;
   };
+  void adapt_catch_up_window(const Sent& answered);
+
   std::size_t messages_max_;
   std::size_t bytes_max_;
   std::vector<Sent> ring_;  // grows by doubling up to messages_max_
@@ -56,6 +71,9 @@ class Inflights {
   std::size_t bytes_ = 0;
   std::size_t answered_ = 0;         // bytes, in this period
   std::size_t answered_before_ = 0;  // in the period before
+  std::size_t catch_up_window_ = kUnbounded;
+  std::uint64_t period_ = 0;
+  std::uint64_t quickest_answer_ = UINT64_MAX;  // in periods
 };
 
 struct Progress {
@@ -94,6 +112,10 @@ struct Progress {
 
   /// May an append go out now?
   bool may_send() const;
+  /// The most bytes of entries in the next append.
+  std::size_t append_bytes(const CoreOptions& options) const {
+    return std::min(options.append_bytes_max, inflights.catch_up_window() / 2);
+  }
   /// Is it waiting for anything that a lost message could withhold?
   bool waits() const;
 

@@ -51,7 +51,7 @@ void Core::Impl::feed(Progress& peer) {
   while (peer.may_send()) {
     const bool probing = peer.state == Progress::State::kProbe;
     const bool behind = peer.next <= log_.last();
-    if (!probing && !behind) return;
+    if (!probing && !behind) return peer.inflights.caught_up();
     if (peer.next <= log_.start()) {
       const auto patience = static_cast<std::uint64_t>(options_.election_ticks_max);
       if (now_ - peer.last_active <= patience) {
@@ -71,7 +71,7 @@ void Core::Impl::feed(Progress& peer) {
     std::vector<Entry> entries;
     std::size_t bytes = 0;
     if (with_entries) {
-      entries = log_.slice(peer.next, log_.last(), options_.append_bytes_max, bytes);
+      entries = log_.slice(peer.next, log_.last(), peer.append_bytes(options_), bytes);
     }
     send_append(peer, *prev_term, std::move(entries), bytes);
   }

@@ -36,7 +36,7 @@ void Core::Impl::request_log(Progress& peer) {
   const Index to = bare ? from : std::max(from, log_.tail_first() - 1);
   peer.reading_from = from;
   peer.waited = 0;
-  out_.log_reads.push_back(LogRead{peer.id, from, to, options_.append_bytes_max});
+  out_.log_reads.push_back(LogRead{peer.id, from, to, peer.append_bytes(options_)});
 }
 
 bool Core::Impl::trustworthy(const LogRead& read, const std::vector<Entry>& entries) const {

@@ -52,6 +52,24 @@ TEST(RaftProgress_Window, Bytes_FollowWhatIsAnsweredInAPeriod_UpToFourTimes) {
   EXPECT_TRUE(window.full());
 }
 
+TEST(RaftProgress_Window, CatchUp_DoublesEvenOnALongLink_AndHalvesWhenAppendsQueue) {
+  Inflights window(1000, 4u << 20);
+  window.clear();
+  Index sent = 0;
+  const auto kibibytes_in_round = [&](int periods) {
+    while (!window.full()) window.add(++sent, 64u << 10);
+    const std::size_t bytes = window.bytes();
+    for (int i = 0; i < periods; ++i) window.begin_period();
+    window.release(sent);
+    return bytes >> 10;
+  };
+  for (const std::size_t expected : {256u, 512u}) EXPECT_EQ(kibibytes_in_round(3), expected);
+  for (const std::size_t expected : {1024u, 512u, 256u, 256u})
+    EXPECT_EQ(kibibytes_in_round(6), expected);
+  window.caught_up();
+  EXPECT_EQ(kibibytes_in_round(6), 4096u);
+}
+
 TEST(RaftProgress_Window, ThinLink_NeverGetsMoreThanAtFirst) {
   Inflights window(1000, 100);
   Index sent = 0;

@@ -168,11 +168,11 @@ TEST(SimKeptLog, AMemberThatCatchesUpFromIt_ForwardsItsReads) {
   s.world.isolate(s.absent);
   s.load(40);
   ASSERT_TRUE(s.put(s.leader, "last", "1"));
-  s.limit_links_to_absent(3'000'000);
+  s.limit_links_to_absent(600'000);
   s.world.rejoin(s.absent);
   s.world.run_for(seconds{3});
   ASSERT_EQ(s.reasons(), "");
-  for (int i = 0; i < 3; ++i) EXPECT_EQ(s.get(s.absent, "last"), "1");
+  for (int i = 0; i < 4; ++i) EXPECT_EQ(s.get(s.absent, "last"), "1");
   EXPECT_EQ(s.get(s.absent, "last", {.consistency = Consistency::kEventual}), "-");
 
   ASSERT_TRUE(s.catches_up_within(seconds{60}));
