@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "kv/engine/engine.h"
+#include "kv/replica/low_disk_grace.h"
 #include "kv/replica/replica.h"
 #include "kv/replica/roles.h"
 #include "net/wire.h"
@@ -88,6 +89,7 @@ class SnapshotOutbox {
     std::deque<net::PeerMessage> unacknowledged;  // the chunks from `acknowledged` on
     std::size_t to_repeat = 0;                    // so many at their end must be sent again
     std::optional<Micros> interrupted_at;         // until the next acknowledgement
+    LowDiskGrace grace;
   };
   using Streams = std::map<std::uint64_t, std::shared_ptr<Stream>>;
   [[nodiscard]] const Stream* find(raft::GroupId group, raft::NodeId peer) const;

@@ -253,10 +253,17 @@ void Backups::serve(raft::NodeId from, const BackupRequest& request, Callback<Ba
   });
 }
 
-void Backups::tick() {
-  const Micros late = runtime_.now() - kStandstill;
-  std::erase_if(jobs_, [&](const auto& j) { return !j.second->busy && j.second->used < late; });
-  std::erase_if(served_, [&](const auto& s) { return !s.second->busy && s.second->used < late; });
+void Backups::tick(bool disk_is_low) {
+  const auto must_end = [this, disk_is_low, now = runtime_.now()](const auto& entry) {
+    auto& reader = *entry.second;
+    if (!reader.grace.is_over(disk_is_low, now))
+      return !reader.busy && reader.used < now - kStandstill;
+    runtime_.log(LogLine::Level::kWarning,
+                 "a backup was ended to free space on the nearly full disk: start it again");
+    return true;
+  };
+  std::erase_if(jobs_, must_end);
+  std::erase_if(served_, must_end);
 }
 
 void Backups::stop() {

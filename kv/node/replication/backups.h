@@ -17,6 +17,7 @@
 #include "kv/command/lease_id.h"
 #include "kv/engine/engine.h"
 #include "kv/node/replication/backup_cuts.h"
+#include "kv/replica/low_disk_grace.h"
 #include "kv/replica/reads.h"
 #include "kv/replica/replica.h"
 #include "kv/replica/roles.h"
@@ -74,8 +75,8 @@ class Backups {
   /// A peer's backup asks for a chunk of a partition that has a replica here.
   void serve(raft::NodeId from, const BackupRequest& request, Callback<BackupChunk> done);
 
-  /// Gives up what nobody asks for any more.
-  void tick();
+  /// Gives up what nobody asks for any more, and what keeps the disk low.
+  void tick(bool disk_is_low);
   void stop();
   [[nodiscard]] std::size_t under_way() const { return jobs_.size(); }
 
@@ -94,6 +95,7 @@ class Backups {
     unsigned attempts = 0;
     bool busy = false;
     Micros used{0};
+    LowDiskGrace grace;
 
     /// The partition may have left the map since the backup began.
     [[nodiscard]] raft::GroupId group() const { return partition_group(partition); }
@@ -105,6 +107,7 @@ class Backups {
     std::uint32_t next = 0;
     bool busy = false;
     Micros used{0};
+    LowDiskGrace grace;
   };
   using ServedKey = std::pair<raft::NodeId, std::uint64_t>;
 

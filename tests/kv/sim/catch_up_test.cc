@@ -334,6 +334,36 @@ TEST(SimInterruptedSnapshot, IsGivenUpAfterFiveMinutes_OrOnALowDisk) {
   }
 }
 
+TEST(SimLowDisk, ASlowSnapshotAndASlowBackup_GiveWay_AndTheirRepeatsStay) {
+  Absence s([](Options& o) {
+    Absence::tiny_log(o);
+    o.snapshot_bytes_per_second = 8u << 10;
+  });
+  s.begin_snapshot(4);
+  const auto backup_lasts = [&s](const std::function<void()>& meanwhile) {
+    const auto begin = [](Node& node, Callback<std::uint64_t> done) {
+      node.backup(std::move(done));
+    };
+    const std::uint64_t handle = s.finish(s.world.call<std::uint64_t>(s.leader, begin)).value();
+    using Piece = std::optional<std::string>;
+    const auto next = [handle](Node& node, Callback<Piece> done) {
+      node.backup_next(handle, std::move(done));
+    };
+    for (int i = 0; i < 9; ++i, s.world.run_for(seconds{10})) {
+      if (!s.finish(s.world.call<Piece>(s.leader, next))) return false;
+      if (i == 1) meanwhile();
+    }
+    return true;
+  };
+  EXPECT_FALSE(backup_lasts([&s] {
+    for (const NodeId id : {s.leader, s.third})
+      s.world.set_disk_size(id, s.world.disk(id).used_bytes() + (400u << 10));
+  }));
+  EXPECT_EQ(s.metric(s.leader, "cairn_snapshots_failed_total"), 1);
+  EXPECT_TRUE(backup_lasts([] {}));
+  EXPECT_EQ(s.metric(s.leader, "cairn_snapshots_failed_total"), 1);
+}
+
 TEST(SimSnapshotRate, OnlyTheDefaultIsLiftedWhileNobodyWrites) {
   const auto time_at = [](std::uint64_t rate) {
     Absence s([rate](Options& o) {
