@@ -312,6 +312,7 @@ cairn_library(kv_node INTERNAL
   node/replication/member_positions.cc
   node/replication/memory_budget.cc
   node/replication/merge_monitor.cc
+  node/replication/log_retention.cc
   node/replication/upkeep.cc
   node/runtime/health_log.cc
   node/runtime/node_log.cc

@@ -52,7 +52,7 @@ States::Quarantined NodeParts::on_quarantine() {
 Damage::TrimLog NodeParts::trim_log() {
   return [this](std::function<void()> done) {
     if (life.ended()) return;
-    upkeep.drop_flushed_log();
+    upkeep.log().drop_flushed();
     storage.wal().commit(
         runtime.guard([done = std::move(done)](const wal::Result<void>&) { done(); }));
   };

@@ -25,7 +25,7 @@ void warn_of_rate(const std::string& name, std::uint64_t rate, std::vector<NodeW
                       ", at which a GiB takes hours or longer: give it a unit, as in 100MiB"});
 }
 
-NodeWarning straggler_warning(const Services& parts, const Upkeep::Straggler& straggler) {
+NodeWarning straggler_warning(const Services& parts, const LogRetention::Straggler& straggler) {
   const CatchUp::Rates& rates = straggler.rates;
   const bool fails = straggler.lacks_room && !straggler.write_limit;
   const std::string node = "node " + std::to_string(node_of(straggler.member));
@@ -66,7 +66,7 @@ void add_network_warnings(const Services& parts, std::vector<NodeWarning>& warni
   parts.round_trips.add_warnings(warnings);
   warn_of_rate("snapshot_rate", parts.runtime.options().snapshot_bytes_per_second, warnings);
   warn_of_rate("scrub_rate", parts.runtime.options().scrub_bytes_per_second, warnings);
-  for (const Upkeep::Straggler& straggler : parts.upkeep.stragglers())
+  for (const LogRetention::Straggler& straggler : parts.upkeep.log().stragglers())
     warnings.push_back(straggler_warning(parts, straggler));
   warn_of_preference(parts, warnings);
 }

@@ -54,7 +54,7 @@ struct Services : NodeParts {
   Gate gate{life, runtime, membership, routes, disk, access.rights};
   ConflictQueue conflicts{runtime, replicas, storage};
   WritePacer pacer{runtime, ticker, replicas, merges, round_trips};
-  CatchUpPacer catch_up_pacer{runtime, upkeep, pacer};
+  CatchUpPacer catch_up_pacer{runtime, upkeep.log(), pacer};
   Writes writes{life,   runtime, membership, routes,    storage, replicas, links,
                 levels, router,  forwarder,  conflicts, pacer,   map_waits};
   WriteRouter write_router{routes, writes, write_detours()};

@@ -192,7 +192,7 @@ void Shutdown::reopen_with_room() {
   parts_.runtime.after(kRoomLook, [this] {
     if (parts_.life.stop_requested()) return;
     if (parts_.disk.lets_start()) return parts_.runtime.seams().reopen();
-    if (parts_.life.lacks_room()) parts_.upkeep.drop_flushed_log();
+    if (parts_.life.lacks_room()) parts_.upkeep.log().drop_flushed();
     reopen_with_room();
   });
 }

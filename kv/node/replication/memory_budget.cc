@@ -23,7 +23,7 @@ void MemoryBudget::entries_applied() {
 void MemoryBudget::look() {
   if (!storage_.is_transient()) return;
   logged_at_look_ = storage_.wal().metrics().bytes;
-  upkeep_.trim_logs();
+  upkeep_.log().trim_all();
   const std::uint64_t size = runtime_.options().storage_bytes_max, files = file_bytes();
   is_overfull_ = is_overfull_ && exceeds_size();
   // Check the stored size too, because compressed values take less than live_bytes() counts.

@@ -1,11 +1,9 @@
-// Keeps the disk tidy: trims the log, flushes the engine, and removes replaced data.
+// Keeps the disk tidy: flushes the engine, has the log trimmed, and removes replaced data.
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <utility>
-#include <vector>
 
 #include "kv/cluster/membership.h"
 #include "kv/engine/engine.h"
@@ -13,16 +11,15 @@
 #include "kv/node/disk/disk_monitor.h"
 #include "kv/node/disk/node_storage.h"
 #include "kv/node/peers/replica_set.h"
-#include "kv/node/replication/catch_up.h"
 #include "kv/node/replication/compaction.h"
 #include "kv/node/replication/flush_schedule.h"
 #include "kv/node/replication/garbage_manager.h"
 #include "kv/node/replication/log_archive.h"
+#include "kv/node/replication/log_retention.h"
 #include "kv/node/replication/member_positions.h"
 #include "kv/node/replication/merge_monitor.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/replica/lifecycle.h"
-#include "kv/replica/replica.h"
 #include "kv/replica/snapshot_streams.h"
 
 namespace cairn::kv {
@@ -37,76 +34,18 @@ class Upkeep {
   /// Says whether the storage can be worked on, and handles any failure that it finds.
   [[nodiscard]] bool storage_is_sound();
   void trim_and_flush();
-  void trim_logs();
-  /// Trims all flushed entries from the log after the database has failed on a full disk. The node
-  /// applies no deletes then, so it would otherwise wait for space that its own log occupies.
-  void drop_flushed_log();
+  [[nodiscard]] LogRetention& log() { return log_; }
+  [[nodiscard]] const LogRetention& log() const { return log_; }
   /// Supplies the steps of a compaction on demand.
   [[nodiscard]] Compaction::Needs compaction_needs();
   /// Deletes, in bounded steps, replica data that a snapshot replaced or that moved off this node.
   void remove_old_states();
 
-  /// A follower that will not catch up at the unthrottled write rate.
-  struct Straggler {
-    raft::GroupId group = 0;
-    raft::NodeId member = raft::kNobody;
-    CatchUp::Rates rates;
-    bool lacks_room = false;                   // The entries that it needs had to be trimmed.
-    std::optional<std::uint64_t> write_limit;  // the write rate (bytes/s) that lets it catch up
-  };
-  [[nodiscard]] std::vector<Straggler> stragglers() const;
-
  private:
-  struct Follower {
-    CatchUp catch_up;
-    Micros followed_since{0};
-    /// The follower is catching up after an absence or a long lag. Only then are writers throttled.
-    bool is_returning = true;
-    bool is_behind = false;
-    bool lacks_room = false;
-    /// If the follower was behind at its last contact, the index after which it needed entries.
-    std::optional<raft::Index> needed;
-  };
-  struct GroupUpkeep {
-    std::map<raft::NodeId, Follower> followers;  // while the group is led here
-    std::optional<Micros> held_since;  // since when a member has needed entries beyond the limits
-    std::optional<Micros> measured_at;
-    std::uint64_t partition_bytes = 0;
-  };
-  /// The extent and size of a group's log and archive, measured at the start of trim().
-  struct KeptLog {
-    raft::GroupId group = 0;
-    raft::Status status;
-    raft::Index start = 0;
-    std::uint64_t bytes = 0, entry_bytes = 0;
-    std::uint64_t room = 0;  // the bytes by which the log may still grow
-  };
-
-  [[nodiscard]] bool may_archive() const;
   [[nodiscard]] bool is_written_to() const;
   /// Returns the pause before the next step of a removal, or nothing to leave it to the next tick.
   [[nodiscard]] std::optional<Micros> rest_after_removal(Micros took);
-  [[nodiscard]] KeptLog look_at_log(const Replica& replica);
-  [[nodiscard]] std::uint64_t partition_bytes(raft::GroupId group);
-  [[nodiscard]] std::uint64_t entries_to_keep(const KeptLog& log) const;
-  void follow_followers(const Replica& replica, const KeptLog& log);
-  void follow(const Replica& replica, const KeptLog& log, const raft::PeerStatus& peer,
-              Follower& follower);
-  /// Returns the follower's match index, or its applied index if that is much lower.
-  [[nodiscard]] raft::Index applied_by(raft::GroupId group, const raft::PeerStatus& peer) const;
-  /// Returns the highest index up to `to` that no follower needs any more. A long log is kept only
-  /// for followers that advance or get a snapshot, and while there is room.
-  [[nodiscard]] raft::Index spare_followers(const KeptLog& log, raft::Index to);
-  /// Lowers the trim index `to` to keep the entries that absent members lack, while those are
-  /// clearly cheaper than a snapshot. Unlike spare_followers(), it also works on followers.
-  [[nodiscard]] raft::Index spare_absent_members(const KeptLog& log, raft::Index to);
-  /// Moves the log entries up to `upto` that are kept for a lagging member into the LogArchive.
-  void archive_held(const KeptLog& log, raft::Index start, raft::Index upto);
   [[nodiscard]] bool flush_is_due(const EngineMetrics& metrics);
-  /// Trims the core's log to what followers may still ask for.
-  void trim(Replica& replica);
-  /// Trims the log on disk, which must also keep whatever the engine has not flushed.
-  void trim_on_disk(Replica& replica);
 
   const Lifecycle& life_;
   NodeRuntime& runtime_;
@@ -114,15 +53,12 @@ class Upkeep {
   DiskGuard& disk_;
   NodeStorage& storage_;
   DiskMonitor& disk_monitor_;
-  const ReplicaSet& replicas_;
   SnapshotOutbox& outbox_;
-  LogArchive& archive_;
-  MemberPositions& positions_;
   MergeMonitor& merges_;
 
   FlushSchedule flush_schedule_;
   std::uint64_t logged_at_flush_ = 0;  // the bytes written to the log when a flush was last due
-  std::map<raft::GroupId, GroupUpkeep> groups_;
+  LogRetention log_;
   std::uint64_t applied_entries_ = 0;
   Micros applied_at_{0};  // when `applied_entries_` last changed
   GarbageManager garbage_{life_, runtime_, disk_, storage_};

@@ -13,7 +13,7 @@ void CatchUpPacer::tick() {
   const double seconds =
       std::chrono::duration<double>(now - std::exchange(ticked_at_, now)).count();
   std::map<raft::GroupId, std::uint64_t> limits;
-  for (const Upkeep::Straggler& straggler : upkeep_.stragglers()) {
+  for (const LogRetention::Straggler& straggler : log_.stragglers()) {
     if (!straggler.write_limit) continue;
     const std::uint64_t limit = *straggler.write_limit;
     std::uint64_t& lowest = limits.try_emplace(straggler.group, limit).first->second;

@@ -5,7 +5,7 @@
 #include <map>
 #include <memory>
 
-#include "kv/node/replication/upkeep.h"
+#include "kv/node/replication/log_retention.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/service/write/write_pacer.h"
 
@@ -13,15 +13,15 @@ namespace cairn::kv {
 
 class CatchUpPacer {
  public:
-  CatchUpPacer(const NodeRuntime& runtime, const Upkeep& upkeep, WritePacer& pacer)
-      : runtime_(runtime), upkeep_(upkeep), pacer_(pacer) {}
+  CatchUpPacer(const NodeRuntime& runtime, const LogRetention& log, WritePacer& pacer)
+      : runtime_(runtime), log_(log), pacer_(pacer) {}
 
   /// Gives each throttled group a write budget for the time since the last call.
   void tick();
 
  private:
   const NodeRuntime& runtime_;
-  const Upkeep& upkeep_;
+  const LogRetention& log_;
   WritePacer& pacer_;
   std::map<raft::GroupId, std::shared_ptr<WriteAllowance>> allowances_;
   Micros ticked_at_{0};
