@@ -246,6 +246,7 @@ cairn_library(kv_node INTERNAL
   replica/writer_waits.cc
   service/node.cc
   service/node_calls.cc
+  service/renewal_rights.cc
   service/peer_dispatch.cc
   service/tick_schedule.cc
   service/admission/gate.cc
