@@ -6,10 +6,10 @@
 #include <string_view>
 #include <utility>
 
+#include "kv/storage/file_names.h"
 #include "kv/storage/manifest.h"
 #include "kv/storage/resting_table.h"
 #include "kv/storage/table_check.h"
-#include "kv/storage/value_format.h"
 #include "wal/shortage.h"
 
 namespace cairn::kv {

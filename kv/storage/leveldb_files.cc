@@ -5,10 +5,10 @@
 #include <span>
 #include <utility>
 
+#include "kv/storage/file_names.h"
 #include "kv/storage/leveldb_base.h"
 #include "kv/storage/manifest.h"
 #include "kv/storage/read_ahead.h"
-#include "kv/storage/value_format.h"
 #include "wal/read_retries.h"
 #include "wal/shortage.h"
 
@@ -369,12 +369,6 @@ leveldb::Status fault_status(const std::string& path, const FileFault& fault) {
   const std::string what = "at " + std::to_string(fault.offset) + ": " + fault.what;
   return fault.unread ? leveldb::Status::IOError(path, what)
                       : leveldb::Status::Corruption(path, what);
-}
-
-std::string numbered_name(std::uint64_t number, std::string_view suffix) {
-  std::string name = std::to_string(number);
-  if (name.size() < 6) name.insert(0, 6 - name.size(), '0');
-  return name.append(suffix);
 }
 
 leveldb::SequentialFile* make_sequential_file(std::string path, std::unique_ptr<wal::File> file,

@@ -49,9 +49,6 @@ leveldb::Status broken_status(const std::string& path) noexcept;
 /// IOError if the bytes could not be read, and otherwise Corruption.
 leveldb::Status fault_status(const std::string& path, const FileFault& fault);
 
-/// "000012.log"
-std::string numbered_name(std::uint64_t number, std::string_view suffix);
-
 inline constexpr std::uint64_t kWholeFile = ~std::uint64_t{0};
 /// The file is read up to `end`.
 leveldb::SequentialFile* make_sequential_file(std::string path, std::unique_ptr<wal::File> file,

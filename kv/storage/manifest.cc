@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "kv/command/bytes.h"
+#include "kv/storage/file_names.h"
 #include "kv/storage/leveldb_bytes.h"
-#include "kv/storage/leveldb_files.h"
 
 namespace cairn::kv {
 namespace {

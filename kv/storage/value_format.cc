@@ -8,12 +8,10 @@
 #include "kv/command/bytes.h"
 #include "kv/storage/compression.h"
 #include "kv/storage/hash.h"
-#include "kv/storage/leveldb_files.h"
 
 namespace cairn::kv {
 namespace {
 
-constexpr std::string_view kValueFileSuffix = ".val";
 /// An entry begins with a checksum, the size of its key and that of its value.
 constexpr std::size_t kValueEntryHeadBytes = kValueChecksumBytes + 4 + 4;
 /// An item's trailer ends with the value's size, its hash and the record type.
@@ -89,17 +87,6 @@ ValuePlace place_in(std::string_view placed) {
 
 std::size_t value_size_in(std::string_view placed) {
   return load_le<std::uint32_t>(placed.data() + placed.size() - kTrailerEndBytes);
-}
-
-std::string value_file_name(std::uint64_t number) {
-  return numbered_name(number, kValueFileSuffix);
-}
-
-std::optional<std::uint64_t> value_file_number(std::string_view path) {
-  const std::string_view name = path.substr(path.rfind('/') + 1);
-  std::uint64_t number = 0;
-  std::from_chars(name.data(), name.data() + name.size(), number);
-  return name == value_file_name(number) ? std::optional(number) : std::nullopt;
 }
 
 FiledValue filed_value(std::uint64_t file, std::uint64_t file_bytes, std::string_view key,

@@ -11,6 +11,7 @@
 #include <string>
 #include <string_view>
 
+#include "kv/storage/file_names.h"
 #include "kv/storage/table_check.h"
 #include "wal/file_system.h"
 
@@ -46,9 +47,6 @@ struct ValuePlace {
 [[nodiscard]] std::string placed_record(const ValuePlace& place, std::string_view record);
 [[nodiscard]] ValuePlace place_in(std::string_view placed);
 [[nodiscard]] std::size_t value_size_in(std::string_view placed);
-
-[[nodiscard]] std::string value_file_name(std::uint64_t number);
-[[nodiscard]] std::optional<std::uint64_t> value_file_number(std::string_view path);
 
 /// A value's checksum follows it in the file.
 inline constexpr std::size_t kValueChecksumBytes = 8;
