@@ -71,6 +71,7 @@ cairn_library(kv_engine INTERNAL
   storage/cursor.cc
   storage/database.cc
   storage/database_compaction.cc
+  storage/table_listing.cc
   storage/database_values.cc
   storage/dead_ranges.cc
   storage/deletion_guard.cc

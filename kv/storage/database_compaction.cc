@@ -1,18 +1,17 @@
 // Compaction on demand. Flushes pause while LevelDB compacts a range, so ranges are kept short.
 #include <algorithm>
-#include <charconv>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
 #include <set>
-#include <sstream>
 #include <string>
 #include <string_view>
 #include <utility>
 
 #include "kv/storage/database.h"
 #include "kv/storage/leveldb_slice.h"
+#include "kv/storage/table_listing.h"
 
 namespace cairn::kv {
 namespace {
@@ -62,38 +61,6 @@ std::optional<std::string> end_of_range(leveldb::DB& db, const std::string& from
     if (table_bytes_between(db, from, end) > bytes / 2) return end;
   }
   return std::nullopt;
-}
-
-/// Decodes the \xNN that LevelDB prints for unprintable bytes.
-std::string unescaped_key(std::string_view text) {
-  constexpr std::size_t kEscapeBytes = 4;
-  std::string key;
-  while (!text.empty()) {
-    unsigned char byte = 0;
-    const bool escaped =
-        text.size() >= kEscapeBytes && text.starts_with("\\x") &&
-        std::from_chars(text.data() + 2, text.data() + kEscapeBytes, byte, 16).ptr ==
-            text.data() + kEscapeBytes;
-    key.push_back(escaped ? static_cast<char>(byte) : text.front());
-    text.remove_prefix(escaped ? kEscapeBytes : 1);
-  }
-  return key;
-}
-
-/// Reads each table's first key from LevelDB's listing, whose lines look like `7:1234['first' @ 5 :
-/// 1 .. 'last' ...`. A key that imitates this syntax is misread, so the result is only a hint.
-std::set<std::string> first_keys_of_tables(leveldb::DB& db) {
-  std::string listing;
-  db.GetProperty("leveldb.sstables", &listing);
-  std::set<std::string> keys;
-  std::istringstream lines(listing);
-  for (std::string line; std::getline(lines, line);) {
-    const std::size_t bracket = line.find("['");
-    if (bracket == std::string::npos) continue;
-    const std::string_view rest = std::string_view(line).substr(bracket + 2);
-    keys.insert(unescaped_key(rest.substr(0, rest.find("' @ "))));
-  }
-  return keys;
 }
 
 /// Writes `keys` and the first key of each table in the range again, unchanged. LevelDB rewrites a
