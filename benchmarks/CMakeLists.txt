@@ -39,6 +39,9 @@ if(TARGET kvbench)
   target_include_directories(kvd_beast_writer PRIVATE ${PROJECT_SOURCE_DIR})
   target_link_libraries(kvd_beast_writer PRIVATE cairn_heap cairn::server)
   target_link_options(kvd_beast_writer PRIVATE LINKER:--allow-multiple-definition)
+  # The first definition wins, so this folder links its objects ahead of the libraries.
+  string(REPLACE "<LINK_LIBRARIES> <OBJECTS>" "<OBJECTS> <LINK_LIBRARIES>" CMAKE_CXX_LINK_EXECUTABLE
+                 "${CMAKE_CXX_LINK_EXECUTABLE}")
   cairn_compile_settings(kvd_beast_writer)
   add_custom_target(front_end)
   add_dependencies(front_end beast_server kvd_beast_writer kvd kvbench)
