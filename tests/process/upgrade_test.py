@@ -226,9 +226,18 @@ class Upgrade:
         wait_until(lambda: total("cairn_state_comparisons_total") >= goal, 15, "states compared")
         self.assertEqual(total("cairn_state_divergence") + total("cairn_state_quarantined"), 0)
 
+    def expect_folders(self, at):
+        """A new node lists one level of keys, though an old node may lead or hold them."""
+        for key in ("app/a/1", "app/a/2", "app/b", "app/c/1"):
+            wait_until(lambda: at.put(key, "1").status == 200, 30, "a leader")
+        listed = at.ask("GET", "/v1/kv?prefix=app/&delimiter=/").json()
+        self.assertEqual(listed["prefixes"], ["app/a/", "app/c/"])
+        self.assertEqual([item["key"] for item in listed["items"]], ["app/b"])
+
     def test_node_by_node_there_and_back_and_there(self):
         one, two, three = self.cluster.nodes
         self.replace_by_snapshot(one, old=False)  # from an old leader
+        self.expect_folders(at=one)
         self.expect_equal_states()
         self.replace(two, old=False)
         self.replace_by_snapshot(three, old=True)  # from a new leader
