@@ -4,18 +4,22 @@ node.
 
   soak.py [--rounds N | --minutes M] [--writers W] [--seed S]
   soak.py --endurance [--minutes M] [--seed S]      90 minutes of steady work: see endurance.py
+          [--output DIR]                            keeps its samples and logs (build/endurance)
+  soak.py --judge [--output DIR]                    computes its verdict again, also while it runs
 
 The last line says what was survived. CTest runs a short form."""
 import argparse
 import os
 import random
+import shutil
 import sys
 import threading
 import time
+from pathlib import Path
 
 import cluster as processes
 from cluster import Cluster, read_all, wait_until
-from endurance import Endurance, LastingCluster
+from endurance import Endurance, LastingCluster, judge
 
 
 class LoggingWriter(threading.Thread):
@@ -113,17 +117,21 @@ def stop_all(writers: list[LoggingWriter]) -> None:
             raise writer.failure or AssertionError("a writer does not end")
 
 
-def endure(arguments: argparse.Namespace) -> str:
-    with LastingCluster() as cluster:
-        writer = LoggingWriter(cluster, 0, cluster.dir, arguments.seed, cluster.nodes[:2], 0.02)
+def endure(arguments: argparse.Namespace, samples: Path) -> str:
+    samples.parent.mkdir(parents=True, exist_ok=True)
+    with samples.open("w") as file, LastingCluster() as cluster:
+        writer = LoggingWriter(cluster, 0, cluster.dir, arguments.seed, cluster.nodes[:2], 0.1)
         writer.start()
-        endurance = Endurance(cluster, arguments.seed)
-        try:
+        endurance = Endurance(cluster, arguments.seed, file)
+        with endurance.recording_faults():
             endurance.run(60 * (arguments.minutes or 90))
-        finally:
             stop_all([writer])
-        assert check(cluster, [writer]) > 0, "nothing was tested"
-        return f"{writer.acknowledged} checked writes, 0 lost, {endurance.judge()}"
+            assert check(cluster, [writer]) > 0, "nothing was tested"
+            endurance.check_backups()
+        endurance.record(event="end", acknowledged=writer.acknowledged)
+        for node in cluster.nodes:
+            shutil.copy(node.log_path, samples.parent)
+    return judge(samples)
 
 
 def soak(arguments):
@@ -163,9 +171,15 @@ def main():
     parser.add_argument("--writers", type=int, default=4)
     parser.add_argument("--seed", type=int, default=int(time.time()))
     parser.add_argument("--endurance", action="store_true")
+    parser.add_argument("--judge", action="store_true")
+    parser.add_argument("--output", type=Path, default=Path("build/endurance"))
     arguments = parser.parse_args()
+    samples = arguments.output / "samples.jsonl"
+    if arguments.judge:
+        print(judge(samples))
+        return
     print(f"seed {arguments.seed}", file=sys.stderr)
-    print(endure(arguments) if arguments.endurance else soak(arguments))
+    print(endure(arguments, samples) if arguments.endurance else soak(arguments))
 
 
 if __name__ == "__main__":
