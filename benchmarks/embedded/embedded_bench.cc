@@ -13,13 +13,14 @@ namespace cairn::embedded {
 namespace {
 
 constexpr const char* kUsage = R"(usage: embedded_bench [OPTION VALUE]...
-Measures below TMPDIR, which should be on a real disk, and prints a table. It takes two minutes.
+Measures below TMPDIR, which should be on a real disk, and prints a table. It takes minutes.
   --json FILE      also write the results there, with each round and the processor time
   --stores LIST    of cairn,cairn-uncompressed,rocksdb,lmdb; LevelDB always takes part
   --sections LIST  of footprint,batches,gets,scans,sizes,puts (all)
+  --rows LIST      only these rows of the sections, by their ids in the JSON (all)
   --keys N         how many values of 250 bytes (200000)
   --rounds N       how often each rate is measured (3)
-  --slice-ms N     how long one store gets or puts in a round (600)
+  --slice-ms N     how long one store works in a round, at least (600)
 )";
 
 /// Cairn without compression is last, since it is measured only on request.
@@ -35,15 +36,19 @@ std::vector<Entrant> known_stores() {
   return all;
 }
 
-std::set<std::string> names_in(const std::string& list, const std::set<std::string>& known) {
+std::set<std::string> names_in(const std::string& list) {
   std::set<std::string> names;
   std::istringstream in(list);
-  for (std::string name; std::getline(in, name, ',');) {
+  for (std::string name; std::getline(in, name, ',');) names.insert(name);
+  if (names.empty()) throw std::invalid_argument("a list is empty");
+  return names;
+}
+
+std::set<std::string> names_in(const std::string& list, const std::set<std::string>& known) {
+  std::set<std::string> names = names_in(list);
+  for (const std::string& name : names)
     if (!known.contains(name))
       throw std::invalid_argument("'" + name + "' is unknown, or was not found by this build");
-    names.insert(name);
-  }
-  if (names.empty()) throw std::invalid_argument("a list is empty");
   return names;
 }
 
@@ -72,6 +77,8 @@ void run(const std::vector<std::string>& arguments) {
       plan.stores = stores_in(value);
     } else if (option == "--sections") {
       plan.sections = names_in(value, Plan().sections);
+    } else if (option == "--rows") {
+      plan.rows = names_in(value);
     } else if (option == "--keys") {
       plan.keys = positive_number(value);
     } else if (option == "--rounds") {
@@ -85,6 +92,9 @@ void run(const std::vector<std::string>& arguments) {
   const Dataset data(plan.keys);
   const std::vector<Row> rows = measure(plan, data);
   write_table(std::cout, plan, rows);
+  for (const std::string& id : plan.rows)
+    if (std::ranges::count(rows, id, &Row::id) == 0)
+      throw std::invalid_argument("these sections have no row '" + id + "'");
   if (!json.is_open()) return;
   write_json(json, plan, data, rows);
   if (!json.flush()) throw std::runtime_error("the JSON could not be written");

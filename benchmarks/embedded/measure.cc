@@ -29,6 +29,28 @@ Measurement timed(const std::function<std::size_t()>& work) {
   return {items / took.count(), cpu_seconds * 1e6 / items};
 }
 
+/// Repeats `pass`, which always handles as many items, until the time is over.
+Measurement repeated(std::chrono::milliseconds time, const std::function<Measurement()>& pass) {
+  const Clock::time_point end = Clock::now() + time;
+  double passes = 0, seconds = 0, cpu_us = 0;  // The times are those of one item of each pass.
+  do {
+    const Measurement one = pass();
+    passes += 1;
+    seconds += 1 / one.value;
+    cpu_us += one.cpu_us;
+  } while (Clock::now() < end);
+  return {passes / seconds, cpu_us / passes};
+}
+
+/// Waits up to five seconds, so that one store's merges do not slow the next store's turn.
+void await_background_work() {
+  for (int look = 0; look < 50; ++look) {
+    const std::clock_t before = std::clock();
+    std::this_thread::sleep_for(std::chrono::milliseconds{100});
+    if (std::clock() - before < CLOCKS_PER_SEC / 100) return;
+  }
+}
+
 /// Each thread repeats `step` until the time is over, and looks at the clock after so many steps.
 Measurement in_threads(unsigned threads, std::chrono::milliseconds time, unsigned steps_per_look,
                        const std::function<void(std::mt19937_64&)>& step) {
@@ -76,6 +98,7 @@ class Run {
 
   std::vector<Row> all() {
     if (plan_.sections.contains("footprint")) rows_ = measure_footprint(plan_.stores);
+    std::erase_if(rows_, [this](const Row& row) { return !is_wanted(row); });
     if (plan_.sections.contains("batches")) {
       batches("batches_in_order", "batches of 1,000, keys in order", data_.in_order);
       batches("batches_shuffled", "batches of 1,000, keys shuffled", data_.shuffled);
@@ -112,24 +135,32 @@ class Run {
   }
 
  private:
+  bool is_wanted(const Row& row) const { return plan_.rows.empty() || plan_.rows.contains(row.id); }
+
   /// Another store goes first in each round.
   void add(Row row, const std::function<Measurement(std::size_t store)>& once) {
+    if (!is_wanted(row)) return;
     std::cerr << row.title << " ...\n";
     const std::size_t count = plan_.stores.size();
     row.stores.resize(count);
-    for (std::size_t round = 0; round < (row.unit == Unit::kBytes ? 1 : plan_.rounds); ++round)
-      for (std::size_t turn = 0; turn < count; ++turn)
+    for (std::size_t round = 0; round < (row.unit == Unit::kBytes ? 1 : plan_.rounds); ++round) {
+      for (std::size_t turn = 0; turn < count; ++turn) {
+        await_background_work();
         row.stores[(round + turn) % count].push_back(once((round + turn) % count));
+      }
+    }
     rows_.push_back(std::move(row));
   }
 
-  /// Each store is closed after its turn, so that its background work does not slow the next.
+  /// Each store is closed after its load, so that its background work does not slow the next.
   void batches(const char* id, const char* title, const std::vector<const Record*>& records) {
     add({id, title}, [&](std::size_t store) {
-      const Scratch directory;
-      const ContenderPtr empty =
-          plan_.stores[store].open(directory / "store", Sync::kBeforeItReturns);
-      return timed([&] { return load(*empty, records); });
+      return repeated(plan_.slice, [&] {
+        const Scratch directory;
+        const ContenderPtr empty =
+            plan_.stores[store].open(directory / "store", Sync::kBeforeItReturns);
+        return timed([&] { return load(*empty, records); });
+      });
     });
   }
 
@@ -166,14 +197,14 @@ class Run {
   }
 
   void scans(const char* id, const char* title, std::uint64_t (Contender::*scan)()) {
-    constexpr std::size_t kPasses = 3;
     for (const ContenderPtr& store : stores_) (void)std::invoke(scan, *store);
     add({id, title}, [&](std::size_t store) {
-      return timed([&] {
-        for (std::size_t pass = 0; pass < kPasses; ++pass)
+      return repeated(plan_.slice, [&] {
+        return timed([&] {
           if (std::invoke(scan, *stores_[store]) != data_.checksum)
             throw std::runtime_error("a scan has found other values");
-        return kPasses * data_.records.size();
+          return data_.records.size();
+        });
       });
     });
   }

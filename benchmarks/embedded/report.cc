@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cmath>
 #include <iomanip>
 #include <sstream>
 #include <string>
@@ -21,32 +22,42 @@ struct Summary {
   double value = 0, cpu_us = 0, ratio = 0;
 };
 
+/// Rounds to three significant digits.
+double rounded(double value) {
+  if (value <= 0) return 0;
+  const double step = std::pow(10, std::floor(std::log10(value)) - 2);
+  return std::round(value / step) * step;
+}
+
+double median_of(const std::vector<Measurement>& rounds, double Measurement::*field) {
+  std::vector<double> values;
+  values.reserve(rounds.size());
+  for (const Measurement& one : rounds) values.push_back(one.*field);
+  return median(std::move(values));
+}
+
+/// The ratio is the quotient of the two figures as the table prints them.
 Summary summary_of(const Row& row, std::size_t store) {
-  std::vector<double> values, cpu_us, ratios;
-  for (std::size_t round = 0; round < row.stores[store].size(); ++round) {
-    const Measurement& one = row.stores[store][round];
-    values.push_back(one.value);
-    cpu_us.push_back(one.cpu_us);
-    const double first = row.stores.front()[round].value;
-    ratios.push_back(first != 0 ? one.value / first : 0);
-  }
-  return {median(std::move(values)), median(std::move(cpu_us)), median(std::move(ratios))};
+  const double value = median_of(row.stores[store], &Measurement::value);
+  const double first = rounded(median_of(row.stores.front(), &Measurement::value));
+  return {value, median_of(row.stores[store], &Measurement::cpu_us),
+          first != 0 ? rounded(value) / first : 0};
 }
 
 std::string cell_of(const Row& row, std::size_t store) {
   const Summary summary = summary_of(row, store);
+  const double value = rounded(summary.value);
   std::ostringstream cell;
-  cell << std::fixed << std::setprecision(1);
   if (row.unit == Unit::kNumber)
-    cell << summary.value;
+    cell << value;
   else if (row.unit == Unit::kItemsPerSecond)
-    cell << summary.value / 1e3 << " k/s";
-  else if (summary.value < 1e6)
-    cell << summary.value / 1e3 << " kB";
+    cell << value / 1e3 << " k/s";
+  else if (value < 1e6)
+    cell << value / 1e3 << " kB";
   else
-    cell << summary.value / 1e6 << " MB";
+    cell << value / 1e6 << " MB";
   if (store != 0 && row.unit != Unit::kNumber)
-    cell << " (" << std::setprecision(2) << summary.ratio << ')';
+    cell << " (" << std::setprecision(summary.ratio < 1 ? 2 : 3) << summary.ratio << ')';
   return cell.str();
 }
 
