@@ -1,6 +1,5 @@
 """tools/bench-peers: measures, and tells it as a table, as JSON and as a picture."""
 import argparse
-import dataclasses
 import json
 import os
 import shutil
@@ -9,54 +8,36 @@ import sys
 import time
 
 import page
-from against_peers import gets, mixes, one_node, puts
-from background import catch_up, compaction
+import publish
 from bench import Bench
-from coordination import BASELINE, baseline, history, txn_and_etcd, txn_and_put
-from embedded import embedded
-from etcd_api import etcd_api
-from failover import failover
-from growth import growth, many_keys, scans
+from coordination import BASELINE
 from machine import environment
-from networks import networks
 from result import Results
-from security import audit_log, handshakes, https, native_tls, peer_tls, rights, stalls
-from sharding import sharding_follower, sharding_nodes, sharding_partitions
-from size import size_and_start
-from spanning import spanning_baseline, spanning_etcd, spanning_txn, spanning_watch
-from split import split
-from traces import tracing
+from sections import FULL, PUBLISHED, QUICK
 
-QUICK = {"puts": puts, "gets": gets, "etcd-api": etcd_api, "one-node": one_node,
-         "failover": failover}
-FULL = {**QUICK, "embedded": embedded, "mixes": mixes, "growth": growth, "scans": scans,
-        "catch-up": catch_up, "compaction": compaction, "size-and-start": size_and_start,
-        "many-keys": many_keys, "txn-and-put": txn_and_put, "txn-and-etcd": txn_and_etcd,
-        "history": history, "baseline": baseline, "https": https, "native-tls": native_tls,
-        "peer-tls": peer_tls, "handshakes": handshakes, "stalls": stalls, "rights": rights,
-        "audit-log": audit_log, "spanning-txn": spanning_txn, "spanning-etcd": spanning_etcd,
-        "spanning-watch": spanning_watch, "spanning-baseline": spanning_baseline,
-        "sharding-partitions": sharding_partitions, "sharding-follower": sharding_follower,
-        "sharding-nodes": sharding_nodes, "split": split, "tracing": tracing,
-        "networks": networks}
-README, PICTURE = "benchmarks/README.md", "docs/images/peers.svg"
-# These sections have tables of their own, so that they can be measured without all the rest.
-OWN_PICTURES = {"etcd-api": "docs/images/etcd-api.svg", "networks": "docs/images/networks.svg"}
+README = "benchmarks/README.md"
+EPILOG = """environment:
+  CAIRN_BIN            a directory with Cairn's programs; then nothing is built
+  CAIRN_BASELINE       a directory with another build's kvd, for the section baseline
+  CAIRN_PEER_PROGRAMS  where etcd is, or is unpacked (default build/peer-programs)
+  CAIRN_ETCD_SUITE     the Debian suite that it is unpacked from (default trixie)
+
+example: tools/bench-peers --only puts,gets --seconds 3"""
 
 
 def options():
     parser = argparse.ArgumentParser(
-        prog="tools/bench-peers",
-        description="Cairn beside etcd and Redis on this machine, in turn.",
-        epilog="example: tools/bench-peers --only puts,gets --seconds 8")
+        prog="tools/bench-peers", formatter_class=argparse.RawDescriptionHelpFormatter,
+        description="Cairn beside etcd, Redis and LevelDB on this machine, in turn.\n"
+        f"By default it measures the rows of {README}, in under 45 minutes.", epilog=EPILOG)
     size = parser.add_mutually_exclusive_group()
-    size.add_argument("--quick", action="store_true",
-                      help="the main rows, under 15 minutes (default)")
-    size.add_argument("--full", action="store_true", help="all rows, more than an hour")
+    size.add_argument("--quick", action="store_true", help="the main rows, under 15 minutes")
+    size.add_argument("--full", action="store_true", help="all rows, several hours")
     size.add_argument("--only", metavar="NAMES", help="these sections alone, comma-separated")
-    parser.add_argument("--rounds", type=int, default=5,
-                        help="rounds of each row (default 5; 3 for the slowest rows)")
-    parser.add_argument("--seconds", type=int, help="length of a run (default 3; --full 2)")
+    parser.add_argument("--rounds", type=int, default=3,
+                        help="rounds of each row (default 3; some rows have half as many)")
+    parser.add_argument("--seconds", type=int, default=publish.SECONDS_MIN,
+                        help="of each side in a round (default %(default)s)")
     parser.add_argument("--patience", type=float, metavar="SECONDS",
                         help="longest wait for a quiet machine before a run (default 30)")
     parser.add_argument("--add", action="store_true",
@@ -80,22 +61,32 @@ def main():
     if asked.list:
         print("\n".join(FULL))
         return 0
-    if asked.readme:
-        return into_readme(asked.out)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(128 + signal.SIGTERM))  # servers end first
-    asked.seconds = asked.seconds or (2 if asked.full else 3)
-    names = asked.only.split(",") if asked.only else FULL if asked.full else QUICK
+    names = (asked.only.split(",") if asked.only else FULL if asked.full
+             else QUICK if asked.quick else PUBLISHED)
     if not asked.only and not BASELINE:
         names = [name for name in names if not name.endswith("baseline")]
     for name in names:
         if name not in FULL:
             return refuse(f"no section is named {name}; see --list")
+    if min(asked.rounds, asked.seconds) < 1:
+        return refuse("--rounds and --seconds must be at least 1")
     if asked.trial:
         asked.rounds, asked.seconds = 1, 1
-    return measure(asked, {name: FULL[name] for name in names})
+    path, earlier = os.path.join(asked.out, "peers.json"), None
+    if asked.readme or asked.add:
+        try:
+            earlier = Results.read(path)
+        except (OSError, ValueError, KeyError) as why:
+            return refuse(f"{path} has no results of this version ({why}); run tools/bench-peers")
+    elif os.path.exists(path):
+        os.replace(path, path + ".old")  # A forgotten --add loses nothing.
+    if asked.readme:
+        return into_readme(earlier, [name for name in names if name in PUBLISHED])
+    return measure(asked, {name: FULL[name] for name in names}, earlier)
 
 
-def measure(asked, sections):
+def measure(asked, sections, earlier):
     began = time.monotonic()
 
     def say(what):
@@ -103,23 +94,26 @@ def measure(asked, sections):
 
     data = os.path.join(asked.out, "data")
     os.makedirs(data, exist_ok=True)
-    results = Results(environment(data), ["tools/bench-peers " + " ".join(sys.argv[1:])],
-                      asked.seconds)
-    if asked.add:
-        results.go_on_from(Results.read(os.path.join(asked.out, "peers.json")))
-    bench = Bench(data, asked.rounds, results, say, lambda: write(asked.out, results),
-                  0.01 if asked.trial else 1)
+    results = Results(environment(data))
+    if earlier and (changed := results.differences(earlier)):
+        return refuse(f"the earlier results had another {', '.join(changed)}; leave out --add")
+    if earlier:
+        results.go_on_from(earlier)
+    bench = Bench(data, asked.rounds, asked.seconds, results, say,
+                  lambda: write(asked.out, results), 0.01 if asked.trial else 1)
     if asked.patience is not None:
         bench.patience = asked.patience
     lost = []
     try:
         for number, (name, section) in enumerate(sections.items(), 1):
             say(f"section {number} of {len(sections)}: {name}")
-            if not bench.measure(name, section):
+            if not bench.measure(name, section.run, section.halves_rounds):
                 lost.append(name)
             for row in results.measured():
                 if row.section == name:
-                    say(f"  {row.work} against {row.peer}: {row.ratio:.2f}× {page.verdict(row)}")
+                    say("  " + " | ".join(page.cells(row)))
+            if name in PUBLISHED and (why := publish.objection(results.sections[name])):
+                say(f"  not fit for {README}: {why}")
     finally:
         shutil.rmtree(data, ignore_errors=True)
     if results.measured():
@@ -135,39 +129,30 @@ def write(out, results):
     """What is known so far."""
     order = list(FULL)
     results.rows.sort(key=lambda row: order.index(row.section))
-    if not results.measured():
-        return
-    files = {"peers.md": page.markdown(results), "peers.svg": page.svg(results),
-             "peers.json": json.dumps(results.as_json(), indent=1)}
-    for name, text in files.items():
-        with open(os.path.join(out, name), "w") as file:
-            file.write(text)
+    save(os.path.join(out, "peers.json"), json.dumps(results.as_json(), indent=1))
+    if results.measured():
+        save(os.path.join(out, "peers.md"), page.markdown(results))
+        save(os.path.join(out, "peers.svg"), page.svg(results))
 
 
-def into_readme(out):
-    try:
-        results = Results.read(os.path.join(out, "peers.json"))
-    except OSError as why:
-        return refuse(f"no results yet: {why}")
-    for table, path in {"this": PICTURE, **OWN_PICTURES}.items():
-        rows = [row for row in results.measured()
-                if (row.section if row.section in OWN_PICTURES else "this") == table]
-        if rows:
-            publish(dataclasses.replace(results, rows=rows), table, path)
-    return 0
+def save(path, text):
+    """An interruption leaves the old file or the new one."""
+    with open(path + ".new", "w") as file:
+        file.write(text)
+    os.replace(path + ".new", path)
 
 
-def publish(results, table, path):
+def into_readme(results, names):
+    if not names:
+        return refuse(f"{README} has only the sections {','.join(PUBLISHED)}")
     with open(README) as file:
         document = file.read()
-    picture = os.path.relpath(path, os.path.dirname(README))
-    text = page.published(results) + f"\n![The same as a picture]({picture})\n"
-    document = page.replaced(document, text, table)
-    with open(README, "w") as file:
-        file.write(document)
-    with open(path, "w") as file:
-        file.write(page.svg(page.without_aims(results)))
-    print(f"written: {README}, {path}", file=sys.stderr)
+    try:
+        save(README, publish.with_results(document, results, names))
+    except ValueError as why:
+        return refuse(f"{README} is left as it is: {why}")
+    print(f"written: {README}", file=sys.stderr)
+    return 0
 
 
 if __name__ == "__main__":

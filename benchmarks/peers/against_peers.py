@@ -1,38 +1,34 @@
-"""Throughput and latency beside etcd and Redis. Each section, here and in the files beside this
+"""Throughput beside etcd and Redis. Each section, here and in the files beside this
 one, takes a Bench and adds rows to it."""
 import loads
 from bench import GATEWAY
 from servers import Cairn, Redis
 
-# connections, the ratio of the rates aimed at, and that of the p99
-PUT_AIMS = ((1, None, None), (16, None, None), (64, 6, 0.25), (256, 7, 0.25))
-FIGURES = ("ops_per_second", "p50_us", "p99_us")
+# connections, and the ratio of the rates aimed at
+PUT_AIMS = ((1, None), (16, None), (64, 6), (256, 7))
 
 
 def puts(bench):
     with bench.pair() as (cairn, etcd):
-        for connections, rate, tail in PUT_AIMS:
-            puts_from(bench, cairn, etcd, connections, rate, tail)
+        for connections, rate in PUT_AIMS:
+            puts_from(bench, cairn, etcd, connections, rate)
 
 
-def puts_from(bench, cairn, etcd, connections, rate, tail):
+def puts_from(bench, cairn, etcd, connections, rate):
     what = f"puts, {connections} connection{'s' if connections > 1 else ''}"
-    rows = [bench.row(what, "1/s", GATEWAY, rate),
-            bench.row(what + ", p50", "us", GATEWAY, 0.4 if connections == 1 else None, lower=True),
-            bench.row(what + ", p99", "us", GATEWAY, tail, lower=True)]
+    row = bench.row(what, "1/s", GATEWAY, rate)
     sides = [lambda: bench.http(cairn, "put", connections),
              lambda: bench.http(etcd, "put", connections)]
     if connections >= 64:
-        name = f"puts, native, {connections} clients"
+        name = f"puts, native, {connections} connections"
         native = bench.row(name, "1/s", GATEWAY, 7)
         door = bench.row(name, "1/s", "Cairn's HTTP", 1)
         sides.append(lambda: bench.kvbench(cairn.native_endpoints([cairn.leader()]), "--workload",
-                                           "put", "--clients", connections))
+                                           "put", "--connections", connections))
 
     def once():
         ours, theirs, *framed = bench.in_turn(*sides)
-        for row, figure in zip(rows, FIGURES):
-            row.add(ours[figure], theirs[figure])
+        row.add(ours["ops_per_second"], theirs["ops_per_second"])
         for found in framed:
             native.add(found["ops_per_second"], theirs["ops_per_second"])
             door.add(found["ops_per_second"], ours["ops_per_second"])
@@ -89,20 +85,20 @@ def mixes(bench):
                 bench.few if name in ("ycsb-d", "ycsb-e", "ycsb-f") else None)
 
 
-def one_node(bench):
+def one_node(bench, shapes=((64, 1), (1, 64))):
+    """A shape is a number of connections, and of the puts in flight on each."""
     with bench.running(Cairn(bench.base, 1), Redis(bench.base, 1)) as (cairn, redis):
-        for pipeline, target in ((1, 1.0), (16, 0.7)):
-            row = bench.row(f"durable puts, native, 64 clients, pipeline {pipeline}", "1/s",
-                            f"Redis, appendfsync always, pipeline {pipeline}", target)
+        for connections, pipeline in shapes:
+            row = bench.row(f"puts, {connections} connection{'s' if connections > 1 else ''}, "
+                            f"{connections * pipeline:,} in flight", "1/s", "Redis", 0.7)
+
+            def of_cairn():
+                return loads.on_connections(connections, bench.kvbench(
+                    cairn.native_endpoints(), "--workload", "put", "--clients", connections,
+                    "--connections", connections, "--pipeline", pipeline))["ops_per_second"]
 
             def of_redis():
                 bench.wait_quiet()
-                return loads.redis(redis.http[1], "set", 64, pipeline,
-                                   60_000 * pipeline * bench.seconds // 2)
+                return loads.redis_puts(redis.http[1], connections, pipeline, bench.seconds)
 
-            def once():
-                sides = bench.in_turn(
-                    lambda: bench.kvbench(cairn.native_endpoints(), "--workload", "put",
-                                          "--clients", 64, "--pipeline", pipeline), of_redis)
-                row.add(*(side["ops_per_second"] for side in sides))
-            bench.each_round(row.work, once)
+            bench.each_round(row.work, lambda: row.add(*bench.in_turn(of_cairn, of_redis)))

@@ -78,6 +78,7 @@ def catch_up(bench):
         schedule = ("--workload", "put", "--rate", f"{rate:.0f}", "--keys", 1000)
 
         def on_schedule():
+            """Covers one round from the start of the follower, so it may miss the end."""
             leader, behind = leave_behind()
             calm = bench.kvbench(cluster.endpoints([leader]), *schedule)
             cluster.start_one(behind)

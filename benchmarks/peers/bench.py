@@ -1,11 +1,12 @@
 """What every measurement shares: rows, rounds, seeds, a quiet machine, clusters with keys."""
+import os
 import time
 import traceback
 from contextlib import contextmanager
 
 import loads
-from machine import QUIET, Failed, wait_quiet
-from result import Row
+from machine import QUIET, Failed, others_cpu_seconds, wait_quiet
+from result import Conditions, Row
 from servers import Cairn, Etcd
 
 GATEWAY = "etcd, JSON gateway"
@@ -15,10 +16,10 @@ class Bench:
     """`say` tells people, `keep` puts down the rows as they are. `scale` makes numbers of keys
     smaller, to try whether a section runs."""
 
-    def __init__(self, base, rounds, results, say, keep, scale=1.0):
+    def __init__(self, base, rounds, seconds, results, say, keep, scale=1.0):
         self.base, self.rounds, self.results = base, rounds, results
         self.say, self.keep, self.scale = say, keep, scale
-        self.seconds = results.seconds
+        self.seconds = seconds
         self.section = ""
         self.seed = 0
         self.patience = 30 * scale
@@ -31,12 +32,19 @@ class Bench:
     def keys(self, count):
         return max(1000, int(count * self.scale))
 
-    def measure(self, name, section):
+    def measure(self, name, section, halves_rounds=False):
         """False: it was not measured to its end. What it has so far stays, and others go on."""
         self.section, began = name, time.monotonic()
         self.results.forget(name)
+        conditions = self.results.sections[name] = Conditions(self.rounds, self.seconds)
+        if halves_rounds:
+            self.rounds = (self.rounds + 1) // 2
+        others = others_cpu_seconds()
+        # No server runs yet, so this also sees the programs that a container hides.
+        at_rest = wait_quiet(max(self.patience, 15 * self.scale))
         try:
             section(self)
+            conditions.complete = True
             return True
         except Exception as why:
             if not isinstance(why, Failed):
@@ -44,7 +52,10 @@ class Bench:
             self.trouble(f"given up: {why!r}")
             return False
         finally:
-            self.results.took[name] = round(time.monotonic() - began)
+            took = time.monotonic() - began
+            self.rounds, conditions.took = conditions.rounds, round(took)
+            conditions.busy = max((others_cpu_seconds() - others) / took / os.cpu_count(),
+                                  at_rest if at_rest >= QUIET else 0)
             self.keep()
 
     def row(self, work, unit, peer, target=None, lower=False, **more):
@@ -83,10 +94,8 @@ class Bench:
 
     def wait_quiet(self):
         """Whoever waited in vain waits half as long the next time: a run ends on any machine."""
-        seen = wait_quiet(self.patience)
-        if seen >= QUIET:
+        if wait_quiet(self.patience) >= QUIET:
             self.patience /= 2
-        self.results.busiest = max(self.results.busiest, seen)
 
     def http(self, cluster, work, connections, node=None, **more):
         """wrk against one node, the leader unless it is told."""
@@ -119,7 +128,8 @@ class Bench:
             yield clusters
         finally:
             for cluster in clusters:
-                cluster.stop()
+                for node in list(cluster.processes):
+                    cluster.kill(node)
 
     @contextmanager
     def cairn(self, nodes, *flags):
@@ -127,10 +137,10 @@ class Bench:
             yield cluster
 
     @contextmanager
-    def pair(self, nodes=3, keys=100_000):
+    def pair(self, nodes=3, keys=100_000, etcd=Etcd):
         """Cairn and etcd, loaded. The idle one of the two costs a few per cent of a core, which
         either side pays in its turn."""
-        with self.running(Cairn(self.base, nodes), Etcd(self.base, nodes)) as clusters:
+        with self.running(Cairn(self.base, nodes), etcd(self.base, nodes)) as clusters:
             for cluster in clusters:
                 self.load(cluster, self.keys(keys))
             yield clusters

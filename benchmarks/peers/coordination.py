@@ -34,7 +34,8 @@ def add_rounds(bench: Bench, row: Row, ours: Callable[[], float], theirs: Callab
 
 
 def txn_and_put(bench: Bench) -> None:
-    """A transfer has two conditions and two puts. Only committed ones count."""
+    """A transfer has two conditions and two puts. Only committed ones count. It takes nearly twice
+    a put's CPU time but waits as long for the disk, so the ratio is lower on a faster disk."""
     keys = ["--keys", bench.keys(ACCOUNTS)]
     with bench.running(Cairn(bench.base, 3, name="txn"), Cairn(bench.base, 3)) as (ours, theirs):
         await_first_scrub([ours, theirs])
@@ -79,7 +80,7 @@ def beside(bench: Bench, ours: Cairn, theirs: Cairn, other_side: str,
 
 def history(bench: Bench) -> None:
     beside(bench, Cairn(bench.base, 3, ["--history", "10m"], "history"), Cairn(bench.base, 3),
-           "history off", [("put", "puts with history on, 64 clients", 0.7)])
+           "history off", [("put", "puts, history on", 0.7)])
 
 
 def baseline_name() -> str:

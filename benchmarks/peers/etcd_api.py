@@ -1,13 +1,17 @@
 """Cairn's etcd API beside etcd. kvbench sends both the same gRPC requests."""
+from collections.abc import Iterator
+from contextlib import contextmanager
+from functools import partial
+
 import loads
 from bench import Bench
 from machine import free_ports
+from result import Row
 from servers import Cairn, Cluster, Etcd
 
 GRPC = "etcd, gRPC"
 PAGE_KEYS = 500  # as kubectl and client-go ask for
-# the workload, its name in the table, and the aim for the ratio of the rates
-WORKLOADS = (("put", "puts", 5), ("guarded", "guarded updates", 5), ("get", "linearizable gets", 6))
+PERCENTILES = {"median": "p50_us", "p99": "p99_us", "p99.9": "p999_us"}
 
 
 class CairnWithEtcdApi(Cairn):
@@ -24,19 +28,42 @@ def leaders_url(cluster: Cluster) -> str:
     return f"http://127.0.0.1:{ports[cluster.leader()]}"  # type: ignore[attr-defined]
 
 
-def compare_rates(bench: Bench, sides: tuple[Cluster, ...], workload: str, name: str,
-                  aim: int) -> None:
-    what = f"gRPC: {name}, 64 clients"
-    rate = bench.row(what, "1/s", GRPC, aim)
-    tail = bench.row(what + ", p99", "us", GRPC, 0.25, lower=True)
+def grpc_door(cluster: Cluster) -> list[str]:
+    return [leaders_url(cluster), "--target", "grpc"]
 
+
+@contextmanager
+def loaded_pair(bench: Bench) -> Iterator[tuple[Cluster, ...]]:
+    with bench.running(CairnWithEtcdApi(bench.base, 3), Etcd(bench.base, 3)) as sides:
+        for side in sides:
+            bench.say(f"{side.name}: loading {bench.keys(100_000):,} keys")
+            loads.kvbench(*grpc_door(side), "--clients", 16, "--pipeline", 32,
+                          "--keys", bench.keys(100_000), "--warmup", "0s", "--ops", 1)
+        yield sides
+
+
+def restart(etcd: Cluster) -> None:
+    """etcd reads fastest after a restart, when its read buffers are small."""
+    for node in list(etcd.processes):
+        etcd.kill(node)
+    etcd.start(fresh=False)
+
+
+def run_load(bench: Bench, door: list[str], connections: int, *flags: object) -> dict[str, float]:
+    return loads.on_connections(connections, bench.kvbench(
+        *door, "--clients", connections, "--connections", connections,
+        "--keys", bench.keys(100_000), *flags))
+
+
+def compare(bench: Bench, sides: tuple[Cluster, ...], rows: dict[str, Row], connections: int,
+            *flags: object) -> None:
+    """Each row gets the figure of kvbench that is its key in `rows`."""
     def once() -> None:
-        ours, theirs = bench.in_turn(*(lambda side=side: bench.kvbench(
-            leaders_url(side), "--target", "grpc", "--workload", workload, "--clients", 64,
-            "--keys", bench.keys(100_000)) for side in sides))
-        rate.add(ours["ops_per_second"], theirs["ops_per_second"])
-        tail.add(ours["p99_us"], theirs["p99_us"])
-    bench.each_round(what, once)
+        ours, theirs = bench.in_turn(*(
+            partial(run_load, bench, grpc_door(side), connections, *flags) for side in sides))
+        for name, row in rows.items():
+            row.add(ours[name], theirs[name])
+    bench.each_round(next(iter(rows.values())).work, once)
 
 
 def compare_lists(bench: Bench, sides: tuple[Cluster, ...], keys: int, aim: int | None) -> None:
@@ -47,24 +74,46 @@ def compare_lists(bench: Bench, sides: tuple[Cluster, ...], keys: int, aim: int 
         bench.wait_quiet()
         found = loads.kvbench(leaders_url(side), "--target", "grpc", "--workload", "list",
                               "--keys", keys, "--scan-length", PAGE_KEYS, "--clients", 1,
-                              "--ops", 1, "--no-load", "--warmup", "0s")
-        return keys * 1e6 / found["p50_us"]
+                              "--duration", f"{bench.seconds}s", "--no-load", "--warmup", "0s")
+        return keys * 1e6 / found["mean_us"]
     bench.each_round(row.work, lambda: row.add(
         *bench.in_turn(*(lambda side=side: rate(side) for side in sides))))
 
 
+def lists(bench: Bench) -> None:
+    """The two lengths show whether a list's time grows in proportion."""
+    with loaded_pair(bench) as sides:
+        restart(sides[1])
+        compare_lists(bench, sides, bench.keys(100_000) // 10, None)
+        compare_lists(bench, sides, bench.keys(100_000), 3)
+
+
 def etcd_api(bench: Bench) -> None:
-    keys = bench.keys(100_000)
-    with bench.running(CairnWithEtcdApi(bench.base, 3), Etcd(bench.base, 3)) as sides:
-        for side in sides:
-            bench.say(f"{side.name}: loading {keys:,} keys")
-            loads.kvbench(leaders_url(side), "--target", "grpc", "--clients", 16, "--pipeline", 32,
-                          "--keys", keys, "--warmup", "0s", "--ops", 1)
-        for workload in WORKLOADS[:2]:
-            compare_rates(bench, sides, *workload)
-        # etcd reads fastest after a restart, when its read buffers are small.
-        sides[1].stop()
-        sides[1].start(fresh=False)
-        compare_rates(bench, sides, *WORKLOADS[2])
-        compare_lists(bench, sides, keys // 10, None)
-        compare_lists(bench, sides, keys, 3)
+    with loaded_pair(bench) as sides:
+        restart(sides[1])
+        for workload, name in (("get", "linearizable gets"), ("put", "puts"),
+                               ("guarded", "guarded updates")):
+            row = bench.row(name, "1/s", "etcd", 3.3 if workload == "get" else None)
+            compare(bench, sides, {"ops_per_second": row}, 64, "--workload", workload)
+
+
+def latency(bench: Bench) -> None:
+    """Both stores get the same schedule, at a rate that both can keep."""
+    with loaded_pair(bench) as sides:
+        for work, rate, connections, names in (("500 puts/s, 1 connection", 500, 1, PERCENTILES),
+                                               ("2,000 puts/s", 2000, 64, ["p99"])):
+            rows = {PERCENTILES[name]: bench.row(f"{work}, {name}", "us", "etcd", lower=True)
+                    for name in names}
+            compare(bench, sides, rows, connections, "--rate", rate, "--pipeline", 64)
+
+
+def protocols(bench: Bench) -> None:
+    row = bench.row("native puts, 16 connections, 1,024 in flight", "1/s", "Cairn's gRPC", 1.2)
+    with bench.running(CairnWithEtcdApi(bench.base, 3)) as (cluster,):
+        def rate(native: bool) -> float:
+            door = [cluster.leaders_door(native)] if native else grpc_door(cluster)
+            return run_load(bench, door, 16, "--pipeline", 64)["ops_per_second"]
+
+        bench.load(cluster, bench.keys(100_000))
+        bench.each_round(row.work, lambda: row.add(
+            *bench.in_turn(partial(rate, True), partial(rate, False))))

@@ -11,17 +11,16 @@ WRITERS, STEP = 8, 0.025
 
 
 def failover(bench):
-    peer = "etcd, default timeouts"
     with bench.running(Cairn(bench.base, 3), Etcd(bench.base, 3)) as clusters:
         for what, bound, take, bring_back in (
                 ("killed (-9)", 0.15, Cairn.kill, Cairn.start_one),
                 ("silent (stopped)", 1.2 * ELECTION_TIMEOUT, stop, go_on)):
-            row = bench.row(f"leader {what}, until a write succeeds", "s", peer, lower=True)
+            row = bench.row(f"leader {what}, until a write succeeds", "s", "etcd", lower=True)
 
             def once():
                 bench.wait_quiet()
                 row.add(*(gap(cluster, take, bring_back) for cluster in clusters), bound)
-            bench.each_round(row.work, once)
+            bench.each_round(row.work, once, max(bench.rounds, 3))  # The timeouts are random.
 
 
 def stop(cluster, node):

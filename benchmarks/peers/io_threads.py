@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures what I/O threads take off the leader's event loop, for benchmarks/README.md, and
+"""Measures what I/O threads take off the leader's event loop, over HTTP and gRPC, and
 calculates the ceilings of docs/sizing.md. Run it in the repository's root, after the release build.
 A cluster with I/O threads and one without take short turns. The latencies need a quiet machine.
 """
@@ -13,7 +13,7 @@ from collections import Counter
 from contextlib import ExitStack
 
 import loads
-from etcd_api import CairnWithEtcdApi, leaders_url
+from etcd_api import CairnWithEtcdApi, grpc_door
 from servers import BIN
 from thread_costs import nanoseconds_by_thread
 from turns import await_first_scrub, take_turns
@@ -23,9 +23,12 @@ THREADS_BY_CORES = {4: 2, 8: 6, 16: 12}  # as --io-threads auto chooses
 Sides = list[CairnWithEtcdApi]
 
 
+def door_of(side: CairnWithEtcdApi, protocol: str) -> list[str]:
+    return grpc_door(side) if protocol == "gRPC" else [side.leaders_door()]
+
+
 def load_in_turns(sides: Sides, protocol: str, *arguments: object) -> list[dict[str, float]]:
-    doors = [(leaders_url(side), "--target", "grpc") if protocol == "gRPC"
-             else (side.leaders_door(),) for side in sides]
+    doors = [door_of(side, protocol) for side in sides]
     with ExitStack() as running:
         generators: list[subprocess.Popen[str]] = []
         for door in doors:
@@ -45,8 +48,9 @@ def one_round(sides: Sides, protocol: str, work: str) -> list[float]:
     load_in_turns(sides, protocol, "--workload", work, "--clients", 64, "--ops", REQUESTS)
     spent: list[Counter[str]] = [nanoseconds_by_thread(pid) - then
                                  for pid, then in zip(leaders, before)]
-    lone = load_in_turns(sides, protocol, "--workload", work, "--clients", 1,
-                         "--ops", LONE_REQUESTS)
+    lone = [loads.kvbench(*door_of(side, protocol), "--workload", work, "--keys", KEYS, "--no-load",
+                          "--warmup", "0s", "--clients", 1, "--rate", 500, "--ops", LONE_REQUESTS)
+            for side in sides]
     return [*(side[thread] / REQUESTS / 1000 for side in spent for thread in ("loop", "all")),
             100 * spent[1]["loop"] / spent[1]["all"], spent[1]["all"] / spent[0]["all"],
             lone[0]["p50_us"], lone[1]["p50_us"] - lone[0]["p50_us"]]

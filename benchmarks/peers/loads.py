@@ -65,14 +65,31 @@ def result_of(run):
         raise Failed(f"kvbench gave no result: {stderr[-300:]}") from None
     if run.returncode:
         raise Failed(f"kvbench ended with {run.returncode}: {stderr[-300:]}")
-    return {"ops_per_second": result["ops_per_second"], "p50_us": result["latency_us"]["p50"],
-            "p99_us": result["latency_us"]["p99"], "p999_us": result["latency_us"]["p999"]}
+    return {"ops_per_second": result["ops_per_second"], "ops": result["ops"],
+            "connections": result["applied"]["connections"],
+            **{f"{name}_us": value for name, value in result["latency_us"].items()}}
 
 
-def redis(port, operation, clients, pipeline, requests):
-    run = subprocess.run(["redis-benchmark", "-p", str(port), "-t", operation, "-d", "256",
-                          "-r", "100000", "-c", str(clients), "-P", str(pipeline),
-                          "-n", str(requests), "--csv"], capture_output=True, text=True, check=True)
-    row = list(csv.DictReader(run.stdout.splitlines()))[-1]
-    return {"ops_per_second": float(row["rps"]), "p50_us": float(row["p50_latency_ms"]) * 1000,
-            "p99_us": float(row["p99_latency_ms"]) * 1000}
+def on_connections(count: int, result: dict[str, float]) -> dict[str, float]:
+    """Passes on a result of kvbench only if it had as many connections as its row says."""
+    if result["connections"] != count:
+        raise Failed(f"kvbench had {result['connections']} connections in place of {count}")
+    return result
+
+
+def redis_puts(port: int, connections: int, pipeline: int, seconds: float) -> float:
+    """Returns their rate. redis-benchmark takes only a number of requests, so it runs once to warm
+    up, and then until the time is over."""
+    def rate_of(requests: int) -> float:
+        run = subprocess.run(
+            ["redis-benchmark", "-p", str(port), "-t", "set", "-d", "256", "-r", "100000",
+             "-c", str(connections), "-P", str(pipeline), "-n", str(requests), "--csv"],
+            capture_output=True, text=True, check=True)
+        return float(list(csv.DictReader(run.stdout.splitlines()))[-1]["rps"])
+
+    rate, done, took = rate_of(30_000), 0, 0.0
+    while took < seconds:
+        requests = int(rate * (seconds - took + 0.5))
+        rate = rate_of(requests)
+        done, took = done + requests, took + requests / rate
+    return done / took

@@ -6,6 +6,7 @@ import socket
 import subprocess
 import sys
 import time
+from contextlib import suppress
 
 sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../tools/demos"))
 
@@ -68,6 +69,7 @@ def environment(data_dir):
         "filesystem": first_line(["findmnt", "--noheadings", "-o", "FSTYPE", "--target", data_dir]),
         "etcd": version("etcd", "--version"),
         "redis": version("redis-server", "--version"),
+        "leveldb": version("dpkg-query", "-W", "libleveldb-dev"),
         "wrk": version("wrk", "--version"),
         "cairn": first_line(["git", "describe", "--always", "--dirty"]),
         "date": time.strftime("%Y-%m-%d"),
@@ -81,6 +83,8 @@ def _busy_and_all():
 
 
 QUIET = 0.15  # of all processors' time
+OTHERS_MAX = 0.05  # of it, which other programs may take during a published section
+PF_KTHREAD = 0x200000
 
 
 def wait_quiet(patience):
@@ -93,6 +97,18 @@ def wait_quiet(patience):
         seen = (busy_later - busy) / max(1, whole_later - whole)
         if seen < QUIET or time.monotonic() > deadline:
             return seen
+
+
+def others_cpu_seconds(proc: str = "/proc") -> float:
+    """Sums up all other processes, with their children that have ended. Call it while this one has
+    no children. The kernel's threads are left out, since they work for the servers' files."""
+    total = 0
+    for pid in set(filter(str.isdigit, os.listdir(proc))) - {str(os.getpid())}:
+        with suppress(OSError), open(f"{proc}/{pid}/stat", "rb") as stat:
+            fields = stat.read().rsplit(b")", 1)[1].split()
+            if not int(fields[6]) & PF_KTHREAD:
+                total += sum(map(int, fields[11:15]))
+    return total / TICK
 
 
 def cpu_seconds(pids):

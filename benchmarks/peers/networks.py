@@ -1,5 +1,6 @@
 """Cairn beside etcd with a round trip between the peers. kvbench sends both the same gRPC requests,
-and clients are not delayed."""
+and clients are not delayed. A request takes at least one round trip at the leader, and two at a
+follower. Large values are limited by the one disk that all nodes share."""
 import json
 import os
 import subprocess

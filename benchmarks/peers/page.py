@@ -1,45 +1,31 @@
 """The rows as Markdown, and as a picture: one bar a row, its length the ratio to the peer."""
-from dataclasses import replace
 from html import escape
-from math import log2
+from math import floor, log2, log10
 from statistics import median
 
-from machine import QUIET
-from result import NO_PEER, Results, Row
+from result import Results, Row, rounded
 
-# The headings of the published tables. Sections that are not named here come first, without one.
-TOPICS = {
-    "Puts, gets and mixes": ("puts", "gets", "mixes"),
-    "Failover": ("failover",),
-    "One node": ("one-node", "embedded"),
-    "Transactions in one partition": ("txn-and-put", "txn-and-etcd"),
-    "Several partitions": ("spanning-txn", "spanning-etcd", "spanning-watch", "split",
-                           "sharding-partitions", "sharding-follower", "sharding-nodes"),
-    "More data and more nodes": ("growth", "scans", "catch-up", "compaction", "size-and-start",
-                                 "many-keys"),
-    "The cost of optional features": ("history", "https", "native-tls", "peer-tls", "handshakes",
-                                      "stalls", "rights", "audit-log", "tracing"),
-    "Beside another build": ("baseline", "spanning-baseline"),
-}
+HEAD = ("| work | Cairn | other side | | ratio | spread (rounds) |",
+        "| --- | --: | --: | --- | --: | --- |")
 
 
-def figure(value, unit):
-    if value is None:
-        return "–"
-    if unit == "us":
-        return f"{value / 1000:.2f} ms"
-    if unit == "1/s":
-        return f"{value:,.0f}/s"
-    if unit == "round trips":
-        return f"{value:.2f} round trips"
-    if unit == "s":
-        return f"{value * 1000:.0f} ms" if value < 10 else f"{value:.1f} s"
-    return f"{value:,.1f} {unit}"
+def significant(value: float, digits: int = 3) -> str:
+    """Has so many significant digits."""
+    value = rounded(value, digits)
+    return f"{value:,.{max(0, digits - 1 - floor(log10(value)))}f}" if value else "0"
 
 
-def times(ratio: float) -> str:
-    """A small ratio keeps one significant digit, so that it does not read as zero."""
-    return f"{ratio:.1g}" if 0 < ratio < 0.01 else f"{ratio:.2f}"
+def figure(value: float, unit: str) -> str:
+    value = rounded(value)
+    if unit in ("us", "s"):
+        micros = value * 1e6 if unit == "s" else value
+        size, unit = (1, "µs") if micros < 1e3 else (1e3, "ms") if micros < 1e6 else (1e6, "s")
+        value = micros / size
+    return significant(value) + ("/s" if unit == "1/s" else f" {unit}")
+
+
+def times(ratio: float | None) -> str:
+    return "–" if ratio is None else significant(ratio, 2 if rounded(ratio, 2) < 1 else 3)
 
 
 def verdict(row):
@@ -55,30 +41,22 @@ def aim(row):
     return "; ".join(filter(None, (target, row.note)))
 
 
-def quiet_or_not(busiest):
-    if busiest < QUIET:
-        return "The machine was quiet before each run."
-    return (f"At the start of one run the machine was {busiest:.0%} busy, with other programs or "
-            "with merging tables, so mind the spread.")
-
-
 def span(values):
     least, most = min(values), max(values)
     return f"{least}" if least == most else f"{least} to {most}"
 
 
-def conditions(results):
-    rows = results.measured()
-    commands = "`, `".join(dict.fromkeys(results.commands))
-    commits = ", ".join(dict.fromkeys(row.cairn for row in rows))
-    rounds = span([len(row.ours) for row in rows])
-    return [f"Measured by `{commands}` in {sum(results.took.values()) / 60:.0f} minutes on "
-            + "{date}: Cairn {}; etcd {etcd}, Redis {redis}, wrk {wrk}; {cpu}, {cores} cores, "
-            "{memory_mib:,} MiB, Linux {kernel}, {filesystem}. Servers and load generator share "
-            "the cores.".format(commits, **results.environment), "",
-            "256-byte values, 16-byte keys, uniform over 100,000, durable, unless a row says "
-            f"otherwise. Both sides in turn, {rounds} rounds of {results.seconds} s: medians, and "
-            "the ratio of each round (median, least, most). " + quiet_or_not(results.busiest)]
+def conditions(results: Results) -> str:
+    sections = results.sections.values()
+    return ("`tools/bench-peers` took {minutes:.0f} min on {date}, with `--rounds` {rounds} and "
+            "`--seconds` {seconds}: Cairn {commits}, etcd {etcd}, Redis {redis}, LevelDB "
+            "{leveldb}; {cpu}, {cores} cores, {gib:.0f} GiB, Linux {kernel}, {filesystem}. Other "
+            "programs took at most {busy:.1%} of the CPU time in a section.").format(
+        minutes=sum(one.took for one in sections) / 60, busy=max(one.busy for one in sections),
+        rounds=span([one.rounds for one in sections]),
+        seconds=span([one.seconds for one in sections]),
+        commits=" and ".join(dict.fromkeys(row.cairn for row in results.measured())),
+        gib=results.environment["memory_mib"] / 1024, **results.environment)
 
 
 def troubles(results):
@@ -86,58 +64,27 @@ def troubles(results):
     return ["", "What gave no figure:", "", *listed] if listed else []
 
 
-def markdown(results):
-    lines = conditions(results) + [
-        "", "| work | Cairn | other side | | ratio | spread | aim | |",
-        "| --- | --: | --: | --- | --: | --- | --- | --- |"]
-    for row in results.measured():
-        ratios = row.ratios()
-        lines.append(
-            f"| {row.work} | {figure(median(row.ours), row.unit)} | "
-            f"{figure(median(row.theirs), row.unit)} | {row.peer} | {times(row.ratio)}× | "
-            f"{times(min(ratios))}–{times(max(ratios))} | {aim(row)} | {verdict(row)} |")
-    return "\n".join(lines + troubles(results)) + "\n"
-
-
-def published_row(row: Row) -> str:
-    """Only the sections "puts" and "gets" give those rates on three nodes: other sections measure
-    them again, at another time, to get their ratios. An embedded store's rates have a table of
-    their own too."""
+def cells(row: Row) -> list[str]:
     ratios = row.ratios()
-    cells = [figure(median(row.ours), row.unit), figure(median(row.theirs), row.unit), row.peer,
-             f"{times(row.ratio)}×", f"{times(min(ratios))}–{times(max(ratios))}"]
-    if row.peer == NO_PEER:
-        cells[1:] = [""] * 4
-    elif (row.section not in ("puts", "gets") and row.unit == "1/s"
-          and row.work.startswith(("puts", "gets", "linearizable gets", "embedded store"))):
-        cells[:2] = [""] * 2
-    elif row.value_size or row.peer.startswith("puts"):
-        cells[1] = ""
-    work = f"{row.work} ({row.note})" if row.note else row.work
-    return "| " + " | ".join([work, *cells]) + " |"
+    spread = f"{times(min(ratios))}–{times(max(ratios))} " if len(ratios) > 1 else ""
+    return [row.work, figure(median(row.ours), row.unit), figure(median(row.theirs), row.unit),
+            row.peer, f"{times(row.ratio)}×", f"{spread}({len(row.ours)})"]
 
 
-def published(results: Results) -> str:
-    """Returns the tables for users: one for each topic, without aims."""
-    topic_of = {section: topic for topic, sections in TOPICS.items() for section in sections}
-    tables: dict[str, list[str]] = {}
-    for row in results.measured():
-        tables.setdefault(topic_of.get(row.section, ""), []).append(published_row(row))
-    lines = conditions(results)
-    for topic in filter(tables.get, ["", *TOPICS]):
-        lines += ["", f"### {topic}"] if topic else [""]
-        lines += ["| work | Cairn | other side | | ratio | spread |",
-                  "| --- | --: | --: | --- | --: | --- |", *tables[topic]]
+def markdown(results):
+    lines = [conditions(results), "", HEAD[0] + " aim | |", HEAD[1] + " --- | --- |"]
+    lines += [f"| {' | '.join(cells(row))} | {aim(row)} | {verdict(row)} |"
+              for row in results.measured()]
     return "\n".join(lines + troubles(results)) + "\n"
 
 
-def without_aims(results):
-    """The rows that have another side, with nothing that judges them."""
-    return replace(results, rows=[replace(row, target=None, bounds=[])
-                                  for row in results.rows if row.peer != NO_PEER])
+def published(rows: list[Row]) -> str:
+    """Returns a table for users, which has no aims."""
+    lines = [f"| {' | '.join(cells(row))} |" for row in rows]
+    return "\n".join([*HEAD, *lines]) + "\n" if rows else "These rows have not been measured.\n"
 
 
-def replaced(document, text, table="this"):
+def replaced(document, text, table):
     """The document with this text between its two marks."""
     begin, end = f"<!-- bench-peers --readme writes {table} -->\n", "<!-- up to here -->\n"
     before, found, rest = document.partition(begin)
@@ -191,7 +138,7 @@ def svg(results):
            f"<style>{STYLE}</style>", '<rect class="paper" width="100%" height="100%"/>',
            '<text class="title" x="20" y="28">Cairn beside its peers: ratio of each row</text>',
            f'<text class="faint" x="20" y="46">{escape(environment["cpu"])}, '
-           f'{environment["cores"]} cores; bar: median of the rounds, whisker: least and most'
+           f'{environment["cores"]} cores; bar: ratio of the medians, whisker: least and most'
            f"{mark}</text>"]
     for number, row in enumerate(rows):
         ratios, y = row.ratios(), top + line * number

@@ -7,6 +7,10 @@ from statistics import median
 NO_PEER = "the aim"  # The other side of a row that is compared with a fixed figure.
 
 
+def rounded(value: float, digits: int = 3) -> float:
+    return float(f"{value:.{digits}g}")
+
+
 @dataclass
 class Row:
     section: str
@@ -34,8 +38,9 @@ class Row:
 
     @property
     def ratio(self):
-        ratios = self.ratios()
-        return median(ratios) if ratios else None
+        """The quotient of the two figures as they are printed."""
+        theirs = rounded(median(self.theirs)) if self.theirs else 0
+        return rounded(median(self.ours)) / theirs if theirs else None
 
     @property
     def aimed_ratio(self):
@@ -61,24 +66,34 @@ class Row:
                 "ratio_max": max(ratios, default=None), "met": self.met}
 
 
+@dataclass
+class Conditions:
+    """How one section was measured."""
+    rounds: int             # that were asked for
+    seconds: int            # of each side in a round
+    took: int = 0           # seconds in all
+    busy: float = 0.0       # the share of the machine's CPU time that other programs took
+    complete: bool = False
+
 
 @dataclass
 class Results:
     """All of a run, or of several: a later one adds its sections."""
     environment: dict
-    commands: list
-    seconds: int                                  # of a measurement
-    busiest: float = 0.0                          # the machine's own load before one, at worst
-    took: dict = field(default_factory=dict)      # seconds by section
+    sections: dict = field(default_factory=dict)  # the Conditions of each
     troubles: list = field(default_factory=list)  # what gave no figure
     rows: list = field(default_factory=list)
 
     def measured(self):
         return [row for row in self.rows if row.ours]
 
+    def differences(self, earlier):
+        """The page names one machine and one version of each peer, so these may not change."""
+        return [name for name in ("cpu", "cores", "filesystem", "etcd", "redis")
+                if self.environment[name] != earlier.environment[name]]
+
     def go_on_from(self, earlier):
-        self.commands = earlier.commands + self.commands
-        self.busiest, self.took = earlier.busiest, earlier.took
+        self.sections = earlier.sections
         self.troubles, self.rows = earlier.troubles, earlier.rows
 
     def forget(self, section):
@@ -95,4 +110,5 @@ class Results:
         names = Row.__dataclass_fields__
         known["rows"] = [Row(**{name: value for name, value in row.items() if name in names})
                          for row in known["rows"]]
+        known["sections"] = {name: Conditions(**one) for name, one in known["sections"].items()}
         return cls(**known)

@@ -12,14 +12,12 @@ import loads
 from bench import Bench
 from coordination import add_rounds
 from machine import Failed, cpu_seconds
-from result import NO_PEER
 from servers import BIN, Cairn, wait_for
 from stalls import decoy, stalled_handshakes
 from turns import Side, add_turns, await_first_scrub
 
-KEYS = 20_000
+KEYS = 100_000
 WORK = {"put": "puts", "get": "linearizable gets"}
-HANDSHAKES_AIMED_AT = 1000
 STALLED = 10_000
 WARMUP_MS = 700
 
@@ -102,7 +100,7 @@ def compare(bench: Bench, ours: Guarded, what: str, other_side: str, target: flo
         for cluster in (ours, plain):
             bench.load(cluster, bench.keys(KEYS), *cluster.credentials)
         for workload, work in WORK.items():
-            row = bench.row(f"{work}, {what}", "1/s", other_side, target, note=f"{KEYS:,} keys")
+            row = bench.row(f"{work}, {what}", "1/s", other_side, target)
             add_turns(bench, row, side(ours, workload), side(plain, workload))
 
 
@@ -141,44 +139,35 @@ def shake_hands(port: int, context: ssl.SSLContext, until: float) -> None:
                     pass
 
 
-def handshakes(bench: Bench) -> None:
-    """The client chooses the key exchange, and that decides the cost. Most choose X25519."""
-    measure_handshakes(bench, "X25519", 1)
-    measure_handshakes(bench, "secp384r1", None)
-
-
-def measure_handshakes(bench: Bench, group: str, target: float | None) -> None:
-    """One node on one core. Each connection makes a full handshake and one request."""
+def handshake_us(bench: Bench, node: Guarded, group: str) -> float:
+    """Returns the node's CPU time for a connection with a full handshake and one request."""
     # The clients skip the check of the certificate, which would make them the bottleneck.
     careless = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     careless.check_hostname, careless.verify_mode = False, ssl.CERT_NONE
     careless.set_ecdh_curve(group)
-    node = Guarded(bench, "handshakes", 1, clients=True)
-    seen = bench.row(f"full handshakes, {group}, one core", "1/s", NO_PEER,
-                     note="the client takes longer than the node")
-    possible = bench.row(f"the same per second of the node's CPU time, {group}", "1/s",
-                         NO_PEER, target)
 
     def full_handshakes() -> float:
         return node.metric(1, "cairn_tls_handshakes_total")['door="client",kind="full"}']
 
-    def once() -> None:
-        bench.wait_quiet()
-        before, used, began = full_handshakes(), cpu_seconds(node.pids()), time.monotonic()
-        with ThreadPoolExecutor() as pool:
-            for client in [pool.submit(shake_hands, node.http[1], careless, began + bench.seconds)
-                           for _ in range(4)]:
-                client.result()
-        took, used = time.monotonic() - began, cpu_seconds(node.pids()) - used
-        made = full_handshakes() - before
-        seen.add(made / took, HANDSHAKES_AIMED_AT)
-        possible.add(made / used, HANDSHAKES_AIMED_AT)
+    bench.wait_quiet()
+    before, used, began = full_handshakes(), cpu_seconds(node.pids()), time.monotonic()
+    with ThreadPoolExecutor() as pool:
+        for client in [pool.submit(shake_hands, node.http[1], careless, began + bench.seconds)
+                       for _ in range(4)]:
+            client.result()
+    return 1e6 * (cpu_seconds(node.pids()) - used) / (full_handshakes() - before)
 
+
+def handshakes(bench: Bench) -> None:
+    """The client chooses the key exchange, and that decides the cost. Most choose X25519."""
+    node = Guarded(bench, "handshakes", 1, clients=True)
+    row = bench.row("CPU time of a TLS handshake, secp384r1", "us", "X25519", lower=True)
     with bench.running(node):
         core = min(os.sched_getaffinity(0))
         for thread in os.listdir(f"/proc/{node.pids()[0]}/task"):
             os.sched_setaffinity(int(thread), {core})
-        bench.each_round(seen.work, once, None if target else bench.few)
+        add_rounds(bench, row, partial(handshake_us, bench, node, "secp384r1"),
+                   partial(handshake_us, bench, node, "X25519"))
 
 
 def stalls(bench: Bench) -> None:

@@ -43,6 +43,7 @@ class Cluster:
     """N processes of one kind. Subclasses say how one is started and when it serves."""
 
     name = "?"
+    variables: dict[str, str] = {}  # added to the environment
 
     def __init__(self, base, nodes):
         self.base = os.path.join(base, self.name)
@@ -65,6 +66,7 @@ class Cluster:
         os.makedirs(self.directory(node), mode=0o700, exist_ok=True)
         with open(os.path.join(self.base, f"node{node}.log"), "ab") as log:
             self.processes[node] = subprocess.Popen(self.command(node), stdout=log, stderr=log,
+                                                    env={**os.environ, **self.variables},
                                                     start_new_session=True)
 
     def start(self, fresh=True):
@@ -183,6 +185,7 @@ class Cairn(Cluster):
 
 class Etcd(Cluster):
     name = "etcd"
+    variables = {"GOGC": "400"}  # Fewer garbage collections make it faster, for more memory.
 
     def command(self, node):
         client = f"http://127.0.0.1:{self.http[node]}"

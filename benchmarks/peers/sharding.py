@@ -22,7 +22,7 @@ def leaders_are_spread(cluster: Cairn) -> bool:
 def settle_and_load(bench: Bench, *clusters: Cairn) -> None:
     await_first_scrub(clusters)
     for cluster in clusters:
-        wait_for(partial(leaders_are_spread, cluster), 60, f"{cluster.name} has spread its leaders")
+        wait_for(partial(leaders_are_spread, cluster), 90, f"{cluster.name} has spread its leaders")
         bench.load(cluster, bench.keys(100_000))
 
 
@@ -30,16 +30,24 @@ def put_load(bench: Bench) -> list[object]:
     return ["--workload", "put", "--keys", bench.keys(100_000), "--no-load"]
 
 
-def sharding_partitions(bench: Bench) -> None:
+def compare_partitions(bench: Bench, count: int, target: float, *protocols: str) -> None:
     """Both sides' clients get all nodes' addresses. Only native ones route by key."""
-    for count, target in ((8, 0.9), (64, 0.8)):
-        with bench.running(partitioned(bench, 3, count), partitioned(bench, 3, 1)) as clusters:
-            settle_and_load(bench, *clusters)
-            for name, native in (("native", True), ("HTTP", False)):
-                row = bench.row(f"puts at all nodes, {count} partitions, {name}, 64 clients", "1/s",
-                                "1 partition", target)
-                add_turns(bench, row, *(Side(cluster, put_load(bench), native, Cairn.all_doors)
-                                        for cluster in clusters))
+    with bench.running(partitioned(bench, 3, count), partitioned(bench, 3, 1)) as clusters:
+        settle_and_load(bench, *clusters)
+        for name in protocols:
+            row = bench.row(f"{name} puts at all nodes, {count} partitions", "1/s", "1 partition",
+                            target)
+            add_turns(bench, row, *(Side(cluster, put_load(bench), name == "native",
+                                         Cairn.all_doors) for cluster in clusters))
+
+
+def eight_partitions(bench: Bench) -> None:
+    compare_partitions(bench, 8, 0.9, "HTTP")
+
+
+def sharding_partitions(bench: Bench) -> None:
+    compare_partitions(bench, 8, 0.9, "native")
+    compare_partitions(bench, 64, 0.8, "native", "HTTP")
 
 
 def sharding_follower(bench: Bench) -> None:

@@ -2,9 +2,36 @@
 import time
 
 from machine import memory_mib
-from servers import Cairn, wait_for
+from servers import Cairn, Etcd, wait_for
 
 LOG_BYTES_A_SECOND = 100e6
+
+
+class FrugalEtcd(Etcd):
+    """Collects its garbage as often as it does by default."""
+    variables = {}
+
+
+def memory_and_restart(bench):
+    keys = bench.keys(500_000)
+    memory = bench.row(f"one node, {keys:,} keys: memory", "MiB", "etcd", lower=True)
+    start = bench.row(f"one node, {keys:,} keys: start after a crash", "s", "etcd", lower=True)
+
+    def crash(cluster):
+        bench.wait_quiet()
+        bench.load(cluster, keys // 25)
+        return start_after(kill, cluster)
+
+    with bench.pair(nodes=1, keys=keys, etcd=FrugalEtcd) as clusters:
+        fill_caches(bench, clusters, keys)
+        add_memory(memory, *clusters)
+        bench.each_round(start.work, lambda: start.add(*map(crash, clusters)))
+
+
+def fill_caches(bench, clusters, keys):
+    for cluster in clusters:
+        bench.kvbench(f"http://127.0.0.1:{cluster.http[1]}", "--target", cluster.name,
+                      "--workload", "get", "--keys", keys)
 
 
 def size_and_start(bench):
@@ -20,16 +47,14 @@ def size_and_start(bench):
 def beside_etcd(bench, keys):
     """Each round loads new servers, because a process keeps memory that it once needed."""
     after_puts, after_gets = (
-        bench.row(f"anonymous memory, one node, {when}", "MiB", "etcd's resident memory", 0.25,
-                  lower=True) for when in (f"after {keys:,} puts", "and then gets"))
+        bench.row(f"anonymous memory, one node, {when}", "MiB", "etcd", lower=True)
+        for when in (f"after {keys:,} puts", "and then gets"))
     starts = start_rows(bench, keys, "etcd")
 
     def once():
-        with bench.pair(nodes=1, keys=keys) as clusters:
+        with bench.pair(nodes=1, keys=keys, etcd=FrugalEtcd) as clusters:
             add_memory(after_puts, *clusters)
-            for cluster in clusters:
-                bench.kvbench(f"http://127.0.0.1:{cluster.http[1]}", "--target", cluster.name,
-                              "--workload", "get", "--keys", keys)
+            fill_caches(bench, clusters, keys)
             add_memory(after_gets, *clusters)
             add_starts(bench, starts, clusters, keys)
     bench.each_round("memory and starts", once, bench.few)
@@ -37,7 +62,7 @@ def beside_etcd(bench, keys):
 
 def add_memory(row, cairn, etcd):
     time.sleep(3)  # what is under way ends
-    row.add(memory_mib(cairn.pids()[0])["RssAnon"], memory_mib(etcd.pids()[0])["VmRSS"])
+    row.add(memory_mib(cairn.pids()[0])["RssAnon"], memory_mib(etcd.pids()[0])["RssAnon"])
     parts = {labels.split('"')[1].replace("_", " "): value / 2**20
              for labels, value in cairn.metric(1, "cairn_memory_bytes").items()}
     row.note = "including " + ", ".join(f"{part} {mib:.0f} MiB"

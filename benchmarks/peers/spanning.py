@@ -15,6 +15,7 @@ from turns import await_first_scrub
 EIGHT = ("--partitions", "8")
 SPREAD = f"{AMONG}; 7 of 8 transfers span two partitions"
 EVENT_WITHIN_US = 50_000
+LONE_RATE = 20  # requests a second, so few that one seldom waits for another
 
 
 def spanning_txn(bench: Bench) -> None:
@@ -23,7 +24,7 @@ def spanning_txn(bench: Bench) -> None:
             bench.wait_quiet()
             return loads.kvbench(cluster.endpoints(), "--workload", workload, "--clients", 1,
                                  "--keys", 200, "--warmup", "0s", "--seed", bench.seed,
-                                 "--duration", f"{bench.seconds}s")["p50_us"]
+                                 "--rate", LONE_RATE, "--duration", f"{bench.seconds}s")["p50_us"]
 
         await_first_scrub([cluster])
         row = bench.row("a lone transfer, 8 partitions, median", "us", "a put", 2.5, lower=True)
@@ -43,17 +44,19 @@ def spanning_etcd(bench: Bench) -> None:
 
 
 def event_delay(bench: Bench, cluster: Cairn, prefix: str) -> float:
-    """Returns the p99 of the microseconds from sending a put to its event at another node."""
+    """Returns the p99 of the microseconds from when a put is due to its event at another node."""
     delays: list[float] = []
     with closing(http.client.HTTPConnection("127.0.0.1", cluster.http[2], timeout=10)) as watcher:
         watcher.request("GET", f"/v1/watch?prefix={prefix}")
         stream = watcher.getresponse()
-        end = time.monotonic() + bench.seconds
-        while (began := time.monotonic()) < end or len(delays) < 100:
+        first = time.monotonic()
+        for number in range(max(100, LONE_RATE * bench.seconds)):
+            due = first + number / LONE_RATE
+            time.sleep(max(0, due - time.monotonic()))
             answer = ask(cluster.http[1], "PUT", f"/v1/kv/{prefix}{len(delays)}", "v")
             if not answer or answer[0] != 200 or b"event: put\n" not in iter(stream.readline, b""):
                 raise Failed(f"a put with the answer {answer} gave no event")
-            delays.append((time.monotonic() - began) * 1e6)
+            delays.append((time.monotonic() - due) * 1e6)
     return statistics.quantiles(delays, n=100)[-1]
 
 

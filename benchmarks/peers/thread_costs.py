@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Prints a table of benchmarks/README.md: a request's CPU time on each node's threads.
+"""Prints a request's CPU time on each node's threads, for several protocols and clusters.
 
 usage: benchmarks/peers/thread_costs.py    (in the repository's root, after the release build)
 """

@@ -66,21 +66,25 @@ def take_turns(teams: list[list[int]], generators: list[subprocess.Popen[str]]) 
         signal_all(teams[0] + teams[1], signal.SIGCONT)
 
 
-def rates_in_turns(bench: Bench, sides: list[Side]) -> list[float]:
-    """Returns each side's operations for a second of its own turns."""
-    bench.wait_quiet()
+def loads_in_turns(bench: Bench, sides: list[Side], warmup: str = "1s") -> list[dict[str, float]]:
     doors = [side.door(side.cluster, side.native) for side in sides]
     with ExitStack() as running:
         generators = []
         for side, door in zip(sides, doors):
             generators.append(running.enter_context(loads.start_kvbench(
-                door, *side.arguments, "--seed", bench.seed, "--warmup", "1s",
+                door, *side.arguments, "--seed", bench.seed, "--warmup", warmup,
                 "--duration", f"{2 * bench.seconds}s")))
             running.callback(generators[-1].kill)
         take_turns([[generator.pid, *side.cluster.pids()]
                     for side, generator in zip(sides, generators)], generators)
         results = [loads.result_of(generator) for generator in generators]
-    return [2 * result["ops_per_second"] for result in results]
+    return results
+
+
+def rates_in_turns(bench: Bench, sides: list[Side]) -> list[float]:
+    """Returns each side's operations for a second of its own turns."""
+    bench.wait_quiet()
+    return [2 * result["ops_per_second"] for result in loads_in_turns(bench, sides)]
 
 
 def add_turns(bench: Bench, row: Row, ours: Side, theirs: Side) -> None:

@@ -1,7 +1,9 @@
 """What bench-peers makes of its measurements: ratios by round, verdicts, table and picture."""
 import json
 import os
+import pathlib
 import signal
+import subprocess
 import sys
 import tempfile
 import unittest
@@ -10,18 +12,22 @@ from contextlib import suppress
 from unittest import mock
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "..", "benchmarks", "peers"))
+sys.path.insert(0, TOOL := os.path.join(HERE, "..", "..", "benchmarks", "peers"))
 
+import loads  # noqa: E402
+import machine  # noqa: E402
 import page  # noqa: E402
+import publish  # noqa: E402
 import servers  # noqa: E402
 import turns  # noqa: E402
 from bench import Bench  # noqa: E402
 from machine import Failed  # noqa: E402
-from result import Results, Row  # noqa: E402
+from result import Conditions, Results, Row  # noqa: E402
+from sections import PUBLISHED  # noqa: E402
 
 MACHINE = {"cpu": "a <fast> & small CPU", "cores": 2, "memory_mib": 1024, "kernel": "6",
-           "filesystem": "ext4", "etcd": "3.4.1", "redis": "7.0.1", "wrk": "4.1.0",
-           "cairn": "abc", "date": "2026-01-01"}
+           "filesystem": "ext4", "etcd": "3.5.1", "redis": "7.0.1", "wrk": "4.1.0",
+           "leveldb": "1.23", "cairn": "abc", "date": "2026-01-01"}
 
 
 def measured(target, ours, theirs, **more):
@@ -31,16 +37,21 @@ def measured(target, ours, theirs, **more):
     return row
 
 
-def results(rows=(), busiest=0.02):
-    return Results(MACHINE, ["tools/bench-peers"], 3, busiest, rows=list(rows))
+def results(rows=()):
+    return Results(MACHINE, {"puts": Conditions(3, 10, 60, 0.02, True)}, rows=list(rows))
 
 
 class Ratios(unittest.TestCase):
-    def test_the_ratio_is_the_median_of_the_rounds_not_the_ratio_of_the_medians(self):
-        row = measured(None, [10, 40, 90], [10, 10, 10])
-        self.assertEqual(row.ratio, 4)
-        uneven = measured(None, [10, 20, 100], [1, 20, 10])
-        self.assertEqual(uneven.ratio, 10)  # medians alone would say 2
+    def test_the_ratio_is_the_quotient_of_the_two_printed_figures(self):
+        self.assertEqual(measured(None, [10, 20, 100], [1, 20, 10]).ratio, 2)
+        self.assertEqual(page.cells(measured(None, [90_449], [10_051]))[1:],  # unrounded: 9.00
+                         ["90,400/s", "10,100/s", "etcd", "8.95×", "(1)"])
+
+    def test_figures_have_three_digits(self):
+        for value, unit, text in ((2_558_500, "1/s", "2,560,000/s"), (3.249, "us", "3.25 µs"),
+                                  (999.7, "us", "1.00 ms"), (0.015, "s", "15.0 ms"),
+                                  (1.042, "s", "1.04 s"), (0, "%", "0 %")):
+            self.assertEqual(page.figure(value, unit), text)
 
     def test_higher_is_met_at_the_target_and_missed_below(self):
         self.assertTrue(measured(6, [60], [10]).met)
@@ -65,7 +76,10 @@ class Ratios(unittest.TestCase):
 class Rounds(unittest.TestCase):
     def setUp(self):
         self.said = []
-        self.bench = Bench("nowhere", 3, results(), self.said.append, lambda: None)
+        self.bench = Bench("nowhere", 3, 10, results(), self.said.append, lambda: None)
+        self.at_rest = mock.patch("bench.wait_quiet", return_value=0.01).start()
+        self.others = mock.patch("bench.others_cpu_seconds", return_value=0).start()
+        self.addCleanup(mock.patch.stopall)
 
     def section(self, outcomes):
         def once():
@@ -96,6 +110,24 @@ class Rounds(unittest.TestCase):
         found = {row.section: row.ratio for row in self.bench.results.rows}
         self.assertEqual((len(self.bench.results.rows), found), (2, {"gets": 3, "puts": 2}))
 
+    def objection(self, outcomes=((1, 1),) * 3):
+        self.bench.measure("puts", self.section(list(outcomes)))
+        return publish.objection(self.bench.results.sections["puts"])
+
+    def test_a_section_is_unfit_until_it_is_measured_to_its_end_on_a_quiet_machine(self):
+        self.assertIn("to its end", self.objection([(1, 1)] + [Failed("x")] * 3))
+        self.at_rest.return_value = 0.5
+        self.assertIn("busy", self.objection())
+        self.at_rest.return_value = 0.01
+        self.others.side_effect = [0, 1e6, 1e6, 1e6]  # A program starts after the first look.
+        self.assertIn("busy", self.objection())
+        self.assertEqual(self.objection(), "")
+
+    def test_only_the_section_that_halves_its_rounds_has_fewer(self):
+        self.bench.measure("gets", self.section([(1, 1)] * 3), halves_rounds=True)
+        self.bench.measure("puts", self.section([(1, 1)] * 3))
+        self.assertEqual([len(row.ours) for row in self.bench.results.rows], [2, 3])
+
     def test_sides_take_turns_in_who_begins(self):
         order = []
         for self.bench.seed in (1, 2):
@@ -112,36 +144,14 @@ class Pages(unittest.TestCase):
 
     def test_the_table_names_both_sides_the_spread_and_the_verdict(self):
         text = page.markdown(results(self.rows))
-        self.assertIn("| 65/s | 10/s | etcd | 6.50× | 6.00–7.00 | ≥ 6× | met |", text)
-        self.assertIn("| 0.90 ms | 1.00 ms | etcd | 0.90× | 0.90–0.90 | ≤ 0.25× | missed |", text)
+        self.assertIn("| 65.0/s | 10.0/s | etcd | 6.50× | 6.00–7.00 (2) | ≥ 6× | met |", text)
+        self.assertIn("| 900 µs | 1.00 ms | etcd | 0.90× | (1) | ≤ 0.25× | missed |", text)
 
-    def test_the_page_for_users_has_no_aims_and_one_rate_of_puts(self):
-        again = measured(0.9, [20], [40])
-        again.section, again.work, again.peer = "growth", "puts with five nodes", "three nodes"
-        alone = measured(1, [51], [50], unit="MB/s", note="under puts")
-        alone.work, alone.peer = "catch-up", "the aim"
-        transfers = measured(0.3, [10], [40])
-        transfers.section, transfers.work, transfers.peer = "spanning-txn", "transfers", "puts"
-        found = results([*self.rows, again, alone, transfers])
-        text = page.published(found)
-        self.assertIn("| transfers | 10/s |  | puts | 0.25× |", text)
-        self.assertIn("| 65/s | 10/s | etcd | 6.50× | 6.00–7.00 |\n", text)
-        self.assertIn("| puts with five nodes |  |  | three nodes | 0.50× |", text)
-        self.assertIn("| catch-up (under puts) | 51.0 MB/s |  |  |  |  |\n", text)
-        picture = page.svg(page.without_aims(found)).partition("</style>")[2]
-        self.assertNotRegex(text + picture, r"\b(aim|met|missed)\b")
-
-    def test_each_row_stands_under_its_topic(self):
-        self.rows[0].section, self.rows[1].section = "failover", "gets"
-        self.assertRegex(page.published(results(self.rows)),
-                         r"### Puts, gets and mixes\n[^#]*0\.90×[^#]*### Failover\n[^#]*6\.50×")
+    def test_the_page_for_users_has_no_aims(self):
+        self.assertIn("| etcd | 6.50× | 6.00–7.00 (2) |\n", page.published(self.rows))
 
     def test_a_small_ratio_does_not_read_as_zero(self):
-        self.assertIn("| 0.005× |", page.published(results([measured(None, [9], [1840])])))
-
-    def test_a_busy_machine_is_said(self):
-        self.assertIn("quiet", page.markdown(results(self.rows)))
-        self.assertIn("was 40% busy", page.markdown(results(self.rows, busiest=0.4)))
+        self.assertIn("| 0.0049× |", page.published([measured(None, [9], [1840])]))
 
     def test_results_are_the_same_when_they_are_read_again(self):
         with tempfile.NamedTemporaryFile("w", suffix=".json") as file:
@@ -152,9 +162,9 @@ class Pages(unittest.TestCase):
     def test_the_table_takes_its_place_in_a_document(self):
         marks = ("<!-- bench-peers --readme writes this -->\n", "<!-- up to here -->\n")
         old = "before\n" + marks[0] + "old\n" + marks[1] + "after\n"
-        self.assertEqual(page.replaced(old, "new\n"), old.replace("old", "new"))
+        self.assertEqual(page.replaced(old, "new\n", "this"), old.replace("old", "new"))
         with self.assertRaises(ValueError):
-            page.replaced("no marks", "new\n")
+            page.replaced("no marks", "new\n", "this")
 
     def test_the_picture_is_whole_and_has_a_bar_for_each_row(self):
         root = ElementTree.fromstring(page.svg(results(self.rows)))
@@ -168,6 +178,68 @@ class Pages(unittest.TestCase):
         root = ElementTree.fromstring(page.svg(results(rows)))
         line = root.find("{http://www.w3.org/2000/svg}polyline")
         self.assertEqual(len(line.get("points").split()), len(sizes))
+
+
+class Publishing(unittest.TestCase):
+    def setUp(self):
+        tables = {"conditions", *(section.table for section in PUBLISHED.values())}
+        self.old = "".join(f"<!-- bench-peers --readme writes {table} -->\n<!-- up to here -->\n"
+                           for table in tables)
+        names = [*PUBLISHED, "mixes"]
+        self.found = Results(MACHINE, {name: Conditions(2, 10, 60, 0.01, True) for name in names},
+                             rows=[Row(name, f"row of {name}", "1/s", "etcd", ours=[2], theirs=[1])
+                                   for name in names])
+
+    def write_page(self, *flags):
+        """Returns the tool's exit status, its messages and the page."""
+        with tempfile.TemporaryDirectory() as root:
+            readme = pathlib.Path(root, "benchmarks/README.md")
+            readme.parent.mkdir()
+            readme.write_text(self.old)
+            pathlib.Path(root, "peers.json").write_text(json.dumps(self.found.as_json()))
+            ran = subprocess.run([sys.executable, "-B", TOOL, "--readme", "--out", ".", *flags],
+                                 cwd=root, capture_output=True, text=True)
+            return ran.returncode, ran.stderr, readme.read_text()
+
+    def test_the_page_gets_the_published_rows_and_their_conditions_once(self):
+        self.found.sections["mixes"].busy = 0.9
+        status, said, text = self.write_page()
+        self.assertEqual(status, 0, said)
+        self.assertEqual(text.count("| row of "), len(PUBLISHED))
+        self.assertRegex(text, r"writes redis -->[^<]*row of one-node")
+        self.assertEqual(text.count("at most 1.0%"), 1)
+
+    def test_busy_short_and_missing_sections_are_named_and_leave_the_page_alone(self):
+        self.found.sections["latency"].busy = 0.06
+        self.found.sections["batches"].seconds = 9
+        del self.found.sections["https"]
+        status, said, text = self.write_page()
+        self.assertEqual((status, text), (2, self.old))
+        self.assertIn("--add --only latency,batches,https\n", said)
+
+    def test_a_page_of_some_sections_keeps_no_older_row(self):
+        self.old = self.write_page()[2]
+        self.assertEqual(self.write_page("--only", "failover")[2].count("| row of "), 1)
+
+
+class Fairness(unittest.TestCase):
+    def test_other_programs_count_with_their_children_but_the_kernel_and_the_tool_do_not(self):
+        with tempfile.TemporaryDirectory() as proc:
+            for offset, flags in enumerate((0, 0, machine.PF_KTHREAD)):
+                stat = pathlib.Path(proc, str(os.getpid() + offset), "stat")
+                stat.parent.mkdir()
+                stat.write_text(f"7 (a) b) S 1 1 1 0 -1 {flags} 9 9 9 9 1 20 300 4000 20")
+            self.assertEqual(machine.others_cpu_seconds(proc), 4321 / machine.TICK)
+
+    def test_a_side_with_other_connections_gives_no_figure(self):
+        with self.assertRaises(Failed):
+            loads.on_connections(64, {"connections": 1})
+
+    def test_redis_runs_for_the_whole_round_though_it_warms_up_slowly(self):
+        answers = [mock.Mock(stdout=f"rps\n{rate}") for rate in (100, 1000, 1000)]
+        with mock.patch("subprocess.run", side_effect=answers) as run:
+            self.assertAlmostEqual(loads.redis_puts(0, 1, 64, 10), 1000)
+        self.assertGreater(sum(int(call.args[0][-2]) for call in run.call_args_list[1:]), 10_000)
 
 
 class Metrics(unittest.TestCase):

@@ -1,0 +1,62 @@
+"""All sections by name, and those that benchmarks/README.md publishes."""
+from collections.abc import Callable
+from functools import partial
+from typing import NamedTuple
+
+import beside_leveldb
+from against_peers import gets, mixes, one_node, puts
+from background import catch_up, compaction
+from bench import Bench
+from coordination import baseline, history, txn_and_etcd, txn_and_put
+from costs import consistency, cpu_time, io_threads
+from embedded import embedded
+from etcd_api import etcd_api, latency, lists, protocols
+from failover import failover
+from growth import growth, many_keys, scans
+from networks import networks
+from security import audit_log, handshakes, https, native_tls, peer_tls, rights, stalls
+from sharding import eight_partitions, sharding_follower, sharding_nodes, sharding_partitions
+from size import memory_and_restart, size_and_start
+from spanning import spanning_baseline, spanning_etcd, spanning_txn, spanning_watch
+from split import split
+from traces import tracing
+
+
+class Section(NamedTuple):
+    run: Callable[[Bench], None]
+    table: str = ""  # of the page
+    halves_rounds: bool = False
+
+
+PUBLISHED = {
+    "etcd-api": Section(etcd_api, "etcd"),
+    "latency": Section(latency, "etcd"),
+    "failover": Section(failover, "etcd"),
+    "memory-and-restart": Section(memory_and_restart, "etcd"),
+    "one-node": Section(one_node, "redis"),
+    "embedded-reads": Section(beside_leveldb.reads, "leveldb"),
+    "embedded-puts": Section(beside_leveldb.puts, "leveldb"),
+    "batches": Section(beside_leveldb.batches, "leveldb"),
+    "long-batches": Section(beside_leveldb.long_batches, "leveldb"),
+    "protocols": Section(protocols, "features"),
+    "eight-partitions": Section(eight_partitions, "features", halves_rounds=True),
+    "history": Section(history, "features", halves_rounds=True),
+    "https": Section(https, "features", halves_rounds=True),
+    "handshakes": Section(handshakes, "features", halves_rounds=True),
+    "consistency": Section(consistency, "consistency", halves_rounds=True),
+    "cpu-time": Section(cpu_time, "cpu-time", halves_rounds=True),
+    "io-threads": Section(io_threads, "io-threads", halves_rounds=True),
+}
+OTHERS: dict[str, Callable[[Bench], None]] = {
+    "puts": puts, "gets": gets, "mixes": mixes, "lists": lists,
+    "one-node-pipelined": partial(one_node, shapes=[(64, 16)]), "embedded": embedded,
+    "growth": growth, "scans": scans, "catch-up": catch_up, "compaction": compaction,
+    "size-and-start": size_and_start, "many-keys": many_keys, "txn-and-put": txn_and_put,
+    "txn-and-etcd": txn_and_etcd, "baseline": baseline, "native-tls": native_tls,
+    "peer-tls": peer_tls, "stalls": stalls, "rights": rights, "audit-log": audit_log,
+    "spanning-txn": spanning_txn, "spanning-etcd": spanning_etcd, "spanning-watch": spanning_watch,
+    "spanning-baseline": spanning_baseline, "sharding-partitions": sharding_partitions,
+    "sharding-follower": sharding_follower, "sharding-nodes": sharding_nodes, "split": split,
+    "tracing": tracing, "networks": networks}
+FULL = {**PUBLISHED, **{name: Section(run) for name, run in OTHERS.items()}}
+QUICK = ("etcd-api", "latency", "failover", "one-node")
