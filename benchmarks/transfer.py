@@ -15,6 +15,7 @@ import time
 from collections.abc import Iterable
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "tests/process"))
+os.environ["KVD_INVARIANT_FILE"] = ""  # Nodes are measured without their checks.
 
 from cluster import BIN, Cluster, wait_until  # noqa: E402
 

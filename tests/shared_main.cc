@@ -4,11 +4,14 @@
 
 #include <gtest/gtest.h>
 
+#include <cstdlib>
 #include <filesystem>
 #include <iostream>
 #include <map>
 #include <set>
 #include <string>
+
+#include "kv/types/invariant.h"
 
 namespace cairn {
 namespace {
@@ -56,6 +59,13 @@ bool exclude_all_but(std::string_view test) {
   return true;
 }
 
+/// The checks stay off for a planted bug, which the test's own assertions must catch.
+void check_invariants() {
+  if (const char* const bug = std::getenv("CAIRN_BUG"); bug != nullptr && *bug != '\0') return;
+  kv::invariant_handler =
+      +[](const char* sentence) { ADD_FAILURE() << "an invariant is broken: " << sentence; };
+}
+
 }  // namespace
 
 bool assign_to_test(std::string_view name, std::string_view file) {
@@ -69,5 +79,6 @@ int main(int argc, char** argv) {
   testing::InitGoogleTest(&argc, argv);
   const std::string test = std::filesystem::path(argv[0]).filename();
   if (cairn::files_by_test().contains(test) && !cairn::exclude_all_but(test)) return 1;
+  cairn::check_invariants();
   return RUN_ALL_TESTS();
 }

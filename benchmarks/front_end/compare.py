@@ -9,6 +9,7 @@ import argparse
 import contextlib
 import ctypes
 import errno
+import os
 import pathlib
 import socket
 import statistics
@@ -19,6 +20,7 @@ from collections.abc import Callable, Iterator
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path += [str(ROOT / "tests/process"), str(ROOT / "benchmarks/peers")]
+os.environ["KVD_INVARIANT_FILE"] = ""  # Nodes are measured without their checks.
 
 import loads  # noqa: E402
 from cluster import BIN, Cluster, Node, free_ports, wait_until  # noqa: E402

@@ -12,6 +12,7 @@
 #include "kv/engine/core/handover_source.h"
 #include "kv/engine/usage/usage_view.h"
 #include "kv/storage/prefetch.h"
+#include "kv/types/invariant.h"
 #include "raft/core.h"
 
 namespace cairn::kv {
@@ -41,6 +42,7 @@ void fetch_bytes(std::span<const ApplyItem> items) {
 }  // namespace
 
 EngineResult<std::vector<ApplyResult>> Applier::apply(std::span<const ApplyItem> items) {
+  CAIRN_INVARIANT(touched_.empty(), "all applied entries are written before more are taken");
   // A batch that holds a command of a newer version must leave no trace.
   if (has_unknown_command(items)) return EngineError::kUnknownCommand;
   const std::uint64_t misses_before = counters_.table_misses;
@@ -314,6 +316,10 @@ EngineResult<void> Applier::write_out() {
   std::vector<AppliedIndex> applied;
   applied.reserve(touched_.size());
   for (Group* group : touched_) {
+    CAIRN_INVARIANT(group->record.last_revision >= group->published.revision,
+                    "a group's revision never falls");
+    CAIRN_INVARIANT(group->record.level <= label_.level(),
+                    "the database's label has a feature level before any group uses it");
     group->save_tables(changes_);
     changes_.put(group_key(group->id), encode_group(group->record));
     changes_.put(state_hash_key(group->id), group->hash.encode(group->record));

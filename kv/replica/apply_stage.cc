@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "kv/requests/range_rules.h"
+#include "kv/types/invariant.h"
 
 namespace cairn::kv {
 namespace {
@@ -120,6 +121,7 @@ void ApplyStage::start_batch(Batch batch, std::size_t bytes) {
     });
   };
   if (!here) return post(std::move(work));
+  CAIRN_INVARIANT(elsewhere_->load() == 0, "the loop applies only while the apply thread is idle");
   const auto begun = on_home_->clock.monotonic();
   work();
   note_cost(begun);

@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "kv/command/moved.h"
+#include "kv/types/invariant.h"
 
 namespace cairn::kv {
 namespace {
@@ -20,6 +21,7 @@ class PartitionVisit : public std::enable_shared_from_this<PartitionVisit> {
         how_(how) {}
 
   void begin_attempt() {
+    CAIRN_INVARIANT(running_ == 0, "a visit is repeated only after all its steps have ended");
     if (attempts_++ == how_.attempts_max) return finish(keys_moved());
     epoch_ = map_.epoch();
     groups_ = select_(map_);
@@ -34,6 +36,7 @@ class PartitionVisit : public std::enable_shared_from_this<PartitionVisit> {
   }
 
   void step_ended(const Result<void>& result) {
+    CAIRN_INVARIANT(running_ > 0, "each step of a visit ends once");
     --running_;
     if (!done_) return;
     if (!result && (!failure_ || must_repeat())) failure_ = result.error();

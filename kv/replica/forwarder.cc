@@ -8,6 +8,7 @@
 #include "kv/command/wide_sessions.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/trace_context.h"
+#include "kv/types/invariant.h"
 
 namespace cairn::kv {
 namespace {
@@ -195,6 +196,8 @@ void Forwarder::number_waiting(raft::GroupId group, Session& session) {
     if (session.unnumbered.empty() || !room()) break;
     std::shared_ptr<Call> call = std::move(session.unnumbered.front());
     session.unnumbered.pop_front();
+    CAIRN_INVARIANT(!call->maybe_done || is_repeatable(call->command),
+                    "a write that may be done gets a new number only if a repeat is harmless");
     call->sequence = session.next_sequence++;
     session.calls.emplace(call->sequence, call);
     if (call->sequence - session.calls.begin()->first >= kWindow) call->command.node_session = true;
@@ -204,6 +207,8 @@ void Forwarder::number_waiting(raft::GroupId group, Session& session) {
 }
 
 void Forwarder::attempt(raft::GroupId group, Session& session, const std::shared_ptr<Call>& call) {
+  CAIRN_INVARIANT(session.open && session.calls.contains(call->sequence),
+                  "a write is forwarded only under a number of an open session");
   const raft::NodeId to =
       call->bytes > kGuessedBytesMax ? leaders_.leader_of(group) : target(group, call->attempts);
   call->sent_at = runtime_.now();
@@ -340,6 +345,8 @@ void Forwarder::give_up_stranded(raft::GroupId group, Session& session, Micros n
 void Forwarder::end(Session& session, const std::shared_ptr<Call>& call, Result<Answer> result) {
   const Done done = std::exchange(call->done, nullptr);
   if (!done) return;
+  CAIRN_INVARIANT(!call->maybe_done || result || result.error().committed != Committed::kNo,
+                  "a write that may be done is never reported as not committed");
   session.bytes -= call->bytes;
   --waiting_;
   if (!result && is_failed_proposal(result.error().code)) ++failed_;

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "kv/engine/core/ownership.h"
+#include "kv/types/invariant.h"
 
 namespace cairn::kv {
 namespace {
@@ -127,6 +128,8 @@ void Pins::finish(std::uint64_t list) {
 }
 
 void Pins::maintain() {
+  CAIRN_INVARIANT(by_key_.size() == active_.size() + spare_.size(),
+                  "each pin is in one queue, from which it expires");
   if (by_key_.empty()) return clear();
   const Micros now = runtime_.now();
   if (now < maintained_ + kMaintainPinsEvery) return;

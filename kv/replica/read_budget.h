@@ -10,6 +10,7 @@
 
 #include "cairn/kv/item.h"
 #include "kv/replica/roles.h"
+#include "kv/types/invariant.h"
 
 namespace cairn::kv {
 
@@ -32,6 +33,7 @@ class ReadBudget {
                   done = std::move(done)](const Result<void>& reserved) mutable {
       if (!reserved) return done(reserved.error());
       read(Callback<T>([this, bytes, done = std::move(done)](Result<T>&& result) {
+        CAIRN_INVARIANT(reserved_ >= bytes, "a read gives its memory back once");
         reserved_ -= bytes;
         done(std::move(result));
         admit();

@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "kv/cluster/placement/member.h"
+#include "kv/types/invariant.h"
 
 namespace cairn::kv {
 namespace {
@@ -225,6 +226,9 @@ void Replica::thaw() {
 
 void Replica::snapshot_installed(raft::NodeId from, const raft::SnapshotMeta& meta,
                                  const EngineGroup& state) {
+  CAIRN_INVARIANT(frozen_, "a replica is frozen while its snapshot is installed");
+  CAIRN_INVARIANT(state.applied == meta.index && meta.index >= applied_,
+                  "a snapshot takes the state forward, to the snapshot's index");
   // A core that has resigned does not take the snapshot: what it would still hand out is behind the
   // engine, so nothing more may come from it.
   (void)awake();
@@ -277,7 +281,15 @@ Micros Replica::behind_since(raft::Index match) const {
   return Micros{0};
 }
 
+std::size_t Replica::count_reads() const {
+  std::size_t count = reads_gathered_.size();
+  for (const Round& round : rounds_) count += round.waiters.size();
+  for (const auto& [index, round] : reads_waiting_) count += round.waiters.size();
+  return count;
+}
+
 void Replica::expire() {
+  CAIRN_INVARIANT(reads_ == count_reads(), "each read waits in exactly one stage until it ends");
   const Micros now = host_.now();
   if (leads())
     sample_growth();

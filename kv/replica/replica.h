@@ -332,6 +332,7 @@ class Replica {
   void pace_reads();
   void read_state(std::uint64_t request, raft::Index index);
   void read_failed(std::uint64_t request);
+  [[nodiscard]] std::size_t count_reads() const;
   void finish_reads();
   void finish_round(const Round& round);
   void sample_growth();

@@ -6,6 +6,7 @@
 
 #include "kv/command/quota_command.h"
 #include "kv/replica/replica.h"
+#include "kv/types/invariant.h"
 
 namespace cairn::kv {
 namespace {
@@ -85,6 +86,8 @@ void Replica::propose_gathered() {
     if (several) request = stamp_request_of(std::string_view(g.entry).substr(kEntryHeadBytes));
     if (several && request.modulus == 0) request.modulus = 2;
     Stamp stamp = revisions_.next(date_ms, request);
+    CAIRN_INVARIANT(stamp.revision > newest_revision_, "a new revision exceeds all committed ones");
+    CAIRN_INVARIANT(stamp.revision > promised_, "no entry gets a revision that was closed");
     if (lowest == 0) lowest = stamp.revision;
     stamp.lease_elapsed = lease_ms;
     stamp_entry(stamp, g.entry);
@@ -121,6 +124,7 @@ bool Replica::has_applied_all_upto(Revision revision) const {
 }
 
 void Replica::promise_closed(Revision revision) {
+  CAIRN_INVARIANT(alone(), "only a group's sole member closes a revision without an entry");
   promised_ = std::max(promised_, revision);
   revisions_.start_from(revision, 0);
 }
@@ -135,6 +139,8 @@ void Replica::propose_closing_entry() {
 
 void Replica::remember(std::vector<std::shared_ptr<const std::string>> payloads, raft::Index first,
                        raft::Term term, Micros taken) {
+  CAIRN_INVARIANT(term == applied_term_ && !diverged(),
+                  "a leader proposes only from a sound state that has its own no-op");
   // An older pending proposal at such an index has left this log, and will not be committed any
   // more: the own no-op below it is. Its answer waits for its index all the same, so that nobody is
   // called back in the middle of this turn.
@@ -185,6 +191,8 @@ void Replica::choose_early_answers(const std::vector<raft::Entry>& committed) {
 void Replica::give_early_answers() {
   while (lacks_answered() && !pending_.empty() &&
          pending_.front().index <= answered_.back().index) {
+    CAIRN_INVARIANT(pending_.front().index <= core_.commit(),
+                    "a write is answered early only once it is committed");
     const Pending pending = std::move(pending_.front());
     pending_.pop_front();
     tell_batcher();
@@ -239,6 +247,8 @@ void Replica::resolve(Pending pending, const ApplyResult& result) {
     pending.done({ProposeResult::Kind::kUnknown, {}, core_.leader(), {}});
     return;
   }
+  CAIRN_INVARIANT(pending.term != result.term,
+                  "only an entry of another term shows that a proposal is lost");
   // Another entry stands in its place, and whoever proposes the command again is its caller.
   const auto view = split_entry(*pending.payload);
   pending.done({ProposeResult::Kind::kNotProposed,
@@ -249,6 +259,8 @@ void Replica::resolve(Pending pending, const ApplyResult& result) {
 
 void Replica::was_applied(const ApplyResult& result) {
   if (lacks_answered()) confirm_early_answer(result);
+  CAIRN_INVARIANT(result.index == applied_ + 1, "a replica hears of each applied entry, in order");
+  CAIRN_INVARIANT(result.index <= core_.commit(), "only committed entries are applied");
   applied_ = result.index;
   applied_term_ = result.term;
   if (!orphans_.empty()) resolve_orphans(result);

@@ -27,6 +27,7 @@
 #include "kv/sim/workloads/witness.h"
 #include "kv/sim/workloads/workloads.h"
 #include "kv/sim/world/roster.h"
+#include "kv/types/invariant.h"
 
 namespace cairn::kv::sim {
 
@@ -83,6 +84,29 @@ WorldOptions world_options(const Plan& plan, ConfigChanges* config) {
   return o;
 }
 
+/// Keeps the first invariant that a node of the world breaks. A process has one run at a time.
+class InvariantRecorder {
+ public:
+  explicit InvariantRecorder(const World& world) : world_(world) { current = this; }
+  ~InvariantRecorder() { current = nullptr; }
+
+  [[nodiscard]] const std::string& failure() const { return failure_; }
+
+ private:
+  static void record(const char* sentence) {
+    if (!current->failure_.empty()) return;
+    const World& world = current->world_;
+    current->failure_ = std::string(kInvariantFailure) + sentence + " (broken on node " +
+                        std::to_string(world.acting()) + " at " +
+                        std::to_string(world.now().count()) + " us)";
+  }
+
+  static inline InvariantRecorder* current = nullptr;
+  const World& world_;
+  std::string failure_;
+  const ScopedInvariantHandler handler_{record};
+};
+
 class Run {
  public:
   Run(const Plan& plan, const std::vector<Observer*>& watchers)
@@ -128,6 +152,8 @@ class Run {
     judge();
     if (go_on() && !plan_.past_budget) expect_value_files_collected(world_);
     if (go_on()) epilogue();
+    // This comes last, so that the oracles still show what harm follows.
+    if (!invariants_.failure().empty()) world_.fail(invariants_.failure());
     return result();
   }
 
@@ -393,6 +419,7 @@ class Run {
   const Plan& plan_;
   Probes probes_;
   World world_;
+  InvariantRecorder invariants_{world_};
   Nemesis nemesis_;
   Upgrades upgrades_;
   Ledger ledger_;

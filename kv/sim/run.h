@@ -11,6 +11,9 @@
 
 namespace cairn::kv::sim {
 
+/// Begins the failure of a CAIRN_INVARIANT, which is listed after those of the oracles.
+inline constexpr const char* kInvariantFailure = "INVARIANT: ";
+
 struct RunResult {
   std::string failure;  // "" or "ORACLE: what it saw"; the first one
   std::vector<std::string> failures;

@@ -9,6 +9,7 @@
 
 #include "kv/storage/read_only_db.h"
 #include "kv/storage/value_mover.h"
+#include "kv/types/invariant.h"
 
 namespace cairn::kv {
 namespace {
@@ -198,6 +199,7 @@ bool Flusher::memtable_empty() const {
 }
 
 void Flusher::begin_round(Calls& calls) {
+  CAIRN_INVARIANT(!running_, "one flush runs at a time");
   if (!failure_.ok() || db_ == nullptr) {
     return answer(wanted_, make_error_code(EngineError::kFailed), calls);
   }

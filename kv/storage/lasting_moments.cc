@@ -10,6 +10,7 @@
 
 #include "kv/storage/database.h"
 #include "kv/storage/leveldb_slice.h"
+#include "kv/types/invariant.h"
 
 namespace cairn::kv {
 namespace {
@@ -134,6 +135,7 @@ leveldb::Status LastingMoments::move_ahead(WriteBuffer& buffer, leveldb::DB& db,
   std::vector<Memtable::Sequence> sequences;
   sequences.reserve(moments.size());
   for (const auto& moment : moments) sequences.push_back(moment->get()->buffer.at);
+  CAIRN_INVARIANT(std::ranges::is_sorted(sequences), "snapshots move to LevelDB oldest first");
   const auto versions = versions_by_moment(buffer.moving(), sequences);
   for (std::size_t i = 0; i < moments.size(); ++i) {
     if (auto status = write_versions(versions[i], db, values); !status.ok()) return status;

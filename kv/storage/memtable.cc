@@ -10,6 +10,7 @@
 #include "kv/storage/hash.h"
 #include "kv/storage/huge_pages.h"
 #include "kv/storage/prefetch.h"
+#include "kv/types/invariant.h"
 
 namespace cairn::kv {
 namespace {
@@ -115,6 +116,7 @@ Memtable::Entry& Memtable::make_entry(const Place& place) {
 
 void Memtable::set(Entry& entry, const RecordBatch::Change& change, Sequence now,
                    Sequence newest_reader) {
+  CAIRN_INVARIANT(now > newest_reader, "no open snapshot sees a later write");
   const RecordBytes& bytes = change.bytes;
   Value* value = entry.newest;
   if (value == nullptr && change.old_place.file != 0)

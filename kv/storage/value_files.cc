@@ -8,6 +8,7 @@
 #include "kv/command/bytes.h"
 #include "kv/storage/leveldb_slice.h"
 #include "kv/storage/live_values.h"
+#include "kv/types/invariant.h"
 
 namespace cairn::kv {
 namespace {
@@ -69,6 +70,12 @@ bool add_listed(std::string_view key, std::string_view value, RecordedValueFiles
     return false;
   }
   return in.done();
+}
+
+std::uint64_t live_bytes_in(const RecordedValueFiles& recorded) {
+  std::uint64_t bytes = 0;
+  for (const auto& [number, file] : recorded.files) bytes += file.live_bytes;
+  return bytes;
 }
 
 }  // namespace
@@ -200,6 +207,8 @@ void ValueFiles::post_removal(std::uint64_t flushes) {
 std::uint64_t ValueFiles::create(std::uint64_t threshold) {
   const std::lock_guard lock(mutex_);
   const std::uint64_t number = recorded_.next_number++;
+  CAIRN_INVARIANT(!dropped_.contains(number) && !unrecorded_.contains(number),
+                  "no value file gets the number of one that is to be removed");
   recorded_.files[number] = {.threshold = threshold != 0 ? threshold : smallest_,
                              .created_in = *pin_ + 1};
   if (threshold == 0) relocating_to_ = number;
@@ -212,6 +221,8 @@ void ValueFiles::count_added(std::string_view key, const ValuePlace& place) {
   const std::string generation(key.substr(0, kGenerationPrefixBytes));
   const std::lock_guard lock(mutex_);
   ValueFile& file = recorded_.files.at(place.file);
+  CAIRN_INVARIANT(file.created_in == *pin_ + 1,
+                  "only the flush that creates a value file adds to it");
   file.bytes += bytes;
   file.live_bytes += bytes;
   recorded_.live_bytes[generation] += bytes;
@@ -300,6 +311,9 @@ void ValueFiles::record_changes(leveldb::WriteBatch& batch) {
 
 void ValueFiles::end_move() {
   const std::lock_guard lock(mutex_);
+  CAIRN_INVARIANT(changed_files_.empty(), "a flush records all its changes to the value files");
+  CAIRN_INVARIANT(totals_.live_bytes == live_bytes_in(recorded_),
+                  "the total of live bytes is the sum over the value files");
   older_pins_.push_back(pin_);
   pin_ = std::make_shared<const std::uint64_t>(*pin_ + 1);
   std::erase_if(older_pins_, [](const auto& weak) { return weak.expired(); });

@@ -7,6 +7,7 @@
 #include "kv/storage/compression.h"
 #include "kv/storage/leveldb_slice.h"
 #include "kv/storage/live_values.h"
+#include "kv/types/invariant.h"
 
 namespace cairn::kv {
 
@@ -191,6 +192,8 @@ leveldb::Status ValueMover::finish(std::size_t moved_bytes) {
   for (const auto& [number, bytes] : files_.choose(moved_bytes))
     if (auto status = collect(number, bytes); !status.ok()) return reported(status);
   if (auto status = close_file(); !status.ok()) return reported(status);
+  CAIRN_INVARIANT(taken_.empty() && !file_,
+                  "all values are written and synced before their table is begun");
   files_.end_move();
   return {};
 }

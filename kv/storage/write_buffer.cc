@@ -7,6 +7,7 @@
 #include "kv/storage/leveldb_slice.h"
 #include "kv/storage/prefetch.h"
 #include "kv/storage/value_mover.h"
+#include "kv/types/invariant.h"
 
 namespace cairn::kv {
 // --- writing
@@ -33,8 +34,11 @@ void WriteBuffer::write(const RecordBatch& batch) {
   const std::lock_guard lock(mutex_);
   const Memtable::Sequence newest_reader = readers_.empty() ? 0 : *readers_.rbegin();
   ++newest_;
-  for (std::size_t i = 0; i < batch.size(); ++i)
+  for (std::size_t i = 0; i < batch.size(); ++i) {
+    CAIRN_INVARIANT(filters_[filling_filter_].may_contain(places_[i].hash),
+                    "a key is in its write buffer's filter before it can be read");
     filling_->set(*places_[i].entry, batch[i], newest_, newest_reader);
+  }
 }
 
 std::size_t WriteBuffer::bytes() const {
@@ -44,6 +48,7 @@ std::size_t WriteBuffer::bytes() const {
 void WriteBuffer::seal() {
   auto fresh = std::make_shared<Memtable>(spare_);
   const std::lock_guard lock(mutex_);
+  CAIRN_INVARIANT(!moving_, "a write buffer is sealed only after the previous one has moved");
   moving_ = std::exchange(filling_, std::move(fresh));
   filling_filter_ = 1 - filling_filter_;
   next_ = moving_->end();
@@ -77,6 +82,8 @@ bool WriteBuffer::next(std::size_t bytes_max, leveldb::WriteBatch& out, ValueMov
 void WriteBuffer::moved() {
   std::shared_ptr<Memtable> gone;  // freed without the lock
   const std::lock_guard lock(mutex_);
+  CAIRN_INVARIANT(next_ == moving().begin(),
+                  "a write buffer is dropped only when LevelDB has all its records");
   gone.swap(moving_);
   filters_[1 - filling_filter_].clear();
 }
@@ -105,6 +112,7 @@ WriteBuffer::Found WriteBuffer::get(std::string_view key, std::string* value,
 
 void WriteBuffer::release(const Frozen& moment) {
   const std::lock_guard lock(mutex_);
+  CAIRN_INVARIANT(readers_.contains(moment.at), "a snapshot of the write buffer is released once");
   readers_.erase(readers_.find(moment.at));
 }
 

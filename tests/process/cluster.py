@@ -19,9 +19,11 @@ import time
 from urllib.parse import quote
 
 import canaries
+import invariants
 import openapi
 
 canaries.search_before_removal()
+invariants.check_in_all_nodes()
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.append(os.path.join(HERE, "..", "..", "benchmarks", "peers"))

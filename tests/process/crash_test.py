@@ -1,10 +1,15 @@
 """Nodes are killed and stopped under writes; no acknowledged write may be lost."""
+import os
 import random
 import resource
+import subprocess
+import sys
+import tempfile
 import time
 import unittest
 
 import cluster as processes
+import invariants
 from cluster import Cluster, Writer, check_history, wait_until
 
 
@@ -122,6 +127,20 @@ class Crash(unittest.TestCase):
             cluster.wait_ready()
             self.assertEqual(fenced.get("after").json()["value"], "3")
             self.assertEqual(fenced.get("never").status, 404)
+
+
+class Invariants(unittest.TestCase):
+    def test_BrokenInANode_FailsEvenATestThatIgnoresTheNode(self) -> None:
+        careless = "import cluster, subprocess, sys; subprocess.run(sys.argv[1:], timeout=60)"
+        variables = os.environ | {"PYTHONPATH": os.pathsep.join(sys.path)}
+        del variables[invariants.VARIABLE]
+        with tempfile.TemporaryDirectory() as folder:
+            kvd = [os.path.join(processes.BIN, "kvd_with_faults"), "--fail-io", "",
+                   "--data-dir", folder, "--http", f"127.0.0.1:{processes.free_ports(1)[0]}"]
+            ran = subprocess.run([sys.executable, "-B", "-c", careless, *kvd], env=variables,
+                                 capture_output=True, text=True)
+        self.assertEqual(ran.returncode, 1)
+        self.assertIn("broken these invariants:\nthe plan of faults has a path", ran.stderr)
 
 
 if __name__ == "__main__":

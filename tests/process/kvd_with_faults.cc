@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "kv/host/store_impl.h"
+#include "kv/types/invariant.h"
 #include "tests/process/faulty_file_system.h"
 #include "tools/kvd/kvd.h"
 
@@ -19,6 +20,7 @@ int main(int argc, char** argv) {
   const std::string plan = argv[2];
   return cairn::tools::kvd_main(
       std::vector<std::string>(argv + 3, argv + argc), [&plan](cairn::kv::Options options) {
+        CAIRN_INVARIANT(!plan.empty(), "the plan of faults has a path");
         return cairn::kv::StoreAccess::open(
             std::move(options), std::make_unique<cairn::process_test::FaultyFileSystem>(plan));
       });

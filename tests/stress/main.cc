@@ -17,6 +17,7 @@
 #include <string_view>
 
 #include "cairn/kv/restore.h"
+#include "kv/types/invariant.h"
 #include "tests/stress/failure.h"
 #include "tests/stress/life.h"
 #include "tests/stress/model.h"
@@ -248,6 +249,9 @@ int run_and_report(const Arguments& arguments) {
 }  // namespace cairn::stress
 
 int main(int argc, char** argv) try {
+  cairn::kv::invariant_handler = +[](const char* sentence) {
+    cairn::stress::fail(std::string("an invariant is broken: ") + sentence);
+  };
   const auto arguments = cairn::stress::parse({argv + 1, argv + argc});
   if (arguments) return cairn::stress::run_and_report(*arguments);
   std::cerr << cairn::stress::kUsage;

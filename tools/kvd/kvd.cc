@@ -29,6 +29,7 @@
 #include "tools/kvd/start_checks.h"
 #include "tools/lib/output/console.h"
 #include "tools/lib/output/secrets.h"
+#include "tools/lib/process/invariant_checks.h"
 #include "tools/lib/process/service_manager.h"
 #include "tools/lib/settings/environment.h"
 #include "tools/lib/settings/setting_values.h"
@@ -292,6 +293,7 @@ constexpr const char* kUsage =
 int kvd_main(const std::vector<std::string>& arguments, const OpenStore& open) {
   Events::block_reload_signal();  // first, because reading the settings may take any time
   open_missing_streams();
+  check_invariants_if_asked();
   Settings settings(kvd_settings());
   if (auto error = settings.load(arguments, Settings::process_environment()))
     return fail(kBadConfiguration, with_etcd_hints(*error, settings, arguments));

@@ -75,6 +75,8 @@ SeedOutcome run_for_bug(std::string_view bug, std::string_view run, std::uint64_
   request.seed = seed;
   plant(bug);
   const kv::sim::RunResult result = run_alone(request);
+  // A planted bug is there to show that an oracle can fail, so an invariant does not count.
+  if (!bug.empty() && result.failure.starts_with(kv::sim::kInvariantFailure)) return {true, {}};
   return {result.failure.empty(), result.failure.substr(0, result.failure.find('\n'))};
 }
 

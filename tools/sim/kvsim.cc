@@ -10,6 +10,7 @@
 #include "kv/sim/report/report.h"
 #include "kv/sim/report/text_trace.h"
 #include "kv/sim/run.h"
+#include "tools/lib/process/invariant_checks.h"
 #include "tools/sim/alone.h"
 #include "tools/sim/bug_run.h"
 #include "tools/sim/campaign.h"
@@ -152,6 +153,7 @@ int main_of(int argc, const char* const* argv) {
 }  // namespace cairn::sim_tool
 
 int main(int argc, char** argv) {
+  cairn::kv::invariant_handler = cairn::tools::abort_for_invariant;
   // Disks in memory are copied all the time: without this the heap is given back to the system, and
   // faulted in again page by page, after every copy. A third of all processor time.
   mallopt(M_MMAP_THRESHOLD, 32 << 20);  // more is refused

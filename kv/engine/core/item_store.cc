@@ -6,6 +6,8 @@
 #include <optional>
 #include <utility>
 
+#include "kv/types/invariant.h"
+
 namespace cairn::kv {
 namespace {
 
@@ -188,6 +190,8 @@ void ItemStore::put(Group& group, Revision revision, std::string_view key, std::
     entry.version = 0;
     if (group.greatest_key && key > *group.greatest_key) group.greatest_key->assign(key);
   }
+  CAIRN_INVARIANT(!group.greatest_key || key <= *group.greatest_key,
+                  "no item sorts after its group's greatest key");
   entry.mod_revision = revision;
   ++entry.version;
   table_.set_unwritten(entry);
@@ -237,6 +241,7 @@ void ItemStore::remove_record(std::string_view full_key) {
 }
 
 void ItemStore::erase(const Group& group, std::string_view key, MetadataTable::Entry& entry) {
+  CAIRN_INVARIANT(entry.present(), "only an item that exists is removed");
   entry.word = 0;
   table_.set_unwritten(entry);
   const std::string_view full_key = item_key(group, key);
@@ -277,7 +282,12 @@ void ItemStore::replace_record(std::string_view full_key, const MetadataTable::E
 }
 
 void ItemStore::tell(Group& group, ItemUpdate update, std::string_view record) {
+  CAIRN_INVARIANT(group.touched, "a batch that changes an item carries its group's record");
   if (!update.transferred) {
+    CAIRN_INVARIANT(group.owns(update.key), "a group changes only the keys that it owns");
+    CAIRN_INVARIANT(!group.undecided.locks(update.key) ||
+                        std::ranges::count(group.late_in_batch, update.revision) != 0,
+                    "only a transaction's outcome changes a locked key");
     group.last_removal = record.empty() ? group.record.last_revision : group.removal_bound();
     group.last_noted_change = group.record.last_change = group.record.last_revision;
   }

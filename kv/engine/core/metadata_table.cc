@@ -6,6 +6,7 @@
 
 #include "kv/storage/huge_pages.h"
 #include "kv/storage/prefetch.h"
+#include "kv/types/invariant.h"
 
 namespace cairn::kv {
 namespace {
@@ -67,6 +68,7 @@ MetadataTable::Entry* MetadataTable::find(const Name& name) {
 }
 
 MetadataTable::Entry& MetadataTable::add(const Name& name) {
+  CAIRN_INVARIANT(find_place(name) == kNone, "the metadata table has one entry for a key");
   Index place = free_;
   if (place == kNone) {
     place = add_place();

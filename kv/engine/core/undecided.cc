@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "kv/types/invariant.h"
+
 namespace cairn::kv {
 
 std::optional<PendingWriter> UndecidedTxns::find_writer(const KeyRange& range, Revision at) const {
@@ -70,6 +72,8 @@ void UndecidedTxns::load(Prepared prepared, Decisions decisions, Revision at) {
 
 void UndecidedTxns::add(std::shared_ptr<const PreparedTxn> txn) {
   const std::lock_guard lock(mutex_);
+  CAIRN_INVARIANT(in_the_way_of(txn->locks) == nullptr,
+                  "no two prepared transactions hold conflicting locks");
   quiet_since_ = kNever;
   const Revision prepared = txn->prepared;
   prepared_.emplace_hint(prepared_.end(), prepared, std::move(txn));
@@ -78,6 +82,7 @@ void UndecidedTxns::add(std::shared_ptr<const PreparedTxn> txn) {
 
 void UndecidedTxns::finish(Revision prepared, Revision at) {
   const std::lock_guard lock(mutex_);
+  CAIRN_INVARIANT(prepared_.contains(prepared), "a prepared transaction is finished once");
   finished_.push_back({std::move(prepared_.extract(prepared).mapped()), at});
   if (finished_.size() > kFinishedKept) {
     known_from_ = finished_.front().at;

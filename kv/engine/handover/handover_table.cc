@@ -10,6 +10,7 @@
 #include "kv/engine/core/handover_source.h"
 #include "kv/engine/core/ownership.h"
 #include "kv/engine/core/table.h"
+#include "kv/types/invariant.h"
 
 namespace cairn::kv {
 namespace {
@@ -265,6 +266,8 @@ EngineResult<void> HandoverTable::freeze(Applying& entry, HandoverStatus& status
 }
 
 EngineResult<void> HandoverTable::accept(Applying& entry, const HandoverCommand& command) {
+  CAIRN_INVARIANT(group_.ownership->receiving() && !group_.ownership->has_leftovers,
+                  "a group accepts only keys that it has received into a clean state");
   if (auto done = take_copies(entry, command); !done) return done;
   for (const auto& [type, table] : group_.tables) {
     const auto own = std::ranges::find(
@@ -285,6 +288,7 @@ EngineResult<void> HandoverTable::accept(Applying& entry, const HandoverCommand&
 }
 
 EngineResult<void> HandoverTable::release(Applying& entry, Revision accepted) {
+  CAIRN_INVARIANT(group_.ownership->frozen(), "a group gives up only keys that it has frozen");
   progress_.clean_again = !progress_.clean_from.empty();
   group_.record.last_change = group_.record.last_revision;
   return edit(entry, [accepted](Ownership& state) {

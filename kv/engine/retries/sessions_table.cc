@@ -16,6 +16,7 @@
 #include "kv/engine/core/groups.h"
 #include "kv/engine/core/table.h"
 #include "kv/engine/retries/session_copies.h"
+#include "kv/types/invariant.h"
 
 namespace cairn::kv {
 namespace {
@@ -286,6 +287,8 @@ bool Sessions::idle(const Session& session, std::uint64_t now_ms) const {
 }
 
 void Sessions::expire(Applying& entry) {
+  CAIRN_INVARIANT(by_activity_.size() == sessions_.size(),
+                  "each session is listed once for expiry");
   for (int n = 0; n < kExpiredSessionsPerEntryMax; ++n)
     if (!remove_oldest(entry.now_ms, options_.session_idle_ms, entry.changes)) return;
 }
@@ -383,6 +386,10 @@ void Sessions::record(const SessionStamp& stamp, std::string answer, Changes& ch
   const std::string_view suffix = std::string_view(key).substr(answer_prefix_.size());
   const std::uint64_t word = StateHash::record_word(Space::kSessionAnswer, suffix, answer);
   Session& session = sessions_.at(stamp.client);
+  CAIRN_INVARIANT(
+      stamp.sequence > session.head.acknowledged &&
+          !std::ranges::binary_search(session.answers, stamp.sequence, {}, &Stored::sequence),
+      "a session's command is executed once");
   const std::int64_t bytes = std::ssize(answer);
   session.answers.insert(after(session.answers, stamp.sequence), {stamp.sequence, word, bytes});
   holdings_.add_in_memory(session.head.principal, kHeldSessionBytes, bytes);

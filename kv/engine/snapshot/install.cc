@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "kv/engine/access/access_table.h"
+#include "kv/types/invariant.h"
 
 namespace cairn::kv {
 namespace {
@@ -69,6 +70,8 @@ EngineResult<void> Installs::flip(raft::GroupId group, std::uint64_t generation,
   if (auto done = label_.raise(record.level); !done) return done;
   Group* known = groups_.find(group);
   const std::uint64_t old = known != nullptr ? known->record.generation : 0;
+  CAIRN_INVARIANT(generation != old && garbage_.contains({group, generation}),
+                  "a snapshot is built in a new generation, which a crash leaves as garbage");
   record.generation = generation;
   record.installed_index = record.applied;
   record.installed_term = record.applied_term;
@@ -116,6 +119,9 @@ EngineResult<bool> Installs::clean_up() {
                                   [this](const Generation& g) { return !building(g); });
   if (first == garbage_.end()) return false;
   const Generation doomed = *first;
+  CAIRN_INVARIANT(groups_.find(doomed.first) == nullptr ||
+                      groups_.find(doomed.first)->record.generation != doomed.second,
+                  "a group's current generation is never removed");
   const std::string prefix = generation_prefix(doomed.first, doomed.second);
   RecordBatch batch;
   bool all = false;

@@ -5,6 +5,7 @@
 #include <memory>
 
 #include "kv/command/command.h"
+#include "kv/types/invariant.h"
 
 namespace cairn::kv {
 namespace {
@@ -27,6 +28,8 @@ std::function<void()> BackgroundSync::guard(std::function<void()> done) {
 }
 
 void BackgroundSync::passed() {
+  CAIRN_INVARIANT(lets_pass(),
+                  "an unsynced write is answered only if a restart would skip its revision");
   written_ = appended_;
   is_owed_ = true;
   sync_soon();

@@ -12,6 +12,7 @@
 #include "kv/node/disk/recovery.h"
 #include "kv/replica/seams.h"
 #include "kv/storage/database.h"
+#include "kv/types/invariant.h"
 
 namespace cairn::kv {
 namespace {
@@ -90,6 +91,7 @@ Result<void> NodeStorage::open_log(std::uint64_t cluster_id,
 }
 
 void NodeStorage::append(raft::GroupId group, std::span<const raft::Entry> entries) {
+  CAIRN_INVARIANT(!life_.withdrawn(), "a faulted node appends nothing to its log");
   for (const raft::Entry& entry : entries)
     wal_->append(group, entry.index, entry.term, static_cast<std::uint8_t>(entry.kind),
                  entry.data ? std::string_view(*entry.data) : std::string_view());
@@ -335,6 +337,8 @@ void NodeStorage::on_engine(std::function<void(Engine&)> work, std::function<voi
 
 void NodeStorage::reset_log(raft::GroupId group, const raft::SnapshotMeta& meta,
                             std::function<void()> done) {
+  CAIRN_INVARIANT(flushed(group) >= meta.index,
+                  "the log is reset only to a snapshot that the engine has flushed");
   wal_->reset(group, meta.index, meta.term, raft::encode_configuration(meta.config));
   commit_log([this, group, meta, done = std::move(done)] {
     if (runtime_.seams().witness != nullptr) runtime_.seams().witness->installed(group, meta);

@@ -10,6 +10,7 @@
 #include "cairn/kv/options.h"
 #include "kv/node/disk/recovery.h"
 #include "kv/node/runtime/ticks.h"
+#include "kv/types/invariant.h"
 
 namespace cairn::kv {
 namespace {
@@ -234,6 +235,8 @@ void ReplicaManager::replica_created(raft::GroupId group, const EngineGroup& sta
 
 void ReplicaManager::adopt_replica(raft::GroupId group, raft::Restored restored,
                                    const EngineGroup& state) {
+  CAIRN_INVARIANT(replicas_.find(group) == nullptr && !retiring_.contains(group),
+                  "a replica begins only after the previous one of its group is gone");
   replicas_.add(
       std::make_unique<Replica>(driver_, group, core_options(group), std::move(restored), state));
   storage_.set_flushed(group, state.applied);
@@ -272,6 +275,7 @@ void ReplicaManager::finish_retirement(raft::GroupId group) {
   const auto flushed = [this, group, emptied](bool ok) {
     if (!ok || life_.withdrawn() || storage_.log_is_closed())
       return;  // the next startup resumes the retirement
+    CAIRN_INVARIANT(promises_.contains(group), "a retired replica leaves its term and vote behind");
     storage_.wal().reset(group, 0, 0, {});
     storage_.wal().set_hard_state(group, promises_[group]);
     storage_.commit_log(emptied);

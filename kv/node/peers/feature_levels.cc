@@ -4,6 +4,8 @@
 #include <string>
 #include <utility>
 
+#include "kv/types/invariant.h"
+
 namespace cairn::kv {
 namespace {
 
@@ -71,6 +73,7 @@ bool FeatureLevels::refuses(const net::Hello& hello) {
 }
 
 void FeatureLevels::reconcile(const Replicas& replicas) {
+  CAIRN_INVARIANT(reached() >= logged_, "the feature level never falls");
   if (reached() > logged_) {
     logged_ = reached();
     log_.write(
@@ -155,6 +158,7 @@ bool FeatureLevels::is_below(const Replica& replica, FeatureLevel level) const {
 void FeatureLevels::raise(Replica& leader, FeatureLevel level) {
   const std::tuple proposal{leader.group(), leader.core().term(), level};
   if (!is_below(leader, level) || !raising_.insert(proposal).second) return;
+  CAIRN_INVARIANT(level <= offered_, "a node proposes no feature level above its own");
   Command command;
   command.kind = CommandKind::kRaiseLevel;
   command.level = level;

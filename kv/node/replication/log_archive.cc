@@ -9,6 +9,7 @@
 
 #include "kv/command/plain_form.h"
 #include "kv/storage/hash.h"
+#include "kv/types/invariant.h"
 
 namespace cairn::kv {
 namespace {
@@ -114,6 +115,8 @@ void LogArchive::copy_next() {
 }
 
 void LogArchive::write(raft::GroupId group, const LogPtr& log, Entries entries) {
+  CAIRN_INVARIANT(entries.empty() || entries.front().index == log->end + 1,
+                  "the log's archive has no gap");
   if (log->files.empty() || log->last_file_bytes >= runtime_.options().segment_bytes) {
     log->files.push_back(++last_file_);
     log->last_file_bytes = 0;
@@ -163,6 +166,8 @@ void LogArchive::trim(raft::GroupId group, raft::Index index) {
           (void)files->remove(path);  // On failure, the next startup removes the file.
         });
   if (log->blocks.empty()) logs_.erase(group);
+  CAIRN_INVARIANT(!logs_.empty() || (bytes_ == 0 && blocks_ == 0),
+                  "an empty archive counts no bytes");
 }
 
 void LogArchive::drop_if(const std::function<bool(raft::GroupId)>& is_unwanted) {

@@ -6,6 +6,8 @@
 #include <string>
 #include <string_view>
 
+#include "kv/types/invariant.h"
+
 namespace cairn::kv {
 namespace {
 
@@ -155,6 +157,8 @@ void RaftDriver::write_log(raft::GroupId group, const raft::Persist& persist) {
   // entry may be newer than the stored term. The core clamps a commit index past the log's end.
   if (persist.hard_state) {
     const raft::HardState& h = *persist.hard_state;
+    CAIRN_INVARIANT(persist.entries.empty() || persist.entries.back().term <= h.term,
+                    "no entry in the log is newer than the stored term");
     storage_.wal().set_hard_state(group, {h.term, h.vote, h.commit});
   }
   storage_.append(group, persist.entries);

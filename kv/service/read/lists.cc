@@ -12,6 +12,7 @@
 #include "kv/replica/list_cursor.h"
 #include "kv/replica/read_errors.h"
 #include "kv/replica/read_routing.h"
+#include "kv/types/invariant.h"
 
 namespace cairn::kv {
 
@@ -242,6 +243,8 @@ PageSource Lists::pinned_pages(const JobPtr& job, Micros timeout) {
 }
 
 void Lists::read_pins(const JobPtr& job, Micros timeout, Callback<ScanResult> done) {
+  CAIRN_INVARIANT(job->moment.holders.size() == job->groups.size(),
+                  "a list knows a holder for the pin of each of its partitions");
   const PageSource source = pinned_pages(job, timeout);
   const auto pinned = [job](const PartitionMap&) { return job->groups; };
   const auto read = [=, this](ScanOptions&& options, Callback<ScanResult>&& was_read) {

@@ -15,6 +15,7 @@
 #include "kv/replica/read_routing.h"
 #include "kv/replica/revision_clock.h"
 #include "kv/requests/peer_message.h"
+#include "kv/types/invariant.h"
 
 namespace cairn::kv {
 namespace {
@@ -89,6 +90,7 @@ void ClosedRevisions::survey(Micros deadline, Callback<Survey> done) {
 /// cannot use the running query, because it began before they asked and may be stale.
 void ClosedRevisions::begin_survey() {
   if (next_survey_.empty() || std::exchange(survey_under_way_, true)) return;
+  CAIRN_INVARIANT(surveying_.empty(), "a survey answers all its callers before the next begins");
   surveying_ = std::exchange(next_survey_, {});
   const auto step = [this, deadline = latest_deadline(surveying_)](
                         std::size_t, raft::GroupId group, Callback<PartitionProgress> answered) {
@@ -251,6 +253,7 @@ void ClosedRevisions::send_close(raft::GroupId group) {
 void ClosedRevisions::close_ended(raft::GroupId group, Revision sent,
                                   const Result<Answer>& answer) {
   Closing& closing = closing_[group];
+  CAIRN_INVARIANT(closing.under_way, "each entry that closes a revision ends once");
   Result<void> outcome;
   if (answer && !answer->error) {
     closing.reached = std::max(closing.reached, answer->revision);

@@ -11,6 +11,7 @@
 #include "kv/command/moved.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/fan_out.h"
+#include "kv/types/invariant.h"
 
 namespace cairn::kv {
 namespace {
@@ -185,6 +186,7 @@ void Commits::take(const RunPtr& run, Coordinator::GiveUp&& give_up) {
 }
 
 void Commits::end(const RunPtr& run, Result<Answer> answer) {
+  CAIRN_INVARIANT(run->done != nullptr, "a transaction across partitions ends once");
   --running_;
   bytes_ -= run->bytes;
   if (!answer && run->has_staged) answer = with_hint_at_size(answer.error());

@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "kv/engine/core/undecided.h"
+#include "kv/types/invariant.h"
 
 namespace cairn::kv {
 namespace {
@@ -146,6 +147,8 @@ void ConflictQueue::drop_claim(raft::GroupId group, const TxnId& priority) {
 }
 
 void ConflictQueue::tick() {
+  CAIRN_INVARIANT(!groups_.empty() || (size_ == 0 && bytes_ == 0),
+                  "only writes that wait count against the bounds of the conflict queue");
   const std::shared_ptr<Engine> engine = data_.shared_engine();
   for (auto at = groups_.begin(); at != groups_.end();) {
     const raft::GroupId group = at->first;

@@ -8,6 +8,7 @@
 #include "kv/command/commit_command.h"
 #include "kv/replica/errors.h"
 #include "kv/requests/range_rules.h"
+#include "kv/types/invariant.h"
 
 namespace cairn::kv {
 namespace {
@@ -282,6 +283,8 @@ void WritePacer::release(raft::GroupId group, Queue& queue, double seconds,
 
 /// Releases or times out the queued writes. Their callbacks run last, as they may submit writes.
 void WritePacer::tick() {
+  CAIRN_INVARIANT(!queues_.empty() || (size_ == 0 && bytes_ == 0),
+                  "only writes that wait count against the bounds of the pacer");
   const Micros now = runtime_.now();
   const double seconds =
       std::chrono::duration<double>(now - std::exchange(ticked_at_, now)).count();

@@ -22,6 +22,7 @@ cairn_test(kv_node_test
     flush_schedule_test.cc
     gate_test.cc
     health_log_test.cc
+    invariant_test.cc
     log_commits_test.cc
     log_write_batcher_test.cc
     merge_pace_test.cc

@@ -24,6 +24,7 @@
 #include <string_view>
 
 #include "tests/kv/sim/sweep_story.h"
+#include "tools/lib/process/invariant_checks.h"
 
 namespace cairn::kv::sim {
 namespace {
@@ -228,5 +229,6 @@ void operator delete(void* at, std::size_t) noexcept {
 }
 
 int main(int argc, char** argv) {
+  cairn::kv::invariant_handler = cairn::tools::abort_for_invariant;
   return cairn::kv::sim::main_of(argc, argv);
 }

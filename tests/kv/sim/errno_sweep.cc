@@ -27,6 +27,7 @@
 
 #include "tests/kv/sim/branches.h"
 #include "tests/kv/sim/sweep_story.h"
+#include "tools/lib/process/invariant_checks.h"
 #include "wal/shortage.h"
 
 namespace cairn::kv::sim {
@@ -266,6 +267,7 @@ bool parse(int argc, char** argv, Arguments* out) {
 }  // namespace cairn::kv::sim
 
 int main(int argc, char** argv) {
+  cairn::kv::invariant_handler = cairn::tools::abort_for_invariant;
   cairn::kv::sim::Arguments arguments;
   if (!cairn::kv::sim::parse(argc, argv, &arguments)) {
     std::fprintf(stderr,

@@ -3,6 +3,7 @@
 
 #include "kv/sim/faults/profiles.h"
 #include "kv/sim/run.h"
+#include "kv/types/invariant.h"
 #include "tests/kv/sim/story.h"
 
 namespace cairn::kv::sim {
@@ -155,6 +156,20 @@ TEST(SimRun, Leases_AnswerAtOnce_WhileClocksDriftWithinTheirBound) {
 
 TEST(SimRun, TaskWithoutMemory_EndsItsNode_AndTheOthersGoOn) {
   EXPECT_GT(reached(12, "crashes", {Fault::kOutOfMemory}, 3)["node-fenced"], 0u);
+}
+
+TEST(SimRun, BrokenInvariant_FailsTheRun_AndLeavesItsTrace) {
+  struct Breaker : Observer {
+    void on_applied(const EntriesApplied& /*event*/) override {
+      CAIRN_INVARIANT(false, "nothing is applied");
+    }
+  } breaker;
+  RunRequest request;
+  ASSERT_EQ(parse_line("seed=1 profile=calm nodes=3", &request), "");
+  const RunResult sound = run(request), broken = run(request, {&breaker});
+  EXPECT_EQ(sound.failure, "");
+  EXPECT_THAT(broken.failures, testing::ElementsAre(HasSubstr("INVARIANT: nothing is applied")));
+  EXPECT_EQ(broken.trace_hash, sound.trace_hash);
 }
 
 }  // namespace
