@@ -388,7 +388,7 @@ cairn_library(kv_node INTERNAL
   two_phase/page.cc
   two_phase/shares.cc
   watch/event_summary.cc
-  watch/tenure.cc
+  watch/ownership_interval.cc
   watch/watches_moved.cc
   watch/watches_remote.cc)
 set_source_files_properties(${rpc_schema_sources} PROPERTIES COMPILE_OPTIONS -w)

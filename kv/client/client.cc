@@ -6,8 +6,8 @@
 
 #include "cairn/kv/driver.h"
 #include "kv/client/core.h"
+#include "kv/client/environment.h"
 #include "kv/client/requests.h"
-#include "kv/client/surroundings.h"
 #include "kv/command/builders.h"
 #include "kv/host/lack_of_resources.h"
 #include "kv/host/one_answer.h"
@@ -98,9 +98,9 @@ Result<void> validate(const ClientOptions& o) {
 /// It outlives its Client for as long as a handle, a watch or a lock refers to it.
 struct Client::Impl final : Driver {
   Impl(std::vector<std::string> endpoints, const ClientOptions& options,
-       std::shared_ptr<net::TlsContext> tls, client::Surroundings surroundings)
+       std::shared_ptr<net::TlsContext> tls, client::Environment environment)
       : core(std::make_shared<client::Core>(std::move(endpoints), options, std::move(tls),
-                                            std::move(surroundings))) {
+                                            std::move(environment))) {
     core->start();
   }
   Impl(const Impl& other, const TraceParent& parent)
@@ -209,7 +209,7 @@ struct Client::Impl final : Driver {
 };
 
 Result<Client> client::connect(std::vector<std::string> endpoints, const ClientOptions& options,
-                               Surroundings surroundings) {
+                               Environment environment) {
   if (auto valid = validate(options); !valid) return valid.error();
   if (endpoints.empty()) return wrong("endpoints", "at least one host:port");
   for (const std::string& endpoint : endpoints) {
@@ -225,7 +225,7 @@ Result<Client> client::connect(std::vector<std::string> endpoints, const ClientO
   }
   try {
     return Client::Impl::await_first_node(std::make_shared<Client::Impl>(
-        std::move(endpoints), options, std::move(tls), std::move(surroundings)));
+        std::move(endpoints), options, std::move(tls), std::move(environment)));
   } catch (const std::exception& thrown) {
     return lack_of_resources(thrown);
   }

@@ -19,7 +19,7 @@ constexpr Micros kOnTheWayMax = milliseconds{100};
 }  // namespace
 
 Core::Core(std::vector<std::string> endpoints, const ClientOptions& options,
-           std::shared_ptr<net::TlsContext> tls, Surroundings surroundings)
+           std::shared_ptr<net::TlsContext> tls, Environment environment)
     : options_(options),
       tls_(std::move(tls)),
       loop_("cairn-client",
@@ -27,8 +27,8 @@ Core::Core(std::vector<std::string> endpoints, const ClientOptions& options,
               // An invariant of ours is broken: nobody may wait for what does not come.
               loop_.post([this] { end_all(); });
             }),
-      clock_(surroundings.clock ? surroundings.clock(loop_) : loop_),
-      random_(std::move(surroundings.random)),
+      clock_(environment.clock ? environment.clock(loop_) : loop_),
+      random_(std::move(environment.random)),
       number_(std::max<std::uint64_t>(random_(), 1)),
       token_(options_.token),
       routes_(

@@ -14,10 +14,10 @@
 
 #include "cairn/kv/client.h"
 #include "kv/client/call.h"
+#include "kv/client/environment.h"
 #include "kv/client/numbering.h"
 #include "kv/client/retry_budget.h"
 #include "kv/client/routes.h"
-#include "kv/client/surroundings.h"
 #include "net/asio_loop.h"
 #include "wal/process.h"
 
@@ -27,7 +27,7 @@ class Core final : private LinkHost, private NumberingHost {
  public:
   /// `options` are valid.
   Core(std::vector<std::string> endpoints, const ClientOptions& options,
-       std::shared_ptr<net::TlsContext> tls, Surroundings surroundings);
+       std::shared_ptr<net::TlsContext> tls, Environment environment);
   /// stop() came before.
   ~Core() override;
 

@@ -40,7 +40,7 @@ class Applier {
   /// ones of their group.
   EngineResult<std::vector<ApplyResult>> apply(std::span<const ApplyItem> items);
   [[nodiscard]] bool applies_from_memory(raft::GroupId id, const Command& command);
-  [[nodiscard]] Vacated& vacated() { return items_.vacated(); }
+  [[nodiscard]] DeletedKeySample& deleted_keys() { return items_.deleted_keys(); }
   /// The metadata table is loaded there after a start.
   void set_reader(wal::Executor* reader) { reader_ = reader; }
   void set_sink(ChangeSink* sink) { items_.set_sink(sink); }

@@ -150,7 +150,7 @@ class EngineImpl final : public Engine {
 
   Database& database() const override { return *database_; }
   void reclaim() override {
-    const std::string* const place = applier_.vacated().next();
+    const std::string* const place = applier_.deleted_keys().next();
     if (place != nullptr && !database_->failed()) database_->merge_at(*place);
   }
 

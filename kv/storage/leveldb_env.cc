@@ -8,8 +8,8 @@
 
 #include "kv/storage/file_names.h"
 #include "kv/storage/manifest.h"
-#include "kv/storage/resting_table.h"
 #include "kv/storage/table_check.h"
+#include "kv/storage/throttled_table.h"
 #include "wal/shortage.h"
 
 namespace cairn::kv {
@@ -295,7 +295,7 @@ leveldb::Status LevelDbEnv::NewRandomAccessFile(const std::string& path,
     }
     std::unique_ptr<leveldb::RandomAccessFile> table(
         make_random_access_file(path, std::move(*opened), health_));
-    *result = new RestingTable(std::move(table), *this);
+    *result = new ThrottledTable(std::move(table), *this);
     return leveldb::Status::OK();
   });
 }

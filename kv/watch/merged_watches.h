@@ -23,8 +23,8 @@
 
 #include "kv/replica/roles.h"
 #include "kv/replica/routes.h"
+#include "kv/watch/ownership_interval.h"
 #include "kv/watch/poll.h"
-#include "kv/watch/tenure.h"
 
 namespace cairn::kv {
 

@@ -5,7 +5,7 @@
 
 #include "kv/engine/core/undecided.h"
 #include "kv/replica/errors.h"
-#include "kv/watch/tenure.h"
+#include "kv/watch/ownership_interval.h"
 #include "kv/watch/watch_cursor.h"
 
 namespace cairn::kv {

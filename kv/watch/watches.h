@@ -39,10 +39,10 @@
 #include "kv/replica/routes.h"
 #include "kv/watch/event_log.h"
 #include "kv/watch/merged_watches.h"
+#include "kv/watch/ownership_interval.h"
 #include "kv/watch/poll.h"
 #include "kv/watch/previous_ranges.h"
 #include "kv/watch/range_index.h"
-#include "kv/watch/tenure.h"
 
 namespace cairn::kv {
 

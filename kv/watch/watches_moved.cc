@@ -7,7 +7,7 @@
 #include "kv/engine/core/ownership.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/read_routing.h"
-#include "kv/watch/tenure.h"
+#include "kv/watch/ownership_interval.h"
 #include "kv/watch/watches.h"
 
 namespace cairn::kv {

@@ -246,7 +246,7 @@ void ItemStore::erase(const Group& group, std::string_view key, MetadataTable::E
   table_.set_unwritten(entry);
   const std::string_view full_key = item_key(group, key);
   remove_record(full_key);
-  vacated_.note(full_key);
+  deleted_keys_.note(full_key);
   database_.garbage().note(full_key, full_key.size() + entry.value_size + kItemTrailerBytes);
   ++counters_.deletes;
 }

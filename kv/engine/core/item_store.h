@@ -14,11 +14,11 @@
 
 #include "kv/engine/core/change_sink.h"
 #include "kv/engine/core/changes.h"
+#include "kv/engine/core/deleted_key_sample.h"
 #include "kv/engine/core/groups.h"
 #include "kv/engine/core/metadata_table.h"
 #include "kv/engine/core/prior_log.h"
 #include "kv/engine/core/recent_records.h"
-#include "kv/engine/core/vacated.h"
 #include "kv/engine/engine.h"
 
 namespace cairn::kv {
@@ -90,7 +90,7 @@ class ItemStore {
   /// Reports every change to `sink` from now on.
   void set_sink(ChangeSink* sink) { sink_ = sink; }
   [[nodiscard]] ChangeSink* sink() const { return sink_; }
-  [[nodiscard]] Vacated& vacated() { return vacated_; }
+  [[nodiscard]] DeletedKeySample& deleted_keys() { return deleted_keys_; }
   /// Returns the error of a put() or remove() that could not read what it replaced.
   [[nodiscard]] const boost::system::error_code& failure() const { return failure_; }
   /// Trims the cache of recent records. Runs after a batch has been written.
@@ -129,7 +129,7 @@ class ItemStore {
   ApplyCounters& counters_;
   RecentRecords recent_;
   boost::system::error_code failure_;
-  Vacated vacated_;
+  DeletedKeySample deleted_keys_;
   PriorLog::Finder finder_;  // identifies the current entry's next look-up
   std::string_view entry_bytes_;
   /// The last record that the current entry has read and that points into a value file.

@@ -14,7 +14,7 @@
 #include "cairn/kv/status.h"
 #include "kv/cluster/placement/member.h"
 #include "kv/cluster/placement/partition_map.h"
-#include "kv/node/runtime/steady.h"
+#include "kv/node/runtime/debouncer.h"
 #include "raft/types.h"
 
 namespace cairn::kv {
@@ -55,7 +55,7 @@ class HealthLog {
   enum class Link { kUnknown, kUp, kDown };
   struct Peer {
     Micros met{0};  // when the peer was first seen
-    Steady<Link> link;
+    Debouncer<Link> link;
   };
   void look_at_peers(const HealthFacts& facts, Micros now);
   void look_at_leaders(const HealthFacts& facts, Micros now);
@@ -65,9 +65,9 @@ class HealthLog {
   const PartitionMap& map_;
   const std::function<void(LogLine)> write_;
   std::map<NodeNumber, Peer> peers_;
-  Steady<std::vector<raft::GroupId>> leaderless_;
-  Steady<std::vector<raft::GroupId>> leads_;
-  Steady<bool> clock_off_;
+  Debouncer<std::vector<raft::GroupId>> leaderless_;
+  Debouncer<std::vector<raft::GroupId>> leads_;
+  Debouncer<bool> clock_off_;
 };
 
 }  // namespace cairn::kv

@@ -21,9 +21,9 @@
 #include "kv/node/peers/replica_set.h"
 #include "kv/node/peers/round_trips.h"
 #include "kv/node/replication/merge_monitor.h"
+#include "kv/node/runtime/debouncer.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/node/runtime/samples.h"
-#include "kv/node/runtime/steady.h"
 #include "kv/node/runtime/ticker.h"
 #include "kv/service/write/allowance.h"
 #include "kv/service/write/log_window.h"
@@ -122,7 +122,7 @@ class WritePacer {
   WriteLimit last_limit_;    // the last limit that a write waited for
   const char* last_obstacle_ = nullptr;  // null if a write last waited for `last_limit_`
   std::optional<Micros> waited_at_, refused_at_;
-  Steady<bool> slowed_{false, std::chrono::seconds{3}};
+  Debouncer<bool> slowed_{false, std::chrono::seconds{3}};
 };
 
 }  // namespace cairn::kv

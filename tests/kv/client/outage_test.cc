@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "kv/client/surroundings.h"
+#include "kv/client/environment.h"
 #include "tests/kv/client/fake_node.h"
 
 namespace cairn::kv::client {

@@ -1,7 +1,7 @@
 // The room of deleted items comes back though nobody writes any more.
 #include <set>
 
-#include "kv/engine/core/vacated.h"
+#include "kv/engine/core/deleted_key_sample.h"
 #include "tests/kv/engine/fixture.h"
 
 namespace cairn::kv::test {
@@ -47,12 +47,12 @@ TEST_F(Reclaim, PartDeleted_TheRestStays) {
   EXPECT_EQ(value("k1100"), std::string(10'000, 'v'));
 }
 
-TEST(Vacated, ManyKeys_AFewPlacesSpreadOverThem) {
-  Vacated vacated;
-  EXPECT_EQ(vacated.next(), nullptr);
-  for (int i = 0; i < 100'000; ++i) vacated.note(std::to_string(100'000 + i));
+TEST(DeletedKeySample, ManyKeys_AFewPlacesSpreadOverThem) {
+  DeletedKeySample deleted_keys;
+  EXPECT_EQ(deleted_keys.next(), nullptr);
+  for (int i = 0; i < 100'000; ++i) deleted_keys.note(std::to_string(100'000 + i));
   std::set<std::string> places;
-  for (int i = 0; i < 1'000; ++i) places.insert(*vacated.next());
+  for (int i = 0; i < 1'000; ++i) places.insert(*deleted_keys.next());
   EXPECT_GE(places.size(), 32u);
   EXPECT_LE(places.size(), 64u);
   EXPECT_LT(*places.begin(), "110000");

@@ -30,7 +30,7 @@ cairn_test(kv_node_test
     parts_test.cc
     prefix_delete_test.cc
     runtime_test.cc
-    steady_test.cc
+    debouncer_test.cc
     storage_test.cc
     ticks_test.cc
 )

@@ -1,4 +1,4 @@
-#include "kv/node/runtime/steady.h"
+#include "kv/node/runtime/debouncer.h"
 
 #include <gtest/gtest.h>
 
@@ -10,8 +10,8 @@ using std::chrono::minutes;
 using std::chrono::seconds;
 using Micros = std::chrono::microseconds;
 
-TEST(SteadyTest, AChangeThatStays_IsReportedOnce_WithTheTimeBefore) {
-  Steady<int> value(0, seconds{1});
+TEST(DebouncerTest, AChangeThatStays_IsReportedOnce_WithTheTimeBefore) {
+  Debouncer<int> value(0, seconds{1});
   EXPECT_FALSE(value.look(0, seconds{0}));
   EXPECT_FALSE(value.look(1, seconds{20})) << "it may not last";
   const auto lasted = value.look(1, seconds{21});
@@ -20,8 +20,8 @@ TEST(SteadyTest, AChangeThatStays_IsReportedOnce_WithTheTimeBefore) {
   EXPECT_FALSE(value.look(1, minutes{5}));
 }
 
-TEST(SteadyTest, AChangeThatGoesBack_IsNotReported) {
-  Steady<int> value(0, seconds{1});
+TEST(DebouncerTest, AChangeThatGoesBack_IsNotReported) {
+  Debouncer<int> value(0, seconds{1});
   EXPECT_FALSE(value.look(0, seconds{0}));
   EXPECT_FALSE(value.look(1, seconds{1}));
   EXPECT_FALSE(value.look(0, milliseconds{1900}));
@@ -29,8 +29,8 @@ TEST(SteadyTest, AChangeThatGoesBack_IsNotReported) {
   EXPECT_TRUE(value.look(1, milliseconds{3100}));
 }
 
-TEST(SteadyTest, AnHourOfFlapping_MakesFewReports_AndTheLastIsTrue) {
-  Steady<bool> value(false, milliseconds{500});
+TEST(DebouncerTest, AnHourOfFlapping_MakesFewReports_AndTheLastIsTrue) {
+  Debouncer<bool> value(false, milliseconds{500});
   int reports = 0;
   Micros now{0};
   for (; now < minutes{60}; now += milliseconds{200})  // changes every two seconds

@@ -14,9 +14,9 @@ namespace cairn::kv {
 /// A compaction of deleted keys writes almost nothing, so its reads have to report its progress.
 /// The reads that open a table may hold LevelDB's mutex, but are too few to trigger a call of
 /// rest().
-class RestingTable final : public LevelDbBase<leveldb::RandomAccessFile> {
+class ThrottledTable final : public LevelDbBase<leveldb::RandomAccessFile> {
  public:
-  RestingTable(std::unique_ptr<leveldb::RandomAccessFile> table, const LevelDbEnv& env)
+  ThrottledTable(std::unique_ptr<leveldb::RandomAccessFile> table, const LevelDbEnv& env)
       : table_(std::move(table)), env_(env) {}
 
   leveldb::Status Read(std::uint64_t offset, std::size_t n, leveldb::Slice* result,

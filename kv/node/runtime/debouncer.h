@@ -11,12 +11,12 @@
 namespace cairn::kv {
 
 template <class T>
-class Steady {
+class Debouncer {
  public:
   using Micros = std::chrono::microseconds;
 
   /// `hold` is the least time for which a new value has to last.
-  Steady(T first, Micros hold) : value_(std::move(first)), least_(hold), hold_(hold) {}
+  Debouncer(T first, Micros hold) : value_(std::move(first)), least_(hold), hold_(hold) {}
 
   /// Notes that the value is `seen` at `now`. If that now counts as the new value, this returns how
   /// long the previous value lasted.

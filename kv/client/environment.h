@@ -12,7 +12,7 @@
 
 namespace cairn::kv::client {
 
-struct Surroundings {
+struct Environment {
   /// Returns a clock that outlives the client and runs its timers on `home`, the client's thread.
   /// If this is empty, the system's clock is used.
   std::function<net::Clock&(wal::Executor& home)> clock;
@@ -20,9 +20,9 @@ struct Surroundings {
   std::function<std::uint64_t()> random;
 };
 
-/// Does what Client::connect() does, with `surroundings` instead of the system's clock and
+/// Does what Client::connect() does, with `environment` instead of the system's clock and
 /// randomness.
 [[nodiscard]] Result<Client> connect(std::vector<std::string> endpoints,
-                                     const ClientOptions& options, Surroundings surroundings);
+                                     const ClientOptions& options, Environment environment);
 
 }  // namespace cairn::kv::client

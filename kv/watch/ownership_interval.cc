@@ -1,4 +1,4 @@
-#include "kv/watch/tenure.h"
+#include "kv/watch/ownership_interval.h"
 
 #include <algorithm>
 

@@ -14,7 +14,7 @@
 
 namespace cairn::kv {
 
-class Vacated {
+class DeletedKeySample {
  public:
   void note(std::string_view key) {
     if (++seen_ % stride_ != 0) return;
