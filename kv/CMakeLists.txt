@@ -67,42 +67,42 @@ target_link_libraries(cairn_kv_command PUBLIC Boost::headers PRIVATE CapnProto::
 # The state machine of all groups of a node, on LevelDB. xxHash is not seen outside.
 # The library holds kv/storage too.
 cairn_library(kv_engine INTERNAL
-  storage/compression.cc
+  storage/leveldb/compression.cc
   storage/cursor.cc
   storage/database.cc
   storage/database_compaction.cc
-  storage/table_listing.cc
+  storage/leveldb/table_listing.cc
   storage/database_values.cc
-  storage/dead_ranges.cc
-  storage/deletion_guard.cc
-  storage/file_fault.cc
-  storage/flusher.cc
-  storage/gap_hints.cc
+  storage/garbage/dead_ranges.cc
+  storage/leveldb/deletion_guard.cc
+  storage/common/file_fault.cc
+  storage/buffer/flusher.cc
+  storage/garbage/gap_hints.cc
   storage/garbage_collector.cc
-  storage/garbage_map.cc
-  storage/hash.cc
+  storage/garbage/garbage_map.cc
+  storage/common/hash.cc
   storage/lasting_moments.cc
-  storage/leveldb_base.cc
-  storage/leveldb_env.cc
-  storage/leveldb_files.cc
-  storage/live_values.cc
-  storage/manifest.cc
-  storage/memtable.cc
-  storage/merge_backlog.cc
-  storage/read_ahead.cc
-  storage/record_cache.cc
-  storage/reopenable_db.cc
+  storage/leveldb/leveldb_base.cc
+  storage/leveldb/leveldb_env.cc
+  storage/leveldb/leveldb_files.cc
+  storage/values/live_values.cc
+  storage/leveldb/manifest.cc
+  storage/buffer/memtable.cc
+  storage/leveldb/merge_backlog.cc
+  storage/leveldb/read_ahead.cc
+  storage/buffer/record_cache.cc
+  storage/leveldb/reopenable_db.cc
   storage/run_finder.cc
-  storage/split_keys.cc
-  storage/table_check.cc
-  storage/table_cursor.cc
-  storage/table_survey.cc
-  storage/types.cc
-  storage/value_files.cc
-  storage/value_format.cc
-  storage/value_mover.cc
-  storage/value_reader.cc
-  storage/write_buffer.cc
+  storage/leveldb/split_keys.cc
+  storage/leveldb/table_check.cc
+  storage/garbage/table_cursor.cc
+  storage/values/table_survey.cc
+  storage/common/types.cc
+  storage/values/value_files.cc
+  storage/values/value_format.cc
+  storage/buffer/value_mover.cc
+  storage/values/value_reader.cc
+  storage/buffer/write_buffer.cc
   engine/applier.cc
   engine/snapshot/backup_source.cc
   engine/core/changes.cc
@@ -189,11 +189,11 @@ endforeach()
 configure_file(engine/standard_schema.cc.in standard_schema.cc @ONLY)
 target_sources(cairn_kv_engine PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/standard_schema.cc)
 
-cairn_includes_xxhash(storage/hash.cc)
+cairn_includes_xxhash(storage/common/hash.cc)
 # leveldb_base.h says why. Our own sanitizers check virtual tables, and get a LevelDB with RTTI.
 if(NOT CAIRN_SANITIZE)
-  cairn_compile_alone(storage/leveldb_base.cc)
-  set_source_files_properties(storage/leveldb_base.cc PROPERTIES
+  cairn_compile_alone(storage/leveldb/leveldb_base.cc)
+  set_source_files_properties(storage/leveldb/leveldb_base.cc PROPERTIES
                               COMPILE_OPTIONS -fno-rtti SKIP_PRECOMPILE_HEADERS ON)
 endif()
 target_link_libraries(cairn_kv_engine

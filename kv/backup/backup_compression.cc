@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "kv/command/bytes.h"
-#include "kv/storage/compression.h"
-#include "kv/storage/leveldb_bytes.h"
+#include "kv/storage/leveldb/compression.h"
+#include "kv/storage/leveldb/leveldb_bytes.h"
 
 namespace cairn::kv {
 namespace {

@@ -3,7 +3,7 @@
 #include <stdexcept>
 
 #include "kv/command/bytes.h"
-#include "kv/storage/hash.h"
+#include "kv/storage/common/hash.h"
 
 namespace cairn::kv {
 

@@ -11,7 +11,7 @@
 #include "kv/engine/core/digest.h"
 #include "kv/engine/core/keyspace.h"
 #include "kv/engine/snapshot/snapshot_chunk.h"
-#include "kv/storage/hash.h"
+#include "kv/storage/common/hash.h"
 
 namespace cairn::kv {
 namespace {

@@ -11,7 +11,7 @@
 #include "kv/engine/core/cut_point.h"
 #include "kv/engine/core/handover_source.h"
 #include "kv/engine/usage/usage_view.h"
-#include "kv/storage/prefetch.h"
+#include "kv/storage/common/prefetch.h"
 #include "kv/types/invariant.h"
 #include "raft/core.h"
 

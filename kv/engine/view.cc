@@ -8,7 +8,7 @@
 #include "kv/engine/core/lease_records.h"
 #include "kv/engine/history/past_view.h"
 #include "kv/engine/usage/usage_view.h"
-#include "kv/storage/hash.h"
+#include "kv/storage/common/hash.h"
 
 namespace cairn::kv {
 namespace {

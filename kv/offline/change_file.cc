@@ -8,7 +8,7 @@
 #include "kv/command/bytes.h"
 #include "kv/command/hex.h"
 #include "kv/command/lifetime_word.h"
-#include "kv/storage/hash.h"
+#include "kv/storage/common/hash.h"
 #include "kv/watch/change_record.h"
 
 namespace cairn::kv {

@@ -13,9 +13,9 @@
 #include "kv/offline/overlay_file_system.h"
 #include "kv/offline/state_check.h"
 #include "kv/service/node.h"
-#include "kv/storage/manifest.h"
-#include "kv/storage/table_check.h"
-#include "kv/storage/value_format.h"
+#include "kv/storage/leveldb/manifest.h"
+#include "kv/storage/leveldb/table_check.h"
+#include "kv/storage/values/value_format.h"
 #include "wal/manual_executor.h"
 #include "wal/read_retries.h"
 

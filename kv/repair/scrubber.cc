@@ -8,8 +8,8 @@
 #include "kv/cluster/identity/identity.h"
 #include "kv/repair/state_count.h"
 #include "kv/storage/database.h"
-#include "kv/storage/manifest.h"
-#include "kv/storage/table_check.h"
+#include "kv/storage/leveldb/manifest.h"
+#include "kv/storage/leveldb/table_check.h"
 
 namespace cairn::kv {
 namespace {

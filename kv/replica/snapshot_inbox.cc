@@ -3,8 +3,8 @@
 #include <vector>
 
 #include "kv/replica/snapshot_streams.h"
-#include "kv/storage/compression.h"
 #include "kv/storage/database.h"
+#include "kv/storage/leveldb/compression.h"
 
 namespace cairn::kv {
 namespace {

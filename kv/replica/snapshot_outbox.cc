@@ -5,7 +5,7 @@
 
 #include "kv/cluster/placement/member.h"
 #include "kv/replica/snapshot_streams.h"
-#include "kv/storage/compression.h"
+#include "kv/storage/leveldb/compression.h"
 
 namespace cairn::kv {
 namespace {

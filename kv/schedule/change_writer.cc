@@ -7,7 +7,7 @@
 
 #include "kv/command/lifetime_word.h"
 #include "kv/offline/backup_folder.h"
-#include "kv/storage/hash.h"
+#include "kv/storage/common/hash.h"
 
 namespace cairn::kv {
 namespace {

@@ -3,12 +3,12 @@
 #include <algorithm>
 
 #include "kv/command/range.h"
-#include "kv/storage/compression.h"
-#include "kv/storage/leveldb_slice.h"
-#include "kv/storage/manifest.h"
-#include "kv/storage/reopenable_db.h"
-#include "kv/storage/split_keys.h"
-#include "kv/storage/table_check.h"
+#include "kv/storage/leveldb/compression.h"
+#include "kv/storage/leveldb/leveldb_slice.h"
+#include "kv/storage/leveldb/manifest.h"
+#include "kv/storage/leveldb/reopenable_db.h"
+#include "kv/storage/leveldb/split_keys.h"
+#include "kv/storage/leveldb/table_check.h"
 
 namespace cairn::kv {
 namespace {

@@ -19,18 +19,18 @@
 #include <string>
 #include <string_view>
 
-#include "kv/storage/compaction_step.h"
-#include "kv/storage/deletion_guard.h"
-#include "kv/storage/flusher.h"
+#include "kv/storage/buffer/flusher.h"
+#include "kv/storage/buffer/value_mover.h"
+#include "kv/storage/buffer/write_buffer.h"
+#include "kv/storage/common/compaction_step.h"
+#include "kv/storage/common/types.h"
+#include "kv/storage/garbage/table_cursor.h"
 #include "kv/storage/garbage_collector.h"
 #include "kv/storage/lasting_moments.h"
-#include "kv/storage/leveldb_env.h"
-#include "kv/storage/table_cursor.h"
-#include "kv/storage/table_survey.h"
-#include "kv/storage/types.h"
-#include "kv/storage/value_files.h"
-#include "kv/storage/value_mover.h"
-#include "kv/storage/write_buffer.h"
+#include "kv/storage/leveldb/deletion_guard.h"
+#include "kv/storage/leveldb/leveldb_env.h"
+#include "kv/storage/values/table_survey.h"
+#include "kv/storage/values/value_files.h"
 
 namespace cairn::kv {
 
@@ -64,8 +64,8 @@ class Cursor {
   /// Ends the walk at a deleted key that is >= `suffix`, or below it on the way down, instead of
   /// passing all that follow. `suffix` must outlive the cursor; an empty one sets no end.
   void stop_at(std::string_view suffix) { stop_ = suffix; }
-  /// From now on value() gives a placed record as it is (kv/storage/value_format.h), and no value
-  /// file is read unless load_value() asks for that.
+  /// From now on value() gives a placed record as it is (kv/storage/values/value_format.h), and no
+  /// value file is read unless load_value() asks for that.
   void leave_values_in_files() { loads_values_ = false; }
   /// Makes value() the whole, checked record. After an error the cursor is not valid.
   EngineResult<void> load_value() {

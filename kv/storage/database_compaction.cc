@@ -10,8 +10,8 @@
 #include <utility>
 
 #include "kv/storage/database.h"
-#include "kv/storage/leveldb_slice.h"
-#include "kv/storage/table_listing.h"
+#include "kv/storage/leveldb/leveldb_slice.h"
+#include "kv/storage/leveldb/table_listing.h"
 
 namespace cairn::kv {
 namespace {

@@ -17,11 +17,11 @@
 #include <string_view>
 #include <utility>
 
-#include "kv/storage/dead_ranges.h"
-#include "kv/storage/gap_hints.h"
-#include "kv/storage/garbage_map.h"
+#include "kv/storage/common/types.h"
+#include "kv/storage/garbage/dead_ranges.h"
+#include "kv/storage/garbage/gap_hints.h"
+#include "kv/storage/garbage/garbage_map.h"
 #include "kv/storage/run_finder.h"
-#include "kv/storage/types.h"
 
 namespace cairn::kv {
 

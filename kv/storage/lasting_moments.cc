@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "kv/storage/database.h"
-#include "kv/storage/leveldb_slice.h"
+#include "kv/storage/leveldb/leveldb_slice.h"
 #include "kv/types/invariant.h"
 
 namespace cairn::kv {

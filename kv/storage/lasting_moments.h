@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "kv/storage/write_buffer.h"
+#include "kv/storage/buffer/write_buffer.h"
 
 namespace cairn::kv {
 

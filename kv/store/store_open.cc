@@ -12,7 +12,7 @@
 #include "kv/cluster/identity/identity.h"
 #include "kv/host/closing_hosts.h"
 #include "kv/host/store_impl.h"
-#include "kv/storage/compression.h"
+#include "kv/storage/leveldb/compression.h"
 #include "wal/memory_file_system.h"
 #include "wal/posix_file_system.h"
 

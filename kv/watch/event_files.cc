@@ -7,8 +7,8 @@
 #include <system_error>
 
 #include "kv/command/bytes.h"
-#include "kv/storage/compression.h"
-#include "kv/storage/hash.h"
+#include "kv/storage/common/hash.h"
+#include "kv/storage/leveldb/compression.h"
 
 namespace cairn::kv {
 namespace {

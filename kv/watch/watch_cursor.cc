@@ -8,7 +8,7 @@
 #include "kv/command/bytes.h"
 #include "kv/command/hex.h"
 #include "kv/command/little_endian.h"
-#include "kv/storage/hash.h"
+#include "kv/storage/common/hash.h"
 
 namespace cairn::kv {
 namespace {

@@ -4,7 +4,7 @@
 
 #include "kv/backup/backup_format.h"
 #include "kv/command/bytes.h"
-#include "kv/storage/hash.h"
+#include "kv/storage/common/hash.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace {

@@ -3,7 +3,7 @@
 #include "kv/offline/change_file.h"
 
 #include "kv/command/bytes.h"
-#include "kv/storage/hash.h"
+#include "kv/storage/common/hash.h"
 #include "tests/fuzz/fuzz.h"
 #include "wal/memory_file_system.h"
 

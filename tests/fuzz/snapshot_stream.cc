@@ -2,7 +2,7 @@
 // an even first byte their checksums and chain are made right, so that what is behind is reached.
 #include "kv/command/bytes.h"
 #include "kv/engine/snapshot/snapshot_chunk.h"
-#include "kv/storage/hash.h"
+#include "kv/storage/common/hash.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace {

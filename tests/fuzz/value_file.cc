@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "kv/command/bytes.h"
-#include "kv/storage/value_format.h"
+#include "kv/storage/values/value_format.h"
 #include "tests/fuzz/fuzz.h"
 #include "wal/memory_file_system.h"
 

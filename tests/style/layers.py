@@ -46,6 +46,7 @@ _KV_FLOOR = {folder: floor for floor, folders in enumerate(KV_FLOORS) for folder
 SUBFOLDERS = {
     "kv/engine": (("core",), ("history", "leases", "usage", "retries"), ("txn", "access"),
                   ("items", "snapshot", "handover")),
+    "kv/storage": (("common",), ("leveldb",), ("values",), ("buffer",), ("garbage",)),
     "kv/node": (("runtime",), ("disk",), ("peers",), ("replication",), ("members",)),
     "kv/service": (("admission",), ("write",), ("revisions",), ("read",), ("settings", "leases"),
                    ("txn", "resharding")),

@@ -6,8 +6,8 @@
 
 #include "kv/engine/core/keyspace.h"
 #include "kv/engine/engine.h"
+#include "kv/storage/common/hash.h"
 #include "kv/storage/database.h"
-#include "kv/storage/hash.h"
 
 namespace cairn::kv {
 

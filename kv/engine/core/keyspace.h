@@ -11,8 +11,8 @@
 #include "cairn/kv/item.h"
 #include "kv/command/feature_level.h"
 #include "kv/engine/core/timeline.h"
-#include "kv/storage/hash.h"
-#include "kv/storage/value_format.h"
+#include "kv/storage/common/hash.h"
+#include "kv/storage/values/value_format.h"
 #include "raft/types.h"
 
 namespace cairn::kv {

@@ -10,7 +10,7 @@
 #include <string>
 
 #include "kv/command/feature_level.h"
-#include "kv/storage/table_check.h"
+#include "kv/storage/leveldb/table_check.h"
 #include "raft/types.h"
 #include "wal/file_system.h"
 

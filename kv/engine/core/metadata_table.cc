@@ -4,8 +4,8 @@
 #include <bit>
 #include <new>
 
-#include "kv/storage/huge_pages.h"
-#include "kv/storage/prefetch.h"
+#include "kv/storage/common/huge_pages.h"
+#include "kv/storage/common/prefetch.h"
 #include "kv/types/invariant.h"
 
 namespace cairn::kv {

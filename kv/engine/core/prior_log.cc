@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "kv/command/bytes.h"
-#include "kv/storage/hash.h"
+#include "kv/storage/common/hash.h"
 
 namespace cairn::kv {
 namespace {

@@ -4,7 +4,7 @@
 #include <array>
 #include <utility>
 
-#include "kv/storage/prefetch.h"
+#include "kv/storage/common/prefetch.h"
 
 namespace cairn::kv {
 namespace {

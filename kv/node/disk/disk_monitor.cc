@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "kv/storage/database.h"
-#include "kv/storage/merge_backlog.h"
+#include "kv/storage/leveldb/merge_backlog.h"
 
 namespace cairn::kv {
 namespace {

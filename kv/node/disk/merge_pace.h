@@ -11,7 +11,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "kv/storage/merge_backlog.h"
+#include "kv/storage/leveldb/merge_backlog.h"
 
 namespace cairn::kv {
 

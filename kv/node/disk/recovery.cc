@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "kv/engine/core/look.h"
-#include "kv/storage/manifest.h"
+#include "kv/storage/leveldb/manifest.h"
 
 namespace cairn::kv {
 namespace {

@@ -5,7 +5,7 @@
 #include <cstddef>
 #include <utility>
 
-#include "kv/storage/merge_backlog.h"
+#include "kv/storage/leveldb/merge_backlog.h"
 
 namespace cairn::kv {
 namespace {

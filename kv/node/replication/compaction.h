@@ -12,7 +12,7 @@
 
 #include "cairn/kv/item.h"
 #include "cairn/kv/status.h"
-#include "kv/storage/compaction_step.h"
+#include "kv/storage/common/compaction_step.h"
 
 namespace cairn::kv {
 

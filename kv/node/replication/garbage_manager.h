@@ -16,7 +16,7 @@
 #include "kv/node/disk/node_storage.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/replica/lifecycle.h"
-#include "kv/storage/value_placement.h"
+#include "kv/storage/values/value_placement.h"
 
 namespace cairn::kv {
 

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "kv/command/plain_form.h"
-#include "kv/storage/hash.h"
+#include "kv/storage/common/hash.h"
 #include "kv/types/invariant.h"
 
 namespace cairn::kv {

@@ -8,7 +8,7 @@
 
 #include "kv/command/moved.h"
 #include "kv/replica/errors.h"
-#include "kv/storage/hash.h"
+#include "kv/storage/common/hash.h"
 
 namespace cairn::kv {
 namespace {

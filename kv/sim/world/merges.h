@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "kv/sim/world/event_queue.h"
-#include "kv/storage/merge_backlog.h"
+#include "kv/storage/leveldb/merge_backlog.h"
 
 namespace cairn::kv::sim {
 

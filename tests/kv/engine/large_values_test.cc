@@ -11,8 +11,8 @@
 
 #include "kv/engine/core/look.h"
 #include "kv/storage/database.h"
-#include "kv/storage/merge_backlog.h"
-#include "kv/storage/value_format.h"
+#include "kv/storage/leveldb/merge_backlog.h"
+#include "kv/storage/values/value_format.h"
 #include "tests/kv/engine/fixture.h"
 #include "tests/kv/engine/stream.h"
 

@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "kv/storage/types.h"
+#include "kv/storage/common/types.h"
 
 namespace cairn::kv {
 namespace {

@@ -10,7 +10,7 @@
 #include "kv/offline/verify.h"
 #include "kv/offline/wal_dump.h"
 #include "kv/sim/oracles/value_files_check.h"
-#include "kv/storage/hash.h"
+#include "kv/storage/common/hash.h"
 #include "tests/kv/offline/disk_tools.h"
 #include "tests/kv/store/support.h"
 

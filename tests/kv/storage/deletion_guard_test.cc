@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "kv/storage/database.h"
-#include "kv/storage/manifest.h"
+#include "kv/storage/leveldb/manifest.h"
 #include "wal/manual_executor.h"
 #include "wal/memory_file_system.h"
 #include "wal/thread_executor.h"
