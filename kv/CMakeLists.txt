@@ -11,7 +11,7 @@ add_subdirectory(offline)
 
 set(CAPNPC_SRC_PREFIX ${PROJECT_SOURCE_DIR})
 set(CAPNPC_OUTPUT_DIR ${PROJECT_BINARY_DIR})
-file(MAKE_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/command ${CMAKE_CURRENT_BINARY_DIR}/replica)
+file(MAKE_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/command ${CMAKE_CURRENT_BINARY_DIR}/replica/rpc)
 
 # Values that every part of kv shares: errors, options and batches of the public headers, commands
 # and answers in their byte form. Cap'n Proto stays inside. The library also holds kv/requests,
@@ -202,7 +202,7 @@ target_link_libraries(cairn_kv_engine
 
 # One member of a cluster, without any I/O of its own. The library also holds kv/service and the
 # folders that only a node uses.
-capnp_generate_cpp(rpc_schema_sources rpc_schema_headers replica/rpc.capnp)
+capnp_generate_cpp(rpc_schema_sources rpc_schema_headers replica/rpc/rpc.capnp)
 
 cairn_library(kv_node INTERNAL
   node/disk/log_commits.cc
@@ -222,29 +222,29 @@ cairn_library(kv_node INTERNAL
   limits/limiter.cc
   repair/state_watch.cc
   repair/states.cc
-  replica/apply_stage.cc
-  replica/ask_partition.cc
-  replica/batch_timings.cc
-  replica/fan_out.cc
-  replica/folders.cc
-  replica/forwarder.cc
-  replica/leader_calls.cc
-  replica/lifecycle.cc
-  replica/list_cursor.cc
-  replica/pins.cc
-  replica/read_permit.cc
-  replica/read_queue.cc
-  replica/reads.cc
-  replica/remote_reads.cc
-  replica/replica.cc
-  replica/replica_proposals.cc
-  replica/replica_reads.cc
-  replica/revision_clock.cc
-  replica/routes.cc
-  replica/rpc.cc
-  replica/scans.cc
-  replica/trace_context.cc
-  replica/writer_waits.cc
+  replica/member/apply_stage.cc
+  replica/read/ask_partition.cc
+  replica/member/batch_timings.cc
+  replica/rpc/fan_out.cc
+  replica/read/folders.cc
+  replica/routing/forwarder.cc
+  replica/routing/leader_calls.cc
+  replica/member/lifecycle.cc
+  replica/read/list_cursor.cc
+  replica/read/pins.cc
+  replica/member/read_permit.cc
+  replica/read/read_queue.cc
+  replica/read/reads.cc
+  replica/read/remote_reads.cc
+  replica/member/replica.cc
+  replica/member/replica_proposals.cc
+  replica/member/replica_reads.cc
+  replica/time/revision_clock.cc
+  replica/routing/routes.cc
+  replica/rpc/rpc.cc
+  replica/read/scans.cc
+  replica/rpc/trace_context.cc
+  replica/read/writer_waits.cc
   service/node.cc
   service/node_calls.cc
   service/renewal_rights.cc
@@ -342,10 +342,10 @@ cairn_library(kv_node INTERNAL
   repair/state_repair.cc
   repair/state_rpc.cc
   repair/state_views.cc
-  replica/cluster_clock.cc
-  replica/read_budget.cc
-  replica/snapshot_inbox.cc
-  replica/snapshot_outbox.cc
+  replica/time/cluster_clock.cc
+  replica/read/read_budget.cc
+  replica/snapshot/snapshot_inbox.cc
+  replica/snapshot/snapshot_outbox.cc
   service/cluster_report.cc
   service/metrics_report.cc
   service/network_warnings.cc

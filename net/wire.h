@@ -182,7 +182,7 @@ struct Gossip {
     bool moved = false;         // An operator has moved the leadership here.
     std::uint32_t stuck = 0;    // a node that is to join the group and has long not advanced; or 0
   };
-  /// See kv/replica/cluster_clock.h. 0 says nothing.
+  /// See kv/replica/time/cluster_clock.h. 0 says nothing.
   struct Time {
     std::uint64_t wall_ms = 0;
     std::uint64_t agreed_ms = 0;

@@ -7,8 +7,8 @@
 
 #include "kv/access/tokens.h"
 #include "kv/command/auth_stamp.h"
-#include "kv/replica/errors.h"
-#include "kv/replica/fan_out.h"
+#include "kv/replica/rpc/errors.h"
+#include "kv/replica/rpc/fan_out.h"
 #include "kv/requests/traits.h"
 
 namespace cairn::kv {

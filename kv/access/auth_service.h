@@ -19,8 +19,8 @@
 #include "kv/access/edits.h"
 #include "kv/access/rights.h"
 #include "kv/command/policy.h"
-#include "kv/replica/roles.h"
-#include "kv/replica/routes.h"
+#include "kv/replica/member/roles.h"
+#include "kv/replica/routing/routes.h"
 
 namespace cairn::kv {
 

@@ -13,7 +13,7 @@
 #include "kv/access/tokens.h"
 #include "kv/command/auth_stamp.h"
 #include "kv/command/limits.h"
-#include "kv/replica/revision_clock.h"
+#include "kv/replica/time/revision_clock.h"
 
 namespace cairn::kv {
 namespace {

@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "kv/command/limits.h"
-#include "kv/replica/list_cursor.h"
-#include "kv/replica/scans.h"
+#include "kv/replica/read/list_cursor.h"
+#include "kv/replica/read/scans.h"
 #include "kv/requests/data_requests.h"
 
 namespace cairn::kv {

@@ -7,7 +7,7 @@
 
 #include "kv/command/bytes.h"
 #include "kv/command/moved.h"
-#include "kv/replica/errors.h"
+#include "kv/replica/rpc/errors.h"
 
 namespace cairn::kv {
 namespace {

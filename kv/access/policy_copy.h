@@ -18,10 +18,10 @@
 #include "cairn/kv/item.h"
 #include "kv/cluster/membership.h"
 #include "kv/command/policy.h"
-#include "kv/replica/lifecycle.h"
-#include "kv/replica/reads.h"
-#include "kv/replica/roles.h"
-#include "kv/replica/routes.h"
+#include "kv/replica/member/lifecycle.h"
+#include "kv/replica/member/roles.h"
+#include "kv/replica/read/reads.h"
+#include "kv/replica/routing/routes.h"
 
 namespace cairn::kv {
 

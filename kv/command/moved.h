@@ -1,5 +1,5 @@
 // The refusal of a request that was routed by an outdated partition map. The request has had no
-// effect, so the node repeats it with the next map (kv/replica/map_waits.h).
+// effect, so the node repeats it with the next map (kv/replica/routing/map_waits.h).
 #pragma once
 
 #include <cstdint>

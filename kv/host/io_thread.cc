@@ -6,7 +6,7 @@
 #include <stop_token>
 
 #include "kv/host/host.h"
-#include "kv/replica/errors.h"
+#include "kv/replica/rpc/errors.h"
 #include "kv/requests/traits.h"
 #include "net/poller.h"
 

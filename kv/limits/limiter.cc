@@ -8,7 +8,7 @@
 #include <string>
 #include <utility>
 
-#include "kv/replica/errors.h"
+#include "kv/replica/rpc/errors.h"
 
 namespace cairn::kv {
 namespace {

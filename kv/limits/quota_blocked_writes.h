@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "kv/limits/quota_manager.h"
-#include "kv/replica/replica.h"
-#include "kv/replica/roles.h"
+#include "kv/replica/member/replica.h"
+#include "kv/replica/member/roles.h"
 
 namespace cairn::kv {
 

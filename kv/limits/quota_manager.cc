@@ -7,7 +7,7 @@
 
 #include "kv/command/moved.h"
 #include "kv/limits/quota_round.h"
-#include "kv/replica/errors.h"
+#include "kv/replica/rpc/errors.h"
 
 namespace cairn::kv {
 namespace {

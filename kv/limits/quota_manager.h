@@ -9,7 +9,7 @@
 
 #include "kv/limits/quota_partitions.h"
 #include "kv/limits/shares.h"
-#include "kv/replica/map_waits.h"
+#include "kv/replica/routing/map_waits.h"
 
 namespace cairn::kv {
 

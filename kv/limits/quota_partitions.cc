@@ -10,8 +10,8 @@
 #include "kv/command/limits.h"
 #include "kv/command/plain_form.h"
 #include "kv/engine/core/ownership.h"
-#include "kv/replica/errors.h"
-#include "kv/replica/fan_out.h"
+#include "kv/replica/rpc/errors.h"
+#include "kv/replica/rpc/fan_out.h"
 
 namespace cairn::kv {
 namespace {

@@ -12,9 +12,9 @@
 
 #include "cairn/kv/item.h"
 #include "kv/command/quota_command.h"
-#include "kv/replica/reads.h"
-#include "kv/replica/roles.h"
-#include "kv/replica/routes.h"
+#include "kv/replica/member/roles.h"
+#include "kv/replica/read/reads.h"
+#include "kv/replica/routing/routes.h"
 
 namespace cairn::kv {
 

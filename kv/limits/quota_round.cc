@@ -7,7 +7,7 @@
 #include <optional>
 #include <utility>
 
-#include "kv/replica/errors.h"
+#include "kv/replica/rpc/errors.h"
 
 namespace cairn::kv {
 namespace {

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "kv/command/fair_share.h"
-#include "kv/replica/errors.h"
+#include "kv/replica/rpc/errors.h"
 
 namespace cairn::kv {
 

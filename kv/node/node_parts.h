@@ -46,13 +46,13 @@
 #include "kv/node/runtime/tracer.h"
 #include "kv/repair/damage.h"
 #include "kv/repair/states.h"
-#include "kv/replica/forwarder.h"
-#include "kv/replica/lifecycle.h"
-#include "kv/replica/map_waits.h"
-#include "kv/replica/reads.h"
-#include "kv/replica/routes.h"
-#include "kv/replica/seams.h"
-#include "kv/replica/snapshot_streams.h"
+#include "kv/replica/member/lifecycle.h"
+#include "kv/replica/member/seams.h"
+#include "kv/replica/read/reads.h"
+#include "kv/replica/routing/forwarder.h"
+#include "kv/replica/routing/map_waits.h"
+#include "kv/replica/routing/routes.h"
+#include "kv/replica/snapshot/snapshot_streams.h"
 
 namespace cairn::kv {
 

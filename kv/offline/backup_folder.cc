@@ -10,7 +10,7 @@
 #include "kv/engine/snapshot/snapshot_chunk.h"
 #include "kv/offline/backup_file.h"
 #include "kv/offline/rewind.h"
-#include "kv/replica/revision_clock.h"
+#include "kv/replica/time/revision_clock.h"
 
 namespace cairn::kv {
 namespace {

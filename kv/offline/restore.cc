@@ -15,7 +15,7 @@
 #include "kv/engine/snapshot/snapshot_chunk.h"
 #include "kv/offline/restored_locks.h"
 #include "kv/offline/state_installer.h"
-#include "kv/replica/revision_clock.h"
+#include "kv/replica/time/revision_clock.h"
 #include "kv/storage/database.h"
 #include "raft/core.h"
 #include "wal/manual_executor.h"

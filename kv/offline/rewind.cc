@@ -19,7 +19,7 @@
 #include "kv/offline/restored_locks.h"
 #include "kv/offline/scratch_map.h"
 #include "kv/offline/state_installer.h"
-#include "kv/replica/revision_clock.h"
+#include "kv/replica/time/revision_clock.h"
 
 namespace cairn::kv {
 namespace {

@@ -10,7 +10,7 @@
 #include "kv/command/limits.h"
 #include "kv/offline/backup_folder.h"
 #include "kv/offline/restore.h"
-#include "kv/replica/revision_clock.h"
+#include "kv/replica/time/revision_clock.h"
 
 namespace cairn::kv {
 namespace {

@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "kv/replica/roles.h"
+#include "kv/replica/member/roles.h"
 #include "wal/read_retries.h"
 
 namespace cairn::kv {

@@ -18,10 +18,10 @@
 #include "kv/repair/bad_places.h"
 #include "kv/repair/scrubber.h"
 #include "kv/repair/states.h"
-#include "kv/replica/lifecycle.h"
-#include "kv/replica/replica.h"
-#include "kv/replica/roles.h"
-#include "kv/replica/seams.h"
+#include "kv/replica/member/lifecycle.h"
+#include "kv/replica/member/replica.h"
+#include "kv/replica/member/roles.h"
+#include "kv/replica/member/seams.h"
 
 namespace cairn::kv {
 

@@ -21,8 +21,8 @@
 
 #include "kv/engine/engine.h"
 #include "kv/repair/scrub_place.h"
-#include "kv/replica/durations.h"
-#include "kv/replica/roles.h"
+#include "kv/replica/member/roles.h"
+#include "kv/replica/time/durations.h"
 #include "raft/types.h"
 #include "wal/file_system.h"
 #include "wal/wal.h"

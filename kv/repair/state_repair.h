@@ -16,9 +16,9 @@
 #include "kv/cluster/placement/member.h"
 #include "kv/repair/state_rpc.h"
 #include "kv/repair/state_views.h"
-#include "kv/replica/replica.h"
-#include "kv/replica/roles.h"
-#include "kv/replica/rpc.h"
+#include "kv/replica/member/replica.h"
+#include "kv/replica/member/roles.h"
+#include "kv/replica/rpc/rpc.h"
 #include "net/wire.h"
 
 namespace cairn::kv {

@@ -9,8 +9,8 @@
 
 #include "kv/cluster/placement/member.h"
 #include "kv/repair/state_rpc.h"
-#include "kv/replica/replica.h"
-#include "kv/replica/roles.h"
+#include "kv/replica/member/replica.h"
+#include "kv/replica/member/roles.h"
 
 namespace cairn::kv {
 

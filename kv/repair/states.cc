@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "kv/replica/errors.h"
+#include "kv/replica/rpc/errors.h"
 #include "kv/requests/admin_messages.h"
 
 namespace cairn::kv {

@@ -19,9 +19,9 @@
 #include "kv/repair/state_repair.h"
 #include "kv/repair/state_views.h"
 #include "kv/repair/state_watch.h"
-#include "kv/replica/replica.h"
-#include "kv/replica/roles.h"
-#include "kv/replica/rpc.h"
+#include "kv/replica/member/replica.h"
+#include "kv/replica/member/roles.h"
+#include "kv/replica/rpc/rpc.h"
 #include "kv/requests/codec.h"
 
 namespace cairn::kv {

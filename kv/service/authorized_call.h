@@ -19,7 +19,7 @@
 #include "kv/access/rights.h"
 #include "kv/access/sizes.h"
 #include "kv/command/auth_stamp.h"
-#include "kv/replica/errors.h"
+#include "kv/replica/rpc/errors.h"
 #include "kv/service/node_calls.h"
 #include "kv/service/routed_call.h"
 #include "kv/service/services.h"

@@ -15,8 +15,8 @@
 #include "kv/access/policy_copy.h"
 #include "kv/access/principal.h"
 #include "kv/command/command.h"
-#include "kv/replica/partitions_view.h"
-#include "kv/replica/scans.h"
+#include "kv/replica/read/partitions_view.h"
+#include "kv/replica/read/scans.h"
 #include "kv/requests/traits.h"
 
 namespace cairn::kv {

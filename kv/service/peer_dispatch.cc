@@ -9,8 +9,8 @@
 
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/node/replication/log_mismatch.h"
-#include "kv/replica/replica.h"
-#include "kv/replica/rpc.h"
+#include "kv/replica/member/replica.h"
+#include "kv/replica/rpc/rpc.h"
 #include "kv/service/peer_server.h"
 
 namespace cairn::kv {

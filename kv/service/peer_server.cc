@@ -14,7 +14,7 @@
 #include "kv/command/plain_form.h"
 #include "kv/engine/core/ownership.h"
 #include "kv/node/peers/peer_links.h"
-#include "kv/replica/rpc.h"
+#include "kv/replica/rpc/rpc.h"
 #include "kv/requests/admin_messages.h"
 #include "kv/requests/codec.h"
 #include "kv/requests/peer_message.h"

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "kv/command/moved.h"
-#include "kv/replica/errors.h"
-#include "kv/replica/fan_out.h"
+#include "kv/replica/rpc/errors.h"
+#include "kv/replica/rpc/fan_out.h"
 
 namespace cairn::kv {
 

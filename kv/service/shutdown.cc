@@ -4,7 +4,7 @@
 #include <cstddef>
 #include <utility>
 
-#include "kv/replica/replica.h"
+#include "kv/replica/member/replica.h"
 
 namespace cairn::kv {
 namespace {

@@ -5,7 +5,7 @@
 #include <functional>
 #include <string>
 
-#include "kv/replica/lifecycle.h"
+#include "kv/replica/member/lifecycle.h"
 #include "kv/service/services.h"
 
 namespace cairn::kv {

@@ -12,7 +12,7 @@
 #include "kv/engine/core/look.h"
 #include "kv/node/disk/recovery.h"
 #include "kv/node/node_ticks.h"
-#include "kv/replica/seams.h"
+#include "kv/replica/member/seams.h"
 
 namespace cairn::kv {
 namespace {

@@ -10,8 +10,8 @@
 #include "kv/command/open_ports.h"
 #include "kv/engine/engine.h"
 #include "kv/node/peers/known_leader.h"
-#include "kv/replica/lifecycle.h"
-#include "kv/replica/routes.h"
+#include "kv/replica/member/lifecycle.h"
+#include "kv/replica/routing/routes.h"
 #include "kv/service/network_warnings.h"
 
 namespace cairn::kv {

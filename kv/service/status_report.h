@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "cairn/kv/status.h"
-#include "kv/replica/replica.h"
+#include "kv/replica/member/replica.h"
 #include "kv/service/services.h"
 
 namespace cairn::kv {

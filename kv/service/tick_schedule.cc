@@ -8,7 +8,7 @@
 #include "cairn/kv/options.h"
 #include "kv/node/node_ticks.h"
 #include "kv/node/runtime/ticks.h"
-#include "kv/replica/replica.h"
+#include "kv/replica/member/replica.h"
 #include "kv/service/status_report.h"
 
 namespace cairn::kv {

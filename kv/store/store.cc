@@ -10,7 +10,7 @@
 
 #include "kv/host/store_impl.h"
 #include "kv/key_value/waiting.h"
-#include "kv/replica/errors.h"
+#include "kv/replica/rpc/errors.h"
 #include "kv/requests/traits.h"
 
 namespace cairn::kv {

@@ -12,7 +12,7 @@
 #include "cairn/kv/store.h"
 #include "kv/command/range.h"
 #include "kv/host/store_impl.h"
-#include "kv/replica/scans.h"
+#include "kv/replica/read/scans.h"
 
 namespace cairn::kv {
 namespace {

@@ -5,7 +5,7 @@
 #include <limits>
 #include <utility>
 
-#include "kv/replica/routes.h"
+#include "kv/replica/routing/routes.h"
 #include "kv/watch/change_record.h"
 #include "wal/shortage.h"
 

@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "kv/command/moved.h"
-#include "kv/replica/errors.h"
-#include "kv/replica/fan_out.h"
-#include "kv/replica/read_routing.h"
+#include "kv/replica/read/read_routing.h"
+#include "kv/replica/rpc/errors.h"
+#include "kv/replica/rpc/fan_out.h"
 
 namespace cairn::kv {
 namespace {

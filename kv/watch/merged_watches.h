@@ -21,8 +21,8 @@
 #include <tuple>
 #include <vector>
 
-#include "kv/replica/roles.h"
-#include "kv/replica/routes.h"
+#include "kv/replica/member/roles.h"
+#include "kv/replica/routing/routes.h"
 #include "kv/watch/ownership_interval.h"
 #include "kv/watch/poll.h"
 

@@ -7,7 +7,7 @@
 
 #include "kv/cluster/placement/scope.h"
 #include "kv/command/limits.h"
-#include "kv/replica/read_routing.h"
+#include "kv/replica/read/read_routing.h"
 #include "kv/watch/watch_cursor.h"
 
 namespace cairn::kv {

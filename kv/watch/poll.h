@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "cairn/kv/events.h"
-#include "kv/replica/replica.h"
-#include "kv/replica/routes.h"
+#include "kv/replica/member/replica.h"
+#include "kv/replica/routing/routes.h"
 #include "kv/requests/fields.h"
 #include "kv/watch/event_reader.h"
 #include "kv/watch/range_index.h"

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "kv/engine/core/undecided.h"
-#include "kv/replica/errors.h"
+#include "kv/replica/rpc/errors.h"
 #include "kv/watch/ownership_interval.h"
 #include "kv/watch/watch_cursor.h"
 

@@ -5,8 +5,8 @@
 
 #include "kv/command/moved.h"
 #include "kv/engine/core/ownership.h"
-#include "kv/replica/errors.h"
-#include "kv/replica/read_routing.h"
+#include "kv/replica/read/read_routing.h"
+#include "kv/replica/rpc/errors.h"
 #include "kv/watch/ownership_interval.h"
 #include "kv/watch/watches.h"
 

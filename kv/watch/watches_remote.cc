@@ -7,7 +7,7 @@
 #include "kv/command/bytes.h"
 #include "kv/command/moved.h"
 #include "kv/command/plain_form.h"
-#include "kv/replica/errors.h"
+#include "kv/replica/rpc/errors.h"
 #include "kv/requests/peer_message.h"
 #include "kv/watch/watches.h"
 

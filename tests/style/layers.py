@@ -47,6 +47,7 @@ SUBFOLDERS = {
     "kv/engine": (("core",), ("history", "leases", "usage", "retries"), ("txn", "access"),
                   ("items", "snapshot", "handover")),
     "kv/storage": (("common",), ("leveldb",), ("values",), ("buffer",), ("garbage",)),
+    "kv/replica": (("time",), ("rpc",), ("member",), ("routing",), ("read", "snapshot")),
     "kv/node": (("runtime",), ("disk",), ("peers",), ("replication",), ("members",)),
     "kv/service": (("admission",), ("write",), ("revisions",), ("read",), ("settings", "leases"),
                    ("txn", "resharding")),

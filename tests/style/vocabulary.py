@@ -33,7 +33,7 @@ KEPT = {
     "kv/repair/state_repair.h": "wish",
     "kv/repair/states.cc": "wish",
     "kv/repair/states.h": "wish",
-    "kv/replica/proposal_batcher.h": "Crowd crowd_",
+    "kv/replica/member/proposal_batcher.h": "Crowd crowd_",
     "kv/service/node.cc": "GroupGlance",
     "kv/service/node.h": "GroupGlance glance",
     "kv/sim/faults/plan.cc": "crowded",

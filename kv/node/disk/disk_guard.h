@@ -10,7 +10,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "kv/replica/seams.h"
+#include "kv/replica/member/seams.h"
 
 namespace cairn::kv {
 

@@ -7,8 +7,8 @@
 #include "kv/node/disk/disk_guard.h"
 #include "kv/node/disk/node_storage.h"
 #include "kv/node/runtime/node_runtime.h"
-#include "kv/replica/lifecycle.h"
-#include "kv/replica/seams.h"
+#include "kv/replica/member/lifecycle.h"
+#include "kv/replica/member/seams.h"
 
 namespace cairn::kv {
 

@@ -10,8 +10,8 @@
 #include "kv/cluster/identity/markers.h"
 #include "kv/cluster/identity/quarantine.h"
 #include "kv/cluster/placement/hash.h"
-#include "kv/replica/roles.h"
-#include "kv/replica/seams.h"
+#include "kv/replica/member/roles.h"
+#include "kv/replica/member/seams.h"
 
 namespace cairn::kv {
 namespace {

@@ -10,7 +10,7 @@
 
 #include "kv/cluster/identity/identity.h"
 #include "kv/node/runtime/node_runtime.h"
-#include "kv/replica/lifecycle.h"
+#include "kv/replica/member/lifecycle.h"
 #include "wal/wal.h"
 
 namespace cairn::kv {

@@ -10,7 +10,7 @@
 #include "kv/engine/core/look.h"
 #include "kv/node/disk/background_sync.h"
 #include "kv/node/disk/recovery.h"
-#include "kv/replica/seams.h"
+#include "kv/replica/member/seams.h"
 #include "kv/storage/database.h"
 #include "kv/types/invariant.h"
 

@@ -10,8 +10,8 @@
 #include <variant>
 
 #include "cairn/kv/error.h"
-#include "kv/replica/errors.h"
-#include "kv/replica/replica.h"
+#include "kv/replica/member/replica.h"
+#include "kv/replica/rpc/errors.h"
 #include "net/wire.h"
 
 namespace cairn::kv {

@@ -14,10 +14,10 @@
 #include "kv/node/peers/peer_requests.h"
 #include "kv/node/peers/replica_set.h"
 #include "kv/node/peers/router.h"
-#include "kv/replica/leader_calls.h"
-#include "kv/replica/lifecycle.h"
-#include "kv/replica/roles.h"
-#include "kv/replica/rpc.h"
+#include "kv/replica/member/lifecycle.h"
+#include "kv/replica/member/roles.h"
+#include "kv/replica/routing/leader_calls.h"
+#include "kv/replica/rpc/rpc.h"
 #include "kv/requests/admin_messages.h"
 
 namespace cairn::kv {

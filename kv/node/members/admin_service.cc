@@ -8,8 +8,8 @@
 
 #include "kv/cluster/placement/disk_needs.h"
 #include "kv/cluster/placement/resharding.h"
-#include "kv/replica/errors.h"
-#include "kv/replica/replica.h"
+#include "kv/replica/member/replica.h"
+#include "kv/replica/rpc/errors.h"
 #include "kv/requests/health.h"
 
 namespace cairn::kv {

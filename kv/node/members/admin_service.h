@@ -17,9 +17,9 @@
 #include "kv/node/peers/leader_gossip.h"
 #include "kv/node/peers/peer_links.h"
 #include "kv/node/peers/replica_set.h"
-#include "kv/replica/lifecycle.h"
-#include "kv/replica/routes.h"
-#include "kv/replica/rpc.h"
+#include "kv/replica/member/lifecycle.h"
+#include "kv/replica/routing/routes.h"
+#include "kv/replica/rpc/rpc.h"
 #include "kv/requests/admin_messages.h"
 
 namespace cairn::kv {

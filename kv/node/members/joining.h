@@ -17,7 +17,7 @@
 #include "kv/node/peers/peer_links.h"
 #include "kv/node/peers/refusals.h"
 #include "kv/node/runtime/node_runtime.h"
-#include "kv/replica/lifecycle.h"
+#include "kv/replica/member/lifecycle.h"
 
 namespace cairn::kv {
 

@@ -24,7 +24,7 @@
 #include "kv/node/replication/raft_driver.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/node/runtime/ticker.h"
-#include "kv/replica/replica.h"
+#include "kv/replica/member/replica.h"
 
 namespace cairn::kv {
 

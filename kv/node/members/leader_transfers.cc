@@ -4,8 +4,8 @@
 #include <utility>
 #include <vector>
 
-#include "kv/replica/errors.h"
-#include "kv/replica/replica.h"
+#include "kv/replica/member/replica.h"
+#include "kv/replica/rpc/errors.h"
 
 namespace cairn::kv {
 

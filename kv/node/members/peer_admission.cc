@@ -11,8 +11,8 @@
 #include "kv/cluster/identity/identity.h"
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/engine/engine.h"
-#include "kv/replica/routes.h"
-#include "kv/replica/seams.h"
+#include "kv/replica/member/seams.h"
+#include "kv/replica/routing/routes.h"
 
 namespace cairn::kv {
 namespace {

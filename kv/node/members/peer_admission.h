@@ -26,7 +26,7 @@
 #include "kv/node/peers/replica_set.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/repair/damage.h"
-#include "kv/replica/lifecycle.h"
+#include "kv/replica/member/lifecycle.h"
 #include "net/wire.h"
 
 namespace cairn::kv {

@@ -14,8 +14,8 @@
 #include "kv/node/members/replica_manager.h"
 #include "kv/node/peers/leader_gossip.h"
 #include "kv/node/runtime/node_runtime.h"
-#include "kv/replica/replica.h"
-#include "kv/replica/snapshot_streams.h"
+#include "kv/replica/member/replica.h"
+#include "kv/replica/snapshot/snapshot_streams.h"
 
 namespace cairn::kv {
 

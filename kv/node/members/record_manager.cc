@@ -13,7 +13,7 @@
 #include "kv/cluster/placement/member.h"
 #include "kv/command/command.h"
 #include "kv/engine/engine.h"
-#include "kv/replica/seams.h"
+#include "kv/replica/member/seams.h"
 
 namespace cairn::kv {
 

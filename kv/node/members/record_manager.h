@@ -20,9 +20,9 @@
 #include "kv/node/peers/replica_set.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/repair/damage.h"
-#include "kv/replica/lifecycle.h"
-#include "kv/replica/replica.h"
-#include "kv/replica/routes.h"
+#include "kv/replica/member/lifecycle.h"
+#include "kv/replica/member/replica.h"
+#include "kv/replica/routing/routes.h"
 
 namespace cairn::kv {
 

@@ -18,10 +18,10 @@
 #include "kv/node/replication/raft_driver.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/repair/states.h"
-#include "kv/replica/lifecycle.h"
-#include "kv/replica/replica.h"
-#include "kv/replica/routes.h"
-#include "kv/replica/snapshot_streams.h"
+#include "kv/replica/member/lifecycle.h"
+#include "kv/replica/member/replica.h"
+#include "kv/replica/routing/routes.h"
+#include "kv/replica/snapshot/snapshot_streams.h"
 
 namespace cairn::kv {
 

@@ -23,7 +23,7 @@
 #include "kv/command/command.h"
 #include "kv/engine/engine.h"
 #include "kv/node/runtime/node_log.h"
-#include "kv/replica/replica.h"
+#include "kv/replica/member/replica.h"
 #include "kv/requests/codec.h"
 #include "net/clock.h"
 #include "net/wire.h"

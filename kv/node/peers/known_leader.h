@@ -2,8 +2,8 @@
 #pragma once
 
 #include "kv/cluster/placement/member.h"
-#include "kv/replica/replica.h"
-#include "kv/replica/roles.h"
+#include "kv/replica/member/replica.h"
+#include "kv/replica/member/roles.h"
 
 namespace cairn::kv {
 

@@ -15,10 +15,10 @@
 #include "kv/node/peers/peer_links.h"
 #include "kv/node/peers/replica_set.h"
 #include "kv/node/runtime/node_runtime.h"
-#include "kv/replica/forwarder.h"
-#include "kv/replica/replica.h"
-#include "kv/replica/roles.h"
-#include "kv/replica/routes.h"
+#include "kv/replica/member/replica.h"
+#include "kv/replica/member/roles.h"
+#include "kv/replica/routing/forwarder.h"
+#include "kv/replica/routing/routes.h"
 
 namespace cairn::kv {
 

@@ -8,7 +8,7 @@
 #include <variant>
 #include <vector>
 
-#include "kv/replica/rpc.h"
+#include "kv/replica/rpc/rpc.h"
 
 namespace cairn::kv {
 namespace {

@@ -8,7 +8,7 @@
 
 #include "kv/command/feature_level.h"
 #include "kv/node/runtime/peer_trouble.h"
-#include "kv/replica/seams.h"
+#include "kv/replica/member/seams.h"
 #include "net/lookup_failures.h"
 #include "net/tls_failures.h"
 

@@ -15,8 +15,8 @@
 #include "kv/node/peers/peer_links.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/node/runtime/ticker.h"
-#include "kv/replica/roles.h"
-#include "kv/replica/rpc.h"
+#include "kv/replica/member/roles.h"
+#include "kv/replica/rpc/rpc.h"
 #include "net/wire.h"
 
 namespace cairn::kv {

@@ -6,8 +6,8 @@
 #include <utility>
 #include <vector>
 
-#include "kv/replica/replica.h"
-#include "kv/replica/roles.h"
+#include "kv/replica/member/replica.h"
+#include "kv/replica/member/roles.h"
 
 namespace cairn::kv {
 

@@ -11,8 +11,8 @@
 #include "kv/node/peers/round_trip_filter.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/node/runtime/samples.h"
-#include "kv/replica/durations.h"
-#include "kv/replica/roles.h"
+#include "kv/replica/member/roles.h"
+#include "kv/replica/time/durations.h"
 
 namespace cairn::kv {
 

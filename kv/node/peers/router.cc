@@ -9,8 +9,8 @@
 #include "cairn/kv/error.h"
 #include "kv/command/command.h"
 #include "kv/command/wide_sessions.h"
-#include "kv/replica/replica.h"
-#include "kv/replica/rpc.h"
+#include "kv/replica/member/replica.h"
+#include "kv/replica/rpc/rpc.h"
 #include "net/wire.h"
 
 namespace cairn::kv {

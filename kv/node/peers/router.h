@@ -8,8 +8,8 @@
 #include "kv/node/peers/peer_links.h"
 #include "kv/node/peers/peer_requests.h"
 #include "kv/node/peers/replica_set.h"
-#include "kv/replica/roles.h"
-#include "kv/replica/routes.h"
+#include "kv/replica/member/roles.h"
+#include "kv/replica/routing/routes.h"
 
 namespace cairn::kv {
 

@@ -9,8 +9,8 @@
 #include "kv/command/limits.h"
 #include "kv/command/moved.h"
 #include "kv/engine/core/cut_point.h"
-#include "kv/replica/errors.h"
-#include "kv/replica/fan_out.h"
+#include "kv/replica/rpc/errors.h"
+#include "kv/replica/rpc/fan_out.h"
 #include "kv/requests/peer_message.h"
 
 namespace cairn::kv {

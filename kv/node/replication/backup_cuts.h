@@ -14,8 +14,8 @@
 
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/engine/engine.h"
-#include "kv/replica/reads.h"
-#include "kv/replica/roles.h"
+#include "kv/replica/member/roles.h"
+#include "kv/replica/read/reads.h"
 
 namespace cairn::kv {
 

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "kv/engine/core/cut_point.h"
-#include "kv/replica/errors.h"
+#include "kv/replica/rpc/errors.h"
 
 namespace cairn::kv {
 namespace {

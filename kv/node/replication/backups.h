@@ -17,11 +17,11 @@
 #include "kv/command/lease_id.h"
 #include "kv/engine/engine.h"
 #include "kv/node/replication/backup_cuts.h"
-#include "kv/replica/low_disk_grace.h"
-#include "kv/replica/reads.h"
-#include "kv/replica/replica.h"
-#include "kv/replica/roles.h"
-#include "kv/replica/rpc.h"
+#include "kv/replica/member/replica.h"
+#include "kv/replica/member/roles.h"
+#include "kv/replica/read/reads.h"
+#include "kv/replica/rpc/rpc.h"
+#include "kv/replica/snapshot/low_disk_grace.h"
 #include "net/wire.h"
 
 namespace cairn::kv {

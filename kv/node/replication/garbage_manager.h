@@ -15,7 +15,7 @@
 #include "kv/node/disk/disk_guard.h"
 #include "kv/node/disk/node_storage.h"
 #include "kv/node/runtime/node_runtime.h"
-#include "kv/replica/lifecycle.h"
+#include "kv/replica/member/lifecycle.h"
 #include "kv/storage/values/value_placement.h"
 
 namespace cairn::kv {

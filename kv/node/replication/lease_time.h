@@ -11,7 +11,7 @@
 #include "kv/command/feature_level.h"
 #include "kv/engine/engine.h"
 #include "kv/engine/leases/lease_reader.h"
-#include "kv/replica/replica.h"
+#include "kv/replica/member/replica.h"
 
 namespace cairn::kv {
 

@@ -2,7 +2,7 @@
 // message.
 #pragma once
 
-#include "kv/replica/replica.h"
+#include "kv/replica/member/replica.h"
 #include "raft/message.h"
 #include "wal/wal.h"
 

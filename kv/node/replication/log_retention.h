@@ -15,8 +15,8 @@
 #include "kv/node/replication/log_archive.h"
 #include "kv/node/replication/member_positions.h"
 #include "kv/node/runtime/node_runtime.h"
-#include "kv/replica/replica.h"
-#include "kv/replica/snapshot_streams.h"
+#include "kv/replica/member/replica.h"
+#include "kv/replica/snapshot/snapshot_streams.h"
 
 namespace cairn::kv {
 

@@ -13,7 +13,7 @@
 #include "kv/node/peers/peer_links.h"
 #include "kv/node/peers/replica_set.h"
 #include "kv/node/runtime/node_runtime.h"
-#include "kv/replica/roles.h"
+#include "kv/replica/member/roles.h"
 
 namespace cairn::kv {
 

@@ -20,13 +20,13 @@
 #include "kv/node/replication/member_positions.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/node/runtime/ticker.h"
-#include "kv/replica/durations.h"
-#include "kv/replica/leader_lease_clock.h"
-#include "kv/replica/lifecycle.h"
-#include "kv/replica/proposal_batcher.h"
-#include "kv/replica/replica.h"
-#include "kv/replica/revision_clock.h"
-#include "kv/replica/snapshot_streams.h"
+#include "kv/replica/member/lifecycle.h"
+#include "kv/replica/member/proposal_batcher.h"
+#include "kv/replica/member/replica.h"
+#include "kv/replica/snapshot/snapshot_streams.h"
+#include "kv/replica/time/durations.h"
+#include "kv/replica/time/leader_lease_clock.h"
+#include "kv/replica/time/revision_clock.h"
 
 namespace cairn::kv {
 

@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "cairn/kv/options.h"
-#include "kv/replica/roles.h"
+#include "kv/replica/member/roles.h"
 #include "kv/storage/database.h"
 
 namespace cairn::kv {

@@ -19,8 +19,8 @@
 #include "kv/node/replication/member_positions.h"
 #include "kv/node/replication/merge_monitor.h"
 #include "kv/node/runtime/node_runtime.h"
-#include "kv/replica/lifecycle.h"
-#include "kv/replica/snapshot_streams.h"
+#include "kv/replica/member/lifecycle.h"
+#include "kv/replica/snapshot/snapshot_streams.h"
 
 namespace cairn::kv {
 

@@ -10,10 +10,10 @@
 
 #include "cairn/kv/options.h"
 #include "kv/node/runtime/node_log.h"
-#include "kv/replica/cluster_clock.h"
-#include "kv/replica/lifecycle.h"
-#include "kv/replica/roles.h"
-#include "kv/replica/seams.h"
+#include "kv/replica/member/lifecycle.h"
+#include "kv/replica/member/roles.h"
+#include "kv/replica/member/seams.h"
+#include "kv/replica/time/cluster_clock.h"
 
 namespace cairn::kv {
 

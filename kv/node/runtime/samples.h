@@ -10,7 +10,7 @@
 
 #include "cairn/kv/item.h"
 #include "cairn/kv/members.h"
-#include "kv/replica/durations.h"
+#include "kv/replica/time/durations.h"
 
 namespace cairn::kv {
 

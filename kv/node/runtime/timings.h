@@ -20,8 +20,8 @@
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/command/command.h"
 #include "kv/node/runtime/node_runtime.h"
-#include "kv/replica/request_trace.h"
-#include "kv/replica/trace_context.h"
+#include "kv/replica/routing/request_trace.h"
+#include "kv/replica/rpc/trace_context.h"
 
 namespace cairn::kv {
 

@@ -12,7 +12,7 @@
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/node/runtime/timings.h"
-#include "kv/replica/request_trace.h"
+#include "kv/replica/routing/request_trace.h"
 
 namespace cairn::kv {
 

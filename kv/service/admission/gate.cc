@@ -15,7 +15,7 @@
 #include "kv/command/limits.h"
 #include "kv/command/policy.h"
 #include "kv/command/txn_codec.h"
-#include "kv/replica/errors.h"
+#include "kv/replica/rpc/errors.h"
 #include "kv/requests/range_rules.h"
 #include "kv/service/admission/lease_checks.h"
 #include "kv/service/admission/txn_checks.h"

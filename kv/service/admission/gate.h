@@ -17,8 +17,8 @@
 #include "kv/command/command.h"
 #include "kv/node/disk/disk_guard.h"
 #include "kv/node/runtime/node_runtime.h"
-#include "kv/replica/lifecycle.h"
-#include "kv/replica/routes.h"
+#include "kv/replica/member/lifecycle.h"
+#include "kv/replica/routing/routes.h"
 
 namespace cairn::kv {
 

@@ -9,7 +9,7 @@
 
 #include "cairn/kv/auth.h"
 #include "kv/command/policy.h"
-#include "kv/replica/partitions_view.h"
+#include "kv/replica/read/partitions_view.h"
 
 namespace cairn::kv {
 

@@ -19,7 +19,7 @@
 #include "kv/node/peers/replica_set.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/node/runtime/samples.h"
-#include "kv/replica/routes.h"
+#include "kv/replica/routing/routes.h"
 
 namespace cairn::kv {
 

@@ -8,7 +8,7 @@
 #include "cairn/kv/request.h"
 #include "kv/command/lease_command.h"
 #include "kv/command/lifetime_word.h"
-#include "kv/replica/errors.h"
+#include "kv/replica/rpc/errors.h"
 #include "kv/requests/traits.h"
 
 namespace cairn::kv {

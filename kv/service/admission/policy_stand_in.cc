@@ -8,7 +8,7 @@
 #include "kv/access/needs.h"
 #include "kv/access/principal.h"
 #include "kv/cluster/identity/last_policy.h"
-#include "kv/replica/errors.h"
+#include "kv/replica/rpc/errors.h"
 
 namespace cairn::kv {
 namespace {

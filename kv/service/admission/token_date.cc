@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "kv/cluster/identity/markers.h"
-#include "kv/replica/revision_clock.h"
+#include "kv/replica/time/revision_clock.h"
 
 namespace cairn::kv {
 namespace {

@@ -11,7 +11,7 @@
 #include "cairn/kv/options.h"
 #include "cairn/kv/txn.h"
 #include "kv/command/command.h"
-#include "kv/replica/routes.h"
+#include "kv/replica/routing/routes.h"
 
 namespace cairn::kv {
 

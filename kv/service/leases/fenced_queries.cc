@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "kv/replica/scans.h"
+#include "kv/replica/read/scans.h"
 
 namespace cairn::kv {
 namespace {

@@ -6,7 +6,7 @@
 #include <iterator>
 #include <utility>
 
-#include "kv/replica/errors.h"
+#include "kv/replica/rpc/errors.h"
 
 namespace cairn::kv {
 namespace {

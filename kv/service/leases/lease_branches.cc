@@ -7,7 +7,7 @@
 
 #include "kv/command/lease_id.h"
 #include "kv/command/moved.h"
-#include "kv/replica/errors.h"
+#include "kv/replica/rpc/errors.h"
 #include "kv/requests/peer_message.h"
 
 namespace cairn::kv {

@@ -14,9 +14,9 @@
 
 #include "kv/command/lease_command.h"
 #include "kv/node/peers/feature_levels.h"
-#include "kv/replica/fan_out.h"
-#include "kv/replica/roles.h"
-#include "kv/replica/routes.h"
+#include "kv/replica/member/roles.h"
+#include "kv/replica/routing/routes.h"
+#include "kv/replica/rpc/fan_out.h"
 #include "kv/service/leases/lease_calls.h"
 
 namespace cairn::kv {

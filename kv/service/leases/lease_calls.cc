@@ -9,7 +9,7 @@
 #include "kv/command/moved.h"
 #include "kv/engine/core/undecided.h"
 #include "kv/engine/leases/lease_reader.h"
-#include "kv/replica/errors.h"
+#include "kv/replica/rpc/errors.h"
 
 namespace cairn::kv {
 namespace {

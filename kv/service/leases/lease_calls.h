@@ -12,9 +12,9 @@
 #include "kv/command/lease_command.h"
 #include "kv/node/disk/node_storage.h"
 #include "kv/node/runtime/node_runtime.h"
-#include "kv/replica/lifecycle.h"
-#include "kv/replica/reads.h"
-#include "kv/replica/roles.h"
+#include "kv/replica/member/lifecycle.h"
+#include "kv/replica/member/roles.h"
+#include "kv/replica/read/reads.h"
 #include "kv/service/write/writes.h"
 
 namespace cairn::kv {

@@ -10,7 +10,7 @@
 #include "kv/node/peers/replica_set.h"
 #include "kv/node/replication/raft_driver.h"
 #include "kv/node/runtime/node_runtime.h"
-#include "kv/replica/lifecycle.h"
+#include "kv/replica/member/lifecycle.h"
 #include "kv/service/leases/lease_branches.h"
 #include "kv/service/write/write_pacer.h"
 

@@ -9,7 +9,7 @@
 
 #include "kv/command/lease_id.h"
 #include "kv/command/moved.h"
-#include "kv/replica/errors.h"
+#include "kv/replica/rpc/errors.h"
 
 namespace cairn::kv {
 namespace {

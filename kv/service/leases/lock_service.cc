@@ -7,7 +7,7 @@
 #include <variant>
 
 #include "kv/command/moved.h"
-#include "kv/replica/errors.h"
+#include "kv/replica/rpc/errors.h"
 #include "kv/storage/common/hash.h"
 
 namespace cairn::kv {

@@ -16,8 +16,8 @@
 #include "kv/command/lease_command.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/node/runtime/ticker.h"
-#include "kv/replica/map_waits.h"
-#include "kv/replica/routes.h"
+#include "kv/replica/routing/map_waits.h"
+#include "kv/replica/routing/routes.h"
 #include "kv/service/leases/lease_calls.h"
 #include "kv/service/leases/lock_waiters.h"
 

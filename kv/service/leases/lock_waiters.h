@@ -12,9 +12,9 @@
 
 #include "kv/command/lease_command.h"
 #include "kv/node/disk/node_storage.h"
-#include "kv/replica/map_waits.h"
-#include "kv/replica/reads.h"
-#include "kv/replica/roles.h"
+#include "kv/replica/member/roles.h"
+#include "kv/replica/read/reads.h"
+#include "kv/replica/routing/map_waits.h"
 
 namespace cairn::kv {
 

@@ -8,7 +8,7 @@
 #include "kv/command/footprint.h"
 #include "kv/command/lease_command.h"
 #include "kv/command/lease_id.h"
-#include "kv/replica/errors.h"
+#include "kv/replica/rpc/errors.h"
 
 namespace cairn::kv {
 namespace {

@@ -11,10 +11,10 @@
 #include "cairn/kv/option_ranges.h"
 #include "kv/command/limits.h"
 #include "kv/engine/leases/lease_reader.h"
-#include "kv/replica/errors.h"
-#include "kv/replica/fan_out.h"
-#include "kv/replica/read_errors.h"
-#include "kv/replica/read_routing.h"
+#include "kv/replica/read/read_errors.h"
+#include "kv/replica/read/read_routing.h"
+#include "kv/replica/rpc/errors.h"
+#include "kv/replica/rpc/fan_out.h"
 #include "kv/service/read/lease_lists.h"
 
 namespace cairn::kv {

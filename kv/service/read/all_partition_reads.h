@@ -16,9 +16,9 @@
 #include "kv/command/history_command.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/node/runtime/ticker.h"
-#include "kv/replica/reads.h"
-#include "kv/replica/roles.h"
-#include "kv/replica/routes.h"
+#include "kv/replica/member/roles.h"
+#include "kv/replica/read/reads.h"
+#include "kv/replica/routing/routes.h"
 #include "kv/service/admission/gate.h"
 #include "kv/service/write/writes.h"
 

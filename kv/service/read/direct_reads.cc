@@ -5,10 +5,10 @@
 
 #include "kv/access/needs.h"
 #include "kv/engine/core/undecided.h"
-#include "kv/replica/freshness.h"
-#include "kv/replica/list_cursor.h"
-#include "kv/replica/read_routing.h"
-#include "kv/replica/scans.h"
+#include "kv/replica/read/list_cursor.h"
+#include "kv/replica/read/read_routing.h"
+#include "kv/replica/read/scans.h"
+#include "kv/replica/rpc/freshness.h"
 #include "kv/service/read/queries.h"
 
 namespace cairn::kv {

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "kv/engine/core/ownership.h"
-#include "kv/replica/read_errors.h"
+#include "kv/replica/read/read_errors.h"
 #include "kv/watch/event_reader.h"
 
 namespace cairn::kv {

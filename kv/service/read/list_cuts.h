@@ -5,9 +5,9 @@
 
 #include <memory>
 
-#include "kv/replica/reads.h"
-#include "kv/replica/roles.h"
-#include "kv/replica/rpc.h"
+#include "kv/replica/member/roles.h"
+#include "kv/replica/read/reads.h"
+#include "kv/replica/rpc/rpc.h"
 #include "kv/service/read/cut_view.h"
 #include "kv/service/revisions/closed_revisions.h"
 #include "kv/watch/event_log.h"

@@ -8,10 +8,10 @@
 #include <vector>
 
 #include "kv/access/filters.h"
-#include "kv/replica/freshness.h"
-#include "kv/replica/list_cursor.h"
-#include "kv/replica/read_errors.h"
-#include "kv/replica/read_routing.h"
+#include "kv/replica/read/list_cursor.h"
+#include "kv/replica/read/read_errors.h"
+#include "kv/replica/read/read_routing.h"
+#include "kv/replica/rpc/freshness.h"
 #include "kv/types/invariant.h"
 
 namespace cairn::kv {

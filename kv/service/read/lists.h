@@ -17,10 +17,10 @@
 #include "kv/command/key_set.h"
 #include "kv/node/peers/feature_levels.h"
 #include "kv/node/runtime/node_runtime.h"
-#include "kv/replica/reads.h"
-#include "kv/replica/routes.h"
-#include "kv/replica/rpc.h"
-#include "kv/replica/scans.h"
+#include "kv/replica/read/reads.h"
+#include "kv/replica/read/scans.h"
+#include "kv/replica/routing/routes.h"
+#include "kv/replica/rpc/rpc.h"
 #include "kv/service/read/list_cuts.h"
 
 namespace cairn::kv {

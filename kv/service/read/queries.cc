@@ -12,13 +12,13 @@
 
 #include "kv/engine/core/undecided.h"
 #include "kv/engine/engine.h"
-#include "kv/replica/fan_out.h"
-#include "kv/replica/freshness.h"
-#include "kv/replica/read_errors.h"
-#include "kv/replica/read_routing.h"
-#include "kv/replica/replica.h"
-#include "kv/replica/rpc.h"
-#include "kv/replica/scans.h"
+#include "kv/replica/member/replica.h"
+#include "kv/replica/read/read_errors.h"
+#include "kv/replica/read/read_routing.h"
+#include "kv/replica/read/scans.h"
+#include "kv/replica/rpc/fan_out.h"
+#include "kv/replica/rpc/freshness.h"
+#include "kv/replica/rpc/rpc.h"
 
 namespace cairn::kv {
 namespace {

@@ -11,9 +11,9 @@
 #include "kv/node/peers/replica_set.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/node/runtime/ticker.h"
-#include "kv/replica/partitions_view.h"
-#include "kv/replica/reads.h"
-#include "kv/replica/routes.h"
+#include "kv/replica/read/partitions_view.h"
+#include "kv/replica/read/reads.h"
+#include "kv/replica/routing/routes.h"
 #include "kv/service/read/lists.h"
 #include "kv/service/revisions/closed_revisions.h"
 

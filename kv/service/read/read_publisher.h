@@ -11,9 +11,9 @@
 #include "kv/node/peers/replica_set.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/node/runtime/timings.h"
-#include "kv/replica/lifecycle.h"
-#include "kv/replica/pins.h"
-#include "kv/replica/routes.h"
+#include "kv/replica/member/lifecycle.h"
+#include "kv/replica/read/pins.h"
+#include "kv/replica/routing/routes.h"
 #include "kv/service/admission/gate.h"
 #include "kv/service/read/direct_reads.h"
 

@@ -6,7 +6,7 @@
 #include <chrono>
 #include <cstddef>
 
-#include "kv/replica/round_pace.h"
+#include "kv/replica/member/round_pace.h"
 
 namespace cairn::kv {
 

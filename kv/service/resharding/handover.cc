@@ -6,8 +6,8 @@
 #include "kv/cluster/placement/disk_needs.h"
 #include "kv/command/lease_id.h"
 #include "kv/engine/usage/usage_view.h"
-#include "kv/replica/errors.h"
-#include "kv/replica/fan_out.h"
+#include "kv/replica/rpc/errors.h"
+#include "kv/replica/rpc/fan_out.h"
 #include "kv/requests/peer_message.h"
 
 namespace cairn::kv {

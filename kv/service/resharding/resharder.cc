@@ -7,7 +7,7 @@
 #include "kv/engine/core/ownership.h"
 #include "kv/engine/core/undecided.h"
 #include "kv/engine/leases/lease_reader.h"
-#include "kv/replica/errors.h"
+#include "kv/replica/rpc/errors.h"
 #include "kv/requests/peer_message.h"
 
 namespace cairn::kv {

@@ -17,10 +17,10 @@
 
 #include "kv/command/history_command.h"
 #include "kv/node/peers/feature_levels.h"
-#include "kv/replica/lifecycle.h"
-#include "kv/replica/reads.h"
-#include "kv/replica/roles.h"
-#include "kv/replica/routes.h"
+#include "kv/replica/member/lifecycle.h"
+#include "kv/replica/member/roles.h"
+#include "kv/replica/read/reads.h"
+#include "kv/replica/routing/routes.h"
 #include "kv/service/write/writes.h"
 
 namespace cairn::kv {

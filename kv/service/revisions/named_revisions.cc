@@ -5,8 +5,8 @@
 #include <string>
 #include <utility>
 
-#include "kv/replica/errors.h"
-#include "kv/replica/revision_clock.h"
+#include "kv/replica/rpc/errors.h"
+#include "kv/replica/time/revision_clock.h"
 
 namespace cairn::kv {
 namespace {

@@ -10,7 +10,7 @@
 #include "kv/command/history_command.h"
 #include "kv/command/holdings.h"
 #include "kv/command/limits.h"
-#include "kv/replica/revision_clock.h"
+#include "kv/replica/time/revision_clock.h"
 
 namespace cairn::kv {
 namespace {

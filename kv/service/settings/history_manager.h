@@ -15,9 +15,9 @@
 #include "kv/node/peers/replica_set.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/node/runtime/samples.h"
-#include "kv/replica/lifecycle.h"
-#include "kv/replica/replica.h"
-#include "kv/replica/routes.h"
+#include "kv/replica/member/lifecycle.h"
+#include "kv/replica/member/replica.h"
+#include "kv/replica/routing/routes.h"
 
 namespace cairn::kv {
 

@@ -9,8 +9,8 @@
 #include "kv/cluster/placement/hash.h"
 #include "kv/command/footprint.h"
 #include "kv/command/moved.h"
-#include "kv/replica/errors.h"
-#include "kv/replica/fan_out.h"
+#include "kv/replica/rpc/errors.h"
+#include "kv/replica/rpc/fan_out.h"
 #include "kv/types/invariant.h"
 
 namespace cairn::kv {

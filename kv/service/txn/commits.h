@@ -10,9 +10,9 @@
 
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/node/runtime/samples.h"
-#include "kv/replica/lifecycle.h"
-#include "kv/replica/roles.h"
-#include "kv/replica/routes.h"
+#include "kv/replica/member/lifecycle.h"
+#include "kv/replica/member/roles.h"
+#include "kv/replica/routing/routes.h"
 #include "kv/service/leases/prerequisites.h"
 #include "kv/service/revisions/closed_revisions.h"
 #include "kv/service/settings/history_manager.h"

@@ -10,7 +10,7 @@
 
 #include "kv/command/txn_codec.h"
 #include "kv/engine/txn/txn_plan.h"
-#include "kv/replica/fan_out.h"
+#include "kv/replica/rpc/fan_out.h"
 #include "kv/two_phase/shares.h"
 
 namespace cairn::kv {

@@ -10,7 +10,7 @@
 #include "cairn/kv/txn.h"
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/command/command.h"
-#include "kv/replica/read_budget.h"
+#include "kv/replica/read/read_budget.h"
 #include "kv/service/revisions/closed_revisions.h"
 
 namespace cairn::kv {

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "kv/command/auth_stamp.h"
-#include "kv/replica/errors.h"
-#include "kv/replica/read_errors.h"
+#include "kv/replica/read/read_errors.h"
+#include "kv/replica/rpc/errors.h"
 #include "kv/requests/range_rules.h"
 
 namespace cairn::kv {

@@ -8,8 +8,8 @@
 #include "cairn/kv/ranges.h"
 #include "kv/engine/txn/range_reader.h"
 #include "kv/node/peers/feature_levels.h"
-#include "kv/replica/reads.h"
-#include "kv/replica/routes.h"
+#include "kv/replica/read/reads.h"
+#include "kv/replica/routing/routes.h"
 #include "kv/service/write/writes.h"
 
 namespace cairn::kv {

@@ -14,9 +14,9 @@
 
 #include "kv/engine/core/undecided.h"
 #include "kv/node/runtime/samples.h"
-#include "kv/replica/lifecycle.h"
-#include "kv/replica/roles.h"
-#include "kv/replica/routes.h"
+#include "kv/replica/member/lifecycle.h"
+#include "kv/replica/member/roles.h"
+#include "kv/replica/routing/routes.h"
 #include "kv/service/write/writes.h"
 
 namespace cairn::kv {

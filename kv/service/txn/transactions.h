@@ -9,8 +9,8 @@
 #include "cairn/kv/txn.h"
 #include "kv/command/command.h"
 #include "kv/node/peers/feature_levels.h"
-#include "kv/replica/reads.h"
-#include "kv/replica/routes.h"
+#include "kv/replica/read/reads.h"
+#include "kv/replica/routing/routes.h"
 #include "kv/service/revisions/closed_revisions.h"
 #include "kv/service/write/write_router.h"
 

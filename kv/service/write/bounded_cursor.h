@@ -11,7 +11,7 @@
 #include "kv/command/hex.h"
 #include "kv/command/plain_form.h"
 #include "kv/command/range.h"
-#include "kv/replica/roles.h"
+#include "kv/replica/member/roles.h"
 
 namespace cairn::kv {
 

@@ -18,8 +18,8 @@
 #include "kv/command/commit_command.h"
 #include "kv/command/footprint.h"
 #include "kv/engine/engine.h"
-#include "kv/replica/replica.h"
-#include "kv/replica/roles.h"
+#include "kv/replica/member/replica.h"
+#include "kv/replica/member/roles.h"
 
 namespace cairn::kv {
 

@@ -13,8 +13,8 @@
 #include "cairn/kv/item.h"
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/command/command.h"
-#include "kv/replica/roles.h"
-#include "kv/replica/scans.h"
+#include "kv/replica/member/roles.h"
+#include "kv/replica/read/scans.h"
 
 namespace cairn::kv {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <chrono>
 
-#include "kv/replica/errors.h"
+#include "kv/replica/rpc/errors.h"
 
 namespace cairn::kv {
 namespace {

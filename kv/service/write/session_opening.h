@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "kv/replica/map_waits.h"
+#include "kv/replica/routing/map_waits.h"
 
 namespace cairn::kv {
 

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "kv/command/commit_command.h"
-#include "kv/replica/errors.h"
+#include "kv/replica/rpc/errors.h"
 #include "kv/requests/range_rules.h"
 #include "kv/types/invariant.h"
 

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "kv/command/command.h"
-#include "kv/replica/routes.h"
+#include "kv/replica/routing/routes.h"
 #include "kv/service/write/writes.h"
 #include "kv/two_phase/shares.h"
 

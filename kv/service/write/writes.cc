@@ -5,8 +5,8 @@
 #include "cairn/kv/error.h"
 #include "kv/cluster/placement/handover_command.h"
 #include "kv/command/lease_command.h"
-#include "kv/replica/errors.h"
-#include "kv/replica/request_trace.h"
+#include "kv/replica/routing/request_trace.h"
+#include "kv/replica/rpc/errors.h"
 #include "net/wire.h"
 
 namespace cairn::kv {

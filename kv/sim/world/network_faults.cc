@@ -2,7 +2,7 @@
 // come twice, late or out of turn; and telling observers what became of each Raft frame.
 #include "kv/command/command.h"
 #include "kv/command/commit_command.h"
-#include "kv/replica/rpc.h"
+#include "kv/replica/rpc/rpc.h"
 #include "kv/sim/world/network.h"
 #include "net/frame.h"
 

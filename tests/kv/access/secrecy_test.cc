@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "kv/command/builders.h"
-#include "kv/replica/list_cursor.h"
-#include "kv/replica/scans.h"
+#include "kv/replica/read/list_cursor.h"
+#include "kv/replica/read/scans.h"
 #include "tests/kv/access/guarded_story.h"
 
 namespace cairn::kv::sim {

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "kv/command/builders.h"
-#include "kv/replica/scans.h"
+#include "kv/replica/read/scans.h"
 #include "kv/service/write/prefix_delete.h"
 #include "tests/kv/node/bench.h"
 

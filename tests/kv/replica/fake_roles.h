@@ -5,7 +5,7 @@
 #include <stdexcept>
 #include <string>
 
-#include "kv/replica/roles.h"
+#include "kv/replica/member/roles.h"
 
 namespace cairn::kv::test {
 

@@ -1,4 +1,4 @@
-#include "kv/replica/proposal_batcher.h"
+#include "kv/replica/member/proposal_batcher.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // One group's member: what waits on it ends with a truth.
-#include "kv/replica/replica.h"
+#include "kv/replica/member/replica.h"
 
 #include <gtest/gtest.h>
 

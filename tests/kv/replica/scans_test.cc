@@ -1,5 +1,5 @@
 // Cursors, ranges, and the merge of what partitions answer.
-#include "kv/replica/scans.h"
+#include "kv/replica/read/scans.h"
 
 #include <gtest/gtest.h>
 

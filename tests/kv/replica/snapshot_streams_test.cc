@@ -1,5 +1,5 @@
 // A snapshot's way from a leader's engine into a follower's: an outbox and an inbox face to face.
-#include "kv/replica/snapshot_streams.h"
+#include "kv/replica/snapshot/snapshot_streams.h"
 
 #include "kv/storage/database.h"
 #include "tests/kv/replica/fake_roles.h"

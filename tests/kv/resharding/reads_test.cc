@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "kv/command/moved.h"
-#include "kv/replica/list_cursor.h"
-#include "kv/replica/scans.h"
+#include "kv/replica/read/list_cursor.h"
+#include "kv/replica/read/scans.h"
 #include "tests/kv/resharding/resharding.h"
 
 namespace cairn::kv::sim {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "kv/command/command.h"
-#include "kv/replica/rpc.h"
+#include "kv/replica/rpc/rpc.h"
 #include "net/frame.h"
 #include "net/wire.h"
 
