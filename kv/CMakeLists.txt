@@ -37,15 +37,15 @@ cairn_library(kv_command INTERNAL
   command/lease_command.cc
   command/message.cc
   command/moved.cc
-  command/range.cc
+  util/range.cc
   command/txn_codec.cc
-  command/key_set.cc
+  util/key_set.cc
   requests/range_rules.cc
   requests/traits.cc
   ${command_schema_sources}
   COLD
   types/metric_labels.cc
-  command/plain_text.cc
+  util/plain_text.cc
   types/option_rows.cc
   types/option_table.cc
   store/options.cc

@@ -8,7 +8,7 @@
 #include "cairn/kv/item.h"
 #include "cairn/kv/request.h"
 #include "kv/access/principal.h"
-#include "kv/command/key_set.h"
+#include "kv/util/key_set.h"
 
 namespace cairn::kv {
 

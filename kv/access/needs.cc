@@ -6,9 +6,9 @@
 #include <variant>
 #include <vector>
 
-#include "kv/command/range.h"
 #include "kv/command/txn_codec.h"
 #include "kv/requests/txn_requests.h"
+#include "kv/util/range.h"
 
 namespace cairn::kv {
 namespace {

@@ -5,9 +5,9 @@
 #include <optional>
 #include <variant>
 
-#include "kv/command/bytes.h"
 #include "kv/command/moved.h"
 #include "kv/replica/rpc/errors.h"
+#include "kv/util/bytes.h"
 
 namespace cairn::kv {
 namespace {

@@ -10,8 +10,8 @@
 
 #include "cairn/kv/auth.h"
 #include "cairn/kv/error.h"
-#include "kv/command/key_set.h"
 #include "kv/command/policy.h"
+#include "kv/util/key_set.h"
 
 namespace cairn::kv {
 

@@ -7,7 +7,7 @@
 #include <array>
 #include <cstddef>
 
-#include "kv/command/hex.h"
+#include "kv/util/hex.h"
 
 namespace cairn::kv {
 

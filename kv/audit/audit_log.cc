@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "kv/command/count_text.h"
+#include "kv/util/count_text.h"
 
 namespace cairn::kv {
 namespace {

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "kv/command/bytes.h"
 #include "kv/storage/leveldb/compression.h"
 #include "kv/storage/leveldb/leveldb_bytes.h"
+#include "kv/util/bytes.h"
 
 namespace cairn::kv {
 namespace {

@@ -2,8 +2,8 @@
 
 #include <stdexcept>
 
-#include "kv/command/bytes.h"
 #include "kv/storage/common/hash.h"
+#include "kv/util/bytes.h"
 
 namespace cairn::kv {
 

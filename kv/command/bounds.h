@@ -9,7 +9,7 @@
 
 #include "cairn/kv/error.h"
 #include "kv/command/limits.h"
-#include "kv/command/range.h"
+#include "kv/util/range.h"
 
 namespace cairn::kv {
 

@@ -10,9 +10,9 @@
 #include "kv/command/command.capnp.h"
 #include "kv/command/extended.h"
 #include "kv/command/limits.h"
-#include "kv/command/little_endian.h"
 #include "kv/command/message.h"
 #include "kv/command/txn_codec.h"
+#include "kv/util/little_endian.h"
 
 namespace cairn::kv {
 namespace {

@@ -22,9 +22,9 @@
 #include <vector>
 
 #include "cairn/kv/item.h"
-#include "kv/command/bytes.h"
 #include "kv/command/command.h"
-#include "kv/command/range.h"
+#include "kv/util/bytes.h"
+#include "kv/util/range.h"
 #include "raft/types.h"
 
 namespace cairn::kv {

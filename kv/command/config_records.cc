@@ -1,6 +1,6 @@
 #include "kv/command/config_records.h"
 
-#include "kv/command/bytes.h"
+#include "kv/util/bytes.h"
 
 namespace cairn::kv {
 namespace {

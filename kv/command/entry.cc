@@ -3,7 +3,7 @@
 //   8 u64 revision, 16 u64 ceiling, 24 u64 elapsed lease time
 // A multiple of 8, so that the command behind it is aligned where the payload is.
 #include "kv/command/command.h"
-#include "kv/command/little_endian.h"
+#include "kv/util/little_endian.h"
 
 namespace cairn::kv {
 namespace {

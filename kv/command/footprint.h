@@ -9,8 +9,8 @@
 
 #include "kv/command/command.h"
 #include "kv/command/commit_command.h"
-#include "kv/command/key_set.h"
-#include "kv/command/range.h"
+#include "kv/util/key_set.h"
+#include "kv/util/range.h"
 
 namespace cairn::kv {
 

@@ -1,6 +1,6 @@
 #include "kv/command/holdings.h"
 
-#include "kv/command/bytes.h"
+#include "kv/util/bytes.h"
 
 namespace cairn::kv {
 

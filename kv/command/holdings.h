@@ -11,7 +11,7 @@
 
 #include "cairn/kv/limits.h"
 #include "kv/command/command.h"
-#include "kv/command/fair_share.h"
+#include "kv/util/fair_share.h"
 
 namespace cairn::kv {
 

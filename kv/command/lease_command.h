@@ -11,8 +11,8 @@
 
 #include "cairn/kv/item.h"
 #include "cairn/kv/lease.h"
-#include "kv/command/bytes.h"
 #include "kv/command/command.h"
+#include "kv/util/bytes.h"
 
 namespace cairn::kv {
 

@@ -4,7 +4,7 @@
 #include <cstring>
 #include <utility>
 
-#include "kv/command/little_endian.h"
+#include "kv/util/little_endian.h"
 
 namespace cairn::kv::wire {
 namespace {

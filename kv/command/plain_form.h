@@ -15,9 +15,9 @@
 #include <utility>
 #include <vector>
 
-#include "kv/command/bytes.h"
 #include "kv/command/command.h"
-#include "kv/command/range.h"
+#include "kv/util/bytes.h"
+#include "kv/util/range.h"
 
 namespace cairn::kv {
 

@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "kv/command/auth_stamp.h"
-#include "kv/command/bytes.h"
-#include "kv/command/hex.h"
 #include "kv/command/limits.h"
+#include "kv/util/bytes.h"
+#include "kv/util/hex.h"
 
 namespace cairn::kv {
 namespace {

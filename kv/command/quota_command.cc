@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "kv/command/count_text.h"
 #include "kv/command/limits.h"
 #include "kv/command/plain_form.h"
+#include "kv/util/count_text.h"
 
 namespace cairn::kv {
 namespace {

@@ -9,8 +9,8 @@
 #include <string>
 #include <string_view>
 
-#include "kv/command/bytes.h"
 #include "kv/command/command.h"
+#include "kv/util/bytes.h"
 
 namespace cairn::kv {
 

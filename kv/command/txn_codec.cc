@@ -5,9 +5,9 @@
 #include <cstdint>
 #include <vector>
 
-#include "kv/command/bytes.h"
 #include "kv/command/lifetime_word.h"
 #include "kv/command/limits.h"
+#include "kv/util/bytes.h"
 
 namespace cairn::kv {
 namespace {

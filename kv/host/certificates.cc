@@ -4,9 +4,9 @@
 #include <string>
 #include <utility>
 
-#include "kv/command/count_text.h"
 #include "kv/node/runtime/expiry_text.h"
 #include "kv/node/runtime/samples.h"
+#include "kv/util/count_text.h"
 #include "net/address.h"
 #include "net/tls_failures.h"
 

@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "cairn/kv/key_value.h"
-#include "kv/command/count_text.h"
 #include "kv/key_value/waiting.h"
+#include "kv/util/count_text.h"
 
 namespace cairn::kv {
 namespace {

@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "kv/command/fair_share.h"
 #include "kv/replica/rpc/errors.h"
+#include "kv/util/fair_share.h"
 
 namespace cairn::kv {
 

@@ -4,13 +4,13 @@
 #include <map>
 #include <utility>
 
-#include "kv/command/count_text.h"
-#include "kv/command/hex.h"
 #include "kv/engine/core/keyspace.h"
 #include "kv/engine/snapshot/snapshot_chunk.h"
 #include "kv/offline/backup_file.h"
 #include "kv/offline/rewind.h"
 #include "kv/replica/time/revision_clock.h"
+#include "kv/util/count_text.h"
+#include "kv/util/hex.h"
 
 namespace cairn::kv {
 namespace {

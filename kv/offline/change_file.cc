@@ -5,10 +5,10 @@
 
 #include "cairn/kv/lease.h"
 #include "kv/backup/backup_format.h"
-#include "kv/command/bytes.h"
-#include "kv/command/hex.h"
 #include "kv/command/lifetime_word.h"
 #include "kv/storage/common/hash.h"
+#include "kv/util/bytes.h"
+#include "kv/util/hex.h"
 #include "kv/watch/change_record.h"
 
 namespace cairn::kv {

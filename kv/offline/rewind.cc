@@ -9,7 +9,6 @@
 
 #include "kv/command/history_command.h"
 #include "kv/command/limits.h"
-#include "kv/command/plain_text.h"
 #include "kv/command/quota_command.h"
 #include "kv/engine/core/digest.h"
 #include "kv/engine/core/lease_records.h"
@@ -20,6 +19,7 @@
 #include "kv/offline/scratch_map.h"
 #include "kv/offline/state_installer.h"
 #include "kv/replica/time/revision_clock.h"
+#include "kv/util/plain_text.h"
 
 namespace cairn::kv {
 namespace {

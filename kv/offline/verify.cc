@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "kv/cluster/identity/identity.h"
-#include "kv/command/hex.h"
 #include "kv/engine/core/look.h"
 #include "kv/engine/snapshot/snapshot_chunk.h"
 #include "kv/offline/lost_identity.h"
@@ -16,6 +15,7 @@
 #include "kv/storage/leveldb/manifest.h"
 #include "kv/storage/leveldb/table_check.h"
 #include "kv/storage/values/value_format.h"
+#include "kv/util/hex.h"
 #include "wal/manual_executor.h"
 #include "wal/read_retries.h"
 

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "kv/command/command.h"
-#include "kv/command/count_text.h"
+#include "kv/util/count_text.h"
 #include "raft/types.h"
 #include "wal/record_codec.h"
 #include "wal/segment.h"

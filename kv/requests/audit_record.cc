@@ -3,8 +3,8 @@
 #include <array>
 #include <charconv>
 
-#include "kv/command/plain_text.h"
 #include "kv/command/policy.h"
+#include "kv/util/plain_text.h"
 
 namespace cairn::kv {
 namespace {

@@ -1,8 +1,8 @@
 // Describes the requests about ranges of keys: their events, history, usage and quotas.
 #pragma once
 
-#include "kv/command/range.h"
 #include "kv/requests/description.h"
+#include "kv/util/range.h"
 
 namespace cairn::kv {
 

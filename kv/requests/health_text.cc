@@ -3,8 +3,8 @@
 #include <cctype>
 #include <cstdlib>
 
-#include "kv/command/plain_text.h"
 #include "kv/requests/health.h"
+#include "kv/util/plain_text.h"
 
 namespace cairn::kv::health {
 namespace {

@@ -10,7 +10,7 @@
 #include "cairn/kv/ranges.h"
 #include "kv/command/command.h"
 #include "kv/command/limits.h"
-#include "kv/command/range.h"
+#include "kv/util/range.h"
 
 namespace cairn::kv {
 

@@ -17,9 +17,9 @@
 
 #include "cairn/kv/item.h"
 #include "cairn/kv/secret.h"
-#include "kv/command/bytes.h"
 #include "kv/requests/codec.h"
 #include "kv/requests/fields.h"
+#include "kv/util/bytes.h"
 
 namespace cairn::kv::wire_form {
 

@@ -8,12 +8,12 @@
 #include <filesystem>
 #include <mutex>
 
-#include "kv/command/hex.h"
-#include "kv/command/plain_text.h"
 #include "kv/host/store_backup_ledger.h"
 #include "kv/offline/backup_file.h"
 #include "kv/offline/backup_folder.h"
 #include "kv/requests/health.h"
+#include "kv/util/hex.h"
+#include "kv/util/plain_text.h"
 #include "wal/file_appender.h"
 #include "wal/posix_file_system.h"
 

@@ -4,9 +4,9 @@
 #include <filesystem>
 #include <utility>
 
-#include "kv/command/hex.h"
 #include "kv/host/store_backup_ledger.h"
 #include "kv/requests/health.h"
+#include "kv/util/hex.h"
 
 namespace cairn::kv {
 namespace {

@@ -21,7 +21,6 @@
 #include "kv/command/bounds.h"
 #include "kv/command/builders.h"
 #include "kv/command/command.h"
-#include "kv/command/range.h"
 #include "kv/engine/engine.h"
 #include "kv/node/members/joining.h"
 #include "kv/node/node_ticks.h"
@@ -42,6 +41,7 @@
 #include "kv/service/status_report.h"
 #include "kv/service/tick_schedule.h"
 #include "kv/service/write/bounded_cursor.h"
+#include "kv/util/range.h"
 
 namespace cairn::kv {
 namespace {

@@ -9,7 +9,6 @@
 
 #include "kv/access/intent.h"
 #include "kv/cluster/placement/cluster_record.h"
-#include "kv/command/bytes.h"
 #include "kv/command/command.h"
 #include "kv/command/plain_form.h"
 #include "kv/engine/core/ownership.h"
@@ -21,6 +20,7 @@
 #include "kv/service/cluster_report.h"
 #include "kv/service/requests.h"
 #include "kv/service/write/writes.h"
+#include "kv/util/bytes.h"
 
 namespace cairn::kv {
 namespace {

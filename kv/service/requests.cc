@@ -6,11 +6,11 @@
 #include <utility>
 #include <variant>
 
-#include "kv/command/bytes.h"
 #include "kv/requests/traits.h"
 #include "kv/service/cluster_report.h"
 #include "kv/service/reshard_call.h"
 #include "kv/service/status_report.h"
+#include "kv/util/bytes.h"
 #include "net/address.h"
 
 namespace cairn::kv {

@@ -8,11 +8,11 @@
 #include "kv/cluster/identity/identity.h"
 #include "kv/cluster/identity/quarantine.h"
 #include "kv/cluster/placement/cluster_record.h"
-#include "kv/command/count_text.h"
 #include "kv/engine/core/look.h"
 #include "kv/node/disk/recovery.h"
 #include "kv/node/node_ticks.h"
 #include "kv/replica/member/seams.h"
+#include "kv/util/count_text.h"
 
 namespace cairn::kv {
 namespace {

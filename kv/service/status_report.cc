@@ -7,11 +7,11 @@
 
 #include "cairn/kv/config.h"
 #include "kv/cluster/placement/cluster_record.h"
-#include "kv/command/open_ports.h"
 #include "kv/engine/engine.h"
 #include "kv/node/peers/known_leader.h"
 #include "kv/replica/member/lifecycle.h"
 #include "kv/replica/routing/routes.h"
+#include "kv/requests/open_ports.h"
 #include "kv/service/network_warnings.h"
 
 namespace cairn::kv {

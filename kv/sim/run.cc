@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <stdexcept>
 
-#include "kv/command/hex.h"
 #include "kv/sim/availability/availability.h"
 #include "kv/sim/availability/broken_links.h"
 #include "kv/sim/availability/liveness.h"
@@ -28,6 +27,7 @@
 #include "kv/sim/workloads/workloads.h"
 #include "kv/sim/world/roster.h"
 #include "kv/types/invariant.h"
+#include "kv/util/hex.h"
 
 namespace cairn::kv::sim {
 

@@ -1,10 +1,10 @@
 #include <algorithm>
 
-#include "kv/command/range.h"
 #include "kv/storage/common/prefetch.h"
 #include "kv/storage/database.h"
 #include "kv/storage/leveldb/leveldb_slice.h"
 #include "kv/storage/leveldb/read_ahead.h"
+#include "kv/util/range.h"
 
 namespace cairn::kv {
 namespace {

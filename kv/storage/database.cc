@@ -2,13 +2,13 @@
 
 #include <algorithm>
 
-#include "kv/command/range.h"
 #include "kv/storage/leveldb/compression.h"
 #include "kv/storage/leveldb/leveldb_slice.h"
 #include "kv/storage/leveldb/manifest.h"
 #include "kv/storage/leveldb/reopenable_db.h"
 #include "kv/storage/leveldb/split_keys.h"
 #include "kv/storage/leveldb/table_check.h"
+#include "kv/util/range.h"
 
 namespace cairn::kv {
 namespace {

@@ -4,8 +4,8 @@
 #include <new>
 #include <utility>
 
-#include "kv/command/range.h"
 #include "kv/storage/database.h"
+#include "kv/util/range.h"
 
 namespace cairn::kv {
 namespace {

@@ -11,7 +11,7 @@
 #include "cairn/kv/option_ranges.h"
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/command/feature_level.h"
-#include "kv/command/open_ports.h"
+#include "kv/requests/open_ports.h"
 #include "kv/types/option_table.h"
 #include "net/address.h"
 #include "net/ip_network.h"

@@ -10,9 +10,9 @@
 
 #include "cairn/kv/iterator.h"
 #include "cairn/kv/store.h"
-#include "kv/command/range.h"
 #include "kv/host/store_impl.h"
 #include "kv/replica/read/scans.h"
+#include "kv/util/range.h"
 
 namespace cairn::kv {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <cstddef>
 
-#include "kv/command/hex.h"
+#include "kv/util/hex.h"
 
 namespace cairn::kv {
 namespace {

@@ -3,8 +3,8 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "kv/command/bytes.h"
-#include "kv/command/little_endian.h"
+#include "kv/util/bytes.h"
+#include "kv/util/little_endian.h"
 
 namespace cairn::kv {
 namespace {

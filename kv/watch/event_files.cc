@@ -6,9 +6,9 @@
 #include <optional>
 #include <system_error>
 
-#include "kv/command/bytes.h"
 #include "kv/storage/common/hash.h"
 #include "kv/storage/leveldb/compression.h"
+#include "kv/util/bytes.h"
 
 namespace cairn::kv {
 namespace {

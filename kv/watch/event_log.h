@@ -30,8 +30,8 @@
 #include <tuple>
 #include <vector>
 
-#include "kv/command/range.h"
 #include "kv/engine/core/change_sink.h"
+#include "kv/util/range.h"
 #include "kv/watch/event_files.h"
 #include "kv/watch/event_summary.h"
 #include "kv/watch/former_replicas.h"

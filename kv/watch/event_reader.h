@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "cairn/kv/events.h"
-#include "kv/command/range.h"
+#include "kv/util/range.h"
 #include "kv/watch/event_log.h"
 
 namespace cairn::kv {

@@ -13,8 +13,8 @@
 #include <string_view>
 
 #include "cairn/kv/events.h"
-#include "kv/command/bytes.h"
-#include "kv/command/range.h"
+#include "kv/util/bytes.h"
+#include "kv/util/range.h"
 #include "kv/watch/event_files.h"
 
 namespace cairn::kv {

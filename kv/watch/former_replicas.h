@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "cairn/kv/item.h"
-#include "kv/command/bytes.h"
+#include "kv/util/bytes.h"
 #include "raft/types.h"
 
 namespace cairn::kv {

@@ -5,7 +5,7 @@
 #include <cstdint>
 
 #include "cairn/kv/item.h"
-#include "kv/command/range.h"
+#include "kv/util/range.h"
 
 namespace cairn::kv {
 

@@ -7,7 +7,7 @@
 #include <cstddef>
 #include <vector>
 
-#include "kv/command/range.h"
+#include "kv/util/range.h"
 
 namespace cairn::kv {
 

@@ -14,7 +14,7 @@
 #include <string_view>
 #include <utility>
 
-#include "kv/command/range.h"
+#include "kv/util/range.h"
 
 namespace cairn::kv {
 

@@ -5,10 +5,10 @@
 #include <map>
 #include <optional>
 
-#include "kv/command/bytes.h"
-#include "kv/command/hex.h"
-#include "kv/command/little_endian.h"
 #include "kv/storage/common/hash.h"
+#include "kv/util/bytes.h"
+#include "kv/util/hex.h"
+#include "kv/util/little_endian.h"
 
 namespace cairn::kv {
 namespace {

@@ -4,11 +4,11 @@
 #include <chrono>
 #include <utility>
 
-#include "kv/command/bytes.h"
 #include "kv/command/moved.h"
 #include "kv/command/plain_form.h"
 #include "kv/replica/rpc/errors.h"
 #include "kv/requests/peer_message.h"
+#include "kv/util/bytes.h"
 #include "kv/watch/watches.h"
 
 namespace cairn::kv {

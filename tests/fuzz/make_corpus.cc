@@ -8,7 +8,6 @@
 #include <fstream>
 
 #include "kv/backup/backup_format.h"
-#include "kv/command/bytes.h"
 #include "kv/command/command.h"
 #include "kv/command/commit_command.h"
 #include "kv/command/history_command.h"
@@ -16,6 +15,7 @@
 #include "kv/door/messages.h"
 #include "kv/requests/codec.h"
 #include "kv/sim/world/world.h"
+#include "kv/util/bytes.h"
 #include "net/frame.h"
 #include "tests/net/random_messages.h"
 #include "wal/segment.h"

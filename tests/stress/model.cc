@@ -8,7 +8,7 @@
 #include <chrono>
 #include <cstring>
 
-#include "kv/command/hex.h"
+#include "kv/util/hex.h"
 #include "tests/stress/failure.h"
 
 namespace cairn::stress {

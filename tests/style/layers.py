@@ -14,7 +14,7 @@ MAY_INCLUDE = {
     "http": ("cairn/kv/", "cairn/http/", "kv/host/store_loop.h", "net/address.h", "net/asio_loop.h",
              "net/connection_host.h", "net/stream.h", "net/tls_context.h", "net/tls_session.h",
              "net/server_port.h", "net/tally.h", "kv/host/io_thread.h",
-             "kv/types/option_table.h", "kv/command/fair_share.h", "kv/requests/", "wal/process.h",
+             "kv/types/option_table.h", "kv/util/fair_share.h", "kv/requests/", "wal/process.h",
              "wal/port/"),
     "tools": ("raft/", "wal/", "net/", "kv/", "http/", "cairn/"),
     "tests": ("raft/", "wal/", "net/", "kv/", "http/", "tools/", "cairn/"),
@@ -23,6 +23,7 @@ MAY_INCLUDE = {
 
 # The folders of kv/, lowest first. Each includes only itself and the floors below its own.
 KV_FLOORS = (
+    ("util",),
     ("command", "include"),
     ("types",),
     ("requests",),

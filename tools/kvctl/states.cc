@@ -1,7 +1,7 @@
 // The verbs for replicas whose state is not the others': diff, heal.
 #include <charconv>
 
-#include "kv/command/count_text.h"
+#include "kv/util/count_text.h"
 #include "tools/kvctl/kvctl.h"
 #include "tools/lib/settings/flag_makers.h"
 #include "tools/lib/text/json_view.h"

@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "kv/command/count_text.h"
-#include "kv/command/hex.h"
+#include "kv/util/count_text.h"
+#include "kv/util/hex.h"
 #include "tools/lab/compare.h"
 #include "tools/lab/crash_guard.h"
 #include "tools/lab/options.h"

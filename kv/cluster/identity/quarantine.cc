@@ -9,7 +9,7 @@
 #include "kv/cluster/identity/identity.h"
 #include "kv/cluster/identity/sealed_file.h"
 #include "kv/command/plain_form.h"
-#include "kv/command/plain_text.h"
+#include "kv/util/plain_text.h"
 
 namespace cairn::kv {
 namespace {

@@ -7,7 +7,7 @@
 #include <set>
 #include <string_view>
 
-#include "kv/command/count_text.h"
+#include "kv/util/count_text.h"
 
 namespace cairn::kv {
 namespace {

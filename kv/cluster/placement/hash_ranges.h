@@ -7,7 +7,7 @@
 
 #include "kv/cluster/placement/hash.h"
 #include "kv/command/plain_form.h"
-#include "kv/command/range.h"
+#include "kv/util/range.h"
 
 namespace cairn::kv {
 

@@ -5,10 +5,10 @@
 #include <string>
 #include <string_view>
 
-#include "kv/command/bytes.h"
 #include "kv/command/config_records.h"
 #include "kv/engine/core/groups.h"
 #include "kv/engine/core/table.h"
+#include "kv/util/bytes.h"
 
 namespace cairn::kv {
 namespace {

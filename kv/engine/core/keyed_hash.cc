@@ -3,7 +3,7 @@
 #include <bit>
 #include <cstring>
 
-#include "kv/command/little_endian.h"
+#include "kv/util/little_endian.h"
 
 namespace cairn::kv {
 namespace {

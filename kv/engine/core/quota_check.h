@@ -8,8 +8,8 @@
 
 #include "kv/command/command.h"
 #include "kv/command/commit_command.h"
-#include "kv/command/key_set.h"
 #include "kv/engine/core/table.h"
+#include "kv/util/key_set.h"
 
 namespace cairn::kv {
 

@@ -1,7 +1,7 @@
 #include "kv/engine/core/state_hash.h"
 
-#include "kv/command/bytes.h"
 #include "kv/storage/common/hash.h"
+#include "kv/util/bytes.h"
 
 namespace cairn::kv {
 namespace {

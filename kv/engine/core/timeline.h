@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "cairn/kv/item.h"
-#include "kv/command/bytes.h"
 #include "kv/command/feature_level.h"
+#include "kv/util/bytes.h"
 #include "raft/types.h"
 
 namespace cairn::kv {

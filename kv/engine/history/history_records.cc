@@ -4,9 +4,9 @@
 #include <chrono>
 #include <cstddef>
 
-#include "kv/command/bytes.h"
 #include "kv/command/history_command.h"
 #include "kv/command/limits.h"
+#include "kv/util/bytes.h"
 
 namespace cairn::kv {
 namespace {

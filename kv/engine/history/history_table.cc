@@ -11,7 +11,6 @@
 #include <string_view>
 #include <utility>
 
-#include "kv/command/bytes.h"
 #include "kv/command/history_command.h"
 #include "kv/command/limits.h"
 #include "kv/engine/core/groups.h"
@@ -19,6 +18,7 @@
 #include "kv/engine/core/table.h"
 #include "kv/engine/history/history_records.h"
 #include "kv/engine/history/past_view.h"
+#include "kv/util/bytes.h"
 
 namespace cairn::kv {
 namespace {

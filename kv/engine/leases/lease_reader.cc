@@ -6,11 +6,11 @@
 #include <utility>
 
 #include "kv/command/lease_command.h"
-#include "kv/command/range.h"
 #include "kv/engine/core/digest.h"
 #include "kv/engine/core/groups.h"
 #include "kv/engine/core/lease_records.h"
 #include "kv/storage/database.h"
+#include "kv/util/range.h"
 
 namespace cairn::kv {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "kv/command/bytes.h"
+#include "kv/util/bytes.h"
 
 namespace cairn::kv {
 namespace {

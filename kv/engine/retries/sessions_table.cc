@@ -9,7 +9,6 @@
 #include <utility>
 #include <vector>
 
-#include "kv/command/bytes.h"
 #include "kv/command/footprint.h"
 #include "kv/command/lease_command.h"
 #include "kv/command/wide_sessions.h"
@@ -17,6 +16,7 @@
 #include "kv/engine/core/table.h"
 #include "kv/engine/retries/session_copies.h"
 #include "kv/types/invariant.h"
+#include "kv/util/bytes.h"
 
 namespace cairn::kv {
 namespace {

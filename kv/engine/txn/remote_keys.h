@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "kv/command/commit_command.h"
-#include "kv/command/key_set.h"
 #include "kv/engine/txn/txn_plan.h"
+#include "kv/util/key_set.h"
 
 namespace cairn::kv {
 

@@ -18,7 +18,7 @@
 
 #include "cairn/kv/item.h"
 #include "kv/command/command.h"
-#include "kv/command/range.h"
+#include "kv/util/range.h"
 
 namespace cairn::kv {
 

@@ -7,9 +7,9 @@
 #include <string_view>
 
 #include "kv/command/moved.h"
-#include "kv/command/range.h"
 #include "kv/command/txn_codec.h"
 #include "kv/engine/txn/txn_plan.h"
+#include "kv/util/range.h"
 
 namespace cairn::kv {
 namespace {

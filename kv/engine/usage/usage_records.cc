@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "kv/command/bytes.h"
-#include "kv/command/little_endian.h"
+#include "kv/util/bytes.h"
+#include "kv/util/little_endian.h"
 
 namespace cairn::kv {
 

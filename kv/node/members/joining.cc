@@ -4,8 +4,8 @@
 
 #include "cairn/kv/options.h"
 #include "kv/cluster/identity/identity.h"
-#include "kv/command/count_text.h"
 #include "kv/node/runtime/health_log.h"
+#include "kv/util/count_text.h"
 #include "net/wire.h"
 
 namespace cairn::kv {

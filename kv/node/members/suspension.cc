@@ -10,7 +10,7 @@
 #include "kv/cluster/identity/markers.h"
 #include "kv/cluster/identity/quarantine.h"
 #include "kv/cluster/placement/hash.h"
-#include "kv/command/bytes.h"
+#include "kv/util/bytes.h"
 
 namespace cairn::kv {
 namespace {

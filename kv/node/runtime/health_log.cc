@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "kv/command/lease_id.h"
-#include "kv/command/plain_text.h"
 #include "kv/node/runtime/peer_trouble.h"
+#include "kv/util/plain_text.h"
 #include "net/lookup_failures.h"
 
 namespace cairn::kv {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "kv/command/range.h"
+#include "kv/util/range.h"
 
 namespace cairn::kv {
 namespace {

@@ -16,7 +16,6 @@
 #include <utility>
 
 #include "cairn/kv/txn.h"
-#include "kv/command/key_set.h"
 #include "kv/command/moved.h"
 #include "kv/replica/member/lifecycle.h"
 #include "kv/replica/member/replica.h"
@@ -27,6 +26,7 @@
 #include "kv/replica/read/remote_reads.h"
 #include "kv/replica/read/writer_waits.h"
 #include "kv/replica/rpc/rpc.h"
+#include "kv/util/key_set.h"
 #include "net/wire.h"
 
 namespace cairn::kv {

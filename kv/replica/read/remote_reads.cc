@@ -5,11 +5,11 @@
 #include <cstddef>
 #include <memory>
 
-#include "kv/command/bytes.h"
 #include "kv/replica/read/read_errors.h"
 #include "kv/replica/routing/request_trace.h"
 #include "kv/replica/rpc/errors.h"
 #include "kv/requests/codec.h"
+#include "kv/util/bytes.h"
 #include "net/wire.h"
 
 namespace cairn::kv {

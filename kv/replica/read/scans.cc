@@ -10,11 +10,11 @@
 
 #include "kv/cluster/placement/scope.h"
 #include "kv/command/bounds.h"
-#include "kv/command/hex.h"
-#include "kv/command/range.h"
 #include "kv/replica/read/folders.h"
 #include "kv/replica/read/list_cursor.h"
 #include "kv/replica/read/read_routing.h"
+#include "kv/util/hex.h"
+#include "kv/util/range.h"
 
 namespace cairn::kv {
 namespace {

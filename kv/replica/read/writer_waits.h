@@ -7,8 +7,8 @@
 #include <optional>
 #include <vector>
 
-#include "kv/command/range.h"
 #include "kv/replica/member/roles.h"
+#include "kv/util/range.h"
 
 namespace cairn::kv {
 

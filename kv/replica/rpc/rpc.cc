@@ -10,11 +10,11 @@
 #include <limits>
 #include <type_traits>
 
-#include "kv/command/bytes.h"
 #include "kv/command/lifetime_word.h"
 #include "kv/command/moved.h"
 #include "kv/replica/rpc/errors.h"
 #include "kv/replica/rpc/rpc.capnp.h"
+#include "kv/util/bytes.h"
 
 namespace cairn::kv {
 namespace {

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "kv/command/lifetime_word.h"
-#include "kv/command/range.h"
+#include "kv/util/range.h"
 
 namespace cairn::kv {
 namespace {

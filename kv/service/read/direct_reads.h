@@ -27,12 +27,12 @@
 #include "kv/access/principal.h"
 #include "kv/cluster/placement/member.h"
 #include "kv/cluster/placement/partition_map.h"
-#include "kv/command/range.h"
 #include "kv/engine/engine.h"
 #include "kv/replica/member/read_permit.h"
 #include "kv/replica/read/list_cursor.h"
 #include "kv/replica/read/partitions_view.h"
 #include "kv/replica/time/cluster_clock.h"
+#include "kv/util/range.h"
 #include "net/clock.h"
 #include "wal/process.h"
 

@@ -11,13 +11,13 @@
 #include <utility>
 
 #include "kv/cluster/membership.h"
-#include "kv/command/bytes.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/node/runtime/ticker.h"
 #include "kv/replica/read/list_cursor.h"
 #include "kv/replica/read/scans.h"
 #include "kv/replica/routing/routes.h"
 #include "kv/service/read/queries.h"
+#include "kv/util/bytes.h"
 #include "kv/watch/poll.h"
 #include "kv/watch/watch_cursor.h"
 #include "kv/watch/watches.h"

@@ -5,8 +5,8 @@
 #include <map>
 #include <utility>
 
-#include "kv/command/bytes.h"
 #include "kv/command/limits.h"
+#include "kv/util/bytes.h"
 
 namespace cairn::kv {
 namespace {

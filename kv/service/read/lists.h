@@ -14,7 +14,6 @@
 #include <vector>
 
 #include "cairn/kv/item.h"
-#include "kv/command/key_set.h"
 #include "kv/node/peers/feature_levels.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/replica/read/reads.h"
@@ -22,6 +21,7 @@
 #include "kv/replica/routing/routes.h"
 #include "kv/replica/rpc/rpc.h"
 #include "kv/service/read/list_cuts.h"
+#include "kv/util/key_set.h"
 
 namespace cairn::kv {
 

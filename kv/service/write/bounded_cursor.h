@@ -8,10 +8,10 @@
 #include "cairn/kv/item.h"
 #include "kv/cluster/placement/hash.h"
 #include "kv/command/bounds.h"
-#include "kv/command/hex.h"
 #include "kv/command/plain_form.h"
-#include "kv/command/range.h"
 #include "kv/replica/member/roles.h"
+#include "kv/util/hex.h"
+#include "kv/util/range.h"
 
 namespace cairn::kv {
 

@@ -3,7 +3,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#include "kv/command/hex.h"
+#include "kv/util/hex.h"
 
 namespace cairn::kv {
 

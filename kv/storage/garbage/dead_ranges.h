@@ -12,8 +12,8 @@
 #include <string_view>
 #include <vector>
 
-#include "kv/command/range.h"
 #include "kv/storage/buffer/record_batch.h"
+#include "kv/util/range.h"
 
 namespace cairn::kv {
 

@@ -4,8 +4,8 @@
 #include <string_view>
 #include <utility>
 
-#include "kv/command/bytes.h"
 #include "kv/storage/common/hash.h"
+#include "kv/util/bytes.h"
 
 namespace cairn::kv {
 namespace {

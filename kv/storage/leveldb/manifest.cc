@@ -4,9 +4,9 @@
 #include <map>
 #include <utility>
 
-#include "kv/command/bytes.h"
 #include "kv/storage/common/file_names.h"
 #include "kv/storage/leveldb/leveldb_bytes.h"
+#include "kv/util/bytes.h"
 
 namespace cairn::kv {
 namespace {

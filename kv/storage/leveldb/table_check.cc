@@ -4,10 +4,10 @@
 #include <string_view>
 #include <vector>
 
-#include "kv/command/bytes.h"
 #include "kv/storage/leveldb/compression.h"
 #include "kv/storage/leveldb/leveldb_bytes.h"
 #include "kv/storage/leveldb/manifest.h"
+#include "kv/util/bytes.h"
 
 namespace cairn::kv {
 namespace {

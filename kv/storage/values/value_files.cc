@@ -5,10 +5,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "kv/command/bytes.h"
 #include "kv/storage/leveldb/leveldb_slice.h"
 #include "kv/storage/values/live_values.h"
 #include "kv/types/invariant.h"
+#include "kv/util/bytes.h"
 
 namespace cairn::kv {
 namespace {

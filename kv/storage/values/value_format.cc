@@ -5,9 +5,9 @@
 #include <span>
 #include <utility>
 
-#include "kv/command/bytes.h"
 #include "kv/storage/common/hash.h"
 #include "kv/storage/leveldb/compression.h"
+#include "kv/util/bytes.h"
 
 namespace cairn::kv {
 namespace {

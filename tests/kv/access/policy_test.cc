@@ -8,7 +8,7 @@
 
 #include "kv/access/edits.h"
 #include "kv/access/tokens.h"
-#include "kv/command/key_set.h"
+#include "kv/util/key_set.h"
 #include "tests/kv/access/guarded_story.h"
 
 namespace cairn::kv::sim {

@@ -6,9 +6,9 @@
 #include <random>
 #include <string>
 
-#include "kv/command/hex.h"
 #include "kv/command/history_command.h"
 #include "kv/command/limits.h"
+#include "kv/util/hex.h"
 
 namespace cairn::kv {
 namespace {

@@ -8,10 +8,10 @@
 #include <cerrno>
 #include <memory>
 
-#include "kv/command/bytes.h"
 #include "kv/storage/database.h"
 #include "kv/storage/leveldb/leveldb_bytes.h"
 #include "kv/storage/leveldb/leveldb_env.h"
+#include "kv/util/bytes.h"
 #include "tests/kv/engine/fixture.h"
 #include "tests/kv/engine/stream.h"
 

@@ -1,4 +1,4 @@
-#include "kv/command/range.h"
+#include "kv/util/range.h"
 
 #include <algorithm>
 

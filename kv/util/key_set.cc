@@ -1,4 +1,4 @@
-#include "kv/command/key_set.h"
+#include "kv/util/key_set.h"
 
 #include <algorithm>
 #include <iterator>

@@ -9,7 +9,7 @@
 #include <string_view>
 #include <utility>
 
-#include "kv/command/little_endian.h"
+#include "kv/util/little_endian.h"
 
 namespace cairn::kv {
 

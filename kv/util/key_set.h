@@ -4,7 +4,7 @@
 #include <string_view>
 #include <vector>
 
-#include "kv/command/range.h"
+#include "kv/util/range.h"
 
 namespace cairn::kv {
 

@@ -1,4 +1,4 @@
-#include "kv/command/plain_text.h"
+#include "kv/util/plain_text.h"
 
 #include <array>
 #include <charconv>
