@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "net/codec.h"
-#include "net/wire.h"
+#include "net/wire/codec.h"
+#include "net/wire/wire.h"
 
 namespace cairn::net {
 namespace {

@@ -21,7 +21,7 @@
 #include <string_view>
 #include <vector>
 
-#include "net/socket_calls.h"
+#include "net/loop/socket_calls.h"
 
 namespace {
 

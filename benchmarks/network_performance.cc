@@ -4,10 +4,10 @@
 #include <future>
 #include <string>
 
-#include "net/asio_loop.h"
-#include "net/asio_transport.h"
-#include "net/codec.h"
-#include "net/wire.h"
+#include "net/loop/asio_loop.h"
+#include "net/peer/asio_transport.h"
+#include "net/wire/codec.h"
+#include "net/wire/wire.h"
 
 namespace cairn::net {
 namespace {

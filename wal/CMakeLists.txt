@@ -25,13 +25,13 @@ cairn_library(wal
 # What a simulated node must not reach is looked for object by object (tests/sim/forbidden_calls.py).
 cairn_compile_alone(posix_file_system.cc process.cc thread_executor.cc)
 
-set(port port/linux/files.cc port/linux/readiness.cc port/linux/socket_ring.cc port/linux/sockets.cc
-         port/linux/system.cc port/linux/threads.cc port/linux/limits.cc)
+set(port files.cc limits.cc system.cc threads.cc)
 if(CAIRN_PORTABLE)
-  set(port port/posix/files.cc port/posix/readiness.cc port/posix/sockets.cc port/posix/system.cc
-           port/posix/threads.cc port/posix/limits.cc)
+  list(TRANSFORM port PREPEND port/posix/)
+else()
+  list(TRANSFORM port PREPEND port/linux/)
 endif()
-list(APPEND port port/tcp_timeouts.cc port/thread.cc)
+list(APPEND port port/thread.cc)
 target_sources(cairn_wal PRIVATE ${port})
 cairn_compile_alone(${port})
 

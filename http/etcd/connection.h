@@ -12,7 +12,7 @@
 #include "http/etcd/transport/protocol.h"
 #include "http/server/guest.h"
 #include "http/wire/in_buffer.h"
-#include "net/stream.h"
+#include "net/stream/stream.h"
 
 namespace cairn::http::etcd {
 

@@ -18,8 +18,8 @@
 #include "cairn/kv/request.h"
 #include "cairn/kv/status.h"
 #include "kv/host/store_loop.h"
-#include "net/asio_loop.h"
-#include "net/tls_context.h"
+#include "net/loop/asio_loop.h"
+#include "net/tls/tls_context.h"
 
 namespace cairn::kv {
 struct CallTerms;

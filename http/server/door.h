@@ -13,7 +13,7 @@
 #include "http/server/http_metrics.h"
 #include "http/server/waits.h"
 #include "http/wire/host_policy.h"
-#include "net/server_port.h"
+#include "net/stream/server_port.h"
 
 namespace cairn::http {
 

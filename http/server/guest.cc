@@ -7,7 +7,7 @@
 
 #include "http/routing/params.h"
 #include "kv/host/store_loop.h"
-#include "net/tls_session.h"
+#include "net/tls/tls_session.h"
 
 namespace cairn::http {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "cairn/kv/auth.h"
 #include "http/handlers/handlers.h"
-#include "net/stream.h"
+#include "net/stream/stream.h"
 
 namespace cairn::http {
 

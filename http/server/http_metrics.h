@@ -12,7 +12,7 @@
 #include "cairn/kv/item.h"
 #include "cairn/kv/members.h"
 #include "http/routing/router.h"
-#include "net/tally.h"
+#include "net/stream/tally.h"
 
 namespace cairn::http {
 

@@ -19,7 +19,7 @@
 #include "http/server/waits.h"
 #include "http/wire/in_buffer.h"
 #include "http/wire/request_reader.h"
-#include "net/stream.h"
+#include "net/stream/stream.h"
 
 namespace cairn::http {
 

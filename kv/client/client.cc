@@ -15,7 +15,7 @@
 #include "kv/host/stop_tasks.h"
 #include "kv/key_value/retry_turns.h"
 #include "net/address.h"
-#include "net/tls_context.h"
+#include "net/tls/tls_context.h"
 #include "wal/port/system.h"
 
 namespace cairn::kv {

@@ -18,7 +18,7 @@
 #include "kv/client/numbering.h"
 #include "kv/client/retry_budget.h"
 #include "kv/client/routes.h"
-#include "net/asio_loop.h"
+#include "net/loop/asio_loop.h"
 #include "wal/process.h"
 
 namespace cairn::kv::client {

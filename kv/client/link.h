@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "kv/client/call.h"
-#include "net/frame_stream.h"
+#include "net/stream/frame_stream.h"
 
 namespace cairn::kv::client {
 

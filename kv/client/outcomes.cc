@@ -8,8 +8,8 @@
 
 #include "kv/client/core.h"
 #include "kv/requests/codec.h"
-#include "net/lookup_failures.h"
-#include "net/tls_failures.h"
+#include "net/loop/lookup_failures.h"
+#include "net/tls/tls_failures.h"
 
 namespace cairn::kv::client {
 namespace {

@@ -6,7 +6,7 @@
 #include <variant>
 
 #include "kv/door/door_server.h"
-#include "net/tls_session.h"
+#include "net/tls/tls_session.h"
 
 namespace cairn::kv::door {
 namespace {

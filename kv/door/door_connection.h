@@ -9,8 +9,8 @@
 
 #include "kv/access/caller.h"
 #include "kv/door/messages.h"
-#include "net/connection_host.h"
-#include "net/frame_stream.h"
+#include "net/stream/connection_host.h"
+#include "net/stream/frame_stream.h"
 
 namespace cairn::kv::door {
 

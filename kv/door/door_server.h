@@ -15,9 +15,9 @@
 #include "kv/door/door_metrics.h"
 #include "kv/door/messages.h"
 #include "kv/service/node.h"
-#include "net/asio_loop.h"
-#include "net/server_port.h"
-#include "net/tls_context.h"
+#include "net/loop/asio_loop.h"
+#include "net/stream/server_port.h"
+#include "net/tls/tls_context.h"
 
 namespace cairn::kv::door {
 

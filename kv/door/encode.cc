@@ -7,7 +7,7 @@
 #include "kv/door/door.capnp.h"
 #include "kv/door/map_intervals.h"
 #include "kv/door/messages.h"
-#include "net/frame_builder.h"
+#include "net/wire/frame_builder.h"
 
 namespace cairn::kv::door {
 namespace {

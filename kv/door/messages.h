@@ -1,6 +1,6 @@
 // What clients and nodes say to each other on the native door, as plain values. Encoded as Cap'n
-// Proto (door.capnp) in the frames of net/frame.h. Decoders are total: any bytes give a value or
-// nothing, never a throw or an allocation out of proportion.
+// Proto (door.capnp) in the frames of net/wire/frame.h. Decoders are total: any bytes give a value
+// or nothing, never a throw or an allocation out of proportion.
 #pragma once
 
 #include <cstdint>
@@ -14,7 +14,7 @@
 #include "cairn/kv/tracing.h"
 #include "kv/cluster/placement/cluster_map.h"
 #include "kv/command/command.h"
-#include "net/frame.h"
+#include "net/wire/frame.h"
 
 namespace cairn::kv::door {
 

@@ -17,8 +17,8 @@
 #include <system_error>
 #include <utility>
 
+#include "net/port/sockets.h"
 #include "wal/port/files.h"
-#include "wal/port/sockets.h"
 #include "wal/process.h"
 
 namespace cairn::kv {

@@ -9,7 +9,7 @@
 #include "cairn/kv/members.h"
 #include "cairn/kv/options.h"
 #include "kv/access/observer.h"
-#include "net/asio_loop.h"
+#include "net/loop/asio_loop.h"
 #include "wal/thread_executor.h"
 
 namespace cairn::kv {

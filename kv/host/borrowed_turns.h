@@ -1,5 +1,5 @@
 // What a host needs so that other threads can borrow the event loop's turn, which means running its
-// tasks themselves (net/asio_loop.h). The rules are in README.md.
+// tasks themselves (net/loop/asio_loop.h). The rules are in README.md.
 #pragma once
 
 #include <functional>
@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "cairn/kv/options.h"
-#include "net/asio_loop.h"
+#include "net/loop/asio_loop.h"
 
 namespace cairn::kv {
 

@@ -8,7 +8,7 @@
 #include "kv/node/runtime/samples.h"
 #include "kv/util/count_text.h"
 #include "net/address.h"
-#include "net/tls_failures.h"
+#include "net/tls/tls_failures.h"
 
 namespace cairn::kv {
 namespace {

@@ -12,8 +12,8 @@
 #include "cairn/kv/members.h"
 #include "cairn/kv/options.h"
 #include "cairn/kv/status.h"
-#include "net/asio_loop.h"
-#include "net/tls_context.h"
+#include "net/loop/asio_loop.h"
+#include "net/tls/tls_context.h"
 
 namespace cairn::kv {
 

@@ -8,7 +8,7 @@
 #include "kv/host/host.h"
 #include "kv/replica/rpc/errors.h"
 #include "kv/requests/traits.h"
-#include "net/poller.h"
+#include "net/loop/poller.h"
 
 namespace cairn::kv {
 

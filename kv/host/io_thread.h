@@ -25,7 +25,7 @@
 #include "kv/access/sizes.h"
 #include "kv/host/summary_board.h"
 #include "kv/host/thread_gets.h"
-#include "net/asio_loop.h"
+#include "net/loop/asio_loop.h"
 #include "wal/port/threads.h"
 
 namespace cairn::kv {

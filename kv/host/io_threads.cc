@@ -9,7 +9,7 @@
 #include "kv/host/io_thread.h"
 #include "kv/host/lack_of_resources.h"
 #include "kv/node/runtime/samples.h"
-#include "net/poller.h"
+#include "net/loop/poller.h"
 
 namespace cairn::kv {
 

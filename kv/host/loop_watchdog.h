@@ -18,7 +18,7 @@
 
 #include "cairn/kv/members.h"
 #include "cairn/kv/options.h"
-#include "net/asio_loop.h"
+#include "net/loop/asio_loop.h"
 #include "wal/port/threads.h"
 
 namespace cairn::kv {

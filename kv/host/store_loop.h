@@ -12,8 +12,8 @@
 #include "kv/access/caller.h"
 #include "kv/host/recent_refusals.h"
 #include "kv/service/partition_summary.h"
-#include "net/asio_loop.h"
-#include "net/tls_context.h"
+#include "net/loop/asio_loop.h"
+#include "net/tls/tls_context.h"
 
 namespace cairn::kv {
 

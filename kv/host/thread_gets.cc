@@ -8,7 +8,7 @@
 
 #include "kv/host/io_thread.h"
 #include "kv/host/store_impl.h"
-#include "net/poller.h"
+#include "net/loop/poller.h"
 #include "wal/port/system.h"
 
 namespace cairn::kv {

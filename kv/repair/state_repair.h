@@ -19,7 +19,7 @@
 #include "kv/replica/member/replica.h"
 #include "kv/replica/member/roles.h"
 #include "kv/replica/rpc/rpc.h"
-#include "net/wire.h"
+#include "net/wire/wire.h"
 
 namespace cairn::kv {
 

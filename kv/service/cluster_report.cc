@@ -20,7 +20,7 @@
 #include "kv/replica/rpc/rpc.h"
 #include "kv/requests/admin_messages.h"
 #include "kv/service/status_report.h"
-#include "net/wire.h"
+#include "net/wire/wire.h"
 
 namespace cairn::kv {
 namespace {

@@ -29,7 +29,7 @@
 #include "kv/replica/read/partitions_view.h"
 #include "kv/service/partition_summary.h"
 #include "net/clock.h"
-#include "net/transport.h"
+#include "net/peer/transport.h"
 #include "raft/core.h"
 #include "wal/executor.h"
 #include "wal/file_system.h"

@@ -9,8 +9,8 @@
 #include <utility>
 
 #include "kv/service/services.h"
-#include "net/peer_set.h"
-#include "net/wire.h"
+#include "net/peer/peer_set.h"
+#include "net/wire/wire.h"
 
 namespace cairn::kv {
 

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "kv/service/services.h"
-#include "net/wire.h"
+#include "net/wire/wire.h"
 
 namespace cairn::kv {
 

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "kv/service/services.h"
-#include "net/peer_set.h"
+#include "net/peer/peer_set.h"
 
 namespace cairn::kv {
 

@@ -15,7 +15,7 @@
 #include "kv/types/option_table.h"
 #include "net/address.h"
 #include "net/ip_network.h"
-#include "net/wire.h"
+#include "net/wire/wire.h"
 
 namespace cairn::kv {
 namespace {

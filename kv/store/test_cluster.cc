@@ -20,7 +20,7 @@
 #include <vector>
 
 #include "kv/host/store_impl.h"
-#include "wal/port/sockets.h"
+#include "net/port/sockets.h"
 #include "wal/port/system.h"
 #include "wal/process.h"
 

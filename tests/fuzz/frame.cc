@@ -1,6 +1,6 @@
 // The frame decoder. The first two bytes are the frame's type; the rest becomes a payload whose
 // checksum is right, so that Cap'n Proto's side is reached. Odd inputs are taken as whole frames.
-#include "net/frame.h"
+#include "net/wire/frame.h"
 #include "tests/fuzz/fuzz.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

@@ -16,7 +16,7 @@
 #include "kv/requests/codec.h"
 #include "kv/sim/world/world.h"
 #include "kv/util/bytes.h"
-#include "net/frame.h"
+#include "net/wire/frame.h"
 #include "tests/net/random_messages.h"
 #include "wal/segment.h"
 

@@ -1,4 +1,4 @@
-#include "net/asio_loop.h"
+#include "net/loop/asio_loop.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // AsioTransport over loopback. Timeouts are made short where one is waited for, else long.
-#include "net/asio_transport.h"
+#include "net/peer/asio_transport.h"
 
 #include <gtest/gtest.h>
 
@@ -9,8 +9,8 @@
 #include <boost/asio/read.hpp>
 #include <boost/asio/write.hpp>
 
-#include "net/codec.h"
-#include "net/frame.h"
+#include "net/wire/codec.h"
+#include "net/wire/frame.h"
 #include "tests/net/random_messages.h"
 #include "tests/net/tcp_end.h"
 

@@ -4,7 +4,7 @@
 
 #include <cstring>
 
-#include "net/frame.h"
+#include "net/wire/frame.h"
 #include "tests/net/random_messages.h"
 
 namespace cairn::net {

@@ -1,8 +1,8 @@
 // The codec says back what it was told, for every message, and refuses what breaks its rules.
 #include <gtest/gtest.h>
 
-#include "net/codec.h"
-#include "net/frame.h"
+#include "net/wire/codec.h"
+#include "net/wire/frame.h"
 #include "tests/net/random_messages.h"
 
 namespace cairn::net {

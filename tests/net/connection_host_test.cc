@@ -1,5 +1,5 @@
 // A port and its connection hosts, under a protocol whose connections do what the test says.
-#include "net/connection_host.h"
+#include "net/stream/connection_host.h"
 
 #include <gtest/gtest.h>
 
@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "net/server_port.h"
+#include "net/stream/server_port.h"
 #include "tests/net/on_loop.h"
 
 namespace cairn::net::test {

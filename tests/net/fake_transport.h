@@ -10,8 +10,8 @@
 #include <string>
 #include <utility>
 
-#include "net/frame.h"
-#include "net/transport.h"
+#include "net/peer/transport.h"
+#include "net/wire/frame.h"
 #include "tests/net/manual_loop.h"
 
 namespace cairn::net::test {

@@ -1,4 +1,4 @@
-#include "net/frame_reader.h"
+#include "net/wire/frame_reader.h"
 
 #include <gtest/gtest.h>
 

@@ -1,6 +1,6 @@
 // The threads of look-ups, with names for which no name server is asked.
 // tests/process/names_test.py has the slow and the changing ones.
-#include "net/name_lookup.h"
+#include "net/loop/name_lookup.h"
 
 #include <gtest/gtest.h>
 #include <sys/wait.h>
@@ -10,7 +10,7 @@
 #include <thread>
 #include <vector>
 
-#include "net/asio_loop.h"
+#include "net/loop/asio_loop.h"
 #include "tests/net/on_loop.h"
 
 namespace cairn::net::test {

@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "net/asio_loop.h"
+#include "net/loop/asio_loop.h"
 
 namespace cairn::net::test {
 

@@ -1,7 +1,7 @@
 // The hello: who is let in, who is not, and what a peer that does not keep to it meets.
 #include <gmock/gmock.h>
 
-#include "net/frame.h"
+#include "net/wire/frame.h"
 #include "tests/net/peer_world.h"
 
 namespace cairn::net::test {

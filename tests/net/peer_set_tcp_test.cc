@@ -3,8 +3,8 @@
 
 #include <array>
 
-#include "net/asio_transport.h"
-#include "net/peer_set.h"
+#include "net/peer/asio_transport.h"
+#include "net/peer/peer_set.h"
 #include "tests/net/on_loop.h"
 
 namespace cairn::net::test {

@@ -1,9 +1,9 @@
 // PeerSet in virtual time: connecting, losing, coming back, and what travels between.
-#include "net/peer_set.h"
+#include "net/peer/peer_set.h"
 
 #include <gmock/gmock.h>
 
-#include "net/frame.h"
+#include "net/wire/frame.h"
 #include "tests/net/peer_world.h"
 
 namespace cairn::net::test {

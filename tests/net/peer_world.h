@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "net/peer_set.h"
+#include "net/peer/peer_set.h"
 #include "tests/net/fake_transport.h"
 
 namespace cairn::net::test {

@@ -14,7 +14,7 @@
 #include <variant>
 #include <vector>
 
-#include "net/poller.h"
+#include "net/loop/poller.h"
 #include "tests/net/peer_world.h"
 
 namespace cairn::net::test {

@@ -1,4 +1,4 @@
-#include "net/poller.h"
+#include "net/loop/poller.h"
 
 #include <gtest/gtest.h>
 #include <sys/eventfd.h>

@@ -8,7 +8,7 @@
 #include <tuple>
 #include <vector>
 
-#include "net/wire.h"
+#include "net/wire/wire.h"
 
 namespace cairn::net::test {
 

@@ -1,4 +1,4 @@
-#include "net/socket_calls.h"
+#include "net/loop/socket_calls.h"
 
 #include <gtest/gtest.h>
 #include <sys/socket.h>

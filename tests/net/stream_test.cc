@@ -1,5 +1,5 @@
 // Streams over loopback, with both ends on one loop.
-#include "net/stream.h"
+#include "net/stream/stream.h"
 
 #include <gtest/gtest.h>
 
@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "net/listener.h"
+#include "net/stream/listener.h"
 #include "tests/net/on_loop.h"
 
 namespace cairn::net::test {

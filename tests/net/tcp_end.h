@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "net/asio_transport.h"
+#include "net/peer/asio_transport.h"
 #include "tests/net/on_loop.h"
 
 namespace cairn::net::test {

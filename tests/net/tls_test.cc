@@ -11,10 +11,10 @@
 #include <string>
 #include <vector>
 
-#include "net/listener.h"
-#include "net/stream.h"
-#include "net/tls_context.h"
-#include "net/tls_session.h"
+#include "net/stream/listener.h"
+#include "net/stream/stream.h"
+#include "net/tls/tls_context.h"
+#include "net/tls/tls_session.h"
 #include "tests/net/on_loop.h"
 #include "tools/lib/certificates.h"
 

@@ -11,11 +11,11 @@ MAY_INCLUDE = {
     "net": ("raft/types.h", "raft/message.h", "wal/executor.h", "wal/process.h", "wal/port/",
             "wal/thread_executor.h"),
     "kv": ("raft/", "wal/", "net/", "cairn/kv/"),
-    "http": ("cairn/kv/", "cairn/http/", "kv/host/store_loop.h", "net/address.h", "net/asio_loop.h",
-             "net/connection_host.h", "net/stream.h", "net/tls_context.h", "net/tls_session.h",
-             "net/server_port.h", "net/tally.h", "kv/host/io_thread.h",
-             "kv/types/option_table.h", "kv/util/fair_share.h", "kv/requests/", "wal/process.h",
-             "wal/port/"),
+    "http": ("cairn/kv/", "cairn/http/", "kv/host/store_loop.h", "net/address.h",
+             "net/loop/asio_loop.h", "net/stream/connection_host.h", "net/stream/stream.h",
+             "net/tls/tls_context.h", "net/tls/tls_session.h", "net/stream/server_port.h",
+             "net/stream/tally.h", "kv/host/io_thread.h", "kv/types/option_table.h",
+             "kv/util/fair_share.h", "kv/requests/", "wal/process.h", "wal/port/"),
     "tools": ("raft/", "wal/", "net/", "kv/", "http/", "cairn/"),
     "tests": ("raft/", "wal/", "net/", "kv/", "http/", "tools/", "cairn/"),
     "benchmarks": ("raft/", "wal/", "net/", "kv/", "http/", "tools/", "cairn/"),
@@ -49,6 +49,7 @@ SUBFOLDERS = {
                   ("items", "snapshot", "handover")),
     "kv/storage": (("common",), ("leveldb",), ("values",), ("buffer",), ("garbage",)),
     "kv/replica": (("time",), ("rpc",), ("member",), ("routing",), ("read", "snapshot")),
+    "net": (("port", "wire", "tls"), ("loop",), ("stream",), ("peer",)),
     "kv/node": (("runtime",), ("disk",), ("peers",), ("replication",), ("members",)),
     "kv/service": (("admission",), ("write",), ("revisions",), ("read",), ("settings", "leases"),
                    ("txn", "resharding")),
@@ -63,8 +64,8 @@ SUBFOLDERS = {
                ("availability",)),
     "tools/lib": (("text",), ("output", "client", "status"), ("settings",), ("process",)),
 }
-# The engine's parts implement this interface and use its types.
-SEEN_BY_SUBFOLDERS = ("kv/engine/engine.h",)
+# Subfolders implement these interfaces, or use their types.
+SEEN_BY_SUBFOLDERS = ("kv/engine/engine.h", "net/address.h", "net/clock.h")
 
 # etcd's messages are shared with the tools, and know nothing of the store or of the server.
 ETCD_WIRE_MAY_INCLUDE = ("http/etcd/wire/", "http/text/")

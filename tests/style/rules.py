@@ -94,8 +94,8 @@ def check_dates(source):
 def check_portability(source):
     """Some of these do compile for macOS, and are wrong there."""
     is_ported = source.folder in LIBRARIES or source.path.startswith("tools/kvd/")
-    if source.is_cpp and is_ported and not source.path.startswith("wal/port/"):
-        yield from _each(source, _LINUX_ONLY, "this belongs in wal/port", source.text)
+    if source.is_cpp and is_ported and not source.path.startswith(("wal/port/", "net/port/")):
+        yield from _each(source, _LINUX_ONLY, "this belongs in wal/port or net/port", source.text)
 
 
 def check_tests_do_not_sleep(source):

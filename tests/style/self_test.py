@@ -27,8 +27,8 @@ class Planted(unittest.TestCase):
         for path, name in (
             ("raft/core.cc", "wal/wal.h"),
             ("wal/wal.cc", "raft/core.h"),
-            ("net/peer_set.cc", "kv/service/node.h"),
-            ("net/peer_set.cc", "raft/core.h"),
+            ("net/peer/peer_set.cc", "kv/service/node.h"),
+            ("net/peer/peer_set.cc", "raft/core.h"),
             ("kv/store/store.cc", "http/routing/router.h"),
             ("http/routing/router.cc", "kv/service/node.h"),
             ("http/routing/router.cc", "tools/lib/flags.h"),
@@ -43,8 +43,8 @@ class Planted(unittest.TestCase):
         check = layers.check_layers
         for path, name in (
             ("raft/core.cc", "raft/log.h"),
-            ("net/wire.h", "raft/message.h"),
-            ("net/peer_set.h", "wal/executor.h"),
+            ("net/wire/wire.h", "raft/message.h"),
+            ("net/peer/peer_set.h", "wal/executor.h"),
             ("kv/service/node.h", "wal/wal.h"),
             ("http/routing/router.cc", "cairn/kv/store.h"),
             ("tools/kvd/kvd.cc", "cairn/http/server.h"),

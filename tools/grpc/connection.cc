@@ -12,7 +12,7 @@
 #include <system_error>
 #include <utility>
 
-#include "net/tls_failures.h"
+#include "net/tls/tls_failures.h"
 #include "tools/lib/client/http_client.h"
 #include "tools/lib/text/units.h"
 

@@ -13,7 +13,7 @@
 #include "http/etcd/wire/grpc.h"
 #include "http/etcd/wire/methods.h"
 #include "http/etcd/wire/status.h"
-#include "net/tls_session.h"
+#include "net/tls/tls_session.h"
 #include "tools/lib/client/http_client.h"
 
 struct nghttp2_session;

@@ -17,7 +17,7 @@
 
 #include "http/text/hex.h"
 #include "net/address.h"
-#include "net/tls_context.h"
+#include "net/tls/tls_context.h"
 #include "tools/kvctl/flags.h"
 #include "tools/kvctl/kvctl.h"
 #include "tools/lib/certificates.h"

@@ -4,7 +4,7 @@
 #include <atomic>
 #include <csignal>
 
-#include "net/tls_context.h"
+#include "net/tls/tls_context.h"
 #include "tools/kvctl/flags.h"
 #include "tools/lib/text/read_file.h"
 

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "kv/node/runtime/samples.h"
-#include "net/tls_context.h"
+#include "net/tls/tls_context.h"
 #include "tools/kvd/otlp_json.h"
 #include "tools/lib/client/http_client.h"
 #include "tools/lib/text/units.h"

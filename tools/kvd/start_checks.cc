@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "kv/host/audit_sinks.h"
-#include "net/name_lookup.h"
+#include "net/loop/name_lookup.h"
 
 namespace cairn::tools {
 namespace {

@@ -10,7 +10,7 @@
 
 #include "cairn/kv/options.h"
 #include "kv/cluster/placement/hash.h"
-#include "net/wire.h"
+#include "net/wire/wire.h"
 
 namespace cairn::kv {
 

@@ -10,7 +10,7 @@
 
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/command/command.h"
-#include "net/wire.h"
+#include "net/wire/wire.h"
 
 namespace cairn::kv {
 

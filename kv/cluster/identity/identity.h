@@ -17,7 +17,7 @@
 #include "cairn/kv/error.h"
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/command/feature_level.h"
-#include "net/wire.h"
+#include "net/wire/wire.h"
 #include "wal/file_system.h"
 
 namespace cairn::kv {

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "kv/cluster/identity/identity.h"
-#include "net/wire.h"
+#include "net/wire/wire.h"
 
 namespace cairn::kv {
 

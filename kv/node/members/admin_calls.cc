@@ -12,7 +12,7 @@
 #include "cairn/kv/error.h"
 #include "kv/replica/member/replica.h"
 #include "kv/replica/rpc/errors.h"
-#include "net/wire.h"
+#include "net/wire/wire.h"
 
 namespace cairn::kv {
 namespace {

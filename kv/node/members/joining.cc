@@ -6,7 +6,7 @@
 #include "kv/cluster/identity/identity.h"
 #include "kv/node/runtime/health_log.h"
 #include "kv/util/count_text.h"
-#include "net/wire.h"
+#include "net/wire/wire.h"
 
 namespace cairn::kv {
 

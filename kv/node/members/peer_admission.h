@@ -27,7 +27,7 @@
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/repair/damage.h"
 #include "kv/replica/member/lifecycle.h"
-#include "net/wire.h"
+#include "net/wire/wire.h"
 
 namespace cairn::kv {
 

@@ -16,7 +16,7 @@
 #include "kv/node/peers/refusals.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/replica/member/lifecycle.h"
-#include "net/wire.h"
+#include "net/wire/wire.h"
 
 namespace cairn::kv {
 

@@ -26,7 +26,7 @@
 #include "kv/replica/member/replica.h"
 #include "kv/requests/codec.h"
 #include "net/clock.h"
-#include "net/wire.h"
+#include "net/wire/wire.h"
 
 namespace cairn::kv {
 

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "kv/cluster/placement/member.h"
-#include "net/wire.h"
+#include "net/wire/wire.h"
 
 namespace cairn::kv {
 

@@ -9,8 +9,8 @@
 #include "kv/command/feature_level.h"
 #include "kv/node/runtime/peer_trouble.h"
 #include "kv/replica/member/seams.h"
-#include "net/lookup_failures.h"
-#include "net/tls_failures.h"
+#include "net/loop/lookup_failures.h"
+#include "net/tls/tls_failures.h"
 
 namespace cairn::kv {
 namespace {

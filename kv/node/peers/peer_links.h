@@ -16,8 +16,8 @@
 #include "kv/node/peers/disk_load.h"
 #include "kv/node/peers/fitness.h"
 #include "kv/node/runtime/node_runtime.h"
-#include "net/peer_set.h"
-#include "net/wire.h"
+#include "net/peer/peer_set.h"
+#include "net/wire/wire.h"
 
 namespace cairn::kv {
 

@@ -17,7 +17,7 @@
 #include "kv/node/runtime/ticker.h"
 #include "kv/replica/member/roles.h"
 #include "kv/replica/rpc/rpc.h"
-#include "net/wire.h"
+#include "net/wire/wire.h"
 
 namespace cairn::kv {
 

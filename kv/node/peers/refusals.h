@@ -6,7 +6,7 @@
 #include <string>
 
 #include "kv/cluster/placement/member.h"
-#include "net/peer_set.h"
+#include "net/peer/peer_set.h"
 
 namespace cairn::kv {
 

@@ -11,7 +11,7 @@
 #include "kv/command/wide_sessions.h"
 #include "kv/replica/member/replica.h"
 #include "kv/replica/rpc/rpc.h"
-#include "net/wire.h"
+#include "net/wire/wire.h"
 
 namespace cairn::kv {
 

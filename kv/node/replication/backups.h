@@ -22,7 +22,7 @@
 #include "kv/replica/read/reads.h"
 #include "kv/replica/rpc/rpc.h"
 #include "kv/replica/snapshot/low_disk_grace.h"
-#include "net/wire.h"
+#include "net/wire/wire.h"
 
 namespace cairn::kv {
 

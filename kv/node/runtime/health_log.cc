@@ -7,7 +7,7 @@
 #include "kv/command/lease_id.h"
 #include "kv/node/runtime/peer_trouble.h"
 #include "kv/util/plain_text.h"
-#include "net/lookup_failures.h"
+#include "net/loop/lookup_failures.h"
 
 namespace cairn::kv {
 namespace {

@@ -17,7 +17,7 @@
 #include "kv/replica/member/replica.h"
 #include "kv/replica/rpc/rpc.h"
 #include "kv/replica/rpc/trace_context.h"
-#include "net/wire.h"
+#include "net/wire/wire.h"
 #include "wal/wal.h"
 
 namespace cairn::kv {

@@ -17,7 +17,7 @@
 #include "kv/command/commit_command.h"
 #include "kv/engine/engine.h"
 #include "net/clock.h"
-#include "net/transport.h"
+#include "net/peer/transport.h"
 #include "raft/types.h"
 #include "wal/executor.h"
 #include "wal/file_system.h"

@@ -27,7 +27,7 @@
 #include "kv/replica/read/writer_waits.h"
 #include "kv/replica/rpc/rpc.h"
 #include "kv/util/key_set.h"
-#include "net/wire.h"
+#include "net/wire/wire.h"
 
 namespace cairn::kv {
 

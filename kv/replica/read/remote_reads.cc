@@ -10,7 +10,7 @@
 #include "kv/replica/rpc/errors.h"
 #include "kv/requests/codec.h"
 #include "kv/util/bytes.h"
-#include "net/wire.h"
+#include "net/wire/wire.h"
 
 namespace cairn::kv {
 namespace {

@@ -1,5 +1,5 @@
 @0xd1c8a1f0b7e24c55;
-# Bodies of the requests that nodes make of each other (net/peer.capnp carries them as bytes).
+# Bodies of the requests that nodes make of each other (net/wire/peer.capnp carries them as bytes).
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("cairn::kv::wire");

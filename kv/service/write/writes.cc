@@ -7,7 +7,7 @@
 #include "kv/command/lease_command.h"
 #include "kv/replica/routing/request_trace.h"
 #include "kv/replica/rpc/errors.h"
-#include "net/wire.h"
+#include "net/wire/wire.h"
 
 namespace cairn::kv {
 namespace {

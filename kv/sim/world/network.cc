@@ -3,7 +3,7 @@
 #include <boost/system/errc.hpp>
 #include <vector>
 
-#include "net/frame.h"
+#include "net/wire/frame.h"
 
 namespace cairn::kv::sim {
 

@@ -18,8 +18,8 @@
 #include "kv/sim/world/executor.h"
 #include "kv/sim/world/observer.h"
 #include "kv/sim/world/trace.h"
-#include "net/frame.h"
-#include "net/transport.h"
+#include "net/peer/transport.h"
+#include "net/wire/frame.h"
 
 namespace cairn::kv::sim {
 

@@ -4,7 +4,7 @@
 #include "kv/command/commit_command.h"
 #include "kv/replica/rpc/rpc.h"
 #include "kv/sim/world/network.h"
-#include "net/frame.h"
+#include "net/wire/frame.h"
 
 namespace cairn::kv::sim {
 

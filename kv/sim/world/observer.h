@@ -14,7 +14,7 @@
 #include "kv/engine/engine.h"
 #include "kv/service/node.h"
 #include "kv/sim/world/event_queue.h"
-#include "net/wire.h"
+#include "net/wire/wire.h"
 #include "raft/core.h"
 
 namespace cairn::kv::sim {

@@ -10,8 +10,8 @@
 
 #include "kv/command/command.h"
 #include "kv/replica/rpc/rpc.h"
-#include "net/frame.h"
-#include "net/wire.h"
+#include "net/wire/frame.h"
+#include "net/wire/wire.h"
 
 namespace cairn::kv::sim {
 namespace {

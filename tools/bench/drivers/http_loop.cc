@@ -10,7 +10,7 @@
 #include <cerrno>
 #include <utility>
 
-#include "net/tls_failures.h"
+#include "net/tls/tls_failures.h"
 #include "tools/lib/client/http_client.h"
 
 namespace cairn::tools::bench {

@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "net/socket_calls.h"
-#include "net/tls_session.h"
+#include "net/loop/socket_calls.h"
+#include "net/tls/tls_session.h"
 #include "tools/bench/drivers/answers.h"
 #include "tools/bench/drivers/lane.h"
 #include "tools/bench/drivers/load_loop.h"

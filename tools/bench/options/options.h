@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "net/tls_context.h"
+#include "net/tls/tls_context.h"
 #include "tools/bench/cluster/chaos_plan.h"
 #include "tools/bench/cluster/relay.h"
 #include "tools/bench/drivers/driver.h"

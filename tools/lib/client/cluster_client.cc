@@ -6,7 +6,7 @@
 #include <random>
 #include <thread>
 
-#include "net/name_lookup.h"
+#include "net/loop/name_lookup.h"
 #include "tools/lib/text/json_view.h"
 #include "tools/lib/text/units.h"
 

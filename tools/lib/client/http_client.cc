@@ -1,5 +1,5 @@
 #include "tools/lib/client/http_client.h"
-#include "net/tls_failures.h"
+#include "net/tls/tls_failures.h"
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -14,9 +14,9 @@
 #include <stdexcept>
 #include <utility>
 
-#include "net/lookup_failures.h"
-#include "net/name_lookup.h"
-#include "wal/port/sockets.h"
+#include "net/loop/lookup_failures.h"
+#include "net/loop/name_lookup.h"
+#include "net/port/sockets.h"
 
 namespace cairn::tools {
 namespace {

@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "net/socket.h"
-#include "net/tls_session.h"
+#include "net/loop/socket.h"
+#include "net/tls/tls_session.h"
 #include "tools/lib/client/http_message.h"
 
 namespace cairn::tools {

@@ -10,7 +10,7 @@
 #include <cstdlib>
 #include <cstring>
 
-#include "wal/port/sockets.h"
+#include "net/port/sockets.h"
 
 namespace cairn::tools {
 

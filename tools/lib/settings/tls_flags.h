@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "net/tls_context.h"
+#include "net/tls/tls_context.h"
 #include "tools/lib/client/http_message.h"
 #include "tools/lib/settings/settings.h"
 

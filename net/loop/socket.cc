@@ -1,0 +1,200 @@
+#include "net/loop/socket.h"
+
+#include <netdb.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <cstring>
+#include <utility>
+
+#include "net/port/sockets.h"
+#include "wal/process.h"
+
+namespace cairn::net {
+namespace {
+
+using boost::system::error_code;
+using boost::system::result;
+
+constexpr int kBacklog = 4096;
+constexpr std::chrono::seconds kVanishedAfter{30};
+
+error_code system_code(int number) {
+  return {number, boost::system::system_category()};
+}
+
+class LookupCategory final : public boost::system::error_category {
+ public:
+  using error_category::message;
+  const char* name() const noexcept override { return "cairn.lookup"; }
+  std::string message(int code) const override { return ::gai_strerror(code); }
+};
+
+}  // namespace
+
+const boost::system::error_category& lookup_category() {
+  static const LookupCategory category;
+  return category;
+}
+
+SocketAddress::SocketAddress(const sockaddr* address, std::size_t size)
+    : size_(static_cast<socklen_t>(std::min(size, sizeof storage_))) {
+  std::memcpy(&storage_, address, size_);
+}
+
+std::optional<SocketAddress> SocketAddress::of_literal(const HostPort& address) {
+  addrinfo hints{};
+  hints.ai_socktype = SOCK_STREAM;
+  hints.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV;
+  addrinfo* found = nullptr;
+  const std::string port = std::to_string(address.port);
+  if (::getaddrinfo(address.host.c_str(), port.c_str(), &hints, &found) != 0) return std::nullopt;
+  const SocketAddress first(found->ai_addr, found->ai_addrlen);
+  ::freeaddrinfo(found);
+  return first;
+}
+
+bool SocketAddress::is_loopback() const {
+  const std::string digits = host();
+  return digits.starts_with("127.") || digits == "::1";
+}
+
+void SocketAddress::set_port(std::uint16_t port) {
+  const in_port_t bytes = htons(port);
+  std::memcpy(reinterpret_cast<char*>(&storage_) + offsetof(sockaddr_in, sin_port), &bytes,
+              sizeof bytes);
+}
+
+std::uint16_t SocketAddress::port() const {
+  static_assert(offsetof(sockaddr_in, sin_port) == offsetof(sockaddr_in6, sin6_port));
+  sockaddr_in address{};
+  std::memcpy(&address, &storage_, sizeof address);
+  return ntohs(address.sin_port);
+}
+
+std::string SocketAddress::host() const {
+  std::array<char, NI_MAXHOST> digits{};
+  ::getnameinfo(data(), size_, digits.data(), digits.size(), nullptr, 0, NI_NUMERICHOST);
+  return digits.data();
+}
+
+std::string SocketAddress::text() const {
+  const bool v6 = storage_.ss_family == AF_INET6;
+  std::string out(v6 ? "[" : "");
+  return out.append(host()).append(v6 ? "]:" : ":").append(std::to_string(port()));
+}
+
+Socket::Socket(Socket&& other) noexcept : descriptor_(std::exchange(other.descriptor_, -1)) {}
+
+Socket& Socket::operator=(Socket&& other) noexcept {
+  if (this != &other) {
+    close();
+    descriptor_ = std::exchange(other.descriptor_, -1);
+  }
+  return *this;
+}
+
+result<Socket> Socket::own(int descriptor) {
+  if (descriptor < 0) return system_code(errno);
+  wal::close_in_children(descriptor);
+  Socket socket;
+  socket.descriptor_ = descriptor;
+  return socket;
+}
+
+result<Socket> Socket::bind(const SocketAddress& address) {
+  auto socket = own(wal::open_above_standard(
+      [&] { return port::open_socket(address.storage_.ss_family, SOCK_STREAM); }));
+  if (!socket) return socket;
+  socket->set(SOL_SOCKET, SO_REUSEADDR, 1);
+  if (::bind(socket->descriptor_, address.data(), address.size_) != 0) return system_code(errno);
+  return socket;
+}
+
+result<Socket> Socket::listen(const SocketAddress& address) {
+  auto socket = bind(address);
+  if (!socket) return socket;
+  port::set_keep_alive_timeout(socket->descriptor_, kVanishedAfter);
+  if (::listen(socket->descriptor_, kBacklog) != 0) return system_code(errno);
+  return socket;
+}
+
+result<Socket> Socket::accept() const {
+  int accepted = -1;
+  do {
+    accepted = wal::open_above_standard([&] { return port::accept_socket(descriptor_); });
+  } while (accepted < 0 && (errno == EINTR || errno == ECONNABORTED));
+  return own(accepted);
+}
+
+result<Socket> Socket::connect(const SocketAddress& address) {
+  auto socket = own(wal::open_above_standard(
+      [&] { return port::open_socket(address.storage_.ss_family, SOCK_STREAM); }));
+  if (!socket) return socket;
+  if (::connect(socket->descriptor_, address.data(), address.size_) != 0 && errno != EINPROGRESS)
+    return system_code(errno);
+  return socket;
+}
+
+std::optional<error_code> Socket::connect_outcome() const {
+  int error = 0;
+  socklen_t size = sizeof error;
+  if (::getsockopt(descriptor_, SOL_SOCKET, SO_ERROR, &error, &size) != 0) error = errno;
+  if (error != 0) return system_code(error);
+  SocketAddress remote;
+  if (::getpeername(descriptor_, remote.writable(), &remote.size_) != 0) return std::nullopt;
+  // A socket that dials an unused port of the ephemeral range may be connected to itself.
+  if (remote.text() == local_address().text()) return system_code(ECONNREFUSED);
+  return error_code();
+}
+
+SocketAddress Socket::local_address() const {
+  SocketAddress local;
+  ::getsockname(descriptor_, local.writable(), &local.size_);
+  return local;
+}
+
+SocketAddress Socket::remote_address() const {
+  SocketAddress remote;
+  ::getpeername(descriptor_, remote.writable(), &remote.size_);
+  return remote;
+}
+
+bool Socket::peer_has_vanished() const {
+  return port::is_peer_silent(descriptor_, kVanishedAfter);
+}
+
+void Socket::set(int level, int option, int value) const {
+  ::setsockopt(descriptor_, level, option, &value, sizeof value);
+}
+
+void Socket::set_no_delay() const {
+  set(IPPROTO_TCP, TCP_NODELAY, 1);
+}
+
+void Socket::set_keep_alive() const {
+  set(SOL_SOCKET, SO_KEEPALIVE, 1);
+}
+
+void Socket::set_dead_peer_timeout(std::chrono::milliseconds timeout) const {
+  port::set_dead_peer_timeout(descriptor_, timeout);
+}
+
+void Socket::set_reset_on_close(bool on) const {
+  const linger at_once{on ? 1 : 0, 0};
+  ::setsockopt(descriptor_, SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
+}
+
+bool Socket::end_output() const {
+  return ::shutdown(descriptor_, SHUT_WR) == 0;
+}
+
+void Socket::close() {
+  if (is_open()) ::close(std::exchange(descriptor_, -1));
+}
+
+}  // namespace cairn::net

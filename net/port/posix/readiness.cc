@@ -1,0 +1,179 @@
+// poll() has no descriptor that another loop could wait on. So a thread waits in poll() and makes a
+// pipe readable, and take() polls again without waiting. Each call costs time for every socket.
+#include "net/port/readiness.h"
+
+#include <poll.h>
+#include <sys/select.h>
+#include <unistd.h>
+
+#include <array>
+#include <cerrno>
+#include <condition_variable>
+#include <mutex>
+#include <system_error>
+#include <utility>
+#include <vector>
+
+#include "wal/port/files.h"
+#include "wal/port/threads.h"
+
+namespace cairn::port {
+namespace {
+
+/// A pipe that is readable while it is set.
+class PipeFlag {
+ public:
+  PipeFlag() {
+    if (open_pipe(ends_) != 0) throw std::system_error(errno, std::system_category(), "pipe");
+  }
+  ~PipeFlag() {
+    for (const int end : ends_) ::close(end);
+  }
+  PipeFlag(const PipeFlag&) = delete;
+  PipeFlag& operator=(const PipeFlag&) = delete;
+
+  [[nodiscard]] int descriptor() const { return ends_[0]; }
+  [[nodiscard]] bool is_set() const { return is_set_; }
+  /// Writes or reads one byte. Neither can block, since the pipe holds one byte at most.
+  void set(bool value) noexcept {
+    char byte = 0;
+    if (std::exchange(is_set_, value) == value) return;
+    [[maybe_unused]] const ssize_t one =
+        value ? ::write(ends_[1], &byte, 1) : ::read(ends_[0], &byte, 1);
+  }
+
+ private:
+  std::array<int, 2> ends_{};
+  bool is_set_ = false;
+};
+
+short bits_of(Ready directions) {
+  return static_cast<short>((directions.read ? POLLIN : 0) | (directions.write ? POLLOUT : 0));
+}
+
+}  // namespace
+
+struct Readiness::State {
+  void run();
+  /// Lists the awaited sockets in `out`, whose capacity suffices, so that this never allocates.
+  void list_awaited(std::vector<pollfd>& out) const;
+  /// Returns once the thread has left poll(), in which it uses its list and holds the sockets open.
+  void interrupt_and_wait(std::unique_lock<std::mutex>& lock);
+
+  std::mutex mutex;  // guards all that follows
+  std::condition_variable changed;
+  PipeFlag has_events;
+  PipeFlag interruption;
+  std::vector<short> awaited;  // indexed by descriptor
+  std::vector<pollfd> waiting_list = std::vector<pollfd>(1);
+  std::vector<pollfd> taking_list;
+  std::size_t first = 0;  // the descriptor listed first; it rotates so that no socket starves
+  bool polling = false;
+  bool paused = false;
+  bool stopping = false;
+  Thread thread;
+};
+
+void Readiness::State::list_awaited(std::vector<pollfd>& out) const {
+  out.clear();
+  for (std::size_t i = 0; i < awaited.size(); ++i) {
+    const std::size_t socket = (first + i) % awaited.size();
+    if (awaited[socket] != 0) out.push_back({static_cast<int>(socket), awaited[socket], 0});
+  }
+}
+
+void Readiness::State::run() {
+  std::unique_lock lock(mutex);
+  for (;;) {
+    changed.wait(lock, [this] { return stopping || (!paused && !has_events.is_set()); });
+    if (stopping) return;
+    interruption.set(false);
+    list_awaited(waiting_list);
+    waiting_list.push_back({interruption.descriptor(), POLLIN, 0});
+    polling = true;
+    lock.unlock();
+    const int count = ::poll(waiting_list.data(), static_cast<nfds_t>(waiting_list.size()), -1);
+    lock.lock();
+    polling = false;
+    if (count != (waiting_list.back().revents != 0 ? 1 : 0)) has_events.set(true);
+    changed.notify_all();
+  }
+}
+
+void Readiness::State::interrupt_and_wait(std::unique_lock<std::mutex>& lock) {
+  paused = true;
+  interruption.set(true);
+  changed.wait(lock, [this] { return !polling; });
+  paused = false;
+  changed.notify_all();
+}
+
+Readiness::Readiness() : state_(std::make_unique<State>()) {
+#ifdef BOOST_ASIO_DISABLE_EPOLL
+  // Without epoll, Asio waits for this descriptor with select().
+  if (descriptor() >= FD_SETSIZE) throw std::system_error(EMFILE, std::system_category(), "select");
+#endif
+  state_->thread = Thread("cairn-poll", [state = state_.get()] { state->run(); });
+}
+
+Readiness::~Readiness() {
+  std::unique_lock lock(state_->mutex);
+  state_->stopping = true;
+  state_->interrupt_and_wait(lock);
+  lock.unlock();
+  state_->thread.join();
+}
+
+int Readiness::descriptor() const {
+  return state_->has_events.descriptor();
+}
+
+bool Readiness::add(int socket) {
+  State& state = *state_;
+  if (const auto index = static_cast<std::size_t>(socket); index >= state.awaited.size()) {
+    std::unique_lock lock(state.mutex);
+    state.interrupt_and_wait(lock);
+    const std::size_t size = 2 * index + 1;
+    state.waiting_list.reserve(size + 1);
+    state.taking_list.reserve(size);
+    state.awaited.resize(size);
+  }
+  await(socket, {.read = true, .write = true});
+  return true;
+}
+
+void Readiness::await(int socket, Ready directions) noexcept {
+  const std::lock_guard lock(state_->mutex);
+  short& bits = state_->awaited[static_cast<std::size_t>(socket)];
+  const auto more = static_cast<short>(bits | bits_of(directions));
+  if (std::exchange(bits, more) != more && state_->polling) state_->interruption.set(true);
+}
+
+void Readiness::remove(int socket) noexcept {
+  std::unique_lock lock(state_->mutex);
+  state_->awaited[static_cast<std::size_t>(socket)] = 0;
+  if (state_->polling) state_->interrupt_and_wait(lock);
+}
+
+std::size_t Readiness::take(std::span<Event, kEventsMax> events) {
+  State& state = *state_;
+  const std::lock_guard lock(state.mutex);
+  state.list_awaited(state.taking_list);
+  (void)::poll(state.taking_list.data(), static_cast<nfds_t>(state.taking_list.size()), 0);
+  std::size_t count = 0;
+  for (const pollfd& found : state.taking_list) {
+    if (found.revents == 0 || count == kEventsMax) continue;
+    const bool end = (found.revents & (POLLHUP | POLLERR | POLLNVAL)) != 0;
+    const Ready ready{end || (found.revents & POLLIN) != 0, end || (found.revents & POLLOUT) != 0,
+                      end};
+    const auto socket = static_cast<std::size_t>(found.fd);
+    state.awaited[socket] = static_cast<short>(found.events & ~bits_of(ready));
+    state.first = socket + 1;
+    events[count++] = {found.fd, ready};
+  }
+  state.has_events.set(false);
+  state.changed.notify_all();
+  return count;
+}
+
+}  // namespace cairn::port
