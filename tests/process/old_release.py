@@ -148,7 +148,7 @@ def run_linked(release, name, argument):
     """Links a program of this folder with the release, runs it, and returns its exit status."""
     with tempfile.TemporaryDirectory() as scratch:
         program = os.path.join(scratch, name)
-        link_with_client(release, os.path.join(HERE, name + ".cc"), program)
+        link_with_client(release, os.path.join(HERE, "programs", name + ".cc"), program)
         return subprocess.run([program, argument]).returncode
 
 

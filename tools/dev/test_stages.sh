@@ -224,7 +224,7 @@ pipelines() {
 off_site() {
   conda_program >/dev/null || { skip "neither micromamba, mamba nor conda is on the PATH"; return; }
   conda_packages "$PWD/build/s3" minio-server rclone && python3 -B tests/docs/off_site_test.py &&
-    python3 -B tests/process/continuous_backup_test.py InS3
+    PYTHONPATH=tests/process python3 -B tests/process/backups/continuous_backup_test.py InS3
 }
 containers() {
   if [ "$(id -u)" -ne 0 ]; then skip "namespaces of its own need root"; return; fi

@@ -1,4 +1,4 @@
-// The audit log's real file. tests/process/audit_test.py has syslog and a disk that is full.
+// The audit log's real file. tests/process/access/audit_test.py has syslog and a disk that is full.
 #include "kv/host/audit_sinks.h"
 
 #include <gmock/gmock.h>

@@ -306,7 +306,8 @@ TEST(Golden, ClusterOfTheFifthRelease_KeepsItsLargeValues_AndCollectsTheDeadOnes
 
 using GoldenStore = StoreFixture;
 
-// tests/process/killed_store.cc wrote 30 steps, and flushed after 20. A kill loses none of them.
+// tests/process/programs/killed_store.cc wrote 30 steps, and flushed after 20. A kill loses none of
+// them.
 TEST_F(GoldenStore, WithBackgroundSyncs_KeepsEveryWriteAfterAKill_InEitherStorage) {
   for (const Storage storage : {Storage::kBackgroundSync, Storage::kDurable}) {
     Options copy = options(storage == Storage::kDurable ? "durable" : "background");

@@ -1,4 +1,5 @@
-// Traces at the embedded API and the native protocol. tests/process/traces_test.py has HTTP's.
+// Traces at the embedded API and the native protocol. tests/process/protocols/traces_test.py has
+// HTTP's.
 #include "cairn/kv/tracing.h"
 
 #include <gtest/gtest.h>

@@ -1,0 +1,141 @@
+#!/usr/bin/env python3
+"""The `start` and `end` of a prefix delete and of a transaction's list, over HTTP and beside a
+release that does not know them."""
+import json
+import os
+import subprocess
+import unittest
+
+from access.access_test import Tools, bearing
+from access.audit_test import AuditedCluster
+from cluster import BIN, PATIENCE, Cluster, free_ports, wait_until
+from old_release import FOURTH, MixedCluster, MixedNode
+
+KEYS = [f"log/{i}" for i in range(1, 6)]
+LIST = json.dumps({"then": [{"list": "log/", "start": "log/2", "end_base64": "bG9nLzQ="}]})
+
+
+def keys_at(node, headers=None):
+    listed = node.ask("GET", "/v1/kv?prefix=log/", None, headers)
+    return [item["key"] for item in listed.json()["items"]]
+
+
+class Present(unittest.TestCase):
+    def test_bounds_need_the_rights_of_their_prefix_and_are_audited(self):
+        with AuditedCluster(size=1, flags=["--partitions", "2"]) as cluster:
+            node = cluster.nodes[0]
+            for key in KEYS:
+                node.write(key, b"v")
+            tools = Tools("--endpoints", f"127.0.0.1:{node.http_port}")
+            admin = tools.init()
+            ann = bearing(tools.person(admin, "ann", "read,write", "log/"))
+
+            listed = node.ask("POST", "/v1/txn", LIST, ann).json()["results"][0]["items"]
+            self.assertEqual([item["key"] for item in listed], ["log/2", "log/3"])
+            for query, status in (("prefix=&end=log/3", 403), ("prefix=log/&end=3", 400),
+                                  ("prefix=log/&end=", 400),
+                                  ("prefix=log/&start=log/2&end=log/4", 200)):
+                self.assertEqual(node.ask("DELETE", "/v1/kv?" + query, None, ann).status, status)
+            misplaced = json.dumps({"then": [{"delete_prefix": "log/", "end": "log/2"}]})
+            self.assertEqual(node.ask("POST", "/v1/txn", misplaced, ann).status, 400)
+            self.assertEqual(keys_at(node, ann), ["log/1", "log/4", "log/5"])
+            line = node.line_with(action="delete_prefix", user="ann", prefix="log/", result="ok")
+            self.assertEqual((line["start"], line["end"]), ("log/2", "log/4"))
+
+    def test_a_delimiter_lists_one_level_for_curl_and_kvctl(self):
+        with Cluster(1, ["--partitions", "2"]) as cluster:
+            node = cluster.nodes[0]
+            for key in ("app/a/1", "app/a/2", "app/b", "app/c/d/3", "app/%ff/4", "top"):
+                self.assertEqual(node.ask("PUT", "/v1/kv/" + key, b"v").status, 200)
+            page = node.ask("GET", "/v1/kv?prefix=app/&delimiter=/").json()
+            self.assertEqual([item["key"] for item in page["items"]], ["app/b"])
+            self.assertEqual(page["prefixes"], ["app/a/", "app/c/"])
+            self.assertEqual(page["prefixes_base64"], ["YXBwL/8v"])
+            for query, hint in (("delimiter=/&count_only", "leave out the delimiter"),
+                                ("count", "count_only"), ("keys", "keys_only")):
+                self.assertIn(hint, node.ask("GET", "/v1/kv?" + query).json()["detail"])
+            self.assertEqual(node.ask("DELETE", "/v1/kv?prefix=app/&delimiter=/").status, 400)
+
+            self.assertEqual(cluster.kvctl("ls")[1], "app/\ntop\n")
+            self.assertEqual(cluster.kvctl("ls", "app/", "--reverse")[1].split(),
+                             ["app/\\xff/", "app/c/", "app/b", "app/a/"])
+            page = json.loads(cluster.kvctl("ls", "app/", "--limit", "2", "--output", "json")[1])
+            self.assertEqual((page["prefixes"], len(page["items"])), (["app/a/"], 1))
+            self.assertIn(b'cairn_calls_total{kind="put",outcome="ok"} 0\n',
+                          node.ask("GET", "/metrics").body)
+
+    def test_a_cursor_goes_on_only_with_the_bounds_of_its_delete(self):
+        with Cluster(size=1, flags=["--partitions", "2"]) as cluster:
+            node = cluster.nodes[0]
+            for key in KEYS:
+                node.write(key, b"v")
+
+            def delete(query):
+                return node.ask("DELETE", "/v1/kv?prefix=log/&limit=1" + query)
+            cursor = delete("&end=log/4").json()["next"]
+            left = keys_at(node)
+            for other in ("", "&end=log/5", "&start=log/4", "&start=log/1&end=log/4"):
+                refused = delete(f"{other}&cursor={cursor}")
+                self.assertEqual(refused.status, 400, other)
+                self.assertIn("repeat the start and end", refused.json()["detail"])
+                self.assertEqual(refused.json()["committed"], "no")
+            self.assertEqual(delete("&start=log/4&end=log/2").status, 400)
+            self.assertEqual(keys_at(node), left)
+            while cursor:
+                cursor = delete(f"&end=log/4&cursor={cursor}").json()["next"]
+            self.assertEqual(keys_at(node), KEYS[3:])
+
+    def test_a_list_takes_a_prefix_with_bounds(self):
+        with Cluster(size=1) as cluster:
+            node = cluster.nodes[0]
+            for key in [*KEYS, "other"]:
+                node.write(key, b"v")
+            listed = node.ask("GET", "/v1/kv?prefix=log/&start=log/4").json()["items"]
+            self.assertEqual([item["key"] for item in listed], KEYS[3:])
+            self.assertEqual(node.ask("GET", "/v1/kv?prefix=log/&end=3").status, 400)
+
+
+class NativeNode(MixedNode):
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.client = f"{self.host}:{free_ports(1)[0]}"
+
+    def command(self):
+        return super().command() + ["--client", self.client]
+
+    def outcomes(self):
+        return subprocess.run([os.path.join(BIN, "bounds_client"), self.client], check=True,
+                              capture_output=True, text=True, timeout=30 * PATIENCE).stdout.split()
+
+
+class NativeCluster(MixedCluster):
+    node_class = NativeNode
+
+
+class BesideFourthRelease(unittest.TestCase):
+    def expect_refusals(self, cluster):
+        for node in cluster.nodes:
+            self.assertEqual(node.outcomes(), ["ok"] + ["upgrade_pending"] * 3)
+            refusal = 400 if node.old else 503
+            self.assertEqual(node.ask("DELETE", "/v1/kv?prefix=log/&end=log/2").status, refusal)
+            self.assertEqual(node.ask("POST", "/v1/txn", LIST).status, refusal)
+            self.assertEqual(keys_at(node), KEYS)
+
+    def test_nothing_is_deleted_until_the_last_node_is_upgraded(self):
+        for partitions in ("1", "3"):
+            with NativeCluster(FOURTH, ["--partitions", partitions]) as cluster:
+                for key in KEYS:
+                    cluster.nodes[0].write(key, b"v")
+                for node in cluster.nodes:
+                    self.expect_refusals(cluster)
+                    self.assertEqual(node.stop(), 0)
+                    node.old = False
+                    cluster.start()
+                wait_until(lambda: all(node.metric("cairn_feature_level") >= 7
+                                       for node in cluster.nodes), 30, "level 7")
+                self.assertEqual(cluster.nodes[0].outcomes(), ["ok"] * 4)
+                self.assertEqual(keys_at(cluster.nodes[0]), KEYS[3:])
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)

@@ -1,0 +1,85 @@
+"""An older release is started on the data of this build."""
+import os
+import pathlib
+import unittest
+
+from cluster import wait_until
+from old_release import FIFTH, FIRST, FOURTH, SECOND, SIXTH, THIRD, MixedCluster
+from releases.upgrade_test import refused_start
+
+
+class StartedByMistake(unittest.TestCase):
+    """A release is started on a cluster of this build that has been split and given zones."""
+
+    def split_cluster(self, *flags):
+        cluster = MixedCluster(None, list(flags))
+        for node in cluster.nodes:
+            node.old = False
+        self.enterContext(cluster)
+        cluster.nodes[0].write("key", b"value")
+        for command in (("partitions", "2"), ("member", "zone", "1=east")):
+            status, _, said = cluster.kvctl(*command)
+            self.assertEqual(status, 0, said)
+        wait_until(lambda: all(node.ask("GET", "/v1/cluster").json()["nodes"][0].get("zone")
+                               for node in cluster.nodes), 10, "all know the zone")
+        for node in cluster.nodes:
+            node.kill()
+        return cluster
+
+    def start(self, cluster, release):
+        cluster.release = release
+        for node in cluster.nodes:
+            node.old = release is not None
+            node.start()
+
+    def expect_to_serve(self, cluster, release=None):
+        self.start(cluster, release)
+        cluster.wait_ready()
+        self.assertEqual(cluster.nodes[0].get("key", "?raw").body, b"value")
+
+    def test_at_the_newest_level_every_release_stops_before_it_changes_anything(self):
+        cluster = self.split_cluster()
+        node = cluster.nodes[0]
+
+        def files():
+            found = pathlib.Path(node.data_dir).rglob("*")
+            return {path: path.is_file() and path.read_bytes() for path in found}
+        before = files()
+        node.old = True
+        for cluster.release in (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH):
+            self.assertIn("newer_format", refused_start(node))
+            self.assertEqual(files(), before)
+        self.expect_to_serve(cluster)
+
+    def test_held_at_level_5_the_third_release_serves(self):
+        self.expect_to_serve(self.split_cluster("--feature-level", "5"), THIRD)
+
+    def test_held_at_level_6_the_fourth_release_serves(self):
+        self.expect_to_serve(self.split_cluster("--feature-level", "6"), FOURTH)
+
+    def test_held_at_level_7_the_fifth_release_serves(self):
+        self.expect_to_serve(self.split_cluster("--feature-level", "7"), FIFTH)
+
+    def test_held_at_level_8_the_sixth_release_serves(self):
+        self.expect_to_serve(self.split_cluster("--feature-level", "8"), SIXTH)
+
+    def test_what_the_second_release_has_quarantined_comes_back_as_the_status_says(self):
+        cluster = self.split_cluster("--feature-level", "5")
+        self.start(cluster, SECOND)
+        for node in cluster.nodes:
+            wait_until(pathlib.Path(node.data_dir, "quarantine/1/identity").exists, 10, "the harm")
+            wait_until(node.reasons, 10, "it has begun anew")
+            node.kill()
+        cluster.flags = []
+        self.start(cluster, None)
+        wait_until(lambda: "make that folder its data directory" in cluster.kvctl("status")[1], 10,
+                   "the remedy")
+        for node in cluster.nodes:
+            self.assertEqual(node.stop(), 0)
+            os.rename(node.data_dir, node.data_dir + ".old")
+            os.rename(node.data_dir + ".old/quarantine/1", node.data_dir)
+        self.expect_to_serve(cluster)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2, warnings="ignore")

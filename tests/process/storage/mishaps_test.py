@@ -1,0 +1,112 @@
+"""Files are damaged or removed below a running node, and no acknowledged write is lost."""
+import os
+import subprocess
+import unittest
+from pathlib import Path
+
+from cluster import PATIENCE, Cluster, Node, free_ports, read_all, wait_until
+from backups.recover_test import export
+
+ORDERS = {f"order{i}": "paid" for i in range(20)}
+
+
+def files(node: Node, pattern: str) -> list[Path]:
+    return sorted(Path(node.data_dir).glob(pattern))
+
+
+def write_orders(node: Node) -> None:
+    for key, value in ORDERS.items():
+        node.write(key, value.encode())
+
+
+def damage_record(node: Node, text: bytes) -> None:
+    """Changes a byte in place, since the node may be writing to the file."""
+    path = next(path for path in files(node, "wal/wal-*") if text in path.read_bytes())
+    with path.open("r+b") as file:
+        file.seek(path.read_bytes().index(text))
+        file.write(b"?")
+
+
+class Mishaps(unittest.TestCase):
+    def exits_with_its_orders(self, cluster: Cluster, node: Node) -> None:
+        self.assertEqual(node.process.wait(30 * PATIENCE), 1)
+        self.assertIn("kvctl export", node.log_text())
+        self.assertLessEqual(ORDERS.items(), export(cluster, node.data_dir)[0].items())
+
+    def test_a_lone_node_whose_log_is_deleted_saves_its_writes(self) -> None:
+        with Cluster(1) as cluster:
+            node = cluster.nodes[0]
+            write_orders(node)
+            for path in files(node, "wal/*"):
+                path.unlink(missing_ok=True)
+            self.exits_with_its_orders(cluster, node)
+
+    def test_a_member_whose_log_is_emptied_saves_its_writes_and_rejoins(self) -> None:
+        with Cluster() as cluster:
+            node = cluster.leader()
+            write_orders(node)
+            os.truncate(files(node, "wal/wal-*")[-1], 0)
+            wait_until(lambda: files(node, "quarantine/1/wal") and node.ready(), 30, "it rejoins")
+            self.assertEqual(len(read_all(node)), len(ORDERS))
+            self.assertEqual(export(cluster, node.data_dir + "/quarantine/1")[0], ORDERS)
+
+    def test_a_lone_node_outlives_damage_to_an_older_segment(self) -> None:
+        with Cluster(1, ["--segment-bytes", "64KiB", "--scrub-rate", "256KiB"]) as cluster:
+            node = cluster.nodes[0]
+            for i in range(30):
+                node.write(f"old{i}", b"v" * 40_000)
+            node.stop()
+            Path(node.data_dir, "engine/scrub-place").unlink(missing_ok=True)
+            cluster.start()
+            damage_record(node, b"old20")
+            node.write("later", b"v")
+            wait_until(lambda: node.log_text().count("started: version") == 3 and node.ready(),
+                       30, "it has found the damage, and serves again")
+            node.kill()
+            cluster.start()
+            self.assertEqual(len(read_all(node)), 31)
+
+    def test_an_export_reads_past_damage_up_to_a_gap(self) -> None:
+        with Cluster(1) as cluster:
+            node = cluster.nodes[0]
+            node.write("flushed", b"v")
+            self.assertEqual(cluster.kvctl("compact")[0], 0)
+            write_orders(node)
+            node.kill()
+            damage_record(node, b"flushed")
+            self.assertEqual(export(cluster, node.data_dir)[0], {"flushed": "v", **ORDERS})
+            damage_record(node, b"order2")
+            saved, said = export(cluster, node.data_dir)
+            self.assertEqual(set(saved), {"flushed", "order0", "order1"})
+            self.assertRegex(said, r"partition 0 has a gap.* entries \d+ to \d+ are missing")
+
+    def test_damage_to_deleted_values_is_a_warning_in_the_first_life_too(self) -> None:
+        with Cluster(1, ["--scrub-rate", "0"]) as cluster:
+            node = cluster.nodes[0]
+            wait_until(lambda: node.metric("cairn_feature_level") >= 7, 10, "it has value files")
+            for key in [f"gone/{i}" for i in range(20)] + ["kept"]:
+                node.write(key, os.urandom(4096))
+            self.assertEqual(cluster.kvctl("compact")[0], 0)
+            with files(node, "engine/*.val")[0].open("r+b") as file:
+                file.write(bytes(4096))
+            self.assertEqual(node.ask("DELETE", "/v1/kv?prefix=gone/").status, 200)
+            self.assertEqual(cluster.kvctl("compact")[0], 0)
+            wait_until(lambda: "no key needs the damaged" in node.log_text(), 10, "it warns")
+            node.write("after", b"v")
+            self.assertEqual(node.get("kept").status, 200)
+
+    def test_without_lock_files_a_second_process_is_refused_and_the_first_goes_on(self) -> None:
+        with Cluster(1) as cluster:
+            node = cluster.nodes[0]
+            for path in files(node, "**/LOCK"):
+                path.unlink()
+            second = subprocess.run(Node(cluster, node.id, *free_ports(2)).command(), text=True,
+                                    capture_output=True, timeout=20 * PATIENCE)
+            self.assertIn("is open in another process", second.stderr)
+            wait_until(lambda: node.ask("PUT", "/v1/kv/brief?ttl=1").status == 200, 10, "a put")
+            wait_until(lambda: node.get("brief").status == 404, 10, "it has checked its directory")
+            node.write("after", b"v")
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
