@@ -1,5 +1,5 @@
 # What nodes say to each other. The root struct of a frame's payload follows from the frame's type
-# (net/wire/frame.h). Sender, receiver and cluster stand in the frame header and nowhere else, entries
+# (frame.h). Sender, receiver and cluster stand in the frame header and nowhere else, entries
 # have no index of their own (they follow prevIndex): what can't be said can't be wrong.
 #
 # Fields may be added at the end of a struct; an arm or an enumerator may be added only behind a

@@ -45,7 +45,8 @@ _WALL_CLOCK = re.compile(r"(?:\.|->)(?:wall|wall_ms|own_vote_ms)\s*\(\)|\bsystem
 # people and programs that go by that clock.
 _READS_WALL_CLOCK = re.compile(
     r"^(?:kv/(?:sim/|audit/|host/certificates|repair/damage"
-    r"|replica/(?:cluster_clock|leader_lease_clock|read_permit)|service/read/direct_reads"
+    r"|replica/(?:time/(?:cluster|leader_lease)_clock|member/read_permit)"
+    r"|service/read/direct_reads"
     r"|node/(?:members/peer_admission|peers/leader_gossip|node_ticks"
     r"|runtime/tracer))|tools/kvd/kvd)"
 )

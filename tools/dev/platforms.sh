@@ -39,7 +39,8 @@ programs_of() { ninja -C "build/$1" -t targets all | sed -n 's|^bin/\([a-z_0-9]*
 
 # beside_this_build DIRECTORY TESTS...: the programs there with those of the release build.
 beside_this_build() {
-  CAIRN_OTHER_BIN=$PWD/$1 CAIRN_PATIENCE=4 PYTHONPATH=tests/process python3 -B tests/process/releases/other_build_test.py "${@:2}"
+  CAIRN_OTHER_BIN=$PWD/$1 CAIRN_PATIENCE=4 PYTHONPATH=tests/process \
+    python3 -B tests/process/releases/other_build_test.py "${@:2}"
 }
 
 aarch64() {
