@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "cairn/kv/error.h"
+#include "tests/stress/causes.h"
 
 namespace cairn::stress {
 
@@ -46,10 +47,16 @@ bool eventually(Holds holds, std::chrono::seconds limit = kWaitMax) {
 
 /// Set once this life has made a member's disk fail.
 inline std::atomic<bool> has_harmed_a_disk{false};
+/// Set once it has flipped bits that a member needs.
+inline std::atomic<bool> has_flipped_bits{false};
+
+inline bool is_of_flipped_bits(const kv::Error& error) {
+  return has_flipped_bits && (error.code == kv::Errc::kCorrupt || error.code == kv::Errc::kIo);
+}
 
 inline bool is_of_a_harmed_disk(const kv::Error& error) {
-  return has_harmed_a_disk &&
-         (error.code == kv::Errc::kFenced || error.code == kv::Errc::kDiskFull);
+  return has_harmed_a_disk && (error.code == kv::Errc::kFenced ||
+                               error.code == kv::Errc::kDiskFull || is_of_flipped_bits(error));
 }
 
 /// Repeats a call for as long as its error invites that. A call that `is_idempotent` is also
@@ -57,11 +64,16 @@ inline bool is_of_a_harmed_disk(const kv::Error& error) {
 template <class Call>
 auto insist(Call call, bool is_idempotent = true) {
   decltype(call()) result = kv::Error();
+  const CallTimer timer;
   (void)eventually([&] {
     result = call();
     if (result) return true;
-    if (result.error().committed != kv::Committed::kNo) return !is_idempotent;
-    return !kv::retryable(result.error().code);
+    const kv::Error& error = result.error();
+    const bool repeats = error.committed != kv::Committed::kNo
+                             ? is_idempotent
+                             : kv::retryable(error.code) || is_of_flipped_bits(error);
+    if (repeats) timer.require_cause_if_late(error.message());
+    return !repeats;
   });
   return result;
 }

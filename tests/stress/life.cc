@@ -6,8 +6,8 @@
 #include <deque>
 #include <latch>
 #include <thread>
-#include <vector>
 
+#include "tests/stress/damage.h"
 #include "tests/stress/failure.h"
 #include "tests/stress/model.h"
 #include "tests/stress/monitor.h"
@@ -34,6 +34,13 @@ struct Worker {
   std::jthread thread;
 };
 
+void await_background_jobs(const kv::Store& store) {
+  for (const std::string work : {"cairn_merge_backlog_bytes", "cairn_value_file_retired_bytes",
+                                 "cairn_txn_undecided", "cairn_list_pins"})
+    require(eventually([&] { return sum_of(store, {work}) == 0; }),
+            work + " does not return to 0 in a calm store");
+}
+
 class Life {
  public:
   Life(const Site& site, const RunShape& run, const LifeShape& life)
@@ -43,6 +50,8 @@ class Life {
   }
 
   void work(bool follows_kill) {
+    if (life_.damages_a_dead_value)
+      damage_a_dead_value(*nodes_.at(0), site_.directory_of(0), dice_);
     std::latch checked(static_cast<std::ptrdiff_t>(workers_.size()) + 1);
     for (Worker& worker : workers_)
       worker.thread = std::jthread([&, follows_kill] {
@@ -52,11 +61,9 @@ class Life {
         write_and_read(worker, revision);
       });
     checked.arrive_and_wait();
-    std::vector<std::jthread> monitors;
-    for (std::size_t node = 0; node < nodes_.size(); ++node)
-      monitors.emplace_back([this, node](const std::stop_token& stop) {
-        monitor_node(stop, site_, run_, life_, nodes_, node);
-      });
+    const Monitors monitors(site_, run_, life_, nodes_);
+    if (life_.outlasts_a_scrub)
+      check_scrub_under_overwrites(*nodes_.at(0), site_.directory_of(0), dice_);
     go_through_outage(site_, life_, nodes_, is_quiet_);
     ends_at_ms_ = now_ms() + life_.length.count();
     const std::jthread operator_thread([this] { operate(); });
@@ -71,17 +78,16 @@ class Life {
     const bool is_large = live_bytes() >= (8u << 20);
     if (is_large && nodes_.size() == 1 && !run_.has_default_limits && dice_.one_in(4))
       delete_on_a_full_disk();
-    // With history, a table ends with a short key, and so adds little to the manifest.
-    if (!run_.is_large() && nodes_.size() == 1 && life_.options.history == milliseconds{} &&
-        dice_.one_in(30))
-      check_aged_manifest(*nodes_.at(0), site_.directory_of(0));
+    if (life_.ages_the_manifest) check_aged_manifest(*nodes_.at(0), site_.directory_of(0));
     const bool checks_metrics = is_large && dice_.one_in(8);
     for (Worker& worker : workers_) worker.reader.check_replicas();
     for (std::size_t node = 0; node < nodes_.size(); ++node) {
       run_.has_default_limits
           ? check_default_space(*nodes_.at(node), site_.directory_of(node), live_bytes())
           : check_space(site_.directory_of(node), live_bytes());
-      if (checks_metrics) check_space_metrics(*nodes_.at(node), site_.directory_of(node));
+      if (!checks_metrics) continue;
+      await_background_jobs(*nodes_.at(node));
+      check_space_metrics(*nodes_.at(node), site_.directory_of(node));
     }
     for (std::size_t node = 0; node < nodes_.size(); ++node) nodes_.close(node);
   }
@@ -126,7 +132,8 @@ class Life {
         std::this_thread::sleep_for(milliseconds{dice_.of_any_size(1, 2'000)});
         nodes_.open(node);
       } else if (dice_.one_in(3)) {
-        const kv::ReshardRequest request{.count = dice_.among<std::uint32_t>({1, 1, 1, 2, 3, 5})};
+        const kv::ReshardRequest request{
+            .count = dice_.among<std::uint32_t>({1, 1, 1, 2, 3, kPartitionsMax})};
         must(insist([&] { return nodes_.at(node)->reshard(request); }), "a change of partitions");
       } else {
         must(insist([&] { return nodes_.at(node)->compact(); }), "a compaction");

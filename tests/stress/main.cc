@@ -1,9 +1,12 @@
 // Runs seeded lives of a real store, each in a child process. tests/stress/README.md has the rest.
+#include <netinet/in.h>
 #include <sys/prctl.h>
+#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <csignal>
 #include <cstdlib>
@@ -65,16 +68,27 @@ std::optional<Arguments> parse(std::span<char*> words) {
   return out;
 }
 
-/// All of 127.0.0.0/8 is this machine, so each process has addresses that no other test uses.
-std::vector<kv::Member> members_of(const RunShape& run) {
-  const auto process = static_cast<unsigned>(::getpid());
-  const std::string host = "127." + std::to_string(64 + (process >> 16) % 64) + '.' +
-                           std::to_string(process >> 8 & 255) + '.' + std::to_string(process & 255);
-  std::vector<kv::Member> members;
-  for (std::uint64_t id = 1; run.nodes > 1 && id <= run.nodes; ++id)
-    members.push_back({id, host + ':' + std::to_string(9900 + id)});
-  return members;
-}
+/// A socket that never listens keeps the port from other programs while its node is down.
+class ReservedPort {
+ public:
+  ReservedPort() {
+    const int on = 1;
+    ::setsockopt(socket_, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+    auto* const address = reinterpret_cast<sockaddr*>(&address_);
+    socklen_t size = sizeof address_;
+    require(::bind(socket_, address, size) == 0 && ::getsockname(socket_, address, &size) == 0,
+            "there is no free port");
+  }
+  ~ReservedPort() { ::close(socket_); }
+  ReservedPort(const ReservedPort&) = delete;
+  ReservedPort& operator=(const ReservedPort&) = delete;
+
+  [[nodiscard]] std::uint16_t number() const { return ntohs(address_.sin_port); }
+
+ private:
+  const int socket_ = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  sockaddr_in address_{.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
+};
 
 class Run {
  public:
@@ -83,7 +97,9 @@ class Run {
         "kvstress-" + std::to_string(shape.seed) + '-' + std::to_string(::getpid());
     site_.home = fs::temp_directory_path() / name;
     site_.data = arguments.data.empty() ? site_.home : arguments.data + '/' + name;
-    site_.members = members_of(shape);
+    for (std::size_t node = 0; shape.nodes > 1 && node < shape.nodes; ++node)
+      site_.members.push_back({node + 1, "127.0.0.1:" + std::to_string(ports_.at(node).number())});
+    site_.relayed = {.listen = ports_[kRelayedNode].number(), .forward = ports_.back().number()};
     site_.syncs = arguments.syncs == "on";
     fs::create_directories(site_.home);
   }
@@ -105,7 +121,7 @@ class Run {
       if (!arguments_.power_switch.empty())
         prepare_for_a_cut(life, dice);
       else if (!is_last)
-        draw_outage(shape_, lives_ == 0, life);
+        draw_hardships(shape_, lives_ == 0, life);
       life.is_killed = life.is_killed && !is_last;
       if (!lives_and_ends(life, follows_kill) || !are_directories_sound()) {
         std::cout << "FAILED in life " << lives_ + 1 << " (" << describe(life)
@@ -136,7 +152,7 @@ class Run {
     require(child >= 0, "there is no process for a life");
     if (child == 0) {
       ::prctl(PR_SET_PDEATHSIG, SIGKILL);
-      ::alarm(static_cast<unsigned>((life.length + 3 * kWaitMax) / std::chrono::seconds{1}));
+      ::alarm(static_cast<unsigned>((life.length + 5 * kWaitMax) / std::chrono::seconds{1}));
       live(site_, shape_, life, follows_kill);
       std::exit(0);  // NOLINT(concurrency-mt-unsafe): its threads have ended
     }
@@ -199,6 +215,7 @@ class Run {
 
   const Arguments& arguments_;
   const RunShape shape_;
+  std::array<ReservedPort, 4> ports_;
   Site site_;
   std::uint64_t lives_ = 0, kills_ = 0;
 };

@@ -1,15 +1,24 @@
 // The checks that are made while the load runs.
 #pragma once
 
-#include <stop_token>
+#include <thread>
+#include <vector>
 
 #include "tests/stress/nodes.h"
 
 namespace cairn::stress {
 
-/// Looks at one node twice a second until it is stopped, and counts the paths that its metrics
-/// show.
-void monitor_node(const std::stop_token& stop, const Site& site, const RunShape& run,
-                  const LifeShape& life, const Nodes& nodes, std::size_t node);
+/// While it lives, it checks each node twice a second, and notes the paths and the causes of delay
+/// that the node's metrics show.
+class Monitors {
+ public:
+  Monitors(const Site& site, const RunShape& run, const LifeShape& life, const Nodes& nodes);
+  ~Monitors();
+  Monitors(const Monitors&) = delete;
+  Monitors& operator=(const Monitors&) = delete;
+
+ private:
+  std::vector<std::jthread> threads_;
+};
 
 }  // namespace cairn::stress

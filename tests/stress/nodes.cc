@@ -17,6 +17,7 @@ Nodes::Nodes(const Site& site, const RunShape& run, const LifeShape& life)
       options_(life.options),
       delays_(std::make_shared<Delays>(life)),
       disk_(std::make_shared<CheckedDisk>(delays_, site.syncs)),
+      relay_({site.relayed}),
       log_(site.home + "/log", std::ios::app),
       stores_(run.nodes) {
   log_ << now_ms() << " a life begins: " << describe(life) << std::endl;
@@ -25,12 +26,19 @@ Nodes::Nodes(const Site& site, const RunShape& run, const LifeShape& life)
     const std::lock_guard lock(mutex_);
     log_ << now_ms() << " node " << line.node << ": " << line.text << std::endl;
   };
+  const std::string obstacle = size() > 1 ? relay_.start() : "";
+  require(obstacle.empty(), obstacle);
   for (std::size_t node = 0; node < size(); ++node) open(node);
 }
 
 std::shared_ptr<kv::Store> Nodes::at(std::size_t node) const {
   const std::lock_guard lock(mutex_);
   return stores_.at(node);
+}
+
+void Nodes::set_out(std::size_t node) {
+  out_ = node;
+  note_cause();  // for the calls that are under way there
 }
 
 void Nodes::open(std::size_t node) {
@@ -41,7 +49,8 @@ void Nodes::open(std::size_t node) {
   };
   if (!site_.members.empty()) {
     options.node_id = site_.members.at(node).id;
-    options.peer = site_.members.at(node).peer;
+    options.peer = node == kRelayedNode ? "127.0.0.1:" + std::to_string(site_.relayed.forward)
+                                        : site_.members.at(node).peer;
   }
   auto store = std::make_shared<kv::Store>(
       must(kv::StoreAccess::open(options, disk_, [delays = delays_] { delays->pause(); }),
@@ -59,9 +68,11 @@ void Nodes::close(std::size_t node, bool was_damaged) {
     if (sample.value == 0) continue;
     reach(sample.name);
     require(std::ranges::count(kAlarms, sample.name) == 0 ||
-                (was_damaged && sample.name == "cairn_quarantines"),
+                (was_damaged &&
+                 (sample.name == "cairn_quarantines" || sample.name == "cairn_scrub_finds_total")),
             site_.directory_of(node) + " reports " + sample.name);
   }
+  note_cause();
   store->stop();
   require(kv::StoreAccess::host(*store).await_closed(kWaitMax), "a store does not close");
 }

@@ -13,14 +13,19 @@
 #include "cairn/kv/store.h"
 #include "tests/stress/checked_disk.h"
 #include "tests/stress/shape.h"
+#include "tools/bench/cluster/relay.h"
 
 namespace cairn::stress {
+
+/// The lower id dials, so a relay in front of the last member carries all its links.
+inline constexpr std::size_t kRelayedNode = 2;
 
 /// Where a run keeps its files, and what its disk does.
 struct Site {
   std::string home;                 // for the models, logs and backups
   std::string data;                 // for the nodes' directories
   std::vector<kv::Member> members;  // empty for a lone store
+  tools::bench::Relay::Route relayed;
   bool syncs = true;
 
   [[nodiscard]] std::string directory_of(std::size_t node) const {
@@ -41,7 +46,11 @@ class Nodes {
     return at(node == out_ ? (node + 1) % size() : node);
   }
   /// Names the member that has an outage, and so may fail. SIZE_MAX names none.
-  void set_out(std::size_t node) { out_ = node; }
+  void set_out(std::size_t node);
+  [[nodiscard]] std::size_t out() const { return out_; }
+  [[nodiscard]] bool has_outage() const { return out_ != SIZE_MAX; }
+  /// Its only route leads to kRelayedNode.
+  [[nodiscard]] tools::bench::Relay& relay() { return relay_; }
   [[nodiscard]] CheckedDisk& disk() const { return *disk_; }
   [[nodiscard]] Delays& delays() const { return *delays_; }
   void open(std::size_t node);
@@ -53,6 +62,7 @@ class Nodes {
   kv::Options options_;
   const std::shared_ptr<Delays> delays_;
   const std::shared_ptr<CheckedDisk> disk_;
+  tools::bench::Relay relay_;
   std::atomic<std::size_t> out_{SIZE_MAX};
   mutable std::mutex mutex_;  // guards the two below
   std::ofstream log_;

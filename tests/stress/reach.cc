@@ -20,6 +20,7 @@ struct RarePath {
 constexpr auto kRarePaths = std::to_array<RarePath>({
     {"snapshot installed", "cairn_snapshots_installed_total"},
     {"scrub pass ended", "cairn_scrub_passes_total"},
+    {"scrub's count given up", "cairn_scrub_counts_given_up_total"},
     {"write waited for merges", "cairn_merge_writes_delayed_total"},
     {"garbage compacted", "cairn_engine_garbage_compactions_total"},
     {"value file collected", "cairn_value_file_relocated_bytes_total"},
@@ -30,6 +31,9 @@ constexpr auto kRarePaths = std::to_array<RarePath>({
     {"data set aside", "cairn_quarantines"},
     {"log archived"},
     {"manifest compacted"},
+    {"link cut"},
+    {"flipped bit found"},
+    {"dead value damaged"},
     {"ENOSPC"},
     {"EIO"},
     {"long transact repeated"},

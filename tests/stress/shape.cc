@@ -7,8 +7,6 @@
 namespace cairn::stress {
 namespace {
 
-constexpr std::uint64_t kKiB = 1024, kMiB = 1024 * kKiB;
-
 /// Only the history is smaller than a user's, so that it fills up within a run.
 kv::Options draw_default_options(const RunShape& run, Dice& dice) {
   kv::Options options;
@@ -29,6 +27,39 @@ bool begins_with_snapshot(const RunShape& run) {
 /// Likewise for the log's archive, which needs default limits.
 bool begins_with_archive(const RunShape& run) {
   return run.seed % 16 == 7;
+}
+
+/// Likewise for a long catch-up from the log.
+bool begins_with_slow_return(const RunShape& run) {
+  return run.seed % 16 == 14;
+}
+
+/// Each life of such a run lasts for a whole pass of the scrub. A start begins the next pass, which
+/// would otherwise be ten minutes away.
+bool follows_the_scrub(const RunShape& run) {
+  return run.seed % 16 == 12;
+}
+
+bool is_brief(const RunShape& run) {
+  return run.length < std::chrono::seconds{30};
+}
+
+void leave_undisturbed(LifeShape& life) {
+  life.is_killed = false;
+  life.slow_thread.clear();
+  life.delay_one_in = 0;
+  life.hold_max = {};
+}
+
+/// With a short log the scrub soon comes to its count. The writers end early, so that only the
+/// store's own snapshots keep garbage.
+void outlast_a_scrub(LifeShape& life) {
+  leave_undisturbed(life);
+  life.outlasts_a_scrub = true;
+  life.writes_max = 10;
+  life.options.history = std::chrono::minutes{15};
+  life.options.memory_bytes = 128 * kMiB;
+  life.options.segment_bytes = life.options.log_bytes_kept = kMiB;
 }
 
 kv::Options draw_options(const RunShape& run, Dice& dice) {
@@ -54,6 +85,21 @@ kv::Options draw_options(const RunShape& run, Dice& dice) {
   return options;
 }
 
+bool is_long(Outage outage) {
+  return outage == Outage::kLongAbsence || outage == Outage::kCutLink ||
+         outage == Outage::kSlowReturn;
+}
+
+Outage choose_outage(const RunShape& run, bool is_first, Dice& dice) {
+  using enum Outage;
+  Outage outage = dice.among(
+      {kLongAbsence, kCutLink, kNoSpace, kIoError, kDeletedLog, kFlippedBits, kFlippedBits});
+  if (is_first && begins_with_snapshot(run)) outage = kShortAbsence;
+  if (is_first && begins_with_archive(run)) outage = run.seed % 32 == 7 ? kLongAbsence : kCutLink;
+  if (is_first && begins_with_slow_return(run)) outage = kSlowReturn;
+  return is_long(outage) && (!run.has_default_limits || is_brief(run)) ? kShortAbsence : outage;
+}
+
 }  // namespace
 
 std::uint64_t Dice::of_any_size(std::uint64_t low, std::uint64_t high) {
@@ -63,11 +109,19 @@ std::uint64_t Dice::of_any_size(std::uint64_t low, std::uint64_t high) {
                   static_cast<std::uint64_t>(static_cast<double>(low) * std::pow(ratio, share)));
 }
 
+std::string Dice::noise(std::size_t bytes) {
+  std::string out(bytes, '\0');
+  for (char& byte : out) byte = static_cast<char>(next());
+  return out;
+}
+
 /// Small data allow hundreds of lives, and large data fill several tables on three levels.
 RunShape draw_run(std::uint64_t seed, std::size_t nodes) {
   Dice dice(seed);
   RunShape run{.seed = seed};
-  run.nodes = dice.one_in(4) || begins_with_snapshot(run) || begins_with_archive(run) ? 3 : 1;
+  const bool needs_long_log = begins_with_archive(run) || begins_with_slow_return(run);
+  run.nodes = dice.one_in(4) || begins_with_snapshot(run) || needs_long_log ? 3 : 1;
+  if (follows_the_scrub(run)) run.nodes = 1;
   if (nodes != 0) run.nodes = nodes;
   run.writers = dice.between(1, 4);
   run.key_bytes_max = dice.among<std::size_t>({9, 40, 400, 2000, 4096});
@@ -81,8 +135,8 @@ RunShape draw_run(std::uint64_t seed, std::size_t nodes) {
   run.length = std::chrono::seconds{is_large ? 90 : 30};
   run.life_max = is_large ? milliseconds{60'000} : milliseconds{run.nodes == 1 ? 500 : 5'000};
   run.has_default_limits =
-      (dice.one_in(3) && !begins_with_snapshot(run)) || begins_with_archive(run);
-  if (begins_with_archive(run)) run.feature_level = 0;
+      (dice.one_in(3) && !begins_with_snapshot(run)) || needs_long_log || follows_the_scrub(run);
+  if (needs_long_log || follows_the_scrub(run)) run.feature_level = 0;
   return run;
 }
 
@@ -108,24 +162,25 @@ LifeShape draw_life(const RunShape& run, Dice& dice) {
     if (life.hold_max != milliseconds{}) life.delay_one_in = 0;
   }
   life.shares_keys = life.writes_max == UINT64_MAX && life.seed % 2 == 0;
+  if (follows_the_scrub(run) && run.nodes == 1 && run.has_default_limits && !is_brief(run))
+    outlast_a_scrub(life);
   return life;
 }
 
-void draw_outage(const RunShape& run, bool is_first, LifeShape& life) {
-  using enum Outage;
+void draw_hardships(const RunShape& run, bool is_first, LifeShape& life) {
   Dice dice(life.seed + run.seed);
-  if (run.nodes == 1 || !(is_first || dice.one_in(4))) return;
-  life.outage = dice.among({kShortAbsence, kLongAbsence, kNoSpace, kIoError, kDeletedLog});
-  if (is_first && begins_with_snapshot(run)) life.outage = kShortAbsence;
-  if (is_first && begins_with_archive(run)) life.outage = kLongAbsence;
-  if (life.outage == kLongAbsence &&
-      (!run.has_default_limits || run.length < std::chrono::seconds{30}))
-    life.outage = kShortAbsence;
+  life.damages_a_dead_value = run.nodes == 1 && is_first &&
+                              life.options.history == milliseconds{} &&
+                              life.options.value_file_threshold != 0;
+  // With history, a table ends with a short key, and so adds little to the manifest.
+  life.ages_the_manifest = !run.is_large() && run.nodes == 1 &&
+                           life.options.history == milliseconds{} && (is_first || dice.one_in(60));
+  if (run.nodes > 1 && (is_first || dice.one_in(4)))
+    life.outage = choose_outage(run, is_first, dice);
+  if (life.outage == Outage::kNone && !life.damages_a_dead_value && !life.ages_the_manifest) return;
   life.is_killed = false;
   life.slow_thread.clear();
-  if (life.outage != kLongAbsence) return;
-  life.delay_one_in = 0;  // It takes many small writes.
-  life.hold_max = {};
+  if (is_long(life.outage)) leave_undisturbed(life);  // It takes many writes.
 }
 
 std::string describe(const RunShape& run) {

@@ -14,6 +14,9 @@ namespace cairn::stress {
 
 using std::chrono::milliseconds;
 
+inline constexpr std::uint64_t kKiB = 1024, kMiB = 1024 * kKiB;
+inline constexpr std::uint32_t kPartitionsMax = 5;
+
 class Dice {
  public:
   explicit Dice(std::uint64_t seed) : engine_(seed) {}
@@ -25,6 +28,8 @@ class Dice {
   }
   /// Like between(), but each order of magnitude is as likely as any other. `low` is at least 1.
   std::uint64_t of_any_size(std::uint64_t low, std::uint64_t high);
+  /// Returns bytes that cannot be compressed.
+  std::string noise(std::size_t bytes);
   bool one_in(std::uint64_t count) { return below(count) == 0; }
   template <class T>
   T among(std::initializer_list<T> choices) {
@@ -50,7 +55,17 @@ struct RunShape {
 };
 
 /// What happens to one of three members at the beginning of a life.
-enum class Outage { kNone, kShortAbsence, kLongAbsence, kNoSpace, kIoError, kDeletedLog };
+enum class Outage {
+  kNone,
+  kShortAbsence,
+  kLongAbsence,
+  kCutLink,
+  kSlowReturn,
+  kNoSpace,
+  kIoError,
+  kDeletedLog,
+  kFlippedBits
+};
 
 /// A life begins when a process opens the directories, and ends with that process.
 struct LifeShape {
@@ -69,13 +84,16 @@ struct LifeShape {
   milliseconds hold_max{0};        // how long a thread is held, or gives way; 0: never
   Outage outage = Outage::kNone;
   bool shares_keys = false;
+  bool damages_a_dead_value = false;
+  bool ages_the_manifest = false;
+  bool outlasts_a_scrub = false;  // under steady overwrites
 };
 
 /// If `nodes` is 0, the seed decides that too.
 [[nodiscard]] RunShape draw_run(std::uint64_t seed, std::size_t nodes);
 [[nodiscard]] LifeShape draw_life(const RunShape& run, Dice& dice);
-/// Gives some lives an outage. Such a life is closed, and not killed.
-void draw_outage(const RunShape& run, bool is_first, LifeShape& life);
+/// Gives some lives an outage, damage or an aged manifest. Such a life is closed, and not killed.
+void draw_hardships(const RunShape& run, bool is_first, LifeShape& life);
 [[nodiscard]] std::string describe(const RunShape& run);
 [[nodiscard]] std::string describe(const LifeShape& life);
 

@@ -9,6 +9,7 @@
 #include <filesystem>
 #include <initializer_list>
 #include <string_view>
+#include <utility>
 
 #include "tests/stress/failure.h"
 
@@ -27,13 +28,6 @@ std::uint64_t bytes_below(const std::string& directory) {
   return sum;
 }
 
-std::uint64_t sum_of(const kv::Store& store, std::initializer_list<std::string_view> names) {
-  double sum = 0;
-  for (const kv::Sample& sample : store.metrics())
-    if (std::ranges::count(names, sample.name) != 0) sum += sample.value;
-  return static_cast<std::uint64_t>(sum);
-}
-
 void await_size(const std::string& directory, std::uint64_t live_bytes, std::uint64_t bound) {
   if (eventually([&] { return bytes_below(directory) <= bound; })) return;
   fail(directory + " is calm, and takes " + std::to_string(bytes_below(directory)) + " bytes for " +
@@ -41,6 +35,25 @@ void await_size(const std::string& directory, std::uint64_t live_bytes, std::uin
 }
 
 }  // namespace
+
+FileList files_named(const std::string& directory, const char* part) {
+  FileList all;
+  std::error_code gone;  // The node removes files meanwhile.
+  for (std::filesystem::directory_iterator at(directory, gone), end; at != end;
+       at.increment(gone)) {
+    if (at->path().filename().string().find(part) == std::string::npos) continue;
+    all.paths.push_back(at->path());
+    if (const std::uintmax_t bytes = at->file_size(gone); !gone) all.bytes += bytes;
+  }
+  return all;
+}
+
+std::uint64_t sum_of(const kv::Store& store, std::initializer_list<std::string_view> names) {
+  double sum = 0;
+  for (const kv::Sample& sample : store.metrics())
+    if (std::ranges::count(names, sample.name) != 0) sum += sample.value;
+  return static_cast<std::uint64_t>(sum);
+}
 
 /// The fixed parts cover the history and the kept answers, and then the log and the events.
 void check_space(const std::string& directory, std::uint64_t live_bytes) {
@@ -50,13 +63,13 @@ void check_space(const std::string& directory, std::uint64_t live_bytes) {
 
 void check_default_space(const kv::Store& store, const std::string& directory,
                          std::uint64_t live_bytes) {
-  constexpr std::uint64_t kAnswerBytes = 200, kPartitionsAtMost = 5;
+  constexpr std::uint64_t kAnswerBytes = 200;
   const kv::Options limits;
   live_bytes += sum_of(store, {"cairn_history_bytes"}) +
                 kAnswerBytes * sum_of(store, {"cairn_idempotency_records"});
   await_size(directory + "/engine", live_bytes, 3 * live_bytes + (24u << 20));
   await_size(directory + "/wal", live_bytes,
-             4 * (kPartitionsAtMost * limits.log_bytes_kept + limits.segment_bytes));
+             4 * (kPartitionsMax * limits.log_bytes_kept + limits.segment_bytes));
 }
 
 void check_space_metrics(const kv::Store& store, const std::string& directory) {
@@ -81,6 +94,33 @@ void check_aged_manifest(kv::Store& store, const std::string& directory) {
   for (const auto& file : std::filesystem::directory_iterator(directory + "/engine"))
     if (file.path().filename().string().starts_with("MANIFEST-"))
       require(file.file_size() < (512u << 10), directory + " has too large a manifest");
+}
+
+void check_scrub_under_overwrites(kv::Store& store, const std::string& directory, Dice& dice) {
+  // Under load, LevelDB's first three levels hold 160 MiB. A count's cursor keeps a second copy of
+  // them, its snapshot keeps 64 MiB of later writes, and a merge has its output.
+  constexpr std::uint64_t kDatabaseMax = (2 * 160 + 64 + 64) * kMiB;
+  constexpr int kBatchesToFillHistory = 20;
+  const std::string prefix = "0{overwritten}/";
+  kv::WriteBatch batch;
+  for (int i = 0; i < 100; ++i) batch.put(prefix + std::to_string(i), dice.noise(10'000));
+  const auto began = std::chrono::steady_clock::now();
+  auto advanced_at = began;
+  std::uint64_t scrubbed = 0;
+  for (int batches = 0; sum_of(store, {"cairn_scrub_passes_total"}) == 0; ++batches) {
+    const auto now = std::chrono::steady_clock::now();
+    const std::uint64_t before =
+        std::exchange(scrubbed, sum_of(store, {"cairn_scrub_bytes_total"}));
+    if (scrubbed != before) advanced_at = now;
+    require(now - advanced_at < kWaitMax, directory + ": the scrub stands still");
+    if (now - began > 2 * kWaitMax) break;  // A busy machine starves the scrub's thread.
+    must(insist([&] { return store.write(batch); }), "a batch");
+    const std::uint64_t bytes = bytes_below(directory + "/engine");
+    require(bytes <= kDatabaseMax, directory + " has grown to " + std::to_string(bytes) +
+                                       " bytes during a pass of the scrub");
+    if (batches >= kBatchesToFillHistory) std::this_thread::sleep_for(milliseconds{300});
+  }
+  must(insist([&] { return store.remove_prefix(prefix); }), "a prefix delete");
 }
 
 /// The store's threshold depends on the free space that it sees, so the size is found in steps.
