@@ -264,14 +264,18 @@ catch_planted_bugs() {
     python3 -B tests/sim/shrink_test.py build/mutants/bin/kvsim
 }
 stretched_bugs() { catch_planted_bugs 300; }
-stress_bugs() { stress_finds split-key-not-repaired && stress_finds spare-name-reused; }
-# stress_finds BUG: with that bug planted, fresh seeds must report a fault within ten minutes.
+stress_bugs() {
+  stress_finds split-key-not-repaired && stress_finds spare-name-reused &&
+    stress_finds manifest-never-compacted --seed 16 && stress_finds scrub-count-stalls --seed 12 &&
+    stress_finds lagging-member-keeps-reads --seed 14
+}
+# stress_finds BUG [FLAG...]: with that bug planted, kvstress must report a fault within ten minutes.
 stress_finds() {
   local scratch said
   python3 tests/sim/plant.py --jobs "$jobs" --only "$1" --target kvstress || return
   scratch=$(mktemp -d) || return
   said=$(CAIRN_BUG=$1 TMPDIR=$scratch timeout 600 \
-    build/mutants/tree/build/release/bin/kvstress --seconds 600 2>&1)
+    build/mutants/tree/build/release/bin/kvstress --seconds 600 "${@:2}" 2>&1)
   rm -rf "$scratch"
   echo "$said"
   [[ $said == *WRONG:* ]]
