@@ -200,7 +200,8 @@ bool Flusher::memtable_empty() const {
 
 void Flusher::begin_round(Calls& calls) {
   CAIRN_INVARIANT(!running_, "one flush runs at a time");
-  if (!failure_.ok() || db_ == nullptr) {
+  // Only a write that has thrown leaves `writing_` set. The buffer then holds part of its batch.
+  if (!failure_.ok() || db_ == nullptr || writing_) {
     return answer(wanted_, make_error_code(EngineError::kFailed), calls);
   }
   if (!std::exchange(round_forced_, false) && changes_ == flushed_changes_)
