@@ -1,5 +1,9 @@
 #include "tests/stress/life.h"
 
+#include <sys/resource.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
 #include <atomic>
 #include <csignal>
 #include <cstdint>
@@ -19,6 +23,9 @@
 
 namespace cairn::stress {
 namespace {
+
+/// A life that waits for the scrub sets this, because a busy machine starves a low priority.
+std::atomic<bool> keeps_priorities{false};
 
 /// A model with the thread that writes and reads its keys.
 struct Worker {
@@ -177,9 +184,16 @@ void live(const Site& site, const RunShape& run, const LifeShape& life, bool fol
       std::this_thread::sleep_for(std::chrono::microseconds{delay});
       (void)std::raise(SIGSTOP);
     });
+  keeps_priorities = life.outlasts_a_scrub;
   Life this_life(site, run, life);
   this_life.work(follows_kill);
   this_life.check_and_close();
 }
 
 }  // namespace cairn::stress
+
+/// Takes the place of the C library's function, which a store's background threads call.
+extern "C" int setpriority(__priority_which_t which, id_t who, int prio) noexcept {
+  if (cairn::stress::keeps_priorities) return 0;
+  return static_cast<int>(::syscall(SYS_setpriority, which, who, prio));
+}

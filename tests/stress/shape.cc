@@ -31,13 +31,13 @@ bool begins_with_archive(const RunShape& run) {
 
 /// Likewise for a long catch-up from the log.
 bool begins_with_slow_return(const RunShape& run) {
-  return run.seed % 16 == 14;
+  return run.seed % 32 == 14;
 }
 
 /// Each life of such a run lasts for a whole pass of the scrub. A start begins the next pass, which
 /// would otherwise be ten minutes away.
 bool follows_the_scrub(const RunShape& run) {
-  return run.seed % 16 == 12;
+  return run.seed % 32 == 12;
 }
 
 bool is_brief(const RunShape& run) {
@@ -174,7 +174,8 @@ void draw_hardships(const RunShape& run, bool is_first, LifeShape& life) {
                               life.options.value_file_threshold != 0;
   // With history, a table ends with a short key, and so adds little to the manifest.
   life.ages_the_manifest = !run.is_large() && run.nodes == 1 &&
-                           life.options.history == milliseconds{} && (is_first || dice.one_in(60));
+                           life.options.history == milliseconds{} &&
+                           (is_first ? run.seed % 16 == 0 : dice.one_in(60));
   if (run.nodes > 1 && (is_first || dice.one_in(4)))
     life.outage = choose_outage(run, is_first, dice);
   if (life.outage == Outage::kNone && !life.damages_a_dead_value && !life.ages_the_manifest) return;

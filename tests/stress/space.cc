@@ -9,7 +9,6 @@
 #include <filesystem>
 #include <initializer_list>
 #include <string_view>
-#include <utility>
 
 #include "tests/stress/failure.h"
 
@@ -104,16 +103,10 @@ void check_scrub_under_overwrites(kv::Store& store, const std::string& directory
   const std::string prefix = "0{overwritten}/";
   kv::WriteBatch batch;
   for (int i = 0; i < 100; ++i) batch.put(prefix + std::to_string(i), dice.noise(10'000));
-  const auto began = std::chrono::steady_clock::now();
-  auto advanced_at = began;
-  std::uint64_t scrubbed = 0;
+  const auto deadline = std::chrono::steady_clock::now() + 3 * kWaitMax;
   for (int batches = 0; sum_of(store, {"cairn_scrub_passes_total"}) == 0; ++batches) {
-    const auto now = std::chrono::steady_clock::now();
-    const std::uint64_t before =
-        std::exchange(scrubbed, sum_of(store, {"cairn_scrub_bytes_total"}));
-    if (scrubbed != before) advanced_at = now;
-    require(now - advanced_at < kWaitMax, directory + ": the scrub stands still");
-    if (now - began > 2 * kWaitMax) break;  // A busy machine starves the scrub's thread.
+    require(std::chrono::steady_clock::now() < deadline,
+            directory + ": a pass of the scrub does not end");
     must(insist([&] { return store.write(batch); }), "a batch");
     const std::uint64_t bytes = bytes_below(directory + "/engine");
     require(bytes <= kDatabaseMax, directory + " has grown to " + std::to_string(bytes) +

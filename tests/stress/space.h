@@ -30,8 +30,8 @@ void check_default_space(const kv::Store& store, const std::string& directory,
 void check_space_metrics(const kv::Store& store, const std::string& directory);
 /// Ages a small store by many flushes of a long key, and fails if its manifest keeps them all.
 void check_aged_manifest(kv::Store& store, const std::string& directory);
-/// Overwrites 1 MB of a small store until a pass of the scrub has ended, or for four minutes. Fails
-/// if the scrub stands still, or if the database outgrows its bound meanwhile.
+/// Overwrites 1 MB of a small store until a pass of the scrub has ended. Fails if none does, or if
+/// the database outgrows its bound meanwhile.
 void check_scrub_under_overwrites(kv::Store& store, const std::string& directory, Dice& dice);
 
 /// While it lives, this process is told that its disk is so small that a lone store refuses writes

@@ -266,8 +266,9 @@ catch_planted_bugs() {
 stretched_bugs() { catch_planted_bugs 300; }
 stress_bugs() {
   stress_finds split-key-not-repaired && stress_finds spare-name-reused &&
-    stress_finds manifest-never-compacted --seed 16 && stress_finds scrub-count-stalls --seed 12 &&
-    stress_finds lagging-member-keeps-reads --seed 14
+    stress_finds manifest-never-compacted --seed 16 --seconds 1 &&
+    stress_finds scrub-count-stalls --seed 12 --seconds 1 &&
+    stress_finds lagging-member-keeps-reads --seed 14 --seconds 1
 }
 # stress_finds BUG [FLAG...]: with that bug planted, kvstress must report a fault within ten minutes.
 stress_finds() {
