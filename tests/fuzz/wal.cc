@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "tests/fuzz/fuzz.h"
+#include "wal/log_salvage.h"
 #include "wal/manual_executor.h"
 #include "wal/memory_file_system.h"
 #include "wal/record_codec.h"
@@ -68,6 +69,18 @@ void seal(std::string& bytes) {
   }
 }
 
+/// Whatever the damage, an export gets each group's entries without a gap.
+void salvage(wal::FileSystem& files, bool has_peers) {
+  std::map<wal::GroupId, std::uint64_t> taken;
+  const auto take = [&taken](wal::GroupId group, wal::LogEntry&& entry) {
+    fuzz::require(entry.index == ++taken[group]);
+    return true;
+  };
+  for (const auto& [group, missing] :
+       wal::salvage_log(files, "log", {.node_id = 1, .has_peers = has_peers, .take = take}))
+    fuzz::require(missing.first > taken[group]);
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
@@ -89,6 +102,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   {
     // The disk in memory holds what is written; beyond that, a window of a megabyte.
     const fuzz::AllocationCap cap(16 * bytes.size() + (4u << 20));
+    salvage(files, (data[0] & 2) != 0);
     std::string detail;
     const auto log = wal::Wal::open(files, "log", options, home, disk, &detail);
     if (log) {
