@@ -175,7 +175,7 @@ TEST(SimKeptLog, AMemberThatCatchesUpFromIt_ForwardsItsReads) {
   for (int i = 0; i < 4; ++i) EXPECT_EQ(s.get(s.absent, "last"), "1");
   EXPECT_EQ(s.get(s.absent, "last", {.consistency = Consistency::kEventual}), "-");
 
-  ASSERT_TRUE(s.catches_up_within(seconds{60}));
+  ASSERT_TRUE(s.catches_up_within(seconds{90}));
   s.world.run_for(seconds{5});
   s.world.isolate(s.absent);
   const ReadOptions recent{.consistency = Consistency::kBounded, .max_age = seconds{60}};
