@@ -9,7 +9,7 @@ import unittest
 
 from servers import PROGRAMS, SECONDS_MAX, CairnCluster, CairnNode, Program, free_ports, killed
 
-from replication.broken_links_test import Relay
+from clusters.broken_links_test import Relay
 
 
 class MappedNode(CairnNode):

@@ -1,5 +1,5 @@
 // The threads of look-ups, with names for which no name server is asked.
-// tests/process/replication/names_test.py has the slow and the changing ones.
+// tests/process/clusters/names_test.py has the slow and the changing ones.
 #include "net/loop/name_lookup.h"
 
 #include <gtest/gtest.h>

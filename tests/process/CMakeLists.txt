@@ -53,7 +53,7 @@ endfunction()
 process_test(bounds access/bounds_test.py Present LABELS process)
 process_test(continuous_backup backups/continuous_backup_test.py Local LABELS process)
 process_test(openapi protocols/openapi_test.py Served LABELS process THREADS process)
-process_test(reshard replication/reshard_test.py Quick LABELS process THREADS full)
+process_test(reshard clusters/reshard_test.py Quick LABELS process THREADS full)
 process_test(resharded_clients releases/resharded_clients_test.py Present LABELS full)
 process_test(traces protocols/traces_test.py AcrossNodes OneNode LABELS process THREADS process)
 process_test(upgrade releases/upgrade_test.py Held LABELS process)
@@ -61,10 +61,10 @@ process_test(mishaps storage/mishaps_test.py LABELS process)
 # A node is stalled only after ten seconds, and a link counts as broken only after several.
 process_test(status_causes storage/stalls_test.py Status LABELS process TIMEOUT 900)
 process_test(stalls storage/stalls_test.py Stalls Absences LABELS full TIMEOUT 900)
-process_test(broken_links replication/broken_links_test.py LABELS full TIMEOUT 900)
+process_test(broken_links clusters/broken_links_test.py LABELS full TIMEOUT 900)
 # Slow name servers and vanished clients take their real time.
-process_test(names replication/names_test.py SlowNames Addresses LABELS foreign)
-process_test(vanished_clients replication/names_test.py VanishedClients LABELS full)
+process_test(names clusters/names_test.py SlowNames Addresses LABELS foreign)
+process_test(vanished_clients clusters/names_test.py VanishedClients LABELS full)
 
 if(CAIRN_SANITIZE)
   return()
@@ -72,7 +72,7 @@ endif()
 
 cairn_python_test(openapi_linted protocols/openapi_test.py Linted LABELS foreign)
 cairn_python_test(traces_node_sdk protocols/traces_test.py WithNodeSdk LABELS foreign)
-cairn_python_test(process_reshard_full replication/reshard_test.py Full LABELS full TIMEOUT 3600
+cairn_python_test(process_reshard_full clusters/reshard_test.py Full LABELS full TIMEOUT 3600
                   PROPERTIES RUN_SERIAL ON)
 # It waits until a node has merged its tables and is quiet. A sanitizer keeps what was freed.
 cairn_python_test(process_heap storage/heap_test.py LABELS full)

@@ -20,7 +20,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, TextIO
 
-from replication.broken_links_test import Relay
+from clusters.broken_links_test import Relay
 from cluster import Cluster, Node, free_ports, wait_until
 
 KIB, MIB, MINUTE = 1 << 10, 1 << 20, 60
