@@ -232,6 +232,7 @@ class PartitionDown(unittest.TestCase):
         wait_until(lambda: undecided(cluster) == 0, 10, "the first payment is finished")
 
         decider.kill(signal.SIGSTOP)
+        os.waitid(os.P_PID, decider.process.pid, os.WSTOPPED)  # Its threads stop one by one.
         once = {"Idempotency-Key": "second"}
         self.assertEqual(txn(node, *payment, **once).json()["committed"], "unknown")
         self.assertIn("waits for partition 0", node.get(keys[other]).json()["detail"])
