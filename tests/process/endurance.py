@@ -257,6 +257,7 @@ def faults_of_jobs(samples: list[Record]) -> Iterator[str]:
 def faults_of_growth(samples: list[Record], is_long: bool) -> Iterator[str]:
     """Also prints where each figure would be after a year, if its lows went on rising."""
     print(f"node {samples[0]['node']:<9}{'at the end':>16}{'after a year':>24}{'bound':>16}")
+    uncertain = []
     for name, now in sorted(samples[-1]["figures"].items()):
         series = [(sample["at"], sample["figures"][name]) for sample in samples]
         if (peak := max(value for _, value in series)) > BOUNDS.get(name, peak):
@@ -265,10 +266,14 @@ def faults_of_growth(samples: list[Record], is_long: bool) -> Iterator[str]:
         first, second, last = lows_of(series)
         rise = last - first if first < second < last else 0
         year = now + rise * YEAR / ((series[-1][0] - series[0][0]) * 2 / 3)
+        if 0 < rise <= SWINGS.get(name, 0) or (rise and name not in SWINGS):
+            uncertain.append(name)
         print(f"{name:14}{now:16,.0f}{year:24,.0f}"
               + (f"{BOUNDS[name]:16,}" if name in BOUNDS else ""))
         if is_long and name in SWINGS and rise > max(SWINGS[name], first / 10):
             yield f"{name} keeps growing"
+    if uncertain:
+        print("These rose only within their usual swing or their bound:", ", ".join(uncertain))
 
 
 def judge(path: Path) -> str:
