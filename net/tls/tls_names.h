@@ -1,4 +1,4 @@
-// Checks which hosts and nodes a certificate is valid for. Private to net/tls_*.
+// Checks which hosts and nodes a certificate is valid for. Private to net/tls.
 #pragma once
 
 #include <openssl/ssl.h>

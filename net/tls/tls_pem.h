@@ -1,4 +1,4 @@
-// Certificates, keys and revocation lists as they are read from files. Private to net/tls_*.
+// Certificates, keys and revocation lists as they are read from files. Private to net/tls.
 #pragma once
 
 #include <openssl/x509.h>

@@ -1,4 +1,4 @@
-// Verifies certificates against the CAs and revocation lists of a CA file. Private to net/tls_*.
+// Verifies certificates against the CAs and revocation lists of a CA file. Private to net/tls.
 //
 // Any certificate of the file may end a chain, as with curl. But if the file also has that
 // certificate's issuer, the chain goes on to the issuer, so that a root can revoke an intermediate

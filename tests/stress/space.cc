@@ -111,6 +111,7 @@ void check_scrub_under_overwrites(kv::Store& store, const std::string& directory
     const std::uint64_t bytes = bytes_below(directory + "/engine");
     require(bytes <= kDatabaseMax, directory + " has grown to " + std::to_string(bytes) +
                                        " bytes during a pass of the scrub");
+    // This pause sets the load's rate to about 3 MB/s; it waits for no event.
     if (batches >= kBatchesToFillHistory) std::this_thread::sleep_for(milliseconds{300});
   }
   must(insist([&] { return store.remove_prefix(prefix); }), "a prefix delete");
