@@ -69,6 +69,21 @@ TEST(Report, Json_OpenLoop_ServiceTimesToo) {
   EXPECT_DOUBLE_EQ(object.at("service_us").get_object().at("p99").to_number<double>(), 1);
 }
 
+TEST(Report, StealTimeInTheStepThatFailedIsWarnedOf) {
+  Report report = a_report(true);
+  report.ramp.resize(2, {.run = report.runs.front()});
+  report.knee = 0;
+  report.failed = 1;
+  const auto text_with = [&report](double stolen) {
+    const MachineTicks before{.busy = 100, .all = 1000, .stolen = 100};
+    const MachineTicks after{.busy = 200, .all = 1400, .stolen = 100 + stolen};
+    report.ramp[1].run.stolen_share = after.stolen_since(before);
+    return testing::PrintToString(warnings_of(report));
+  };
+  EXPECT_EQ(text_with(8).find("steal time"), std::string::npos);
+  EXPECT_NE(text_with(88).find("host withheld 22 %"), std::string::npos);
+}
+
 TEST(Report, Json_SeriesAndMarks) {
   const auto object = json_of(a_report(false));
   const auto& series = object.at("series").get_array();

@@ -325,6 +325,7 @@ std::optional<Trouble> Session::run_once(const Phase& phase, const std::string& 
   const MachineTicks ticks_after = machine_ticks();
   use.machine_share = ticks_after.busy_since(ticks);
   run.others_share = ticks_after.others_since(ticks);
+  run.stolen_share = ticks_after.stolen_since(ticks);
   Watched watched = watcher_ ? watcher_->end_run() : Watched();
   if (use.in_process)
     watched.spans.push_back(

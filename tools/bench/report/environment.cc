@@ -196,6 +196,7 @@ MachineTicks machine_ticks() {
     for (int field = 0; field < 8 && fields >> value; ++field) {
       ticks.all += value;
       if (field != 3 && field != 4) ticks.busy += value;
+      if (field == 7) ticks.stolen += value;
     }
   }
   return ticks;

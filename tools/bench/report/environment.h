@@ -34,6 +34,7 @@ struct Environment {
 /// The clock ticks so far of the processors on which this process may run.
 struct MachineTicks {
   double busy = 0, all = 0;
+  double stolen = 0;  // the part of `busy` in which a virtual machine's host ran something else
   std::map<std::uint64_t, double> of_run{};  // by process: kvbench, and every kvd or etcd
 
   /// Returns the share of the time that other programs have taken.
@@ -42,6 +43,9 @@ struct MachineTicks {
   /// Returns the share of the time in which they were busy, or 0 if too little time has passed.
   [[nodiscard]] double busy_since(const MachineTicks& before) const {
     return all - before.all >= 50 ? (busy - before.busy) / (all - before.all) : 0;
+  }
+  [[nodiscard]] double stolen_since(const MachineTicks& before) const {
+    return busy_since(before) > 0 ? (stolen - before.stolen) / (all - before.all) : 0;
   }
 };
 [[nodiscard]] MachineTicks machine_ticks();

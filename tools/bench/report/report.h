@@ -22,6 +22,7 @@ struct RunReport {
   std::vector<Mark> marks;
   double client_share = 0;  // of its threads' time on a processor
   double others_share = 0;  // of the processors' time that other programs took
+  double stolen_share = 0;  // of that time which a virtual machine's host withheld
   Bottleneck bottleneck;
   std::vector<ServerSeries> servers;
 };

@@ -88,11 +88,20 @@ void add_missing_load(const Report& report, std::vector<std::string>& warnings) 
         " operations were in flight, so the store saw fewer --clients than were asked for");
 }
 
+/// Returns the largest share among the runs and steps on which the result rests.
+double largest_share(const Report& report, double RunReport::*share) {
+  double largest = std::max(report.shown().*share, report.diagnosed().*share);
+  for (const RunReport& run : report.runs) largest = std::max(largest, run.*share);
+  return largest;
+}
+
 void add_disturbances(const Report& report, std::vector<std::string>& warnings) {
-  constexpr double kOthersMax = 0.3;
-  double others = std::max(report.shown().others_share, report.diagnosed().others_share);
-  for (const RunReport& run : report.runs) others = std::max(others, run.others_share);
-  if (others >= kOthersMax)
+  // Steal time comes in pauses of many milliseconds, so a little of it decides a p99.
+  constexpr double kOthersMax = 0.3, kStolenMax = 0.05;
+  if (const double stolen = largest_share(report, &RunReport::stolen_share); stolen >= kStolenMax)
+    warnings.push_back("this virtual machine's host withheld " + fixed(100 * stolen, 0) +
+                       " % of its CPU time (steal time), so latencies may be too high, and vary");
+  if (const double others = largest_share(report, &RunReport::others_share); others >= kOthersMax)
     warnings.push_back("other programs took " + fixed(100 * others, 0) +
                        " % of this machine's processors, so the figures may be too poor, and vary");
   for (const RampStep& step : report.ramp)
