@@ -5,7 +5,7 @@ import traceback
 from contextlib import contextmanager
 
 import loads
-from machine import QUIET, Failed, others_cpu_seconds, wait_quiet
+from machine import QUIET, Failed, others_cpu_seconds, stolen_cpu_seconds, wait_quiet
 from result import Conditions, Row
 from servers import Cairn, Etcd
 
@@ -39,7 +39,7 @@ class Bench:
         conditions = self.results.sections[name] = Conditions(self.rounds, self.seconds)
         if halves_rounds:
             self.rounds = (self.rounds + 1) // 2
-        others = others_cpu_seconds()
+        others, stolen = others_cpu_seconds(), stolen_cpu_seconds()
         # No server runs yet, so this also sees the programs that a container hides.
         at_rest = wait_quiet(max(self.patience, 15 * self.scale))
         try:
@@ -56,6 +56,7 @@ class Bench:
             self.rounds, conditions.took = conditions.rounds, round(took)
             conditions.busy = max((others_cpu_seconds() - others) / took / os.cpu_count(),
                                   at_rest if at_rest >= QUIET else 0)
+            conditions.stolen = (stolen_cpu_seconds() - stolen) / took / os.cpu_count()
             self.keep()
 
     def row(self, work, unit, peer, target=None, lower=False, **more):

@@ -84,6 +84,7 @@ def _busy_and_all():
 
 QUIET = 0.15  # of all processors' time
 OTHERS_MAX = 0.05  # of it, which other programs may take during a published section
+STOLEN_MAX = 0.15  # of it; a host also withholds time when the load itself exceeds a quota
 PF_KTHREAD = 0x200000
 
 
@@ -109,6 +110,12 @@ def others_cpu_seconds(proc: str = "/proc") -> float:
             if not int(fields[6]) & PF_KTHREAD:
                 total += sum(map(int, fields[11:15]))
     return total / TICK
+
+
+def stolen_cpu_seconds() -> float:
+    """Returns the time that a virtual machine's host has withheld from its processors."""
+    with open("/proc/stat") as stat:
+        return int(stat.readline().split()[8]) / TICK
 
 
 def cpu_seconds(pids):

@@ -51,7 +51,9 @@ def conditions(results: Results) -> str:
     return ("`tools/bench-peers` took {minutes:.0f} min on {date}, with `--rounds` {rounds} and "
             "`--seconds` {seconds}: Cairn {commits}, etcd {etcd}, Redis {redis}, LevelDB "
             "{leveldb}; {cpu}, {cores} cores, {gib:.0f} GiB, Linux {kernel}, {filesystem}. Other "
-            "programs took at most {busy:.1%} of the CPU time in a section.").format(
+            "programs took at most {busy:.1%} of the CPU time in a section, and the host withheld "
+            "at most {stolen:.0%} (steal time).").format(
+        stolen=max(one.stolen for one in sections),
         minutes=sum(one.took for one in sections) / 60, busy=max(one.busy for one in sections),
         rounds=span([one.rounds for one in sections]),
         seconds=span([one.seconds for one in sections]),

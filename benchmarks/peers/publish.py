@@ -2,7 +2,7 @@
 from dataclasses import replace
 
 import page
-from machine import OTHERS_MAX
+from machine import OTHERS_MAX, STOLEN_MAX
 from result import Conditions, Results
 from sections import PUBLISHED
 
@@ -17,6 +17,8 @@ def objection(conditions: Conditions | None) -> str:
         return f"its rounds lasted {conditions.seconds} s, and need {SECONDS_MIN}"
     if conditions.busy > OTHERS_MAX:
         return f"the machine was busy: other programs took {conditions.busy:.0%} of its CPU time"
+    if conditions.stolen > STOLEN_MAX:
+        return f"the machine's host was busy: it withheld {conditions.stolen:.0%} of the CPU time"
     return ""
 
 

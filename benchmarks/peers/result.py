@@ -74,6 +74,7 @@ class Conditions:
     took: int = 0           # seconds in all
     busy: float = 0.0       # the share of the machine's CPU time that other programs took
     complete: bool = False
+    stolen: float = 0.0     # the share that a virtual machine's host withheld
 
 
 @dataclass

@@ -78,6 +78,7 @@ class Rounds(unittest.TestCase):
         self.said = []
         self.bench = Bench("nowhere", 3, 10, results(), self.said.append, lambda: None)
         self.at_rest = mock.patch("bench.wait_quiet", return_value=0.01).start()
+        self.stolen = mock.patch("bench.stolen_cpu_seconds", return_value=0).start()
         self.others = mock.patch("bench.others_cpu_seconds", return_value=0).start()
         self.addCleanup(mock.patch.stopall)
 
@@ -122,6 +123,10 @@ class Rounds(unittest.TestCase):
         self.others.side_effect = [0, 1e6, 1e6, 1e6]  # A program starts after the first look.
         self.assertIn("busy", self.objection())
         self.assertEqual(self.objection(), "")
+
+    def test_a_section_is_unfit_if_the_host_withheld_much_time(self):
+        self.stolen.side_effect = [0, 1e6]
+        self.assertIn("withheld", self.objection())
 
     def test_only_the_section_that_halves_its_rounds_has_fewer(self):
         self.bench.measure("gets", self.section([(1, 1)] * 3), halves_rounds=True)
