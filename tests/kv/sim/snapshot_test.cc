@@ -188,10 +188,9 @@ TEST(SimSnapshot, StartThatCompletesAnInstall_AcknowledgesOnlyWhatIsDurable) {
     const NodeId old = story.leader_up();
     const NodeId down = old == 3 ? 2 : 3;
     ASSERT_NO_FATAL_FAILURE(cut_power_within_an_install(story, old, down));
-    ASSERT_TRUE(story.world.start(down));
+    start_with_hanging_disk(story, down, seconds{5});  // no later write takes the reset along
     flipped += ends_of(story, down).second > 1'000 ? 1 : 0;
     const std::uint64_t acks = ledger.counts().acks;
-    story.world.hang_disk(down, seconds{5});  // no later write takes the reset along
     story.world.run_for(seconds{5});
     ASSERT_TRUE(story.ready());
     EXPECT_GT(ledger.counts().acks, acks);
