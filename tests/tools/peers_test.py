@@ -222,6 +222,11 @@ class Publishing(unittest.TestCase):
         self.assertEqual((status, text), (2, self.old))
         self.assertIn("--add --only latency,batches,https\n", said)
 
+    def test_the_real_page_has_a_place_for_each_table_and_none_is_empty(self):
+        text = pathlib.Path(TOOL, "../README.md").read_text()
+        publish.with_results(text, self.found, list(PUBLISHED))
+        self.assertEqual(text.count("-->\n<!-- up to here"), 0, "run tools/bench-peers --readme")
+
     def test_a_page_of_some_sections_keeps_no_older_row(self):
         self.old = self.write_page()[2]
         self.assertEqual(self.write_page("--only", "failover")[2].count("| row of "), 1)
