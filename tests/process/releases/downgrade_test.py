@@ -75,6 +75,7 @@ class StartedByMistake(unittest.TestCase):
         wait_until(lambda: "make that folder its data directory" in cluster.kvctl("status")[1], 10,
                    "the remedy")
         for node in cluster.nodes:
+            wait_until(node.reasons, 10, "it answers, and so handles signals")
             self.assertEqual(node.stop(), 0)
             os.rename(node.data_dir, node.data_dir + ".old")
             os.rename(node.data_dir + ".old/quarantine/1", node.data_dir)
