@@ -374,7 +374,7 @@ void MergedWatches::drop_unused(Micros since) {
 /// of the memory each. The first feed may exceed the limit, so that one feed always makes progress.
 void MergedWatches::bound_memory() {
   uncounted_bytes_ = 0;
-  const std::size_t most = std::max(options_.memory_bytes / 4, kHeldBytesMin);
+  const std::size_t most = std::max<std::uint64_t>(options_.memory_bytes / 4, kHeldBytesMin);
   std::size_t awaited = 0, kept = 0;
   std::vector<FeedPtr> too_many;
   for (const auto& [key, feed] : feeds_) {
