@@ -13,9 +13,12 @@ foreach(program kvd kvctl kvbench)
   target_link_options(${static} PRIVATE -static-pie -s LINKER:--gc-sections
                       LINKER:--wrap=malloc_trim,--wrap=mallopt,--wrap=X509_get_default_cert_file)
   set_target_properties(${static} PROPERTIES
-    OUTPUT_NAME ${program} RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/static
+    RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/static
     LINKER_LANGUAGE CXX SKIP_BUILD_RPATH ON
     CXX_LINKER_LAUNCHER ${CMAKE_CURRENT_LIST_DIR}/link_static.sh)
+  # With OUTPUT_NAME, Ninja's target kvd would also mean this program, which few systems can link.
+  add_custom_command(TARGET ${static} POST_BUILD VERBATIM
+    COMMAND ${CMAKE_COMMAND} -E copy $<TARGET_FILE:${static}> ${PROJECT_BINARY_DIR}/static/${program})
   add_dependencies(${static} ${program})
   add_dependencies(static_programs ${static})
 endforeach()

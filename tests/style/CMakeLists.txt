@@ -7,3 +7,10 @@ cairn_python_test(style_headers headers_test.py ${CMAKE_CXX_COMPILER} LABELS sty
 if(NOT CAIRN_SANITIZE)  # Such a build lacks some tests.
   cairn_python_test(style_tiers tiers_test.py ${CMAKE_CTEST_COMMAND} ${PROJECT_BINARY_DIR} LABELS style)
 endif()
+
+# The quickstart's targets must not need the static link, which only Debian's packages allow.
+if(CMAKE_GENERATOR STREQUAL "Ninja" AND TARGET static_programs)
+  add_test(NAME style_no_static_link
+           COMMAND ${CMAKE_MAKE_PROGRAM} -C ${CMAKE_BINARY_DIR} -t commands kvd kvctl kvbench)
+  set_tests_properties(style_no_static_link PROPERTIES LABELS style FAIL_REGULAR_EXPRESSION "-static-pie")
+endif()
