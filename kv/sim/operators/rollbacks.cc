@@ -279,15 +279,36 @@ class Rollbacks final : public Observer {
   }
 
   [[nodiscard]] bool others_have_majorities(NodeId id) {
-    return std::ranges::all_of(groups_, [&](const WantedGroup& group) {
-      std::size_t others = 0;
-      bool votes = false;
-      for (const raft::NodeId voter : group.voters) {
-        votes = votes || node_of(voter) == id;
-        others += node_of(voter) != id && member_of(node_of(voter)) != 0 ? 1 : 0;
+    const auto can_vote = [&](raft::NodeId voter) {
+      return node_of(voter) != id && member_of(node_of(voter)) == voter;
+    };
+    const auto suffice = [&](const std::vector<raft::NodeId>& voters) {
+      return std::ranges::count(voters, id, node_of) == 0 ||
+             2 * std::ranges::count_if(voters, can_vote) > std::ssize(voters);
+    };
+    for (raft::GroupId group = 0; group < groups_.size(); ++group) {
+      const raft::Configuration config = configuration_of(group);
+      if (!suffice(config.voters) || !suffice(config.voters_outgoing)) return false;
+    }
+    return true;
+  }
+
+  /// Returns the configuration of the group's most advanced running replica, or the initial one.
+  /// A node that rejoins empty is a new member, so it does not count where the old one is listed.
+  raft::Configuration configuration_of(raft::GroupId group) {
+    raft::Configuration config{.voters = groups_[group].voters};
+    std::tuple<raft::Term, bool, raft::Index> best;
+    for (const NodeId id : world_.running()) {
+      for (const Node::GroupStatus& replica : world_.node(id).groups()) {
+        const std::tuple rank{replica.term, replica.leads, replica.last};
+        if (replica.group != group || rank <= best) continue;
+        const std::vector<raft::ConfigEntry> known = world_.node(id).configurations(group);
+        if (known.empty() || known.back().config.voters.empty()) continue;
+        best = rank;
+        config = known.back().config;
       }
-      return !votes || 2 * others > group.voters.size();
-    });
+    }
+    return config;
   }
 
   /// Says whether the node is ready, ignoring diverged replicas of groups in `misled_`. Each such
