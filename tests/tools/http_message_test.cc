@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <stdexcept>
 #include <utility>
 
 #include "tools/lib/client/http_client.h"
@@ -48,6 +49,16 @@ TEST(HttpMessage, Request_Bytes) {
   const Exchange refused = HttpClient(endpoint).send(huge, {});
   EXPECT_EQ(refused.error, "a header of the request is over 64 KiB: give a shorter value");
   EXPECT_FALSE(refused.connected);
+}
+
+TEST(HttpMessage, Request_FieldBeyondBeastsLimit_SameErrorWithEveryBoost) {
+  Endpoint endpoint{"127.0.0.1", 8001};
+  HttpRequest request{"GET", "/", {{"Idempotency-Key", std::string(65'533, 'k')}}, ""};
+  EXPECT_NE(request.bytes(endpoint).find(request.fields[0].second), std::string::npos);
+  request.fields[0].second += 'k';
+  EXPECT_THROW((void)request.bytes(endpoint), std::length_error);
+  endpoint.token.assign(70'000, 't');
+  EXPECT_THROW((void)HttpRequest().bytes(endpoint), std::length_error);
 }
 
 TEST(HttpMessage, Reader_CutAnywhere_SameAnswers) {

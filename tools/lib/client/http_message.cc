@@ -5,6 +5,7 @@
 #include <boost/beast/http/empty_body.hpp>
 #include <boost/beast/http/parser.hpp>
 #include <boost/beast/http/string_body.hpp>
+#include <stdexcept>
 
 #include "http/text/hex.h"
 #include "net/address.h"
@@ -14,6 +15,8 @@ namespace cairn::tools {
 namespace {
 
 constexpr std::uint32_t kHeadMax = 64 << 10;
+/// The longest field value that Beast stores. What it throws beyond that depends on its version.
+constexpr std::size_t kFieldValueMax = 65'533;
 constexpr std::uint64_t kBodyMax = 256u << 20;
 
 bool unreserved(char c) {
@@ -101,9 +104,13 @@ std::string HttpRequest::bytes(const Endpoint& endpoint) const {
   http::request<http::empty_body> head;
   head.method_string(method);
   head.target(endpoint.path + target);
-  head.insert(http::field::host, endpoint.authority());
-  if (!endpoint.token.empty()) head.insert(http::field::authorization, "Bearer " + endpoint.token);
-  for (const auto& [name, value] : fields) head.insert(name, value);
+  const auto add = [&head](const std::string& name, const std::string& value) {
+    if (value.size() > kFieldValueMax) throw std::length_error(name + " is too long");
+    head.insert(name, value);
+  };
+  add("Host", endpoint.authority());
+  if (!endpoint.token.empty()) add("Authorization", "Bearer " + endpoint.token);
+  for (const auto& [name, value] : fields) add(name, value);
   if (!body.empty() || method == "PUT" || method == "POST") head.content_length(body.size());
   const http::fields::writer writer(head, head.version(), head.method());
   return boost::beast::buffers_to_string(writer.get()) + body;

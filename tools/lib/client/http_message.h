@@ -48,7 +48,7 @@ struct HttpRequest {
   std::vector<std::pair<std::string, std::string>> fields;
   std::string body;
 
-  /// Has Beast write it, which throws std::length_error for a field of 64 KiB or more.
+  /// Has Beast write it. Throws std::length_error for a field of about 64 KiB or more.
   [[nodiscard]] std::string bytes(const Endpoint& endpoint) const;
 };
 
