@@ -16,9 +16,18 @@ constexpr unsigned kAttemptsMax = 5;
 constexpr Micros kFreshWithin = std::chrono::seconds{10};
 constexpr Micros kChunkWithin = std::chrono::seconds{20};
 constexpr Micros kStandstill = std::chrono::seconds{60};  // holds disk space for nobody
+/// How long a caller waits for one piece. Work on the disk cannot be interrupted, so it is left
+/// behind. The first limit is generous, because a node that is not stalled may only be busy.
+constexpr Micros kPieceWithin = std::chrono::minutes{10};
+constexpr Micros kPieceWithinIfStalled = std::chrono::seconds{10};
 
 Error gone() {
   return Error(Errc::kTimeout, "the backup is no longer running: start it again");
+}
+
+Error backup_hangs() {
+  return Error(Errc::kTimeout,
+               "the backup does not advance: check this node's disk, or ask another node");
 }
 
 Error no_replica(std::uint32_t partition) {
@@ -99,15 +108,16 @@ void Backups::next(std::uint64_t handle, Callback<std::optional<std::string>> do
   const auto found = jobs_.find(handle);
   if (found == jobs_.end()) return done(gone());
   const JobPtr job = found->second;
-  if (job->busy) return done(Error(Errc::kBadRequest, "one piece of a backup at a time"));
-  job->busy = true;
+  if (job->waiter) return done(Error(Errc::kBadRequest, "one piece of a backup at a time"));
+  job->waiter = std::move(done);
   job->used = runtime_.now();
-  advance(job, [this, job, done = std::move(done)](Result<std::optional<std::string>> piece) {
-    job->busy = false;
+  advance(job, [this, job](Result<std::optional<std::string>> piece) {
+    const auto waiter = std::exchange(job->waiter, nullptr);
+    if (!waiter) return;
     job->used = runtime_.now();
-    if (!current(job)) return done(gone());
+    if (!current(job)) return waiter(gone());
     if (!piece || !piece->has_value()) jobs_.erase(job->handle);
-    done(std::move(piece));
+    waiter(std::move(piece));
   });
 }
 
@@ -253,17 +263,24 @@ void Backups::serve(raft::NodeId from, const BackupRequest& request, Callback<Ba
   });
 }
 
-void Backups::tick(bool disk_is_low) {
-  const auto must_end = [this, disk_is_low, now = runtime_.now()](const auto& entry) {
-    auto& reader = *entry.second;
-    if (!reader.grace.is_over(disk_is_low, now))
-      return !reader.busy && reader.used < now - kStandstill;
+void Backups::tick(bool disk_is_low, bool is_stalled) {
+  const Micros now = runtime_.now();
+  const auto must_end = [&](auto& reader, bool is_busy) {
+    if (!reader.grace.is_over(disk_is_low, now)) return !is_busy && reader.used < now - kStandstill;
     runtime_.log(LogLine::Level::kWarning,
                  "a backup was ended to free space on the nearly full disk: start it again");
     return true;
   };
-  std::erase_if(jobs_, must_end);
-  std::erase_if(served_, must_end);
+  std::erase_if(served_, [&](const auto& one) { return must_end(*one.second, one.second->busy); });
+  const Micros limit = is_stalled ? kPieceWithinIfStalled : kPieceWithin;
+  const auto jobs = jobs_;  // A waiter may begin or end a backup when it is answered.
+  for (const auto& [handle, job] : jobs) {
+    const bool hangs = job->waiter && job->used < now - limit;
+    if (!hangs && !must_end(*job, job->waiter != nullptr)) continue;
+    jobs_.erase(handle);
+    if (const auto waiter = std::exchange(job->waiter, nullptr))
+      waiter(hangs ? backup_hangs() : gone());
+  }
 }
 
 void Backups::stop() {

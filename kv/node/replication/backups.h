@@ -75,8 +75,9 @@ class Backups {
   /// A peer's backup asks for a chunk of a partition that has a replica here.
   void serve(raft::NodeId from, const BackupRequest& request, Callback<BackupChunk> done);
 
-  /// Gives up what nobody asks for any more, and what keeps the disk low.
-  void tick(bool disk_is_low);
+  /// Gives up what nobody asks for any more, what keeps the disk low, and what waits for a disk
+  /// that hangs.
+  void tick(bool disk_is_low, bool is_stalled);
   void stop();
   [[nodiscard]] std::size_t under_way() const { return jobs_.size(); }
 
@@ -93,7 +94,7 @@ class Backups {
     std::uint64_t remote = 0;                 // that peer's name for its stream
     std::uint32_t sequence = 0;
     unsigned attempts = 0;
-    bool busy = false;
+    Callback<std::optional<std::string>> waiter;  // the caller of next(), until it is answered
     Micros used{0};
     LowDiskGrace grace;
 

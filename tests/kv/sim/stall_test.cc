@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 
 #include <algorithm>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -254,6 +255,31 @@ TEST(SimStall, ABackupFallsDue_WhileTooFewClocksAreHeard_AndAStalledNodeGetsNoTu
   EXPECT_FALSE(ledger.is_older_than(seconds{30}));
   story.world.run_for(seconds{30});
   EXPECT_TRUE(ledger.is_older_than(seconds{30}));
+}
+
+TEST(SimStall, ABackupAtANodeThatHangs_FailsAndFreesItsPlace) {
+  using Piece = std::optional<std::string>;
+  MemberStory story(Story::newest(3, 3, [](Options& o) { o.partitions = 3; }));
+  ASSERT_TRUE(story.up() && story.at_level() && story.put(1, "k", "v"));
+  World& world = story.world;
+  world.run_for(seconds{12});
+  const auto first_piece = [&] {
+    const auto begin = [](Node& node, auto done) { node.backup(std::move(done)); };
+    const std::uint64_t handle = story.finish(world.call<std::uint64_t>(1, begin)).value();
+    return world.call<Piece>(
+        1, [handle](Node& node, auto done) { node.backup_next(handle, std::move(done)); });
+  };
+  world.hang_disk(1, seconds{30}, Io::kApply);
+  const auto pieces = {first_piece(), first_piece()};
+  world.run_for(seconds{15});
+  for (const auto& piece : pieces) {
+    ASSERT_TRUE(piece->done());
+    const Error error = story.finish(piece).error();
+    EXPECT_EQ(error.code, Errc::kTimeout);
+    EXPECT_THAT(error.detail, HasSubstr("does not advance"));
+  }
+  ASSERT_TRUE(story.ready(seconds{30}));
+  EXPECT_TRUE(story.finish(first_piece()));
 }
 
 TEST(SimStall, NodesWithFullDisks_StayInService_WhileTheOnlyNodeWithSpaceIsNotReady) {
