@@ -9,6 +9,9 @@ namespace {
 
 constexpr std::size_t kFoldedPartBytesMax = 256u << 10;
 constexpr int kFoldedPartsPerStep = 16;
+/// Reading on through a small folder is cheaper than a seek past it. These bound what is read so.
+constexpr std::uint64_t kReadAheadItemsFirst = 16, kReadAheadItemsMax = 256;
+constexpr std::size_t kReadAheadBytesMax = 16u << 10;
 
 bool is_still_to_read(const EngineView::Range& rest, std::string_view key) {
   return key >= rest.start && (rest.end.empty() || key < rest.end);
@@ -72,11 +75,21 @@ EngineView::Range next_part(const EngineView::Range& rest, const EngineView::Pag
 
 boost::system::result<bool> fold_step(const EngineView& view, raft::GroupId group,
                                       EngineView::Range& rest, EngineView::Page& page) {
+  std::uint64_t ahead = kReadAheadItemsFirst;
   for (int parts = 0; parts < kFoldedPartsPerStep; ++parts) {
-    const auto part = view.scan(group, next_part(rest, page, 1));
+    EngineView::Range range = next_part(rest, page, ahead);
+    const bool follows_folder = range.limit == ahead;
+    if (follows_folder && ahead > 1) range.bytes_max = kReadAheadBytesMax;
+    const auto part = view.scan(group, range);
     if (!part) return {boost::system::in_place_error, part.error()};
+    const std::uint64_t before = page.count;
     if (fold_into(*part, rest, page)) return true;
     if (part->interrupted) break;
+    const std::uint64_t gained = page.count - before, wanted = rest.limit - page.count;
+    // After a folder that has filled a whole part, this step seeks from folder to folder.
+    ahead = gained < 2
+                ? 1
+                : 1 + std::min({wanted * part->count / gained, 8 * gained, kReadAheadItemsMax});
   }
   return false;
 }

@@ -1,6 +1,6 @@
 // Lists one level of keys (ScanOptions::delimiter). A *folded* page has only the first key of each
-// folder, without its value. It is made from ordinary scans that skip the rest of each folder, so
-// it shows exactly the folders in which such a scan would find a key.
+// folder, without its value. It is made from ordinary scans that skip the rest of a large folder,
+// so it shows exactly the folders in which such a scan would find a key.
 #pragma once
 
 #include <cstddef>

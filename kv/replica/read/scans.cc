@@ -94,6 +94,23 @@ Callback<PageReply> dropping_large(std::size_t bytes_max, Callback<PageReply> do
   };
 }
 
+auto order_of(const ScanOptions& options) {
+  return [reverse = options.reverse](std::string_view a, std::string_view b) {
+    return reverse ? b < a : a < b;
+  };
+}
+
+/// Sorts the items of several groups, and keeps one for each folder.
+void sort_entries(const ScanOptions& options, std::vector<PackedItems::View>& all) {
+  std::ranges::sort(all, order_of(options), &PackedItems::View::key);
+  if (options.delimiter.empty()) return;
+  const auto share_folder = [&options](const PackedItems::View& a, const PackedItems::View& b) {
+    const std::string_view folder = folder_of(a.key, options.prefix.size(), options.delimiter);
+    return !folder.empty() && b.key.starts_with(folder);
+  };
+  all.erase(std::unique(all.begin(), all.end(), share_folder), all.end());
+}
+
 /// Moves the items that stand for folders to the page's prefixes.
 void name_folders(const ScanOptions& options, ScanResult& page) {
   for (Item& item : std::exchange(page.items, {})) {
@@ -226,9 +243,7 @@ boost::system::result<EngineView::Page> scan_fully(const EngineView& view, raft:
 [[gnu::flatten]] ScanResult merge_pages(const ScanOptions& options,
                                         const std::vector<PageReply>& pages) {
   ScanResult result{.served = weakest_of(pages)};
-  const auto before = [&](std::string_view a, std::string_view b) {
-    return options.reverse ? b < a : a < b;
-  };
+  const auto before = order_of(options);
   // The merged result must end at `horizon`, the earliest last key of any truncated page.
   std::optional<std::string> horizon;
   // A single page is in order already, so its items are read in place.
@@ -243,15 +258,7 @@ boost::system::result<EngineView::Page> scan_fully(const EngineView& view, raft:
     for (std::size_t i = 0; i < reply.page.items.size(); ++i) all.push_back(reply.page.items[i]);
   }
   if (options.count_only) return result;
-  std::ranges::sort(all, before, &PackedItems::View::key);
-  const auto folder = [&options](std::string_view key) {
-    return folder_of(key, options.prefix.size(), options.delimiter);
-  };
-  const auto share_folder = [&folder](const PackedItems::View& a, const PackedItems::View& b) {
-    return !folder(a.key).empty() && folder(a.key) == folder(b.key);
-  };
-  if (!options.delimiter.empty())
-    all.erase(std::unique(all.begin(), all.end(), share_folder), all.end());
+  sort_entries(options, all);
   const auto item_at = [&](std::size_t i) { return only != nullptr ? (*only)[i] : all[i]; };
   const std::size_t found = only != nullptr ? only->size() : all.size();
   std::size_t count = std::min<std::size_t>(found, options.limit);
@@ -266,7 +273,8 @@ boost::system::result<EngineView::Page> scan_fully(const EngineView& view, raft:
   // A truncated page should have an item. If a peer sent an empty one, resume after its last key.
   if (more && !result.items.empty()) {
     const std::string& last = result.items.back().key;
-    result.next = encode_cursor({folder(last).empty() ? 0 : kAfterFolder, last});
+    const bool is_folder = !folder_of(last, options.prefix.size(), options.delimiter).empty();
+    result.next = encode_cursor({is_folder ? kAfterFolder : 0, last});
   } else if (horizon && !horizon->empty()) {
     result.next = encode_cursor({0, *horizon});
   }
@@ -283,6 +291,7 @@ struct PageJob {
   EngineView::Range range;
   std::vector<raft::GroupId> groups{};
   std::vector<PageReply> pages{};
+  std::vector<EngineView::Range> unread{};  // what follows each page, once it is folded
 };
 
 /// Returns how many items to ask of each group. Keys are spread by their hash, so a group seldom
@@ -300,9 +309,7 @@ std::vector<std::uint64_t> items_lacking(const PageJob& job) {
   for (const PageReply& reply : job.pages)
     for (std::size_t i = 0; i < reply.page.items.size(); ++i)
       keys.push_back(reply.page.items[i].key);
-  const auto before = [&job](std::string_view a, std::string_view b) {
-    return job.options.reverse ? b < a : a < b;
-  };
+  const auto before = order_of(job.options);
   const std::size_t limit = job.options.limit;
   if (keys.size() >= limit) std::ranges::nth_element(keys, keys.begin() + (limit - 1), before);
   for (std::size_t p = 0; p < lacking.size(); ++p) {
@@ -313,6 +320,13 @@ std::vector<std::uint64_t> items_lacking(const PageJob& job) {
     lacking[p] = limit - std::min<std::size_t>(limit, std::ranges::count_if(keys, is_known));
   }
   return lacking;
+}
+
+void visit_groups(const PartitionMap& map, const std::shared_ptr<PageJob>& job, auto step,
+                  const std::function<void()>& done) {
+  visit_partitions(
+      map, [job](const PartitionMap&) { return job->groups; }, std::move(step),
+      [done](const Result<void>&) { done(); }, {.attempts_max = 1});
 }
 
 /// Reads more from groups with more of the page's items than expected. A failure shortens the page.
@@ -334,9 +348,7 @@ void fill_page(const PartitionMap& map, const std::shared_ptr<PageJob>& job,
       ended({});
     });
   };
-  visit_partitions(
-      map, [job](const PartitionMap&) { return job->groups; }, std::move(read_on),
-      [done](const Result<void>&) { done(); }, {.attempts_max = 1});
+  visit_groups(map, job, std::move(read_on), done);
 }
 
 /// Folds one group's page on the node that was asked, because below kFoldersLevel the group answers
@@ -349,31 +361,74 @@ struct GroupFold {
   std::shared_ptr<PageJob> job;
   PageSource same_moment;
   std::size_t index;
-  EngineView::Range rest;
   Callback<void> ended;
   int reads = 0;
 
   void take(const EngineView::Page& part) {
     EngineView::Page& page = job->pages[index].page;
+    EngineView::Range& rest = job->unread[index];
     if (fold_into(part, rest, page) || page.count == rest.limit || !same_moment ||
         ++reads > kReadsMax)
       return ended({});
-    same_moment(index, job->groups[index], next_part(rest, page, kItemsMin),
+    read(next_part(rest, page, kItemsMin));
+  }
+  void read(EngineView::Range range) const {
+    same_moment(index, job->groups[index], std::move(range),
                 [next = *this](const Result<PageReply>& more) mutable {
                   more ? next.take(more->page) : next.ended({});
                 });
   }
 };
 
+/// Returns how many more entries to ask of each group. A group has few of the small folders, and
+/// every large one. So an estimate goes by its share of the entries so far.
+std::vector<std::uint64_t> entries_lacking(const PageJob& job, bool estimates) {
+  std::vector<std::uint64_t> lacking(job.pages.size());
+  std::vector<PackedItems::View> all;
+  for (const PageReply& reply : job.pages)
+    for (std::size_t i = 0; i < reply.page.items.size(); ++i) all.push_back(reply.page.items[i]);
+  sort_entries(job.options, all);
+  for (std::size_t p = 0; p < lacking.size(); ++p) {
+    const EngineView::Page& page = job.pages[p].page;
+    if (!page.more || page.count < job.unread[p].limit || job.unread[p].bytes_max == 0) continue;
+    const auto known = static_cast<std::uint32_t>(
+        std::ranges::upper_bound(all, page.last_key, order_of(job.options),
+                                 &PackedItems::View::key) -
+        all.begin());
+    if (known >= job.options.limit) continue;
+    const std::size_t one_in = estimates ? std::max<std::size_t>(known / page.count, 1) : 1;
+    lacking[p] = items_of_each(job.options.limit - known, one_in);
+  }
+  return lacking;
+}
+
+/// Reads on in the groups that may have more of the page: by an estimate, and then all it may need.
+void fill_folded_page(const PartitionMap& map, const std::shared_ptr<PageJob>& job,
+                      const PageSource& same_moment, bool estimates,
+                      const std::function<void()>& done) {
+  if (job->range.limit == job->options.limit) return done();
+  const std::vector<std::uint64_t> lacking = entries_lacking(*job, estimates);
+  if (std::reduce(lacking.begin(), lacking.end()) == 0) return done();
+  auto read_on = [=](std::size_t index, raft::GroupId, const Callback<void>& ended) {
+    if (lacking[index] == 0) return ended({});
+    EngineView::Range range = job->unread[index];
+    range.limit = lacking[index];
+    job->unread[index].limit += lacking[index];
+    GroupFold{job, same_moment, index, ended}.read(std::move(range));
+  };
+  visit_groups(map, job, std::move(read_on), [=, &map] {
+    estimates ? fill_folded_page(map, job, same_moment, false, done) : done();
+  });
+}
+
 void fold_pages(const PartitionMap& map, const std::shared_ptr<PageJob>& job,
                 const PageSource& same_moment, const std::function<void()>& done) {
+  job->unread.assign(job->pages.size(), job->range);
   auto fold = [job, same_moment](std::size_t index, raft::GroupId, const Callback<void>& ended) {
-    GroupFold{job, same_moment, index, job->range, ended}.take(
-        std::exchange(job->pages[index].page, {}));
+    GroupFold{job, same_moment, index, ended}.take(std::exchange(job->pages[index].page, {}));
   };
-  visit_partitions(
-      map, [job](const PartitionMap&) { return job->groups; }, std::move(fold),
-      [done](const Result<void>&) { done(); }, {.attempts_max = 1});
+  visit_groups(map, job, std::move(fold),
+               [=, &map] { fill_folded_page(map, job, same_moment, true, done); });
 }
 
 }  // namespace
@@ -383,8 +438,7 @@ void scan_groups(const PartitionMap& map, SelectGroups select, ScanOptions optio
                  PageSource same_moment, ListSize size) {
   auto whole = range_of(options);
   if (!whole) return done(whole.error());
-  // Every group may have keys in every folder, so each must supply a whole page of folders.
-  const bool shares = same_moment && !options.count_only && options.delimiter.empty();
+  const bool shares = same_moment && !options.count_only;
   const auto job = std::make_shared<PageJob>(PageJob{std::move(options), std::move(*whole)});
   if (size == ListSize::kSmall) done = refusing_cut_short(job->options.limit, std::move(done));
   auto select_and_share = [job, shares, size,

@@ -33,6 +33,7 @@ class FakeView final : public EngineView {
         return page;
       }
       ++page.count;
+      ++items_read;
       bytes += key.size() + value.size();
       page.last_key = key;
       if (!range.count_only) page.items.add({key, range.keys_only ? "" : value, 1, 1, 1});
@@ -52,7 +53,7 @@ class FakeView final : public EngineView {
   Revision revision(raft::GroupId) const override { return 1; }
   raft::Index applied(raft::GroupId) const override { return 1; }
 
-  mutable int scans = 0;
+  mutable int scans = 0, items_read = 0;
 
  private:
   Content content_;
@@ -182,6 +183,43 @@ TEST(ScanFully, TenFolders_CostASeekEach) {
     const FakeView view(content);
     EXPECT_EQ(scan_fully(view, 1, *range_of({.reverse = reverse, .delimiter = "/"}))->count, 10u);
     EXPECT_EQ(view.scans, 11);
+  }
+}
+
+/// Lists the first 200 of 1,000 folders from eight partitions, and returns the scans and items
+/// read.
+std::pair<int, int> cost_of_folders(int keys_in_each, bool reverse) {
+  std::vector<Content> parts(8);
+  for (int i = 0; i < 1000 * keys_in_each; ++i) {
+    const std::string key = std::to_string(1000 + i % 1000) + "/" + std::to_string(i);
+    parts[std::hash<std::string>()(key) % parts.size()][key] = "v";
+  }
+  std::pair<int, int> cost;
+  const auto source = [&](std::size_t index, raft::GroupId group, const EngineView::Range& range,
+                          const Callback<PageReply>& done) {
+    const FakeView view(parts[index]);
+    PageReply reply{*scan_fully(view, group, range)};
+    cost = {cost.first + view.scans, cost.second + view.items_read};
+    done(std::move(reply));
+  };
+  std::vector<std::string> found, wanted(200);
+  scan_groups(
+      PartitionMap::founding(8, {}), &PartitionMap::groups,
+      {.limit = 200, .reverse = reverse, .delimiter = "/"}, source,
+      [&](const Result<ScanResult>& page) { found = page.value().prefixes; }, {}, source);
+  for (std::size_t i = 0; i < wanted.size(); ++i)
+    wanted[i] = std::to_string(reverse ? 1999 - i : 1000 + i) + "/";
+  EXPECT_EQ(found, wanted);
+  return cost;
+}
+
+TEST(ScanGroups, SmallFolders_CostLittleMoreThanTheirKeys) {
+  for (const int keys_in_each : {1, 2, 12}) {
+    for (const bool reverse : {false, true}) {
+      const auto [scans, items] = cost_of_folders(keys_in_each, reverse);
+      EXPECT_LT(scans, 100) << keys_in_each;
+      EXPECT_LT(items, 2 * 200 * keys_in_each);
+    }
   }
 }
 
