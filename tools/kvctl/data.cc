@@ -58,7 +58,7 @@ std::string bytes_or(const boost::json::object& item, const char* name) {
 
 std::vector<std::string> item_row(const boost::json::object& item, bool keys_only) {
   std::vector<std::string> row{printable(bytes_or(item, "key"))};
-  if (!keys_only) row.push_back(printable(bytes_or(item, "value")));
+  if (!keys_only) row.push_back(printable(bytes_or(item, "value"), Hidden::kInValues));
   row.push_back(json_text(item, "mod_revision"));
   row.push_back(json_text(item, "version"));
   return row;

@@ -253,8 +253,9 @@ std::string removal_name(transfer::Removal removal) {
 
 std::string value_cell(const std::string& value) {
   constexpr std::size_t kCellBytesMax = 40;
-  if (value.size() <= kCellBytesMax) return printable(value);
-  return printable(value.substr(0, kCellBytesMax)) + "... (" + size_text(value.size()) + ")";
+  if (value.size() <= kCellBytesMax) return printable(value, Hidden::kInValues);
+  return printable(value.substr(0, kCellBytesMax), Hidden::kInValues) + "... (" +
+         size_text(value.size()) + ")";
 }
 
 std::vector<std::string> difference_row(const Change& change) {

@@ -41,7 +41,7 @@ std::optional<std::string> read_txn_text(const Context& context, std::string& wh
 void add_item_row(TextTable& table, const std::string& what, const boost::json::value& item) {
   if (!item.is_object()) return;
   table.add({what, printable(json_bytes(item.get_object(), "key").value_or("")),
-             printable(json_bytes(item.get_object(), "value").value_or(""))});
+             printable(json_bytes(item.get_object(), "value").value_or(""), Hidden::kInValues)});
 }
 
 void add_result_rows(TextTable& table, const boost::json::object& asked,
@@ -85,7 +85,8 @@ int run_txn(const Context& context) {
   if (context.settings.on("dry-run")) return show(std::string(without_blanks(*body)) + "\n");
   HttpRequest request = write_request("POST", "/v1/txn", *body);
   if (context.settings.given("idempotency-key"))
-    request.fields.front().second = printable(context.settings.text("idempotency-key"));
+    request.fields.front().second =
+        printable(context.settings.text("idempotency-key"), Hidden::kNone);
   request.fields.emplace_back("Content-Type", "application/json");
   add_fence(context, request);
   HttpResponse response;

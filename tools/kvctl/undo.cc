@@ -203,8 +203,8 @@ int write_steps(const Context& context, const std::vector<Step>& steps) {
 
 std::string shown_value(const std::optional<Version>& version) {
   if (!version) return "(absent)";
-  if (version->value.size() <= kShownValueMax) return printable(version->value);
-  return printable(version->value.substr(0, kShownValueMax)) + "... (" +
+  if (version->value.size() <= kShownValueMax) return printable(version->value, Hidden::kInValues);
+  return printable(version->value.substr(0, kShownValueMax), Hidden::kInValues) + "... (" +
          size_text(version->value.size()) + ")";
 }
 

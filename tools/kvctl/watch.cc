@@ -226,10 +226,13 @@ class WatchFollower {
       return show(boost::json::serialize(data) + "\n");
     }
     std::string line = revision + (event == "put" ? "  put     " : "  delete  ") + printable(key);
-    if (event == "put") line += "  " + printable(value);
+    if (event == "put") line += "  " + printable(value, Hidden::kInValues);
     if (data.contains("reason")) line += "  (" + printable(json_text(data, "reason")) + ")";
     if (const auto* previous = data.if_contains("prev"); previous && previous->is_object())
-      line += "  (was " + printable(json_bytes(previous->get_object(), "value").value_or("")) + ")";
+      line +=
+          "  (was " +
+          printable(json_bytes(previous->get_object(), "value").value_or(""), Hidden::kInValues) +
+          ")";
     return show(line + "\n");
   }
 

@@ -1,6 +1,7 @@
 #include "tools/lib/text/text_table.h"
 
 #include <algorithm>
+#include <array>
 
 #include "http/text/hex.h"
 
@@ -16,9 +17,42 @@ std::size_t width(std::string_view text) {
   }));
 }
 
+struct CodePoints {
+  char32_t first, last;
+};
+/// Unicode's categories Cf, Co and Z, and its default ignorable code points.
+constexpr auto kHiddenInKeys = std::to_array<CodePoints>(
+    {{0xa0, 0xa0},       {0xad, 0xad},       {0x34f, 0x34f},      {0x600, 0x605},
+     {0x61c, 0x61c},     {0x6dd, 0x6dd},     {0x70f, 0x70f},      {0x890, 0x891},
+     {0x8e2, 0x8e2},     {0x115f, 0x1160},   {0x1680, 0x1680},    {0x17b4, 0x17b5},
+     {0x180b, 0x180f},   {0x2000, 0x200f},   {0x2028, 0x202f},    {0x205f, 0x206f},
+     {0x3000, 0x3000},   {0x3164, 0x3164},   {0xe000, 0xf8ff},    {0xfe00, 0xfe0f},
+     {0xfeff, 0xfeff},   {0xffa0, 0xffa0},   {0xfff0, 0xfffb},    {0x110bd, 0x110bd},
+     {0x110cd, 0x110cd}, {0x13430, 0x1343f}, {0x1bca0, 0x1bca3},  {0x1d173, 0x1d17a},
+     {0xe0000, 0xe0fff}, {0xf0000, 0xffffd}, {0x100000, 0x10fffd}});
+/// The bidirectional controls, and the spaces without a width.
+constexpr auto kHiddenInValues = std::to_array<CodePoints>({{0x61c, 0x61c},
+                                                            {0x200b, 0x200b},
+                                                            {0x200e, 0x200f},
+                                                            {0x202a, 0x202e},
+                                                            {0x2066, 0x2069},
+                                                            {0xfeff, 0xfeff}});
+
+bool is_hidden(std::string_view character, Hidden hidden) {
+  if (character.size() < 2 || hidden == Hidden::kNone) return false;
+  char32_t code = static_cast<unsigned char>(character[0]) & (0x7fu >> character.size());
+  for (const char c : character.substr(1))
+    code = code << 6 | (static_cast<unsigned char>(c) & 0x3fu);
+  const auto has_it = [code](CodePoints range) {
+    return code >= range.first && code <= range.last;
+  };
+  return hidden == Hidden::kInKeys ? std::ranges::any_of(kHiddenInKeys, has_it)
+                                   : std::ranges::any_of(kHiddenInValues, has_it);
+}
+
 }  // namespace
 
-std::string printable(std::string_view bytes) {
+std::string printable(std::string_view bytes, Hidden hidden) {
   std::string out;
   while (!bytes.empty()) {
     const std::size_t length = utf8_length(bytes);
@@ -26,7 +60,7 @@ std::string printable(std::string_view bytes) {
     const bool control =
         first < 0x20 || first == 0x7f ||
         (first == 0xc2 && length == 2 && static_cast<unsigned char>(bytes[1]) < 0xa0);
-    if (length == 0 || control) {
+    if (length == 0 || control || is_hidden(bytes.substr(0, length), hidden)) {
       for (std::size_t i = 0; i < std::max<std::size_t>(length, 1); ++i) {
         const auto byte = static_cast<unsigned char>(bytes[i]);
         if (byte == '\n') {

@@ -21,9 +21,16 @@ class TextTable {
   std::vector<std::vector<std::string>> rows_;
 };
 
-/// On one line and harmless to a terminal: control characters and bytes that are no UTF-8 become
-/// \n, \t, \xHH; a backslash is doubled.
-[[nodiscard]] std::string printable(std::string_view bytes);
+/// The characters to escape besides controls, which are invisible or reorder their neighbours.
+enum class Hidden {
+  kInKeys,    // all of them, so that one key cannot pass for another
+  kInValues,  // not the joiners and blanks that emoji and many scripts need
+  kNone,
+};
+
+/// On one line and harmless to a terminal: control characters, hidden ones and bytes that are no
+/// UTF-8 become \n, \t, \xHH; a backslash is doubled.
+[[nodiscard]] std::string printable(std::string_view bytes, Hidden hidden = Hidden::kInKeys);
 using http::utf8_length;
 
 }  // namespace cairn::tools
