@@ -2,3 +2,5 @@
 cairn_test_program(kvstress LIBS cairn::bench_load cairn::kv cairn::wal
   SOURCES causes.cc checked_disk.cc damage.cc life.cc main.cc model.cc monitor.cc nodes.cc outage.cc
     reach.cc reader.cc shape.cc shared_keys.cc space.cc writer.cc)
+
+target_compile_definitions(kvstress PRIVATE CAIRN_VERSION="${PROJECT_VERSION}")

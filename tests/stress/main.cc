@@ -25,6 +25,7 @@
 #include "tests/stress/life.h"
 #include "tests/stress/model.h"
 #include "tests/stress/reach.h"
+#include "tools/lib/settings/repeated_flag.h"
 
 namespace cairn::stress {
 namespace {
@@ -33,7 +34,7 @@ namespace fs = std::filesystem;
 
 constexpr const char* kUsage =
     "usage: kvstress [--seconds N] [--seed N] [--run-seconds N] [--nodes 1|3] [--data DIR]\n"
-    "                [--power-switch PROGRAM] [--syncs on|off]\n";
+    "                [--power-switch PROGRAM] [--syncs on|off] [--version]\n";
 
 /// Set when the run in the other process has failed.
 volatile std::sig_atomic_t is_cancelled = 0;
@@ -52,8 +53,11 @@ std::optional<Arguments> parse(std::span<char*> words) {
                                                            {"--seed", &out.seed}};
   const std::map<std::string_view, std::string*> texts{
       {"--data", &out.data}, {"--power-switch", &out.power_switch}, {"--syncs", &out.syncs}};
+  std::map<std::string_view, std::string_view> first_values;
   for (; words.size() >= 2; words = words.subspan(2)) {
     const std::string_view name = words[0], value = words[1];
+    if (first_values.emplace(name, value).first->second != value)
+      std::cerr << "warning: " << tools::repeated_flag_warning(std::string(name)) << '\n';
     if (texts.contains(name)) {
       *texts.at(name) = value;
       continue;
@@ -269,6 +273,10 @@ int main(int argc, char** argv) try {
   cairn::kv::invariant_handler = +[](const char* sentence) {
     cairn::stress::fail(std::string("an invariant is broken: ") + sentence);
   };
+  if (argc == 2 && std::string_view(argv[1]) == "--version") {
+    std::cout << "kvstress " CAIRN_VERSION "\n";
+    return 0;
+  }
   const auto arguments = cairn::stress::parse({argv + 1, argv + argc});
   if (arguments) return cairn::stress::run_and_report(*arguments);
   std::cerr << cairn::stress::kUsage;

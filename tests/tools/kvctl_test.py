@@ -40,6 +40,27 @@ class KvctlTest(DoorTest):
         self.assertIn("value_base64", item)
         self.assertIn(b"\\x00\\x01", self.ok("get", "a b/ü"))
 
+    def test_a_flag_does_not_become_the_value_of_one_whose_variable_was_empty(self):
+        said = self.refused(2, "import", "-", "--format", "env", "--prefix", "--dry-run",
+                            stdin=b"COLOR=red\n")
+        self.assertIn("--prefix=", said)
+        self.assertEqual(self.door.requests, [])
+
+    def test_a_short_flag_of_another_tool_is_warned_of(self):
+        self.assertIn("warning: -l was taken as a prefix", self.kvctl("ls", "-l")[2])
+        self.assertIn("warning: -rf was taken as a key", self.kvctl("del", "-rf")[2])
+        self.ok("scan", "--", "-l")
+        self.ok("put", "key", "-l")
+
+    def test_tables_and_lists_escape_what_cannot_be_seen(self):
+        key, emoji = "a\u200b\u00a0\u202eb".encode(), "\U0001f469\u200d\U0001f4bb".encode()
+        self.door.items[key] = emoji + "\u202e".encode()
+        for verb in ("scan", "ls"):
+            self.assertIn(rb"a\xe2\x80\x8b\xc2\xa0\xe2\x80\xaeb", self.ok(verb))
+        self.assertIn(emoji + rb"\xe2\x80\xae", self.ok("scan"))
+        self.assertIn(key, self.ok("ls", "--output", "raw"))
+        self.assertIn(key, self.ok("scan", "--output", "json"))
+
     def test_put_from_file_and_argument(self):
         with tempfile.NamedTemporaryFile() as file:
             file.write(b"from\0file")

@@ -229,7 +229,11 @@ TEST_F(SettingsTest, Flags_WhatIsNoName_IsNotRepeated) {
 
 TEST_F(SettingsTest, Flags_ValueLeftOut_NextFlagIsNoValue) {
   EXPECT_EQ(load({"--data-dir", "--insecure"}), "--data-dir needs a value; see --help");
-  ASSERT_EQ(load({"--prefix", "--insecure"}), "");
+  EXPECT_EQ(
+      load({"--prefix", "--insecure"}),
+      "--prefix needs a value, but a flag follows; if that is the value, write --prefix=VALUE");
+  ASSERT_EQ(load({"--prefix", "--no-flag-of-ours"}), "");
+  ASSERT_EQ(load({"--prefix=--insecure"}), "");
   EXPECT_EQ(settings_.text("prefix"), "--insecure");
   EXPECT_FALSE(settings_.on("insecure"));
 }

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cctype>
 #include <csignal>
 #include <string_view>
 #include <utility>
@@ -175,6 +176,21 @@ std::optional<Output> parse_output(const std::string& text) {
   return std::nullopt;
 }
 
+/// Other tools have flags such as `-l`. As a prefix or a key, such a word would just match nothing.
+void warn_of_short_flag(const Verb& verb, const std::vector<std::string>& words,
+                        const std::vector<std::string>& arguments) {
+  const bool is_prefix =
+      verb.arguments.starts_with("PREFIX") || verb.arguments.starts_with("[PREFIX");
+  if (arguments.empty() || !(is_prefix || verb.arguments.starts_with("KEY"))) return;
+  const std::string& word = arguments.front();
+  const auto is_letter = [](unsigned char c) { return std::isalpha(c) != 0; };
+  if (word.size() < 2 || word[0] != '-' || !(word == "-1" || is_letter(word[1])) ||
+      std::ranges::find(words, "--") < std::ranges::find(words, word))
+    return;
+  say("warning: " + printable(word) + " was taken as a " + (is_prefix ? "prefix" : "key") +
+      "; kvctl " + verb.name + " --help lists the flags, and -- before it avoids this warning");
+}
+
 int run_verb(const Verb& verb, const std::vector<std::string>& words) {
   Settings settings(settings_of(verb));
   const std::size_t value = verb.takes_value ? value_at(settings, words) : kNone;
@@ -193,6 +209,8 @@ int run_verb(const Verb& verb, const std::vector<std::string>& words) {
     return fail(verb.usage_status, "usage: kvctl " + verb.name + " " + verb.arguments + "; kvctl " +
                                        verb.name + " --help has an example");
   }
+  for (const std::string& warning : settings.warnings()) say("warning: " + warning);
+  warn_of_short_flag(verb, words, arguments);
   auto output = parse_output(settings.text("output"));
   if (!output) {
     return fail(verb.usage_status, settings.where("output") + ": \"" + settings.text("output") +

@@ -55,6 +55,7 @@ std::vector<UnusedFlags> unused_flags(const Settings& settings) {
 
 std::vector<std::string> setting_warnings(const Settings& settings) {
   std::vector<std::string> warnings = settings.overridden_by_variables();
+  warnings.insert(warnings.end(), settings.warnings().begin(), settings.warnings().end());
   for (const UnusedFlags& unused : unused_flags(settings)) {
     if (!unused.applies) continue;
     for (const std::string& flag : changed_flags(settings, unused.prefix))

@@ -240,8 +240,13 @@ int run_kvlab(const std::string& program, const std::vector<std::string>& argume
     std::fprintf(stderr, "error: %s\n", error.c_str());
     return 2;
   }
+  for (const std::string& text : options->warnings)
+    std::fprintf(stderr, "warning: %s\n", text.c_str());
   guard_against_crashes("");
   switch (options->action) {
+    case Options::Action::kVersion:
+      std::puts("kvlab " CAIRN_VERSION);
+      return 0;
     case Options::Action::kHelp:
       std::fputs(kHelp, stdout);
       return 0;

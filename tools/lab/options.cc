@@ -5,6 +5,8 @@
 #include <functional>
 #include <map>
 
+#include "tools/lib/settings/repeated_flag.h"
+
 namespace cairn::lab {
 
 const char* const kHelp = R"(usage: kvlab PROTOCOL [options]    one run, judged
@@ -13,6 +15,7 @@ const char* const kHelp = R"(usage: kvlab PROTOCOL [options]    one run, judged
        kvlab --compare A,B,... [--links L] [--nodes N] [--report FILE.svg]
                                    messages, round trips, latency by site, silence when a node
                                    dies; "all" compares every store
+       kvlab --version
 
   --seed N             the run that N stands for (1)
   --seeds N..M         all of them, and how many are broken
@@ -102,6 +105,9 @@ class Reader {
 
   [[nodiscard]] bool knows(const std::string& name) const { return readers_.contains(name); }
   [[nodiscard]] bool read(const std::string& name, const std::string& text) {
+    const bool adds_up = name == "--check" || name == "--compare";
+    if (first_values_.emplace(name, text).first->second != text && !adds_up)
+      options_.warnings.push_back(tools::repeated_flag_warning(name));
     return readers_.at(name)(text);
   }
 
@@ -164,6 +170,7 @@ class Reader {
   Options& options_;
   std::string& why_;
   std::map<std::string, std::function<bool(const std::string&)>> readers_;
+  std::map<std::string, std::string> first_values_;
 };
 
 /// What options say together.
@@ -197,6 +204,8 @@ const Protocol* protocol_named(const std::string& name, const std::vector<Protoc
 bool set_flag(Options& options, const std::string& argument) {
   if (argument == "--help" || argument == "-h") {
     options.action = Options::Action::kHelp;
+  } else if (argument == "--version") {
+    options.action = Options::Action::kVersion;
   } else if (argument == "--list") {
     options.action = Options::Action::kList;
   } else if (argument == "--models") {
@@ -232,7 +241,8 @@ std::optional<Options> parse_options(const std::vector<std::string>& arguments, 
     const std::string name = argument.substr(0, equals);
     const Protocol* protocol = protocol_named(argument, own);
     if (reader.knows(name)) {
-      if (equals == std::string::npos && i + 1 == arguments.size()) {
+      if (equals == std::string::npos &&
+          (i + 1 == arguments.size() || arguments[i + 1].starts_with("--"))) {
         error = name + " needs a value; see kvlab --help";
         return std::nullopt;
       }

@@ -11,7 +11,8 @@
 namespace cairn::lab {
 
 struct Options {
-  enum class Action { kHelp, kList, kModels, kCompare, kRun } action = Action::kRun;
+  enum class Action { kHelp, kVersion, kList, kModels, kCompare, kRun } action = Action::kRun;
+  std::vector<std::string> warnings;
   const Protocol* protocol = nullptr;
   std::uint64_t first = 1, last = 1;  // seeds
   bool until_broken = false;

@@ -119,6 +119,8 @@ int main_of(int argc, const char* const* argv) {
       return 2;
     }
   }
+  for (const std::string& text : options.warnings)
+    std::fprintf(stderr, "warning: %s\n", text.c_str());
   using What = SimOptions::What;
   if (options.what != What::kMutants) plant(options.bug);
   switch (options.what) {
@@ -140,6 +142,9 @@ int main_of(int argc, const char* const* argv) {
       return run_mutants({options.bug, options.jobs, options.stretch}, run_for_bug);
     case What::kListBugs:
       list_bugs();
+      return 0;
+    case What::kVersion:
+      std::puts("kvsim " CAIRN_VERSION);
       return 0;
     case What::kHelp:
       break;

@@ -20,7 +20,7 @@ const char* const kSimHelp =
        kvsim --replay FILE
        kvsim --links lan|mesh|eu-us|world|FILE [--nodes K] [--seed N]
        kvsim --mutants [--bug NAME] [--jobs J] [--stretch PERCENT]
-       kvsim --list-faults | --list-profiles | --list-bugs
+       kvsim --list-faults | --list-profiles | --list-bugs | --version
 
 Runs whole clusters of the production node in virtual time, breaks them, and judges what they did.
 A seed is a run: the same seed gives the same run, to the last byte, on every machine.
@@ -63,7 +63,7 @@ tools::Settings sim_settings() {
   for (const char* name : {"seeds", "minutes", "trace", "report", "replay", "links", "bug"})
     table.push_back({.name = name});
   for (const char* name :
-       {"shrink", "list-faults", "list-profiles", "list-bugs", "mutants", "help"})
+       {"shrink", "list-faults", "list-profiles", "list-bugs", "mutants", "version", "help"})
     table.push_back({.name = name, .kind = Kind::kSwitch});
   return tools::Settings(std::move(table));
 }
@@ -75,6 +75,7 @@ SimOptions::What action_of(const std::vector<std::string>& arguments) {
                                             {"--seeds", What::kSeeds},
                                             {"--replay", What::kReplay},
                                             {"--mutants", What::kMutants},
+                                            {"--version", What::kVersion},
                                             {"--list-bugs", What::kListBugs},
                                             {"--list-faults", What::kListFaults},
                                             {"--list-profiles", What::kListProfiles}};
@@ -124,6 +125,7 @@ std::string parse_options(int argc, const char* const* argv, SimOptions* options
   if (auto wrong = flags.load(arguments, no_variables)) return *wrong;
   if (flags.on("help")) return {};
   if (auto wrong = flags.unexpected()) return *wrong;
+  options->warnings = flags.warnings();
   options->what = action_of(arguments);
   options->jobs = static_cast<unsigned>(flags.number("jobs"));
   options->stretch = static_cast<unsigned>(flags.number("stretch"));

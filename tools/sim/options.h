@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "kv/sim/faults/plan.h"
 
@@ -18,6 +19,7 @@ struct SimOptions {
     kMutants,
     kListBugs,
     kLinks,
+    kVersion,
     kHelp
   };
   What what = What::kHelp;
@@ -31,6 +33,7 @@ struct SimOptions {
   std::string bug;         // a planted one, empty: none
   std::string links;       // a layout or a file, empty: none
   unsigned stretch = 100;  // per cent of a bug's stated number of seeds
+  std::vector<std::string> warnings;
 };
 
 /// "" or what is wrong with the arguments.

@@ -115,6 +115,8 @@ std::optional<std::string> settle_value(const Setting& setting, std::string& val
       break;
   }
   value = plain_word(value);
+  if (const auto count = parse_suffixed(value); count && setting.is_scaled)
+    value = std::to_string(*count);
   return wrong_amount(setting, value);
 }
 

@@ -4,6 +4,7 @@
 #include <cstdlib>
 #include <stdexcept>
 
+#include "tools/lib/settings/repeated_flag.h"
 #include "tools/lib/settings/setting_values.h"
 #include "tools/lib/settings/toml_file.h"
 #include "tools/lib/text/near_name.h"
@@ -137,6 +138,7 @@ std::optional<std::string> Settings::load(const std::vector<std::string>& argume
                                           const Environment& environment, std::size_t literal) {
   std::map<std::string, Value> flags;
   files_.clear();
+  warnings_.clear();
   if (auto error = load_flags(arguments, literal, flags)) return error;
   const std::string place = files_.empty() ? "CAIRN_CONFIG" : "--config";
   if (find("config") && files_.empty()) files_.push_back(environment(place).value_or(""));
@@ -180,18 +182,27 @@ std::optional<std::string> Settings::load_flags(const std::vector<std::string>& 
       value = "true";
     } else if (i + 1 < arguments.size() && may_be_value(*setting, arguments[i + 1])) {
       value = arguments[++i];
+    } else if (i + 1 < arguments.size() && setting->kind == Setting::Kind::kText) {
+      return word + " needs a value, but a flag follows; if that is the value, write " + word +
+             "=VALUE";
     } else {
       return "--" + name + " needs a value; see --help";
     }
     if (name == "config") files_.push_back(value);
-    // A list may be given in pieces; of anything else the last one counts.
-    Value& slot = flags[name];
-    const bool list =
-        setting->kind == Setting::Kind::kList || setting->kind == Setting::Kind::kPaths;
-    const bool more = list && !slot.text.empty();
-    slot = {more ? slot.text + "," + value : value, "--" + name};
+    keep_flag(*setting, value, flags[name]);
   }
   return std::nullopt;
+}
+
+/// A list may be given in pieces; of anything else the last one counts.
+void Settings::keep_flag(const Setting& setting, const std::string& text, Value& slot) {
+  const std::string flag = "--" + setting.name;
+  const bool adds_up = setting.adds_up || setting.kind == Setting::Kind::kList ||
+                       setting.kind == Setting::Kind::kPaths;
+  if (!adds_up && !slot.origin.empty() && slot.text != text && setting.name != "config" &&
+      std::ranges::count(warnings_, repeated_flag_warning(flag)) == 0)
+    warnings_.push_back(repeated_flag_warning(flag));
+  slot = {adds_up && !slot.text.empty() ? slot.text + "," + text : text, flag};
 }
 
 std::string Settings::unknown_flag(std::string_view name) const {
@@ -203,7 +214,7 @@ std::string Settings::unknown_flag(std::string_view name) const {
 
 /// After "--data-dir $DIR" with DIR unset comes the next flag, and a directory of its name.
 bool Settings::may_be_value(const Setting& setting, const std::string& word) const {
-  return setting.kind == Setting::Kind::kText || words_of_flag(word) == 0;
+  return setting.passes_flags || words_of_flag(word) == 0;
 }
 
 std::optional<std::string> Settings::load_file(const std::string& path) {

@@ -37,6 +37,9 @@ struct Setting {
   bool flag_only = false;        // neither in the file nor in the environment
   std::string fallback_comment;  // what the help says instead of the default
   std::string zero_word{};       // of a time or a size: it stands for 0, even outside the range
+  bool is_scaled = false;        // A number may end with k, M or G.
+  bool adds_up = false;          // Repeated flags are joined by commas, as those of a list are.
+  bool passes_flags = false;     // Its value is flags for another program.
 };
 
 class Settings {
@@ -63,6 +66,8 @@ class Settings {
   /// Returns the files that load() has read.
   [[nodiscard]] const std::vector<std::string>& files() const { return files_; }
 
+  /// Returns a sentence for each flag whose value a repetition has replaced with another.
+  [[nodiscard]] const std::vector<std::string>& warnings() const { return warnings_; }
   /// Returns a sentence for each variable that has overridden another value in one of those files.
   [[nodiscard]] std::vector<std::string> overridden_by_variables() const;
 
@@ -106,6 +111,7 @@ class Settings {
                                         std::size_t literal, std::map<std::string, Value>& flags);
   std::optional<std::string> load_file(const std::string& path);
   std::optional<std::string> load_environment(const Environment& environment);
+  void keep_flag(const Setting& setting, const std::string& text, Value& slot);
   [[nodiscard]] std::string unknown_flag(std::string_view name) const;
   [[nodiscard]] bool may_be_value(const Setting& setting, const std::string& word) const;
   const Value& value(std::string_view name) const;
@@ -115,6 +121,7 @@ class Settings {
   std::map<std::string, Value, std::less<>> file_values_;  // before variables and flags were read
   std::vector<std::string> positional_;
   std::vector<std::string> files_;
+  std::vector<std::string> warnings_;
 };
 
 }  // namespace cairn::tools

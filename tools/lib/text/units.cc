@@ -4,6 +4,7 @@
 #include <array>
 #include <charconv>
 #include <cinttypes>
+#include <cmath>
 #include <cstdio>
 
 #include "http/text/quantities.h"
@@ -45,6 +46,33 @@ std::optional<std::uint64_t> parse_number(std::string_view text) {
   auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
   if (error != std::errc{} || end != text.data() + text.size()) return std::nullopt;
   return value;
+}
+
+std::optional<double> parse_decimal(std::string_view text) {
+  double value = 0;
+  const auto [end, error] =
+      std::from_chars(text.data(), text.data() + text.size(), value, std::chars_format::fixed);
+  if (error != std::errc() || end != text.data() + text.size() || text.empty()) return std::nullopt;
+  if (!std::isfinite(value) || value < 0) return std::nullopt;
+  return value;
+}
+
+std::optional<double> parse_scaled(std::string_view text, double thousand) {
+  const std::size_t suffix =
+      text.empty() ? text.npos : std::string_view("kKmMgG").find(text.back());
+  if (suffix == text.npos) return parse_decimal(text);
+  auto value = parse_decimal(text.substr(0, text.size() - 1));
+  for (std::size_t power = 0; value && power <= suffix / 2; ++power) *value *= thousand;
+  return value;
+}
+
+std::optional<std::uint64_t> parse_suffixed(std::string_view text, double thousand) {
+  const auto scaled = parse_scaled(text, thousand);
+  // Without a suffix a point is refused, since "1.000" is a thousand in many countries.
+  if (!scaled || parse_decimal(text) || *scaled >= 1e18 ||
+      std::abs(*scaled - std::round(*scaled)) >= 1e-3)
+    return std::nullopt;
+  return static_cast<std::uint64_t>(std::llround(*scaled));
 }
 
 std::optional<std::uint64_t> parse_bytes(std::string_view text) {

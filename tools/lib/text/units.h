@@ -11,6 +11,13 @@
 namespace cairn::tools {
 
 [[nodiscard]] std::optional<std::uint64_t> parse_number(std::string_view text);
+/// Nothing but the number; not negative, finite.
+[[nodiscard]] std::optional<double> parse_decimal(std::string_view text);
+/// Reads a decimal that may end with k, M or G, in either case, for the powers of `thousand`.
+[[nodiscard]] std::optional<double> parse_scaled(std::string_view text, double thousand = 1000);
+/// Likewise, if the text has such a suffix and comes to a whole number.
+[[nodiscard]] std::optional<std::uint64_t> parse_suffixed(std::string_view text,
+                                                          double thousand = 1000);
 /// Reads what http::read_size() does: 4096, 64MiB, 1GB.
 [[nodiscard]] std::optional<std::uint64_t> parse_bytes(std::string_view text);
 /// Reads what http::read_duration() does, if it comes to whole milliseconds: 50ms, 1h30m, 7d. Only
