@@ -60,6 +60,7 @@ target_link_libraries(cairn_certificates PRIVATE OpenSSL::Crypto)
 cairn_library(bench_load
   bench/drivers/answers.cc
   bench/measure/audit.cc
+  bench/measure/backlog.cc
   bench/verdicts/bottleneck.cc
   bench/drivers/call_driver.cc
   bench/verdicts/capacity_search.cc
@@ -95,6 +96,7 @@ cairn_library(bench_load
   bench/measure/server_history.cc
   bench/verdicts/slo.cc
   bench/verdicts/statistics.cc
+  bench/steps.cc
   bench/measure/tally.cc
   bench/drivers/txn_http.cc
   bench/workloads/txn_work.cc
@@ -164,7 +166,7 @@ cairn_program(kvctl
 cairn_program(kvbench
   LIBS cairn_heap cairn::bench_load cairn::kv
   SOURCES bench/kvbench.cc bench/session.cc bench/session_verdict.cc bench/drivers/native_target.cc
-    bench/drivers/store_target.cc bench/session_steps.cc)
+    bench/drivers/store_target.cc)
 # For tools/bench-peers.
 add_executable(link_relay EXCLUDE_FROM_ALL bench/cluster/link_relay.cc)
 cairn_compile_settings(link_relay)

@@ -97,11 +97,12 @@ def check_on_a_phone(page):
 
 def check_capacity(kvbench):
     command = [kvbench, "--cluster", "1", "--node-flags", "--address-requests-per-second 200",
-               "--no-load", "--warmup", "0", "--capacity", "--slo", "p99<5s", "--duration", "1s",
+               "--no-load", "--warmup", "0", "--capacity", "--slo", "p95<5s", "--duration", "1s",
                "--report"]
     with browser.Page(command, SIZE) as page:
         drawing = Drawing(page.drawn())
-    if (re.search(r"(?s)Capacity: [\d,]+ a second.*Limit: .*Latency over", "".join(drawing.text))
+    parts = r"(?s)Capacity: [\d,]+ a second.*Limit: .*p50p95held.*Steps.*confirmed.*Latency over"
+    if (re.search(parts, "".join(drawing.text))
             and drawing.by_chart["ramp", "target"] == 1 and drawing.by_chart["ramp", "step"] > 2):
         return []
     return ["the report of --capacity does not lead with its answer and its chart"]

@@ -18,6 +18,8 @@ cairn_test(tools_test
     units_test.cc
     verdict_test.cc)
 
+cairn_test(capacity_model_test LIBS cairn::bench_load LABELS unit simulated
+           SOURCES capacity_model_test.cc)
 cairn_test(list_history_test LIBS cairn::bench_load SOURCES list_history_test.cc)
 
 if(NOT CAIRN_PORTABLE)

@@ -7,6 +7,7 @@ import os
 import re
 import subprocess
 import sys
+import tempfile
 import threading
 import time
 import unittest
@@ -14,10 +15,11 @@ from collections.abc import Callable
 from http.server import BaseHTTPRequestHandler
 from typing import Any
 
-from fake_door import DoorTest
+from fake_door import DoorTest, free_port, run
 
 KVBENCH = sys.argv.pop(1)
 OVERLOADED = (429, "overloaded", True, "no")
+UNKNOWN = (504, "outcome_unknown", True, "unknown")
 
 
 class Bench(DoorTest):
@@ -93,8 +95,52 @@ class Steps(Bench):
         self.assertEqual((report["knee"], report["knee_found"]), (2, False))
         self.assertIn("repeated: after a pause of up to", str(report["warnings"]))
 
+    def test_slow_answers_that_the_target_allows_make_no_knee(self) -> None:
+        self.before_each_request(
+            lambda _: len(self.door.requests) % 5 == 0 and self.door.stopped.wait(0.5))
+        report = self.report("--no-load", "--ramp", "50:50:1/3s", "--slo", "p95<5s,errors=0")
+        self.assertEqual(report["knee"], 50)
+        self.assertGreater(report["ramp"][0]["targets_us"][0], 500_000)
+
+    def test_compare_goes_by_the_capacities(self) -> None:
+        plain = self.report("--ops", "10")
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+
+        def search(capacity: int, **more: Any) -> Any:
+            return {**plain, "capacity": capacity or None, "lowest_failed": 1.04 * capacity + 1,
+                    "targets": [], "series": [{"ops": capacity, "p99_us": capacity}] * 10, **more}
+
+        def status(*reports: Any) -> Any:
+            for name, report in zip("ab", reports):
+                with open(f"{folder}/{name}", "w") as file:
+                    json.dump(report, file)
+            return run(KVBENCH, "compare", f"{folder}/a", f"{folder}/b")[0]
+        self.assertEqual([status(search(300), search(b)) for b in (900, 280, 250, 0)], [0, 0, 1, 1])
+        self.assertEqual(status(search(300), plain), 2)
+        self.assertEqual(status(search(0, cut_short=True), search(300)), 2)
+
 
 class Load(Bench):
+    def test_repeated_targets_and_faults_add_up(self) -> None:
+        self.bench("--ops", "5", "--slo", "p99<1us", "--slo", "errors=0", status=1)
+        said = run(KVBENCH, "--chaos", "cut@1s", "--chaos", "stall@2s")[2]
+        self.assertIn('"stall@2s" begins before "cut@1s" is over', said)
+
+    def test_dead_endpoints_are_named(self) -> None:
+        dead = [f"http://127.0.0.1:{free_port()}" for _ in range(2)]
+        warnings = str(self.report("--endpoints", ",".join(dead), "--ops", "50")["warnings"])
+        self.assertEqual([url in warnings for url in (*dead, self.door.url)], [True, True, False])
+
+    def test_loading_repeats_a_write_of_unknown_outcome_which_may_still_land(self) -> None:
+        def land_first_write(_: BaseHTTPRequestHandler) -> None:
+            if len(self.door.requests) == 30:
+                self.door.items[min(self.door.items)] = self.door.requests[0][3]
+        self.before_each_request(land_first_write)
+        self.door.script = [UNKNOWN, "close"]
+        self.bench("--workload", "get", "--clients", "1", "--ops", "200",
+                   "--slo", "linearizable,verified,errors=0")
+        self.assertEqual(len({request[3] for request in self.door.requests[:3]}), 3)
+
     def test_clients_share_the_connections_that_are_asked_for(self) -> None:
         ports = set()
         self.before_each_request(lambda handler: ports.add(handler.client_address))

@@ -18,12 +18,18 @@ class TxnDoor(Door):
         self.flaw = flaw
         self.lock = threading.Lock()
         self.states = [{}]  # one for each write; a state maps keys to (revision, value)
+        self.delayed = None
         super().__init__()
 
     def serve(self, handler, body):
         if handler.path != "/v1/txn":
             return super().serve(handler, body)
         with self.lock:
+            if self.flaw == "delays the first write" and not self.delayed:
+                self.delayed = json.loads(body)
+                return self.problem(handler, 504, "outcome_unknown", True, "unknown")
+            if self.delayed and len(self.states) == 300:
+                self.carry_out(self.delayed)
             answer = self.carry_out(json.loads(body))
         return self.json(handler, answer)
 
@@ -72,6 +78,10 @@ class KvbenchTxnTest(unittest.TestCase):
         self.assertTrue(report["check"]["serializable"])
         self.assertEqual(report["check"]["total"], 20_000_000)
         self.assertGreater(report["check"]["operations"], 100)
+
+    def test_the_late_opening_of_an_account_does_not_reset_it(self):
+        status, report = self.checked("delays the first write")
+        self.assertEqual(status, 0, report)
 
     def test_half_a_transfer_shows_in_the_total(self):
         status, report = self.checked("pays nobody", clients="1")

@@ -118,8 +118,8 @@ double capacity_found(double burst, double lasting) {
 
 TEST(CapacitySearch, EndsJustBelowTheRateThatLasts) {
   for (const double capacity : {0, 1, 2, 7, 249, 250, 3333, 70'000, 2'500'000}) {
-    EXPECT_NEAR(capacity_found(capacity, capacity), 0.97 * capacity, 0.0301 * capacity);
-    EXPECT_NEAR(capacity_found(3 * capacity + 5, capacity), 0.9 * capacity, 0.1001 * capacity);
+    EXPECT_NEAR(capacity_found(capacity, capacity), 0.95 * capacity, 0.0501 * capacity);
+    EXPECT_NEAR(capacity_found(3 * capacity + 5, capacity), 0.94 * capacity, 0.0601 * capacity);
   }
 }
 

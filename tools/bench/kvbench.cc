@@ -199,6 +199,8 @@ int kvbench_main(const std::vector<std::string>& arguments) {
   if (auto error = settings.load(arguments, Settings::process_environment()))
     return fail(kUsage, with_advice_on_words(*error, settings, arguments));
   if (settings.on("help")) return printed(help_text());
+  if (settings.on("version")) return printed("kvbench " CAIRN_VERSION "\n");
+  for (const std::string& warning : settings.warnings()) say("warning: " + warning);
   if (auto wrong = settings.unexpected())
     return fail(kUsage, with_advice_on_words(*wrong, settings, arguments));
   Options options;

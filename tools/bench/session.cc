@@ -13,9 +13,11 @@
 #include "tools/bench/drivers/native_target.h"
 #include "tools/bench/drivers/store_target.h"
 #include "tools/bench/report/progress.h"
+#include "tools/bench/steps.h"
 #include "tools/bench/text/text.h"
 #include "tools/lib/output/console.h"
 #include "tools/lib/output/secrets.h"
+#include "wal/port/system.h"
 
 namespace cairn::tools::bench {
 namespace {
@@ -255,7 +257,7 @@ std::optional<Trouble> Session::load() {
   keys_reached_ = std::min(keys_reached_, (tally.operations + waiting) * tally.applied.threads);
   if (tally.put_off > 0)
     say("load: " + kv::count_text(tally.put_off, "write") +
-        " met an overloaded server, and waited");
+        " met an overloaded or unavailable server, and waited");
   if (result.tally.errors == 0) return std::nullopt;
   std::string text = "loading failed:";
   for (const auto& [code, count] : result.tally.errors_by_code) {
@@ -355,9 +357,22 @@ void Session::mark_stalls(RunReport& run) const {
 std::optional<Trouble> Session::measure() {
   if (auto trouble = warm_up()) return trouble;
   if (interrupted_) return Trouble{kFailed, kInterrupted};
-  auto trouble = options_.capacity ? seek_capacity() : options_.ramp ? climb() : measure_runs();
+  auto trouble = options_.has_steps() ? measure_steps() : measure_runs();
   if (trouble) report_.cut_short = trouble->text;
   return trouble;
+}
+
+std::optional<Trouble> Session::measure_steps() {
+  const auto run = [this](const Phase& phase, const std::string& label, RunReport& result) {
+    return run_once(phase, label, false, result);
+  };
+  const auto use_clients = [this](std::size_t clients) {
+    options_.concurrency.clients = clients;
+    const std::string error = driver_->open(options_.concurrency);
+    return error.empty() ? std::nullopt : std::optional(Trouble{kUnreachable, error});
+  };
+  Steps steps(options_, {run, use_clients, say, port::raise_file_limit() / 2}, report_);
+  return options_.capacity ? steps.seek_capacity() : steps.climb();
 }
 
 std::optional<Trouble> Session::measure_runs() {

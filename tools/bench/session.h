@@ -15,18 +15,10 @@
 #include "tools/bench/measure/watcher.h"
 #include "tools/bench/options/options.h"
 #include "tools/bench/report/report.h"
-#include "tools/bench/verdicts/capacity_search.h"
+#include "tools/bench/trouble.h"
 #include "tools/bench/workloads/txn_work.h"
 
 namespace cairn::tools::bench {
-
-enum Exit { kDone = 0, kFailed = 1, kUsage = 2, kUnreachable = 3 };
-
-/// Why a step could not be finished.
-struct Trouble {
-  Exit status = kUnreachable;
-  std::string text;
-};
 
 inline constexpr const char* kInterrupted = "a signal has interrupted it";
 
@@ -68,13 +60,7 @@ class Session {
                                                 bool chaos, RunReport& run);
   [[nodiscard]] std::optional<Trouble> warm_up();
   [[nodiscard]] std::optional<Trouble> measure_runs();
-  [[nodiscard]] std::optional<Trouble> climb();
-  [[nodiscard]] std::optional<Trouble> seek_capacity();
-  /// Adds a step to the report's ramp. One that fails is repeated before it counts.
-  [[nodiscard]] std::optional<Trouble> take_step(double rate, Clock::duration length,
-                                                 bool confirms);
-  [[nodiscard]] std::optional<Trouble> try_step(double rate, Clock::duration length,
-                                                RampStep& step);
+  [[nodiscard]] std::optional<Trouble> measure_steps();
   /// Returns what the options and the earlier steps tell a diagnosis.
   [[nodiscard]] ClientUse known_use(const Tally& tally) const;
   [[nodiscard]] std::optional<Trouble> verify();
@@ -93,8 +79,6 @@ class Session {
   std::unique_ptr<Driver> driver_;
   Marks marks_;
   std::unique_ptr<Watcher> watcher_;
-  std::optional<ClientCount> client_count_;  // if kvbench chooses it
-  std::uint64_t steps_tried_ = 0;
   std::uint64_t next_insert_ = 0;
   std::uint64_t keys_reached_ = 0;  // No key from this number on was loaded.
   std::atomic<bool> interrupted_{false};

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cmath>
 
-#include "tools/bench/text/text.h"
 #include "tools/lib/text/units.h"
 
 namespace cairn::tools::bench {

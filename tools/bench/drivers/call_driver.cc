@@ -77,9 +77,12 @@ RunResult CallDriver::run(const Phase& phase, const Progress& progress) {
     for (auto& station : stations) pump(station);
   }
   RunResult result;
-  result.tally.applied = {concurrency_.clients, concurrency_.slots(),
-                          std::max(connections, target_->connections()), concurrency_.connections,
-                          count};
+  result.tally.applied = {concurrency_.clients,
+                          concurrency_.slots(),
+                          std::max(connections, target_->connections()),
+                          concurrency_.connections,
+                          count,
+                          target_->dead_endpoints()};
   for (auto& station : stations) {
     std::lock_guard lock(station->mutex);  // the last callback may still hold it
     result.tally.merge(station->lane->tally());

@@ -51,6 +51,7 @@ class CallTarget {
   /// and a lane of its own. At least 1; asked after open().
   [[nodiscard]] virtual std::size_t doors() const = 0;
   [[nodiscard]] virtual std::size_t connections() const { return 0; }
+  [[nodiscard]] virtual DeadEndpoints dead_endpoints() const { return {}; }
   [[nodiscard]] virtual MetricsPage own_metrics() const { return {}; }
 
   using Done = std::function<void(Outcome)>;

@@ -66,6 +66,11 @@ class GrpcLoop final : public LoadLoop {
   }
 
   std::size_t connections() const override { return most_ready_; }
+  DeadEndpoints failures() const override { return failures_; }
+  void remove_connected(DeadEndpoints& endpoints) const override {
+    for (const Client& client : clients_)
+      if (client.is_ready()) endpoints.erase(run_->endpoints[client.endpoint].url());
+  }
 
  private:
   static constexpr std::chrono::milliseconds kSweepEvery{50};
@@ -168,7 +173,9 @@ class GrpcLoop final : public LoadLoop {
 
   void drop(Client& client, Clock::time_point now) {
     collect(client, now);
-    last_error_ = run_->endpoints[client.endpoint].url() + ": " + client.connection->failure();
+    const std::string url = run_->endpoints[client.endpoint].url();
+    failures_[url] = client.connection->failure();
+    last_error_ = url + ": " + failures_[url];
     ++refusals_;
     client.connection.reset();
     client.endpoint = (client.endpoint + 1) % run_->endpoints.size();
@@ -225,6 +232,7 @@ class GrpcLoop final : public LoadLoop {
   std::size_t under_way_ = 0, refusals_ = 0, cursor_ = 0, most_ready_ = 0;
   Clock::time_point next_sweep_{};
   std::string last_error_;
+  DeadEndpoints failures_;
 };
 
 }  // namespace

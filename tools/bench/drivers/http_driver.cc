@@ -64,8 +64,12 @@ RunResult HttpDriver::run(const Phase& phase, const Progress& progress) {
   }
   for (std::thread& thread : threads) thread.join();
   for (const auto& lane : lanes) result.tally.merge(lane->tally());
-  result.tally.applied = applied_;
-  for (const auto& loop : loops_) result.tally.applied.connections += loop->connections();
+  AppliedLoad& applied = result.tally.applied = applied_;
+  for (const auto& loop : loops_) {
+    applied.connections += loop->connections();
+    applied.dead_endpoints.merge(loop->failures());
+  }
+  for (const auto& loop : loops_) loop->remove_connected(applied.dead_endpoints);
   return result;
 }
 

@@ -97,6 +97,12 @@ std::string HttpLoop::run(Lane& lane) {
   return lost;
 }
 
+void HttpLoop::remove_connected(DeadEndpoints& endpoints) const {
+  for (const Connection& connection : connections_)
+    if (connection.state == Connection::State::kOpen)
+      endpoints.erase(endpoints_[connection.endpoint].url());
+}
+
 void HttpLoop::connect(Connection& connection, Clock::time_point now) {
   std::string error;
   connection.socket = begin_connect(endpoints_[connection.endpoint], error);
@@ -141,12 +147,17 @@ void HttpLoop::opened(Connection& connection, Clock::time_point now) {
 }
 
 void HttpLoop::lose(Connection& connection, const std::string& code, Clock::time_point now) {
+  const std::string url = endpoints_[connection.endpoint].url();
   if (connection.state == Connection::State::kOpen) {
     --open_count_;
+    if (connection.was_told_to_close)
+      failures_.erase(url);
+    else
+      failures_[url] = code;
   } else {
     ++refusals_;
-    last_error_ = endpoints_[connection.endpoint].url() + ": " +
-                  std::string(net::tls_explanation(code).value_or(code));
+    failures_[url] = net::tls_explanation(code).value_or(code);
+    last_error_ = url + ": " + failures_[url];
   }
   if (connection.socket >= 0) ::close(connection.socket);
   connection.socket = -1;

@@ -54,6 +54,8 @@ class HttpLoop final : public LoadLoop {
   [[nodiscard]] std::string open() override;
   [[nodiscard]] std::string run(Lane& lane) override;
   [[nodiscard]] std::size_t connections() const override { return most_open_; }
+  [[nodiscard]] DeadEndpoints failures() const override { return failures_; }
+  void remove_connected(DeadEndpoints& endpoints) const override;
 
  private:
   struct Connection {
@@ -117,6 +119,7 @@ class HttpLoop final : public LoadLoop {
   Clock::time_point last_open_{};  // when some connection was last seen open
   Clock::time_point next_sweep_{};
   std::string last_error_;
+  DeadEndpoints failures_;
   Lane* lane_ = nullptr;
   bool second_steps_ = false;  // of the connection that is read: begun, not sent
   net::SocketCalls sockets_;

@@ -1,6 +1,8 @@
 #include "tools/bench/drivers/lane.h"
 
 #include <algorithm>
+#include <array>
+#include <string_view>
 #include <utility>
 
 #include "tools/bench/workloads/txn_work.h"
@@ -18,6 +20,14 @@ constexpr std::chrono::milliseconds kPublishEvery{100};
 std::uint64_t nanoseconds(Clock::duration d) {
   const auto n = std::chrono::duration_cast<std::chrono::nanoseconds>(d).count();
   return n < 0 ? 0 : static_cast<std::uint64_t>(n);
+}
+
+/// Says whether an election or the restart of a node may have caused this error.
+bool is_of_failover(const std::string& code) {
+  constexpr auto kCodes = std::to_array<std::string_view>(
+      {"outcome_unknown", "no_leader", "timeout", "shutting_down", "connection_lost",
+       "client_timeout", "http_502", "http_503", "http_504", "grpc_4", "grpc_14"});
+  return std::ranges::count(kCodes, code) > 0;
 }
 
 }  // namespace
@@ -47,6 +57,9 @@ Lane::Lane(const Work& work, const Phase& phase, std::uint64_t index, std::uint6
       start + interval_ * static_cast<std::int64_t>(index) / static_cast<std::int64_t>(count);
   tally_.first = start;
   tally_.writes = writes;
+  if (open_loop())
+    tally_.backlog = Backlog(std::min<Backlog::Seconds>(
+        phase.duration, Backlog::Seconds(static_cast<double>(phase.operations) / phase.rate)));
   if (work.fills && phase.what == Phase::What::kMeasure) {
     fill_.emplace(work, index, count, share(work.keys, index, count),
                   share(work.readers, index, count));
@@ -95,11 +108,17 @@ std::optional<Operation> Lane::take(Clock::time_point now) {
 bool Lane::puts_off(const Operation& operation, const Outcome& outcome, Clock::time_point now) {
   constexpr std::chrono::milliseconds kPause{50};
   if (phase_.what == Phase::What::kMeasure || tally_.errors > 0) return false;
-  const std::string& code = outcome.code;
-  if (code != "overloaded" && code != "http_429" && code != "grpc_8") return false;
+  const bool loads = phase_.what == Phase::What::kLoad;
+  if (!is_overload(outcome.code) && !(loads && is_of_failover(outcome.code))) return false;
   if (now > std::max(start_, tally_.last) + kFillTimeouts * work_.timeout) return false;
   ++tally_.put_off;
-  put_off_.emplace_back(operation).asked = now + kPause;
+  Operation& again = put_off_.emplace_back(operation);
+  again.asked = now + kPause;
+  // The failed put may still take effect, so the checkers must know it as a write of its own.
+  if (operation.stamp != 0) {
+    witness_->ended(operation, outcome, now);
+    again.stamp = witness_->next_stamp();
+  }
   return true;
 }
 
@@ -297,6 +316,7 @@ void Lane::succeeded(const Operation& operation, Clock::time_point now) {
   tally_.latency.record(latency);
   tally_.service.record(nanoseconds(now - operation.began));
   tally_.by_kind[static_cast<std::size_t>(operation.kind)].record(latency);
+  tally_.backlog.record(operation.due - start_, now - operation.due);
   tally_.series.succeeded(now - start_, latency, write);
   if (write) tally_.writes.acknowledged(within_run(now) - start_);
   if (write && fill_) give_up_ = now + kFillTimeouts * work_.timeout;

@@ -57,6 +57,7 @@ class Lane {
 
  private:
   /// Outside a measurement, an operation that is refused for overload is repeated after a pause.
+  /// So is a write of the load that meets a failover.
   [[nodiscard]] bool puts_off(const Operation& operation, const Outcome& outcome,
                               Clock::time_point now);
   Kind choose_kind();

@@ -20,6 +20,10 @@ class LoadLoop {
   [[nodiscard]] virtual std::string run(Lane& lane) = 0;
   /// Returns the most connections that were open at once in the last run.
   [[nodiscard]] virtual std::size_t connections() const = 0;
+  /// Returns the last failure of each endpoint that has had one.
+  [[nodiscard]] virtual DeadEndpoints failures() const = 0;
+  /// Takes out the endpoints to which it has a connection.
+  virtual void remove_connected(DeadEndpoints& endpoints) const = 0;
 };
 
 /// Makes the loop whose first connection has this number among all. `depths` says for each

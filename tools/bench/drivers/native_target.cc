@@ -29,6 +29,13 @@ std::string NativeTarget::open() {
     if (client.has_error()) return client.error().message();
     clients_.push_back(std::move(*client));
   }
+  // A client is content with one endpoint, so each is tried alone.
+  for (std::size_t i = 0; endpoints_.size() > 1 && i < endpoints_.size(); ++i) {
+    kv::ClientOptions options = options_;
+    options.connect_timeout = std::min(options.connect_timeout, std::chrono::milliseconds{2000});
+    if (const auto client = kv::Client::connect({endpoints_[i]}, options); !client)
+      dead_endpoints_["cairn://" + endpoints_[i]] = client.error().message();
+  }
   return "";
 }
 

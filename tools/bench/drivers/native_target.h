@@ -20,11 +20,14 @@ class NativeTarget final : public CallTarget {
   std::string open() override;
   std::size_t doors() const override { return clients_.size(); }
   std::size_t connections() const override;
+  /// Returns those that open() could not reach.
+  [[nodiscard]] DeadEndpoints dead_endpoints() const override { return dead_endpoints_; }
   void call(std::size_t door, const Operation& operation, Done done) override;
 
  private:
   const Work& work_;
   const std::vector<std::string> endpoints_;
+  DeadEndpoints dead_endpoints_;
   const Concurrency concurrency_;
   const kv::ClientOptions options_;
   const ValuePool values_;

@@ -6,6 +6,10 @@
 
 namespace cairn::tools::bench {
 
+bool is_overload(const std::string& code) {
+  return code == "overloaded" || code == "http_429" || code == "grpc_8";
+}
+
 void Tally::merge(const Tally& other) {
   operations += other.operations;
   errors += other.errors;
@@ -21,6 +25,7 @@ void Tally::merge(const Tally& other) {
   for (std::size_t i = 0; i < kKinds; ++i) by_kind[i].merge(other.by_kind[i]);
   failing.merge(other.failing);
   series.merge(other.series);
+  backlog.merge(other.backlog);
   writes = other.writes;  // The lanes of a phase share it.
   for (const std::uint64_t key : other.lost) {
     if (lost.size() < kLostMax) lost.push_back(key);
@@ -54,13 +59,17 @@ double Tally::seconds_behind(double offered) const {
   return seconds() - static_cast<double>(operations) / offered;
 }
 
-// The last answer takes its time even without a backlog. Only the quick answers tell how long,
-// because a backlog may also wait inside the server. The margin must not grow with a long run.
+bool Tally::is_complete() const {
+  return operations > 0 && not_sent == 0 && errors <= operations / 20;
+}
+
+// The last answer takes its time even without a backlog. With one, only the quick answers tell how
+// long, because it may also wait inside the server. The margin must not grow with a long run.
 bool Tally::keeps_up_with(double offered) const {
-  const double answer = static_cast<double>(service.quantile(0.1)) / 1e9;
+  const double answer = std::max(static_cast<double>(service.quantile(0.1)) / 1e9,
+                                 backlog.grows() ? 0 : backlog.slowest_early().count());
   const double margin = std::min(0.05 * seconds(), 1.0);
-  return operations > 0 && not_sent == 0 && errors <= operations / 20 &&
-         seconds_behind(offered) <= answer + margin;
+  return is_complete() && seconds_behind(offered) <= answer + margin;
 }
 
 std::string Tally::errors_text() const {

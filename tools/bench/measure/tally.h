@@ -7,11 +7,15 @@
 #include <string>
 #include <vector>
 
+#include "tools/bench/measure/backlog.h"
 #include "tools/bench/measure/series.h"
 #include "tools/bench/workloads/work.h"
 #include "tools/lib/histogram.h"
 
 namespace cairn::tools::bench {
+
+/// For each endpoint that has no connection, the last thing that went wrong with it.
+using DeadEndpoints = std::map<std::string, std::string>;
 
 /// The load that a phase has really applied.
 struct AppliedLoad {
@@ -20,7 +24,11 @@ struct AppliedLoad {
   std::size_t connections = 0;  // the most that were open at once
   std::size_t connections_asked = 0;
   std::size_t threads = 0;
+  DeadEndpoints dead_endpoints{};
 };
+
+/// Says whether a server refuses with this error code what is over its limits.
+[[nodiscard]] bool is_overload(const std::string& code);
 
 struct Tally {
   std::uint64_t operations = 0;  // ended, well or ill
@@ -29,7 +37,7 @@ struct Tally {
   std::uint64_t items = 0;      // that scans returned
   std::uint64_t conflicts = 0;  // attempts of transactions whose conditions did not hold
   std::uint64_t not_sent = 0;   // due in an open loop that was too far behind
-  std::uint64_t put_off = 0;    // refusals outside a measurement, after which it was tried again
+  std::uint64_t put_off = 0;    // failures outside a measurement, after which it was tried again
   AppliedLoad applied;
   std::map<std::string, std::uint64_t> errors_by_code;
   Histogram latency;  // from due to end, in nanoseconds; of those that ended well
@@ -38,6 +46,7 @@ struct Tally {
   Histogram failing;                      // from due to end, of those that ended ill
   Clock::duration failing_service{0};     // their sum from begin to end
   Series series;
+  Backlog backlog;
   WriteTimes writes;
   std::vector<std::uint64_t> lost;  // of a verification: some keys that lost their last write
   std::uint64_t next_insert = 0;    // the first key that was not inserted; 0: there were none
@@ -55,7 +64,9 @@ struct Tally {
   [[nodiscard]] bool reaches(double offered) const;
   /// Returns how many seconds after its schedule an open loop of this rate ended.
   [[nodiscard]] double seconds_behind(double offered) const;
-  /// Says whether all that was due was sent, 95 % of it succeeded, and no backlog was left.
+  /// Says whether all that was due was sent, and 95 % of it succeeded.
+  [[nodiscard]] bool is_complete() const;
+  /// Says whether it is complete, and no backlog was left.
   [[nodiscard]] bool keeps_up_with(double offered) const;
   /// Returns "822 of 901 operations failed with overloaded".
   [[nodiscard]] std::string errors_text() const;

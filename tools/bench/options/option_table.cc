@@ -7,6 +7,11 @@
 namespace cairn::tools::bench {
 namespace {
 
+Setting adding_up(Setting flag) {
+  flag.adds_up = true;
+  return flag;
+}
+
 std::vector<Setting> main_flags() {
   return {
       {.name = "endpoints",
@@ -27,7 +32,11 @@ std::vector<Setting> target_flags() {
   std::vector<Setting> all{
       number_flag("cluster", "N", "",
                   "start N nodes for this run, with the kvd beside this program", 1, 7),
-      text_flag("node-flags", "FLAGS", "further flags of the nodes of --cluster"),
+      {.name = "node-flags",
+       .argument = "FLAGS",
+       .help = "further flags of the nodes of --cluster",
+       .flag_only = true,
+       .passes_flags = true},
       time_flag("link", "", "the round trip between the nodes of --cluster", 0, kFlagDayMs),
       word_flag("link-rate", "RATE", "",
                 "what each link between them carries each way, such as 10MiB a second or 100Mbit"),
@@ -87,12 +96,15 @@ std::vector<Setting> load_flags() {
 std::vector<Setting> result_flags() {
   return {
       word_flag("output", "FORMAT", "table", "table, json or csv on stdout; progress is on stderr"),
-      word_flag("slo", "CLAUSES", "", "exit with 1 unless each run meets all the clauses below"),
+      adding_up(word_flag("slo", "CLAUSES", "",
+                          "exit with 1 unless each run meets all the clauses below")),
       word_flag("check", "WHAT", "",
                 "check that the history is linearizable, or with --workload txn serializable"),
       switch_flag("verify", "read every key at the end, to find lost writes"),
-      word_flag("chaos", "STEPS", "",
-                "strike the nodes of --cluster with the faults below: FAULT@TIME[:LENGTH],..."),
+      adding_up(word_flag(
+          "chaos", "STEPS", "",
+          "strike the nodes of --cluster with the faults below: FAULT@TIME[:LENGTH],...")),
+      switch_flag("version", "show the version"),
       switch_flag("help", "show this")};
 }
 
@@ -110,6 +122,7 @@ std::vector<Setting> bench_settings() {
   std::vector<Setting> all;
   for (const FlagGroup& group : bench_flag_groups())
     all.insert(all.end(), group.flags.begin(), group.flags.end());
+  for (Setting& flag : all) flag.is_scaled = flag.kind == Setting::Kind::kNumber;
   return all;
 }
 

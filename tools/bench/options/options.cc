@@ -33,11 +33,7 @@ Wrong read_amount(const Settings& settings, const char* name, Amount kind, std::
   const std::string& given = settings.text(name);
   const bool is_size = kind == Amount::kSize;
   auto value = is_size ? parse_bytes(given) : parse_number(given);
-  // Without a suffix a point is refused, since "1.000" is a thousand in many countries.
-  if (const auto scaled = parse_scaled(given, is_size ? 1024 : 1000);
-      !value && !parse_decimal(given) && scaled && *scaled < 1e18 &&
-      std::abs(*scaled - std::round(*scaled)) < 1e-3)
-    value = static_cast<std::uint64_t>(std::llround(*scaled));
+  if (!value) value = parse_suffixed(given, is_size ? 1024 : 1000);
   if (!value)
     return bad_choice(settings, name,
                       is_size ? "a size, such as 256, 1k or 10GB" : "a number, such as 500 or 10k");
@@ -82,7 +78,8 @@ std::optional<std::uint64_t> parse_rate(std::string_view text) {
     const auto count = parse_number(text.substr(0, text.size() - unit.size()));
     return count && *count <= UINT32_MAX ? std::optional(*count * bytes) : std::nullopt;
   }
-  return parse_bytes(text);
+  const auto bytes = parse_bytes(text);
+  return bytes ? bytes : parse_suffixed(text);
 }
 
 Wrong read_link(const Settings& settings, Options& options) {

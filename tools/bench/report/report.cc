@@ -15,7 +15,10 @@ bool RampStep::met() const {
 std::string RampStep::outcome() const {
   const Tally& tally = run.tally;
   if (met()) return "p99 " + format_latency(static_cast<double>(tally.latency.quantile(0.99)));
-  std::string failed = reached ? "" : "that rate (" + fixed(tally.per_second(), 0) + " done)";
+  std::string failed = reached
+                           ? ""
+                           : "that rate (" + fixed(tally.per_second(), 0) +
+                                 (tally.backlog.grows() ? " done, and the queue grew)" : " done)");
   for (const ClauseVerdict& clause : clauses)
     if (!clause.met)
       failed += (failed.empty() ? "" : ", ") + clause.text + " (" + clause.found + ")";

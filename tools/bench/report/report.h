@@ -30,7 +30,7 @@ struct RunReport {
 struct RampStep {
   RunReport run;
   std::vector<ClauseVerdict> clauses;
-  bool reached = false;     // at least 95 % of the offered rate was done
+  bool reached = false;     // The offered rate was done.
   bool confirms = false;    // It is a long step of --capacity.
   std::string first_try{};  // what went wrong before it was repeated; empty: it was not
   [[nodiscard]] bool met() const;

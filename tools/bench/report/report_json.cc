@@ -163,6 +163,19 @@ void add_run(JsonWriter& json, const RunReport& run) {
   json.close();
 }
 
+/// Has an entry for each target, which is null unless the step has a latency to show for it.
+void add_found_latencies(JsonWriter& json, const std::vector<Clause>& targets,
+                         const RampStep& step) {
+  json.open_list("targets_us");
+  for (std::size_t i = 0; i < std::min(targets.size(), step.clauses.size()); ++i) {
+    const double found = step.clauses[i].figure;
+    const bool is_latency =
+        targets[i].what == Clause::What::kQuantile && found > 0 && std::isfinite(found);
+    is_latency ? json.decimal({}, micros(found), 1) : json.null({});
+  }
+  json.close_list();
+}
+
 void add_runs(JsonWriter& json, const Report& report) {
   json.open_list("runs");
   for (const RunReport& run : report.runs) add_run(json, run);
@@ -172,11 +185,13 @@ void add_runs(JsonWriter& json, const Report& report) {
   for (const RampStep& step : report.ramp) {
     json.open().decimal("offered", step.run.offered, 1);
     json.decimal("ops_per_second", step.run.tally.per_second(), 1);
+    json.number("ops", step.run.tally.operations);
     json.truth("reached", step.reached).truth("met", step.met());
     add_histogram(json, "latency_us", step.run.tally.latency);
     json.number("errors", step.run.tally.errors).number("not_sent", step.run.tally.not_sent);
     json.number("clients", step.run.tally.applied.clients).truth("confirms", step.confirms);
     json.truth("repeated", !step.first_try.empty()).text("outcome", step.outcome());
+    add_found_latencies(json, report.targets, step);
     json.close();
   }
   json.close_list();

@@ -3,6 +3,7 @@
 
 #include "tools/bench/report/report.h"
 #include "tools/bench/text/text.h"
+#include "tools/lib/text/text_table.h"
 #include "tools/lib/text/units.h"
 
 namespace cairn::tools::bench {
@@ -78,7 +79,14 @@ void add_missing_load(const Report& report, std::vector<std::string>& warnings) 
   };
   if (load.connections < load.connections_asked)
     warnings.push_back(only(load.connections, load.connections_asked) +
-                       " connections were open at once: see ulimit -n, and the servers' limits");
+                       " connections were open at once, so the clients of " +
+                       std::to_string(load.connections_asked - load.connections) +
+                       " could not connect: see ulimit -n, and the servers' limits");
+  std::string dead;
+  for (const auto& [url, why] : load.dead_endpoints)
+    dead.append(dead.empty() ? "" : ", ").append(url).append(" (" + printable(why) + ")");
+  if (!dead.empty() && report.chaos.empty())
+    warnings.push_back("no client is connected to " + dead);
   if (load.threads != 0 && load.threads < report.threads)
     warnings.push_back(only(load.threads, report.threads) +
                        " --threads had work: each needs a connection of its own");

@@ -8,7 +8,9 @@ namespace cairn::tools::bench {
 namespace {
 
 /// Bisecting ends at this ratio of the failed rate to the held one. Long steps cost more time.
-constexpr double kShortStepsRatio = 1.06, kLongStepsRatio = 1.25;
+constexpr double kShortStepsRatio = 1.06, kLongStepsRatio = 1.12;
+/// A short step cannot show a slight overload, so this share of its rate is confirmed.
+constexpr double kConfirmedShare = 0.97;
 
 /// Rounds down to a whole number with three significant digits.
 double plain_rate(double rate) {
@@ -17,23 +19,46 @@ double plain_rate(double rate) {
   return std::max(1.0, std::floor(rate / unit) * unit);
 }
 
+std::optional<CapacitySearch::Step> step_between(double held, double failed, bool is_long) {
+  const double middle = std::max(held + 1, plain_rate(std::sqrt(held * failed)));
+  if (middle >= failed || failed <= held * (is_long ? kLongStepsRatio : kShortStepsRatio))
+    return std::nullopt;
+  return CapacitySearch::Step{middle, is_long};
+}
+
 }  // namespace
 
 void CapacitySearch::record(bool held) {
   const Step step = *std::exchange(next_, std::nullopt);
-  (held ? held_ : failed_) = step.rate;
-  if (failed_ == 0) {
-    next_ = {plain_rate(2 * held_), false};
-  } else if (held_ == 0) {
-    const double factor = step.is_long ? std::exchange(retreat_, retreat_ * retreat_) : 0.25;
-    if (failed_ > 1) next_ = {plain_rate(factor * failed_), step.is_long};
-  } else if (const double middle = std::max(held_ + 1, plain_rate(std::sqrt(held_ * failed_)));
-             middle < failed_ &&
-             failed_ > held_ * (step.is_long ? kLongStepsRatio : kShortStepsRatio)) {
-    next_ = {middle, step.is_long};
-  } else if (!step.is_long) {
-    next_ = {std::exchange(held_, 0), true};
+  if (step.is_retry) failed_.pop_back();
+  if (!held) failed_.push_back(step);
+  if (held) held_ = std::max(held_, step.rate);
+  if (held && step.is_long) confirmed_ = step.rate;
+  if (failed_.empty()) {
+    next_ = {plain_rate(2 * held_)};
+    return;
   }
+  const Step lowest = failed_.back();
+  // The spell that has failed one rate may have failed those before it too.
+  const bool is_in_doubt = held && step.is_retry && !lowest.is_retry;
+  if (!is_in_doubt)
+    next_ = lowest.is_long ? below_long_failure(lowest.rate) : below_short_failure(lowest.rate);
+  if (!next_ && !lowest.is_retry) next_ = {lowest.rate, lowest.is_long, true};
+}
+
+std::optional<CapacitySearch::Step> CapacitySearch::below_short_failure(double failed) const {
+  if (held_ == 0) return failed > 1 ? std::optional(Step{plain_rate(failed / 4)}) : std::nullopt;
+  if (const auto step = step_between(held_, failed, false)) return step;
+  const double rate = plain_rate(std::round(kConfirmedShare * held_));
+  return rate > kShortStepsRatio * confirmed_ ? std::optional(Step{rate, true}) : std::nullopt;
+}
+
+std::optional<CapacitySearch::Step> CapacitySearch::below_long_failure(double failed) const {
+  if (confirmed_ > 0) return step_between(confirmed_, failed, true);
+  if (failed <= 1) return std::nullopt;
+  // The first retreat is by a tenth, and each further one goes twice as far.
+  const auto failures = static_cast<double>(std::ranges::count_if(failed_, &Step::is_long));
+  return Step{plain_rate(failed * std::pow(0.9, std::exp2(failures - 1))), true};
 }
 
 ClientCount::ClientCount(const std::vector<Clause>& clauses, std::size_t most) : most_(most) {
@@ -61,8 +86,9 @@ std::optional<std::size_t> ClientCount::after_failure(const Tally& tally, double
   // By Little's law, the rate times the latency is in flight.
   const auto slots = static_cast<double>(applied.slots);
   const double slowest = std::min(seconds_allowed_, static_cast<double>(tally.service.max()) / 1e9);
-  if (rate * slowest <= slots || applied.clients >= most_) return std::nullopt;
-  const double factor = std::max(2.0, std::ceil(1.25 * rate * tally.service.mean() / 1e9 / slots));
+  const double needed = 1.25 * rate * tally.service.mean() / 1e9;
+  if (std::max(rate * slowest, needed) <= slots || applied.clients >= most_) return std::nullopt;
+  const double factor = std::max(2.0, std::ceil(needed / slots));
   previous_ = applied.clients;
   return std::min(most_, applied.clients * static_cast<std::size_t>(factor));
 }

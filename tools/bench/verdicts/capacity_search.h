@@ -10,12 +10,14 @@
 namespace cairn::tools::bench {
 
 /// Doubles the rate until a short step fails, bisects, and confirms the result by a long step. If
-/// that fails, it goes down by long steps.
+/// that fails, it goes down by long steps. At last it tries the lowest failed rate again, which may
+/// only have met a bad spell, and goes on from there if it holds.
 class CapacitySearch {
  public:
   struct Step {
     double rate = 0;
     bool is_long = false;
+    bool is_retry = false;  // of a step that has failed earlier
   };
 
   /// Returns nothing once the search is over.
@@ -24,10 +26,14 @@ class CapacitySearch {
   void record(bool held);
 
  private:
-  std::optional<Step> next_ = Step{250, false};
-  double held_ = 0;       // the highest rate that has held for the present length of steps
-  double failed_ = 0;     // the lowest that has failed
-  double retreat_ = 0.9;  // the factor after a long step has failed
+  /// Each returns the next step below the lowest failure, unless the result is close enough.
+  [[nodiscard]] std::optional<Step> below_short_failure(double failed) const;
+  [[nodiscard]] std::optional<Step> below_long_failure(double failed) const;
+
+  std::optional<Step> next_ = Step{250};
+  double held_ = 0;           // the highest rate that has held
+  double confirmed_ = 0;      // the highest that has held for a long step
+  std::vector<Step> failed_;  // Their rates fall.
 };
 
 /// Gives a search as many clients as its rates need.

@@ -13,6 +13,7 @@
 #include "tools/lib/text/plain_text.h"
 #include "tools/lib/text/read_file.h"
 #include "tools/lib/text/text_table.h"
+#include "tools/lib/text/units.h"
 
 namespace cairn::tools::bench {
 namespace {
@@ -24,6 +25,8 @@ constexpr std::size_t kSecondsMin = 4;
 constexpr double kErrorsLikely = 0.01;
 constexpr double kErrorsFactor = 1.25;
 constexpr double kErrorsPoints = 1;
+// A search has one sample, and repeated searches of a steady cluster differ by almost a tenth.
+constexpr double kThreshold = 0.02, kKneeThreshold = 0.1;
 
 /// Returns NaN for a figure that was turned into text.
 double number(const boost::json::object& object, std::string_view name) {
@@ -76,6 +79,20 @@ void read_settings(const boost::json::object& report, Measured& measured) {
     measured.settings[name] = json_text(environment, name);
   for (const auto& warning : json_array(report, "warnings"))
     if (warning.is_string()) measured.warnings.emplace_back(warning.get_string());
+}
+
+void read_knee(const boost::json::object& report, Measured& measured) {
+  if (!report.contains("targets")) return;
+  const bool is_capacity = report.contains("capacity");
+  measured.knee = {is_capacity, number(report, is_capacity ? "capacity" : "knee"),
+                   number(report, "lowest_failed"), json_text(report, "cut_short") == "true"};
+  std::string& targets = measured.settings["targets"];
+  for (const auto& target : json_array(report, "targets"))
+    if (target.is_object())
+      targets += (targets.empty() ? "" : ",") + json_text(target.get_object(), "clause");
+  // The search has chosen these.
+  if (is_capacity)
+    for (const char* name : {"rate", "clients", "connections"}) measured.settings.erase(name);
 }
 
 /// A setting that only one of the two versions of kvbench tells is left out.
@@ -137,6 +154,29 @@ int print_comparison(const Measured& a, const Measured& b, double threshold) {
   return worse ? 1 : 0;
 }
 
+bool is_below(const Knee& low, const Knee& high, double threshold) {
+  return low.failed > 0 && low.failed <= high.held && low.held <= (1 - threshold) * high.held;
+}
+
+/// The latencies of two searches are those of different rates, so only the rates are compared.
+int print_knees(const Measured& a, const Measured& b, double threshold) {
+  using enum Difference::Verdict;
+  const Knee &of_a = *a.knee, &of_b = *b.knee;
+  if (of_a.was_cut_short || of_b.was_cut_short)
+    return refuse(std::string(of_a.was_cut_short ? "A" : "B") + " was cut short: measure it again");
+  const auto verdict = is_below(of_b, of_a, threshold)   ? kWorse
+                       : is_below(of_a, of_b, threshold) ? kBetter
+                                                         : kSame;
+  const auto shown = [](double rate) { return rate > 0 ? fixed(rate, 0) : "none"; };
+  const std::vector<Row> rows{
+      {printable(a.workload), "A", "B", "B/A", ""},
+      {of_a.is_capacity ? "capacity" : "knee", shown(of_a.held), shown(of_b.held),
+       of_a.held > 0 ? fixed(of_b.held / of_a.held, 3) : "", word(verdict)},
+      {"lowest rate that failed", shown(of_a.failed), shown(of_b.failed), "", ""}};
+  if (!print(in_columns(rows) + notes_on(a, b))) return refuse("the output cannot be written");
+  return verdict == kWorse ? 1 : 0;
+}
+
 /// An error, or an empty text.
 std::string read_measured(const std::string& path, Measured& measured) {
   constexpr std::size_t kReportBytesMax = 64u << 20;
@@ -167,6 +207,8 @@ bool read_report(std::string_view json, Measured& measured) {
   if (measured.due == 0) add_counts(object, measured);
   if (std::isnan(measured.due + measured.failed)) return false;
   read_settings(object, measured);
+  read_knee(object, measured);
+  if (measured.knee && std::isnan(measured.knee->held + measured.knee->failed)) return false;
   const double width = std::max(number(object, "series_seconds"), 1.0);
   const auto& series = json_array(object, "series");
   // The first and the last second are not whole.
@@ -211,9 +253,10 @@ Difference error_difference(const Measured& a, const Measured& b) {
 
 int compare_main(const std::vector<std::string>& arguments) {
   std::vector<std::string> files = arguments;
-  double threshold = 0.02;
+  std::optional<double> threshold;
   if (files.size() == 4 && files[0] == "--threshold") {
-    const auto percent = parse_decimal(files[1]);
+    const auto percent = parse_decimal(
+        std::string_view(files[1]).substr(0, files[1].size() - files[1].ends_with('%')));
     if (!percent) return refuse("--threshold: \"" + files[1] + "\" is not a number of percent");
     threshold = *percent / 100;
     files.erase(files.begin(), files.begin() + 2);
@@ -227,7 +270,14 @@ int compare_main(const std::vector<std::string>& arguments) {
     return refuse("one file is of " + measured[0].workload + ", the other of " +
                   measured[1].workload);
   }
-  return print_comparison(measured[0], measured[1], threshold);
+  const auto& [a, b] = measured;
+  const auto is_capacity = [](const Measured& one) { return one.knee && one.knee->is_capacity; };
+  if (is_capacity(a) != is_capacity(b))
+    return refuse("only one of the files is of --capacity: measure both in the same way");
+  // A higher p99 at B's knee counts against it, unless that knee is the higher one.
+  if (is_capacity(a) || (a.knee && b.knee && a.knee->held < b.knee->held))
+    return print_knees(a, b, threshold.value_or(kKneeThreshold));
+  return print_comparison(a, b, threshold.value_or(kThreshold));
 }
 
 }  // namespace cairn::tools::bench

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -13,12 +14,19 @@ struct Samples {
   std::vector<double> rates;  // of runs, or of seconds
   std::vector<double> p99s;   // microseconds
 };
+/// The result of --capacity or --ramp. Either rate is 0 if there was none.
+struct Knee {
+  bool is_capacity = false;
+  double held = 0, failed = 0;
+  bool was_cut_short = false;
+};
 struct Measured {
   std::string workload;
   Samples runs, seconds;
   double due = 0, failed = 0;  // operations; those that were never sent count in both
   std::map<std::string, std::string> settings;
   std::vector<std::string> warnings;
+  std::optional<Knee> knee{};
 };
 /// False: it is no report of kvbench.
 [[nodiscard]] bool read_report(std::string_view json, Measured& measured);

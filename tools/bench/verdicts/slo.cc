@@ -62,7 +62,7 @@ std::optional<double> read_bound(std::string_view text, ClauseKind what) {
       return percent ? std::optional<double>(*percent / 100) : std::nullopt;
     }
     default:
-      return parse_decimal(text);
+      return parse_scaled(text);
   }
 }
 
@@ -191,6 +191,7 @@ ClauseVerdict judge(const Clause& clause, const Tally& tally, const Findings& fi
       verdict.found = fixed(found, 0) + " a second";
       break;
   }
+  verdict.figure = found;
   verdict.met = holds(clause.relation, found, clause.bound);
   return verdict;
 }

@@ -39,6 +39,7 @@ struct ClauseVerdict {
   std::string text;
   std::string found;  // for people: "4.1 ms"
   bool met = false;
+  double figure = 0;  // what was found, in the unit of the bound
 };
 [[nodiscard]] ClauseVerdict judge(const Clause& clause, const Tally& tally,
                                   const Findings& findings);

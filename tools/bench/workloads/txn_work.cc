@@ -71,8 +71,12 @@ void TxnWork::set_balance(Transaction::Part& part, std::uint64_t balance) const 
   part.balance = balance;
 }
 
+/// Under a check it is guarded, so that an attempt of unknown outcome cannot reset the balance
+/// later.
 TxnWork::Ptr TxnWork::open_account(std::uint64_t account) const {
-  Transaction txn{Transaction::Shape::kBlind, false, {account_part(account)}};
+  using enum Transaction::Shape;
+  Transaction txn{check_ ? kGuarded : kBlind, false, {account_part(account)}};
+  txn.parts[0].before.revision = accounts_[account].revision;
   set_balance(txn.parts[0], kOpeningBalance);
   return std::make_shared<Transaction>(std::move(txn));
 }
@@ -106,6 +110,7 @@ TxnWork::AccountPair TxnWork::choose_accounts(KeyChooser& chooser, Random& rando
 TxnWork::Ptr TxnWork::again(const Transaction& failed, Random& random) {
   const std::lock_guard lock(mutex_);
   if (failed.of_lists) return use_lists(failed.shape, random);
+  if (failed.parts.size() == 1) return open_account(failed.parts[0].number);
   return transfer({failed.parts[0].number, failed.parts[1].number}, true, random);
 }
 

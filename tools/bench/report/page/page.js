@@ -297,6 +297,17 @@ function drawHistogram() {
   }
 }
 
+// The latencies that are shown of each step: the median, and those that the targets name. A step
+// in which most operations have failed has none, since a refusal may be quick.
+function stepLatencies() {
+  const named = run.targets.flatMap(
+      (t, i) => t.us > 0 ? [[t.clause.split(/[<=>]/)[0], (s) => s.targets_us[i]]] : []);
+  if (!named.length) named.push(["p99", (s) => s.latency_us.p99]);
+  return [...new Map([["p50", (s) => s.latency_us.p50], ...named])].map(([name, read], i) => ({
+    name, colour: css(["main", "second", "third"][i] ?? "mark"),
+    of: (s) => 2 * s.errors < s.ops ? read(s) : null}));
+}
+
 function drawRamp() {
   if (!run.ramp) return;
   const chart = new Chart("ramp", 280);
@@ -304,9 +315,8 @@ function drawRamp() {
   const steps = [...new Map(run.ramp.map((s) => [s.offered, {x: s.offered, ...s}])).values()]
       .sort((a, b) => a.x - b.x);
   const targets = run.targets.filter((t) => t.us > 0);
-  const tail = targets.map((t) => t.clause.split(/[<=>]/)[0].replace(".", ""))
-      .find((name) => name !== "p50" && name in run.latency_us) ?? "p99";
-  const all = [...steps.flatMap((s) => [s.latency_us.p50, s.latency_us[tail]]),
+  const lines = stepLatencies();
+  const all = [...lines.flatMap((line) => steps.map(line.of)),
                ...targets.map((t) => 1.3 * t.us)].filter((v) => v > 0);
   chart.yScale(all.length ? logTicks(Math.min(...all) / 1.3, Math.max(...all)) : [1, 10], true, latency);
   const last = 1.03 * steps[steps.length - 1].x;
@@ -320,10 +330,10 @@ function drawRamp() {
                        x1: chart.x(0), x2: chart.x(last), y1: y, y2: y});
     chart.add("text", {class: "mark-text chaos", x: chart.x(0) + 4, y: y - 5}, target.clause);
   }
-  chart.line(steps.map((s) => [s.x, s.latency_us[tail]]), css("second"));
-  chart.line(steps.map((s) => [s.x, s.latency_us.p50]), css("main"));
+  for (const line of lines) chart.line(steps.map((s) => line.of(s) && [s.x, line.of(s)]), line.colour);
   for (const s of steps) {
-    chart.add("circle", {class: "step", cx: chart.x(s.x), cy: chart.y(s.latency_us[tail]), r: 4,
+    const us = lines[lines.length - 1].of(s);
+    chart.add("circle", {class: "step", cx: chart.x(s.x), cy: us ? chart.y(us) : chart.top, r: 4,
                          fill: css(s.met ? "good" : "bad")});
   }
   if (run.knee_found) {
@@ -331,7 +341,7 @@ function drawRamp() {
     chart.add("line", {class: "mark", x1: x, x2: x, y1: 10, y2: chart.height - 24});
     chart.add("text", {class: "mark-text", x: x + 4, y: 22}, count(run.knee));
   }
-  legend("ramp-legend", [[css("main"), "p50"], [css("second"), tail.replace("999", "99.9")],
+  legend("ramp-legend", [...lines.map((line) => [line.colour, line.name]),
                          [css("good"), "held"], [css("bad"), "failed"]]);
   chart.hover(steps, (s) => `${count(s.x)} offered, ${count(s.ops_per_second)} done\n${s.outcome}`);
 }
@@ -397,6 +407,13 @@ function answer() {
       (run.lowest_failed ? `They were missed at ${count(run.lowest_failed)} a second. ` +
                            `Limit: ${run.bottleneck}.`
                          : "No step has failed.");
+  const lines = stepLatencies();
+  table("steps", ["offered", "done", "clients", ...lines.map((line) => line.name), ""],
+        run.ramp.map((s) => [
+          count(s.offered), count(s.ops_per_second), count(s.clients),
+          ...lines.map((line) => line.of(s) ? latency(line.of(s)) : "none"),
+          html("td", {class: `left ${s.met ? "good" : "bad"}`},
+               !s.met ? s.outcome : s.confirms ? "confirmed" : "held")]));
 }
 
 function tiles() {
