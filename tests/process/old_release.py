@@ -1,11 +1,11 @@
 """The releases that upgrades are tested against, and nodes that can run one of them or this build.
 
-usage: old_release.py COMMIT DIRECTORY [merged|handover|replaced|backup|background-sync]
+usage: old_release.py COMMIT DIRECTORY [merged|handover|replaced|backup|background-sync|changes]
 
 That lets the release write the golden directories of a cluster: as it was founded, after a split
 and a merge, amid a handover, or after it has replaced a node. With `backup`, DIRECTORY names the
 file for a compressed backup of that cluster. With `background-sync` it gets an embedded store that
-was killed.
+was killed. With `changes` it gets a stopped node, and the folder of its continuous backup.
 
 CAIRN_KVD_<COMMIT> names a release's kvd. Without that it is built from the repository's history,
 once, into CAIRN_OLD_BUILD (build/old-release).
@@ -24,7 +24,7 @@ import tempfile
 from cluster import HERE, Cluster, Node, free_ports, wait_until
 
 FIRST, SECOND, THIRD, FOURTH, FIFTH = "6c6af68", "3cf798d", "7eaad2bf", "63f4cf4a", "4f4d1fe0"
-SIXTH = "fa13db68"
+SIXTH, SEVENTH = "fa13db68", "02a2d591"
 ROOT = os.path.normpath(os.path.join(HERE, "..", ".."))
 
 
@@ -198,10 +198,33 @@ def fill_long_lease(node):
     assert node.ask("POST", "/v1/txn", add).status == 200
 
 
+def write_changes(release, directory):
+    """backups/released_folder_test.py expects these items."""
+    os.makedirs(directory)
+    os.chdir(directory)
+    data, folder = "node", "backups"
+    cluster = MixedCluster(release, ["--partitions", "2", "--segment-bytes", "64KiB",
+                                     "--backup-dir", folder, "--backup-changes-every", "1s"], 1)
+    node = cluster.nodes[0]
+    node.data_dir = data
+    node.command = lambda: [old_kvd(release), "--data-dir", data, "--http",
+                            f"{node.host}:{node.http_port}", *cluster.flags]
+    with cluster:
+        wait_until(lambda: glob.glob(folder + "/*.cairn"), 30, "a full backup")
+        for operations in ([{"put": key, "value": "1"} for key in "abcd"], [{"delete": "b"}],
+                           [{"add": "c", "by": 4}, {"put": "e", "value": "1"}]):
+            saved = set(glob.glob(folder + "/*.changes"))
+            assert node.ask("POST", "/v1/txn", json.dumps({"then": operations})).status == 200
+            wait_until(lambda: set(glob.glob(folder + "/*.changes")) - saved, 30, "a change file")
+        assert node.stop() == 0
+
+
 def write_golden(release, directory, when=None):
     """tests/kv/offline/golden_test.cc expects these items."""
     if when == "background-sync":
         return write_killed_store(release, directory)
+    if when == "changes":
+        return write_changes(release, directory)
     cluster = MixedCluster(release, ["--partitions", "2", "--segment-bytes", "64KiB"],
                            size=4 if when == "replaced" else 3)
     for node in cluster.nodes:
@@ -250,7 +273,7 @@ def write_golden(release, directory, when=None):
 
 
 if __name__ == "__main__":
-    kinds = {"merged", "handover", "replaced", "backup", "background-sync"}
+    kinds = {"merged", "handover", "replaced", "backup", "background-sync", "changes"}
     if len(sys.argv) not in (3, 4) or not kinds.issuperset(sys.argv[3:]):
         sys.exit(__doc__)
     write_golden(*sys.argv[1:])

@@ -163,6 +163,11 @@ SIXTH_REQUESTS = (
     ("POST /v1/leases Idempotency-Key:long", '{"ttl":31536000}'),
     ("GET /v1/kv?prefix=log/&start=log/1&end=log/3", None),
 )
+# From 02a2d591 on.
+SEVENTH_REQUESTS = (
+    ("PUT /v1/kv/tree/folder/key", "1"),
+    ("GET /v1/kv?prefix=tree/&delimiter=/", None),
+)
 
 
 def help_of(command: str) -> str:
@@ -206,7 +211,7 @@ def remember(members: dict[str, object], answer: dict) -> None:
 def routes(node: Node) -> Topics:
     members: dict[str, object] = {}
     for request, body in (*REQUESTS, *LATER_REQUESTS, *THIRD_REQUESTS, *FOURTH_REQUESTS,
-                          *FIFTH_REQUESTS, *SIXTH_REQUESTS):
+                          *FIFTH_REQUESTS, *SIXTH_REQUESTS, *SEVENTH_REQUESTS):
         method, target, *fields = (re.sub(r"\$(\w+)", lambda name: str(members[name[1]]), word)
                                    for word in request.split())
         answer = node.ask(method, target, body, dict(field.split(":") for field in fields))
@@ -367,7 +372,7 @@ def observe() -> dict[str, set[str]]:
         assert three.nodes[0].put("key", b"value").status == 200
         wait_until(lambda: "cairn_disk_free_bytes" in dict(metrics(node)), 10,
                    "the node has looked at its disk, and shows cairn_disk_free_bytes")
-        wait_until(lambda: all(each.metric("cairn_feature_level") >= 8
+        wait_until(lambda: all(each.metric("cairn_feature_level") >= 9
                                for each in (node, *three.nodes)), 10, "the last release's level")
         return dict([*flags(), *routes(node), *parameters(node), *events(node), *python_client(),
                      *follower_answers(three), *replaced_node(), *guarded_metrics(),

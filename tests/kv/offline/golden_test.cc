@@ -373,13 +373,13 @@ TEST(Golden, BackupOfTheFifthRelease_IsRestoredWithItsLargeValues_AtItsLevelOrTh
   }
 }
 
-TEST(Golden, ClusterAndBackupOfTheSixthRelease_KeepEveryTable_AndALeaseOfAYear) {
-  for (const FeatureLevel level : {kEighthLevel, kNewestLevel}) {
+void expect_every_table_and_a_long_lease(const std::string& release, FeatureLevel its_level) {
+  for (const FeatureLevel level : {its_level, kNewestLevel}) {
     for (const bool restores : {false, true}) {
       Story story(level, 3);
       for (NodeId id = 1; id <= 3; ++id) story.world.offer_level(id, level);
-      restores ? restore_golden(story, "backup-fa13db68")
-               : load_whole_cluster(story, "cluster-fa13db68", level);
+      restores ? restore_golden(story, "backup-" + release)
+               : load_whole_cluster(story, "cluster-" + release, level);
       ASSERT_TRUE(story.up() && story.at_level(level));
       expect_tables_of_fourth_release(story, "1h");
       expect_kept_result(story);
@@ -390,6 +390,14 @@ TEST(Golden, ClusterAndBackupOfTheSixthRelease_KeepEveryTable_AndALeaseOfAYear) 
                 std::chrono::days{365});
     }
   }
+}
+
+TEST(Golden, ClusterAndBackupOfTheSixthRelease_KeepEveryTable_AndALeaseOfAYear) {
+  expect_every_table_and_a_long_lease("fa13db68", kEighthLevel);
+}
+
+TEST(Golden, ClusterAndBackupOfTheSeventhRelease_KeepEveryTable_AndALeaseOfAYear) {
+  expect_every_table_and_a_long_lease("02a2d591", kNinthLevel);
 }
 
 TEST(Golden, LogOfVersion1_IsDumped) {

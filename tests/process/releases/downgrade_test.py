@@ -4,7 +4,7 @@ import pathlib
 import unittest
 
 from cluster import wait_until
-from old_release import FIFTH, FIRST, FOURTH, SECOND, SIXTH, THIRD, MixedCluster
+from old_release import FIFTH, FIRST, FOURTH, SECOND, SEVENTH, SIXTH, THIRD, MixedCluster
 from releases.upgrade_test import refused_start
 
 
@@ -46,7 +46,7 @@ class StartedByMistake(unittest.TestCase):
             return {path: path.is_file() and path.read_bytes() for path in found}
         before = files()
         node.old = True
-        for cluster.release in (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH):
+        for cluster.release in (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH):
             self.assertIn("newer_format", refused_start(node))
             self.assertEqual(files(), before)
         self.expect_to_serve(cluster)
@@ -62,6 +62,9 @@ class StartedByMistake(unittest.TestCase):
 
     def test_held_at_level_8_the_sixth_release_serves(self):
         self.expect_to_serve(self.split_cluster("--feature-level", "8"), SIXTH)
+
+    def test_held_at_level_9_the_seventh_release_serves(self):
+        self.expect_to_serve(self.split_cluster("--feature-level", "9"), SEVENTH)
 
     def test_what_the_second_release_has_quarantined_comes_back_as_the_status_says(self):
         cluster = self.split_cluster("--feature-level", "5")

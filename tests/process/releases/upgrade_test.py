@@ -9,8 +9,8 @@ import unittest
 
 from cluster import BIN, PATIENCE, Cluster, Writer, check_history, wait_until
 from events import Watch
-from old_release import (FIFTH, FIRST, FOURTH, SECOND, SIXTH, THIRD, MixedCluster, fill_tables,
-                         old_kvd)
+from old_release import (FIFTH, FIRST, FOURTH, SECOND, SEVENTH, SIXTH, THIRD, MixedCluster,
+                         fill_tables, old_kvd)
 
 HOLD = ("--feature-level", "1")
 NEWEST = 9
@@ -440,6 +440,11 @@ class FromSixthRelease(Upgrade, unittest.TestCase):
         """A request that needs level 9."""
         return node.ask("POST", "/v1/config",
                         '{"set":[{"name":"backup_changes_every","value":"10s"}]}')
+
+
+class FromSeventhRelease(Upgrade, unittest.TestCase):
+    release, level, refusal = SEVENTH, 9, "feature level"
+    newer_write = None
 
 
 if __name__ == "__main__":
