@@ -12,6 +12,6 @@ cairn_test(removed_files_test SOURCES removed_files_test.cc)
 
 # README.md describes the folders and CTest's labels.
 foreach(folder raft wal net kv http etcd tools lab fuzz sim report process demos docs released embed
-               package style clients pipelines hacking stress)
+               package style clients pipelines hacking stress examples)
   add_subdirectory(${folder})
 endforeach()

@@ -35,7 +35,7 @@ cairn_shared_program(program_tests SECOND_TIER
 # The rest of the second tier. README.md names what the first tier keeps for each feature.
 cairn_second_tier(
   kv_node_test kv_placement_test kv_store_process_test kv_client_symbols sim_alone_test lab_test
-  kv_store_space_test
+  kv_store_space_test ".*leveldb_adapter.*" capacity_model_test process_spellings
   docs_examples_test "fuzz_.*" errno_sweep "alloc_sweep.*" assignments_test lessons_on_real_nodes
   "kvsim_(seeds|membership|resharding|healing|regressions|same_hash|links)"
   "process_(bench|catch_up|continuous_backup|corruption|faults|rolling|rot|soak|trust)" demo_chaos
