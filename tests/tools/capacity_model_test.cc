@@ -80,7 +80,7 @@ class Model {
     options.phase.duration = std::chrono::seconds{10};
     EXPECT_FALSE(parse_slo("p99<" + std::to_string(server_.target) + "s", options.slo));
     const auto run = [this](const Phase& phase, const std::string&, RunReport& result) {
-      result.offered = phase.rate;
+      result = {.offered = phase.rate};
       offer(phase.rate, Seconds(phase.duration).count(), result.tally);
       return now_ < 3600 ? std::nullopt : std::optional(Trouble{});
     };
@@ -187,6 +187,10 @@ TEST(CapacityModel, AGrowingQueue_IsNoCapacity_WhateverTheTargetAllows) {
 TEST(CapacityModel, AQueueThatGrowsOnlyLateInTheConfirmation_FailsIt) {
   // A step may end half a second late, which is a sixth of its last three seconds.
   EXPECT_NEAR(Model({.rate = 1000, .target = 60, .sprint = 7}).search(), 1, 0.2);
+}
+
+TEST(CapacityModel, TheBurstOfARateLimit_IsNoCapacity) {
+  for (const double burst : {1, 4}) expect_close({.rate = 9000, .limit = 200, .burst = burst});
 }
 
 TEST(CapacityModel, OfAHundredServers_NinetyFiveAreFoundWithinFifteenPercent) {

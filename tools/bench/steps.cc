@@ -143,8 +143,11 @@ std::optional<Trouble> Steps::use_up_burst(double rate, Clock::duration length) 
   if (std::ranges::none_of(report_.diagnosed().tally.errors_by_code, is_refusal))
     return std::nullopt;
   RunReport uncounted;
-  return load_.run({.duration = length, .rate = 1.5 * rate, .round = ++attempts_}, "burst",
-                   uncounted);
+  for (int i = 0; i < kShortStepsInLong && uncounted.tally.errors == 0; ++i) {
+    const Phase phase{.duration = length, .rate = 1.5 * rate, .round = ++attempts_};
+    if (auto trouble = load_.run(phase, "burst", uncounted)) return trouble;
+  }
+  return std::nullopt;
 }
 
 std::optional<Trouble> Steps::seek_capacity() {
