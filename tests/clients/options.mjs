@@ -72,6 +72,35 @@ for (const [advice, call] of [
 }
 assert.deepEqual([await client.get("o/k"), warnings], [undefined, []]);
 
+// No call that writes ignores a bound, a limit, a condition or a dry run.
+await client.put("o/kept", "1");
+for (const write of [
+  (options) => client.put("o/kept", "2", options),
+  (options) => client.add("o/kept", 1, options),
+  (options) => client.delete("o/kept", options),
+  (options) => client.deletePrefix("o/", options),
+  (options) => client.txn({ then: [{ delete: "o/kept" }] }, options),
+  (options) => client.transact((t) => t.delete("o/kept"), options),
+  (options) => client.transact((t) => t.put("o/kept", "2", options)),
+  (options) => client.transact((t) => t.delete("o/kept", options)),
+  (options) => client.lease(600, options),
+  (options) => client.lock("free", options),
+]) {
+  for (const [name, value] of Object.entries({
+    start: "o/l", end: "o/a", range_end: "o/a", startAfter: "o/l", lt: "o/a", delimiter: "/",
+    limit: 0, maxKeys: 1, filter: () => false, exclude: ["o/kept"], olderThan: 60, revision: 1,
+    ifAbsent: true, prevExist: false, expectedVersion: 7, when: [], NX: true, overwrite: false,
+    recursive: false, dryRun: true, "dry-run": 1,
+  })) {
+    await assert.rejects(write({ [name]: value }), new RegExp(`TypeError.*no option "${name}"`));
+  }
+}
+await assert.rejects(client.add("o/kept", 1, { ifRevision: 1 }), TypeError);
+assert.equal((await client.get("o/kept")).text, "1");
+const harmless = { dryRun: false, recursive: true, maxAge: 1, maxRetries: 1, startTime: 1 };
+assert.equal(await client.deletePrefix("o/kept", { ...harmless, end: undefined }), 1);
+assert.equal(warnings.splice(0).length, Object.keys(harmless).length);
+
 // Null means none, where there can be none.
 for (const write of writes) {
   await client.put("o/k", "1", { ttl: 600 });

@@ -18,6 +18,7 @@ const OPTIONS = {
   "txn": WRITE,
   "transact": [...CALL, "attempts"],
   "Transaction.put": LIFETIME,
+  "Transaction.delete": [] as string[],
   "watch": ["signal", "key", "after", "cursor", "initial", "prev"],
   "mirror": ["signal"],
   "waitFor": ["signal"],
@@ -33,6 +34,24 @@ const TIME_LIMIT = /timeout|deadline|wait/i;
 const TIME_LIMITED_BY: Partial<Record<keyof typeof OPTIONS, string>> = {
   lock: "wait", waitFor: "signal",
 };
+const WRITING: (keyof typeof OPTIONS)[] = [
+  "put", "delete", "deletePrefix", "add", "txn", "transact", "Transaction.put",
+  "Transaction.delete", "lease", "lock",
+];
+// How this and other stores name bounds, filters, limits and conditions, as `wordsOf` spells them.
+const NARROWING = [
+  /^(range_?)?(start|begin|end|stop|from|to|lower|upper)(_?(key|at|after|before|bound))?$/,
+  /^([gl]te?|range|keys?|prefix|suffix|delimiter|separator|cursor|offset|glob|regexp?|pattern)$/,
+  /(^|_)(before|after|since|until|older|newer|filter|match|matching|exclude|except)(_|$)/,
+  /^(limit|count|first|last|take|skip|keep|include|depth|min|max)$/,
+  /^(min|max)_?(keys|count|items|deletes|depth|value)$/,
+  /^(if|unless|when|where|only|must|expect|expected|require|compare)(_|$)/,
+  /^((pre)?conditions?|predicate|cas|etag|fence|(not_)?exists|version|(\w+_)?rev(ision)?)$/,
+  /^(prev|previous|old)_(value|index|version|exists?)$/,
+];
+const NARROWING_IF_TRUE =
+  /^(dry_?(run)?|preview|simulate|pretend|no_?op|what_if|[nx]x|shallow|(?!keys)\w+_?only)$/;
+const NARROWING_IF_FALSE = /^(recursive|recurse|overwrite|replace|upsert|create|commit)$/;
 const WARNINGS_MAX = 100;
 const warned = new Set<string>();
 
@@ -85,7 +104,22 @@ function isTypo(a: string, b: string): boolean {
     swapped === y);
 }
 
-/** Throws for a bad value or a misspelt name, and warns of other names that the call ignores. */
+/** `dryRun` and `DRY-RUN` both become "dry_run". */
+function wordsOf(name: string): string {
+  return name.replace(/([a-z])([A-Z])/g, "$1_$2").replace(/-/g, "_").toLowerCase();
+}
+
+/** Whether a write that ignored this option would change more than its caller means it to. */
+function narrows(name: string, value: unknown): boolean {
+  const words = wordsOf(name);
+  return NARROWING.some((pattern) => pattern.test(words)) ||
+    (value ? NARROWING_IF_TRUE : NARROWING_IF_FALSE).test(words);
+}
+
+/**
+ * Throws for a bad value, a misspelt name, or an unknown option that would narrow a write. Other
+ * unknown names get a warning, because programs share one object of options among calls.
+ */
 export function checkOptions(call: keyof typeof OPTIONS, options: object): void {
   checkObject(`the options of ${call}()`, options);
   const known = OPTIONS[call];
@@ -102,7 +136,13 @@ export function checkOptions(call: keyof typeof OPTIONS, options: object): void 
     const meant = known.find((each) =>
       !(each in options) && (each === limit || isTypo(stemOf(name), stemOf(each))));
     if (meant) throw new TypeError(`${call}() has no option "${name}": did you mean "${meant}"?`);
-    if (value !== undefined) warn(`${call}() ignores "${name}": it takes ${known.join(", ")}`);
+    if (value === undefined) continue;
+    const takes = `it takes ${known.join(", ") || "none"}`;
+    if (WRITING.includes(call) && narrows(name, value)) {
+      throw new TypeError(`${call}() has no option "${name}", so nothing was written: ${takes}. ` +
+        "Choose the keys with list(), or give conditions to txn()");
+    }
+    warn(`${call}() ignores "${name}": ${takes}`);
   }
 }
 

@@ -172,7 +172,9 @@ export class Transaction {
   }
 
   /** Deletes the key when the transaction commits. */
-  delete(key: Data): void {
+  delete(key: Data): void;
+  delete(key: Data, options?: unknown): void {
+    if (options && typeof options === "object") checkOptions("Transaction.delete", options);
     this.#write(key, { delete: toKey(key) }, undefined);
   }
 
