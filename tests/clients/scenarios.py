@@ -4,6 +4,7 @@ import signal
 import threading
 
 from leaders import Leaders
+from slow_nodes import SlowNodes
 from stage import TTL, take
 from support import (PATIENCE, Cluster, LossyProxy, ScriptedNode, SecureCluster, cairn,
                      certificates, free_ports, url_of, wait_until)
@@ -70,6 +71,16 @@ class Keys:
         self.assertEqual(client.get("k").mod_revision, revision)
         client.close()
         self.fails(cairn.ClosedError, client.get, "k")
+
+    def test_AnOptionThatWouldNarrowAWrite_IsRefused(self):
+        client = self.client
+        client.put("log/1", "1")
+        for option in ({"end": "log/0"}, {"limit": 0}, {"if_version": 7}, {"dry_run": True}):
+            self.fails(TypeError, client.delete_prefix, "log/", **option)
+            self.fails(TypeError, client.delete, "log/1", **option)
+            self.fails(TypeError, client.put, "log/1", "2", **option)
+            self.fails(cairn.BadRequestError, client.txn, then=[{"delete": "log/1", **option}])
+        self.assertEqual(client.get("log/1").value, b"1")
 
     def test_AListWithADelimiter_CollectsFolders(self):
         for key in (b"ls/a/1", b"ls/a/2", b"ls/b", b"ls/b\xff/3", b"ls/c/d/4"):
@@ -447,5 +458,5 @@ class Security:
         await_mirror(["c/a/1", "c/b/2"], False)
 
 
-class Scenarios(Keys, Retries, Leaders, Transactions, Watches, Coordination, Security):
+class Scenarios(Keys, Retries, SlowNodes, Leaders, Transactions, Watches, Coordination, Security):
     pass

@@ -127,12 +127,31 @@ class LossyProxy(LocalServer):
             while True:
                 source = select.select([client, server], [], [])[0][0]
                 data = source.recv(1 << 16)
-                if data and source is server and self.losses > 0:
-                    self.losses -= 1
-                    return
-                if not data:
+                if not data or (source is server and not self.passes_answer(client, data)):
                     return
                 (server if source is client else client).sendall(data)
+
+    def passes_answer(self, client, data):
+        if self.losses <= 0:
+            return True
+        self.losses -= 1
+        return False
+
+
+class SlowProxy(LossyProxy):
+    """Holds the start of each answer back for `delay` seconds, or until its client hangs up."""
+
+    def __init__(self, node, delay):
+        self.delay = delay
+        self.waiting = set()
+        super().__init__(node)
+
+    def passes_answer(self, client, data):
+        delay = self.delay if data.startswith(b"HTTP/") else 0
+        self.waiting.add(client)
+        hung_up = select.select([client], [], [], delay)[0]
+        self.waiting.remove(client)
+        return not hung_up
 
 
 class ScriptedNode(LocalServer):

@@ -1,11 +1,12 @@
 // Sends a request to whichever node serves it: failover and retries.
+import { type Attempt, Attempts, type Exchange, NoAnswer } from "./attempts.js";
 import {
   CairnError, ClosedError, OutcomeUnknownError, TlsError, UnavailableError,
 } from "./errors.js";
 import { diagnose, errorOf, parseObject } from "./failures.js";
 import { Leader } from "./leader.js";
 import { isArray } from "./options.js";
-import { backoff, now, onAbort, sleep, Slots, TIMER_MAX_MS, timerDelay } from "./timing.js";
+import { backoff, now, onAbort, Slots, TIMER_MAX_MS, timerDelay } from "./timing.js";
 import type { CallOptions, ClientOptions, Data, Fence, Fetch } from "./types.js";
 import { escape } from "./wire.js";
 
@@ -35,12 +36,6 @@ export interface Request extends CallOptions {
   attemptTimeoutMs?: number;
 }
 
-/** One request to one node. */
-export interface Exchange {
-  endpoint: string;
-  end(reason?: unknown): void;
-}
-
 export interface Reply extends Exchange {
   response: Response;
   /** The body, unless it is a stream. */
@@ -57,7 +52,12 @@ interface Call {
   refusedTls: Set<string>;
   /** What it names as Cairn-Min-Revision, or 0. */
   named: number;
+  attempts: Attempts<Reply>;
+  /** Replaces `attemptTimeoutMs` in waits, at the nodes that it was too short for. */
+  probeTimeoutsMs: Map<string, number>;
 }
+
+type Outcome = Reply | { error: CairnError; pauseMs?: number };
 
 function headerValue(text: string, what: string): string {
   if (!/^[!-~]+$/.test(text)) throw new TypeError(`${what} must be visible ASCII characters`);
@@ -111,6 +111,10 @@ function finalError(call: Call, error: CairnError): CairnError {
   }
   error.committed = "unknown";
   return error;
+}
+
+function endsCall({ endpoint, response: { status }, text }: Reply): boolean {
+  return status === 200 || !(errorOf(endpoint, status, text) instanceof UnavailableError);
 }
 
 export function jsonOf({ endpoint, text }: Reply): unknown {
@@ -197,6 +201,7 @@ export class Cluster {
     const call: Call = {
       request, deadline: now() + timeoutMs, waitsUntil: now() + (request.waitMs ?? 0),
       uncertain: false, refusedTls: new Set(), named: follows ? this.newestRevision : 0,
+      attempts: new Attempts(endsCall), probeTimeoutsMs: new Map(),
     };
     // Waits take no slot, and renewals need none.
     if (request.waitMs || request.stream || request.timeoutMs !== undefined) {
@@ -217,15 +222,25 @@ export class Cluster {
   }
 
   async #retry(call: Call): Promise<Reply> {
+    try {
+      return await this.#tryNodes(call);
+    } finally {
+      call.attempts.dropOverdue();
+    }
+  }
+
+  async #tryNodes(call: Call): Promise<Reply> {
+    const { stream, query, signal } = call.request;
     const nodes = this.#endpoints.length;
     // An attempt with less time than this would only make the outcome uncertain.
     const shortestMs = (call.deadline - now()) / 10;
+    let late: Reply | undefined;
     for (let failures = 1; !this.#refuses(call.request); failures++) {
-      const { stream, query } = call.request;
       const leader = stream ? undefined : this.#leader.serving(query?.consistency);
       const endpoint = leader ?? this.#endpoints[this.#current] ?? "";
       const began = now();
-      const outcome = await this.#attempt(endpoint, call);
+      const outcome = late ? this.#outcomeOf(late, call) : await this.#attempt(endpoint, call);
+      late = undefined;
       if (!("error" in outcome)) return outcome;
       if (this.#withdrawsRevision(call, outcome.error)) continue;
       if (!(outcome.error instanceof UnavailableError)) throw finalError(call, outcome.error);
@@ -234,8 +249,12 @@ export class Cluster {
       call.deadline += Math.max(0, Math.min(now(), call.waitsUntil) - began);
       let { pauseMs = 0 } = outcome;
       if (failures % nodes === 0) pauseMs += backoff(failures / nodes, 20, 1000);
-      if (now() + pauseMs + shortestMs >= call.deadline) throw finalError(call, outcome.error);
-      await sleep(pauseMs, call.request.signal);
+      if (now() + pauseMs + shortestMs < call.deadline) {
+        late = await call.attempts.pause(pauseMs, signal);
+      } else {
+        late = await call.attempts.lateReply(call.deadline - now(), signal);
+        if (!late) throw finalError(call, outcome.error);
+      }
     }
     throw finalError(call, new ClosedError("the client is closed"));
   }
@@ -248,12 +267,11 @@ export class Cluster {
     }
     if (code !== "upgrade_pending" && this.newestRevision === call.named) this.newestRevision = 0;
     call.named = 0;
+    call.attempts.dropOverdue();
     return true;
   }
 
-  async #attempt(
-    endpoint: string, call: Call,
-  ): Promise<Reply | { error: CairnError; pauseMs?: number }> {
+  async #attempt(endpoint: string, call: Call): Promise<Outcome> {
     const { request } = call;
     const waitMs = Math.max(0, Math.ceil(call.waitsUntil - now()));
     const limitMs = Math.min(
@@ -264,8 +282,9 @@ export class Cluster {
     if (this.#refuses(request)) return { error: new ClosedError("the client is closed") };
     let reply: Reply;
     try {
-      reply = await this.#exchange(
-        endpoint, { ...request, path: target, headers, waitMs }, waitMs + limitMs);
+      const attempt = this.#begin(endpoint, { ...request, path: target, headers });
+      reply = await (waitMs
+        ? this.#waitFor(attempt, call, waitMs + limitMs) : call.attempts.run(attempt, limitMs));
     } catch (cause) {
       request.signal?.throwIfAborted();
       const { reason, tls, sent } = diagnose(cause);
@@ -276,20 +295,40 @@ export class Cluster {
         : new UnavailableError(`no node answered; last ${endpoint}: ${reason}`, {}, { cause });
       return { error };
     }
+    return this.#outcomeOf(reply, call);
+  }
+
+  /**
+   * Waits must not overlap, because hanging up on one gives back the lock that another has been
+   * granted. So a node that was too slow is left, and gets twice the time in its next turn.
+   */
+  async #waitFor(attempt: Attempt<Reply>, call: Call, limitMs: number): Promise<Reply> {
+    const probeMs = call.probeTimeoutsMs.get(attempt.endpoint) ?? this.attemptTimeoutMs;
+    try {
+      return await this.guard(attempt, attempt.reply, limitMs, probeMs);
+    } catch (error) {
+      if (error instanceof NoAnswer) {
+        call.probeTimeoutsMs.set(attempt.endpoint, Math.min(2 * probeMs, this.timeoutMs));
+      }
+      throw error;
+    }
+  }
+
+  #outcomeOf(reply: Reply, call: Call): Outcome {
     const { status, headers: fields } = reply.response;
     const revision = Number(fields.get("cairn-revision"));
     this.newestRevision = Math.max(this.newestRevision, revision);
     if (revision) this.#ordersWrites = fields.get("cairn-ordered-writes") === "true";
     this.#leader.heard(fields.get("cairn-leader"));
     if (status === 200 || status === 304) return reply;
-    const error = errorOf(endpoint, status, reply.text);
+    const error = errorOf(reply.endpoint, status, reply.text);
     if (error instanceof UnavailableError && status !== 408 && status !== 429) {
       call.uncertain ||= error.committed !== "no";
     }
     return { error, pauseMs: status === 429 ? Number(fields.get("retry-after")) * 1000 || 0 : 0 };
   }
 
-  async #exchange(endpoint: string, request: Request, limitMs: number): Promise<Reply> {
+  #begin(endpoint: string, request: Request): Attempt<Reply> {
     const controller = new AbortController();
     let unlink: (() => void) | undefined = undefined;
     const forget = () => {
@@ -315,23 +354,23 @@ export class Cluster {
       forget();
       return { ...exchange, response, text };
     };
-    try {
-      return await this.guard(exchange, receive(), limitMs, Boolean(request.waitMs));
-    } catch (error) {
+    const reply = receive().catch((error: unknown) => {
+      const reason: unknown = controller.signal.reason; // Not every fetch passes it on.
       exchange.end();
-      throw error;
-    }
+      throw reason instanceof NoAnswer ? reason : error;
+    });
+    return { ...exchange, reply };
   }
 
-  /** Ends the exchange if `work` takes too long or, with `probe`, the node fails a health check. */
-  async guard<T>(exchange: Exchange, work: Promise<T>, ms: number, probe: boolean): Promise<T> {
-    const end = () => { exchange.end(new Error("no answer in time")); };
+  /** Ends the exchange if `work` takes too long, or the node fails a check after each `probeMs`. */
+  async guard<T>(exchange: Exchange, work: Promise<T>, ms: number, probeMs = 0): Promise<T> {
+    const end = () => { exchange.end(new NoAnswer()); };
     const check = () => {
-      this.#exchange(exchange.endpoint, { method: "GET", path: "/livez" }, this.attemptTimeoutMs)
-        .catch(end);
+      const probe = this.#begin(exchange.endpoint, { method: "GET", path: "/livez" });
+      this.guard(probe, probe.reply, probeMs).catch(end);
     };
     const limit = setTimeout(end, timerDelay(ms));
-    const checks = probe ? setInterval(check, this.attemptTimeoutMs) : undefined;
+    const checks = probeMs ? setInterval(check, probeMs) : undefined;
     try {
       return await work;
     } finally {

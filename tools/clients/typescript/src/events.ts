@@ -35,7 +35,8 @@ async function* linesOf(cluster: Cluster, reply: Reply): AsyncGenerator<string[]
   const decoder = new TextDecoder();
   let rest = "";
   while (reader) {
-    const piece = await cluster.guard(reply, reader.read(), SILENCE_MAX_MS, true).catch(() => null);
+    const piece = await cluster
+      .guard(reply, reader.read(), SILENCE_MAX_MS, cluster.attemptTimeoutMs).catch(() => null);
     if (!piece || piece.done) return;
     const lines = decoder.decode(piece.value, { stream: true }).split("\n");
     lines[0] = rest + (lines[0] ?? "");

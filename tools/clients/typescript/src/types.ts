@@ -21,7 +21,7 @@ export interface ClientOptions {
   fetch?: Fetch;
   /** How long a call tries one node after another. The default is 30,000. */
   timeoutMs?: number;
-  /** How long each node has to answer. The default is 6,000. */
+  /** How long a call waits for a node before it also asks the next. The default is 6,000. */
   attemptTimeoutMs?: number;
 }
 

@@ -289,7 +289,7 @@ class Client:
 
     `token` is a token, or a function that returns the current one. `tls` is the path of the
     authority to trust, or an SSLContext, which can also show a certificate. A call tries one node
-    after another for `timeout`, and gives each of them `attempt_timeout` to answer.
+    after another for `timeout`, and waits `attempt_timeout` before it also asks the next.
     """
 
     def __init__(self, endpoints: str | Iterable[str], *,

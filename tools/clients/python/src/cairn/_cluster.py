@@ -15,6 +15,7 @@ from datetime import timedelta
 from time import monotonic
 from typing import Any, TypeVar, cast
 
+from ._attempts import Attempts
 from ._errors import (CairnError, ClosedError, OutcomeUnknownError, TlsError, UnavailableError,
                       error_of)
 from ._http import Connection, Endpoint
@@ -67,6 +68,15 @@ class Response:
                 return error_of({**problem, "status": self.status})
         return error_of({"code": f"http_{self.status}", "status": self.status,
                          "detail": f"the answer of {self.endpoint.authority} is not from Cairn"})
+
+    def ends_call(self) -> bool:
+        return self.status in (200, 304) or not isinstance(self.error(), UnavailableError)
+
+    def is_refusal(self) -> bool:
+        """Whether this attempt has had no effect for certain."""
+        if self.status in (500, 502, 503, 504):
+            return self.error().committed == "no"
+        return self.status != 200
 
 
 def write_key(given: str | None = None) -> str:
@@ -128,9 +138,10 @@ class _Call:
     request: Request
     deadline: float
     waits_until: float
-    sent: bool = False  # by the latest attempt
-    uncertain: bool = False  # whether any attempt may have taken effect
+    uncertain: int = 0  # how many attempts may have taken effect
     named: int = 0  # as Cairn-Min-Revision
+    # Replaces `attempt_timeout` in waits, at the nodes that it was too short for.
+    probe_timeouts: dict[Endpoint, float] = field(default_factory=dict)
 
 
 class Cluster:
@@ -237,7 +248,19 @@ class Cluster:
             slots.release()
 
     async def _retry(self, call: _Call) -> Response:
+        def discard(response: Response) -> None:
+            if call.request.stream and response.status == 200:
+                self.discard(response.connection)
+
+        attempts = Attempts(Response.ends_call, discard)
+        try:
+            return await self._try_nodes(call, attempts)
+        finally:
+            attempts.drop_overdue()
+
+    async def _try_nodes(self, call: _Call, attempts: Attempts[Response]) -> Response:
         refused_tls: set[Endpoint] = set()
+        late: Response | None = None
         failures = 0
         # An attempt with less time than this would only make the outcome uncertain.
         shortest = (call.deadline - monotonic()) / 10
@@ -245,7 +268,7 @@ class Cluster:
             leader = None if call.request.stream else self._leader.serving(call.request.query)
             endpoint, began, pause = leader or self._endpoints[self._current], monotonic(), 0.0
             try:
-                response = await self._attempt(endpoint, call)
+                response, late = late or await self._attempt(endpoint, call, attempts), None
             except OSError as cause:
                 reason = f"{endpoint.authority}: {str(cause) or 'no answer in time'}"
                 error: CairnError = UnavailableError(f"no node answered; last {reason}")
@@ -254,16 +277,14 @@ class Cluster:
                     if len(refused_tls) == len(self._endpoints):
                         error = TlsError(f"check the certificates; {reason}")
                 error.__cause__ = cause
-                call.uncertain |= call.sent
             else:
                 self._leader.heard(response.headers.get("cairn-leader"))
                 if response.status in (200, 304):
                     return response
                 error = response.error()
                 if self._withdraws_revision(call, error):
+                    attempts.drop_overdue()
                     continue
-                if isinstance(error, UnavailableError) and error.status not in (408, 429):
-                    call.uncertain |= error.committed != "no"
                 if error.status == 429 and response.headers.get("retry-after", "").isdecimal():
                     pause = int(response.headers["retry-after"])
             if not isinstance(error, UnavailableError):
@@ -274,9 +295,10 @@ class Cluster:
             failures += 1
             if failures % len(self._endpoints) == 0:
                 pause += backoff(failures // len(self._endpoints), 0.02, 1)
-            if monotonic() + pause + shortest >= call.deadline:
+            if monotonic() + pause + shortest < call.deadline:
+                late = await attempts.pause(pause)
+            elif not (late := await attempts.late_answer(call.deadline - monotonic())):
                 raise self._final(call, error)
-            await asyncio.sleep(pause)
         raise self._final(call, ClosedError("the client is closed"))
 
     def _withdraws_revision(self, call: _Call, error: CairnError) -> bool:
@@ -303,25 +325,36 @@ class Cluster:
         error.committed = "unknown"
         return error
 
-    async def _attempt(self, endpoint: Endpoint, call: _Call) -> Response:
-        call.sent = False
+    async def _attempt(self, endpoint: Endpoint, call: _Call,
+                       attempts: Attempts[Response]) -> Response:
         limit = min(self.attempt_timeout, call.request.attempt_timeout or self.attempt_timeout,
                     call.deadline - monotonic())
         wait = max(0.0, call.waits_until - monotonic())
-        if wait:
-            return await self.while_alive(endpoint, self._exchange(endpoint, call, wait),
-                                          wait + limit)
-        async with asyncio.timeout(limit):
-            return await self._exchange(endpoint, call, 0)
+        exchange = self._exchange(endpoint, call, wait)
+        if not wait:
+            return await attempts.run(endpoint, exchange, limit)
+        # Waits must not overlap, because hanging up on one gives back the lock that another has
+        # been granted. So a node that was too slow is left, and gets twice the time next turn.
+        probe_timeout = call.probe_timeouts.get(endpoint, self.attempt_timeout)
+        try:
+            return await self.while_alive(endpoint, exchange, wait + limit, probe_timeout)
+        except TimeoutError:
+            call.probe_timeouts[endpoint] = min(2 * probe_timeout, self.timeout)
+            raise
 
-    async def while_alive(self, endpoint: Endpoint, work: Coroutine[Any, Any, T],
-                          limit: float) -> T:
+    async def while_alive(self, endpoint: Endpoint, work: Coroutine[Any, Any, T], limit: float,
+                          probe_timeout: float) -> T:
         """Waits long for `work`, but raises OSError as soon as the node fails a health check."""
         task = asyncio.create_task(work)
         try:
             async with asyncio.timeout(limit):
-                while not (await asyncio.wait([task], timeout=self.attempt_timeout))[0]:
-                    await self._attempt(endpoint, _Call(Request("GET", "/livez"), float("inf"), 0))
+                while not (await asyncio.wait([task], timeout=probe_timeout))[0]:
+                    try:
+                        async with asyncio.timeout(probe_timeout):
+                            await self._exchange(endpoint, _Call(Request("GET", "/livez"), 0, 0), 0)
+                    except OSError:
+                        if not task.done():
+                            raise
             return task.result()
         finally:
             if not task.cancel() and not task.cancelled():
@@ -338,7 +371,7 @@ class Cluster:
             headers["Cairn-Min-Revision"] = str(call.named)
         connection = await self._connect(endpoint)
         try:
-            call.sent = True
+            call.uncertain += 1
             status, fields = await connection.request(request.method, target, headers, request.body)
             response = Response(endpoint, connection, status, fields)
             if request.stream and status == 200:
@@ -358,6 +391,8 @@ class Cluster:
             self.newest_revision = max(self.newest_revision, int(fields["cairn-revision"]))
             self._orders_writes = "cairn-ordered-writes" in fields
         response.body = b"".join(pieces)
+        if response.is_refusal():
+            call.uncertain -= 1
         return response
 
     async def _connect(self, endpoint: Endpoint) -> Connection:

@@ -81,7 +81,7 @@ async def _follow(cluster: Cluster, query: dict[str, Any],
             response = await cluster.send(Request("GET", "/v1/watch", query, stream=True))
             parser = _Parser()
             while piece := await cluster.while_alive(response.endpoint, response.connection.read(),
-                                                     _SILENCE_MAX):
+                                                     _SILENCE_MAX, cluster.attempt_timeout):
                 for batch in parser.feed(piece):
                     query = {**query, "after": None, "cursor": batch.cursor}
                     deadline, failures = float("inf"), 0

@@ -1,0 +1,81 @@
+// Keeps overdue attempts open while a call tries other nodes, since a silent node may be slow.
+import { now, waitAmong } from "./timing.js";
+
+/** One request to one node. */
+export interface Exchange {
+  endpoint: string;
+  end(reason?: unknown): void;
+}
+
+export interface Attempt<T> extends Exchange {
+  reply: Promise<T>;
+}
+
+export class NoAnswer extends Error {
+  constructor() {
+    super("no answer in time");
+  }
+}
+
+/** The open attempts of one call: the newest, and the oldest overdue one at each node. */
+export class Attempts<T> {
+  readonly #overdue = new Map<string, Attempt<T>>();
+  readonly #waiters = new Set<() => void>();
+  #late: { endpoint: string; reply: T } | undefined;
+
+  constructor(private readonly endsCall: (reply: T) => boolean) {}
+
+  /** Returns its reply, or a late one that comes first. Throws NoAnswer at the limit. */
+  async run(attempt: Attempt<T>, limitMs: number): Promise<T> {
+    const state = { settled: false };
+    const settle = (reply?: T) => {
+      state.settled = true;
+      this.#settled(attempt, reply);
+    };
+    attempt.reply.then(settle, () => { settle(); });
+    const late = await this.#lateReply(limitMs, () => state.settled);
+    if (late) {
+      attempt.end();
+      return late;
+    }
+    if (state.settled) return attempt.reply;
+    if (this.#overdue.has(attempt.endpoint)) attempt.end();
+    else this.#overdue.set(attempt.endpoint, attempt);
+    throw new NoAnswer();
+  }
+
+  /** Waits for an overdue reply that ends the call, while one can come. */
+  lateReply(limitMs: number, signal: AbortSignal | undefined): Promise<T | undefined> {
+    return this.#lateReply(limitMs, () => this.#overdue.size === 0, signal);
+  }
+
+  /** Sleeps, unless a late reply comes. */
+  pause(ms: number, signal: AbortSignal | undefined): Promise<T | undefined> {
+    return this.#lateReply(ms, () => false, signal);
+  }
+
+  dropOverdue(): void {
+    for (const attempt of this.#overdue.values()) attempt.end();
+    this.#overdue.clear();
+    this.#late = undefined;
+  }
+
+  #settled(attempt: Attempt<T>, reply: T | undefined): void {
+    const { endpoint } = attempt;
+    if (this.#overdue.get(endpoint) === attempt) {
+      if (reply && this.endsCall(reply)) this.#late ??= { endpoint, reply };
+      else this.#overdue.delete(endpoint);
+    }
+    for (const wake of this.#waiters) wake();
+  }
+
+  async #lateReply(ms: number, stops: () => boolean, signal?: AbortSignal): Promise<T | undefined> {
+    const until = now() + ms;
+    while (!this.#late && !stops()) {
+      if (!(await waitAmong(this.#waiters, until - now(), signal))) break;
+    }
+    // The reply may be a stream, which must outlive the other attempts.
+    if (this.#late) this.#overdue.delete(this.#late.endpoint);
+    return this.#late?.reply;
+  }
+}
