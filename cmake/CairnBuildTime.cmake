@@ -19,7 +19,28 @@ option(CAIRN_FOLDER_BATCHES "Give each folder of a large library a batch" ${cair
 option(CAIRN_SEPARATE_TESTS "Give each test a program of its own" ${cairn_is_for_editing})
 set(CAIRN_FOLDER_BATCH_SIZE 20 CACHE STRING "The most sources in the batch of a folder")
 option(CAIRN_LIGHT_COLD_CODE "In a plain release build, compile rarely run code with -Og" ON)
-# It is off unless a preset turns it on, because ccache must be told to accept such headers.
+
+# Huge pages save a compiler up to a tenth of its time.
+set(cairn_with_huge_pages env GLIBC_TUNABLES=glibc.malloc.hugetlb=1)
+
+# A subproject gets the presets' settings, in its own folders only. That excludes a project whose
+# commands pass through a compiler cache or an analyser, which may refuse precompiled headers. Nor
+# does clang get those unasked, since it fails where gcc ignores one that does not fit the flags.
+get_property(cairn_global_launcher GLOBAL PROPERTY RULE_LAUNCH_COMPILE)
+get_directory_property(cairn_top_launcher DIRECTORY ${CMAKE_SOURCE_DIR} RULE_LAUNCH_COMPILE)
+file(REAL_PATH "${CMAKE_CXX_COMPILER}" cairn_real_compiler)
+if(NOT PROJECT_IS_TOP_LEVEL AND CMAKE_HOST_LINUX
+   AND NOT (CMAKE_CXX_COMPILER_LAUNCHER OR cairn_global_launcher OR cairn_top_launcher
+            OR CMAKE_CXX_CLANG_TIDY OR CMAKE_CXX_INCLUDE_WHAT_YOU_USE
+            OR cairn_real_compiler MATCHES "(ccache|distcc|icecc)$"))
+  if(NOT CAIRN_ACCELERATE)
+    set(CMAKE_CXX_COMPILER_LAUNCHER ${cairn_with_huge_pages})
+  endif()
+  if(NOT DEFINED CAIRN_PRECOMPILE AND NOT CMAKE_DISABLE_PRECOMPILE_HEADERS
+     AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+    set(CAIRN_PRECOMPILE ON)
+  endif()
+endif()
 option(CAIRN_PRECOMPILE "Precompile the headers of the standard library, Boost and GoogleTest" OFF)
 
 option(CAIRN_ACCELERATE "Use ccache and mold if they are installed" OFF)
@@ -28,8 +49,7 @@ if(CAIRN_ACCELERATE)
   find_program(CAIRN_MOLD mold)
   mark_as_advanced(CAIRN_CCACHE CAIRN_MOLD)
   if(NOT CMAKE_CXX_COMPILER_LAUNCHER)
-    # Huge pages save a compiler up to a tenth of its time.
-    set(CMAKE_CXX_COMPILER_LAUNCHER env GLIBC_TUNABLES=glibc.malloc.hugetlb=1)
+    set(CMAKE_CXX_COMPILER_LAUNCHER ${cairn_with_huge_pages})
     if(CAIRN_CCACHE)
       list(APPEND CMAKE_CXX_COMPILER_LAUNCHER CCACHE_SLOPPINESS=pch_defines,time_macros
            ${CAIRN_CCACHE})
@@ -164,6 +184,10 @@ endfunction()
 
 # Sets the options in which a target and its precompiled header must agree.
 function(cairn_options_of_kind target kind)
+  # A program that has us in its tree and chose no build type would get a store several times slower.
+  if(NOT CMAKE_BUILD_TYPE AND cairn_chooses_optimisation)
+    target_compile_options(${target} PRIVATE -O2)
+  endif()
   if(kind STREQUAL "test" OR kind STREQUAL "edge")
     target_compile_options(${target} PRIVATE -O0)
   elseif(kind STREQUAL "cold")
@@ -185,8 +209,8 @@ function(cairn_options_of_kind target kind)
   endif()
 endfunction()
 
-# Makes the target precompiled_<kind>, whose header all targets of that kind share.
-function(cairn_precompile kind)
+# Makes the target `owner`, whose header all targets of that kind share.
+function(cairn_precompile owner kind)
   set(headers <algorithm> <array> <atomic> <chrono> <deque> <functional> <map> <memory> <mutex>
               <optional> <set> <span> <stop_token> <string> <unordered_map> <variant> <vector>
               <boost/system/result.hpp>)
@@ -194,15 +218,15 @@ function(cairn_precompile kind)
     list(APPEND headers <filesystem> <future> <gmock/gmock.h> <gtest/gtest.h>)
   endif()
   file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/precompiled.cc CONTENT "")
-  add_library(precompiled_${kind} OBJECT ${PROJECT_BINARY_DIR}/precompiled.cc)
-  target_compile_features(precompiled_${kind} PRIVATE cxx_std_20)
-  set_target_properties(precompiled_${kind} PROPERTIES CXX_EXTENSIONS OFF EXCLUDE_FROM_ALL ON)
-  target_link_libraries(precompiled_${kind} PRIVATE Boost::headers)
+  add_library(${owner} OBJECT ${PROJECT_BINARY_DIR}/precompiled.cc)
+  target_compile_features(${owner} PRIVATE cxx_std_20)
+  set_target_properties(${owner} PROPERTIES CXX_EXTENSIONS OFF EXCLUDE_FROM_ALL ON)
+  target_link_libraries(${owner} PRIVATE Boost::headers)
   if(kind MATCHES "test")
-    target_link_libraries(precompiled_${kind} PRIVATE GTest::gmock)
+    target_link_libraries(${owner} PRIVATE GTest::gmock)
   endif()
-  target_precompile_headers(precompiled_${kind} PRIVATE ${headers})
-  cairn_options_of_kind(precompiled_${kind} ${kind})
+  target_precompile_headers(${owner} PRIVATE ${headers})
+  cairn_options_of_kind(${owner} ${kind})
 endfunction()
 
 # Applies all of the above to a target.
@@ -213,9 +237,13 @@ function(cairn_shorten_build target)
   cairn_kind_of(${target} kind)
   cairn_options_of_kind(${target} ${kind})
   if(CAIRN_PRECOMPILE)
-    if(NOT TARGET precompiled_${kind})
-      cairn_precompile(${kind})
+    set(owner precompiled_${kind})
+    if(NOT PROJECT_IS_TOP_LEVEL)
+      set(owner cairn_${owner})  # All other names belong to the user's project.
     endif()
-    target_precompile_headers(${target} REUSE_FROM precompiled_${kind})
+    if(NOT TARGET ${owner})
+      cairn_precompile(${owner} ${kind})
+    endif()
+    target_precompile_headers(${target} REUSE_FROM ${owner})
   endif()
 endfunction()

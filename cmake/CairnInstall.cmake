@@ -6,7 +6,15 @@
 
 include(CMakePackageConfigHelpers)
 
-set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME development)  # its package: CairnPackage.cmake
+# The component `library` is what the target cairn_libraries builds, which kvd needs anyway.
+# `development` is that and the simulator. CMake's components do not nest, so it calls for the other.
+set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME library)
+install(CODE [[
+  if(CMAKE_INSTALL_COMPONENT)
+    set(CMAKE_INSTALL_COMPONENT library)
+    include("${CMAKE_CURRENT_LIST_FILE}")
+    set(CMAKE_INSTALL_COMPONENT development)
+  endif()]] COMPONENT development)
 
 set(cairn_package_dir ${CMAKE_INSTALL_LIBDIR}/cmake/cairn)
 
@@ -53,12 +61,13 @@ function(cairn_closure out target)
 endfunction()
 
 cairn_closure(cairn_kv_archives cairn_kv)
-set(cairn_installed "")
-foreach(name kv http sim)
-  if(TARGET cairn_${name})
-    cairn_closure(cairn_installed cairn_${name})
-  endif()
-endforeach()
+set(cairn_library_archives ${cairn_kv_archives})
+cairn_closure(cairn_library_archives cairn_http)
+set(cairn_installed ${cairn_library_archives})
+cairn_closure(cairn_installed cairn_sim)
+add_custom_target(cairn_libraries)
+add_dependencies(cairn_libraries ${cairn_library_archives})
+
 # <cairn/kv/error.h> compares this with the Boost headers that a program is compiled with.
 math(EXPR cairn_boost_number "${Boost_VERSION_MAJOR} * 1000 + ${Boost_VERSION_MINOR}")
 set(cairn_boost_definition CAIRN_BUILT_WITH_BOOST=${cairn_boost_number})
@@ -66,17 +75,23 @@ foreach(library IN LISTS cairn_installed)
   target_compile_definitions(${library} INTERFACE $<INSTALL_INTERFACE:${cairn_boost_definition}>)
   cairn_rename_installed_dependencies(${library})
   get_target_property(header_sets ${library} INTERFACE_HEADER_SETS)
+  set(export cairnTargets)
+  set(component library)
+  if(NOT library IN_LIST cairn_library_archives)
+    set(export cairnSimTargets)
+    set(component development)
+  endif()
   set(headers "")
   if(header_sets)
-    set(headers FILE_SET HEADERS DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
+    set(headers FILE_SET HEADERS DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} COMPONENT ${component})
   endif()
-  install(TARGETS ${library} EXPORT cairnTargets
-          ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR} ${headers})
+  install(TARGETS ${library} EXPORT ${export}
+          ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT ${component} ${headers})
 endforeach()
 
-if(TARGET cairn_kv)
-  install(EXPORT cairnTargets NAMESPACE cairn:: DESTINATION ${cairn_package_dir})
-endif()
+install(EXPORT cairnTargets NAMESPACE cairn:: DESTINATION ${cairn_package_dir})
+install(EXPORT cairnSimTargets NAMESPACE cairn:: DESTINATION ${cairn_package_dir}
+        COMPONENT development)
 configure_package_config_file(
   ${PROJECT_SOURCE_DIR}/cmake/cairnConfig.cmake.in ${PROJECT_BINARY_DIR}/cairnConfig.cmake
   INSTALL_DESTINATION ${cairn_package_dir})

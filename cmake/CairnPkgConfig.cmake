@@ -81,5 +81,6 @@ set(cairn_drop_unused -Wl,--gc-sections)
 if(APPLE)
   set(cairn_drop_unused -Wl,-dead_strip)
 endif()
-cairn_pc_file(cairn "${cairn_installed}")
 cairn_pc_file(cairn-kv "${cairn_kv_archives}" ${cairn_drop_unused})
+set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME development)  # This one links the simulator.
+cairn_pc_file(cairn "${cairn_installed}")

@@ -118,10 +118,6 @@ function(cairn_compile_settings target)
   if(NOT PROJECT_IS_TOP_LEVEL AND NOT CAIRN_INSTALL AND target MATCHES "^cairn_")
     set_target_properties(${target} PROPERTIES EXCLUDE_FROM_ALL ON)
   endif()
-  # A program that has us in its tree and chose no build type would get a store several times slower.
-  if(NOT CMAKE_BUILD_TYPE AND cairn_chooses_optimisation)
-    target_compile_options(${target} PRIVATE -O2)
-  endif()
   cairn_shorten_build(${target})
 endfunction()
 

@@ -25,6 +25,10 @@ endfunction()
 embed_project(find_package -DCMAKE_PREFIX_PATH=${stage} ${installed})
 embed_project(simulated -DCMAKE_PREFIX_PATH=${stage} ${installed})
 
+cairn_add_test(embed_library_alone ${CMAKE_COMMAND} -DBUILD=${PROJECT_BINARY_DIR}
+  -DBINARY=${PROJECT_BINARY_DIR}/embed/library_alone -DCXX=${CMAKE_CXX_COMPILER}
+  -DBoost_DIR=${Boost_DIR} -P ${CMAKE_CURRENT_SOURCE_DIR}/library_alone.cmake LABELS embed)
+
 # The examples are compiled without optimisation, and run side by side because some wait for a ttl.
 cairn_add_test(embed_examples ${CMAKE_CTEST_COMMAND}
   --build-and-test ${CMAKE_CURRENT_SOURCE_DIR}/examples ${PROJECT_BINARY_DIR}/embed/examples
@@ -41,7 +45,7 @@ endif()
 
 embed_project(add_subdirectory -DCAIRN_SOURCE_DIR=${PROJECT_SOURCE_DIR} LABELS full TIMEOUT 1800)
 
-# This project compiles the library again, with no precompiled header and, for once, unoptimised.
+# This project compiles the library again, for once unoptimised.
 # It takes clang where there is one, which needs half of gcc's time for that.
 find_program(CAIRN_FETCH_COMPILER NAMES clang++ ${CMAKE_CXX_COMPILER})
 set(repository ${PROJECT_BINARY_DIR}/embed/cairn.git)
@@ -56,4 +60,5 @@ cairn_add_test(embed_coroutines ${PROJECT_BINARY_DIR}/embed/fetch_content/corout
 
 cairn_add_test(embed_optimised ${CMAKE_COMMAND} -DSOURCE=${CMAKE_CURRENT_SOURCE_DIR}/add_subdirectory
   -DBINARY=${PROJECT_BINARY_DIR}/embed/optimised -DCAIRN_SOURCE_DIR=${PROJECT_SOURCE_DIR}
-  -DCXX=${CMAKE_CXX_COMPILER} -P ${CMAKE_CURRENT_SOURCE_DIR}/optimised.cmake LABELS embed TIMEOUT 900)
+  -DCXX=${CMAKE_CXX_COMPILER} -DCXX_ID=${CMAKE_CXX_COMPILER_ID}
+  -P ${CMAKE_CURRENT_SOURCE_DIR}/optimised.cmake LABELS embed TIMEOUT 900)
