@@ -102,8 +102,8 @@ def measure_in_turn(arguments: argparse.Namespace, stores: list[str], megabytes:
 def cell(figures: list[Figure], unit: str = "") -> str:
     """Returns the median, with the least and the most behind it if there are several figures."""
     values = [figure.value for figure in figures]
-    median, least, most = (f"{pick(values):,.{figures[0].decimals}f}"
-                           for pick in (statistics.median, min, max))
+    median, least, most = (f"{value:,.{figures[0].decimals}f}"
+                           for value in (statistics.median(values), min(values), max(values)))
     return f"{median}{unit} ({least}–{most})" if len(values) > 1 else f"{median}{unit}"
 
 

@@ -25,20 +25,13 @@ class FreshClone(unittest.TestCase):
 
     def commit(self, tag, files):
         for name, text in files.items():
+            (self.dir / name).parent.mkdir(parents=True, exist_ok=True)
             (self.dir / name).write_text(text)
         self.git("add", ".")
         self.git("commit", "-m", tag)
         self.git("tag", tag)
 
-    def test_changed_sources_and_headers_are_linted_and_no_others(self):
-        self.git("init")
-        self.commit("first", {".clang-tidy": (ROOT / ".clang-tidy").read_text(),
-                              "old.cc": '#include "of_old.h"\n' + misnamed("InOldSource")})
-        self.commit("newest", {"same.cc": misnamed("InSameSource"), "edited.cc": "", "inner.h": "",
-                               "user.cc": '#include "outer.h"\n', "of_old.h": "",
-                               "outer.h": '#include "inner.h"\n'})
-        self.commit("today", {"edited.cc": misnamed("InEdit"), "inner.h": misnamed("InHeader"),
-                              "of_old.h": misnamed("InHeaderOfOld")})
+    def lint(self):
         self.git("clone", ".", "clone")
         clone = self.dir.resolve() / "clone"
         (clone / "build").mkdir()
@@ -47,13 +40,39 @@ class FreshClone(unittest.TestCase):
         program = ("import lint, sources, sys\n"
                    "sources.FIRST_RELEASE, sources.NEWEST_RELEASE = 'first', 'newest'\n"
                    "sys.exit(lint.main())")
-        ran = subprocess.run([sys.executable, "-B", "-c", program, "build", "1"], cwd=clone,
-                             env=os.environ | {"PYTHONPATH": str(ROOT / "tools/dev")},
-                             capture_output=True, text=True)
+        return subprocess.run([sys.executable, "-B", "-c", program, "build", "1"], cwd=clone,
+                              env=os.environ | {"PYTHONPATH": str(ROOT / "tools/dev")},
+                              capture_output=True, text=True)
+
+    def test_changed_sources_and_headers_are_linted_and_no_others(self):
+        in_paths = misnamed("InPaths")
+        self.git("init")
+        self.commit("first", {".clang-tidy": (ROOT / ".clang-tidy").read_text(),
+                              "old.cc": '#include "of_old.h"\n' + misnamed("InOldSource")})
+        self.commit("newest", {"same.cc": misnamed("InSameSource"), "edited.cc": "", "inner.h": "",
+                               "user.cc": '#include "outer.h"\n', "of_old.h": "",
+                               "outer.h": '#include "inner.h"\n',
+                               "a/y.h": misnamed("InMoved"), "b/x.h": "",
+                               "paths.cc": '#include "a/y.h"\n#include "b/x.h"\n' + in_paths})
+        self.git("mv", "a", "c")
+        self.commit("today", {"edited.cc": misnamed("InEdit"), "inner.h": misnamed("InHeader"),
+                              "of_old.h": misnamed("InHeaderOfOld"),
+                              "paths.cc": '#include "b/x.h"\n#include "c/y.h"\n' + in_paths,
+                              "tools/examples/new.cc": misnamed("InExample")})
+        ran = self.lint()
         self.assertEqual(ran.returncode, 1)
-        for name in ("'InEdit'", "'InHeader'", "'InHeaderOfOld'"):
+        for name in ("'InEdit'", "'InHeader'", "'InHeaderOfOld'", "'InExample'"):
             self.assertIn(name, ran.stdout, ran.stderr)
-        self.assertNotRegex(ran.stdout, "InOldSource|InSameSource")
+        self.assertNotRegex(ran.stdout, "InOldSource|InSameSource|InMoved|InPaths")
+
+    def test_code_that_no_linter_reads_is_refused(self):
+        self.git("init")
+        self.commit("first", {"old.lua": ""})
+        unread = {"lone.h": "", "new.lua": "", "no/target.cc": "", "script": "#!/usr/bin/perl\n"}
+        self.commit("newest", {**unread, "built.cc": "", "notes.md": ""})
+        ran = self.lint()
+        self.assertEqual(ran.returncode, 1)
+        self.assertIn(f"no linter reads {', '.join(unread)}. ", ran.stderr)
 
     @unittest.skipUnless(shutil.which("ccache"), "ccache is not installed")
     def test_ci_uses_a_developers_objects_but_refuses_their_warnings(self):

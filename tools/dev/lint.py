@@ -1,19 +1,21 @@
 #!/usr/bin/env python3
-"""Lints the files that are newer than the first release: clang-tidy, flake8, mypy, shellcheck.
+"""Lints the files that are newer than the first release, and fails if no linter reads one.
 
 usage: lint.py BUILD_DIR JOBS [--all]
        lint.py --changed
 
 BUILD_DIR is a configured tree with the tests; its flags and targets are used. clang-tidy reads the
 sources that have changed since the newest release, and one for each changed header. With --all it
-reads all sources but the first release's tests. mypy looks at the folders whose Python is
-annotated. The compiler's own warnings are left to clang_syntax.py.
+reads all sources but the first release's tests. The compiler's own warnings are left to
+clang_syntax.py. The other linters are flake8, mypy (not for tests), shellcheck, ESLint, go vet and
+javac.
 
-With --changed only the changed scripts are read, by those of the three quick tools that are there.
+With --changed only the changed scripts are read, by those linters that are on the PATH.
 """
 
 import collections
 import concurrent.futures
+import filecmp
 import pathlib
 import re
 import shutil
@@ -28,7 +30,15 @@ from sources import Source, changed_files, headers_of, new_files, shared_flags, 
 # The compiler finds reserved names for free, where clang-tidy's check takes a fifth of its time.
 # Templates that nobody instantiates, nearly all of them foreign, need not be parsed.
 TIDY_FLAGS = ["-Wreserved-identifier", "-fdelayed-template-parsing"]
-ANNOTATED = ("tools/", "benchmarks/peers/")
+# The build does not compile these: they are for other systems, or belong to projects of their own.
+UNBUILT = re.compile(r"(tools/(examples|lab/assignments|dev)|tests/embed|\w+/port)/.*\.cc"
+                     r"|.*_missing\.cc|tests/docs/manual_example\.h")
+# This compiles only in the copy of the tree that tests/hacking/toy_request.py has edited.
+EXEMPT = {"tests/hacking/toy_test.cc"}
+JAVASCRIPT = (".js", ".mjs", ".cjs", ".ts", ".mts", ".cts")
+CODE = (*JAVASCRIPT, ".jsx", ".tsx", ".c", ".cc", ".cpp", ".cxx", ".h", ".hh", ".hpp", ".go",
+        ".java", ".lua", ".pl", ".rb", ".rs")
+ESLINT_HOME = pathlib.Path("build/eslint")
 
 
 def is_shell(name: str) -> bool:
@@ -40,6 +50,16 @@ def is_shell(name: str) -> bool:
 def is_python(name: str) -> bool:
     with open(name, "rb") as file:
         return name.endswith(".py") or b"python" in file.readline(80)
+
+
+def is_code(name: str) -> bool:
+    with open(name, "rb") as file:
+        return name.endswith(CODE) or file.read(3) == b"#!/"
+
+
+def llvm_headers() -> str:
+    tidy = pathlib.Path(shutil.which("clang-tidy") or "").resolve()
+    return f"-isystem{tidy.parent.parent}/include"
 
 
 def run(command: list[str], reword: Callable[[str], str] = str) -> bool:
@@ -60,8 +80,7 @@ class Shortcuts:
 
     def commands(self, sources: list[Source]) -> list[list[str]]:
         """Returns the commands that make them."""
-        llvm = pathlib.Path(shutil.which("clang-tidy") or "").resolve().parents[1]
-        commands = [["clang++", "-std=c++17", "-shared", "-fPIC", f"-isystem{llvm}/include",
+        commands = [["clang++", "-std=c++17", "-shared", "-fPIC", llvm_headers(),
                      str(pathlib.Path(__file__).with_name("tidy_scope.cc")), "-o", self._plugin]]
         for header in sorted({source.precompiled for source in sources if source.precompiled}):
             self._precompiled[header] = f"{self._scratch}/{len(commands)}.pch"
@@ -125,16 +144,53 @@ def check(tool: str, files: Iterable[str], *options: str) -> tuple[int, int]:
     return len(names), 0 if run([tool, *options, *names]) else 1
 
 
+def check_each(tool: str, files: list[str], *options: str) -> tuple[int, int]:
+    return len(files), sum(not run([tool, *options, name]) for name in files)
+
+
+def install_eslint() -> bool:
+    """Installs the versions that the tests of the clients use, unless they are there."""
+    lock, installed = "tests/clients/package-lock.json", ESLINT_HOME / "installed.json"
+    ESLINT_HOME.mkdir(parents=True, exist_ok=True)
+    for name in (lock, "tests/clients/package.json", "tools/dev/eslint.config.js"):
+        shutil.copy(name, ESLINT_HOME)
+    if not (installed.exists() and filecmp.cmp(lock, installed)):
+        if not run(["npm", "ci", f"--prefix={ESLINT_HOME}", "--ignore-scripts", "--prefer-offline",
+                    "--no-audit", "--no-fund"]):
+            return False
+        shutil.copy(lock, installed)
+    return True
+
+
+def eslint(files: list[str]) -> tuple[int, int]:
+    if files and not install_eslint():
+        return 0, 1
+    return check(f"{ESLINT_HOME}/node_modules/.bin/eslint", files, "--max-warnings=0",
+                 f"--config={ESLINT_HOME}/eslint.config.js")
+
+
+def scripts_by_linter(files: list[str]) -> dict[str, list[str]]:
+    python = list(filter(is_python, files))
+    return {"flake8": python, "mypy": [name for name in python if not name.startswith("tests/")],
+            "shellcheck": list(filter(is_shell, files)),
+            "eslint": [name for name in files if name.endswith(JAVASCRIPT)],
+            "go": [name for name in files if name.endswith(".go")],
+            "javac": [name for name in files if name.endswith(".java")]}
+
+
 def script_checks(files: list[str]) -> dict[str, Callable[[], tuple[int, int]]]:
-    python = [name for name in files if is_python(name)]
+    read_by = scripts_by_linter(files)
     return {
-        "flake8": lambda: check("flake8", python, "--max-line-length=100"),
-        "mypy": lambda: check("mypy", (name for name in python if name.startswith(ANNOTATED)),
+        "flake8": lambda: check("flake8", read_by["flake8"], "--max-line-length=100"),
+        "mypy": lambda: check("mypy", read_by["mypy"],
                               "--disallow-untyped-defs", "--ignore-missing-imports",
                               "--follow-imports=silent",  # a new file may import old ones
                               "--no-error-summary", "--cache-dir=build/mypy",
                               "--scripts-are-modules"),
-        "shellcheck": lambda: check("shellcheck", (name for name in files if is_shell(name)), "-x"),
+        "shellcheck": lambda: check("shellcheck", read_by["shellcheck"], "-x"),
+        "eslint": lambda: eslint(read_by["eslint"]),
+        "go": lambda: check_each("go", read_by["go"], "vet"),
+        "javac": lambda: check("javac", read_by["javac"], "-Xlint", "-Werror", "-d", "build/javac"),
     }
 
 
@@ -154,15 +210,27 @@ def sources_with_changes(sources: list[Source], new: set[str]) -> list[Source]:
     return chosen
 
 
-def tidied_sources(build: str, everything: bool) -> list[Source]:
+def known_sources(build: str, new: Iterable[str]) -> list[Source]:
+    """Returns the sources of the build, and the unbuilt ones with the flags of a user's program."""
     root = pathlib.Path.cwd()
+    built = list(sources_of(root, root / build))
+    unbuilt = set(map(pathlib.Path, filter(UNBUILT.fullmatch, new))) - {one.path for one in built}
+    folders = [root, *root.glob("*/include"), *root.glob("kv/*/include")]
+    flags = ["-std=c++20", llvm_headers(), *(f"-I{folder}" for folder in folders)]
+    return built + [Source(path, flags, group=path, precompiled=None) for path in sorted(unbuilt)]
+
+
+def unread_files(build: str) -> list[str]:
+    new = new_files()
+    read = EXEMPT.union(*scripts_by_linter(new).values())
+    for source in known_sources(build, new):
+        read.update(map(str, {source.path, *headers_of(source.path)}))
+    return [name for name in new if is_code(name) and name not in read]
+
+
+def tidied_sources(build: str, everything: bool) -> list[Source]:
     new = set(new_files())
-    sources = list(sources_of(root, root / build))
-    unread = {name for name in new if re.fullmatch(r"benchmarks/.*\.cc", name)}
-    unread -= {str(source.path) for source in sources}
-    if unread:
-        sys.exit(f"{build} does not know {', '.join(sorted(unread))}: install Google Benchmark and "
-                 "LMDB, and configure it again")
+    sources = known_sources(build, new)
     if not everything:
         return sources_with_changes(sources, new)
     return [one for one in sources if str(one.path) in new or one.path.parts[0] != "tests"]
@@ -176,6 +244,10 @@ def main() -> int:
             print(f"{tool}: not installed")
             del checks[tool]
     else:
+        if unread := unread_files(sys.argv[1]):
+            sys.exit(f"no linter reads {', '.join(unread)}. A source needs a target or a place in "
+                     "UNBUILT, a header a source that includes it, and a new language a linter. "
+                     "The benchmarks' targets need Google Benchmark and LMDB.")
         sources = tidied_sources(sys.argv[1], "--all" in sys.argv[3:])
         checks = {"clang-tidy": lambda: tidy(sources, int(sys.argv[2])),
                   **script_checks(new_files())}

@@ -17,11 +17,12 @@ from join_tests import listed_sources
 
 # Files that it had are not linted.
 FIRST_RELEASE = "6c6af68"
-NEWEST_RELEASE = "fa13db68"
+NEWEST_RELEASE = "02a2d591"
 
 _PRECOMPILED = re.compile(r"-include (\S+/cmake_pch\.hxx) ")
 _BATCHED = re.compile(r'^#include "(/.+)"$', re.M)
 _INCLUDED = re.compile(r'^#include ["<](.+?)[">]', re.M)
+_OWN_INCLUDE = re.compile(rb'^#include ".+?".*\n+', re.M)
 
 
 class Source(NamedTuple):
@@ -75,7 +76,7 @@ def sources_of(root: pathlib.Path, build: pathlib.Path) -> Iterator[Source]:
 
 @functools.cache
 def _included_by(file: pathlib.Path) -> list[pathlib.Path]:
-    folders = (".", str(file.parent), "kv/include", "http/include")
+    folders = (".", str(file.parent), "kv/include", "kv/sim/include", "http/include")
     return [path for name in _INCLUDED.findall(file.read_text()) for folder in folders
             if (path := pathlib.Path(folder, name)).is_file()]
 
@@ -115,8 +116,22 @@ def new_files() -> list[str]:
     return [name for name in here if name not in old and pathlib.Path(name).is_file()]
 
 
+def _substance(text: bytes) -> tuple[bytes, int]:
+    """What stays the same when headers move, and the formatter sorts their includes anew."""
+    return _OWN_INCLUDE.subn(b"", text)
+
+
+def _released_text(name: str) -> bytes:
+    return subprocess.check_output(["git", "cat-file", "blob", f"{NEWEST_RELEASE}:{name}"])
+
+
 def changed_files() -> set[str]:
-    """Files that differ from the newest release. The upstream branch is no use as a base, because
-    in a fresh clone nothing differs from it."""
-    return {*_git("diff", "--name-only", NEWEST_RELEASE),
-            *_git("ls-files", "--others", "--exclude-standard")}
+    """Files that differ from the newest release in more than their place and their include paths.
+
+    The upstream branch is no use as a base, because in a fresh clone nothing differs from it.
+    """
+    differing = ("diff", "--name-only", "--no-renames", NEWEST_RELEASE)
+    released = {_substance(_released_text(name)) for name in _git(*differing, "--diff-filter=DM")}
+    present = _git(*differing) + _git("ls-files", "--others", "--exclude-standard")
+    return {name for name in present if pathlib.Path(name).is_file()
+            and _substance(pathlib.Path(name).read_bytes()) not in released}

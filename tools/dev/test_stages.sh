@@ -19,7 +19,8 @@ packages_of() {
     foreign | slow-foreign | asan-process | tsan-process) echo git "${foreign[@]}" ;;
     lint | lint-all)
       echo git clang clang-tidy libclang-14-dev llvm-14-dev flake8 mypy shellcheck
-      echo libbenchmark-dev liblmdb-dev
+      echo libbenchmark-dev liblmdb-dev nodejs default-jdk-headless golang-go
+      have npm || echo npm
       ;;
     asan-quick | asan-build | fuzz) echo ninja-build clang libclang-rt-14-dev ;;
     long | alone) echo git clang ;;
