@@ -70,9 +70,14 @@ class Tarball(unittest.TestCase):
     def test_TheQuickstart_ReadsFromThreeNodes(self) -> None:
         self.assertIn("SUCCESS", self.said_by([f"{self.root}/quickstart", "--exit"]))
 
+    def test_ItsReadme_NamesOnlyFilesThatItHas(self) -> None:
+        named = re.findall(r"\b(?:bin/\w+|docs/\w+\.md)", (self.root / "README").read_text())
+        self.assertIn("docs/tutorial.md", named)
+        self.assertEqual([name for name in named if not (self.root / name).is_file()], [])
+
     def test_TheChaosRunOfTheReadme_Passes(self) -> None:
         readme = (SOURCE / "README.md").read_text(encoding="utf-8").replace("\\\n", "")
-        command, = re.findall(r"^kvbench .*--chaos.*", readme, re.M)
+        command, = re.findall(r"^build/release/bin/(kvbench .*--chaos.*)", readme, re.M)
         self.assertIn("linearizable: yes", self.said_by(self.in_root(command)))
 
     def test_Names_Tls_AndEtcd_WorkWithTheFilesOfAnotherDistribution(self) -> None:

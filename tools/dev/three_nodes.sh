@@ -1,10 +1,12 @@
 # shellcheck shell=bash
 # The part of the quickstart that runs three nodes, both in a clone and in the tarball. The script
-# that sources it defines usage(), and names the folders of the programs and of the data.
-: "${bin:?}" "${data:?}"
+# that sources it defines usage(), and names the folders of the programs, of the data that each
+# start erases, and of those that --keep keeps.
+: "${bin:?}" "${data:?}" "${kept_data:?}"
 
 cluster=1=127.0.0.1:9001,2=127.0.0.1:9002,3=127.0.0.1:9003
 nodes=(1 2 3)
+etcd_ports=([1]=2379 [2]=22379 [3]=32379)
 pids=()
 export no_proxy=127.0.0.1 NO_PROXY=127.0.0.1
 
@@ -24,15 +26,34 @@ stop_nodes() {
   done
   pids=()
 }
+
+say_what_is_kept() {
+  if $keep; then
+    echo "The data are kept in $PWD/$data for the next start with --keep."
+  else
+    echo "Each start is fresh, and erases the keys of the last one. To keep yours, start with --keep."
+  fi
+}
+
+finish() {
+  stop_nodes
+  if $served; then
+    say "The nodes have stopped"
+    say_what_is_kept
+  fi
+}
+resumes=false
+served=false
 stopped_badly=false
 interrupted=false
-trap stop_nodes EXIT
+trap finish EXIT
 trap 'interrupted=true; exit 130' INT
 trap 'exit 143' TERM HUP
 
 check_ports() {
-  local port
-  for port in 7001 7002 7003 8001 8002 8003 9001 9002 9003; do
+  local port ports=({7,8,9}00{1,2,3})
+  if $etcd; then ports+=("${etcd_ports[@]}"); fi
+  for port in "${ports[@]}"; do
     if (exec 3<>"/dev/tcp/127.0.0.1/$port") 2>/dev/null; then
       fail "port $port is in use on 127.0.0.1; stop what listens there (perhaps another quickstart) and try again"
     fi
@@ -48,19 +69,21 @@ drop_deployment_variables() {
     "${!CAIRN_OTLP_@}" "${!CAIRN_AUDIT_@}" "${!CAIRN_BACKUP_@}"
 }
 
+# start_nodes true|false: with or without the etcd API.
 start_nodes() {
-  local id
+  local id flags
   drop_deployment_variables
-  rm -rf "$data"
-  mkdir -p "$data"
+  mkdir -p "$data" || fail "the nodes need a folder that they may write to"
   for id in "${nodes[@]}"; do
+    flags=(--cluster "$cluster")
+    if ! $resumes && ! $etcd; then flags+=(--partitions 8); fi
+    if $1; then flags+=(--etcd "127.0.0.1:${etcd_ports[id]}"); fi
     # A session of its own: Ctrl-C reaches this script alone, which then stops the nodes in order.
     setsid "$bin/kvd" --id "$id" --data-dir "$data/node$id" --http "127.0.0.1:800$id" \
-      --client "127.0.0.1:700$id" --peer "127.0.0.1:900$id" \
-      --cluster "$cluster" --partitions 8 \
-      >"$data/node$id.log" 2>&1 </dev/null &
+      --client "127.0.0.1:700$id" --peer "127.0.0.1:900$id" "${flags[@]}" \
+      >>"$data/node$id.log" 2>&1 </dev/null &
     pids+=($!)
-    echo "node $id: http://127.0.0.1:800$id  (log $data/node$id.log)"
+    echo "node $id: http://127.0.0.1:800$id  (log $PWD/$data/node$id.log)"
   done
 }
 
@@ -70,12 +93,12 @@ wait_ready() {
     until curl -fs -m 2 -o /dev/null "http://127.0.0.1:800$id/readyz"; do
       if ! kill -0 "${pids[id - 1]}" 2>/dev/null; then
         tail -n 20 "$data/node$id.log" >&2
-        fail "node $id ended before it was ready; its log is $data/node$id.log"
+        fail "node $id ended before it was ready; its log is $PWD/$data/node$id.log"
       fi
       if [ "$SECONDS" -ge "$deadline" ]; then
         curl -s -m 2 "http://127.0.0.1:800$id/readyz" >&2
         tail -n 20 "$data/node$id.log" >&2
-        fail "node $id was not ready within 30 s; its log is $data/node$id.log"
+        fail "node $id was not ready within 30 s; its log is $PWD/$data/node$id.log"
       fi
       sleep 0.1
     done
@@ -121,41 +144,99 @@ write_and_read() {
   done
   show "http://127.0.0.1:8002/v1/kv/hello/1"
   show "http://127.0.0.1:8003/v1/kv?prefix=hello/"
-  curl -fsS -m 10 -o /dev/null http://127.0.0.1:8001/ui/ || fail "node 1 does not serve the console"
-  printf '\nReading from all nodes - SUCCESS\n'
+}
+
+# The user may have changed the keys of the first start, so they are not written again.
+read_kept_data() {
+  local id
+  say "The number of kept keys, read through each node"
+  for id in "${nodes[@]}"; do
+    show "http://127.0.0.1:800$id/v1/kv?count_only"
+  done
+}
+
+read_through_etcd() {
+  local port
+  say "The key hello/1, read through the etcd API of each node"
+  for port in "${etcd_ports[@]}"; do
+    show -d '{"key":"aGVsbG8vMQ=="}' "http://127.0.0.1:$port/v3/kv/range"
+  done
+}
+
+# Only running nodes know how many partitions there are, since kvctl can change that. If they do
+# not tell it without a token, kvd itself refuses --etcd.
+refuse_several_partitions() {
+  local count
+  start_nodes false >/dev/null
+  wait_ready
+  count=$(curl -s -m 10 http://127.0.0.1:8001/v1/cluster | grep -o '"wanted":' | wc -l)
+  stop_nodes
+  if [ "$count" -gt 1 ]; then
+    fail "the kept data have $count partitions, and the etcd API needs one. Leave out --etcd or" \
+      "--keep, or move $PWD/$data aside"
+  fi
+}
+
+needs_token() {
+  [ "$(curl -s -m 10 -o /dev/null -w '%{http_code}' http://127.0.0.1:8001/v1/cluster)" = 401 ]
+}
+
+describe_options() {
+  cat <<HELP
+
+  --keep   keeps the data in $kept_data, which no start erases. Without it, each
+           start is fresh, and erases $data
+  --etcd   also serves the etcd API (ports ${etcd_ports[*]}), with one partition instead of eight
+  --exit   stops the nodes at the end; the exit status says whether all of it worked
+HELP
 }
 
 read_options() {
-  exit_at_end=false
-  case "${1-}" in
-    '') ;;
-    --exit) exit_at_end=true ;;
-    -h | --help) usage; exit 0 ;;
-    *) echo "error: unknown option '$1'; see $0 --help" >&2; exit 2 ;;
-  esac
-  if [ "$#" -gt 1 ]; then
-    echo "error: one option at most; see $0 --help" >&2
-    exit 2
-  fi
+  local option
+  exit_at_end=false keep=false etcd=false
+  for option in "$@"; do
+    case $option in
+      '') ;;
+      --exit) exit_at_end=true ;;
+      --keep) keep=true ;;
+      --etcd) etcd=true ;;
+      -h | --help) usage; describe_options; exit 0 ;;
+      *) echo "error: unknown option '$option'; see $0 --help" >&2; exit 2 ;;
+    esac
+  done
+  if $keep; then data=$kept_data; fi
 }
 
 start_and_try_nodes() {
   check_ports
   say "Three nodes"
-  start_nodes
+  say_what_is_kept
+  if ! $keep; then rm -rf "$data"; fi
+  if [ -d "$data/node1" ]; then resumes=true; fi
+  if $resumes && $etcd; then refuse_several_partitions; fi
+  start_nodes "$etcd"
   wait_ready
-  write_and_read
+  served=true
+  if needs_token; then
+    say "Access control is on, so requests need your token"
+    return
+  fi
+  if $resumes; then read_kept_data; else write_and_read; fi
+  if $etcd; then read_through_etcd; fi
+  curl -fsS -m 10 -o /dev/null http://127.0.0.1:8001/ui/ || fail "node 1 does not serve the console"
+  printf '\nReading from all nodes - SUCCESS\n'
 }
 
 run_until_stopped() {
   if $exit_at_end; then
     stop_nodes
-    if $stopped_badly; then fail "a node did not stop cleanly; the logs are in $data"; fi
+    if $stopped_badly; then fail "a node did not stop cleanly; the logs are in $PWD/$data"; fi
     exit 0
   fi
   say "The console: http://127.0.0.1:8001/ui/"
-  say "The nodes run until Ctrl-C. Try: $bin/kvctl --endpoints http://127.0.0.1:8001 cluster"
+  if $etcd; then say "The etcd API:$(printf ' 127.0.0.1:%s' "${etcd_ports[@]}")"; fi
+  say "The nodes run until Ctrl-C. Try: $(printf %q "$PWD/$bin/kvctl") --endpoints http://127.0.0.1:8001 cluster"
   wait -n "${pids[@]}"
   if $interrupted; then exit 130; fi
-  fail "a node ended by itself; the logs are in $data"
+  fail "a node ended by itself; the logs are in $PWD/$data"
 }
