@@ -1,6 +1,6 @@
 """What the quickstart does with its data, in a network of its own. SKIPPED without root.
 
-usage: quickstart_test.py ON|OFF    whether kvd has the etcd API
+usage: quickstart_test.py ON|OFF [TEST...]    whether kvd has the etcd API
 """
 import contextlib
 import os
@@ -80,10 +80,28 @@ class Quickstart(unittest.TestCase):
         with self.running("--keep"):
             self.assertIn("precious", self.kvctl("get mine"))
 
+    def test_AFirstStart_InterruptedBeforeTheFounding_StillGetsEightPartitions(self):
+        programs = self.dir / "my cairn/bin"
+        real = programs.rename(self.dir / "real")
+        programs.mkdir()
+        (programs / "kvd").write_text(  # Only node 1 comes up.
+            f'#!/bin/sh\n[ "$2" = 1 ] && exec "{real}/kvd" "$@"\nexec sleep 600\n')
+        (programs / "kvd").chmod(0o755)
+        with subprocess.Popen([self.script, "--keep"], stdout=subprocess.DEVNULL) as script:
+            try:
+                wait_until((self.dir / "my cairn/quickstart-kept/node1").exists, 30,
+                           lambda: "node 1 makes its folder")
+            finally:
+                script.terminate()
+        shutil.rmtree(programs)
+        real.rename(programs)
+        with self.running("--keep"):
+            self.assertEqual(self.shell("curl -s 127.0.0.1:8001/v1/cluster").count('"wanted":'), 8)
+
     def test_AMisspeltOption_StartsNothing(self):
         self.assertIn("'--kepp'", self.shell(f"'{self.script}' --exit --kepp", 2))
 
 
 if __name__ == "__main__":
     enter_own_namespaces()
-    unittest.main(argv=sys.argv[:1], verbosity=2)
+    unittest.main(argv=[sys.argv[0], *sys.argv[2:]], verbosity=2)

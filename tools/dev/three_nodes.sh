@@ -69,15 +69,26 @@ drop_deployment_variables() {
     "${!CAIRN_OTLP_@}" "${!CAIRN_AUDIT_@}" "${!CAIRN_BACKUP_@}"
 }
 
+# The number is stored before any node runs, because a later start founds the cluster if this one
+# is interrupted.
+choose_partitions() {
+  local count=8
+  if $etcd; then count=1; fi
+  { mkdir -p "$data" && echo "$count" >"$data/first-partitions"; } ||
+    fail "the nodes need a folder that they may write to"
+}
+
 # start_nodes true|false: with or without the etcd API.
 start_nodes() {
   local id flags
   drop_deployment_variables
-  mkdir -p "$data" || fail "the nodes need a folder that they may write to"
   for id in "${nodes[@]}"; do
     flags=(--cluster "$cluster")
-    if ! $resumes && ! $etcd; then flags+=(--partitions 8); fi
-    if $1; then flags+=(--etcd "127.0.0.1:${etcd_ports[id]}"); fi
+    if $1; then
+      flags+=(--etcd "127.0.0.1:${etcd_ports[id]}")
+    else
+      flags+=(--partitions "$(<"$data/first-partitions")")
+    fi
     # A session of its own: Ctrl-C reaches this script alone, which then stops the nodes in order.
     setsid "$bin/kvd" --id "$id" --data-dir "$data/node$id" --http "127.0.0.1:800$id" \
       --client "127.0.0.1:700$id" --peer "127.0.0.1:900$id" "${flags[@]}" \
@@ -212,7 +223,7 @@ start_and_try_nodes() {
   say "Three nodes"
   say_what_is_kept
   if ! $keep; then rm -rf "$data"; fi
-  if [ -d "$data/node1" ]; then resumes=true; fi
+  if [ -s "$data/first-partitions" ]; then resumes=true; else choose_partitions; fi
   if $resumes && $etcd; then refuse_several_partitions; fi
   start_nodes "$etcd"
   wait_ready
