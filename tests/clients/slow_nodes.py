@@ -1,8 +1,14 @@
 """The scenarios about answers that take longer than `attempt_timeout`."""
-from support import PATIENCE, SlowProxy, cairn, free_ports, url_of, wait_until
+import json
+from types import SimpleNamespace
+
+from support import PATIENCE, ScriptedNode, SlowProxy, cairn, free_ports, url_of, wait_until
 
 ATTEMPT = 0.1 * PATIENCE
 NEVER = 3600
+PASSING_REFUSALS = ((409, "lock_held", cairn.LockHeldError),
+                    (409, "txn_conflict", cairn.TxnConflictError),
+                    (507, "disk_full", cairn.QuotaExceededError))
 
 
 class SlowNodes:
@@ -11,6 +17,38 @@ class SlowNodes:
 
     def impatient(self, *urls, timeout=10 * PATIENCE):
         return self.connect(*urls, attempt_timeout=ATTEMPT, timeout=timeout)
+
+    def refusing(self, status, code, delay):
+        problem = json.dumps({"code": code, "detail": "not now", "committed": "no"})
+        host, port = self.enterContext(ScriptedNode((status, problem))).server_address
+        return self.enterContext(SlowProxy(SimpleNamespace(host=host, http_port=port), delay))
+
+    def test_APassingRefusal_OfALock_YieldsToTheGrantOfAnotherAttempt(self):
+        first, second = self.behind_delay(8 * ATTEMPT), self.behind_delay(8 * ATTEMPT)
+        client = self.connect(first.url, second.url, attempt_timeout=5 * ATTEMPT)
+        with self.client.lock("contested", ttl=600):
+            locking = self.threads.submit(client.lock, "contested", ttl=600, wait=0)
+            wait_until(lambda: first.waiting, 10, "the refusal is held back")
+        with locking.result() as lock:
+            first.delay = second.delay = 0
+            self.assertEqual(self.client.leader("contested").token, lock.token)
+
+    def test_APassingRefusal_YieldsToAnEarlierOrLaterSuccess(self):
+        slow = self.behind_delay(3 * ATTEMPT)
+        for status, code, _ in PASSING_REFUSALS:
+            late, prompt = (self.refusing(status, code, delay) for delay in (1.5 * ATTEMPT, 0))
+            self.assertEqual(self.impatient(late.url, slow.url).add(code), 1)
+            self.assertEqual(self.impatient(slow.url, prompt.url).add(code), 2)
+
+    def test_APassingRefusal_IsCertain_OnlyIfEveryAttemptWasRefused(self):
+        spare = self.enterContext(ScriptedNode((200, "{}")))
+        for status, code, kind in PASSING_REFUSALS:
+            for delay, committed in ((6 * ATTEMPT, "no"), (NEVER, "unknown")):
+                urls = [self.refusing(status, code, each).url for each in (delay, 0)]
+                client = self.connect(*urls, spare.url, attempt_timeout=4 * ATTEMPT,
+                                      timeout=12 * ATTEMPT)
+                self.assertEqual(self.fails(kind, client.add, "n").committed, committed)
+        self.assertEqual(spare.requests, [])
 
     def test_ASlowAnswer_IsTaken_AndItsWriteHappensOnce(self):
         dead = f"http://127.0.0.1:{free_ports(1)[0]}"

@@ -19,28 +19,28 @@ export class NoAnswer extends Error {
 
 /** The open attempts of one call: the newest, and the oldest overdue one at each node. */
 export class Attempts<T> {
-  readonly #overdue = new Map<string, Attempt<T>>();
+  readonly #overdue = new Set<Attempt<T>>();
   readonly #waiters = new Set<() => void>();
-  #late: { endpoint: string; reply: T } | undefined;
+  #late: { attempt: Attempt<T>; reply: T }[] = [];
 
   constructor(private readonly endsCall: (reply: T) => boolean) {}
 
   /** Returns its reply, or a late one that comes first. Throws NoAnswer at the limit. */
   async run(attempt: Attempt<T>, limitMs: number): Promise<T> {
     const state = { settled: false };
-    const settle = (reply?: T) => {
+    const settle = () => {
       state.settled = true;
-      this.#settled(attempt, reply);
+      this.#wake();
     };
-    attempt.reply.then(settle, () => { settle(); });
+    attempt.reply.then(settle, settle);
     const late = await this.#lateReply(limitMs, () => state.settled);
     if (late) {
-      attempt.end();
+      this.#keep(attempt); // It may yet overturn a late refusal.
       return late;
     }
     if (state.settled) return attempt.reply;
-    if (this.#overdue.has(attempt.endpoint)) attempt.end();
-    else this.#overdue.set(attempt.endpoint, attempt);
+    if ([...this.#overdue].some(({ endpoint }) => endpoint === attempt.endpoint)) attempt.end();
+    else this.#keep(attempt);
     throw new NoAnswer();
   }
 
@@ -55,27 +55,34 @@ export class Attempts<T> {
   }
 
   dropOverdue(): void {
-    for (const attempt of this.#overdue.values()) attempt.end();
+    for (const attempt of this.#overdue) attempt.end();
     this.#overdue.clear();
-    this.#late = undefined;
+    this.#late = [];
   }
 
-  #settled(attempt: Attempt<T>, reply: T | undefined): void {
-    const { endpoint } = attempt;
-    if (this.#overdue.get(endpoint) === attempt) {
-      if (reply && this.endsCall(reply)) this.#late ??= { endpoint, reply };
-      else this.#overdue.delete(endpoint);
-    }
+  #keep(attempt: Attempt<T>): void {
+    const settle = (reply?: T) => {
+      if (!this.#overdue.has(attempt)) return;
+      if (reply && this.endsCall(reply)) this.#late.push({ attempt, reply });
+      else this.#overdue.delete(attempt);
+      this.#wake();
+    };
+    this.#overdue.add(attempt);
+    attempt.reply.then(settle, () => { settle(); });
+  }
+
+  #wake(): void {
     for (const wake of this.#waiters) wake();
   }
 
   async #lateReply(ms: number, stops: () => boolean, signal?: AbortSignal): Promise<T | undefined> {
     const until = now() + ms;
-    while (!this.#late && !stops()) {
+    while (this.#late.length === 0 && !stops()) {
       if (!(await waitAmong(this.#waiters, until - now(), signal))) break;
     }
+    const late = this.#late.shift();
     // The reply may be a stream, which must outlive the other attempts.
-    if (this.#late) this.#overdue.delete(this.#late.endpoint);
-    return this.#late?.reply;
+    if (late) this.#overdue.delete(late.attempt);
+    return late?.reply;
   }
 }

@@ -11,9 +11,8 @@ import type { CallOptions, ClientOptions, Data, Fence, Fetch } from "./types.js"
 import { escape } from "./wire.js";
 
 const CALLS_MAX = 64;
-// The store gives these refusals after it has looked up the idempotency key, so they also settle
-// what became of earlier attempts.
-const SETTLING_STATUSES = [404, 409, 412, 422];
+const REPLAYED_STATUSES = [404, 409, 412, 422];
+const UNREPLAYED_CODES = ["lock_held", "txn_conflict"];
 const REVISION_REFUSALS = ["bad_request", "future_revision", "upgrade_pending"];
 
 export type Query = Record<string, Data | number | boolean | undefined>;
@@ -47,8 +46,8 @@ interface Call {
   request: Request;
   deadline: number;
   waitsUntil: number;
-  /** Whether any attempt may have taken effect. */
-  uncertain: boolean;
+  /** How many attempts may have taken effect. */
+  uncertain: number;
   refusedTls: Set<string>;
   /** What it names as Cairn-Min-Revision, or 0. */
   named: number;
@@ -98,10 +97,29 @@ function targetOf(path: string, query: Query): string {
   return parameters.length > 0 ? `${path}?${parameters.join("&")}` : path;
 }
 
+/** Whether every attempt with the same idempotency key gets this refusal. */
+function isReplayed({ status, code }: CairnError): boolean {
+  return REPLAYED_STATUSES.includes(status ?? 0) && !UNREPLAYED_CODES.includes(code);
+}
+
+/** Whether this attempt has had no effect for certain. */
+function isRefusal({ endpoint, response: { status }, text }: Reply): boolean {
+  if (![500, 502, 503, 504].includes(status)) return status !== 200;
+  return errorOf(endpoint, status, text).committed === "no";
+}
+
+/** Counts the attempt as uncertain until it is known to have had no effect. */
+function countUncertain(call: Call, attempt: Attempt<Reply>): void {
+  call.uncertain++;
+  attempt.reply.then(
+    (reply) => { if (isRefusal(reply)) call.uncertain--; },
+    (cause: unknown) => { if (!diagnose(cause).sent) call.uncertain--; });
+}
+
 /** Makes the error of the last attempt tell the truth about all attempts. */
 function finalError(call: Call, error: CairnError): CairnError {
   if (call.request.idempotencyKey === undefined) return error;
-  if (!call.uncertain || SETTLING_STATUSES.includes(error.status ?? 0)) {
+  if (!call.uncertain || isReplayed(error)) {
     error.committed ??= error.status === 500 ? "unknown" : "no";
     return error;
   }
@@ -200,7 +218,7 @@ export class Cluster {
     const follows = request.idempotencyKey === undefined ? request.causal : this.#ordersWrites;
     const call: Call = {
       request, deadline: now() + timeoutMs, waitsUntil: now() + (request.waitMs ?? 0),
-      uncertain: false, refusedTls: new Set(), named: follows ? this.newestRevision : 0,
+      uncertain: 0, refusedTls: new Set(), named: follows ? this.newestRevision : 0,
       attempts: new Attempts(endsCall), probeTimeoutsMs: new Map(),
     };
     // Waits take no slot, and renewals need none.
@@ -239,11 +257,11 @@ export class Cluster {
       const leader = stream ? undefined : this.#leader.serving(query?.consistency);
       const endpoint = leader ?? this.#endpoints[this.#current] ?? "";
       const began = now();
-      const outcome = late ? this.#outcomeOf(late, call) : await this.#attempt(endpoint, call);
+      const outcome = late ? this.#outcomeOf(late) : await this.#attempt(endpoint, call);
       late = undefined;
       if (!("error" in outcome)) return outcome;
       if (this.#withdrawsRevision(call, outcome.error)) continue;
-      if (!(outcome.error instanceof UnavailableError)) throw finalError(call, outcome.error);
+      if (!(outcome.error instanceof UnavailableError)) return this.#settle(call, outcome.error);
       this.avoid(endpoint);
       // The time in which the server was asked to wait does not count against the timeout.
       call.deadline += Math.max(0, Math.min(now(), call.waitsUntil) - began);
@@ -257,6 +275,19 @@ export class Cluster {
       }
     }
     throw finalError(call, new ClosedError("the client is closed"));
+  }
+
+  /** Throws the refusal, unless an attempt of the write that is still open succeeds. */
+  async #settle(call: Call, error: CairnError): Promise<Reply> {
+    const { idempotencyKey, signal } = call.request;
+    while (idempotencyKey !== undefined && call.uncertain && !isReplayed(error)) {
+      const late = await call.attempts.lateReply(call.deadline - now(), signal);
+      if (!late) break;
+      const outcome = this.#outcomeOf(late);
+      if (!("error" in outcome)) return outcome;
+      if (isReplayed(outcome.error)) error = outcome.error;
+    }
+    throw finalError(call, error);
   }
 
   /** The cluster may have been replaced, by an older release or by one from a backup. */
@@ -283,19 +314,19 @@ export class Cluster {
     let reply: Reply;
     try {
       const attempt = this.#begin(endpoint, { ...request, path: target, headers });
+      countUncertain(call, attempt);
       reply = await (waitMs
         ? this.#waitFor(attempt, call, waitMs + limitMs) : call.attempts.run(attempt, limitMs));
     } catch (cause) {
       request.signal?.throwIfAborted();
-      const { reason, tls, sent } = diagnose(cause);
-      call.uncertain ||= sent;
+      const { reason, tls } = diagnose(cause);
       if (tls) call.refusedTls.add(endpoint);
       const error = call.refusedTls.size === this.#endpoints.length
         ? new TlsError(`check the certificates; ${endpoint}: ${reason}`, {}, { cause })
         : new UnavailableError(`no node answered; last ${endpoint}: ${reason}`, {}, { cause });
       return { error };
     }
-    return this.#outcomeOf(reply, call);
+    return this.#outcomeOf(reply);
   }
 
   /**
@@ -314,7 +345,7 @@ export class Cluster {
     }
   }
 
-  #outcomeOf(reply: Reply, call: Call): Outcome {
+  #outcomeOf(reply: Reply): Outcome {
     const { status, headers: fields } = reply.response;
     const revision = Number(fields.get("cairn-revision"));
     this.newestRevision = Math.max(this.newestRevision, revision);
@@ -322,9 +353,6 @@ export class Cluster {
     this.#leader.heard(fields.get("cairn-leader"));
     if (status === 200 || status === 304) return reply;
     const error = errorOf(reply.endpoint, status, reply.text);
-    if (error instanceof UnavailableError && status !== 408 && status !== 429) {
-      call.uncertain ||= error.committed !== "no";
-    }
     return { error, pauseMs: status === 429 ? Number(fields.get("retry-after")) * 1000 || 0 : 0 };
   }
 

@@ -16,7 +16,7 @@ class Attempts(Generic[T]):
     def __init__(self, ends_call: Callable[[T], bool], discard: Callable[[T], None]) -> None:
         self._ends_call = ends_call
         self._discard = discard  # gets an answer that has lost the race
-        self._overdue: dict[Endpoint, asyncio.Task[T]] = {}
+        self._overdue: dict[asyncio.Task[T], Endpoint] = {}
 
     async def run(self, endpoint: Endpoint, exchange: Coroutine[Any, Any, T], limit: float) -> T:
         """Returns its answer, or a late one that comes first. Raises TimeoutError at the limit."""
@@ -27,24 +27,26 @@ class Attempts(Generic[T]):
             self._drop(task)
             raise
         if late is not None:
-            self._drop(task)
+            self._overdue[task] = endpoint  # It may yet overturn a late refusal.
             return late
         if task.done():
             return task.result()
-        if self._overdue.setdefault(endpoint, task) is not task:
+        if endpoint in self._overdue.values():
             self._drop(task)
+        else:
+            self._overdue[task] = endpoint
         raise TimeoutError
 
     async def late_answer(self, limit: float, unless: asyncio.Task[T] | None = None) -> T | None:
         """Waits for an overdue answer that ends the call, while one can come."""
         until, newest = monotonic() + limit, [unless] if unless else []
-        while tasks := [*self._overdue.values(), *newest]:
+        while tasks := [*self._overdue, *newest]:
             done, _ = await asyncio.wait(tasks, timeout=until - monotonic(),
                                          return_when=asyncio.FIRST_COMPLETED)
             if not done or unless in done:
                 break
-            for endpoint in [each for each, task in self._overdue.items() if task in done]:
-                task = self._overdue.pop(endpoint)
+            for task in done:
+                del self._overdue[task]
                 if not task.exception() and self._ends_call(task.result()):
                     return task.result()
         return None
@@ -58,7 +60,7 @@ class Attempts(Generic[T]):
 
     def drop_overdue(self) -> None:
         while self._overdue:
-            self._drop(self._overdue.popitem()[1])
+            self._drop(self._overdue.popitem()[0])
 
     def _drop(self, task: asyncio.Task[T]) -> None:
         if task.get_loop().is_closed() or task.cancel() or task.cancelled():

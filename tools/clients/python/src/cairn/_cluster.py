@@ -26,9 +26,8 @@ from ._wire import Json, checked_seconds, escape, seconds
 T = TypeVar("T")
 Tls = ssl.SSLContext | str | os.PathLike[str]
 _CALLS_MAX = 64
-# The store gives these refusals after it has looked up the idempotency key, so they also settle
-# what became of earlier attempts.
-_SETTLING_STATUSES = (404, 409, 412, 422)
+_REPLAYED_STATUSES = (404, 409, 412, 422)
+_UNREPLAYED_CODES = ("lock_held", "txn_conflict")
 _REVISION_REFUSALS = ("bad_request", "future_revision", "upgrade_pending")
 
 
@@ -86,6 +85,11 @@ def write_key(given: str | None = None) -> str:
 
 def backoff(failures: int, first: float, longest: float) -> float:
     return random.uniform(0.5, 1) * min(longest, first * (1 << min(failures, 20)))
+
+
+def _is_replayed(error: CairnError) -> bool:
+    """Whether every attempt with the same idempotency key gets this refusal."""
+    return error.status in _REPLAYED_STATUSES and error.code not in _UNREPLAYED_CODES
 
 
 def _header_value(text: str, what: str) -> str:
@@ -288,7 +292,7 @@ class Cluster:
                 if error.status == 429 and response.headers.get("retry-after", "").isdecimal():
                     pause = int(response.headers["retry-after"])
             if not isinstance(error, UnavailableError):
-                raise self._final(call, error)
+                return await self._settle(call, attempts, error)
             self.avoid(endpoint)
             # The time in which the server was asked to wait does not count against the timeout.
             call.deadline += max(0, min(monotonic(), call.waits_until) - began)
@@ -300,6 +304,19 @@ class Cluster:
             elif not (late := await attempts.late_answer(call.deadline - monotonic())):
                 raise self._final(call, error)
         raise self._final(call, ClosedError("the client is closed"))
+
+    async def _settle(self, call: _Call, attempts: Attempts[Response],
+                      error: CairnError) -> Response:
+        """Raises the refusal, unless an attempt of the write that is still open succeeds."""
+        is_write = call.request.idempotency_key is not None
+        while is_write and call.uncertain and not _is_replayed(error):
+            if not (late := await attempts.late_answer(call.deadline - monotonic())):
+                break
+            if late.status == 200:
+                return late
+            if _is_replayed(late.error()):
+                error = late.error()
+        raise self._final(call, error)
 
     def _withdraws_revision(self, call: _Call, error: CairnError) -> bool:
         """The cluster may have been replaced, by an older release or by one from a backup."""
@@ -316,7 +333,7 @@ class Cluster:
         """Makes the error of the last attempt tell the truth about all attempts."""
         if call.request.idempotency_key is None:
             return error
-        if not call.uncertain or error.status in _SETTLING_STATUSES:
+        if not call.uncertain or _is_replayed(error):
             error.committed = error.committed or ("unknown" if error.status == 500 else "no")
             return error
         if isinstance(error, UnavailableError):
