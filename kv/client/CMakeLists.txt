@@ -7,6 +7,7 @@ cairn_library(client
   outcomes.cc
   requests.cc
   routes.cc
+  silence.cc
   breaker.cc
   holding.cc)
 target_include_directories(cairn_client PUBLIC

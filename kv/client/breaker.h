@@ -27,6 +27,11 @@ class Breaker {
   bool end(Sign sign, Micros began, Micros now);
   /// Ends the pause early, for example because the partition has a new leader.
   void hasten() { paused_until_ = Micros{0}; }
+  /// Closes the breaker, because what it counted as failures were only late answers.
+  void reset() {
+    window_ = 0;
+    failures_ = successes_ = 0;
+  }
 
   [[nodiscard]] bool closed() const { return window_ == 0; }
 

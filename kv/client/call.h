@@ -12,6 +12,7 @@
 #include <stop_token>
 #include <string>
 #include <variant>
+#include <vector>
 
 #include "cairn/kv/item.h"
 #include "cairn/kv/request.h"
@@ -88,6 +89,13 @@ struct Call
   Breaker* node_breaker = nullptr;  // These two count the attempt, unless they are null.
   Breaker* lane_breaker = nullptr;
 
+  /// An attempt at a node that has fallen silent. The node may only be slow, so its answer counts.
+  struct Earlier {
+    Link* link = nullptr;
+    std::uint32_t slot = 0;
+  };
+  std::vector<Earlier> earlier;  // at most one for each connection
+
   [[nodiscard]] bool is_write() const { return effect != Effect::kNone; }
   /// The node may keep it for long, without being slow.
   [[nodiscard]] bool waits() const { return wait.count() > 0 || (general && general->is_job); }
@@ -99,6 +107,10 @@ struct Call
   }
   /// It may be sent again though an earlier attempt may have been carried out.
   [[nodiscard]] bool repeatable() const { return effect != Effect::kEachTime || numbered; }
+  /// Only one node can answer it, or another would have to begin a long job again.
+  [[nodiscard]] bool is_tied_to_node() const {
+    return general && (general->node != 0 || general->is_job);
+  }
   /// Returns where its number goes, or null if it needs no session or cannot have one.
   [[nodiscard]] SessionStamp* stamp() {
     if (effect != Effect::kEachTime) return nullptr;

@@ -135,6 +135,7 @@ void Core::route(const CallPtr& call) {
 }
 
 bool Core::try_route(const CallPtr& call) {
+  if (call->link != nullptr) return true;  // A late answer has queued it a second time.
   const Micros moment = now();
   // A job may run for long, but it gets no longer than any other call to find a node that takes it.
   // A piece of a backup is asked for only once, since a repeat would get the piece behind it.
@@ -167,6 +168,8 @@ bool Core::try_route(const CallPtr& call) {
     final_failure(call, std::move(*refused));
     return true;
   }
+  // A second copy would only queue behind the first.
+  if (link->resume(*call)) return true;
   const Micros wait = shorten_wait(*call, moment - (call->deadline - call->timeout));
   const Micros left = std::max(call->deadline - moment - wait, Micros{1000});
   const Micros told = left - std::min(left / 10, kOnTheWayMax);
@@ -211,9 +214,10 @@ void Core::again(const CallPtr& call, Micros pause) {
   pausing_.emplace(now() + pause, call);
 }
 
-void Core::open_session(SessionScope scope, std::uint64_t client) {
+void Core::open_session(SessionScope scope, std::uint64_t client, milliseconds timeout) {
   auto call = std::make_shared<Call>();
   call->internal = true;
+  call->asked = std::max(timeout, options_.timeout);
   call->request.body = door::OpenSession{scope.partition, client};
   call->done = [this, scope, client](const Result<door::Opened>& result) {
     if (!stopping_) numbering_.opened(scope, client, result);
@@ -223,8 +227,7 @@ void Core::open_session(SessionScope scope, std::uint64_t client) {
 
 /// No session: the write was never sent.
 void Core::refused(const CallPtr& call, const Error& error) {
-  const Errc code = error.code == Errc::kTimeout ? Errc::kNoLeader : error.code;
-  Error refusal(code, "no session could be opened (" + error.message() + ")");
+  Error refusal(error.code, "no session could be opened (" + error.message() + ")");
   refusal.retry_after_ms = error.retry_after_ms;
   end(call, std::move(refusal));
 }
@@ -234,6 +237,7 @@ void Core::refused(const CallPtr& call, const Error& error) {
 void Core::give(CallPtr call, const std::function<void(Done&)>& tell) {
   if (std::exchange(call->ended, true)) return;
   call->self = nullptr;
+  Link::forget_earlier(*call);
   if (call->is_linked()) call->unlink();
   if (call->general) call->general->on_stop.reset();
   if (call->numbered) numbering_.release(*call);
@@ -405,29 +409,6 @@ void Core::close_retired_links() {
       gone_.push_back(std::move(link));
     }
     std::erase(door->links, nullptr);
-  }
-}
-
-void Core::look_at_links(Micros moment) {
-  std::vector<std::shared_ptr<Link>> links;
-  for (const auto& door : routes_.doors())
-    links.insert(links.end(), door->links.begin(), door->links.end());
-  for (const auto& link : links) {
-    if (!link->up()) {
-      if (link->has_dialled_for(options_.dial_timeout)) link->lose("no hello in time");
-      continue;
-    }
-    if (link->in_flight() == 0 || moment < link->heard_at() + options_.stall_timeout) continue;
-    if (!link->owes()) {  // its calls all wait, so its silence says nothing yet
-      link->ping();
-      continue;
-    }
-    routes_.avoid(*link, moment + options_.stall_timeout);
-    for (const CallPtr& call : link->repeatable()) {
-      link->forget(*call);
-      judge_attempt(*call, kNodeFails);
-      fate_unknown(call, "the node says nothing");
-    }
   }
 }
 

@@ -78,7 +78,6 @@ class Core final : private LinkHost, private NumberingHost {
   void schedule_tick();
   void tick();
   void end_late(Micros moment);
-  void look_at_links(Micros moment);
   void close_retired_links();
 
   // --- what becomes of an attempt, in outcomes.cc
@@ -92,6 +91,11 @@ class Core final : private LinkHost, private NumberingHost {
   void unauthenticated(const Link& link, const CallPtr& call, Error error);
   void final_failure(const CallPtr& call, Error error);
   [[nodiscard]] Micros pause_of(const Call& call);
+
+  // --- nodes that are silent or slow, in silence.cc
+  void look_at_links(Micros moment);
+  void handle_silence(Link& link, Micros moment);
+  void answered_late(Link& link, CallPtr call, door::Reply reply) override;
 
   // --- breakers, in holding.cc
   struct Signs {
@@ -116,7 +120,8 @@ class Core final : private LinkHost, private NumberingHost {
   void link_lost(Link& link, std::vector<CallPtr> calls, const std::string& why) override;
   void link_refused(Link& link, const door::Goodbye& word) override;
   void numbered(const CallPtr& call) override { route(call); }
-  void open_session(SessionScope scope, std::uint64_t client) override;
+  void open_session(SessionScope scope, std::uint64_t client,
+                    std::chrono::milliseconds timeout) override;
   void refused(const CallPtr& call, const Error& error) override;
 
   std::shared_ptr<Link> dial(Door& door);

@@ -1,5 +1,6 @@
 #include "kv/client/link.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace cairn::kv::client {
@@ -41,18 +42,22 @@ void Link::send(const CallPtr& call, std::uint32_t left_ms) {
   Slot& s = slots_[slot];
   ++s.generation;
   s.call = call;
-  call->request.id = (std::uint64_t{s.generation} << 32) | slot;
+  call->request.id = request_id(slot);
   call->request.deadline_ms = left_ms;
   const std::size_t before = stream_->out().size();
   write(call->request);
-  call->link = this;
-  call->slot = slot;
-  call->sent_at = host_.now();
   call->sent_bytes = stream_->out().size() - before;
-  if (!owes() && (in_flight_ == 0 || !call->waits())) heard_at_ = call->sent_at;
+  attach(*call, slot);
+}
+
+void Link::attach(Call& call, std::uint32_t slot) {
+  call.link = this;
+  call.slot = slot;
+  call.sent_at = host_.now();
+  if (!owes() && (in_flight_ == 0 || !call.waits())) heard_at_ = call.sent_at;
   ++in_flight_;
-  waits_ += call->waits() ? 1 : 0;
-  bytes_in_flight_ += call->sent_bytes;
+  waits_ += call.waits() ? 1 : 0;
+  bytes_in_flight_ += call.sent_bytes;
 }
 
 void Link::write(const door::Request& request) {
@@ -61,7 +66,11 @@ void Link::write(const door::Request& request) {
 }
 
 void Link::cancel(const Call& call) {
-  if (up()) write({0, 0, door::Cancel{call.request.id}});
+  cancel_slot(call.slot);
+}
+
+void Link::cancel_slot(std::uint32_t slot) {
+  if (up()) write({0, 0, door::Cancel{request_id(slot)}});
 }
 
 void Link::ping() {
@@ -70,25 +79,56 @@ void Link::ping() {
   heard_at_ = host_.now();
 }
 
-void Link::release(Call& call) {
+void Link::detach(Call& call) {
   call.link = nullptr;
-  free_.push_back(call.slot);
   --in_flight_;
   waits_ -= call.waits() ? 1 : 0;
   bytes_in_flight_ -= call.sent_bytes;
-  slots_[call.slot].call = nullptr;
+}
+
+void Link::free_slot(std::uint32_t slot) {
+  free_.push_back(slot);
+  slots_[slot].call = nullptr;
 }
 
 /// The slot's next use has another generation: a late answer is nobody's.
 void Link::forget(Call& call) {
   if (call.waits()) cancel(call);
-  release(call);
+  detach(call);
+  free_slot(call.slot);
+}
+
+void Link::set_aside(Call& call) {
+  call.earlier.push_back({this, call.slot});
+  detach(call);
+}
+
+std::optional<std::uint32_t> Link::take_earlier(Call& call) {
+  const auto found = std::ranges::find(call.earlier, this, &Call::Earlier::link);
+  if (found == call.earlier.end()) return std::nullopt;
+  const std::uint32_t slot = found->slot;
+  call.earlier.erase(found);
+  return slot;
+}
+
+bool Link::resume(Call& call) {
+  const std::optional<std::uint32_t> slot = take_earlier(call);
+  if (slot) attach(call, *slot);
+  return slot.has_value();
+}
+
+void Link::forget_earlier(Call& call) {
+  for (const auto& [link, slot] : call.earlier) {
+    if (call.waits()) link->cancel_slot(slot);
+    link->free_slot(slot);
+  }
+  call.earlier.clear();
 }
 
 std::vector<CallPtr> Link::repeatable() const {
   std::vector<CallPtr> found;
   for (const Slot& slot : slots_)
-    if (slot.call && slot.call->repeatable()) found.push_back(slot.call);
+    if (slot.call && slot.call->link == this && slot.call->repeatable()) found.push_back(slot.call);
   return found;
 }
 
@@ -104,8 +144,6 @@ void Link::on_connected() {
 void Link::on_frame(const net::FrameView& frame) {
   const net::FrameHeader& header = frame.header;
   const std::string_view payload = frame.payload();
-  heard_at_ = host_.now();
-  pinged_ = false;
   if (!broken_.empty() || state_ == State::kRefused) return;
   if (header.type == net::FrameType::kGoodbye) {
     const auto word = door::decode_goodbye(payload);
@@ -163,11 +201,16 @@ void Link::on_answer(std::string_view payload) {
     return;  // of a ping, or of a call that was given up
   }
   CallPtr call = std::move(slots_[slot].call);
-  release(*call);
+  free_slot(slot);
+  if (take_earlier(*call)) return host_.answered_late(*this, std::move(call), std::move(reply));
+  detach(*call);
   host_.answered(*this, std::move(call), std::move(reply));
 }
 
+/// A part of a frame is a sign of life too: a large answer takes long on a thin link.
 void Link::on_read_end() {
+  heard_at_ = host_.now();
+  pinged_ = false;
   if (broken_.empty())
     host_.caught_up(*this);
   else
@@ -181,7 +224,7 @@ std::vector<CallPtr> Link::close() {
   stream_->close();
   std::vector<CallPtr> calls;
   for (Slot& slot : slots_) {
-    if (!slot.call) continue;
+    if (!slot.call || take_earlier(*slot.call)) continue;
     slot.call->link = nullptr;
     calls.push_back(std::move(slot.call));
   }

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -25,6 +26,8 @@ class LinkHost {
                                    door::ServerHello hello) = 0;
   virtual void map_changed(ClusterMap map) = 0;
   virtual void answered(Link& link, CallPtr call, door::Reply reply) = 0;
+  /// The answer is to one of Call::earlier.
+  virtual void answered_late(Link& link, CallPtr call, door::Reply reply) = 0;
   /// All that came at once has been told.
   virtual void caught_up(Link& link) = 0;
   /// The link is gone; these calls had no answer.
@@ -41,6 +44,9 @@ class Link final : public net::FrameStream::Owner {
   ~Link();
 
   [[nodiscard]] bool up() const { return state_ == State::kUp; }
+  /// Its node is avoided for its silence, and has served no call since.
+  [[nodiscard]] bool is_suspect() const { return is_suspect_; }
+  void set_suspect(bool is_suspect) { is_suspect_ = is_suspect; }
   /// Its token has been replaced: it takes no further calls, and is closed when it has none.
   [[nodiscard]] bool retired() const { return retired_; }
   void retire() { retired_ = true; }
@@ -51,6 +57,7 @@ class Link final : public net::FrameStream::Owner {
   [[nodiscard]] bool has_room_for_wait() const { return waits_ < (limits_.in_flight_max + 1) / 2; }
   /// The node owes an answer that should not take long.
   [[nodiscard]] bool owes() const { return in_flight_ > waits_ || pinged_; }
+  [[nodiscard]] bool owes_ping() const { return pinged_; }
   [[nodiscard]] std::uint16_t protocol() const { return limits_.protocol; }
   [[nodiscard]] NodeNumber node() const { return node_; }
   /// Says whether the connection has taken `timeout` since it began to try its last address. Call
@@ -70,6 +77,12 @@ class Link final : public net::FrameStream::Owner {
   void ping();
   /// Its answer is not waited for any more.
   void forget(Call& call);
+  /// Frees the call for another attempt, and makes this one part of Call::earlier.
+  void set_aside(Call& call);
+  /// Undoes set_aside(). Returns false if the call has no earlier attempt here.
+  [[nodiscard]] bool resume(Call& call);
+  /// Gives up all of Call::earlier.
+  static void forget_earlier(Call& call);
   /// Calls under way that may be sent elsewhere as well.
   [[nodiscard]] std::vector<CallPtr> repeatable() const;
   /// Closes; what was under way is told as lost.
@@ -93,7 +106,15 @@ class Link final : public net::FrameStream::Owner {
   void on_hello(const net::FrameHeader& header, std::string_view payload);
   void on_answer(std::string_view payload);
   void write(const door::Request& request);
-  void release(Call& call);
+  void attach(Call& call, std::uint32_t slot);
+  void detach(Call& call);
+  void free_slot(std::uint32_t slot);
+  void cancel_slot(std::uint32_t slot);
+  [[nodiscard]] std::uint64_t request_id(std::uint32_t slot) const {
+    return (std::uint64_t{slots_[slot].generation} << 32) | slot;
+  }
+  /// Removes this link from Call::earlier, and returns the slot that it had there.
+  std::optional<std::uint32_t> take_earlier(Call& call);
 
   LinkHost& host_;
   const std::uint64_t client_number_;
@@ -107,6 +128,7 @@ class Link final : public net::FrameStream::Owner {
   std::size_t bytes_in_flight_ = 0;
   std::size_t waits_ = 0;
   bool pinged_ = false;
+  bool is_suspect_ = false;
   bool retired_ = false;
   Micros begun_;
   Micros heard_at_;

@@ -25,7 +25,8 @@ void Numbering::go_on(SessionScope scope) {
   if (!session.open) {
     if (std::exchange(session.opening, true)) return;
     if (session.client == 0) session.client = std::max<std::uint64_t>(host_.random(), 1);
-    host_.open_session(scope, session.client);
+    host_.open_session(scope, session.client,
+                       std::ranges::max(session.waiting, {}, &Call::timeout)->timeout);
     return;
   }
   while (!session.waiting.empty() && session.not_ended.size() < kWindow) {
@@ -49,7 +50,8 @@ void Numbering::opened(SessionScope scope, std::uint64_t client,
     session.open = true;
     return go_on(scope);
   }
-  // Its own call has tried as long as a call may: those that waited for it have their answer.
+  // The opening has run out of time, but calls that came after it have some left.
+  if (result.error() == Errc::kTimeout || result.error() == Errc::kNoLeader) return go_on(scope);
   for (const CallPtr& call : std::exchange(session.waiting, {}))
     if (!call->ended) host_.refused(call, result.error());
 }

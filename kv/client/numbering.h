@@ -22,7 +22,8 @@ class NumberingHost {
   /// It has its number: off it goes.
   virtual void numbered(const CallPtr& call) = 0;
   /// Asks a node; the answer is told to Numbering::opened().
-  virtual void open_session(SessionScope scope, std::uint64_t client) = 0;
+  virtual void open_session(SessionScope scope, std::uint64_t client,
+                            std::chrono::milliseconds timeout) = 0;
   virtual void refused(const CallPtr& call, const Error& error) = 0;
 };
 

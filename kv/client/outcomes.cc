@@ -95,6 +95,7 @@ void Core::answered(Link& link, CallPtr call, door::Reply reply) {
     return failed(link, call, std::move(*failure));
   }
   judge_attempt(*call, kBothWork);
+  if (link.is_suspect()) routes_.trust_again(link);
   if (link.protocol() == 1) assume_served(*call, reply);
   succeeded(call, reply);
 }
@@ -208,6 +209,9 @@ void Core::failed(Link& link, const CallPtr& call, door::Failure failure) {
       return unauthenticated(link, call, std::move(error));
     case Errc::kTimeout:
       return again(call, pause_of(*call));
+    case Errc::kDiskFull:
+      return call->earlier.empty() ? final_failure(call, std::move(error))
+                                   : again(call, pause_of(*call));
     case Errc::kBadRequest:
       // A node that is behind opens no session in a partition that it has not heard of.
       if (call->internal && call->map_epoch > PartitionMap::kFoundingEpoch)
@@ -222,7 +226,7 @@ void Core::failed(Link& link, const CallPtr& call, door::Failure failure) {
 void Core::overloaded(const CallPtr& call, Error error) {
   const Micros pause = pause_of(*call);
   const bool gives_up = call->overloads++ >= kOverloadsMax || now() + pause >= call->deadline;
-  if (gives_up && !call->maybe_done) return end(call, std::move(error));
+  if (gives_up && !call->maybe_done && call->earlier.empty()) return end(call, std::move(error));
   again(call, pause);
 }
 

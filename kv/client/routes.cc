@@ -138,6 +138,24 @@ void ClientRoutes::avoid(Link& link, Micros until) {
     if (p.leader == link.node()) p.leader = 0;
 }
 
+void ClientRoutes::trust_again(Link& link) {
+  link.set_suspect(false);
+  Door* const door = door_of(link);
+  if (door == nullptr) return;
+  door->avoid_until = Micros{0};
+  door->breaker.reset();
+}
+
+bool ClientRoutes::find_alternative(const Link& link, Micros now) {
+  for (const auto& door : doors_) {
+    if (door->node == link.node() || now < door->avoid_until) continue;
+    if (std::ranges::any_of(door->links, [](const auto& other) { return other->has_room(0); }))
+      return true;
+    want(*door, now);
+  }
+  return false;
+}
+
 void ClientRoutes::took(Link& link, Micros duration) {
   Door* const door = door_of(link);
   if (door == nullptr) return;
@@ -213,6 +231,9 @@ ClientRoutes::Choice ClientRoutes::pick(const Call& call, std::size_t bytes, Mic
   if (Door* const door =
           call.general && call.general->node != 0 ? door_of_node(call.general->node) : nullptr) {
     link = link_of(*door, search);
+    for (const auto& slow : door->links)
+      if (link == nullptr && slow->is_suspect() && !slow->owes_ping() && slow->has_room(bytes))
+        link = slow.get();
     if (link != nullptr || (!door->links.empty() && now >= door->avoid_until))
       return {link, link == nullptr && search.turned_away};
   }

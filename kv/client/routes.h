@@ -54,6 +54,10 @@ class ClientRoutes {
   void redirected(std::uint32_t partition, NodeNumber node, NodeNumber leader);
   /// The link's node failed to answer: it is not asked for now, nor thought to lead anything.
   void avoid(Link& link, Micros until);
+  /// The link's node has served a call after its silence, so it was only slow.
+  void trust_again(Link& link);
+  /// Says whether another node than the link's could take calls now. If none can, it dials.
+  [[nodiscard]] bool find_alternative(const Link& link, Micros now);
 
   struct Choice {
     Link* link = nullptr;      // null: none has room now, and those that may help are dialled

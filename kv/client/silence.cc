@@ -1,0 +1,65 @@
+// A node that owes answers and says nothing may be dead or only slow. So its calls go to another
+// node as well, and the first answer counts.
+#include <algorithm>
+#include <utility>
+#include <variant>
+
+#include "kv/client/core.h"
+
+namespace cairn::kv::client {
+namespace {
+
+/// Says whether an answer is about the request, so that another attempt would fare no better.
+bool settles_call(const door::Reply& reply) {
+  const auto* const failure = std::get_if<door::Failure>(&reply.body);
+  if (failure == nullptr) return true;
+  const Error& error = failure->error;
+  return !failure->session_unknown && !error.retryable() && error != Errc::kOutcomeUnknown &&
+         error != Errc::kInternal && error != Errc::kIo && error != Errc::kCorrupt &&
+         error != Errc::kUnauthenticated;
+}
+
+}  // namespace
+
+void Core::look_at_links(Micros moment) {
+  std::vector<std::shared_ptr<Link>> links;
+  for (const auto& door : routes_.doors())
+    links.insert(links.end(), door->links.begin(), door->links.end());
+  for (const auto& link : links) {
+    if (!link->up()) {
+      if (link->has_dialled_for(options_.dial_timeout)) link->lose("no hello in time");
+    } else if (link->in_flight() > 0 && moment >= link->heard_at() + options_.stall_timeout) {
+      // If its calls all wait, its silence says nothing yet.
+      link->owes() ? handle_silence(*link, moment) : link->ping();
+    }
+  }
+}
+
+void Core::handle_silence(Link& link, Micros moment) {
+  const bool is_dead = link.owes_ping();
+  const std::vector<CallPtr> calls = link.repeatable();
+  if (is_dead || routes_.find_alternative(link, moment)) {
+    routes_.avoid(link, moment + options_.stall_timeout);
+    link.set_suspect(true);
+    for (const CallPtr& call : calls) {
+      if (!is_dead && call->is_tied_to_node()) continue;
+      is_dead && call->waits() ? link.forget(*call) : link.set_aside(*call);
+      judge_attempt(*call, kNodeFails);
+      fate_unknown(call, "the node says nothing");
+    }
+  }
+  // Only sending reveals a connection whose other end is gone, as after a reboot.
+  const bool has_stayed = std::ranges::count(calls, &link, &Call::link) > 0;
+  if (has_stayed && moment >= link.heard_at() + 2 * options_.stall_timeout && link.protocol() > 1)
+    link.ping();
+}
+
+void Core::answered_late(Link& link, CallPtr call, door::Reply reply) {
+  if (!settles_call(reply)) return;
+  if (call->link != nullptr) call->link->forget(*call);
+  judge_attempt(*call, {Breaker::Sign::kNothing, Breaker::Sign::kWorks});
+  call->sent_at = now() - options_.stall_timeout;  // The node has taken at least so long.
+  answered(link, std::move(call), std::move(reply));
+}
+
+}  // namespace cairn::kv::client
