@@ -143,11 +143,18 @@ void Forwarder::open(raft::GroupId group, Session& session) {
   const raft::NodeId to = target(group, session.opening_attempts++);
   if (to == raft::kNobody) return;  // the next tick tries again
   session.opening = true;
-  const bool sent =
-      leaders_.send_write(to, group, encode_command(command), session.opening_since + kReplyTimeout,
-                          [this, group, epoch](Result<Answer> answer, raft::NodeId from) {
-                            opened(group, epoch, std::move(answer), from);
-                          });
+  Micros deadline = session.opening_since + kReplyTimeout;
+  if (!session.unnumbered.empty())
+    deadline = std::max(
+        {deadline, session.unnumbered.front()->deadline, session.unnumbered.back()->deadline});
+  const bool sent = leaders_.send_write(
+      to, group, encode_command(command), deadline,
+      [this, group, epoch, client = session.client](Result<Answer> answer, raft::NodeId from) {
+        // The success of an earlier attempt counts, or a slow group would never open a session.
+        Session& present = sessions_[group];
+        const bool opens = answer && !answer->error && !present.open && present.client == client;
+        opened(group, opens ? ++present.epoch : epoch, std::move(answer), from);
+      });
   if (!sent && session.epoch == epoch) {
     session.opening = false;
     leaders_.redirected(group, to, raft::kNobody);
