@@ -12,7 +12,8 @@ namespace cairn::http {
 kv::Result<Server> Server::start(kv::Store& store, ServerOptions options) {
   if (!kv::loop_runs(store)) {
     return kv::Error(kv::Errc::kShuttingDown,
-                     "the store has stopped, or was opened by another process: open it here first");
+                     "the store has stopped, or was opened by another process: open it here first")
+        .because(kv::ErrorReason::kStopped);
   }
   const std::string host = options.listen.substr(0, options.listen.rfind(':'));
   auto impl = Impl::start(make_store_backend(store), std::move(options));

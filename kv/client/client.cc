@@ -14,6 +14,7 @@
 #include "kv/host/run_detached.h"
 #include "kv/host/stop_tasks.h"
 #include "kv/key_value/retry_turns.h"
+#include "kv/types/stopped.h"
 #include "net/address.h"
 #include "net/tls/tls_context.h"
 #include "wal/port/system.h"
@@ -44,7 +45,7 @@ class TimerAnswer {
   TimerAnswer(const TimerAnswer&) = delete;
   TimerAnswer& operator=(const TimerAnswer&) = delete;
   ~TimerAnswer() {
-    if (done_) give(Error(Errc::kShuttingDown, "the client has stopped"));
+    if (done_) give(stopped_for_good("the client has stopped"));
   }
 
   void give(Result<void> result) {

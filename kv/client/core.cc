@@ -5,6 +5,7 @@
 
 #include "kv/client/requests.h"
 #include "kv/host/one_answer.h"
+#include "kv/types/stopped.h"
 
 namespace cairn::kv::client {
 namespace {
@@ -63,7 +64,7 @@ void Core::submit(CallPtr call) {
       wake = std::exchange(inbox_state_, Inbox::kWoken) == Inbox::kOpen;
     }
   }
-  if (call) return end(call, Error(Errc::kShuttingDown, "the client has stopped"));
+  if (call) return end(call, stopped_for_good("the client has stopped"));
   // What comes until then is taken in the same turn, and sent in one write a connection.
   if (wake) loop_.post([this] { take_in(); });
 }
@@ -102,7 +103,7 @@ void Core::begin(const CallPtr& call) {
   call->timeout = call->asked.or_else(options_.timeout) + call->wait;
   call->deadline = now() + call->timeout;
   call->self = call;
-  if (stopping_) return end(call, Error(Errc::kShuttingDown, "the client has stopped"));
+  if (stopping_) return end(call, stopped_for_good("the client has stopped"));
   deadlines_[call->timeout].push_back(*call);
   if (ReadOptions* read = door::read_options_of(call->request);
       read != nullptr && read->consistency == Consistency::kCausal && read->revision == 0) {
@@ -306,7 +307,7 @@ void Core::end_all() {
     const bool open = call->is_write() && (call->link != nullptr || call->maybe_done);
     if (call->link != nullptr) call->link->forget(*call);
     end(call, open ? Error(Errc::kOutcomeUnknown, "the client has stopped", Committed::kUnknown)
-                   : Error(Errc::kShuttingDown, "the client has stopped"));
+                   : stopped_for_good("the client has stopped"));
   }
   parked_.clear();
   pausing_.clear();
@@ -317,7 +318,7 @@ void Core::end_all() {
     door->links.clear();
   }
   for (FirstNode& waiter : std::exchange(first_node_, {}))
-    waiter.done(Error(Errc::kShuttingDown, "the client has stopped"));
+    waiter.done(stopped_for_good("the client has stopped"));
 }
 
 void Core::close() {

@@ -81,6 +81,13 @@ class Host : public std::enable_shared_from_this<Host> {
     return options_.name_kvd_flags ? std::move(message) : with_option_names(std::move(message));
   }
 
+  /// Makes an error final once stop() has begun. The node cannot know that, because it also stops
+  /// in order to be opened anew.
+  [[nodiscard]] Error final_if_stopped(Error error) const {
+    if (stopped_ && error.retryable()) error.reason = ErrorReason::kStopped;
+    return error;
+  }
+
   /// Runs `task` on the loop: now, if this is the loop's thread and the node is not on the stack;
   /// else soon. Dropped once the loop has stopped.
   template <class Work>

@@ -9,6 +9,7 @@
 #include "kv/host/io_thread.h"
 #include "kv/host/lack_of_resources.h"
 #include "kv/node/runtime/samples.h"
+#include "kv/types/stopped.h"
 #include "net/loop/poller.h"
 
 namespace cairn::kv {
@@ -35,7 +36,7 @@ IoThreads::~IoThreads() = default;
 Result<std::vector<IoThread*>> IoThreads::start(std::size_t count) {
   Running& all = *running_;
   const std::lock_guard lock(all.mutex);
-  if (all.stopped) return Error(Errc::kShuttingDown, "the store has stopped");
+  if (all.stopped) return stopped_for_good("the store has stopped");
   try {
     while (all.threads.size() < count)
       all.threads.push_back(

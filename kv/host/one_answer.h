@@ -71,7 +71,7 @@ class OneAnswer {
  private:
   [[nodiscard]] Error in_programs_terms(Error error) const {
     error.detail = embedder_->in_programs_terms(std::move(error.detail));
-    return error;
+    return embedder_->final_if_stopped(std::move(error));
   }
 
   /// The callback moves last, so that it is still here if memory runs out.

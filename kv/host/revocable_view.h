@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "kv/service/node.h"
+#include "kv/types/stopped.h"
 #include "wal/process.h"
 
 namespace cairn::kv {
@@ -50,8 +51,8 @@ class RevocableView {
 
  private:
   static Error gone() {
-    return Error(Errc::kShuttingDown,
-                 "the store of this snapshot has stopped, or belongs to the parent process");
+    return stopped_for_good(
+        "the store of this snapshot has stopped, or belongs to the parent process");
   }
 
   const wal::MadeHere made_here_;

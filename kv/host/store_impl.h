@@ -137,7 +137,9 @@ struct Store::Impl final : Driver {
     Latch<Result<T>> latch;
     submit<T>(
         if_dropped, [&latch](Result<T> r) { latch.set(std::move(r)); }, std::move(begin));
-    return wait_at(latch);
+    Result<T> result = wait_at(latch);
+    if (!result) return host->final_if_stopped(std::move(result).error());
+    return result;
   }
   /// Without a sync to wait for, a call takes only some tens of microseconds.
   template <class T>

@@ -12,6 +12,7 @@
 #include "cairn/kv/driver.h"
 #include "cairn/kv/key_value.h"
 #include "kv/key_value/waiting.h"
+#include "kv/types/stopped.h"
 
 namespace cairn::kv::calls {
 
@@ -65,7 +66,7 @@ class Renewer : public std::enable_shared_from_this<Renewer> {
   [[nodiscard]] Driver& driver() const { return *kv_.driver(); }
   [[nodiscard]] Micros renewal_interval() const;
   [[nodiscard]] static Error stopping() {
-    return {Errc::kShuttingDown, "the store or client is stopping"};
+    return stopped_for_good("the store or client is stopping");
   }
   /// Sends a request whose answer matters only if it is an error.
   template <class Asked>

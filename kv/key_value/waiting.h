@@ -124,7 +124,7 @@ template <class Function>
     function();
     return {};
   } catch (const Exception& thrown) {
-    return Error(thrown.error().code, thrown.error().detail);
+    return Error(thrown.error().code, thrown.error().detail).because(thrown.error().reason);
   } catch (...) {
     // The exception's text is left out, because it may hold a key or a value.
     return Error(Errc::kBadRequest, "the caller's function threw an exception");

@@ -163,7 +163,8 @@ Result<Saga::Held> Saga::save(Held next) {
     const bool may_help = retryable(code) || code == Errc::kOutcomeUnknown;
     if (!may_help || attempt >= options_.attempts_max) return put.error();
     if (const Result<void> paused = pause(attempt); !paused)
-      return Error(paused.error().code, paused.error().detail, put.error().committed);
+      return Error(paused.error().code, paused.error().detail, put.error().committed)
+          .because(paused.error().reason);
   }
 }
 

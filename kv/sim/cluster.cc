@@ -18,6 +18,7 @@
 #include "kv/sim/faults/plan.h"
 #include "kv/sim/oracles/ledger.h"
 #include "kv/sim/world/world.h"
+#include "kv/types/stopped.h"
 
 namespace cairn::sim {
 
@@ -47,7 +48,7 @@ kv::Result<void> check_trouble(const Trouble& trouble) {
 }
 
 kv::Error cluster_is_gone() {
-  return kv::Error(kv::Errc::kShuttingDown, "the cluster was destroyed or moved from");
+  return kv::stopped_for_good("the cluster was destroyed or moved from");
 }
 
 kv::Error time_is_over(kv::Committed committed) {

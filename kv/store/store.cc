@@ -12,6 +12,7 @@
 #include "kv/key_value/waiting.h"
 #include "kv/replica/rpc/errors.h"
 #include "kv/requests/traits.h"
+#include "kv/types/stopped.h"
 
 namespace cairn::kv {
 
@@ -32,7 +33,7 @@ class ReadyWait : public std::enable_shared_from_this<ReadyWait> {
         done_(std::move(done)) {}
 
   void look() {
-    if (host_.stopped()) return done_(Error(Errc::kShuttingDown, "the store is stopping"));
+    if (host_.stopped()) return done_(stopped_for_good("the store is stopping"));
     const std::vector<std::string> reasons = host_.node().not_ready_reasons();
     if (reasons.empty()) return done_({});
     const microseconds left = deadline_ - host_.loop().monotonic();
@@ -117,7 +118,7 @@ Store Store::traced(const TraceParent& parent) const {
 }
 
 Result<void> Store::permits(Permission permission) const {
-  Result<void> verdict = Error(Errc::kShuttingDown, "the store has stopped");
+  Result<void> verdict = stopped_for_good("the store has stopped");
   (void)impl_->look(false, [&](const Node& node) {
     const std::optional<Error> refused = node.permits(permission, impl_->who);
     verdict = refused ? Result<void>(*refused) : Result<void>();

@@ -6,6 +6,7 @@
 #include "cairn/kv/store.h"
 #include "kv/host/store_impl.h"
 #include "kv/types/option_table.h"
+#include "kv/types/stopped.h"
 
 namespace cairn::kv {
 namespace {
@@ -27,7 +28,7 @@ Result<void> Store::reconfigure(const Options& wanted) {
   if (!impl_->owns_host())
     return Error(Errc::kForbidden, "only the program that runs a node may change its options");
   if (impl_->host->left_behind()) return forked_away();
-  if (impl_->host->stopped()) return Error(Errc::kShuttingDown, "the store has stopped");
+  if (impl_->host->stopped()) return stopped_for_good("the store has stopped");
   Options next = options();
   copy_live_options(wanted, next);
   if (auto valid = StoreAccess::validate_with_files(next); !valid) return valid;

@@ -88,7 +88,8 @@ inline constexpr Errc kErrcLast = Errc::kLeaseExists;
 [[nodiscard]] const char* name(Errc e) noexcept;
 /// Writes that name.
 std::ostream& operator<<(std::ostream& out, Errc e);
-/// May the same request be sent again with a chance to succeed?
+/// May the same request be sent again with a chance to succeed? Prefer Error::retryable(), which
+/// also knows whether the store or client has stopped.
 [[nodiscard]] bool retryable(Errc e) noexcept;
 
 /// Did the write take effect? kNo is a promise: it never will.
@@ -108,6 +109,7 @@ enum class ErrorReason : std::uint8_t {
   kUndecided,       // kNoLeader: a transaction holds a key, and waits for another partition
   kCompressedFile,  // the file may be a backup, but must be uncompressed first
   kMergeBacklog,    // kOverloaded: writes outrun the merges, the log or other background work
+  kStopped,         // the store, client or snapshot that was called has ended, so no retry helps
 };
 
 struct Error;
@@ -151,7 +153,9 @@ struct Error {
   }
   [[nodiscard]] std::string message() const;  // name and detail
   /// Says whether the same request may succeed if it is sent again after `retry_after_ms`.
-  [[nodiscard]] bool retryable() const noexcept { return kv::retryable(code); }
+  [[nodiscard]] bool retryable() const noexcept {
+    return kv::retryable(code) && reason != ErrorReason::kStopped;
+  }
 
   friend bool operator==(detail::Operand<Error> error, detail::Operand<Errc> other) noexcept {
     return error.value.code == other.value;
