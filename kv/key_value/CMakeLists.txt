@@ -8,6 +8,7 @@ cairn_library(kv_key_value
   lock.cc
   pinned_reads.cc
   renewer.cc
+  stoppable_calls.cc
   transact.cc
   wait_for_replicas.cc
   watch.cc)

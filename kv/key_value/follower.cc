@@ -31,17 +31,27 @@ class Follower::State : public std::enable_shared_from_this<State> {
               .bytes_max = keys.bytes_max},
         callbacks_(std::move(callbacks)) {}
 
-  /// Sends the first poll, to check the options. `done` must not wait for the program's executor.
-  void begin(Callback<Follower> done) {
+  /// Sends the first poll, to check the options. With `plain`, `done` only wakes the caller, so it
+  /// skips the program's executor. The load begins after `done`, which drops the follower if the
+  /// call was cancelled.
+  void begin(Callback<Follower> done, bool plain) {
+    Callback<EventBatch> begun = [self = shared_from_this(),
+                                  done = std::move(done)](Result<EventBatch> batch) {
+      if (!batch) return done(batch.error());
+      self->first_batch_ = std::move(*batch);
+      try {
+        done(Follower(self));
+      } catch (...) {
+        self->begin_load();  // The program may have kept the follower.
+        throw;
+      }
+      self->begin_load();
+    };
+    if (!plain) begun = calls::handed_over(kv_.driver(), std::move(begun));
     if (!callbacks_.reset || !callbacks_.apply)
-      return answer_later<Follower>(std::move(done),
-                                    Error(Errc::kBadRequest, "follow needs both reset and apply"));
-    kv_.async_ask(next_poll(),
-                  [self = shared_from_this(), done = std::move(done)](Result<EventBatch> batch) {
-                    if (!batch) return done(batch.error());
-                    done(Follower(self));
-                    self->polled(std::move(batch));
-                  });
+      return answer_later(std::move(begun),
+                          Error(Errc::kBadRequest, "follow needs both reset and apply"));
+    kv_.async_ask(next_poll(), std::move(begun));
   }
 
   /// Waits until the follower has reached `revision`, or by default the present revision.
@@ -51,11 +61,13 @@ class Follower::State : public std::enable_shared_from_this<State> {
     if (is_in_callback())
       return Error(Errc::kBadRequest, "a follower's callback cannot wait for that follower");
     return calls::wait_for<Revision>(driver(), [&](Callback<Revision>&& done) {
+      if (driver().inner()) begin_load();  // On an executor, the caller may still be inside `done`.
       add_barrier(revision, timeout, std::move(done));
     });
   }
 
   void async_wait(std::optional<Revision> revision, Timeout timeout, Callback<Revision> done) {
+    if (driver().inner()) begin_load();
     add_barrier(revision, timeout, calls::handed_over(kv_.driver(), std::move(done)));
   }
 
@@ -113,6 +125,14 @@ class Follower::State : public std::enable_shared_from_this<State> {
     asked.stop = long_poll_.get_token();
     if (ended_) long_poll_.request_stop();
     return asked;
+  }
+
+  void begin_load() {
+    std::unique_lock lock(mutex_);
+    std::optional<EventBatch> batch = std::exchange(first_batch_, std::nullopt);
+    if (!batch || ended_) return;
+    lock.unlock();
+    polled(std::move(*batch));
   }
 
   void poll() {
@@ -279,6 +299,7 @@ class Follower::State : public std::enable_shared_from_this<State> {
   bool applying_ = false;
 
   mutable std::mutex mutex_;  // guards the fields below, and is never held during a call
+  std::optional<EventBatch> first_batch_;  // until the load begins
   FollowerStatus status_;
   std::optional<Error> ended_;
   std::stop_source long_poll_;
@@ -335,14 +356,14 @@ void Follower::cancel() {
 Result<Follower> KeyValue::follow(FollowOptions keys, FollowCallbacks callbacks) const {
   return calls::wait_for<Follower>(*driver_, [&](Callback<Follower>&& done) {
     std::make_shared<Follower::State>(*this, std::move(keys), std::move(callbacks))
-        ->begin(std::move(done));
+        ->begin(std::move(done), true);
   });
 }
 
 void KeyValue::async_follow(FollowOptions keys, FollowCallbacks callbacks,
                             Callback<Follower> done) const {
   std::make_shared<Follower::State>(*this, std::move(keys), std::move(callbacks))
-      ->begin(calls::handed_over(driver_, std::move(done)));
+      ->begin(calls::or_dropped(std::move(done)), false);
 }
 
 }  // namespace cairn::kv

@@ -6,6 +6,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <stop_token>
 #include <string>
 #include <string_view>
@@ -22,9 +23,8 @@ namespace {
 constexpr std::chrono::milliseconds kLockWaitMax = std::chrono::hours{24};
 /// The call gives up this much after its deadline, so a request that times out can still say why.
 constexpr std::chrono::milliseconds kLateAnswerGrace{50};
-/// A long wait sets a series of timers of this length. Timers cannot be cancelled, and long ones
-/// would pile up.
-constexpr calls::Micros kDeadlineTimerMax = std::chrono::seconds{1};
+/// How long a cancelled call tries to learn whether its unanswered request was granted.
+constexpr calls::Micros kLateGrantSearchMax = std::chrono::minutes{1};
 
 }  // namespace
 
@@ -36,13 +36,13 @@ class Lock::State final : public calls::Renewer {
         name_(std::move(name)),
         options_(std::move(options)),
         wait_end_(calls::end_of_wait(driver(), options_.wait)),
-        give_up_at_(wait_end_ + timeout_),
-        on_callers_stop_(options_.stop, [this] { withdraw_.request_stop(); }) {}
+        give_up_at_(wait_end_ + timeout_) {}
 
   void begin(Callback<Lock> done) {
     if (options_.timeout.over()) return done(calls::given_no_time());
     acquired_ = std::move(done);
     watch_for_stop();
+    watch_cancellation();
     if (options_.wait) watch_deadline();
     enter_queue();
   }
@@ -64,6 +64,14 @@ class Lock::State final : public calls::Renewer {
     return {.action = action, .name = name_, .token = token_, .timeout = timeout};
   }
 
+  LockRequest acquisition() const {
+    return {.action = LockRequest::Action::kAcquire,
+            .name = name_,
+            .value = options_.value,
+            .ttl = options_.ttl,
+            .idempotency_key = contender_};
+  }
+
   void enter_queue() {
     // Make an idempotency key, so that a retry keeps its place in the queue or learns of its grant.
     contender_ = "lock-" + std::to_string(driver().random());
@@ -74,18 +82,13 @@ class Lock::State final : public calls::Renewer {
 
   void acquire() {
     if (withdraw_.stop_requested()) return not_acquired(calls::cancelled());
-    kv_.async_ask(LockRequest{.action = LockRequest::Action::kAcquire,
-                              .name = name_,
-                              .value = options_.value,
-                              .ttl = options_.ttl,
-                              .wait = calls::wait_until(driver(), wait_end_, kLockWaitMax),
-                              .idempotency_key = contender_,
-                              .timeout = calls::timeout_within(driver(), give_up_at_, timeout_),
-                              .stop = withdraw_.get_token()},
-                  [self = shared()](const Result<LockState>& state) {
-                    state ? self->answered(*state)
-                          : self->try_again(state.error(), &State::acquire);
-                  });
+    LockRequest asked = acquisition();
+    asked.wait = calls::wait_until(driver(), wait_end_, kLockWaitMax);
+    asked.timeout = calls::timeout_within(driver(), give_up_at_, timeout_);
+    asked.stop = withdraw_.get_token();
+    kv_.async_ask(std::move(asked), [self = shared()](const Result<LockState>& state) {
+      state ? self->answered(*state) : self->try_again(state.error(), &State::acquire);
+    });
   }
 
   void answered(const LockState& state) {
@@ -127,10 +130,10 @@ class Lock::State final : public calls::Renewer {
   /// with its own timeout. A grant that comes later is released.
   void watch_deadline() {
     const calls::Micros left = give_up_at_ + kLateAnswerGrace - driver().now();
-    kv_.async_sleep(std::min(left, kDeadlineTimerMax),
+    kv_.async_sleep(std::min(left, calls::kTimerMax),
                     [weak = std::weak_ptr(shared()), left](const Result<void>& slept) {
                       if (const auto self = slept ? weak.lock() : nullptr)
-                        self->deadline_timer_rang(left <= kDeadlineTimerMax);
+                        self->deadline_timer_rang(left <= calls::kTimerMax);
                     });
   }
 
@@ -138,11 +141,45 @@ class Lock::State final : public calls::Renewer {
     std::unique_lock lock(mutex_);
     if (!acquired_) return;
     if (!over) return watch_deadline();
+    lock.unlock();
+    give_up(Error(Errc::kOutcomeUnknown, "the lock's partition did not answer in time: try again",
+                  Committed::kUnknown));
+  }
+
+  /// A node needs a majority to leave the queue, so the caller waits only briefly for it.
+  void watch_cancellation() {
+    on_callers_stop_.emplace(options_.stop, [this, weak = std::weak_ptr(shared())] {
+      kv_.async_sleep(calls::kCancelGrace, [weak](const Result<void>& slept) {
+        if (const auto self = slept ? weak.lock() : nullptr)
+          self->give_up(calls::cancelled(Committed::kUnknown));
+      });
+      std::stop_source(withdraw_).request_stop();
+    });
+  }
+
+  /// Answers the caller while a request is still under way.
+  void give_up(const Error& why) {
+    std::unique_lock lock(mutex_);
     const Callback<Lock> done = std::exchange(acquired_, nullptr);
     lock.unlock();
+    if (!done) return;
     withdraw_.request_stop();
-    done(Error(Errc::kOutcomeUnknown, "the lock's partition did not answer in time: try again",
-               Committed::kUnknown));
+    done(why);
+  }
+
+  /// Releases the lock if a request of unknown outcome has got it. Only a repeat of that request
+  /// can tell, because a read may overtake it.
+  void release_late_grant(calls::Micros until) {
+    kv_.async_ask(acquisition(), [self = shared(), until](const Result<LockState>& state) {
+      if (state && state->granted) {
+        self->token_ = state->token;
+        return self->drop_grant(nullptr);
+      }
+      if (state || !calls::is_transient(state.error()) || self->driver().now() >= until) return;
+      self->kv_.async_sleep(calls::kTimerMax, [self, until](const Result<void>& slept) {
+        if (slept) self->release_late_grant(until);
+      });
+    });
   }
 
   void not_acquired(Error error) {
@@ -151,7 +188,10 @@ class Lock::State final : public calls::Renewer {
     const Callback<Lock> done = std::exchange(acquired_, nullptr);
     StopHandle handle = std::move(stop_handle_);
     lock.unlock();
-    if (token_ != 0) drop_grant(handle);
+    if (token_ != 0)
+      drop_grant(handle);
+    else if (maybe_granted_ && options_.stop.stop_requested())
+      release_late_grant(driver().now() + kLateGrantSearchMax);
     if (maybe_granted_) error.committed = Committed::kUnknown;
     handle.reset();
     if (done) done(std::move(error));
@@ -174,7 +214,7 @@ class Lock::State final : public calls::Renewer {
   const calls::Micros wait_end_;
   const calls::Micros give_up_at_;
   std::stop_source withdraw_;  // ends the wait for the lock
-  std::stop_callback<std::function<void()>> on_callers_stop_;
+  std::optional<std::stop_callback<std::function<void()>>> on_callers_stop_;
 
   // These change only before the lock is handed out.
   std::string contender_;

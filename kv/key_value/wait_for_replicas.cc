@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "cairn/kv/key_value.h"
+#include "cairn/kv/stoppable_calls.h"
 #include "kv/key_value/waiting.h"
 #include "kv/util/count_text.h"
 
@@ -52,13 +53,16 @@ std::string missing_replicas(const ClusterView& cluster, std::uint32_t count) {
 
 class ReplicaWait : public std::enable_shared_from_this<ReplicaWait> {
  public:
-  ReplicaWait(const KeyValue& kv, std::uint32_t count, Timeout timeout, Callback<void> done)
+  ReplicaWait(const KeyValue& kv, std::uint32_t count, Timeout timeout, Callback<void> done,
+              std::stop_token stop = {})
       : kv_(kv),
         count_(count),
         deadline_(kv.now() + timeout.or_else(kv.driver()->timeout())),
-        done_(std::move(done)) {}
+        done_(std::move(done)),
+        stop_(std::move(stop)) {}
 
   void look() {
+    if (stop_.stop_requested()) return done_(calls::cancelled());
     kv_.async_ask(ClusterRequest{}, [self = shared_from_this()](const Result<ClusterView>& view) {
       if (!view && !calls::is_transient(view.error())) return self->done_(view.error());
       self->judge(view ? missing_replicas(*view, self->count_) : view.error().message());
@@ -82,6 +86,7 @@ class ReplicaWait : public std::enable_shared_from_this<ReplicaWait> {
   const std::uint32_t count_;
   const calls::Micros deadline_;
   const Callback<void> done_;
+  const std::stop_token stop_;
 };
 
 }  // namespace
@@ -95,6 +100,12 @@ Result<void> KeyValue::wait_for_replicas(std::uint32_t count, Timeout timeout) c
 void KeyValue::async_wait_for_replicas(std::uint32_t count, Timeout timeout,
                                        Callback<void> done) const {
   std::make_shared<ReplicaWait>(*this, count, timeout, calls::or_dropped(std::move(done)))->look();
+}
+
+void detail::await_replicas_or_stop(KeyValue kv, std::uint32_t count, Timeout timeout,
+                                    const std::stop_token& stop, Callback<void> done) {
+  done = kv.cancellable(stop, Committed::kNo, std::move(done));
+  std::make_shared<ReplicaWait>(kv, count, timeout, std::move(done), stop)->look();
 }
 
 }  // namespace cairn::kv

@@ -17,6 +17,13 @@ namespace cairn::kv::calls {
 
 using Micros = std::chrono::microseconds;
 
+/// A long wait sets a series of timers of this length. Timers cannot be cancelled, and long ones
+/// would pile up.
+inline constexpr Micros kTimerMax = std::chrono::seconds{1};
+/// How long a cancelled request waits for its node, which can say that nothing was granted. The
+/// headers promise 250 ms, which leaves room for a late timer.
+inline constexpr Micros kCancelGrace = std::chrono::milliseconds{150};
+
 /// The callback of a blocking call. It is a named type so that a driver can tell it from a
 /// program's callback.
 template <class T>

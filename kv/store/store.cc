@@ -8,6 +8,7 @@
 #include <variant>
 #include <vector>
 
+#include "cairn/kv/stoppable_calls.h"
 #include "kv/host/store_impl.h"
 #include "kv/key_value/waiting.h"
 #include "kv/replica/rpc/errors.h"
@@ -27,12 +28,14 @@ constexpr milliseconds kWaitLongest = std::chrono::years{100};
 /// Polls the node on an event loop timer until it is ready or the timeout expires.
 class ReadyWait : public std::enable_shared_from_this<ReadyWait> {
  public:
-  ReadyWait(Host& host, milliseconds timeout, Callback<void> done)
+  ReadyWait(Host& host, milliseconds timeout, Callback<void> done, std::stop_token stop = {})
       : host_(host),
         deadline_(host.loop().monotonic() + std::clamp(timeout, {}, kWaitLongest)),
-        done_(std::move(done)) {}
+        done_(std::move(done)),
+        stop_(std::move(stop)) {}
 
   void look() {
+    if (stop_.stop_requested()) return done_(calls::cancelled());
     if (host_.stopped()) return done_(stopped_for_good("the store is stopping"));
     const std::vector<std::string> reasons = host_.node().not_ready_reasons();
     if (reasons.empty()) return done_({});
@@ -57,6 +60,7 @@ class ReadyWait : public std::enable_shared_from_this<ReadyWait> {
   Host& host_;
   microseconds deadline_;
   Callback<void> done_;
+  std::stop_token stop_;
 };
 
 std::vector<std::string> lines_for_program(const Host& host, std::vector<std::string> lines) {
@@ -145,10 +149,16 @@ Result<void> Store::wait_ready(milliseconds timeout) {
 }
 
 void Store::async_wait_ready(milliseconds timeout, Callback<void> done) {
-  impl_->async<void>(Committed::kNo, std::move(done),
-                     [h = impl_->host.get(), timeout](Node&, Callback<void> ready) {
-                       std::make_shared<ReadyWait>(*h, timeout, std::move(ready))->look();
-                     });
+  detail::await_ready_or_stop(*this, timeout, {}, std::move(done));
+}
+
+void detail::await_ready_or_stop(Store& store, milliseconds timeout, const std::stop_token& stop,
+                                 Callback<void> done) {
+  StoreAccess::impl(store).async<void>(
+      Committed::kNo, std::move(done),
+      [h = &StoreAccess::host(store), timeout, stop](Node&, Callback<void> ready) {
+        std::make_shared<ReadyWait>(*h, timeout, std::move(ready), stop)->look();
+      });
 }
 
 Result<void> Store::flush() {

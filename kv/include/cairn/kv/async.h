@@ -38,6 +38,7 @@
 #include "cairn/kv/braced_options.h"
 #include "cairn/kv/key_value.h"
 #include "cairn/kv/pending_call.h"
+#include "cairn/kv/stoppable_calls.h"
 #include "cairn/kv/store.h"
 
 namespace cairn::kv {
@@ -228,19 +229,26 @@ auto async_for_each_page(const KeyValue& kv, Options options, Visit&& visit, Tok
 
 // --- requests and transactions -----------------------------------------------------------------
 
-/// A request with a stop token waits for the node's answer to its cancellation, so a lock that was
-/// granted meanwhile is not left unknown.
+/// A request with a stop token waits up to 250 ms for the node's answer to its cancellation. A lock
+/// or lease that is granted after kCancelled is given back, unless it has an idempotency key.
 template <class Asked, class Token>
 auto async_ask(KeyValue& kv, Asked asked, Token&& token) {
   using T = typename Asked::Reply;
   const bool writes = may_write(asked);
-  if constexpr (requires { asked.stop; }) {
-    return detail::initiate_with_stop<T>(kv, writes, std::forward<Token>(token),
-                                         &KeyValue::async_ask<Asked>, std::move(asked));
-  } else {
-    return detail::initiate<T>(kv, writes, std::forward<Token>(token), &KeyValue::async_ask<Asked>,
-                               std::move(asked));
-  }
+  std::optional<std::stop_token> given;
+  if constexpr (requires { asked.stop; }) given = asked.stop;
+  auto start = [handle = kv, writes, asked = std::move(asked)](detail::PendingCall& pending,
+                                                               Callback<T> done) mutable {
+    const std::stop_token stop = pending.stop_token();
+    if (!stop.stop_possible()) return handle.async_ask(std::move(asked), std::move(done));
+    detail::request_or_stop(handle, std::move(asked), stop,
+                            writes ? Committed::kUnknown : Committed::kNo,
+                            [done = std::move(done)](Result<Reply> reply) {
+                              done(detail::narrow<T>(std::move(reply)));
+                            });
+  };
+  return detail::initiate_stoppable<T>(writes, std::move(given), std::move(start),
+                                       std::forward<Token>(token));
 }
 
 template <std::same_as<Txn> Named, class Token>
@@ -318,7 +326,7 @@ auto async_next(Watch& watch, Token&& token) {
   return async_next(watch, {}, std::forward<Token>(token));
 }
 
-/// `callbacks` run where callbacks run, not on the token's executor.
+/// `callbacks` run where callbacks run, not on the token's executor, and never after kCancelled.
 template <class Options = detail::BracedFollowOptions, std::same_as<FollowCallbacks> Named,
           class Token>
 auto async_follow(const KeyValue& kv, Options keys, Named callbacks, Token&& token) {
@@ -339,8 +347,8 @@ auto async_sync(Follower& follower, Timeout timeout, Token&& token) {
 
 template <class Token>
 auto async_grant_lease(KeyValue& kv, std::chrono::milliseconds ttl, StringArg near, Token&& token) {
-  return detail::initiate<Lease>(kv, detail::kWrites, std::forward<Token>(token),
-                                 &KeyValue::async_grant_lease, ttl, std::move(near));
+  LeaseRequest grant{.action = LeaseRequest::Action::kGrant, .ttl = ttl, .near = std::move(near)};
+  return async_ask(kv, std::move(grant), std::forward<Token>(token));
 }
 template <class Token>
 auto async_grant_lease(KeyValue& kv, std::chrono::milliseconds ttl, Token&& token) {
@@ -351,9 +359,16 @@ auto async_grant_lease(KeyValue& kv, std::chrono::milliseconds ttl, Token&& toke
 /// lease that is granted after a cancellation is revoked.
 template <class Options = detail::BracedHeldLeaseOptions, class Token>
 auto async_hold_lease(KeyValue& kv, Options options, Token&& token) {
-  return detail::initiate<HeldLease>(kv, detail::kWrites, std::forward<Token>(token),
-                                     &KeyValue::async_hold_lease,
-                                     HeldLeaseOptions(std::move(options)));
+  auto start = [handle = kv, terms = HeldLeaseOptions(std::move(options))](
+                   detail::PendingCall& pending, Callback<HeldLease> done) mutable {
+    const std::stop_token stop = pending.stop_token();
+    terms.on_lost = [stop, on_lost = std::move(terms.on_lost)](const Error& why) {
+      if (on_lost && !stop.stop_requested()) on_lost(why);
+    };
+    handle.async_hold_lease(terms, handle.cancellable(stop, Committed::kUnknown, std::move(done)));
+  };
+  return detail::initiate_stoppable<HeldLease>(detail::kWrites, std::stop_token(), std::move(start),
+                                               std::forward<Token>(token));
 }
 
 /// A revocation is not cancelled: it ends within HeldLeaseOptions::timeout.
@@ -431,8 +446,7 @@ auto async_wait_ready(const Store& store, std::chrono::milliseconds timeout, Tok
   // A handle, unlike a reference, stays valid if the store moves before a deferred call starts.
   auto start = [handle = std::make_shared<Store>(store.traced({})), timeout](
                    detail::PendingCall& pending, Callback<void> done) {
-    handle->async_wait_ready(
-        timeout, handle->cancellable(pending.stop_token(), Committed::kNo, std::move(done)));
+    detail::await_ready_or_stop(*handle, timeout, pending.stop_token(), std::move(done));
   };
   return detail::initiate_stoppable<void>(detail::kReads, std::nullopt, std::move(start),
                                           std::forward<Token>(token));
@@ -446,8 +460,11 @@ auto async_change_members(KeyValue& kv, Named change, Token&& token) {
 template <class Token>
 auto async_wait_for_replicas(const KeyValue& kv, std::uint32_t count, Timeout timeout,
                              Token&& token) {
-  return detail::initiate<void>(kv, detail::kReads, std::forward<Token>(token),
-                                &KeyValue::async_wait_for_replicas, count, timeout);
+  auto start = [handle = kv, count, timeout](detail::PendingCall& pending, Callback<void> done) {
+    detail::await_replicas_or_stop(handle, count, timeout, pending.stop_token(), std::move(done));
+  };
+  return detail::initiate_stoppable<void>(detail::kReads, std::nullopt, std::move(start),
+                                          std::forward<Token>(token));
 }
 template <class Token>
 auto async_wait_for_replicas(const KeyValue& kv, std::uint32_t count, Token&& token) {
@@ -456,8 +473,11 @@ auto async_wait_for_replicas(const KeyValue& kv, std::uint32_t count, Token&& to
 
 template <class Token>
 auto async_sleep(KeyValue& kv, std::chrono::microseconds time, Token&& token) {
-  return detail::initiate<void>(kv, detail::kReads, std::forward<Token>(token),
-                                &KeyValue::async_sleep, time);
+  auto start = [handle = kv, time](detail::PendingCall& pending, Callback<void> done) {
+    detail::sleep_or_stop(handle, time, pending.stop_token(), std::move(done));
+  };
+  return detail::initiate_stoppable<void>(detail::kReads, std::nullopt, std::move(start),
+                                          std::forward<Token>(token));
 }
 
 }  // namespace cairn::kv

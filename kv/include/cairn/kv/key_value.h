@@ -38,6 +38,17 @@ namespace cairn::kv {
 
 class Driver;
 
+namespace detail {
+
+template <class T>
+Result<T> narrow(Result<Reply> reply) {
+  if (!reply) return reply.error();
+  if (T* typed = std::get_if<T>(&*reply)) return std::move(*typed);
+  return Error(Errc::kInternal, "the reply is of another kind", Committed::kUnknown);
+}
+
+}  // namespace detail
+
 /// A copy is a handle of the same store. It stays valid when the store is moved, does not keep the
 /// store open, and answers with kShuttingDown once the store has stopped or is destroyed.
 class KeyValue {
@@ -163,8 +174,8 @@ class KeyValue {
   /// Compacts a node's database, so that deleted and overwritten values give their disk space back
   /// now. That takes as long as rewriting the database; reads and writes go on meanwhile. What an
   /// open Snapshot or backup still sees is kept. Errors: kDiskFull (no room to merge tables),
-  /// kOverloaded, kNoLeader (no cluster yet), kFenced, kShuttingDown, kIo. A Client chooses the
-  /// node with ask(CompactRequest{.node = id}).
+  /// kOverloaded, kNoLeader (no cluster yet), kFenced, kShuttingDown, kIo, and kTimeout if the node
+  /// is stalled. A Client chooses the node with ask(CompactRequest{.node = id}).
   [[nodiscard]] Result<CompactResult> compact();
   /// Makes a backup of the whole cluster from one linearizable snapshot, and hands it to `take` in
   /// pieces on this thread. `kvctl restore` makes a cluster of it. `take` returns false to end it
@@ -187,7 +198,7 @@ class KeyValue {
   /// `ask(EventsRequest{...})` returns an EventBatch.
   template <class Asked>
   [[nodiscard]] Result<typename Asked::Reply> ask(Asked asked) {
-    return narrow<typename Asked::Reply>(request(std::move(asked)));
+    return detail::narrow<typename Asked::Reply>(request(std::move(asked)));
   }
 
   // The same calls with callbacks. An empty `done` drops the answer. Calls that are in flight at
@@ -217,6 +228,7 @@ class KeyValue {
                     Callback<UpdateResult> done);
   /// With an empty `on_batch` the batches are taken with Watch::async_next().
   void async_watch(WatchOptions options, Callback<EventBatch> on_batch, Callback<Watch> done) const;
+  /// `callbacks` begin to run when `done` has returned, or has called Follower::sync().
   void async_follow(FollowOptions keys, FollowCallbacks callbacks, Callback<Follower> done) const;
   void async_grant_lease(std::chrono::milliseconds ttl, StringArg near, Callback<Lease> done);
   void async_hold_lease(const HeldLeaseOptions& options, Callback<HeldLease> done);
@@ -245,7 +257,7 @@ class KeyValue {
   template <class Asked>
   void async_ask(Asked asked, Callback<typename Asked::Reply> done) {
     async_request(std::move(asked), [done = std::move(done)](Result<Reply> reply) {
-      if (done) done(narrow<typename Asked::Reply>(std::move(reply)));
+      if (done) done(detail::narrow<typename Asked::Reply>(std::move(reply)));
     });
   }
 
@@ -276,13 +288,6 @@ class KeyValue {
   KeyValue& operator=(const KeyValue&) noexcept = default;
 
  private:
-  template <class T>
-  static Result<T> narrow(Result<Reply> reply) {
-    if (!reply) return reply.error();
-    if (T* typed = std::get_if<T>(&*reply)) return std::move(*typed);
-    return Error(Errc::kInternal, "the reply is of another kind", Committed::kUnknown);
-  }
-
   std::shared_ptr<Driver> driver_;
 };
 

@@ -33,7 +33,8 @@ struct LockOptions {
   /// error is kLockLost if the cluster says so or no renewal succeeded within `ttl`, and
   /// kShuttingDown if the store stops. A stop releases the lock as soon as on_lost has returned.
   std::function<void(const Error&)> on_lost{};
-  /// A stop request ends the wait with kCancelled. It does nothing to a lock that was granted.
+  /// A stop request ends the wait with kCancelled within 250 ms, and a later grant is given back.
+  /// It does nothing to a lock that the caller has got.
   std::stop_token stop{};
   /// How long the cluster may take to answer. With a `wait`, acquiring ends within `wait` +
   /// `timeout`. Releasing the lock, also in the destructor, ends within this time. By default it is

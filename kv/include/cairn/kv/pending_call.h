@@ -26,6 +26,7 @@
 #include <utility>
 
 #include "cairn/kv/error.h"
+#include "cairn/kv/follower.h"
 #include "cairn/kv/held_lease.h"
 #include "cairn/kv/lock.h"
 #include "cairn/kv/watch.h"
@@ -130,7 +131,7 @@ boost::asio::execution_context* context_of(const Executor& executor) {
 
 // The hand_over() overloads call the handler, on its executor. A call may be cancelled while its
 // answer is queued there. Asio's `a || b` then discards the answer, which therefore must not
-// consume a watch's batch or hold a lock or lease.
+// consume a watch's batch, hold a lock or lease, or keep a follower running.
 
 template <class T, class Handler>
 void hand_over(Result<T> result, bool /*cancelled*/, Handler& handler) {
@@ -154,6 +155,12 @@ void hand_over(Result<HeldLease> lease, bool cancelled, Handler& handler) {
     lease = call_cancelled(Committed::kUnknown);
   }
   std::move(handler)(std::move(lease));
+}
+
+template <class Handler>
+void hand_over(Result<Follower> follower, bool cancelled, Handler& handler) {
+  if (follower && cancelled) follower = call_cancelled();
+  std::move(handler)(std::move(follower));
 }
 
 template <class Handler>
