@@ -26,9 +26,9 @@ struct ServerOptions {
   std::string listen = "127.0.0.1:8001";
   /// Names a request may have in `Host`, besides IP literals, "localhost", and the hosts that
   /// `listen` and the addresses of the cluster's members name. Without port.
-  std::vector<std::string> allowed_hosts;
+  std::vector<std::string> allowed_hosts{};
   /// Foreign origins that may send requests, as browsers write them: "https://ui.example:8443".
-  std::vector<std::string> allowed_origins;
+  std::vector<std::string> allowed_origins{};
 
   /// A request's body, and so a value. Transactions have txn_body_bytes_max.
   std::size_t body_bytes_max = 1u << 20;
@@ -65,7 +65,7 @@ struct ServerOptions {
   std::chrono::milliseconds stop_timeout{5'000};
 
   /// More samples for /metrics. Called on the store's loop thread; must not block.
-  std::function<std::vector<kv::Sample>()> more_metrics;
+  std::function<std::vector<kv::Sample>()> more_metrics{};
 
   /// The body of a transaction, which has room for a whole batch in base64.
   std::size_t txn_body_bytes_max = 12u << 20;

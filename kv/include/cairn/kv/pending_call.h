@@ -8,12 +8,14 @@
 #include <boost/asio/associated_executor.hpp>
 #include <boost/asio/cancellation_type.hpp>
 #include <boost/asio/dispatch.hpp>
+#include <boost/asio/execution/blocking.hpp>
 #include <boost/asio/execution/context.hpp>
 #include <boost/asio/execution/executor.hpp>
 #include <boost/asio/execution_context.hpp>
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/query.hpp>
+#include <boost/asio/require.hpp>
 #include <boost/asio/system_executor.hpp>
 #include <concepts>
 #include <functional>
@@ -214,7 +216,7 @@ class PendingHandler final : public PendingCall {
       boost::asio::get_associated_cancellation_slot(waiting->handler).clear();
       detail::hand_over(std::move(result), stop.stop_requested(), waiting->handler);
     };
-    if constexpr (kHasExecutor) {
+    if constexpr (kHasExecutor && kCanPost) {
       // A handler must not run inside its initiating function, or a loop of calls would recurse.
       if (initiator_.load() == std::this_thread::get_id()) {
         boost::asio::post(work.get_executor(), std::move(complete));
@@ -233,15 +235,19 @@ class PendingHandler final : public PendingCall {
   }
 
  private:
+  using Executor = boost::asio::associated_executor_t<Handler>;
   /// Posting a handler without an executor would move it to Asio's system threads.
   static constexpr bool kHasExecutor =
-      !std::same_as<boost::asio::associated_executor_t<Handler>,
-                    boost::asio::associated_executor_t<void (*)()>>;
+      !std::same_as<Executor, boost::asio::associated_executor_t<void (*)()>>;
+  /// The executor of an any_completion_handler can only dispatch.
+  static constexpr bool kCanPost =
+      !boost::asio::execution::is_executor<Executor>::value ||
+      boost::asio::can_require<Executor, boost::asio::execution::blocking_t::never_t>::value;
 
   struct Waiting {
     explicit Waiting(Handler&& given)
         : work(boost::asio::get_associated_executor(given)), handler(std::move(given)) {}
-    boost::asio::executor_work_guard<boost::asio::associated_executor_t<Handler>> work;
+    boost::asio::executor_work_guard<Executor> work;
     Handler handler;
   };
   struct Unregister {
