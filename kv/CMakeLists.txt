@@ -244,6 +244,7 @@ cairn_library(kv_node INTERNAL
   replica/rpc/rpc.cc
   replica/read/scans.cc
   replica/rpc/trace_context.cc
+  replica/member/waiters.cc
   replica/read/writer_waits.cc
   service/node.cc
   service/node_calls.cc

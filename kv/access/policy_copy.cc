@@ -1,7 +1,6 @@
 #include "kv/access/policy_copy.h"
 
 #include <algorithm>
-#include <iterator>
 #include <optional>
 #include <variant>
 
@@ -37,6 +36,15 @@ std::shared_ptr<const Policy> decode_whole_policy(std::string_view bytes) {
   const auto change = decode_policy_change(bytes);
   return change && change->whole ? policy_of_records(change->puts) : nullptr;
 }
+
+PolicyCopy::PolicyCopy(const Needs& needs)
+    : needs_(needs),
+      waiters_(
+          needs.runtime.waits(), WaitStage::kPolicy,
+          {kPolicyWaitersMax, "too many requests wait for this node to learn of new rights"},
+          AtStall::kWaits, [](const Waiter&) {
+            return no_leader("rights have changed, and this node could not fetch them in time");
+          }) {}
 
 // --- known revisions ---------------------------------------------------------------------------
 
@@ -86,36 +94,22 @@ void PolicyCopy::catch_up(Micros deadline, Callback<void> done) {
   look();
   if (policy_->revision >= heard_) return done({});
   if (needs_.life.ended()) return done(Error(Errc::kShuttingDown, "this node has stopped"));
-  if (waiters_.size() >= kPolicyWaitersMax)
-    return done(overloaded("too many requests wait for this node to learn of new rights"));
-  waiters_.push_back({heard_, deadline, std::move(done)});
+  if (waiters_.add(deadline, {heard_, std::move(done)}) == 0) return;
   if (!asking_ && waiters_.size() == 1) return pursue();
   pursue_soon();
 }
 
 void PolicyCopy::pursue() {
   look();
-  const Micros now = needs_.runtime.now();
-  const auto waits = [&](const Waiter& w) {
-    return w.revision > policy_->revision && w.deadline > now;
-  };
-  const auto first_over = std::stable_partition(waiters_.begin(), waiters_.end(), waits);
-  const std::vector<Waiter> over(std::make_move_iterator(first_over),
-                                 std::make_move_iterator(waiters_.end()));
-  waiters_.erase(first_over, waiters_.end());
-  if (!waiters_.empty()) pursue_soon();
   if (policy_->revision < heard_ && !std::exchange(asking_, true)) {
     ask(next_peer(), [this, before = policy_->revision] {
       asking_ = false;
       if (policy_->revision > before) pursue();
     });
   }
-  for (const Waiter& waiter : over) {
-    if (waiter.revision <= policy_->revision)
-      waiter.done({});
-    else
-      waiter.done(no_leader("rights have changed, and this node could not fetch them in time"));
-  }
+  waiters_.answer_each([this](const Waiter& one) { return one.revision <= policy_->revision; },
+                       Result<void>());
+  if (!waiters_.empty()) pursue_soon();
 }
 
 void PolicyCopy::pursue_soon() {
@@ -228,7 +222,7 @@ void PolicyCopy::begin_confirmation() {
   }
 }
 
-// --- periodic work and shutdown ----------------------------------------------------------------
+// --- periodic work -----------------------------------------------------------------------------
 
 void PolicyCopy::tick() {
   pursue();
@@ -246,11 +240,6 @@ void PolicyCopy::tick() {
   if (applied > std::exchange(flushed_, applied)) needs_.data.flush_engine([](bool) {});
   // Also ask a peer: the replicas here may lag, or there may be none.
   if (needs_.may_exist && (policy_->enabled || !holds_partition)) ask(next_peer(), [] {});
-}
-
-void PolicyCopy::end_all(const Error& error) {
-  while (!waiters_.empty())
-    for (const Waiter& waiter : std::exchange(waiters_, {})) waiter.done(error);
 }
 
 }  // namespace cairn::kv

@@ -46,7 +46,7 @@ class PolicyCopy {
   /// Stands for every partition that has a replica here.
   static constexpr raft::GroupId kAllGroups = kMetadataGroup;
 
-  explicit PolicyCopy(const Needs& needs) : needs_(needs) {}
+  explicit PolicyCopy(const Needs& needs);
   /// Sets the callback that runs whenever a newer policy is adopted.
   void on_change(std::function<void()> changed) { changed_ = std::move(changed); }
 
@@ -80,12 +80,10 @@ class PolicyCopy {
 
   /// Fetches a newer policy if there is one, and flushes it. Runs a few times a second.
   void tick();
-  void end_all(const Error& error);
 
  private:
   struct Waiter {
     std::uint64_t revision = 0;
-    Micros deadline{0};
     Callback<void> done;
   };
 
@@ -105,7 +103,7 @@ class PolicyCopy {
   std::uint64_t heard_ = 0;
   NodeNumber heard_from_ = raft::kNobody;  // this peer is asked first
   std::size_t turn_ = 0;                   // rotates among peers and among partitions
-  std::vector<Waiter> waiters_;
+  Waiters<Waiter> waiters_;
   bool asking_ = false;
   bool timer_set_ = false;
 

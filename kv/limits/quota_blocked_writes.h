@@ -3,10 +3,9 @@
 #pragma once
 
 #include <cstddef>
-#include <map>
+#include <set>
 #include <string>
 #include <utility>
-#include <vector>
 
 #include "kv/limits/quota_manager.h"
 #include "kv/replica/member/replica.h"
@@ -17,37 +16,37 @@ namespace cairn::kv {
 /// Only the event loop uses this class.
 class QuotaBlockedWrites {
  public:
-  QuotaBlockedWrites(QuotaManager& manager, const Runtime& runtime, const LocalReplicas& replicas)
+  QuotaBlockedWrites(QuotaManager& manager, Runtime& runtime, const LocalReplicas& replicas)
       : manager_(manager), runtime_(runtime), replicas_(replicas) {}
 
   void hold(BlockedWrite&& write);
-  /// Returns timed-out writes to their callers as not proposed. Runs a few times a second.
-  void tick() { give_back_upto(runtime_.now()); }
-  void end_all(const Error& /*error*/) { give_back_upto(Micros::max()); }
-  [[nodiscard]] std::size_t size() const { return size_; }
+  [[nodiscard]] std::size_t size() const { return writes_.size(); }
 
  private:
+  /// A partition and the prefix of a quota. It has one request for a larger share at a time.
+  using LineName = std::pair<raft::GroupId, std::string>;
   struct Waiting {
+    QuotaBlockedWrites& owner;
+    LineName line;
     BlockedWrite write;
     Volume growth;
+    bool is_asked_for = false;  // An answer may predate the other writes, and must not refuse them.
+
+    /// Returns the write to its caller as not proposed, since its log entry has had no effect.
+    void done(const Error& error);
   };
-  /// The writes that wait while one partition's request for more of a quota is in flight. The
-  /// answer may predate the writes in `next`, so it must not refuse them.
-  struct Line {
-    std::vector<Waiting> asked_for, next;
-  };
-  using LineName = std::pair<raft::GroupId, std::string>;
 
   void ask(const LineName& name);
   void answered(const LineName& name, const Result<QuotaRecords>& total);
-  void give_back_upto(Micros deadline);
-  void released(const std::vector<Waiting>& writes);
 
   QuotaManager& manager_;
-  const Runtime& runtime_;
+  Runtime& runtime_;
   const LocalReplicas& replicas_;
-  std::map<LineName, Line> lines_;
-  std::size_t size_ = 0, bytes_ = 0;
+  static constexpr WaitBound kBound{65'536, "too many writes wait for a share of a quota"};
+  Waiters<Waiting> writes_{runtime_.waits(), WaitStage::kQuotaShare, kBound, AtStall::kWaits,
+                           [](const Waiting&) { return Error(Errc::kTimeout); }};
+  std::set<LineName> asking_;
+  std::size_t bytes_ = 0;
 };
 
 }  // namespace cairn::kv

@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <memory>
 #include <utility>
+#include <vector>
 
 #include "kv/command/moved.h"
 #include "kv/limits/quota_round.h"
@@ -12,14 +13,27 @@
 namespace cairn::kv {
 namespace {
 
-constexpr std::size_t kRoundWaitersMax = 16'384;
-
 bool is_led_elsewhere(raft::GroupId group, const Leaders& leaders, const LocalReplicas& replicas) {
   const Replica* const here = replicas.find(group);
   return leaders.leader_of(group) != raft::kNobody && (here == nullptr || !here->leads());
 }
 
 }  // namespace
+
+QuotaManager::QuotaManager(const QuotaPartitions& partitions, Runtime& runtime,
+                           const LocalReplicas& replicas, const Leaders& leaders, LocalData& data,
+                           MapWaits& map_waits)
+    : partitions_(partitions),
+      runtime_(runtime),
+      replicas_(replicas),
+      leaders_(leaders),
+      data_(data),
+      map_waits_(map_waits),
+      waiters_(runtime.waits(), WaitStage::kQuotaRound,
+               {65'536, "too many requests wait for quotas"}, AtStall::kWaits, [](const Waiter&) {
+                 return Error(Errc::kTimeout,
+                              "not all partitions have taken the quota over in time");
+               }) {}
 
 void QuotaManager::settle(const std::string& prefix, raft::GroupId group, const Volume& growth,
                           Micros deadline, Callback<QuotaRecords> done) {
@@ -46,19 +60,16 @@ void QuotaManager::serve_peer(const QuotaAsk& ask, Micros deadline, Callback<Quo
 }
 
 void QuotaManager::settle_here(const QuotaAsk& ask, Micros deadline, Callback<QuotaRecords> done) {
-  const auto [queue, idle] = queues_.try_emplace(ask.prefix);
-  if (queue->second.next.size() >= kRoundWaitersMax)
-    return done(overloaded("too many requests wait for this quota"));
-  queue->second.next.push_back({ask.group, ask.growth, deadline, std::move(done)});
-  if (idle) run_round(ask.prefix);
+  if (waiters_.add(deadline, {ask.prefix, ask.group, ask.growth, std::move(done)}) == 0) return;
+  if (in_round_.insert(ask.prefix).second) run_round(ask.prefix);
 }
 
 void QuotaManager::run_round(const std::string& prefix) {
-  Queue& queue = queues_.at(prefix);
-  queue.served = std::exchange(queue.next, {});
   std::vector<ShareClaim> claims;
   const std::vector<raft::GroupId> groups = partitions_.groups_of(prefix);
-  for (const Waiter& waiter : queue.served) {
+  for (auto& [id, waiter] : waiters_) {
+    if (waiter.prefix != prefix) continue;
+    waiter.is_served = true;
     const auto place =
         static_cast<std::size_t>(std::ranges::find(groups, waiter.group) - groups.begin());
     if (waiter.growth != Volume() && place < groups.size())
@@ -74,36 +85,24 @@ void QuotaManager::run_round(const std::string& prefix) {
 }
 
 void QuotaManager::round_ended(const std::string& prefix, const Result<QuotaRecords>& total) {
-  Queue& queue = queues_.at(prefix);
-  // If a change of the quota or the partition map aborted the redistribution, requeue its waiters.
+  // If a change of the quota or the partition map aborted the redistribution, its waiters stay.
   const bool overtaken = !total && total.error().code == Errc::kTxnConflict;
-  if (overtaken)
-    queue.next.insert(queue.next.begin(), queue.served.begin(), queue.served.end());
-  else
-    for (const Waiter& waiter : std::exchange(queue.served, {})) waiter.done(total);
+  const auto waits = [&prefix](const Waiter& one) { return one.prefix == prefix; };
+  if (!overtaken)
+    waiters_.answer_each([&](const Waiter& one) { return one.is_served && waits(one); }, total);
   // Leave the retry to the leader of the partition that owns the quota, since two nodes'
   // redistributions could abort each other for ever.
   const bool yields =
       overtaken && is_led_elsewhere(partitions_.home_of(prefix), leaders_, replicas_);
-  if (!yields && !queue.next.empty()) return run_round(prefix);
-  const auto left = queues_.extract(prefix);
-  for (const Waiter& waiter : left.mapped().next)
-    settle(left.key(), waiter.group, waiter.growth, waiter.deadline, waiter.done);
+  if (!yields && std::ranges::any_of(waiters_, [&](const auto& one) { return waits(one.second); }))
+    return run_round(prefix);
+  in_round_.erase(prefix);
+  waiters_.take_each(waits, [this](const auto& one) {
+    settle(one.prefix, one.group, one.growth, one.deadline, one.done);
+  });
 }
 
 void QuotaManager::tick() {
-  std::vector<Waiter> overdue;
-  for (auto& [prefix, queue] : queues_) {
-    for (std::vector<Waiter>* waiters : {&queue.served, &queue.next}) {
-      std::erase_if(*waiters, [&](const Waiter& waiter) {
-        if (waiter.deadline <= runtime_.now()) overdue.push_back(waiter);
-        return waiter.deadline <= runtime_.now();
-      });
-    }
-  }
-  for (const Waiter& waiter : overdue)
-    waiter.done(Error(Errc::kTimeout, "not all partitions have taken the quota over in time"));
-
   const std::shared_ptr<Engine> engine = data_.shared_engine();
   for (const auto& [group, replica] : replicas_.all())
     if (replica->serves() && engine->maintenance(group).quotas_pending) resume_changes(group);
@@ -113,19 +112,11 @@ void QuotaManager::resume_changes(raft::GroupId group) {
   const auto resume = [this](const Result<QuotaRecords>& records) {
     if (!records) return;
     for (const auto& [prefix, record] : *records)
-      if (record.state != QuotaRecord::State::kSettled && queues_.try_emplace(prefix).second)
+      if (record.state != QuotaRecord::State::kSettled && in_round_.insert(prefix).second)
         run_round(prefix);
   };
   partitions_.read_applied(
       {.kind = QuotaAsk::Kind::kList, .group = group, .epoch = partitions_.epoch()}, resume);
-}
-
-void QuotaManager::end_all(const Error& error) {
-  std::vector<Waiter> all;
-  for (auto& [prefix, queue] : queues_)
-    for (std::vector<Waiter>* waiters : {&queue.served, &queue.next})
-      for (Waiter& waiter : std::exchange(*waiters, {})) all.push_back(std::move(waiter));
-  for (const Waiter& waiter : all) waiter.done(error);
 }
 
 }  // namespace cairn::kv

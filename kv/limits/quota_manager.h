@@ -3,9 +3,8 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
+#include <set>
 #include <string>
-#include <vector>
 
 #include "kv/limits/quota_partitions.h"
 #include "kv/limits/shares.h"
@@ -17,13 +16,7 @@ namespace cairn::kv {
 class QuotaManager {
  public:
   QuotaManager(const QuotaPartitions& partitions, Runtime& runtime, const LocalReplicas& replicas,
-               const Leaders& leaders, LocalData& data, MapWaits& map_waits)
-      : partitions_(partitions),
-        runtime_(runtime),
-        replicas_(replicas),
-        leaders_(leaders),
-        data_(data),
-        map_waits_(map_waits) {}
+               const Leaders& leaders, LocalData& data, MapWaits& map_waits);
 
   /// Brings all partitions up to date with the quota's authoritative record, and gives `group` room
   /// for `growth` if the quota has room. The answer has the quota, if it exists, with the usage of
@@ -33,23 +26,18 @@ class QuotaManager {
   /// Answers a peer's request without forwarding it.
   void serve_peer(const QuotaAsk& ask, Micros deadline, Callback<QuotaRecords> done);
 
-  /// Times out overdue waiters, and resumes quota changes that were left unfinished. Runs a few
-  /// times a second.
+  /// Resumes quota changes that were left unfinished. Runs a few times a second.
   void tick();
-  void end_all(const Error& error);
   /// Returns how many quota redistributions wrote to the Raft logs.
   [[nodiscard]] std::uint64_t rounds() const { return rounds_; }
 
  private:
   struct Waiter {
+    std::string prefix;
     raft::GroupId group = 0;
     Volume growth;
-    Micros deadline{0};
     Callback<QuotaRecords> done;
-  };
-  /// The callers that wait for one quota. A queue exists while the quota is being redistributed.
-  struct Queue {
-    std::vector<Waiter> served, next;
+    bool is_served = false;  // by the running round
   };
 
   void settle_here(const QuotaAsk& ask, Micros deadline, Callback<QuotaRecords> done);
@@ -63,7 +51,8 @@ class QuotaManager {
   const Leaders& leaders_;
   LocalData& data_;
   MapWaits& map_waits_;
-  std::map<std::string, Queue> queues_;
+  Waiters<Waiter> waiters_;
+  std::set<std::string> in_round_;  // the prefixes whose quota is being redistributed
   std::uint64_t rounds_ = 0;
 };
 

@@ -117,7 +117,7 @@ struct NodeParts {
   MergeMonitor merges{runtime, disk, storage, replicas, links, requests, router};
   Upkeep upkeep{life,     runtime, membership, disk,      storage, disk_monitor,
                 replicas, outbox,  archive,    positions, merges};
-  Compaction compaction{upkeep.compaction_needs()};
+  Compaction compaction{runtime.waits(), upkeep.compaction_needs()};
   MemoryBudget memory_budget{life, runtime, disk, storage, replicas, upkeep, compaction};
 
   // Joining the cluster, and changing its members, replicas and leaders.

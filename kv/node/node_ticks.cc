@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <optional>
 #include <utility>
 
 #include "kv/node/peers/known_leader.h"
+#include "kv/replica/rpc/errors.h"
 
 namespace cairn::kv {
 namespace {
@@ -60,6 +62,11 @@ void watch_for_stalls(NodeParts& parts) {
   const bool was_stalled = parts.stalls.stalled();
   parts.stalls.look();
   parts.router.set_stalled(parts.stalls.stalled());
+  std::optional<Error> stall;
+  if (parts.stalls.stalled())
+    stall = try_again(Errc::kTimeout, "this node is " + parts.stalls.reason() + "; check its disk",
+                      1000);
+  parts.runtime.waits().set_stall(std::move(stall));
   if (was_stalled && !parts.stalls.stalled())
     for (const auto& [group, replica] : parts.replicas) replica->catch_up_again();
 }

@@ -98,6 +98,10 @@ void add_service_metrics(const Services& parts, Samples& out) {
   parts.backup_ledger.add_metrics(out);
   out.counter("cairn_proposals_failed_total", "writes that found no leader or no quorum in time",
               parts.writes.failed());
+  out.gauge("cairn_requests_waiting",
+            "requests here that wait for a revision, a quota, rights, memory or a compaction",
+            double(parts.runtime.waits().waiting()));
+  add_queue_refusals("waits", parts.runtime.waits().refused(), out);
   add_watch_metrics(parts, out);
   add_limit_metrics(parts, out);
   parts.holdings.add_metrics(out);

@@ -2,8 +2,7 @@
 // Each part is given only parts that are declared before it. The few calls to later parts go
 // through functions that services.cc connects.
 //
-// A part with a tick() needs a line in tick_schedule.cc, and a part with an end_all() needs a line
-// in shutdown.cc.
+// README.md says how to add a part.
 #pragma once
 
 #include <functional>

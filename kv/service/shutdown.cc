@@ -20,34 +20,31 @@ constexpr Micros kRoomLook = std::chrono::milliseconds{1000};
 /// call that ends may hand its work to a later part. A proposal that ends, for example, is
 /// forwarded.
 void end_all_calls(Services& parts, const Error& error) {
+  WaitRegistry& waits = parts.runtime.waits();
   parts.pacer.end_all(error);
   parts.replicas.end_all(error);
   parts.conflicts.end_all(error);
-  parts.quota_blocked_writes.end_all(error);
-  parts.quota_manager.end_all(error);
+  waits.end_upto(WaitStage::kQuotaRound, error);
   parts.resharder.stop();
 
   parts.forwarder.end_all(error);
   parts.keep_alives.end_all(error);
   parts.locks.end_all(error);
-  parts.lease_calls.end_all(error);
+  waits.end_upto(WaitStage::kLeasePause, error);
 
   parts.reads.end_all(error);
   parts.watches.end_all(error);
-  parts.all_partition_reads.end_all(error);
-  parts.closed_revisions.end_all(error);
-  parts.named_revisions.end_all(error);
+  waits.end_upto(WaitStage::kNamedRevision, error);
   parts.commits.end_all(error);
 
   parts.states.end_comparison(error);
-  parts.compaction.end_all(error);
+  waits.end_upto(WaitStage::kCompaction, error);
   parts.transfers.end_all(error);
   parts.admin.end_all(error);
 
   parts.requests.end_all(error);
-  parts.access.end_all(error);
+  waits.end_all(error);
 
-  parts.map_waits.end_all(error);
   parts.outbox.stop();
   parts.inbox.stop();
   parts.backups.stop();

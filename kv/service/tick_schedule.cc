@@ -35,22 +35,24 @@ bool is_unused(Services& parts) {
          !parts.disk.low();
 }
 
-/// Returns the components whose waiting calls keep the node from sleeping, in tick order.
+/// Returns the components with lists of their own, whose waiting calls keep the node from sleeping,
+/// in tick order.
 auto parts_with_deadlines(Services& parts) {
-  return std::tie(parts.all_partition_reads, parts.closed_revisions, parts.named_revisions,
-                  parts.conflicts, parts.merges, parts.pacer, parts.transfers, parts.admin,
+  return std::tie(parts.conflicts, parts.merges, parts.pacer, parts.transfers, parts.admin,
                   parts.resharder);
 }
 
 /// Ends or repeats the requests that have waited too long.
 void expire_calls(Services& parts) {
   expire_replica_calls(parts);
+  parts.runtime.waits().tick(parts.runtime.now());
   std::apply([](auto&... part) { (part.tick(), ...); }, parts_with_deadlines(parts));
 }
 
 bool has_waiting_calls(Services& parts) {
   const auto any = [](const auto&... part) { return (part.waited_for() || ...); };
-  return any(parts.replicas, parts.forwarder, parts.reads, parts.requests) ||
+  return parts.runtime.waits().needs_ticks() ||
+         any(parts.replicas, parts.forwarder, parts.reads, parts.requests) ||
          std::apply(any, parts_with_deadlines(parts));
 }
 
@@ -71,7 +73,6 @@ void maintain_with_disk(Services& parts) {
   parts.catch_up_pacer.tick();
   parts.levels.reconcile(parts.replicas.all());
   parts.history.tick();
-  parts.quota_blocked_writes.tick();
   parts.quota_manager.tick();
   follow_cluster_record(parts);
   parts.resharder.reconcile();
@@ -84,6 +85,7 @@ void maintain_with_disk(Services& parts) {
 TickSchedule::TickSchedule(Services& parts, Shutdown& shutdown)
     : parts_(parts), shutdown_(shutdown) {
   parts_.ticker.attach(*this);
+  parts_.runtime.waits().on_first_deadline([&ticker = parts.ticker] { ticker.wake_after(1); });
 }
 
 void TickSchedule::tick() {

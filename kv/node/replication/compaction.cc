@@ -1,25 +1,21 @@
 #include "kv/node/replication/compaction.h"
 
-#include <cstddef>
-
 namespace cairn::kv {
 
+Compaction::Compaction(WaitRegistry& waits, Needs needs)
+    : needs_(std::move(needs)),
+      callers_(waits, WaitStage::kCompaction,
+               {128, "too many calls wait for a compaction: try again later"}, AtStall::kFails,
+               nullptr) {}
+
 void Compaction::request(Callback<CompactResult> done) {
-  constexpr std::size_t kCallersMax = 64;
-  if (next_callers_.size() >= kCallersMax)
-    return done(Error(Errc::kOverloaded, "too many calls wait for a compaction: try again later"));
-  next_callers_.push_back(std::move(done));
+  callers_.add(kNoDeadline, {std::move(done)});
   begin_pass();
 }
 
-void Compaction::end_all(const Error& error) {
-  for (auto* callers : {&callers_, &next_callers_})
-    for (const auto& done : std::exchange(*callers, {})) done(error);
-}
-
 void Compaction::begin_pass() {
-  if (under_way() || next_callers_.empty()) return;
-  callers_ = std::exchange(next_callers_, {});
+  if (callers_.empty() || std::exchange(under_way_, true)) return;
+  for (auto& [id, caller] : callers_) caller.is_served = true;
   if (const auto refused = needs_.refusal()) return end_pass(*refused);
   needs_.flush([this](bool flushed) {
     if (flushed) return step_from({});
@@ -28,6 +24,8 @@ void Compaction::begin_pass() {
 }
 
 void Compaction::step_from(const std::string& from) {
+  // A disk that has just been stalled is spared the work that nobody waits for any more.
+  if (callers_.empty() || !callers_.begin()->second.is_served) return end_pass(result_);
   if (const auto refused = needs_.refusal()) return end_pass(*refused);
   needs_.step(from, [this, first = from.empty()](const Result<CompactionStep>& step) {
     if (!step) return end_pass(step.error());
@@ -40,7 +38,8 @@ void Compaction::step_from(const std::string& from) {
 }
 
 void Compaction::end_pass(const Result<CompactResult>& result) {
-  for (const auto& done : std::exchange(callers_, {})) done(result);
+  callers_.answer_each(&Waiter::is_served, result);
+  under_way_ = false;
   begin_pass();
 }
 

@@ -8,10 +8,10 @@
 #include <optional>
 #include <string>
 #include <utility>
-#include <vector>
 
 #include "cairn/kv/item.h"
 #include "cairn/kv/status.h"
+#include "kv/replica/member/waiters.h"
 #include "kv/storage/common/compaction_step.h"
 
 namespace cairn::kv {
@@ -26,21 +26,26 @@ class Compaction {
     std::function<void(const std::string& from, Callback<CompactionStep>)> step;
   };
 
-  explicit Compaction(Needs needs) : needs_(std::move(needs)) {}
+  Compaction(WaitRegistry& waits, Needs needs);
 
-  /// Calls `done` when a compaction that began after this call has ended.
+  /// Calls `done` when a compaction that began after this call has ended. That has no deadline,
+  /// but a stall ends the wait.
   void request(Callback<CompactResult> done);
-  /// Answers all callers with `error`. Needs::refusal must refuse from then on.
-  void end_all(const Error& error);
-  [[nodiscard]] bool under_way() const { return !callers_.empty(); }
+  [[nodiscard]] bool under_way() const { return under_way_; }
 
  private:
+  struct Waiter {
+    Callback<CompactResult> done;
+    bool is_served = false;  // by the running compaction
+  };
+
   void begin_pass();
   void step_from(const std::string& from);
   void end_pass(const Result<CompactResult>& result);
 
   Needs needs_;
-  std::vector<Callback<CompactResult>> callers_, next_callers_;
+  Waiters<Waiter> callers_;
+  bool under_way_ = false;
   CompactResult result_;  // of the running compaction
 };
 

@@ -15,6 +15,7 @@
 #include "kv/command/command.h"
 #include "kv/engine/engine.h"
 #include "kv/replica/member/replica.h"
+#include "kv/replica/member/waiters.h"
 #include "kv/replica/rpc/rpc.h"
 #include "kv/replica/rpc/trace_context.h"
 #include "net/wire/wire.h"
@@ -43,9 +44,12 @@ class Runtime {
   virtual void after(Micros delay, std::function<void()> done) = 0;
   virtual void run(Worker worker, std::function<void()> work, std::function<void()> done) = 0;
   [[nodiscard]] TraceContext& trace() { return trace_; }
+  [[nodiscard]] WaitRegistry& waits() { return waits_; }
+  [[nodiscard]] const WaitRegistry& waits() const { return waits_; }
 
  private:
   TraceContext trace_;
+  WaitRegistry waits_;
 };
 
 /// Properties of the link to a peer. Streams to that peer adapt to them.

@@ -5,49 +5,41 @@
 namespace cairn::kv {
 namespace {
 
-constexpr std::size_t kReadsAwaitingMemoryMax = 16'384;
+constexpr WaitBound kReadsAwaitingMemory{
+    16'384, "other large reads take this node's memory: try again, or ask for less"};
 
 }  // namespace
 
-void ReadBudget::enqueue(Waiting&& read) {
-  if (queue_.size() >= kReadsAwaitingMemoryMax) return refuse(read);
-  queue_.push_back(std::move(read));
+ReadBudget::ReadBudget(Runtime& runtime, std::size_t capacity)
+    : runtime_(runtime),
+      capacity_(capacity),
+      queue_(
+          runtime.waits(), WaitStage::kReadMemory, kReadsAwaitingMemory, AtStall::kWaits,
+          [this](const Waiting&) { return count_refusal(); }, [this] { admit(); }) {}
+
+void ReadBudget::enqueue(Micros deadline, Waiting&& read) {
+  if (queue_.add(deadline, std::move(read)) == 0) ++refused_;
 }
 
-void ReadBudget::refuse(const Waiting& read) {
+Error ReadBudget::count_refusal() {
   ++refused_;
-  read.begin(overloaded("other large reads take this node's memory: try again, or ask for less"));
+  return overloaded(kReadsAwaitingMemory.refusal);
 }
 
 /// Starts the waiting reads that fit. It loops instead of recursing, since a read may end before
 /// its call returns.
 void ReadBudget::admit() {
   if (std::exchange(admitting_, true)) return;
-  while (!queue_.empty() && fits(queue_.front().bytes)) {
-    const Waiting next = std::move(queue_.front());
-    queue_.pop_front();
+  while (!queue_.empty() && fits(queue_.begin()->second.bytes)) {
+    const auto next = queue_.take_first();
     if (next.deadline <= runtime_.now()) {
-      refuse(next);
+      next.done(count_refusal());
       continue;
     }
     reserved_ += next.bytes;
-    next.begin({});
+    next.done({});
   }
   admitting_ = false;
-}
-
-void ReadBudget::tick() {
-  if (queue_.empty()) return;
-  const Micros now = runtime_.now();
-  std::deque<Waiting> overdue;
-  for (Waiting& read : std::exchange(queue_, {}))
-    (read.deadline <= now ? overdue : queue_).push_back(std::move(read));
-  for (const Waiting& read : overdue) refuse(read);
-  admit();
-}
-
-void ReadBudget::end_all(const Error& error) {
-  for (const Waiting& read : std::exchange(queue_, {})) read.begin(error);
 }
 
 }  // namespace cairn::kv

@@ -5,7 +5,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <utility>
 
 #include "cairn/kv/item.h"
@@ -19,8 +18,7 @@ class ReadBudget {
   /// A read that is known to need at most this much does not wait behind large reads.
   static constexpr std::size_t kSmallBytes = 256u << 10;
 
-  ReadBudget(const Runtime& runtime, std::size_t capacity)
-      : runtime_(runtime), capacity_(capacity) {}
+  ReadBudget(Runtime& runtime, std::size_t capacity);
 
   /// Says whether a read of this size would begin at once. A read that is alone always does.
   [[nodiscard]] bool has_room(std::size_t bytes) const { return queue_.empty() && fits(bytes); }
@@ -39,7 +37,7 @@ class ReadBudget {
         admit();
       }));
     };
-    if (!has_room(bytes)) return enqueue({bytes, deadline, std::move(begin)});
+    if (!has_room(bytes)) return enqueue(deadline, {bytes, std::move(begin)});
     reserved_ += bytes;
     begin(Result<void>());
   }
@@ -51,10 +49,6 @@ class ReadBudget {
     run(bytes, deadline, std::move(read), std::move(done));
   }
 
-  /// Refuses the reads that have waited until their deadline.
-  void tick();
-  void end_all(const Error& error);
-
   [[nodiscard]] std::size_t waiting() const { return queue_.size(); }
   [[nodiscard]] std::size_t reserved() const { return reserved_; }
   [[nodiscard]] std::uint64_t refused() const { return refused_; }
@@ -62,21 +56,20 @@ class ReadBudget {
  private:
   struct Waiting {
     std::size_t bytes = 0;
-    Micros deadline{0};
-    Callback<void> begin;
+    Callback<void> done;
   };
 
   [[nodiscard]] bool fits(std::size_t bytes) const {
     return reserved_ == 0 || reserved_ + bytes <= capacity_;
   }
-  void enqueue(Waiting&& read);
-  void refuse(const Waiting& read);
+  void enqueue(Micros deadline, Waiting&& read);
+  [[nodiscard]] Error count_refusal();
   void admit();
 
   const Runtime& runtime_;
   const std::size_t capacity_;
   std::size_t reserved_ = 0;
-  std::deque<Waiting> queue_;
+  Waiters<Waiting> queue_;
   bool admitting_ = false;
   std::uint64_t refused_ = 0;
 };

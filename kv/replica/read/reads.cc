@@ -476,9 +476,7 @@ void Reads::finish_list(NodeNumber holder, std::uint64_t list) {
 
 void Reads::tick() {
   remotes_.tick();
-  writers_.tick();
   pins_.maintain();
-  for (ReadBudget& budget : budgets_) budget.tick();
   const Micros now = runtime_.now();
   std::vector<std::function<void(Error)>> overdue;
   for (auto& [id, local] : locals_)
@@ -488,9 +486,9 @@ void Reads::tick() {
 }
 
 void Reads::end_all(const Error& error) {
-  for (ReadBudget& budget : budgets_) budget.end_all(error);
+  runtime_.waits().end_upto(WaitStage::kReadMemory, error);
   remotes_.end_all(error);
-  writers_.end_all(error);
+  runtime_.waits().end_upto(WaitStage::kUndecidedWriter, error);
   for (const auto& [id, local] : std::exchange(locals_, {}))
     if (!local.ended->exchange(true)) local.fail(error);
   long_reads_.clear();

@@ -117,10 +117,7 @@ class Reads {
   /// Retries unanswered remote reads, and fails the reads that are past their deadline.
   void tick();
   void end_all(const Error& error);
-  [[nodiscard]] bool waited_for() const {
-    return remotes_.size() > 0 || !locals_.empty() || writers_.size() > 0 ||
-           std::ranges::any_of(budgets_, &ReadBudget::waiting);
-  }
+  [[nodiscard]] bool waited_for() const { return remotes_.size() > 0 || !locals_.empty(); }
   [[nodiscard]] ReadBudget& budget(Large kind) {
     return budgets_.at(static_cast<std::size_t>(kind));
   }

@@ -10,13 +10,23 @@
 namespace cairn::kv {
 namespace {
 
-constexpr std::size_t kWriterWaitsMax = 65'536;
 constexpr Micros kRefusalAheadMax = std::chrono::milliseconds{100};
 
 }  // namespace
 
-bool WriterWaits::is_over(raft::GroupId group, const Wait& wait,
-                          std::optional<Error>& error) const {
+WriterWaits::WriterWaits(Runtime& runtime, const Leaders& leaders, const LocalReplicas& replicas,
+                         const LocalData& data)
+    : runtime_(runtime),
+      leaders_(leaders),
+      replicas_(replicas),
+      data_(data),
+      waits_(
+          runtime.waits(), WaitStage::kUndecidedWriter,
+          {65'536, "too many reads wait for undecided transactions"}, AtStall::kWaits,
+          [](const Wait&) { return still_undecided({}); }, [this] { look(std::nullopt); }) {}
+
+bool WriterWaits::is_over(const Wait& wait, Micros deadline, std::optional<Error>& error) const {
+  const raft::GroupId group = wait.group;
   const std::shared_ptr<Engine> engine = data_.shared_engine();
   Replica* const replica = replicas_.find(group);
   if (!engine || replica == nullptr || !replica->may_show()) {
@@ -25,7 +35,7 @@ bool WriterWaits::is_over(raft::GroupId group, const Wait& wait,
   }
   const auto writer = engine->undecided(group).writer_of(wait.range, engine->revision(group));
   if (!writer || writer->prepared > wait.upto) return true;
-  if (runtime_.now() < wait.deadline) {
+  if (runtime_.now() < deadline) {
     replica->apply_promptly();
     // Ask the leader for a read index. An idle follower would otherwise learn only with the next
     // heartbeat that the transaction's Finish entry is committed.
@@ -41,40 +51,18 @@ void WriterWaits::await(raft::GroupId group, KeyRange range, Revision upto, Micr
                         Done done) {
   // Give up early, so that a node that forwarded the read hears the reason before its own deadline.
   deadline -= std::clamp((deadline - runtime_.now()) / 8, Micros{0}, kRefusalAheadMax);
-  Wait wait{std::move(range), upto, deadline, std::move(done)};
-  if (std::optional<Error> error; is_over(group, wait, error)) return wait.done(std::move(error));
-  if (size_ >= kWriterWaitsMax)
-    return wait.done(overloaded("too many reads wait for undecided transactions"));
-  ++size_;
-  waits_[group].push_back(std::move(wait));
+  Wait wait{group, std::move(range), upto, std::move(done)};
+  if (std::optional<Error> error; is_over(wait, deadline, error))
+    return wait.done(std::move(error));
+  waits_.add(deadline, std::move(wait));
 }
 
-void WriterWaits::look(raft::GroupId group) {
-  auto waiting = waits_.extract(group);
-  if (!waiting) return;
-  for (Wait& wait : waiting.mapped()) {
-    std::optional<Error> error;
-    if (!is_over(group, wait, error)) {
-      waits_[group].push_back(std::move(wait));
-      continue;
-    }
-    --size_;
-    wait.done(std::move(error));
-  }
-}
-
-void WriterWaits::tick() {
-  std::vector<raft::GroupId> groups;
-  groups.reserve(waits_.size());
-  for (const auto& [group, waiting] : waits_) groups.push_back(group);
-  for (const raft::GroupId group : groups) look(group);
-}
-
-void WriterWaits::end_all(const Error& error) {
-  for (const auto& [group, waiting] : std::exchange(waits_, {})) {
-    size_ -= waiting.size();
-    for (const Wait& wait : waiting) wait.done(error);
-  }
+void WriterWaits::look(std::optional<raft::GroupId> group) {
+  std::optional<Error> error;
+  const auto ends = [&](const auto& wait) {
+    return (!group || wait.group == group) && is_over(wait, wait.deadline, error);
+  };
+  waits_.take_each(ends, [&](const Wait& wait) { wait.done(std::exchange(error, std::nullopt)); });
 }
 
 }  // namespace cairn::kv

@@ -4,7 +4,6 @@
 
 #include <chrono>
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <utility>
 
@@ -23,9 +22,8 @@ class MapWaits {
   /// deadline is too near for a retry, if too many requests wait, or if the node stops.
   void wait(std::uint32_t epoch, Micros deadline, std::function<void(bool)> done) {
     const Micros until = runtime_.now() + kPause;
-    if (until + kPause >= deadline || waiting_.size() >= kWaitingMax) return done(false);
-    ++waits_;
-    waiting_.push_back({epoch, until, std::move(done)});
+    if (until + kPause >= deadline) return done(false);
+    if (waiting_.add(kNoDeadline, {epoch, until, std::move(done)}) != 0) ++waits_;
     look_soon();
   }
 
@@ -57,41 +55,37 @@ class MapWaits {
     return true;
   }
 
-  void end_all(const Error& /*error*/) {
-    for (const Waiting& one : std::exchange(waiting_, {})) one.done(false);
-  }
-
   [[nodiscard]] std::uint64_t waits() const { return waits_; }
 
  private:
   static constexpr Micros kPause = std::chrono::milliseconds{40};
   static constexpr Micros kLookEvery = std::chrono::milliseconds{4};
   static constexpr Micros kSettledAfter = std::chrono::seconds{10};
-  static constexpr std::size_t kWaitingMax = 65'536;
 
   struct Waiting {
     std::uint32_t epoch = 0;
-    Micros until{0};
-    std::function<void(bool)> done;
+    Micros until{0};  // The pause ends by a timer, so it needs no deadline.
+    std::function<void(bool)> go_on;
+    void done(const Result<void>& waited) const { go_on(waited.has_value()); }
   };
 
   void look_soon() {
     if (waiting_.empty() || std::exchange(looking_, true)) return;
     runtime_.after(kLookEvery, [this] {
       looking_ = false;
-      for (Waiting& one : std::exchange(waiting_, {})) {
-        if (one.epoch < routes_.epoch() || one.until <= runtime_.now())
-          one.done(true);
-        else
-          waiting_.push_back(std::move(one));
-      }
+      const auto is_over = [this](const Waiting& one) {
+        return one.epoch < routes_.epoch() || one.until <= runtime_.now();
+      };
+      waiting_.answer_each(is_over, Result<void>());
       look_soon();
     });
   }
 
   Runtime& runtime_;
   const Routes& routes_;
-  std::deque<Waiting> waiting_;
+  static constexpr WaitBound kBound{65'536, "too many requests wait for keys that are moving"};
+  Waiters<Waiting> waiting_{runtime_.waits(), WaitStage::kPartitionMap, kBound, AtStall::kWaits,
+                            nullptr};
   std::uint32_t settled_epoch_ = PartitionMap::kFoundingEpoch, seen_epoch_ = 0;
   Micros seen_at_{0};
   bool looking_ = false;

@@ -28,7 +28,6 @@ class AccessControl {
 
   /// Runs a few times a second, also on a node that takes no writes.
   void tick();
-  void end_all(const Error& error) { copy.end_all(error); }
   void add_metrics(Samples& out) const;
   void add_warnings(std::vector<NodeWarning>& out) const;
 

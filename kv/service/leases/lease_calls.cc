@@ -121,14 +121,8 @@ void LeaseCalls::count_partitions(Micros deadline, Callback<std::uint32_t> done)
 
 void LeaseCalls::pause(Micros time, Callback<void> done) {
   if (auto refused = refuse_now()) return done(std::move(*refused));
-  pausing_.emplace(++last_pause_, std::move(done));
-  runtime_.after(time, [this, id = last_pause_] {
-    if (auto paused = pausing_.extract(id)) paused.mapped()({});
-  });
-}
-
-void LeaseCalls::end_all(const Error& error) {
-  for (const auto& [id, done] : std::exchange(pausing_, {})) done(error);
+  const auto id = pauses_.add(kNoDeadline, {std::move(done)});
+  runtime_.after(time, [this, id] { pauses_.answer(id, Result<void>()); });
 }
 
 }  // namespace cairn::kv

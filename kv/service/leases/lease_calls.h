@@ -3,7 +3,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <string>
 
@@ -57,9 +56,12 @@ class LeaseCalls {
 
   /// Calls `done` after `time`, or with an error when the node stops.
   void pause(Micros time, Callback<void> done);
-  void end_all(const Error& error);
 
  private:
+  struct Pause {
+    Callback<void> done;
+  };
+
   /// Reads the lease with its keys. It first waits for the transactions that were prepared by the
   /// revision `begun` and may change those keys, because they may have been answered already.
   void read_keys(raft::GroupId group, LeaseId id, Revision begun, Micros deadline,
@@ -71,8 +73,8 @@ class LeaseCalls {
   NodeStorage& storage_;
   Reads& reads_;
   Writes& writes_;
-  std::map<std::uint64_t, Callback<void>> pausing_;
-  std::uint64_t last_pause_ = 0;
+  Waiters<Pause> pauses_{runtime_.waits(), WaitStage::kLeasePause, kNoWaitBound, AtStall::kWaits,
+                         nullptr};
 };
 
 /// The refusal of every request about a lease that has ended.

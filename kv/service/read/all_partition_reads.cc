@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -283,40 +284,27 @@ void AllPartitionReads::read_fresh(raft::GroupId group, Micros deadline, Read<T>
   auto fresh = [this, deadline, read = std::move(read),
                 done = std::move(done)](std::optional<Error> error) {
     if (error) return done(std::move(*error));
-    if (readings_.size() >= kReadingsMax)
-      return done(overloaded("too many reads wait for the disk"));
-    const std::uint64_t id = ++last_reading_;
-    const auto reading = readings_[id] = std::make_shared<Reading>();
-    reading->deadline = deadline;
-    reading->fail = done;
+    if (tasks_ >= kReadingsMax) return done(overloaded("too many reads wait for the disk"));
+    const auto ended = std::make_shared<std::atomic<bool>>();  // Setting it makes the read stop.
     const auto result = std::make_shared<boost::system::result<T>>(T());
+    const auto answer = [ended, result, done](const Result<void>& waited) {
+      *ended = true;
+      if (!waited) return done(waited.error());
+      *result ? done(std::move(**result)) : done(engine_error(result->error()));
+    };
+    ++tasks_;
     runtime_.run(
         Worker::kRead,
-        [engine = data_.shared_engine(), read, reading, result] {
-          if (!reading->ended) *result = read(*engine, reading->ended);
+        [engine = data_.shared_engine(), read, ended, result] {
+          if (!*ended) *result = read(*engine, *ended);
         },
-        [this, id, reading, result, done] {
-          readings_.erase(id);
-          if (reading->ended.exchange(true)) return;
-          if (*result) return done(std::move(**result));
-          done(engine_error(result->error()));
+        [this, id = readings_.add(deadline, {answer})] {
+          --tasks_;
+          readings_.answer(id, Result<void>());
         });
   };
   if (!linearizable) return fresh(std::nullopt);
   reads_.await(group, Freshness(), deadline, std::move(fresh));
-}
-
-void AllPartitionReads::tick() {
-  std::vector<std::shared_ptr<Reading>> overdue;
-  for (const auto& [id, reading] : readings_)
-    if (reading->deadline <= runtime_.now()) overdue.push_back(reading);
-  for (const auto& reading : overdue)
-    if (!reading->ended.exchange(true)) reading->fail(read_too_slow());
-}
-
-void AllPartitionReads::end_all(const Error& error) {
-  for (const auto& [id, reading] : std::exchange(readings_, {}))
-    if (!reading->ended.exchange(true)) reading->fail(error);
 }
 
 template void AllPartitionReads::read_fresh(raft::GroupId, Micros, Read<ConfigState>,

@@ -6,7 +6,6 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <memory>
 #include <vector>
 
@@ -17,6 +16,7 @@
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/node/runtime/ticker.h"
 #include "kv/replica/member/roles.h"
+#include "kv/replica/read/read_errors.h"
 #include "kv/replica/read/reads.h"
 #include "kv/replica/routing/routes.h"
 #include "kv/service/admission/gate.h"
@@ -69,17 +69,9 @@ class AllPartitionReads {
   void read_fresh(raft::GroupId group, Micros deadline, Read<T> read, Callback<T> done,
                   bool linearizable = true);
 
-  /// Ends the reads that are past their deadline.
-  void tick();
-  void end_all(const Error& error);
-  [[nodiscard]] bool waited_for() const { return !readings_.empty(); }
-
  private:
-  /// A read on the read executor. Setting `ended` makes it stop.
   struct Reading {
-    Micros deadline{0};
-    std::function<void(Error)> fail;
-    std::atomic<bool> ended{false};
+    Callback<void> done;
   };
 
   void change_history(const HistoryRequest& asked, Micros deadline, Callback<HistoryState> done);
@@ -103,8 +95,11 @@ class AllPartitionReads {
   Reads& reads_;
   Gate& gate_;
   Writes& writes_;
-  std::map<std::uint64_t, std::shared_ptr<Reading>> readings_;  // by id
-  std::uint64_t last_reading_ = 0;
+  /// The bound is on `tasks_`, which also counts the reads that a hanging disk keeps past their
+  /// end.
+  Waiters<Reading> readings_{runtime_.waits(), WaitStage::kPartitionRead, kNoWaitBound,
+                             AtStall::kWaits, [](const Reading&) { return read_too_slow(); }};
+  std::size_t tasks_ = 0;
 };
 
 }  // namespace cairn::kv

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <functional>
-#include <iterator>
 #include <memory>
 #include <utility>
 
@@ -38,22 +37,6 @@ struct ProgressRequest {
   raft::GroupId group = 0;
 };
 
-/// Removes and returns the waiters that `is_done` selects, so that they can be called back safely.
-template <class Waiter, class IsDone>
-std::vector<Waiter> take_waiters(std::vector<Waiter>& all, IsDone is_done) {
-  const auto done = std::stable_partition(all.begin(), all.end(), std::not_fn(is_done));
-  std::vector<Waiter> taken(std::make_move_iterator(done), std::make_move_iterator(all.end()));
-  all.erase(done, all.end());
-  return taken;
-}
-
-template <class Waiter>
-Micros latest_deadline(const std::vector<Waiter>& waiters) {
-  Micros latest{0};
-  for (const Waiter& waiter : waiters) latest = std::max(latest, waiter.deadline);
-  return latest;
-}
-
 }  // namespace
 
 template <>
@@ -81,19 +64,36 @@ Revision common_revision(const std::vector<PartitionProgress>& partitions) {
   return std::max(changed, reached);
 }
 
+ClosedRevisions::ClosedRevisions(const Needs& needs)
+    : needs_(needs),
+      surveyors_(needs.runtime.waits(), WaitStage::kClosedRevision, kNoWaitBound, AtStall::kWaits,
+                 [this](const Surveyor&) {
+                   const auto silent = unanswered_.empty() ? kNoGroup : unanswered_.begin()->first;
+                   return needs_.leaders.naming(silent, no_leader());
+                 }) {}
+
+ClosedRevisions::Closing::Closing(const Needs& needs, raft::GroupId group)
+    : waiting(needs.runtime.waits(), WaitStage::kClosedRevision, kNoWaitBound, AtStall::kWaits,
+              [&needs, group](const Closer&) { return needs.leaders.naming(group, no_leader()); }) {
+}
+
 void ClosedRevisions::survey(Micros deadline, Callback<Survey> done) {
-  next_survey_.push_back({deadline, std::move(done)});
+  surveyors_.add(deadline, {std::move(done)});
   begin_survey();
 }
 
 /// Queries all partitions' revisions for the waiting callers, unless a query is running. They
 /// cannot use the running query, because it began before they asked and may be stale.
 void ClosedRevisions::begin_survey() {
-  if (next_survey_.empty() || std::exchange(survey_under_way_, true)) return;
-  CAIRN_INVARIANT(surveying_.empty(), "a survey answers all its callers before the next begins");
-  surveying_ = std::exchange(next_survey_, {});
-  const auto step = [this, deadline = latest_deadline(surveying_)](
-                        std::size_t, raft::GroupId group, Callback<PartitionProgress> answered) {
+  if (surveyors_.empty() || std::exchange(survey_under_way_, true)) return;
+  Micros deadline{0};
+  for (auto& [id, one] : surveyors_) {
+    CAIRN_INVARIANT(!one.is_served, "a survey answers all its callers before the next begins");
+    one.is_served = true;
+    deadline = std::max(deadline, one.deadline);
+  }
+  const auto step = [this, deadline](std::size_t, raft::GroupId group,
+                                     Callback<PartitionProgress> answered) {
     ++unanswered_[group];
     const std::uint32_t epoch = last_handover(needs_.routes.map(), group).epoch;
     ask(group, deadline,
@@ -105,8 +105,7 @@ void ClosedRevisions::begin_survey() {
   };
   gather_partitions<PartitionProgress>(needs_.routes.map(), &PartitionMap::groups, step,
                                        [this](const Result<Survey>& survey) {
-                                         const auto waiting = std::exchange(surveying_, {});
-                                         for (const Surveyor& one : waiting) one.done(survey);
+                                         surveyors_.answer_each(&Surveyor::is_served, survey);
                                          survey_under_way_ = false;
                                          begin_survey();
                                        });
@@ -151,10 +150,10 @@ void ClosedRevisions::serve_peer(std::string_view body, Micros deadline,
 void ClosedRevisions::close(raft::GroupId group, Revision revision, Micros deadline,
                             Callback<void> done) {
   const std::shared_ptr<Engine> engine = needs_.data.shared_engine();
-  Closing& closing = closing_[group];
+  Closing& closing = closing_.try_emplace(group, needs_, group).first->second;
   if (engine) closing.reached = std::max(closing.reached, engine->revision(group));
   if (closing.reached >= revision) return done({});
-  closing.waiting.push_back({revision, deadline, std::move(done)});
+  closing.waiting.add(deadline, {revision, std::move(done)});
   send_close(group);
 }
 
@@ -231,9 +230,14 @@ bool ClosedRevisions::promise(raft::GroupId group, Revision revision) {
 }
 
 void ClosedRevisions::send_close(raft::GroupId group) {
-  Closing& closing = closing_[group];
+  Closing& closing = closing_.at(group);
   if (closing.waiting.empty() || std::exchange(closing.under_way, true)) return;
-  const Revision revision = std::ranges::max(closing.waiting, {}, &Closer::revision).revision;
+  Revision revision = 0;
+  Micros deadline{0};
+  for (const auto& [id, one] : closing.waiting) {
+    revision = std::max(revision, one.revision);
+    deadline = std::max(deadline, one.deadline);
+  }
   if (cannot_write(needs_.replicas.find(group)))
     return close_ended(
         group, revision,
@@ -243,8 +247,7 @@ void ClosedRevisions::send_close(raft::GroupId group) {
   if (!needs_.life.works())
     return close_ended(group, revision, Error(Errc::kShuttingDown, "this node serves no more"));
   ++closing_entries_;
-  needs_.writes.submit(group, commit_table_command(Finish{revision}),
-                       latest_deadline(closing.waiting),
+  needs_.writes.submit(group, commit_table_command(Finish{revision}), deadline,
                        [this, group, revision](const Result<Answer>& answer) {
                          close_ended(group, revision, answer);
                        });
@@ -252,7 +255,7 @@ void ClosedRevisions::send_close(raft::GroupId group) {
 
 void ClosedRevisions::close_ended(raft::GroupId group, Revision sent,
                                   const Result<Answer>& answer) {
-  Closing& closing = closing_[group];
+  Closing& closing = closing_.at(group);
   CAIRN_INVARIANT(closing.under_way, "each entry that closes a revision ends once");
   Result<void> outcome;
   if (answer && !answer->error) {
@@ -264,8 +267,7 @@ void ClosedRevisions::close_ended(raft::GroupId group, Revision sent,
     outcome = std::move(error);
   }
   const Revision upto = std::max(sent, closing.reached);
-  const auto is_answered = [upto](const Closer& one) { return one.revision <= upto; };
-  for (const Closer& one : take_waiters(closing.waiting, is_answered)) one.done(outcome);
+  closing.waiting.answer_each([=](const Closer& one) { return one.revision <= upto; }, outcome);
   closing.under_way = false;
   send_close(group);
 }
@@ -301,34 +303,6 @@ void ClosedRevisions::confirm_closed(Revision revision, Micros deadline,
     const Revision reached = std::ranges::min(*all, {}, &PartitionProgress::revision).revision;
     reached >= revision ? done(revision) : done(keys_moved());
   });
-}
-
-bool ClosedRevisions::waited_for() const {
-  return survey_under_way_ ||
-         std::ranges::any_of(closing_, [](const auto& one) { return one.second.under_way; });
-}
-
-/// Fails the callers whose own deadline has passed. The request that they share may run longer.
-void ClosedRevisions::tick() {
-  const auto is_late = [now = needs_.runtime.now()](const auto& one) {
-    return one.deadline <= now;
-  };
-  for (std::vector<Surveyor>* waiting : {&surveying_, &next_survey_}) {
-    const raft::GroupId silent = unanswered_.empty() ? kNoGroup : unanswered_.begin()->first;
-    for (const Surveyor& one : take_waiters(*waiting, is_late))
-      one.done(needs_.leaders.naming(silent, no_leader()));
-  }
-  for (auto& [group, closing] : closing_)
-    if (!closing.waiting.empty())
-      for (const Closer& one : take_waiters(closing.waiting, is_late))
-        one.done(needs_.leaders.naming(group, no_leader()));
-}
-
-void ClosedRevisions::end_all(const Error& error) {
-  for (std::vector<Surveyor>* waiting : {&next_survey_, &surveying_})
-    for (const Surveyor& one : std::exchange(*waiting, {})) one.done(error);
-  for (auto& [group, closing] : closing_)
-    for (const Closer& one : std::exchange(closing.waiting, {})) one.done(error);
 }
 
 }  // namespace cairn::kv

@@ -57,7 +57,7 @@ class ClosedRevisions {
   };
   using Survey = std::vector<PartitionProgress>;
 
-  explicit ClosedRevisions(const Needs& needs) : needs_(needs) {}
+  explicit ClosedRevisions(const Needs& needs);
 
   /// Reads every partition's progress, linearizably. Fails with keys_moved() if the map is stale.
   void survey(Micros deadline, Callback<Survey> done);
@@ -83,25 +83,22 @@ class ClosedRevisions {
   /// Answers a peer's request for the PartitionProgress of the group that `body` names.
   void serve_peer(std::string_view body, Micros deadline, Callback<std::string> done);
 
-  void tick();
-  void end_all(const Error& error);
-  [[nodiscard]] bool waited_for() const;
   [[nodiscard]] std::uint64_t closing_entries() const { return closing_entries_; }
 
  private:
   struct Surveyor {
-    Micros deadline{0};
     Callback<Survey> done;
+    bool is_served = false;  // by the running survey
   };
   struct Closer {
     Revision revision = 0;
-    Micros deadline{0};
     Callback<void> done;
   };
   struct Closing {
+    Closing(const Needs& needs, raft::GroupId group);
+    Waiters<Closer> waiting;
     Revision reached = 0;
     bool under_way = false;
-    std::vector<Closer> waiting;
   };
 
   void begin_survey();
@@ -117,7 +114,8 @@ class ClosedRevisions {
   void close_ended(raft::GroupId group, Revision sent, const Result<Answer>& answer);
 
   const Needs needs_;
-  std::vector<Surveyor> surveying_, next_survey_;
+  // A caller fails at its own deadline, while the request that it shares may run longer.
+  Waiters<Surveyor> surveyors_;
   bool survey_under_way_ = false;
   std::map<raft::GroupId, int> unanswered_;  // the running survey's open requests
   std::map<raft::GroupId, Closing> closing_;

@@ -14,7 +14,10 @@ namespace {
 /// How far a write's min_revision may be ahead of the cluster's clock. This covers the skew between
 /// two nodes, and is too little to give the write a misleading timestamp.
 constexpr std::uint64_t kWriteLeadMs = 500;
-constexpr std::size_t kNamedWaitersMax = 16'384;
+constexpr WaitBound kNamedWaiters{16'384,
+                                  "too many requests name a revision that this node has not seen"};
+constexpr const char* kNotConfirmed =
+    "not every partition has said whether min_revision is one of its revisions";
 
 Error never_given(Revision revision, bool by_write) {
   Error error(by_write ? Errc::kFutureRevision : Errc::kBadRequest,
@@ -24,6 +27,16 @@ Error never_given(Revision revision, bool by_write) {
 }
 
 }  // namespace
+
+NamedRevisions::NamedRevisions(NodeRuntime& runtime, const NodeDirectory& directory,
+                               FeatureLevels& levels, FindNewest find_newest)
+    : runtime_(runtime),
+      directory_(directory),
+      levels_(levels),
+      find_newest_(std::move(find_newest)),
+      waiting_(
+          runtime.waits(), WaitStage::kNamedRevision, kNamedWaiters, AtStall::kWaits,
+          [](const Waiter&) { return no_leader(kNotConfirmed); }, [this] { recheck(); }) {}
 
 bool NamedRevisions::orders_writes() {
   // A node without replicas knows the feature level from its stored identity.
@@ -47,43 +60,26 @@ void NamedRevisions::await(const Intent& what, const Caller& who, Micros deadlin
   const Named named = named_by(what, who);
   if (named.by_write && !orders_writes())
     return done(Error(Errc::kUpgradePending, "min_revision on a write needs feature level 6"));
-  if (waiting_.size() >= kNamedWaitersMax)
-    return done(overloaded("too many requests name a revision that this node has not seen"));
-  const auto waiter = std::make_shared<Waiter>(Waiter{named, deadline, std::move(done)});
-  waiting_.push_back(waiter);
-  find_newest_(deadline, [this, waiter](const Result<Revision>& newest) {
-    if (waiter->done) surveyed(*waiter, newest);
-  });
+  if (const auto id = waiting_.add(deadline, {named, std::move(done)}))
+    find_newest_(deadline, std::bind_front(&NamedRevisions::surveyed, this, id));
 }
 
-void NamedRevisions::surveyed(Waiter& waiter, const Result<Revision>& newest) {
+void NamedRevisions::surveyed(std::uint64_t id, const Result<Revision>& newest) {
+  const auto* const waiter = waiting_.find(id);
+  if (waiter == nullptr) return;
   if (newest) runtime_.cluster_clock().saw(*newest);
-  if (take(waiter.named)) return std::exchange(waiter.done, nullptr)({});
-  if (!newest) return std::exchange(waiter.done, nullptr)(newest.error());
+  if (take(waiter->named)) return waiting_.answer(id, Result<void>());
+  if (!newest) return waiting_.answer(id, newest.error());
   // A write waits for the clock to reach min_revision, if that takes at most half the time left.
-  const auto timeout_ms = std::max(waiter.deadline - runtime_.now(), Micros{0}).count() / 2000;
+  const auto timeout_ms = std::max(waiter->deadline - runtime_.now(), Micros{0}).count() / 2000;
   const Revision reached = revision_at(runtime_.date_ms() + static_cast<std::uint64_t>(timeout_ms));
-  if (!waiter.named.by_write || waiter.named.revision > reached)
-    std::exchange(waiter.done, nullptr)(never_given(waiter.named.revision, waiter.named.by_write));
+  if (!waiter->named.by_write || waiter->named.revision > reached)
+    waiting_.answer(id, never_given(waiter->named.revision, waiter->named.by_write));
 }
 
 /// Rechecks the waiting requests: gossip may confirm a revision before a slow partition answers.
-void NamedRevisions::tick() {
-  for (const auto& waiter : std::exchange(waiting_, {})) {
-    if (!waiter->done) continue;
-    if (take(waiter->named))
-      std::exchange(waiter->done, nullptr)({});
-    else if (waiter->deadline <= runtime_.now())
-      std::exchange(waiter->done, nullptr)(
-          no_leader("not every partition has said whether min_revision is one of its revisions"));
-    else
-      waiting_.push_back(waiter);
-  }
-}
-
-void NamedRevisions::end_all(const Error& error) {
-  for (const auto& waiter : std::exchange(waiting_, {}))
-    if (waiter->done) std::exchange(waiter->done, nullptr)(error);
+void NamedRevisions::recheck() {
+  waiting_.answer_each([this](const Waiter& one) { return take(one.named); }, Result<void>());
 }
 
 }  // namespace cairn::kv

@@ -7,8 +7,6 @@
 #pragma once
 
 #include <functional>
-#include <memory>
-#include <vector>
 
 #include "kv/access/intent.h"
 #include "kv/node/disk/node_directory.h"
@@ -28,11 +26,7 @@ class NamedRevisions {
   using FindNewest = std::function<void(Micros deadline, Callback<Revision>)>;
 
   NamedRevisions(NodeRuntime& runtime, const NodeDirectory& directory, FeatureLevels& levels,
-                 FindNewest find_newest)
-      : runtime_(runtime),
-        directory_(directory),
-        levels_(levels),
-        find_newest_(std::move(find_newest)) {}
+                 FindNewest find_newest);
 
   /// Says whether the request's min_revision, if any, is acceptable without asking the partitions.
   [[nodiscard]] bool accepts(const Intent& what, const Caller& who) {
@@ -43,10 +37,6 @@ class NamedRevisions {
   /// Says whether the cluster is known to be at kOrderedWritesLevel.
   [[nodiscard]] bool orders_writes();
 
-  void tick();
-  void end_all(const Error& error);
-  [[nodiscard]] bool waited_for() const { return !waiting_.empty(); }
-
  private:
   struct Named {
     Revision revision = 0;
@@ -54,22 +44,22 @@ class NamedRevisions {
   };
   struct Waiter {
     Named named;
-    Micros deadline{0};
-    Callback<void> done;  // null once it was called
+    Callback<void> done;
   };
 
   [[nodiscard]] static Named named_by(const Intent& what, const Caller& who) {
     return what.min_revision != 0 ? Named{what.min_revision} : Named{who.terms.min_revision, true};
   }
   [[nodiscard]] bool take(const Named& named);
-  void surveyed(Waiter& waiter, const Result<Revision>& newest);
+  void surveyed(std::uint64_t id, const Result<Revision>& newest);
+  void recheck();
 
   NodeRuntime& runtime_;
   const NodeDirectory& directory_;
   FeatureLevels& levels_;
   const FindNewest find_newest_;
   bool orders_writes_ = false;
-  std::vector<std::shared_ptr<Waiter>> waiting_;
+  Waiters<Waiter> waiting_;
 };
 
 }  // namespace cairn::kv

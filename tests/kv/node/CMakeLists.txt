@@ -17,6 +17,7 @@ cairn_test(kv_node_test
     ../replica/rpc_test.cc
     ../replica/scans_test.cc
     ../replica/snapshot_streams_test.cc
+    ../replica/waiters_test.cc
     disk_guard_test.cc
     feature_levels_test.cc
     flush_schedule_test.cc

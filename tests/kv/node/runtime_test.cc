@@ -82,7 +82,9 @@ class CompactionTest : public ::testing::Test {
   std::vector<std::string> steps;
   Callback<CompactionStep> step_done;
   test::Told<CompactResult> early, late;
-  Compaction compaction{{[this] { return refusal; },
+  WaitRegistry waits;
+  Compaction compaction{waits,
+                        {[this] { return refusal; },
                          [this](const std::function<void(bool)>& done) { done(flush_works); },
                          [this](const std::string& from, Callback<CompactionStep> done) {
                            steps.push_back(from);
@@ -112,12 +114,27 @@ TEST_F(CompactionTest, AFailedFlushEndsThePass) {
 
 TEST_F(CompactionTest, AStopAnswersEveryCallerOnceAndTakesNoFurtherStep) {
   for (auto* caller : {&early, &late}) compaction.request(caller->callback());
-  compaction.end_all(refusal.emplace(Errc::kShuttingDown, "stopping"));
+  waits.end_all(refusal.emplace(Errc::kShuttingDown, "stopping"));
   EXPECT_EQ(early.code(), Errc::kShuttingDown);
   EXPECT_EQ(late.code(), Errc::kShuttingDown);
   end_step(90, 60, "m");
   EXPECT_EQ(early.times + late.times, 2);
   EXPECT_EQ(steps.size(), 1u);
+}
+
+TEST_F(CompactionTest, AStallEndsItsCallers_ButTimeDoesNot) {
+  compaction.request(early.callback());
+  waits.tick(std::chrono::years{1});
+  EXPECT_EQ(early.times, 0);
+  waits.set_stall(Error(Errc::kTimeout));
+  EXPECT_EQ(early.code(), Errc::kTimeout);
+  waits.set_stall(std::nullopt);
+  compaction.request(late.callback());
+  end_step(90, 60, "m");
+  EXPECT_EQ(steps, (std::vector<std::string>{"", ""}));
+  end_step(60, 30);
+  EXPECT_TRUE(late.result);
+  EXPECT_EQ(early.times, 1);
 }
 
 class TickerTest : public test::Bench, private Ticker::Sleeper {

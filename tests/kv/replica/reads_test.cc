@@ -68,6 +68,7 @@ class ReadsTest : public ::testing::Test, protected test::FakeRoles {
     for (const Micros end = now_ + time; now_ < end;) {
       now_ += milliseconds(20);
       reads_.tick();
+      waits().tick(now_);
     }
   }
   struct Asked {
