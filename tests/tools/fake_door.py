@@ -34,6 +34,7 @@ class Door:
     a status alone (an empty page, as of a proxy), "close" (the request is received, no answer is
     given), "silent" (nothing until stop()), "forget" (a put that is acknowledged and not done),
     "break" (an answer that breaks off), or "stale" (a get of the value before the last).
+    A function is called before the usual answer, which it may delay.
     Requests for paths in `aside` meet no script and are not kept. `answers` has JSON for
     further paths."""
 
@@ -89,6 +90,9 @@ class Door:
         if not aside:
             self.requests.append((handler.command, handler.path, dict(handler.headers), body))
         step = self.script.pop(0) if self.script and not aside else "ok"
+        if callable(step):
+            step()
+            step = "ok"
         if step == "stale" and (handler.command != "GET" or len(self.before) == 0):
             self.script.insert(0, step)  # the next get then
             step = "ok"

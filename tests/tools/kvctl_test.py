@@ -269,6 +269,17 @@ class KvctlTest(DoorTest):
         out = self.ok("get", "k", "--output", "raw", "--timeout", "1s", endpoints=both)
         self.assertEqual(out, b"v")
 
+    def test_slow_node_may_take_longer_than_its_share_of_the_time(self):
+        silent = self.add_door()
+        endpoints = ",".join([self.door.url] + [silent.url] * 39)
+        self.door.items[b"k"] = b"v"
+        for words, out in ((("get", "k"), b"v"), (("del", "--prefix", "k"), b"1\n")):
+            with self.subTest(words[0]):
+                silent.script = ["silent"] * 100
+                self.door.script = [lambda: self.door.stopped.wait(0.5)] * 2
+                self.door.aside = ("/livez",)
+                self.assertEqual(self.ok(*words, "--output", "raw", endpoints=endpoints), out)
+
     def test_a_node_that_is_up_but_late_is_named_instead_of_a_dead_one(self):
         dead = f"http://127.0.0.1:{free_port()}"
         for endpoints in (f"{self.door.url},{dead}", f"{dead},{self.door.url}"):

@@ -93,8 +93,9 @@ std::vector<Endpoint> ClusterClient::endpoints() const {
 std::optional<HttpResponse> ClusterClient::take_late_answer(const HttpClient* busy) {
   for (std::size_t i = 0; i < clients_.size(); ++i) {
     auto late = clients_[i].get() != busy ? clients_[i]->late_answer() : std::nullopt;
-    if (!late || !is_of_a_node(*late) || (late->status >= 400 && parse_problem(*late).retryable))
-      continue;
+    if (!late || !is_of_a_node(*late)) continue;
+    const Problem problem = late->status >= 400 ? parse_problem(*late) : Problem();
+    if (problem.retryable && problem.code != "lock_held") continue;
     current_ = i;
     return late;
   }
@@ -123,10 +124,11 @@ bool ClusterClient::attempt(const HttpRequest& request, bool waits, Clock::time_
   if (request.method == "DELETE" && clients_.size() > 1 && !client.endpoint().https &&
       !client.is_connected())
     exchange.error = client.send({"GET", "/livez", {}, ""}, deadline).error;
-  if (exchange.error.empty() && has_idempotency_key(request) && !waits && !acquires_lock(request))
-    exchange = send_hedged(request, deadline);
-  else if (exchange.error.empty())
-    exchange = waits ? client.send_and_wait(request, deadline) : client.send(request, deadline);
+  if (exchange.error.empty())
+    exchange = waits ? client.send_and_wait(request, deadline) : send_hedged(request, deadline);
+  const bool resendable = is_read(request) || has_idempotency_key(request);
+  // A write that no other node may get keeps all the time for this one.
+  if (!resendable && client.is_unanswered()) exchange = send_hedged(request, deadline_);
   if (exchange.response && !is_of_a_node(*exchange.response)) {
     exchange.error = "HTTP " + std::to_string(exchange.response->status) +
                      " of a proxy or another server, not of a node";
@@ -134,7 +136,6 @@ bool ClusterClient::attempt(const HttpRequest& request, bool waits, Clock::time_
     exchange.response.reset();
   }
   reached_ = reached_ || exchange.connected;
-  const bool resendable = is_read(request) || has_idempotency_key(request);
   if (exchange.response) {
     answer = {Answer::Kind::kResponse, std::move(*exchange.response), ""};
     if (answer.response.status < 400) return true;
@@ -189,6 +190,7 @@ Answer ClusterClient::send_within(const HttpRequest& request, std::chrono::milli
                                   std::chrono::milliseconds wait) {
   const auto waited = Clock::now() + wait;
   const auto deadline = waited + timeout;
+  deadline_ = deadline;
   Answer answer;
   maybe_done_ = false;
   for (const auto& client : clients_)

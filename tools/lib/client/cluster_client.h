@@ -73,8 +73,8 @@ class ClusterClient {
   /// One try on the current endpoint. True: the answer stands.
   bool attempt(const HttpRequest& request, bool waits,
                std::chrono::steady_clock::time_point deadline, Answer& answer);
-  /// Sends a write to the current endpoint. The answer to an earlier try counts too, because a
-  /// slow commit may take longer than any one endpoint's share of the time.
+  /// Sends a request to the current endpoint. The answer to an earlier try counts too, because a
+  /// slow answer may take longer than any one endpoint's share of the time.
   Exchange send_hedged(const HttpRequest& request, std::chrono::steady_clock::time_point deadline);
   /// Returns a final answer to an earlier try, and makes its endpoint the current one.
   std::optional<HttpResponse> take_late_answer(const HttpClient* busy = nullptr);
@@ -84,6 +84,7 @@ class ClusterClient {
   std::size_t current_ = 0;  // the endpoint that answered last
   std::chrono::milliseconds timeout_;
   // Of the request under way:
+  std::chrono::steady_clock::time_point deadline_;
   bool reached_ = false;     // some node of this round was there
   bool maybe_done_ = false;  // some try of this write may have taken effect
 };

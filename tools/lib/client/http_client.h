@@ -51,6 +51,7 @@ class HttpClient {
                                        std::chrono::steady_clock::time_point deadline,
                                        std::function<bool()> while_silent);
   [[nodiscard]] std::optional<HttpResponse> late_answer();
+  [[nodiscard]] bool is_unanswered() const { return is_unanswered_; }
   void abandon();
   [[nodiscard]] const Endpoint& endpoint() const { return endpoint_; }
   [[nodiscard]] bool is_connected() const { return socket_ >= 0; }
