@@ -70,6 +70,7 @@ function(cairn_pc_file name archives)
   if(NOT APPLE)
     # Each archive gets a flag of its own, because mold 1.10 never finishes reading a list of them.
     list(TRANSFORM archives REPLACE ".+" "-Wl,--exclude-libs=lib\\0.a" OUTPUT_VARIABLE exclusions)
+    list(APPEND exclusions -Wl,-Bsymbolic-functions)  # cairn_library() says why.
   endif()
   string(JOIN " " libraries ${ARGN} ${exclusions} ${cairn_pc_standard_library} ${libraries}
                             ${cairn_pc_dependencies})

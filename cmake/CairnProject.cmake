@@ -171,6 +171,8 @@ function(cairn_library name)
   if(NOT APPLE)  # Its linker has no such option.
     target_link_options(cairn_${name} INTERFACE
                         $<${is_shared}:LINKER:--exclude-libs=libcairn_${name}.a>)
+    # It also calls its own inline functions of Boost, and not those of the version that its host has.
+    target_link_options(cairn_${name} INTERFACE $<${is_shared}:LINKER:-Bsymbolic-functions>)
   endif()
   set(include_dir ${CMAKE_CURRENT_SOURCE_DIR}/include)
   if(IS_DIRECTORY ${include_dir} AND NOT L_INTERNAL)

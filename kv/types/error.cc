@@ -7,6 +7,7 @@
 
 #include "cairn/kv/asio_checks.h"
 #include "cairn/kv/build_checks.h"
+#include "kv/types/private_boost.h"
 
 namespace cairn::kv {
 namespace {

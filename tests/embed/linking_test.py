@@ -28,6 +28,20 @@ add_library(leveldb::leveldb INTERFACE IMPORTED)
 set_property(TARGET leveldb::leveldb PROPERTY
              INTERFACE_LINK_LIBRARIES $<$<CONFIG:Release>:CONAN_LIB::leveldb>)
 """
+# It stands for a host with another Boost: its symbols of these names are of no use to the plugin.
+HOST_WITH_OTHER_BOOST = """
+#include <dlfcn.h>
+#include <stdlib.h>
+extern "C" {
+void* _ZTVN5boost6system6detail21system_error_categoryE[16];
+void* _ZTVN5boost6system6detail22generic_error_categoryE[16];
+void _ZNK5boost6system14error_category10equivalentEiRKNS0_15error_conditionE() { abort(); }
+}
+int main(int, char** words) {
+  void* const function = dlsym(dlopen(words[1], RTLD_NOW), "plugin_keeps_a_key");
+  return !reinterpret_cast<bool (*)(const char*)>(function)("hosted");
+}
+"""
 OPENS_A_STORE = """
 #include <cairn/kv/store.h>
 int main() {
@@ -86,6 +100,9 @@ class Linking(unittest.TestCase):
         keeps_a_key = ctypes.CDLL(str(plugin)).plugin_keeps_a_key
         keeps_a_key.restype = ctypes.c_bool
         self.assertTrue(keeps_a_key(bytes(self.dir / "data")))
+        (self.dir / "host.cc").write_text(HOST_WITH_OTHER_BOOST)
+        self.succeed(CXX, "host.cc", "-rdynamic", "-ldl", "-o", "host")
+        self.succeed("./host", plugin)
 
     def test_a_makefile_links_by_pkg_config(self):
         self.succeed("make", "-f", HERE / "makefile/Makefile",
