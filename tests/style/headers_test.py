@@ -14,6 +14,8 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 HEADERS = {path.name: path.read_text() for path in (ROOT / "kv/include/cairn/kv").glob("*.h")}
 COMPILER = sys.argv.pop(1)
 FIELD = re.compile(r"^  (?!operator|using |///)\S.*? (\w+)(?:\{0?\}| = [^;]*);", re.M)
+OPTIONS = re.compile(r"^struct (?!Braced|Named)(\w*(?:Options|Request|Plan|Limits|Settings|Trouble))"
+                     r" \{\n(.*?)^\};", re.M | re.S)
 
 # A program has defined its own operators, which must win over those of Error.
 OWN_OPERATORS = """
@@ -65,8 +67,8 @@ boost::asio::awaitable<void> run(KeyValue& kv, std::string text, RevisionSet set
 """
 
 
-def errors_of(source):
-    compiled = subprocess.run([COMPILER, "-std=c++20", "-fsyntax-only", "-w", "-Ikv/include",
+def errors_of(source, options=("-w",)):
+    compiled = subprocess.run([COMPILER, "-std=c++20", "-fsyntax-only", *options, "-Ikv/include",
                                "-xc++", "-"], input=source, cwd=ROOT, text=True,
                               capture_output=True, check=False)
     return re.findall(r"error: .*", compiled.stderr)
@@ -84,6 +86,19 @@ class Headers(unittest.TestCase):
             plain, braced = FIELD.findall(struct_named(name)), struct_named("Braced" + name)
             self.assertEqual(FIELD.findall(braced), plain, name)
             self.assertEqual(re.findall(r"\.(\w+) = (?:std::string\()?\1\b", braced), plain, name)
+
+    def test_OptionsThatNameOneField_GetNoWarning(self):
+        folders = ("kv/include", "http/include", "kv/sim/include")
+        source = ""
+        for path in (path for folder in folders for path in sorted((ROOT / folder).rglob("*.h"))):
+            text = path.read_text()
+            for name, body in OPTIONS.findall(text):
+                scope = re.search(r"^namespace (\S+)", text, re.M)[1]
+                field = FIELD.findall(body)[0]
+                source += f'#include "{path}"\n{scope}::{name} a{name}{{.{field} = {{}}}};\n'
+        self.assertIn("ServerOptions", source)
+        options = ["-Wall", "-Wextra", "-Werror", *("-I" + folder for folder in folders)]
+        self.assertEqual(errors_of(source, options), [])
 
     def test_OperatorsOfAProgram_StillCompile(self):
         self.assertEqual(errors_of(OWN_OPERATORS), [])
