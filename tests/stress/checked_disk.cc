@@ -119,6 +119,7 @@ class CheckedDisk::CheckedFile final : public wal::File {
     return change([&] { return file_->truncate(size); });
   }
   wal::Result<void> sync() noexcept override {
+    if (is_of_log_) std::this_thread::sleep_for(disk_.log_sync_delay_.load(kRelaxed));
     return disk_.delayed([&] { return disk_.syncs_ ? file_->sync() : wal::Result<void>(); });
   }
   wal::Result<std::uint64_t> size() const noexcept override { return file_->size(); }
@@ -136,6 +137,7 @@ class CheckedDisk::CheckedFile final : public wal::File {
     });
   }
 
+  const bool is_of_log_ = path.find("/wal/") != std::string::npos;
   CheckedDisk& disk_;
   const std::unique_ptr<wal::File> file_;
 };

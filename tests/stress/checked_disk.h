@@ -47,6 +47,8 @@ class CheckedDisk final : public wal::FileSystem {
 
   /// From now on, writes to the files below `directory` fail with this errno; 0 ends that.
   void fail_writes(const std::string& directory, int error);
+  /// From now on, each sync of a log takes this much longer.
+  void delay_log_syncs(milliseconds delay) { log_sync_delay_ = delay; }
 
   wal::Result<std::unique_ptr<wal::File>> open(const std::string& path,
                                                wal::OpenMode mode) noexcept override;
@@ -96,6 +98,7 @@ class CheckedDisk final : public wal::FileSystem {
   std::set<CheckedFile*> written_;
   std::string failing_directory_;
   std::atomic<int> write_error_{0};
+  std::atomic<milliseconds> log_sync_delay_{};
 };
 
 }  // namespace cairn::stress

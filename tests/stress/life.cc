@@ -18,6 +18,7 @@
 #include "tests/stress/outage.h"
 #include "tests/stress/reader.h"
 #include "tests/stress/shared_keys.h"
+#include "tests/stress/slow_client.h"
 #include "tests/stress/space.h"
 #include "tests/stress/writer.h"
 
@@ -59,6 +60,7 @@ class Life {
   void work(bool follows_kill) {
     if (life_.damages_a_dead_value)
       damage_a_dead_value(*nodes_.at(0), site_.directory_of(0), dice_);
+    if (life_.has_slow_client) call_through_slow_client(site_, nodes_, dice_);
     std::latch checked(static_cast<std::ptrdiff_t>(workers_.size()) + 1);
     for (Worker& worker : workers_)
       worker.thread = std::jthread([&, follows_kill] {

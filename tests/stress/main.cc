@@ -104,6 +104,9 @@ class Run {
     for (std::size_t node = 0; shape.nodes > 1 && node < shape.nodes; ++node)
       site_.members.push_back({node + 1, "127.0.0.1:" + std::to_string(ports_.at(node).number())});
     site_.relayed = {.listen = ports_[kRelayedNode].number(), .forward = ports_.back().number()};
+    for (std::size_t node = 0; node < shape.nodes; ++node)
+      site_.client_routes.push_back(
+          {client_ports_.at(2 * node).number(), client_ports_.at(2 * node + 1).number()});
     site_.syncs = arguments.syncs == "on";
     fs::create_directories(site_.home);
   }
@@ -220,6 +223,7 @@ class Run {
   const Arguments& arguments_;
   const RunShape shape_;
   std::array<ReservedPort, 4> ports_;
+  std::array<ReservedPort, 6> client_ports_;
   Site site_;
   std::uint64_t lives_ = 0, kills_ = 0;
 };

@@ -14,6 +14,7 @@ namespace cairn::stress {
 
 Nodes::Nodes(const Site& site, const RunShape& run, const LifeShape& life)
     : site_(site),
+      serves_clients_(life.has_slow_client),
       options_(life.options),
       delays_(std::make_shared<Delays>(life)),
       disk_(std::make_shared<CheckedDisk>(delays_, site.syncs)),
@@ -49,8 +50,12 @@ void Nodes::open(std::size_t node) {
   };
   if (!site_.members.empty()) {
     options.node_id = site_.members.at(node).id;
-    options.peer = node == kRelayedNode ? "127.0.0.1:" + std::to_string(site_.relayed.forward)
-                                        : site_.members.at(node).peer;
+    options.peer =
+        node == kRelayedNode ? loopback(site_.relayed.forward) : site_.members.at(node).peer;
+  }
+  if (serves_clients_) {
+    options.client = loopback(site_.client_routes.at(node).forward);
+    options.caller_syncs = false;
   }
   auto store = std::make_shared<kv::Store>(
       must(kv::StoreAccess::open(options, disk_, [delays = delays_] { delays->pause(); }),

@@ -20,12 +20,17 @@ namespace cairn::stress {
 /// The lower id dials, so a relay in front of the last member carries all its links.
 inline constexpr std::size_t kRelayedNode = 2;
 
+inline std::string loopback(std::uint16_t port) {
+  return "127.0.0.1:" + std::to_string(port);
+}
+
 /// Where a run keeps its files, and what its disk does.
 struct Site {
   std::string home;                 // for the models, logs and backups
   std::string data;                 // for the nodes' directories
   std::vector<kv::Member> members;  // empty for a lone store
   tools::bench::Relay::Route relayed;
+  std::vector<tools::bench::Relay::Route> client_routes;  // to each node's native port
   bool syncs = true;
 
   [[nodiscard]] std::string directory_of(std::size_t node) const {
@@ -59,6 +64,7 @@ class Nodes {
 
  private:
   const Site site_;
+  const bool serves_clients_;
   kv::Options options_;
   const std::shared_ptr<Delays> delays_;
   const std::shared_ptr<CheckedDisk> disk_;

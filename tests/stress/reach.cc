@@ -32,6 +32,7 @@ constexpr auto kRarePaths = std::to_array<RarePath>({
     {"log archived"},
     {"manifest compacted"},
     {"link cut"},
+    {"slow calls of a client"},
     {"flipped bit found"},
     {"dead value damaged"},
     {"ENOSPC"},

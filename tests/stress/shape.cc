@@ -178,7 +178,10 @@ void draw_hardships(const RunShape& run, bool is_first, LifeShape& life) {
                            (is_first ? run.seed % 16 == 0 : dice.one_in(60));
   if (run.nodes > 1 && (is_first || dice.one_in(4)))
     life.outage = choose_outage(run, is_first, dice);
-  if (life.outage == Outage::kNone && !life.damages_a_dead_value && !life.ages_the_manifest) return;
+  life.has_slow_client = is_first && (run.seed % 16 == 4 || run.seed % 16 == 10);
+  if (life.outage == Outage::kNone && !life.has_slow_client && !life.damages_a_dead_value &&
+      !life.ages_the_manifest)
+    return;
   life.is_killed = false;
   life.slow_thread.clear();
   if (is_long(life.outage)) leave_undisturbed(life);  // It takes many writes.

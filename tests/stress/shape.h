@@ -84,6 +84,7 @@ struct LifeShape {
   milliseconds hold_max{0};        // how long a thread is held, or gives way; 0: never
   Outage outage = Outage::kNone;
   bool shares_keys = false;
+  bool has_slow_client = false;
   bool damages_a_dead_value = false;
   bool ages_the_manifest = false;
   bool outlasts_a_scrub = false;  // under steady overwrites
@@ -92,7 +93,8 @@ struct LifeShape {
 /// If `nodes` is 0, the seed decides that too.
 [[nodiscard]] RunShape draw_run(std::uint64_t seed, std::size_t nodes);
 [[nodiscard]] LifeShape draw_life(const RunShape& run, Dice& dice);
-/// Gives some lives an outage, damage or an aged manifest. Such a life is closed, and not killed.
+/// Gives some lives an outage, damage, a slow client or an aged manifest. Such a life is closed,
+/// and not killed.
 void draw_hardships(const RunShape& run, bool is_first, LifeShape& life);
 [[nodiscard]] std::string describe(const RunShape& run);
 [[nodiscard]] std::string describe(const LifeShape& life);
