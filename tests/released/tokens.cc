@@ -23,7 +23,7 @@
 namespace {
 
 namespace asio = boost::asio;
-namespace kv = cairn::kv;
+using namespace cairn;
 using Put = kv::Result<kv::PutResult>;
 
 std::atomic<int> unanswered{0};

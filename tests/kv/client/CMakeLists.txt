@@ -6,4 +6,4 @@ cairn_python_test(kv_client_symbols symbols_test.py $<TARGET_FILE:client_writer>
                   ${PROJECT_BINARY_DIR}/bin/kv_client_test LABELS process interfaces TIMEOUT 60)
 
 cairn_test(kv_breaker_test LIBS cairn::client cairn::kv_door_messages
-  SOURCES breaker_test.cc outage_test.cc)
+  SOURCES breaker_test.cc outage_test.cc slow_nodes_test.cc)

@@ -3,7 +3,9 @@
 #pragma once
 
 #include <gtest/gtest.h>
+#include <poll.h>
 
+#include <algorithm>
 #include <atomic>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/read.hpp>
@@ -11,6 +13,7 @@
 #include <functional>
 #include <mutex>
 #include <optional>
+#include <shared_mutex>
 #include <string>
 #include <thread>
 #include <vector>
@@ -55,11 +58,28 @@ class FakeNode {
   void start() {
     thread_ = std::thread([this] { accept(); });
   }
+  /// Sends a late answer on the connection of the latest request.
+  void say(const door::Reply& reply) {
+    const std::lock_guard lock(play_mutex_);
+    std::string out;
+    door::encode(reply, {map_.cluster_id, id_, latest_client_}, out);
+    (void)::send(latest_socket_, out.data(), out.size(), MSG_NOSIGNAL);
+  }
+  /// Says whether it has dealt with all that has arrived. No connection may have ended.
+  [[nodiscard]] bool is_idle() {
+    const std::scoped_lock lock(busy_mutex_, mutex_);
+    return std::ranges::none_of(sockets_, [](const auto& one) { return has_input(*one, 0); });
+  }
   [[nodiscard]] int requests() const { return requests_; }
   [[nodiscard]] int connections() const { return connections_; }
 
  private:
   using Socket = boost::asio::ip::tcp::socket;
+
+  static bool has_input(Socket& socket, int wait_ms) {
+    pollfd wanted{socket.native_handle(), POLLIN, 0};
+    return ::poll(&wanted, 1, wait_ms) != 0;
+  }
 
   void accept() {
     for (;;) {
@@ -81,7 +101,10 @@ class FakeNode {
 
   void serve(Socket& socket) {
     std::uint64_t client = 0;
-    while (auto frame = read(socket)) {
+    while (has_input(socket, -1)) {
+      const std::shared_lock busy(busy_mutex_);
+      const auto frame = read(socket);
+      if (!frame) break;
       const std::string_view payload = std::string_view(frame->second);
       client = frame->first.from;
       std::string out;
@@ -95,6 +118,8 @@ class FakeNode {
         const char* refused = nullptr;
         EXPECT_TRUE(door::decode_request(payload, request, refused));
         ++requests_;
+        latest_client_ = client;
+        latest_socket_ = socket.native_handle();
         const Action action = act(request);
         for (const door::Reply& reply : action.say) door::encode(reply, envelope, out);
         close = action.hang_up;
@@ -136,7 +161,10 @@ class FakeNode {
   std::vector<std::shared_ptr<Socket>> sockets_;
   std::vector<std::thread> serving_;
   std::mutex play_mutex_;
+  std::shared_mutex busy_mutex_;  // shared while a frame is read and answered
   std::atomic<bool> stopping_{false};
+  std::atomic<std::uint64_t> latest_client_{0};
+  std::atomic<int> latest_socket_{-1};
   std::atomic<int> requests_{0};
   std::atomic<int> connections_{0};
 };

@@ -6,46 +6,19 @@
 #include <atomic>
 #include <chrono>
 #include <deque>
-#include <map>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "kv/client/environment.h"
 #include "tests/kv/client/fake_node.h"
+#include "tests/kv/client/stepped_clock.h"
 
 namespace cairn::kv::client {
 namespace {
 
 using namespace std::chrono_literals;
 using std::chrono::microseconds;
-
-class SteppedClock final : public net::Clock {
- public:
-  Clock& serve(wal::Executor& home) {
-    home_ = &home;
-    return *this;
-  }
-  /// What the client is asked after this call finds the new time, and the due timers fired.
-  void advance(microseconds step) {
-    home_->post([this, step] {
-      now_ = monotonic() + step;
-      while (!timers_.empty() && timers_.begin()->first <= monotonic())
-        timers_.extract(timers_.begin()).mapped()();
-    });
-  }
-
-  microseconds monotonic() const override { return now_; }
-  std::uint64_t wall_ms() const override { return 0; }
-  void call_after(microseconds delay, wal::Task task) override {
-    timers_.emplace(monotonic() + delay, std::move(task));
-  }
-
- private:
-  wal::Executor* home_ = nullptr;
-  std::atomic<microseconds> now_{};
-  std::multimap<microseconds, wal::Task> timers_;
-};
 
 /// A node serves 100 reads a second in the order in which they came. One that has waited for more
 /// than a second costs the same work, but its answer is kTimeout. A program makes 70 calls a

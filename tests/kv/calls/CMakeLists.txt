@@ -1,0 +1,2 @@
+cairn_test(kv_every_call_test LIBS cairn::kv cairn::sim SOURCES every_call_test.cc cancellation_test.cc
+  OPTIONS "-DCAIRN_PUBLIC_HEADERS=\"${PROJECT_SOURCE_DIR}/kv/include/cairn/kv\"")

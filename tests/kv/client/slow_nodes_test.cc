@@ -1,0 +1,138 @@
+// A call succeeds if the cluster can answer it within its timeout, however slow the nodes are.
+#include <gtest/gtest.h>
+
+#include <deque>
+#include <map>
+#include <mutex>
+#include <thread>
+
+#include "kv/requests/codec.h"
+#include "tests/kv/client/fake_node.h"
+#include "tests/kv/client/stepped_clock.h"
+
+namespace cairn::kv::client {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// The nodes answer a ping at once, and all else after seven seconds on the client's clock.
+class SlowNodes : public testing::TestWithParam<NodeNumber> {
+ protected:
+  template <class T>
+  Callback<T> counted() {
+    ++open_calls_;
+    return [this](const Result<T>& result) {
+      ++outcomes[result ? "ok" : name(result.error().code)];
+      --open_calls_;
+    };
+  }
+  void pass(std::chrono::milliseconds span) {
+    for (; span > 0ms; span -= 100ms) {
+      clock_.advance(100ms);
+      for (ClientStats now = client.stats(); now.connections < now.dials;) now = client.stats();
+      while (!std::ranges::all_of(nodes_, &FakeNode::is_idle)) std::this_thread::yield();
+      while (const auto due = take_due()) nodes_[due->node - 1].say(due->reply);
+    }
+  }
+  void finish() {
+    while (open_calls_ > 0) pass(100ms);
+  }
+
+  using Outcomes = std::map<std::string, int>;
+  Outcomes outcomes;
+  std::atomic<NodeNumber> writes{0};
+
+ private:
+  struct Owed {
+    std::chrono::microseconds due;
+    NodeNumber node;
+    door::Reply reply;
+  };
+
+  std::optional<Owed> take_due() {
+    const std::lock_guard lock(mutex_);
+    if (owed_.empty() || owed_.front().due > clock_.monotonic()) return std::nullopt;
+    Owed first = std::move(owed_.front());
+    owed_.pop_front();
+    return first;
+  }
+
+  door::Reply reply_to(const door::Request& request) {
+    if (std::holds_alternative<door::OpenSession>(request.body))
+      return {request.id, door::Opened{}};
+    if (std::holds_alternative<door::Get>(request.body)) return {request.id, ReadResult{}};
+    if (std::holds_alternative<door::Coded>(request.body))
+      return {request.id, door::Coded{encode_tagged(LockState())}};
+    ++writes;
+    const std::string& key = std::get<Command>(request.body).operations.at(0).key;
+    if (key == "taken") return {request.id, door::Failure{Error(Errc::kRevisionMismatch)}};
+    return {request.id, door::Written{}};
+  }
+
+  FakeNode::Action play(NodeNumber node, const door::Request& request) {
+    if (std::holds_alternative<door::Ping>(request.body)) return {{{request.id, door::Ping{}}}};
+    const std::lock_guard lock(mutex_);
+    if (const auto* cancel = std::get_if<door::Cancel>(&request.body))
+      std::erase_if(owed_,
+                    [&](auto& o) { return o.node == node && o.reply.id == cancel->request; });
+    else
+      owed_.push_back({clock_.monotonic() + 7s, node, reply_to(request)});
+    return {};
+  }
+
+  Client start() {
+    ClusterMap map;
+    for (NodeNumber id = 1; id <= GetParam(); ++id) {
+      nodes_.emplace_back(id, std::bind_front(&SlowNodes::play, this, id));
+      map.doors.push_back({id, nodes_.back().address()});
+    }
+    for (FakeNode& node : nodes_) {
+      node.map().doors = map.doors;
+      node.map().partitions = nodes_[0].map().partitions;
+      node.start();
+    }
+    const auto clock = [this](wal::Executor& home) -> net::Clock& { return clock_.serve(home); };
+    const auto random = [this] { return ++seed_ * 0x9e3779b97f4a7c15; };
+    return connect({nodes_[0].address()}, {.dial_timeout = 10min}, {clock, random}).value();
+  }
+
+  SteppedClock clock_;
+  std::atomic<std::uint64_t> seed_{0};
+  std::atomic<int> open_calls_{0};
+  std::mutex mutex_;
+  std::deque<Owed> owed_;
+  std::deque<FakeNode> nodes_;
+
+ protected:
+  Client client = start();
+};
+
+TEST_P(SlowNodes, APut_OutlastsTheDefaultTimeout_AndGoesToNoNodeTwice) {
+  client.async_put("k", "v", {.timeout = 2min}, counted<PutResult>());
+  finish();
+  EXPECT_EQ(outcomes, (Outcomes{{"ok", 1}}));
+  EXPECT_LE(writes, GetParam());
+}
+
+TEST_P(SlowNodes, ALateRefusal_IsTheAnswer) {
+  client.async_put("taken", "v", {.timeout = 2min}, counted<PutResult>());
+  finish();
+  EXPECT_EQ(outcomes, (Outcomes{{"revision_mismatch", 1}}));
+}
+
+TEST_P(SlowNodes, ManyCallsOfAllKinds_PassTheBreakers) {
+  client.async_ask(LockRequest{.action = LockRequest::Action::kAcquire, .name = "l", .wait = 2min},
+                   counted<LockState>());
+  for (int i = 0; i < 50; ++i) {
+    client.async_put("k", "v", {.timeout = 2min}, counted<PutResult>());
+    client.async_get("k", {.timeout = 2min}, counted<ReadResult>());
+    pass(200ms);
+  }
+  finish();
+  EXPECT_EQ(outcomes, (Outcomes{{"ok", 101}}));
+}
+
+INSTANTIATE_TEST_SUITE_P(, SlowNodes, testing::Values(1, 3));
+
+}  // namespace
+}  // namespace cairn::kv::client
