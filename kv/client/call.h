@@ -71,8 +71,8 @@ struct Call
   unsigned attempts = 0;
   unsigned redirects = 0;  // followed at once, since the last pause
   unsigned overloads = 0;
-  bool was_held = false;    // by a breaker
-  bool maybe_done = false;  // an earlier attempt of a write has an unknown fate
+  bool was_held = false;  // by a breaker
+  unsigned doubts = 0;    // earlier attempts of a write that have an unknown fate
   Error last_error{Errc::kNoLeader, "no node could be reached in time"};
 
   // Under a session: its number there.
@@ -95,7 +95,10 @@ struct Call
     std::uint32_t slot = 0;
   };
   std::vector<Earlier> earlier;  // at most one for each connection
+  const Link* newest = nullptr;  // where it was sent last; only for comparing
+  bool was_refused = false;      // at an older attempt, so it waits for the word of the newest
 
+  [[nodiscard]] bool maybe_done() const { return doubts > 0; }
   [[nodiscard]] bool is_write() const { return effect != Effect::kNone; }
   /// The node may keep it for long, without being slow.
   [[nodiscard]] bool waits() const { return wait.count() > 0 || (general && general->is_job); }

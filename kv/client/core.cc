@@ -267,11 +267,11 @@ void Core::cancel(const CallPtr& call) {
   call->cancelled = true;
   if (call->link != nullptr) return call->link->cancel(*call);
   end(call, Error(Errc::kCancelled, "the call was cancelled",
-                  call->maybe_done ? Committed::kUnknown : Committed::kNo));
+                  call->maybe_done() ? Committed::kUnknown : Committed::kNo));
 }
 
 void Core::expire(const CallPtr& call) {
-  const bool open = call->link != nullptr || call->maybe_done;
+  const bool open = call->link != nullptr || call->maybe_done();
   if (call->link != nullptr) call->link->forget(*call);
   judge_attempt(*call, kBothFail);
   if (call->is_write() && open) {
@@ -304,7 +304,7 @@ void Core::end_all() {
     for (Call& call : list) calls.push_back(call.self);
   for (const CallPtr& call : calls) {
     if (!call) continue;
-    const bool open = call->is_write() && (call->link != nullptr || call->maybe_done);
+    const bool open = call->is_write() && (call->link != nullptr || call->maybe_done());
     if (call->link != nullptr) call->link->forget(*call);
     end(call, open ? Error(Errc::kOutcomeUnknown, "the client has stopped", Committed::kUnknown)
                    : stopped_for_good("the client has stopped"));
@@ -405,7 +405,7 @@ void Core::end_late(Micros moment) {
 void Core::close_retired_links() {
   for (const auto& door : routes_.doors()) {
     for (auto& link : door->links) {
-      if (!link->retired() || link->in_flight() > 0) continue;
+      if (!link->retired() || !link->is_unused()) continue;
       (void)link->close();
       gone_.push_back(std::move(link));
     }

@@ -95,6 +95,7 @@ class Core final : private LinkHost, private NumberingHost {
   // --- nodes that are silent or slow, in silence.cc
   void look_at_links(Micros moment);
   void handle_silence(Link& link, Micros moment);
+  [[nodiscard]] static bool defers_refusal(const Link& link, Call& call, const door::Reply& reply);
   void answered_late(Link& link, CallPtr call, door::Reply reply) override;
 
   // --- breakers, in holding.cc

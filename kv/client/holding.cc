@@ -46,7 +46,8 @@ void Core::judge_attempt(Call& call, Signs signs) {
 
 void Core::hold(const CallPtr& call) {
   if (!std::exchange(call->was_held, true)) ++stats_.held;
-  if (!options_.breaker.fail_fast) return held_[routes_.lane(*call)].push_back(call);
+  if (!options_.breaker.fail_fast || !call->earlier.empty())
+    return held_[routes_.lane(*call)].push_back(call);
   Error refusal(Errc::kOverloaded, "the client leaves the cluster alone, since it keeps failing");
   refusal.retry_after_ms = static_cast<std::uint32_t>(options_.breaker.pause_max.count());
   final_failure(call, std::move(refusal));

@@ -47,6 +47,7 @@ void Link::send(const CallPtr& call, std::uint32_t left_ms) {
   const std::size_t before = stream_->out().size();
   write(call->request);
   call->sent_bytes = stream_->out().size() - before;
+  call->newest = this;
   attach(*call, slot);
 }
 
@@ -113,8 +114,10 @@ std::optional<std::uint32_t> Link::take_earlier(Call& call) {
 
 bool Link::resume(Call& call) {
   const std::optional<std::uint32_t> slot = take_earlier(call);
-  if (slot) attach(call, *slot);
-  return slot.has_value();
+  if (!slot) return false;
+  attach(call, *slot);
+  if (call.is_write()) --call.doubts;
+  return true;
 }
 
 void Link::forget_earlier(Call& call) {

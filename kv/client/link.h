@@ -51,6 +51,8 @@ class Link final : public net::FrameStream::Owner {
   [[nodiscard]] bool retired() const { return retired_; }
   void retire() { retired_ = true; }
   [[nodiscard]] std::size_t in_flight() const { return in_flight_; }
+  /// No answer is awaited, not even a late one.
+  [[nodiscard]] bool is_unused() const { return free_.size() == slots_.size(); }
   /// Counts the calls in flight that wait for a lock or for events.
   [[nodiscard]] std::size_t waits() const { return waits_; }
   /// Waits get half of the places at most, so that other calls still get through.

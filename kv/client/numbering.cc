@@ -14,7 +14,14 @@ constexpr std::size_t kWindow = 1000;
 
 void Numbering::submit(const CallPtr& call, SessionScope scope) {
   call->scope = scope;
-  sessions_[scope].waiting.push_back(call);
+  Session& session = sessions_[scope];
+  // One patient call at the front must not keep the values of all that have ended behind it.
+  session.swept_to = std::min(session.swept_to, session.waiting.size());
+  if (session.waiting.size() > 2 * session.swept_to) {
+    std::erase_if(session.waiting, [](const CallPtr& one) { return one->ended; });
+    session.swept_to = session.waiting.size();
+  }
+  session.waiting.push_back(call);
   go_on(scope);
 }
 

@@ -51,6 +51,7 @@ class Numbering {
     std::uint64_t base = 1;       // the first number whose call has not ended
     std::deque<bool> not_ended;   // of base, base + 1, ...
     std::deque<CallPtr> waiting;  // for a number
+    std::size_t swept_to = 0;     // the size of `waiting` when its ended calls were last dropped
   };
   void go_on(SessionScope scope);
 

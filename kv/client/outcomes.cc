@@ -87,6 +87,7 @@ Micros Core::pause_of(const Call& call) {
 }
 
 void Core::answered(Link& link, CallPtr call, door::Reply reply) {
+  if (defers_refusal(link, *call, reply)) return again(call, Micros{0});
   if (!call->is_write() && !call->general) routes_.took(link, now() - call->sent_at);
   if (auto* failure = std::get_if<door::Failure>(&reply.body)) {
     judge_attempt(*call, signs_of(failure->error));
@@ -123,14 +124,14 @@ void Core::fate_unknown(const CallPtr& call, const std::string& why) {
   if (call->is_write()) {
     if (!call->repeatable())
       return end(call, Error(Errc::kOutcomeUnknown, why, Committed::kUnknown));
-    call->maybe_done = true;
+    ++call->doubts;
   }
   again(call, pause_of(*call));
 }
 
 void Core::session_over(const CallPtr& call) {
   numbering_.release(*call);
-  if (call->maybe_done) {
+  if (call->maybe_done()) {
     return end(call, Error(Errc::kOutcomeUnknown, "the session expired before its answer came",
                            Committed::kUnknown));
   }
@@ -139,7 +140,7 @@ void Core::session_over(const CallPtr& call) {
 
 /// No other node would lift this refusal.
 void Core::final_failure(const CallPtr& call, Error error) {
-  if (call->is_write() && call->maybe_done && error.committed != Committed::kYes) {
+  if (call->is_write() && call->maybe_done() && error.committed != Committed::kYes) {
     error = Error(Errc::kOutcomeUnknown,
                   "an earlier attempt has an unknown fate (" + error.message() + ")",
                   Committed::kUnknown);
@@ -171,7 +172,7 @@ void Core::failed(Link& link, const CallPtr& call, door::Failure failure) {
   const bool left_waiting = error.code == Errc::kNoLeader && error.committed == Committed::kUnknown;
   if (error.committed == Committed::kPartial || left_waiting) {
     if (!call->repeatable()) return end(call, std::move(error));
-    call->maybe_done = true;
+    ++call->doubts;
   }
   switch (error.code) {
     case Errc::kLeaseNotFound:
@@ -179,7 +180,7 @@ void Core::failed(Link& link, const CallPtr& call, door::Failure failure) {
     case Errc::kCancelled:
       if (call->general && !std::holds_alternative<Txn>(call->general->request)) {
         // The caller must learn this, whatever became of an earlier attempt.
-        if (call->maybe_done) error.committed = Committed::kUnknown;
+        if (call->maybe_done()) error.committed = Committed::kUnknown;
         return end(call, std::move(error));
       }
       return final_failure(call, std::move(error));
@@ -226,7 +227,7 @@ void Core::failed(Link& link, const CallPtr& call, door::Failure failure) {
 void Core::overloaded(const CallPtr& call, Error error) {
   const Micros pause = pause_of(*call);
   const bool gives_up = call->overloads++ >= kOverloadsMax || now() + pause >= call->deadline;
-  if (gives_up && !call->maybe_done && call->earlier.empty()) return end(call, std::move(error));
+  if (gives_up && !call->maybe_done() && call->earlier.empty()) return end(call, std::move(error));
   again(call, pause);
 }
 

@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "kv/client/core.h"
+#include "kv/requests/codec.h"
 
 namespace cairn::kv::client {
 namespace {
@@ -17,6 +18,21 @@ bool settles_call(const door::Reply& reply) {
   return !failure->session_unknown && !error.retryable() && error != Errc::kOutcomeUnknown &&
          error != Errc::kInternal && error != Errc::kIo && error != Errc::kCorrupt &&
          error != Errc::kUnauthenticated;
+}
+
+/// Says whether an attempt at a write has had no effect, while a later one still may.
+bool is_unrecorded_refusal(const Call& call, const door::Reply& reply) {
+  if (const auto* failure = std::get_if<door::Failure>(&reply.body))
+    return failure->error.committed == Committed::kNo && !failure->session_unknown &&
+           !(call.numbered && failure->error == Errc::kRevisionMismatch);
+  const auto* const lock =
+      call.general ? std::get_if<LockRequest>(&call.general->request) : nullptr;
+  const auto* const coded = std::get_if<door::Coded>(&reply.body);
+  if (lock == nullptr || coded == nullptr || lock->action != LockRequest::Action::kAcquire)
+    return false;
+  const Result<Reply> answer = reply_from(coded->bytes);
+  const auto* const state = answer ? std::get_if<LockState>(&*answer) : nullptr;
+  return state != nullptr && !state->granted;
 }
 
 }  // namespace
@@ -42,7 +58,7 @@ void Core::handle_silence(Link& link, Micros moment) {
     routes_.avoid(link, moment + options_.stall_timeout);
     link.set_suspect(true);
     for (const CallPtr& call : calls) {
-      if (!is_dead && call->is_tied_to_node()) continue;
+      if (!is_dead && (call->is_tied_to_node() || call->was_refused)) continue;
       is_dead && call->waits() ? link.forget(*call) : link.set_aside(*call);
       judge_attempt(*call, kNodeFails);
       fate_unknown(call, "the node says nothing");
@@ -54,9 +70,21 @@ void Core::handle_silence(Link& link, Micros moment) {
     link.ping();
 }
 
+/// Only its newest attempt can refuse a write, because that may succeed where an older one did not.
+bool Core::defers_refusal(const Link& link, Call& call, const door::Reply& reply) {
+  if (&link == call.newest || !call.is_write()) return false;
+  if (!settles_call(reply) || !is_unrecorded_refusal(call, reply)) return false;
+  call.was_refused = true;
+  return true;
+}
+
 void Core::answered_late(Link& link, CallPtr call, door::Reply reply) {
-  if (!settles_call(reply)) return;
-  if (call->link != nullptr) call->link->forget(*call);
+  if (call->is_write() && is_unrecorded_refusal(*call, reply)) --call->doubts;
+  if (!settles_call(reply) || defers_refusal(link, *call, reply)) return;
+  if (call->link != nullptr) {
+    call->link->forget(*call);
+    if (call->is_write()) ++call->doubts;
+  }
   judge_attempt(*call, {Breaker::Sign::kNothing, Breaker::Sign::kWorks});
   call->sent_at = now() - options_.stall_timeout;  // The node has taken at least so long.
   answered(link, std::move(call), std::move(reply));

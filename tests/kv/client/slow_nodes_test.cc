@@ -41,6 +41,8 @@ class SlowNodes : public testing::TestWithParam<NodeNumber> {
   using Outcomes = std::map<std::string, int>;
   Outcomes outcomes;
   std::atomic<NodeNumber> writes{0};
+  std::atomic<int> withdrawals{0};
+  std::atomic<int> acquisitions{0};  // All but the first are granted.
 
  private:
   struct Owed {
@@ -62,7 +64,7 @@ class SlowNodes : public testing::TestWithParam<NodeNumber> {
       return {request.id, door::Opened{}};
     if (std::holds_alternative<door::Get>(request.body)) return {request.id, ReadResult{}};
     if (std::holds_alternative<door::Coded>(request.body))
-      return {request.id, door::Coded{encode_tagged(LockState())}};
+      return {request.id, door::Coded{encode_tagged(LockState{.granted = ++acquisitions > 1})}};
     ++writes;
     const std::string& key = std::get<Command>(request.body).operations.at(0).key;
     if (key == "taken") return {request.id, door::Failure{Error(Errc::kRevisionMismatch)}};
@@ -72,11 +74,14 @@ class SlowNodes : public testing::TestWithParam<NodeNumber> {
   FakeNode::Action play(NodeNumber node, const door::Request& request) {
     if (std::holds_alternative<door::Ping>(request.body)) return {{{request.id, door::Ping{}}}};
     const std::lock_guard lock(mutex_);
-    if (const auto* cancel = std::get_if<door::Cancel>(&request.body))
-      std::erase_if(owed_,
-                    [&](auto& o) { return o.node == node && o.reply.id == cancel->request; });
-    else
-      owed_.push_back({clock_.monotonic() + 7s, node, reply_to(request)});
+    if (const auto* cancel = std::get_if<door::Cancel>(&request.body)) {
+      const auto is_meant = [&](auto& one) {
+        return one.node == node && one.reply.id == cancel->request;
+      };
+      withdrawals += static_cast<int>(std::erase_if(owed_, is_meant));
+      return {{{cancel->request, door::Failure{Error(Errc::kCancelled)}}}};
+    }
+    owed_.push_back({clock_.monotonic() + 7s, node, reply_to(request)});
     return {};
   }
 
@@ -117,7 +122,33 @@ TEST_P(SlowNodes, APut_OutlastsTheDefaultTimeout_AndGoesToNoNodeTwice) {
 TEST_P(SlowNodes, ALateRefusal_IsTheAnswer) {
   client.async_put("taken", "v", {.timeout = 2min}, counted<PutResult>());
   finish();
-  EXPECT_EQ(outcomes, (Outcomes{{"revision_mismatch", 1}}));
+  client.async_put("taken", "v", {.idempotency_key = "i", .timeout = 2min}, counted<PutResult>());
+  finish();
+  EXPECT_EQ(outcomes, (Outcomes{{"revision_mismatch", 2}}));
+}
+
+TEST_P(SlowNodes, ALateRefusalOfALock_HidesNoGrantOfANewerAttempt) {
+  bool is_granted = false;
+  client.async_ask(LockRequest{.action = LockRequest::Action::kAcquire, .timeout = 2min},
+                   [&, done = counted<LockState>()](const Result<LockState>& lock) {
+                     is_granted = lock && lock->granted;
+                     done(lock);
+                   });
+  finish();
+  EXPECT_EQ(is_granted, acquisitions > 1);
+}
+
+TEST_P(SlowNodes, ACancelledWait_IsWithdrawnFromEveryNode) {
+  std::stop_source stop;
+  client.async_ask(
+      LockRequest{.action = LockRequest::Action::kAcquire, .wait = 2min, .stop = stop.get_token()},
+      counted<LockState>());
+  client.async_get("k", {.timeout = 2min}, counted<ReadResult>());
+  pass(3s);
+  stop.request_stop();
+  finish();
+  EXPECT_EQ(outcomes, (Outcomes{{"cancelled", 1}, {"ok", 1}}));
+  EXPECT_EQ(withdrawals, acquisitions);
 }
 
 TEST_P(SlowNodes, ManyCallsOfAllKinds_PassTheBreakers) {

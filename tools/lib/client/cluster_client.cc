@@ -93,9 +93,8 @@ std::vector<Endpoint> ClusterClient::endpoints() const {
 std::optional<HttpResponse> ClusterClient::take_late_answer(const HttpClient* busy) {
   for (std::size_t i = 0; i < clients_.size(); ++i) {
     auto late = clients_[i].get() != busy ? clients_[i]->late_answer() : std::nullopt;
-    if (!late || !is_of_a_node(*late)) continue;
-    const Problem problem = late->status >= 400 ? parse_problem(*late) : Problem();
-    if (problem.retryable && problem.code != "lock_held") continue;
+    if (!late || !is_of_a_node(*late) || (late->status >= 400 && parse_problem(*late).retryable))
+      continue;
     current_ = i;
     return late;
   }
