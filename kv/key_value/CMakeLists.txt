@@ -6,6 +6,7 @@ cairn_library(kv_key_value
   held_lease.cc
   key_value.cc
   lock.cc
+  lost_claim.cc
   pinned_reads.cc
   renewer.cc
   stoppable_calls.cc

@@ -14,6 +14,7 @@
 
 #include "cairn/kv/driver.h"
 #include "cairn/kv/key_value.h"
+#include "kv/key_value/lost_claim.h"
 #include "kv/key_value/renewer.h"
 #include "kv/key_value/waiting.h"
 
@@ -23,8 +24,6 @@ namespace {
 constexpr std::chrono::milliseconds kLockWaitMax = std::chrono::hours{24};
 /// The call gives up this much after its deadline, so a request that times out can still say why.
 constexpr std::chrono::milliseconds kLateAnswerGrace{50};
-/// How long a cancelled call tries to learn whether its unanswered request was granted.
-constexpr calls::Micros kLateGrantSearchMax = std::chrono::minutes{1};
 
 }  // namespace
 
@@ -167,21 +166,6 @@ class Lock::State final : public calls::Renewer {
     done(why);
   }
 
-  /// Releases the lock if a request of unknown outcome has got it. Only a repeat of that request
-  /// can tell, because a read may overtake it.
-  void release_late_grant(calls::Micros until) {
-    kv_.async_ask(acquisition(), [self = shared(), until](const Result<LockState>& state) {
-      if (state && state->granted) {
-        self->token_ = state->token;
-        return self->drop_grant(nullptr);
-      }
-      if (state || !calls::is_transient(state.error()) || self->driver().now() >= until) return;
-      self->kv_.async_sleep(calls::kTimerMax, [self, until](const Result<void>& slept) {
-        if (slept) self->release_late_grant(until);
-      });
-    });
-  }
-
   void not_acquired(Error error) {
     std::unique_lock lock(mutex_);
     if (driver_stops_) error = stopping();
@@ -191,7 +175,7 @@ class Lock::State final : public calls::Renewer {
     if (token_ != 0)
       drop_grant(handle);
     else if (maybe_granted_ && options_.stop.stop_requested())
-      release_late_grant(driver().now() + kLateGrantSearchMax);
+      calls::withdraw_lost_claim(kv_, acquisition(), handle);
     if (maybe_granted_) error.committed = Committed::kUnknown;
     handle.reset();
     if (done) done(std::move(error));

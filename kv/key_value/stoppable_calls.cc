@@ -12,29 +12,6 @@
 namespace cairn::kv::detail {
 namespace {
 
-/// Says whether the request may be granted something that only its answer can tell the caller of.
-bool needs_its_answer(const Request& request) {
-  if (const auto* lock = std::get_if<LockRequest>(&request))
-    return lock->action == LockRequest::Action::kAcquire && lock->idempotency_key.empty();
-  if (const auto* lease = std::get_if<LeaseRequest>(&request))
-    return lease->action == LeaseRequest::Action::kGrant && lease->idempotency_key.empty() &&
-           lease->id == 0;
-  return std::holds_alternative<BeginBackupRequest>(request);
-}
-
-void give_grant_back(KeyValue& kv, const Reply& reply) {
-  if (const auto* lock = std::get_if<LockState>(&reply); lock != nullptr && lock->granted)
-    kv.async_ask(
-        LockRequest{
-            .action = LockRequest::Action::kRelease, .name = lock->name, .token = lock->token},
-        nullptr);
-  if (const auto* lease = std::get_if<Lease>(&reply)) kv.async_revoke_lease(lease->id, nullptr);
-  if (const auto* backup = std::get_if<BackupHandle>(&reply))
-    kv.async_ask(
-        BackupPieceRequest{.node = backup->node, .handle = backup->handle, .abandon = true},
-        nullptr);
-}
-
 /// Gives the token to a request that its node can cancel, and says whether it is one.
 bool pass_stop_on(Request& request, const std::stop_token& stop) {
   auto* const lock = std::get_if<LockRequest>(&request);
@@ -72,6 +49,28 @@ void sleep_in_steps(KeyValue& kv, calls::Micros end, const std::stop_token& stop
 }
 
 }  // namespace
+
+bool needs_its_answer(const Request& request) {
+  if (const auto* lock = std::get_if<LockRequest>(&request))
+    return lock->action == LockRequest::Action::kAcquire && lock->idempotency_key.empty();
+  if (const auto* lease = std::get_if<LeaseRequest>(&request))
+    return lease->action == LeaseRequest::Action::kGrant && lease->idempotency_key.empty() &&
+           lease->id == 0;
+  return std::holds_alternative<BeginBackupRequest>(request);
+}
+
+void give_grant_back(KeyValue& kv, const Reply& reply) {
+  if (const auto* lock = std::get_if<LockState>(&reply); lock != nullptr && lock->granted)
+    kv.async_ask(
+        LockRequest{
+            .action = LockRequest::Action::kRelease, .name = lock->name, .token = lock->token},
+        nullptr);
+  if (const auto* lease = std::get_if<Lease>(&reply)) kv.async_revoke_lease(lease->id, nullptr);
+  if (const auto* backup = std::get_if<BackupHandle>(&reply))
+    kv.async_ask(
+        BackupPieceRequest{.node = backup->node, .handle = backup->handle, .abandon = true},
+        nullptr);
+}
 
 void request_or_stop(KeyValue kv, Request request, const std::stop_token& stop, Committed committed,
                      Callback<Reply> done) {

@@ -1,4 +1,6 @@
 // Once a cancelled call has completed, it runs no callback and costs nothing more.
+#include <boost/asio/bind_executor.hpp>
+#include <boost/asio/io_context.hpp>
 #include <deque>
 #include <mutex>
 #include <thread>
@@ -136,6 +138,34 @@ TEST_F(Cancellation, OfALock_GivesBackAGrantThatComesAfterTheOutage) {
   EXPECT_EQ(call.error.value_or(Error()), Errc::kCancelled);
   EXPECT_FALSE(kv.inspect_lock("job").value().held);
   EXPECT_EQ(driver->pending(), 0u);
+}
+
+TEST_F(Cancellation, OfALockWhoseRequestIsLost_DoesNotTakeItAfterwards) {
+  story.world.isolate(leader);
+  async_lock(kv, "job", RecordingHandler{&call});
+  story.world.run_for(milliseconds{100});
+  call.signal.emit(kTerminal);
+  story.world.run_for(seconds{6});
+  const NodeId other = story.other_than(leader);
+  const Revision token =
+      story.ask(other, LockRequest{LockRequest::Action::kAcquire, "job"}).value().token;
+  ASSERT_TRUE(story.ask(
+      other, LockRequest{.action = LockRequest::Action::kRelease, .name = "job", .token = token}));
+  story.world.rejoin(leader);
+  story.world.run_for(seconds{15});
+  EXPECT_EQ(outcome_of(kv.put("k", "v", {.fence = Fence{"job", token}})), "ok");
+  EXPECT_EQ(driver->pending(), 0u);
+}
+
+TEST_F(Cancellation, ThatOvertakesAGrantInTheHandlersQueue_GivesItBack) {
+  boost::asio::io_context context;
+  async_grant_lease(kv, seconds{60}, boost::asio::bind_executor(context, RecordingHandler{&call}));
+  story.world.run_for(seconds{1});
+  call.signal.emit(kTerminal);
+  context.run();
+  story.world.run_for(seconds{1});
+  EXPECT_EQ(call.error.value_or(Error()), Errc::kCancelled);
+  EXPECT_TRUE(kv.list_leases().value().leases.empty());
 }
 
 }  // namespace

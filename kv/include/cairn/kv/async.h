@@ -239,18 +239,22 @@ auto async_ask(KeyValue& kv, Asked asked, Token&& token) {
   const bool writes = may_write(asked);
   std::optional<std::stop_token> given;
   if constexpr (requires { asked.stop; }) given = asked.stop;
+  using Answer = detail::Replied<T>;
   auto start = [handle = kv, writes, asked = std::move(asked)](detail::PendingCall& pending,
-                                                               Callback<T> done) mutable {
+                                                               Callback<Answer> done) mutable {
+    Request request = std::move(asked);
+    auto answered = [grantor = detail::needs_its_answer(request) ? handle.driver() : nullptr,
+                     done = std::move(done)](Result<Reply> reply) {
+      Result<T> typed = detail::narrow<T>(std::move(reply));
+      typed ? done(Answer{std::move(*typed), grantor}) : done(typed.error());
+    };
     const std::stop_token stop = pending.stop_token();
-    if (!stop.stop_possible()) return handle.async_ask(std::move(asked), std::move(done));
-    detail::request_or_stop(handle, std::move(asked), stop,
-                            writes ? Committed::kUnknown : Committed::kNo,
-                            [done = std::move(done)](Result<Reply> reply) {
-                              done(detail::narrow<T>(std::move(reply)));
-                            });
+    if (!stop.stop_possible()) return handle.async_request(std::move(request), std::move(answered));
+    detail::request_or_stop(handle, std::move(request), stop,
+                            writes ? Committed::kUnknown : Committed::kNo, std::move(answered));
   };
-  return detail::initiate_stoppable<T>(writes, std::move(given), std::move(start),
-                                       std::forward<Token>(token));
+  return detail::initiate_stoppable<T, Answer>(writes, std::move(given), std::move(start),
+                                               std::forward<Token>(token));
 }
 
 template <std::same_as<Txn> Named, class Token>

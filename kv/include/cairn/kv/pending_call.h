@@ -31,6 +31,7 @@
 #include "cairn/kv/follower.h"
 #include "cairn/kv/held_lease.h"
 #include "cairn/kv/lock.h"
+#include "cairn/kv/stoppable_calls.h"
 #include "cairn/kv/watch.h"
 
 namespace cairn::kv::detail {
@@ -157,6 +158,23 @@ void hand_over(Result<HeldLease> lease, bool cancelled, Handler& handler) {
     lease = call_cancelled(Committed::kUnknown);
   }
   std::move(handler)(std::move(lease));
+}
+
+/// The reply to a request. `grantor` is set if a cancellation must give back what it grants.
+template <class T>
+struct Replied {
+  T reply;
+  std::shared_ptr<Driver> grantor;
+};
+
+template <class T, class Handler>
+void hand_over(Result<Replied<T>> answer, bool cancelled, Handler& handler) {
+  if (answer && answer->grantor && cancelled) {
+    KeyValue kv(answer->grantor);
+    give_grant_back(kv, answer->reply);
+    answer = call_cancelled(Committed::kUnknown);
+  }
+  std::move(handler)(answer ? Result<T>(std::move(answer->reply)) : Result<T>(answer.error()));
 }
 
 template <class Handler>

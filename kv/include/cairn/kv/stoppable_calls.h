@@ -10,6 +10,10 @@
 
 namespace cairn::kv::detail {
 
+/// Says whether the request may be granted something that only its answer can tell the caller of.
+[[nodiscard]] bool needs_its_answer(const Request& request);
+void give_grant_back(KeyValue& kv, const Reply& reply);
+
 /// Ends with kCancelled and `committed` soon after a stop. A lock, lease or backup that is granted
 /// later is given back, unless an idempotency key lets the caller ask for it again.
 void request_or_stop(KeyValue kv, Request request, const std::stop_token& stop, Committed committed,
