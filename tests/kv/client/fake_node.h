@@ -86,6 +86,7 @@ class FakeNode {
       boost::system::error_code error;
       auto socket = std::make_shared<Socket>(acceptor_.accept(error));
       if (stopping_ || error) return;
+      socket->set_option(boost::asio::ip::tcp::no_delay(true), error);
       ++connections_;
       const std::lock_guard lock(mutex_);
       sockets_.push_back(socket);
