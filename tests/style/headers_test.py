@@ -15,7 +15,8 @@ HEADERS = {path.name: path.read_text() for path in (ROOT / "kv/include/cairn/kv"
 COMPILER = sys.argv.pop(1)
 FIELD = re.compile(r"^  (?!operator|using |///)\S.*? (\w+)(?:\{0?\}| = [^;]*);", re.M)
 OPTIONS = re.compile(r"^struct (?!Braced|Named)"
-                     r"(\w*(?:Options|Request|Plan|Limits|Settings|Trouble)) \{\n(.*?)^\};", re.M | re.S)
+                     r"(\w*(?:Options|Request|Plan|Limits|Settings|Trouble)) \{\n(.*?)^\};",
+                     re.M | re.S)
 
 # A program has defined its own operators, which must win over those of Error.
 OWN_OPERATORS = """
