@@ -1,5 +1,5 @@
-// Reads what is left of a log that Wal::open() refuses. It is for exports only: a node must never
-// vote with such a log.
+// Reads what is left of a log that Wal::open() refuses. It is for exports and recoveries: a node
+// must never vote with such a log in its old cluster.
 #pragma once
 
 #include <cstdint>

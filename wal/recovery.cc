@@ -75,6 +75,7 @@ class Recovery {
   std::vector<std::uint64_t> sequences_;  // by file name, ascending
   std::vector<Link> chain_;               // oldest first
   RecoveredLog log_;
+  bool is_trimmed_ = false;  // past lost segments, which no record says yet
 };
 
 WalError Recovery::refuse(WalError error, const std::string& name, std::uint64_t offset,
@@ -152,6 +153,10 @@ Result<void> Recovery::find_segments() {
   }
   std::uint64_t next = sequences_.empty() ? 0 : sequences_.back();
   while (next != 0 && std::binary_search(sequences_.begin(), sequences_.end(), next)) {
+    // An old segment that was emptied is as good as gone.
+    if (options_.trimmable && !chain_.empty() &&
+        is_file_lost(store_.files(), store_.path_of(segment_name(next)), 1))
+      break;
     auto link = load(next);
     if (!link) return link.error();
     next = link->header.previous_sequence;
@@ -182,6 +187,8 @@ Result<void> Recovery::replay(ScanEnd* end) {
     *end = *scanned;
   }
   if (auto all = look_for_more(*end); !all) return all;
+  is_trimmed_ = options_.trimmable && replay.lacks_entries();
+  if (is_trimmed_) replay.trim_lacking(options_.trimmable());
   std::string what;
   if (!replay.finish(&what)) {
     const std::uint64_t gone = chain_.front().header.previous_sequence;
@@ -228,6 +235,7 @@ Result<void> Recovery::settle(const ScanEnd& end) {
   }
   store_.goes_on_from(chain_.back().file->file_bytes);
   if (auto tidied = store_.tidy(); !tidied) return tidied;
+  if (is_trimmed_) return rewrite_newest(end.batch);
   const bool taken_over = chain_.back().header.cluster_id != options_.cluster_id;
   if (!end.clean || taken_over || log_.may_lack_commits) return rewrite_newest(end.batch);
   // The mark was written when all before it was durable. It may itself be nowhere but in the page

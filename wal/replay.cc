@@ -1,5 +1,6 @@
 #include "wal/replay.h"
 
+#include <algorithm>
 #include <string_view>
 
 #include "wal/record_codec.h"
@@ -134,6 +135,8 @@ bool Replay::checkpoint(const ScannedRecord& record) {
   group.start = start;
   group.start_term = record.header.term;
   group.slots.resize(payload.last_index - start);
+  if (!group.slots.empty() && !group.slots.back().known())
+    group.slots.back().term = payload.last_term;
   group.hard_state = payload.hard_state;
   group.config = payload.config;
   last_terms_[record.header.group] = payload.last_term;
@@ -148,6 +151,25 @@ bool Replay::birth_end(const ScannedRecord& record) {
     if (known && group.last_term() != term) return false;
   }
   return true;
+}
+
+bool Replay::lacks_entries() const {
+  return !std::ranges::all_of(groups_, [](const auto& group) {
+    return std::ranges::all_of(group.second.slots, &Slot::known);
+  });
+}
+
+void Replay::trim_lacking(const std::map<GroupId, std::uint64_t>& limits) {
+  for (auto& [id, group] : groups_) {
+    std::uint64_t index = group.last();
+    while (index > group.start && group.slot(index).known()) --index;
+    if (index == group.start || !limits.contains(id)) continue;
+    // The new start needs a term. Of a missing entry, only a checkpoint can have told it.
+    if (group.slot(index).term == 0) ++index;
+    if (index > std::min(limits.at(id), group.last())) continue;
+    group.start_term = group.slot(index).term;
+    group.start = index;
+  }
 }
 
 bool Replay::finish(std::string* what) {

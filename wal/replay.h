@@ -16,6 +16,10 @@ class Replay {
   void begin_segment(std::uint32_t sequence, std::uint64_t birth_end);
   /// False: a contradiction.
   [[nodiscard]] bool apply(const ScannedRecord& record);
+  /// Says whether a group has entries that no record has brought.
+  [[nodiscard]] bool lacks_entries() const;
+  /// Trims each group just past the entries that it lacks, unless that is beyond its limit.
+  void trim_lacking(const std::map<GroupId, std::uint64_t>& limits);
   /// After the last record. False when an entry that a group must have is nowhere; *what says
   /// which.
   [[nodiscard]] bool finish(std::string* what);

@@ -28,4 +28,10 @@ std::optional<std::uint64_t> parse_segment_name(std::string_view name) {
   return sequence;
 }
 
+bool is_file_lost(FileSystem& files, const std::string& path, std::uint64_t bytes) {
+  if (const Result<std::uint64_t> size = files.file_size(path)) return *size < bytes;
+  const Result<bool> there = files.exists(path);
+  return there && !*there;
+}
+
 }  // namespace cairn::wal

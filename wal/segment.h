@@ -16,6 +16,10 @@ std::string segment_name(std::uint64_t sequence);
 /// The sequence of such a name; nothing for any other name.
 std::optional<std::uint64_t> parse_segment_name(std::string_view name);
 
+/// Says whether the file is known to be gone, or to have fewer than `bytes`.
+[[nodiscard]] bool is_file_lost(FileSystem& files, const std::string& path,
+                                std::uint64_t bytes = 0);
+
 /// An open segment. Shared by the log and by reads under way: the file is given up (reused or
 /// closed) only when the last of them is gone.
 struct SegmentFile {

@@ -262,6 +262,26 @@ Result<SegmentStore::Spare> SegmentStore::take_spare(std::uint64_t bytes) {
   return spare;
 }
 
+/// Another program may have removed anything but the segments without harm, such as an old spare.
+Result<void> SegmentStore::replace_lost_files() {
+  if (is_file_lost(files_, directory_) && !is_file_lost(files_, parent_of(directory_)))
+    if (auto made = prepare_directory(); !made) return made;
+  if (is_file_lost(files_, path_of(std::string(kReachedName)))) is_reached_lost_ = true;
+  if (is_marked_unsynced_ && is_file_lost(files_, path_of(std::string(kUnsyncedName))))
+    if (auto marked = mark_unsynced(true); !marked) return marked;
+  const std::lock_guard lock(spares_mutex_);
+  const auto is_lost = [this](const Spare& one) {
+    return is_file_lost(files_, one.path, one.filled);
+  };
+  if (filling_ && is_lost(*filling_)) discard(std::move(*std::exchange(filling_, nullptr)));
+  for (auto spare = spares_.begin();
+       (spare = std::find_if(spare, spares_.end(), is_lost)) != spares_.end();) {
+    discard(std::move(*spare));
+    spare = spares_.erase(spare);
+  }
+  return {};
+}
+
 void SegmentStore::discard(Spare spare) {
   spare.file.reset();
   // If even this fails the next open() tidies it away.
@@ -276,6 +296,7 @@ WriteOutcome SegmentStore::bear(const SegmentHeader& header, std::span<const cha
 }
 
 WriteOutcome SegmentStore::bear(const SegmentHeader& header, const Fill& fill) {
+  if (auto whole = replace_lost_files(); !whole) return before_birth(whole.error());
   auto taken = take_spare(header.file_bytes);
   if (!taken) return before_birth(taken.error());
   Spare spare = std::move(*taken);
@@ -353,6 +374,7 @@ Result<void> SegmentStore::defer_sync(const SegmentFilePtr& segment, const LogRe
 
 /// Whatever fails here takes nothing from the log: less is known of it then.
 void SegmentStore::note(const LogReached& reached) {
+  if (is_reached_lost_.exchange(false)) reached_.reset();
   if (!reached_) {
     auto file = files_.open(path_of(std::string(kReachedName)), OpenMode::kCreate);
     if (!file) return;
@@ -408,6 +430,11 @@ void SegmentStore::remove_surplus_spares() {
 
 void SegmentStore::remove_segment(std::uint64_t sequence) {
   [[maybe_unused]] const auto ignored = files_.remove(path_of(segment_name(sequence)));
+}
+
+void SegmentStore::remove_segment_durably(std::uint64_t sequence) {
+  remove_segment(sequence);
+  (void)files_.sync_directory(directory_);
 }
 
 bool SegmentStore::prepare_spare_step() {

@@ -85,6 +85,8 @@ class SegmentStore : public std::enable_shared_from_this<SegmentStore> {
   /// stays is recognised as unneeded by the next open().
   void retire(SegmentFilePtr segment);
   void remove_segment(std::uint64_t sequence);
+  /// For a damaged file, which open() would refuse if a power cut brought it back.
+  void remove_segment_durably(std::uint64_t sequence);
 
   /// A bounded step towards one more spare; true when there is more to do.
   bool prepare_spare_step();
@@ -123,6 +125,7 @@ class SegmentStore : public std::enable_shared_from_this<SegmentStore> {
   [[nodiscard]] Result<void> fill_step(Spare* spare);
   [[nodiscard]] Result<void> finish_spare(Spare* spare);
   [[nodiscard]] Result<Spare> take_spare(std::uint64_t bytes);
+  [[nodiscard]] Result<void> replace_lost_files();
   void discard(Spare spare);
   void note(const LogReached& reached);
   std::string next_name(const char* prefix);
@@ -143,6 +146,7 @@ class SegmentStore : public std::enable_shared_from_this<SegmentStore> {
   DeferredSyncs* const deferred_;
   bool is_marked_unsynced_ = false;
   std::unique_ptr<File> reached_;  // With deferred syncs only those use it, one at a time.
+  std::atomic<bool> is_reached_lost_{false};
   // Guards the three below. Held for a whole step of a chore: a batch that begins a segment takes
   // over what is half done.
   std::mutex spares_mutex_;

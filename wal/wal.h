@@ -9,6 +9,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -53,6 +54,9 @@ struct WalOptions {
   DeferredSyncs* deferred_syncs = nullptr;
   /// Is told the last batch that open() has found, before open() adds one. A clean stop is none.
   std::function<void(std::uint64_t batch)> recovered{};
+  /// Returns the index up to which each group could be trimmed. open() asks only if old segments
+  /// are gone or empty, and accepts the log if a trim drops all entries that it lacks.
+  std::function<std::map<GroupId, std::uint64_t>()> trimmable{};
 };
 
 /// One entry as the log keeps it; `kind` and `data` are opaque here.
@@ -107,6 +111,14 @@ class SegmentCheck {
 struct LiveSegment {
   std::string path;
   std::uint64_t file_bytes = 0;
+  std::uint64_t sequence = 0;
+};
+
+enum class Evacuation {
+  kDone,  // The abandoned files go with a task that the disk executor has been given.
+  kUnderWay,
+  kLacksRoom,
+  kUnreadable,  // A live entry could not be read. Only a trim gets past it.
 };
 
 class Wal {
@@ -194,6 +206,15 @@ class Wal {
   /// Is the part of shrink() that needs no new file and no idle log: if the older segments are
   /// mostly dead, it copies their live entries forward.
   virtual void release_dead_segments() = 0;
+
+  /// Stops relying on the segments up to `sequence`, because one of them was removed or damaged.
+  /// Nothing is written yet. They go once trims and evacuate() have emptied them.
+  virtual void abandon_segments(std::uint64_t sequence) = 0;
+  /// Returns the group's last live entry in an abandoned segment, or 0. It visits each later entry.
+  [[nodiscard]] virtual std::uint64_t last_abandoned(GroupId group) const = 0;
+  /// Copies the live entries of abandoned segments forward, from the files that are still open.
+  /// Call it until it returns kDone; each call retries what has failed.
+  [[nodiscard]] virtual Evacuation evacuate() = 0;
 
   /// Writes the clean-stop mark after all that is pending, syncs, then `done`.
   virtual void close(Done done) = 0;

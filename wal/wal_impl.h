@@ -50,6 +50,9 @@ class WalImpl final : public Wal {
   void keep_extra_spares(unsigned count) override;
   void shrink() override;
   void release_dead_segments() override;
+  void abandon_segments(std::uint64_t sequence) override;
+  std::uint64_t last_abandoned(GroupId group) const override;
+  Evacuation evacuate() override;
   void close(Done done) override;
   bool fenced() const override { return fenced_; }
   bool overloaded() const override { return pending_bytes_ > options_.pending_bytes_max; }
@@ -127,6 +130,7 @@ class WalImpl final : public Wal {
                     const Result<std::vector<LogEntry>>& entries);
   std::uint64_t all_live_bytes() const;
   void begin_smaller_segment();
+  void leave_tail_segment();
   void want_spare();
   void spare_grew(bool more);
 
@@ -162,6 +166,7 @@ class WalImpl final : public Wal {
   CopyJob copy_;
   std::uint64_t appended_since_copy_ = 0;  // in bytes
   std::uint32_t shrunk_segment_ = 0;       // Older ones are emptied whatever that costs.
+  std::uint32_t abandoned_segment_ = 0;    // the newest one
   bool preparing_spare_ = false;
   WalMetrics counters_;
   std::string damage_;  // the last place where a read found what it must not

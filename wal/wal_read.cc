@@ -104,7 +104,7 @@ std::unique_ptr<SegmentCheck> WalImpl::check_segment(std::uint64_t after) const 
 std::vector<LiveSegment> WalImpl::live_segments() const {
   std::vector<LiveSegment> live;
   for (const auto& [sequence, info] : segments_)
-    if (info.file) live.push_back({info.file->path, info.file->file_bytes});
+    if (info.file) live.push_back({info.file->path, info.file->file_bytes, sequence});
   return live;
 }
 

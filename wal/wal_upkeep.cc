@@ -46,6 +46,12 @@ void WalImpl::retire_unpinned() {
   while (segments_.begin()->first < durable_segment_ && segments_.begin()->second.pins == 0) {
     SegmentFilePtr file = std::move(segments_.begin()->second.file);
     segments_.erase(segments_.begin());
+    if (file->sequence <= abandoned_segment_) {
+      disk_.post([store = store_, file = std::move(file)] {
+        if (!store->abandoned()) store->remove_segment_durably(file->sequence);
+      });
+      continue;
+    }
     // In a holder, emptied when it runs: the store then sees whether reads still share the file.
     auto holder = std::make_shared<SegmentFilePtr>(std::move(file));
     // By way of the disk executor: what was read there of this file has been read.
@@ -243,13 +249,51 @@ void WalImpl::shrink() {
 
 void WalImpl::begin_smaller_segment() {
   if (fenced_ || closed_ || !queue_.empty()) return;
-  begin_segment(kFirstRecordRoom);
+  leave_tail_segment();
   shrunk_segment_ = tail_.segment;
+}
+
+void WalImpl::leave_tail_segment() {
+  begin_segment(kFirstRecordRoom);
   // As in every other segment a batch follows the birth. This record changes nothing.
-  const auto& [group, log] = *groups_.begin();
-  set_hard_state(group, LogHardState(log.hard_state));
+  if (const auto any = groups_.begin(); any != groups_.end())
+    set_hard_state(any->first, LogHardState(any->second.hard_state));
+  else
+    set_hard_state(0, {});
   queue_.back()->wanted = true;
   kick();
+}
+
+void WalImpl::abandon_segments(std::uint64_t sequence) {
+  abandoned_segment_ = static_cast<std::uint32_t>(
+      std::clamp<std::uint64_t>(sequence, abandoned_segment_, tail_.segment));
+}
+
+std::uint64_t WalImpl::last_abandoned(GroupId group) const {
+  const auto found = groups_.find(group);
+  if (found == groups_.end()) return 0;
+  const GroupLog& log = found->second;
+  for (std::uint64_t index = log.last(); index > log.start; --index)
+    if (log.slot(index).segment <= abandoned_segment_) return index;
+  return 0;
+}
+
+Evacuation WalImpl::evacuate() {
+  if (abandoned_segment_ == tail_.segment && !fenced_ && !closed_) leave_tail_segment();
+  retire_unpinned();
+  auto& [sequence, oldest] = *segments_.begin();
+  if (sequence > abandoned_segment_) return Evacuation::kDone;
+  shrunk_segment_ = std::max(shrunk_segment_, abandoned_segment_ + 1);
+  if (std::exchange(stalled_, false)) {
+    kick();
+    return Evacuation::kLacksRoom;
+  }
+  const bool has_failed = std::exchange(oldest.copy_failed, false) && oldest.live_bytes != 0;
+  // A batch that nobody has committed may supersede the last entries of the segment.
+  if (!queue_.empty()) queue_.back()->wanted = true;
+  kick();
+  upkeep();
+  return has_failed ? Evacuation::kUnreadable : Evacuation::kUnderWay;
 }
 
 void WalImpl::want_spare() {
