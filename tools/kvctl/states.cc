@@ -1,5 +1,9 @@
 // The verbs for replicas whose state is not the others': diff, heal.
+#include <algorithm>
 #include <charconv>
+#include <chrono>
+#include <thread>
+#include <utility>
 
 #include "kv/util/count_text.h"
 #include "tools/kvctl/kvctl.h"
@@ -68,9 +72,11 @@ int chosen(const Context& context, std::vector<Candidate>& out) {
 
 struct Compared {
   json::object report;
-  std::string refused;  // why there is none
-  bool leads = false;   // or has no replica: there is nothing to compare
+  std::string refused;        // why there is none
+  bool leads = false;         // or has no replica: there is nothing to compare
+  bool leader_moved = false;  // since the target was chosen, or it is moving now
   int status = kDone;
+  Candidate target;
 };
 
 Compared compare(const Context& context, const Candidate& target, bool heal) {
@@ -82,6 +88,7 @@ Compared compare(const Context& context, const Candidate& target, bool heal) {
        {{"Content-Type", "application/json"}},
        json::serialize(body)});
   Compared out;
+  out.target = target;
   if (answer.kind == Answer::Kind::kUnreachable) {
     out.refused = answer.error;
     out.status = kUnreachable;
@@ -91,12 +98,42 @@ Compared compare(const Context& context, const Candidate& target, bool heal) {
   } else if (answer.response.status >= 400) {
     const Problem problem = parse_problem(answer.response);
     out.leads = problem.code == "unchanged" || problem.code == "unknown_node";
+    out.leader_moved = problem.code == "no_leader" ||
+                       (problem.code == "unchanged" && target.partition != "metadata");
     out.refused = problem.code + (problem.detail.empty() ? "" : ": " + problem.detail);
     out.status = kRefused;
   } else {
     out.report = json_object(answer.response.body);
   }
   return out;
+}
+
+/// Compares the targets that are replicas of `partition`. If its leader moves meanwhile, others
+/// are its followers, so it chooses the targets again and starts over.
+std::vector<Compared> compare_partition(const Context& context, const std::string& partition,
+                                        std::vector<Candidate>& targets) {
+  constexpr int kAttemptsMax = 5;
+  constexpr std::chrono::milliseconds kPause{200};
+  for (int attempt = 1;; ++attempt) {
+    std::vector<Compared> all;
+    for (const Candidate& target : targets)
+      if (target.partition == partition) all.push_back(compare(context, target, false));
+    if (attempt == kAttemptsMax || std::ranges::none_of(all, &Compared::leader_moved)) return all;
+    std::this_thread::sleep_for(attempt * kPause);
+    std::vector<Candidate> current;
+    if (chosen(context, current) != kDone) return all;
+    targets = std::move(current);
+  }
+}
+
+std::vector<Compared> compare_all(const Context& context, const std::vector<Candidate>& targets) {
+  std::vector<Compared> all;
+  std::vector<Candidate> current = targets;
+  std::string last;
+  for (const Candidate& target : targets)
+    if (std::exchange(last, target.partition) != target.partition)
+      for (Compared& one : compare_partition(context, last, current)) all.push_back(std::move(one));
+  return all;
 }
 
 std::string revision(const json::object& key, std::string_view name) {
@@ -135,8 +172,8 @@ int diff(const Context& context) {
   bool any = false;
   std::string text;
   int worst = kDone;
-  for (const Candidate& target : targets) {
-    const Compared one = compare(context, target, false);
+  for (const Compared& one : compare_all(context, targets)) {
+    const Candidate& target = one.target;
     if (one.leads && target.partition == "metadata") continue;
     if (!one.refused.empty()) {
       worst = std::max(

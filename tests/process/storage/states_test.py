@@ -1,11 +1,34 @@
 """A stopped node's state is altered on its real disk. When it is back the others name it, it is
 quarantined, kvctl diff names the keys, and kvctl heal gives them back, those alone."""
+import http.server
 import json
 import os
 import subprocess
+import threading
 import unittest
 
 from cluster import BIN, Cluster, wait_until
+
+
+class MovingLeader(http.server.BaseHTTPRequestHandler):
+    """Relays to a cluster, and makes the first replica that is to be compared the leader."""
+
+    def relay(self):
+        cluster = self.server.cluster
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        if self.path.endswith("/diff") and not self.server.moved_to:
+            to = self.server.moved_to = json.loads(body)["node"]
+            wait_until(lambda: cluster.kvctl("leader", "move", "0", str(to))[0] == 0
+                       or cluster.leader().id == to, 20, "the leader moves")
+        answer = cluster.nodes[0].ask(self.command, self.path, body or None,
+                                      {"Content-Type": "application/json"})
+        self.send_response(answer.status)
+        for name, value in answer.headers.items():
+            self.send_header(name, value)
+        self.end_headers()
+        self.wfile.write(answer.body)
+
+    do_GET = do_POST = relay
 
 
 class States(unittest.TestCase):
@@ -14,6 +37,18 @@ class States(unittest.TestCase):
         done = subprocess.run([os.path.join(BIN, "kvctl"), "--endpoints", endpoints,
                                "--output", "json", *words], capture_output=True, timeout=60)
         return done.returncode, json.loads(done.stdout or b"{}"), done.stderr.decode()
+
+    def test_diff_starts_a_partition_over_when_its_leader_moves(self):
+        with Cluster(3) as cluster, http.server.HTTPServer(("127.0.0.1", 0), MovingLeader) as relay:
+            relay.cluster, relay.moved_to = cluster, None
+            threading.Thread(target=relay.serve_forever, daemon=True).start()
+            done = subprocess.run([os.path.join(BIN, "kvctl"), "--output", "json", "--endpoints",
+                                   f"http://127.0.0.1:{relay.server_port}", "diff", "0", "--deep"],
+                                  capture_output=True, timeout=60)
+            relay.shutdown()
+            self.assertEqual(done.returncode, 0, done.stderr)
+            reports = json.loads(done.stdout)["replicas"]
+            self.assertEqual({r[side] for r in reports for side in ("node", "against")}, {1, 2, 3})
 
     def test_follower_with_another_state_is_named_and_healed(self):
         with Cluster(3) as cluster:
