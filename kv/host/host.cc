@@ -12,6 +12,7 @@
 #include "kv/cluster/identity/quarantine.h"
 #include "kv/host/lack_of_resources.h"
 #include "kv/host/process.h"
+#include "kv/host/snapshot_age.h"
 #include "wal/memory_file_system.h"
 #include "wal/port/system.h"
 
@@ -291,6 +292,7 @@ NodeSeams Host::seams() {
   seams.add_warnings = [this](std::vector<NodeWarning>& out) {
     certificates_.add_warnings(out);
     refusals_.add_warnings(out);
+    if (auto old = snapshot_age_warning(oldest_view_age())) out.push_back(std::move(*old));
     if (transport_ && !transport_->listen_warning().empty())
       out.push_back({transport_->listen_warning()});
   };

@@ -197,6 +197,8 @@ class Host : public std::enable_shared_from_this<Host> {
   void tear_down();
   /// `for_good`: what is lent later is revoked at once.
   void revoke_views(bool for_good);
+  /// Returns 0 if the program holds no view.
+  [[nodiscard]] std::chrono::nanoseconds oldest_view_age() const;
 
   const wal::MadeHere made_here_;
   // In the order of making; what stands above outlives what stands below.
@@ -246,7 +248,7 @@ class Host : public std::enable_shared_from_this<Host> {
   std::mutex mutex_;  // guards the two below
   std::condition_variable closed_cv_;
   bool closed_ = false;  // everything has ended
-  std::mutex views_mutex_;
+  mutable std::mutex views_mutex_;
   std::vector<std::weak_ptr<RevocableView>> views_;
   bool views_revoked_ = false;
 };

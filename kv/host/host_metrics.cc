@@ -39,8 +39,18 @@ std::vector<Sample> Host::metrics() const {
   samples.push_back({"cairn_calls_refused_total", "", static_cast<double>(waiting_calls_.refused()),
                      Sample::Type::kCounter,
                      "calls that were refused because too many waited for the event loop"});
+  Samples(samples).gauge("cairn_oldest_snapshot_age_seconds",
+                         "age of the oldest snapshot or iterator that the program holds; 0: none",
+                         seconds(oldest_view_age()));
   if (door_) door_->add_metrics(samples);
   return samples;
+}
+
+nanoseconds Host::oldest_view_age() const {
+  const std::lock_guard lock(views_mutex_);
+  for (const auto& lent : views_)  // oldest first
+    if (const auto view = lent.lock()) return view->age();
+  return {};
 }
 
 void Host::add_thread_metrics(std::vector<Sample>& out) const {

@@ -1,6 +1,7 @@
 // A frozen view that outlives its engine harmlessly: LevelDB must not be closed under a snapshot.
 #pragma once
 
+#include <chrono>
 #include <memory>
 #include <mutex>
 #include <shared_mutex>
@@ -44,6 +45,9 @@ class RevocableView {
     if (!view_) return gone();
     return view_->page(partition, whole, part);
   }
+  [[nodiscard]] std::chrono::nanoseconds age() const {
+    return std::chrono::steady_clock::now() - taken_at_;
+  }
   void revoke() {
     const std::unique_lock lock(mutex_);
     view_.reset();
@@ -56,6 +60,7 @@ class RevocableView {
   }
 
   const wal::MadeHere made_here_;
+  const std::chrono::steady_clock::time_point taken_at_ = std::chrono::steady_clock::now();
   const std::size_t partitions_;
   mutable std::shared_mutex mutex_;
   std::shared_ptr<const PartitionsView> view_;

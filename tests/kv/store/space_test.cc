@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "cairn/kv/restore.h"
+#include "kv/host/snapshot_age.h"
 #include "tests/kv/store/threads.h"
 
 namespace cairn::kv {
@@ -82,6 +83,28 @@ TEST_F(SpaceTest, Compact_AppliesThePresentThreshold_InBothDirections) {
     EXPECT_LT(bytes_of(are_filed ? ".ldb" : ".val"), kBytes / 10);
     expect_all(unique_value);
   }
+}
+
+TEST_F(SpaceTest, AMetricAndAWarning_GiveTheAgeOfTheOldestSnapshot) {
+  start(0);
+  const auto age = [this] {
+    const std::vector<Sample> samples = store().metrics();
+    const auto found =
+        std::ranges::find(samples, "cairn_oldest_snapshot_age_seconds", &Sample::name);
+    return found != samples.end() ? found->value : -1;
+  };
+  {
+    const Iterator oldest = store().snapshot().value().iterator({});
+    fill(unique_value);
+    const double before = age();
+    EXPECT_GT(before, 0);
+    const Snapshot newer = store().snapshot().value();
+    EXPECT_GE(age(), before);
+  }
+  EXPECT_EQ(age(), 0);
+  EXPECT_FALSE(snapshot_age_warning(std::chrono::minutes{4}));
+  const NodeWarning warning = snapshot_age_warning(std::chrono::hours{2}).value_or(NodeWarning());
+  EXPECT_NE(warning.text.find("120 minutes old"), std::string::npos);
 }
 
 TEST_F(SpaceTest, Compact_SaysWhatASnapshotKeeps) {
