@@ -25,9 +25,9 @@ void Reads::await_here(raft::GroupId group, Freshness fresh, Micros deadline,
                        std::function<void(std::optional<Error>)> done) {
   await(group, fresh, deadline, [=, this, done = std::move(done)](std::optional<Error> error) {
     const Replica* const here = replicas_.find(group);
-    if (error && here != nullptr && here->is_far_behind() &&
+    if (error && here != nullptr && here->has_state() && here->is_far_behind() &&
         may_ask_again({group, deadline}, *error))
-      return await(group, fresh, deadline, done);
+      return await_here(group, fresh, deadline, done);
     done(std::move(error));
   });
 }

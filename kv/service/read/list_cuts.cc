@@ -52,7 +52,7 @@ void ListCuts::changes_upto(Frozen frozen, Revision revision, Micros deadline,
   closed_revisions_.close_or_promise(
       group, revision, deadline, [=, this](const Result<void>& closed) {
         if (!closed) return done(closed.error());
-        reads_.await(group, {.eventual = true, .min_revision = revision}, deadline, reached);
+        reads_.await_here(group, {.eventual = true, .min_revision = revision}, deadline, reached);
       });
 }
 
@@ -83,9 +83,14 @@ void ListCuts::read_changes(const Frozen& frozen, Revision revision, Micros dead
 void ListCuts::advance(ScanRequest request, Micros deadline, Callback<PageReply> done) {
   const std::optional<Pins::Moment> pin = reads_.pins().find(request.pin.list, request.group);
   if (!pin) return done(pin_is_gone());
-  // Report a lost replica as a lost pin, so that the scan restarts and asks another node.
+  // Report a replica that is lost or left behind as a lost pin, so that the scan restarts and asks
+  // another node.
   done = [this, group = request.group, done = std::move(done)](Result<PageReply> page) {
-    !page&& reads_.lost_replica(group, page.error()) ? done(pin_is_gone()) : done(std::move(page));
+    if (page) return done(std::move(page));
+    const bool is_left_behind = page.error().code == Errc::kNoLeader &&
+                                page.error().reason == ErrorReason::kNone &&
+                                !reads_.reads_here(group);
+    done(is_left_behind || reads_.lost_replica(group, page.error()) ? pin_is_gone() : page.error());
   };
   const Revision revision = std::exchange(request.fresh, {}).revision;
   const Frozen frozen{
