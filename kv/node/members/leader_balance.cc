@@ -111,7 +111,7 @@ bool LeaderBalance::holds_its_share() const {
   const std::vector<WantedGroup>& groups = membership_.record().groups;
   for (raft::GroupId group = 0; group < groups.size(); ++group) {
     const Replica* const here = replicas_.find(group);
-    if (here != nullptr && !here->caught_up()) return false;
+    if (here != nullptr && (!here->caught_up() || here->is_far_behind())) return false;
     // Skip a group that waits for a dead node: it must not keep this node from leading the others.
     if (has_member(groups[group].voters, membership_.member()) && !gossip_.is_blocked(group) &&
         (here == nullptr || !has_member(here->core().config().voters, membership_.member())))
@@ -336,8 +336,14 @@ bool LeaderBalance::goes_before(NodeNumber other, const Replica& led) const {
 
 std::vector<raft::NodeId> LeaderBalance::successors(const Replica& led,
                                                     const raft::Status& status) const {
-  // A follower that lacks only entries in flight is up to date: a distant one always lacks many.
+  // Only a leader that cannot serve well risks a transfer that may stop the writes in vain.
+  const bool must_go =
+      rank_.handicap != Handicap::kNone || rank_.broken_links != 0 || holds_others_up_;
   const auto is_up_to_date = [&](const raft::PeerStatus& peer) {
+    if (!must_go)
+      return led.could_take_over(peer, runtime_.options().election_timeout / 2 +
+                                           links_.link_to(node_of(peer.id)).round_trip);
+    // A follower that lacks only entries in flight is up to date: a distant one always lacks many.
     return peer.match + kTakesOverWithin >= status.last ||
            (peer.state == raft::PeerStatus::State::kReplicate && peer.next > status.last &&
             led.behind_since(peer.match) < runtime_.options().election_timeout);

@@ -24,11 +24,12 @@ class LeaderTransfers {
         links_(links),
         states_(states) {}
 
-  /// Starts a transfer. This node must lead the partition.
+  /// Starts a transfer. This node must lead the partition. Since a transfer stops the writes, it
+  /// first waits briefly for the target to catch up, and otherwise fails with kNotCaughtUp.
   void begin(const MoveLeaderRequest& request, Micros deadline, Callback<PartitionLeader> done);
   void tick();
   void end_all(const Error& error);
-  [[nodiscard]] bool waited_for() const { return !under_way_.empty(); }
+  [[nodiscard]] bool waited_for() const { return !under_way_.empty() || !waiting_.empty(); }
 
  private:
   struct Transfer {
@@ -37,7 +38,10 @@ class LeaderTransfers {
     raft::Term term = 0;
     Micros deadline{0};
     Callback<PartitionLeader> done;
+    Micros start_by{0};
   };
+
+  void start_or_wait(Transfer transfer);
 
   NodeRuntime& runtime_;
   const Membership& membership_;
@@ -47,6 +51,7 @@ class LeaderTransfers {
   const States& states_;
 
   std::list<Transfer> under_way_;
+  std::list<Transfer> waiting_;  // for their targets to catch up
 };
 
 }  // namespace cairn::kv

@@ -281,6 +281,16 @@ Micros Replica::behind_since(raft::Index match) const {
   return Micros{0};
 }
 
+/// The number of entries says nothing: a distant follower always lacks many, and a few large ones
+/// may take seconds. One that has all committed entries is as quick as the group, and gets longer.
+bool Replica::could_take_over(const raft::PeerStatus& peer, Micros within) const {
+  const raft::Index last = core_.last_index();
+  if (peer.match >= last) return true;
+  if (peer.state != raft::PeerStatus::State::kReplicate) return false;
+  const Micros lag = behind_since(peer.match);
+  return peer.match >= core_.commit() ? lag < 2 * within : peer.next > last && lag < within;
+}
+
 std::size_t Replica::count_reads() const {
   std::size_t count = reads_gathered_.size();
   for (const Round& round : rounds_) count += round.waiters.size();

@@ -176,6 +176,8 @@ class Replica {
   [[nodiscard]] std::size_t waiting() const;
   /// For how long the log has been longer than `match` (leader; to about a tenth of a second).
   [[nodiscard]] Micros behind_since(raft::Index match) const;
+  /// Says whether the follower would have this leader's whole log in about that time.
+  [[nodiscard]] bool could_take_over(const raft::PeerStatus& peer, Micros within) const;
 
   /// The host's ticks have moved on.
   void tick();
