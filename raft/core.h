@@ -41,6 +41,8 @@ struct CoreOptions {
   bool lease = false;
   std::uint64_t tick_us = 10'000;
   std::uint32_t drift_ppm = 50'000;
+  /// The first and smallest window of a follower that catches up; see Inflights.
+  std::size_t catch_up_bytes_min = 256 << 10;
 };
 
 /// A configuration and the index of the entry that brought it.

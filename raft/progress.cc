@@ -32,7 +32,7 @@ void Inflights::adapt_catch_up_window(const Sent& answered) {
   const std::uint64_t took = period_ - answered.period;
   quickest_answer_ = std::min(quickest_answer_, took);
   if (took > quickest_answer_ + kQueuedPeriodsMax)
-    catch_up_window_ -= std::min(answered.bytes / 2, catch_up_window_ - kCatchUpWindowMin);
+    catch_up_window_ -= std::min(answered.bytes / 2, catch_up_window_ - catch_up_bytes_min_);
   else if (catch_up_window_ < kGrowthMax * bytes_max_)
     catch_up_window_ += answered.bytes;
 }
@@ -42,7 +42,7 @@ void Inflights::clear() {
   count_ = 0;
   bytes_ = 0;
   answered_ = answered_before_ = 0;
-  catch_up_window_ = kCatchUpWindowMin;
+  catch_up_window_ = catch_up_bytes_min_;
   quickest_answer_ = UINT64_MAX;
 }
 

@@ -26,8 +26,11 @@ namespace cairn::raft {
 /// only while answers stay prompt. Other messages share the link, and must not wait for seconds.
 class Inflights {
  public:
-  Inflights(std::size_t messages_max, std::size_t bytes_max)
-      : messages_max_(messages_max), bytes_max_(bytes_max) {}
+  Inflights(std::size_t messages_max, std::size_t bytes_max,
+            std::size_t catch_up_bytes_min = CoreOptions().catch_up_bytes_min)
+      : messages_max_(messages_max),
+        bytes_max_(bytes_max),
+        catch_up_bytes_min_(catch_up_bytes_min) {}
 
   bool full() const { return count_ >= messages_max_ || (count_ > 0 && bytes_ >= window()); }
   bool empty() const { return count_ == 0; }
@@ -47,7 +50,7 @@ class Inflights {
 
  private:
   static constexpr std::size_t kGrowthMax = 4;
-  static constexpr std::size_t kCatchUpWindowMin = 256u << 10, kUnbounded = SIZE_MAX;
+  static constexpr std::size_t kUnbounded = SIZE_MAX;
   /// An answer is prompt if it took at most this many periods more than the quickest one.
   static constexpr std::uint64_t kQueuedPeriodsMax = 1;
 
@@ -65,6 +68,7 @@ class Inflights {
 
   std::size_t messages_max_;
   std::size_t bytes_max_;
+  std::size_t catch_up_bytes_min_;
   std::vector<Sent> ring_;  // grows by doubling up to messages_max_
   std::size_t first_ = 0;
   std::size_t count_ = 0;
@@ -82,7 +86,8 @@ struct Progress {
   Progress(NodeId peer, bool is_learner, const CoreOptions& options)
       : id(peer),
         learner(is_learner),
-        inflights(options.inflight_messages_max, options.inflight_bytes_max) {}
+        inflights(options.inflight_messages_max, options.inflight_bytes_max,
+                  options.catch_up_bytes_min) {}
 
   NodeId id;
   bool learner;

@@ -188,6 +188,8 @@ raft::CoreOptions ReplicaManager::core_options(raft::GroupId group) {
   const std::size_t tails = std::min<std::size_t>(options.memory_bytes / 16, 8u << 20);
   const std::size_t groups = std::max<std::size_t>(routes_.groups(), 1);
   o.tail_bytes_max = std::max<std::size_t>(tails / groups, 64u << 10);
+  // All groups may catch up over one link at once, and requests wait behind their windows.
+  o.catch_up_bytes_min = std::max<std::size_t>(o.catch_up_bytes_min / groups, 4u << 10);
   return o;
 }
 
