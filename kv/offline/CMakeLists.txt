@@ -8,6 +8,7 @@ cairn_library(kv_offline COLD
   scratch_map.cc
   lost_identity.cc
   overlay_file_system.cc
+  rebuilt_log.cc
   recover.cc
   restore.cc
   restored_locks.cc

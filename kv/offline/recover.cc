@@ -159,7 +159,8 @@ class Recoverer {
 
   /// The survivors alone, in the epoch after the newest that any of them knows.
   Result<void> make_record() {
-    next_ = first_cluster_record(survivors_[0]->identity->founding());
+    next_ = survivors_[0]->identity->cluster();
+    if (next_.epoch == 0) next_ = first_cluster_record(survivors_[0]->identity->founding());
     const auto newer = [this](const ClusterRecord& record) {
       if (record.epoch > next_.epoch) next_ = record;
     };
@@ -318,9 +319,9 @@ class Recoverer {
     return done ? write_identities() : done;
   }
 
-  /// Those who are given up may have written revisions above the end of the best log.
+  /// Those who are given up, and damaged logs, may have had revisions above the best log's end.
   Result<void> note_gaps() const {
-    if (dead_.empty()) return {};
+    if (dead_.empty() && std::ranges::none_of(survivors_, &Survivor::has_rebuilt_log)) return {};
     for (const auto& [group, parts] : parts_) {
       const Revision last = tails_.at(group).revision;
       for (const SurvivingLog& part : parts)
@@ -442,6 +443,8 @@ class Recoverer {
     out.epoch = next_.epoch;
     out.dead = dead_;
     for (const auto& s : survivors_) out.survivors.push_back(s->identity->node());
+    for (const auto& s : survivors_)
+      if (s->has_rebuilt_log) out.damaged_logs.push_back(s->identity->node());
     const PartitionMap map = next_.partition_map();
     for (const auto& [group, parts] : parts_) {
       if (group > map.size()) break;

@@ -68,6 +68,8 @@ struct Recovery {
   std::vector<RecoveredPart> parts;  // by group
   RecoveryLosses losses;
   std::uint64_t backup_ms = 0;  // when the backup was taken, if one is needed
+  /// The survivors whose logs were damaged. Their entries behind the damage are lost.
+  std::vector<NodeNumber> damaged_logs{};
 };
 
 /// The directory that recover() has refused, if the fault lies with one.

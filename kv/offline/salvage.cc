@@ -316,13 +316,15 @@ class Salvager {
 Result<Salvage> salvage(wal::FileSystem& files, const std::string& dir, const std::string& prefix,
                         const std::function<bool(Item&&)>& take) {
   if (!is_there(files, dir)) return Error(Errc::kIo, dir + ": there is no such directory");
-  wal::Result<std::unique_ptr<wal::FileLock>> lock;
-  if (is_there(files, dir + "/LOCK")) lock = files.lock(dir + "/LOCK");
+  const bool lacks_lock_file = wal::is_file_lost(files, dir + "/LOCK");
+  const wal::Result<std::unique_ptr<wal::FileLock>> lock = files.lock(dir + "/LOCK");
   if (!lock && lock.error() == boost::system::errc::resource_unavailable_try_again)
     return Error(
         Errc::kLocked,
         dir +
             " is open in another process or in this one: stop that node or close that store first");
+  // The lock of the directory itself outlasts that file.
+  if (lock && lacks_lock_file) (void)files.remove(dir + "/LOCK");
   return Salvager(files, dir).run(prefix, take);
 }
 

@@ -6,6 +6,7 @@
 
 #include "kv/cluster/identity/markers.h"
 #include "kv/offline/overlay_file_system.h"
+#include "kv/offline/rebuilt_log.h"
 #include "kv/storage/database.h"
 
 namespace cairn::kv {
@@ -40,7 +41,11 @@ Result<std::unique_ptr<Survivor>> Survivor::open(wal::FileSystem& files, const s
   if (!change) survivor->overlay = std::make_unique<OverlayFileSystem>(files);
   survivor->files = change ? &files : survivor->overlay.get();
   if (auto looked = survivor->look(); !looked) return looked.error();
-  if (auto opened = survivor->open_data(survivor->owner.cluster); !opened) return opened.error();
+  const bool is_damaged = has_damaged_log(*survivor);
+  survivor->has_rebuilt_log = is_damaged || has_replaced_log(*survivor);
+  const Result<void> opened =
+      is_damaged ? open_with_rebuilt_log(*survivor) : survivor->open_data(survivor->owner.cluster);
+  if (!opened) return opened.error();
   for (const EngineGroup& state : survivor->engine->groups()) survivor->states[state.group] = state;
   return survivor;
 }
@@ -63,7 +68,7 @@ Result<void> Survivor::look() {
 
 /// Returns the log segment size that the node last used, since the default may not fit on the disk.
 std::uint64_t Survivor::segment_bytes() const {
-  std::uint64_t bytes = wal::WalOptions().segment_bytes;
+  std::uint64_t bytes = 1u << 20;  // if no segment is left
   const auto names = files->list(dir + "/wal");
   if (!names) return bytes;
   for (const std::string& name : *names)
@@ -80,14 +85,14 @@ Result<void> Survivor::open_data(std::uint64_t cluster) {
   return opened ? open_engine(cluster, dir + "/engine") : opened;
 }
 
-Result<void> Survivor::open_log(std::uint64_t cluster) {
+Result<void> Survivor::open_log(std::uint64_t cluster, const char* folder) {
   wal::WalOptions log_options;
   log_options.cluster_id = cluster;
   log_options.node_id = owner.node;
   log_options.segment_bytes = segment_bytes();
   log_options.takes_over = true;
   std::string detail;
-  auto opened = wal::Wal::open(*files, dir + "/wal", log_options, home, disk, &detail);
+  auto opened = wal::Wal::open(*files, dir + folder, log_options, home, disk, &detail);
   if (!opened) return Error(Errc::kCorrupt, detail.empty() ? opened.error().message() : detail);
   log = std::move(*opened);
   return {};
@@ -148,7 +153,8 @@ Result<void> Survivor::close() {
   engine.reset();
   if (auto opened = open_data(identity->founding().cluster_id); !opened) return opened;
   if (auto closed = close_log(); !closed) return closed;
-  return flush_engine();
+  const Result<void> flushed = flush_engine();
+  return flushed ? put_replaced_log_away(*this) : flushed;
 }
 
 Result<void> Survivor::flush_engine() {

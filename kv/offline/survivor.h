@@ -19,7 +19,8 @@ struct Survivor {
   std::string dir;
   std::unique_ptr<wal::FileSystem> overlay;  // set if nothing on the disk may change
   wal::FileSystem* files = nullptr;
-  bool salvages = false;  // see EngineOptions
+  bool salvages = false;         // see EngineOptions
+  bool has_rebuilt_log = false;  // see rebuilt_log.h
   std::unique_ptr<wal::FileLock> lock;
   LogOwner owner;
   std::unique_ptr<Identity> identity;  // null if the identity files are damaged
@@ -44,17 +45,17 @@ struct Survivor {
   [[nodiscard]] Result<void> forget_rollbacks(const std::vector<std::unique_ptr<Survivor>>& all);
   /// Makes what was added to the log durable.
   [[nodiscard]] Result<void> commit_log();
+  [[nodiscard]] Result<void> close_log();
   /// Applies the group's entries after `applied` and up to `last`, committed or not.
   [[nodiscard]] Result<void> apply_log(raft::GroupId group, raft::Index applied, raft::Index last);
   /// Steps of open() that open the log or the database, and assign it to `cluster`.
-  [[nodiscard]] Result<void> open_log(std::uint64_t cluster);
+  [[nodiscard]] Result<void> open_log(std::uint64_t cluster, const char* folder = "/wal");
   [[nodiscard]] Result<void> open_engine(std::uint64_t cluster, const std::string& path);
 
  private:
   [[nodiscard]] Result<void> look();
   [[nodiscard]] Result<void> open_data(std::uint64_t cluster);
   [[nodiscard]] Result<void> await_log(void (wal::Wal::*step)(wal::Wal::Done));
-  [[nodiscard]] Result<void> close_log();
   [[nodiscard]] std::uint64_t segment_bytes() const;
 };
 

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "kv/cluster/identity/identity.h"
+#include "kv/cluster/identity/markers.h"
 #include "kv/engine/core/look.h"
 #include "kv/engine/snapshot/snapshot_chunk.h"
 #include "kv/offline/lost_identity.h"
@@ -165,6 +166,10 @@ class DirectoryCheck {
     are_files_sound_ = report_.findings.empty();
     hashed_groups_ = look_at_hashed_groups(files_, dir_ + "/engine");
     OverlayFileSystem overlay(files_);
+    // A suspended node would not open its data.
+    if (remove_marker(overlay, dir_, Marker::kRolledBack))
+      if (const auto why = read_marker(files_, dir_, Marker::kRolledBack); why && *why)
+        report_.notes.push_back("the node is suspended: " + why->value_or(""));
     wal::ReadRetries disk(overlay, dir_);
     StillClock clock;
     wal::ManualExecutor home, log, apply, read;

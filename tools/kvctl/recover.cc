@@ -150,6 +150,8 @@ std::string as_json(const kv::Recovery& recovery, bool done) {
   out["dead"] = std::move(dead);
   out["partitions"] = std::move(parts);
   out["losses"] = losses_json(recovery);
+  out["damaged_logs"] =
+      boost::json::array(recovery.damaged_logs.begin(), recovery.damaged_logs.end());
   return boost::json::serialize(out) + "\n";
 }
 
@@ -165,6 +167,9 @@ std::string as_text(const kv::Recovery& recovery, bool done) {
     if (p.odd)
       text += "partition " + part_name(p) +
               ": a majority had found this state to differ from theirs; it is taken as it is\n";
+  for (const kv::NodeNumber node : recovery.damaged_logs)
+    text += "node " + std::to_string(node) +
+            ": its log is damaged, so any writes that it had above LOG UP TO are LOST\n";
   text += losses_text(recovery);
   text +=
       "survivors: " + joined(recovery.survivors) + "; given up: " + joined(recovery.dead) + "\n";

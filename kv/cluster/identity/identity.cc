@@ -274,6 +274,9 @@ Result<void> Identity::record_recovery(const net::FoundingRecord& founding,
       founding.cluster_id != record.cluster_id || !founded()) {
     return Error(Errc::kBadRequest, "not the records of a recovered cluster");
   }
+  // Only the old founding names the members' directories, and a repeated recovery needs them.
+  if (cluster_.epoch == 0)
+    if (auto done = write_cluster(first_cluster_record(founding_), generation_); !done) return done;
   if (auto done = write_identity(founding, boots_, has_log_); !done) return done;
   return write_cluster(record, generation);
 }
