@@ -315,6 +315,7 @@ cairn_library(kv_node INTERNAL
   node/replication/member_positions.cc
   node/replication/memory_budget.cc
   node/replication/merge_monitor.cc
+  node/replication/log_rescue.cc
   node/replication/log_retention.cc
   node/replication/upkeep.cc
   node/runtime/health_log.cc
@@ -345,6 +346,7 @@ cairn_library(kv_node INTERNAL
   repair/state_views.cc
   replica/time/cluster_clock.cc
   replica/read/read_budget.cc
+  replica/snapshot/low_disk_grace.cc
   replica/snapshot/snapshot_inbox.cc
   replica/snapshot/snapshot_outbox.cc
   service/cluster_report.cc

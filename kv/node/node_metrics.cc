@@ -226,6 +226,9 @@ void add_replication_metrics(const NodeParts& parts, Samples& out) {
               "counts of a partition's items that too many writes or deletes came in between",
               scrub.given_up);
   out.counter("cairn_scrub_finds_total", "damaged places that were found so", scrub.finds);
+  out.counter("cairn_wal_rescues_total",
+              "times that the log was made whole after a file was removed or damaged",
+              parts.log_rescue.completed());
   out.counter("cairn_snapshots_installed_total", "snapshots installed from leaders",
               parts.inbox.counters().installed);
   out.counter("cairn_snapshots_sent_total", "snapshots sent to followers",

@@ -49,13 +49,9 @@ States::Quarantined NodeParts::on_quarantine() {
   };
 }
 
-Damage::TrimLog NodeParts::trim_log() {
-  return [this](std::function<void()> done) {
-    if (life.ended()) return;
-    upkeep.log().drop_flushed();
-    storage.wal().commit(
-        runtime.guard([done = std::move(done)](const wal::Result<void>&) { done(); }));
-  };
+Damage::LogHooks NodeParts::log_hooks() {
+  return {[this](const std::string& what) { log_rescue.log_damaged(what); },
+          [this] { return log_rescue.lets_close(); }};
 }
 
 }  // namespace cairn::kv

@@ -35,6 +35,7 @@
 #include "kv/node/peers/router.h"
 #include "kv/node/replication/backups.h"
 #include "kv/node/replication/compaction.h"
+#include "kv/node/replication/log_rescue.h"
 #include "kv/node/replication/memory_budget.h"
 #include "kv/node/replication/merge_monitor.h"
 #include "kv/node/replication/raft_driver.h"
@@ -109,7 +110,7 @@ struct NodeParts {
                 storage, runtime.self(), on_quarantine()};
   Damage damage = Damage(runtime, requests, replicas, storage, life, membership, states,
                          runtime.seams(), runtime.options(),
-                         std::bind_front(&NodeDirectory::change_identity, &directory), trim_log());
+                         std::bind_front(&NodeDirectory::change_identity, &directory), log_hooks());
   LogArchive archive{runtime, storage};
   MemberPositions positions{runtime, storage, replicas, links, requests};
   RaftDriver driver{life,        runtime, ticker, storage, replicas, links,
@@ -119,6 +120,7 @@ struct NodeParts {
                 replicas, outbox,  archive,    positions, merges};
   Compaction compaction{runtime.waits(), upkeep.compaction_needs()};
   MemoryBudget memory_budget{life, runtime, disk, storage, replicas, upkeep, compaction};
+  LogRescue log_rescue{life, runtime, disk, directory, storage, replicas, upkeep.log(), damage};
 
   // Joining the cluster, and changing its members, replicas and leaders.
   ReplicaManager replica_manager{life,     runtime, membership, routes, storage,
@@ -145,7 +147,7 @@ struct NodeParts {
   wal::Task before_install();
   SnapshotInbox::WriteRate install_rate();
   States::Quarantined on_quarantine();
-  [[nodiscard]] Damage::TrimLog trim_log();
+  [[nodiscard]] Damage::LogHooks log_hooks();
 };
 
 }  // namespace cairn::kv

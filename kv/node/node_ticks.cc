@@ -171,7 +171,7 @@ void maintain_replicas(NodeParts& parts) {
   parts.outbox.tick(parts.disk.low());
   parts.inbox.tick(parts.disk.low());
   parts.backups.tick(parts.disk.low(), parts.stalls.stalled());
-  parts.backup_cuts.tick();
+  parts.backup_cuts.tick(parts.disk.low());
   if (parts.disk.low())  // Drop pinned read views, which keep deleted data on the disk.
     parts.routes.partitions() > 1 ? parts.reads.pins().shed() : parts.reads.pins().clear();
   parts.states.tick(parts.disk.low());

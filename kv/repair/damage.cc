@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "kv/cluster/identity/markers.h"
 #include "kv/engine/core/look.h"
 #include "kv/storage/database.h"
 
@@ -13,7 +14,10 @@ namespace {
 constexpr const char* kRemedy =
     "; the other members alone are no majority, so nothing is changed: restore this disk or a "
     "backup (kvctl restore); kvctl verify says what is damaged, and kvctl export '' --data-dir DIR "
-    "or read_directory() saves the keys that are intact";
+    "or read_directory() saves the keys that are intact; if only the log is damaged, kvctl recover "
+    "goes on with what is left of it";
+
+constexpr const char* kReadErrorPassed = "a read error has not lasted, and the data stay: ";
 
 constexpr const char* kIdentityRemedy =
     ": no majority of others is known that could give these data back, so nothing is changed: "
@@ -67,7 +71,7 @@ std::uint64_t scrub_rate_of(const Options& options) {
 Damage::Damage(Runtime& runtime, PeerCalls& peers, const LocalReplicas& replicas, LocalData& data,
                Lifecycle& life, const Membership& membership, States& states,
                const NodeSeams& seams, const Options& options, ChangeIdentity change_identity,
-               TrimLog trim_log)
+               LogHooks log)
     : runtime_(runtime),
       peers_(peers),
       replicas_(replicas),
@@ -75,7 +79,7 @@ Damage::Damage(Runtime& runtime, PeerCalls& peers, const LocalReplicas& replicas
       life_(life),
       membership_(membership),
       change_identity_(std::move(change_identity)),
-      trim_log_(std::move(trim_log)),
+      log_(std::move(log)),
       seams_(seams),
       options_(options),
       self_(membership.self()),
@@ -111,15 +115,11 @@ void Damage::show(Distrust what, const std::string& why) const {
   if (seams_.witness != nullptr) seams_.witness->distrusts(what, why);
 }
 
-Error Damage::found_at_start(const Identity& identity, const Error& error) {
+Result<void> Damage::found_at_start(const Error& error) {
   if (!others_suffice(Others::kAll)) return Error(Errc::kCorrupt, error.detail + kRemedy);
   runtime_.log(LogLine::Level::kError, "its data are damaged: " + error.detail);
   show(Distrust::kSetsAside, error.detail);
-  const FormerLife life{identity.founding(), membership_.record(), error.detail,
-                        seams_.clock->wall_ms()};
-  if (auto marked = mark_for_setting_aside(*seams_.files, options_.data_dir, life); !marked)
-    return marked.error();
-  return error;
+  return {};
 }
 
 /// Nobody can say any more who this directory was, or whom it had met: it never speaks as that
@@ -155,33 +155,37 @@ void Damage::note_find(const std::string& what, const std::string& path) {
 }
 
 void Damage::log_found(const std::string& what) {
-  const std::string path = options_.data_dir + "/wal/";
-  if (bad_places_.judge(path).state == BadPlaces::State::kUndecided) return note_find(what, path);
-  give_up_log(what);
+  if (bad_places_.judge(options_.data_dir + "/wal/").state == BadPlaces::State::kUndecided)
+    log_find_ = what;
+  else
+    log_.rescue(what);
+}
+
+void Damage::judge_log_find() {
+  if (log_find_.empty()) return;
+  const std::string what = std::exchange(log_find_, {});
+  if (bad_places_.judge(options_.data_dir + "/wal/").state != BadPlaces::State::kPassed)
+    return log_found(what);
+  runtime_.log(LogLine::Level::kWarning, kReadErrorPassed + what);
 }
 
 void Damage::found(const std::string& what, bool names_file) {
-  if (!leaving_ && life_.works()) leave(what, names_file, withdraw(what));
+  if (leaving_ || !life_.works()) return;
+  if (!withdraw(what)) return doubt("its data are damaged: " + what);
+  end_life(what, names_file, 0, [this, what] { life_.report(Error(Errc::kFenced, what)); });
 }
 
-/// A node that keeps its data also trims its log. If that frees the damaged segment, it starts
-/// again.
+/// The marker suspends the node from its next start on, even if the rest of the log looks whole.
 void Damage::give_up_log(const std::string& what) {
-  if (no_database_) return found(what, true);
-  if (leaving_ || !life_.works()) return;
-  const bool spared = withdraw(what);
-  is_flushing_ = true;
-  const auto go_on = [this, what, spared] {
-    is_flushing_ = false;
-    leave(what, true, spared);
-  };
-  // Wait for the apply thread first: answered writes may still be on their way to the engine.
-  data_.on_engine([](Engine&) {},
-                  [this, spared, go_on] {
-                    data_.flush_engine([this, spared, go_on](bool flushed) {
-                      flushed && !spared ? trim_log_(go_on) : go_on();
-                    });
-                  });
+  if (leaving_) return;
+  const std::string why = "its data are damaged: " + what;
+  if (!withdraw(what)) return doubt(why);
+  leaving_ = true;
+  change_identity_([files = seams_.files, dir = options_.data_dir,
+                    why](Identity&) { return write_marker(*files, dir, Marker::kRolledBack, why); },
+                   [this, why](const Result<void>& marked) {
+                     marked ? seams_.reopen() : life_.report(Error(Errc::kFenced, why));
+                   });
 }
 
 /// From here on this replica promises and serves nothing; leadership goes away first.
@@ -193,11 +197,6 @@ bool Damage::withdraw(const std::string& what) {
   life_.withdraw(spared ? "its data are damaged, and come back from its peers: " + what
                         : why + (may_look() ? "" : kRemedy));
   return spared;
-}
-
-void Damage::leave(const std::string& what, bool names_file, bool spared) {
-  if (!spared) return doubt("its data are damaged: " + what);
-  end_life(what, names_file, 0, [this, what] { life_.report(Error(Errc::kFenced, what)); });
 }
 
 /// Nobody could give them back. Opened anew, this node looks through all of them: it makes the
@@ -232,14 +231,17 @@ void Damage::database_failed() {
     return lead_nothing();
   }
   if (read.state == BadPlaces::State::kPassed && seams_.reopen) {
+    if (!log_.lets_close()) return lead_nothing();
     const std::string why = "a read error has not lasted, so its database is opened again";
     runtime_.log(LogLine::Level::kWarning, why);
     life_.withdraw(why);
     leaving_ = true;
     return seams_.reopen();
   }
+  if (!others_suffice(Others::kHere)) found_at_ = runtime_.now();
   const bool waits = runtime_.now() < found_at_ + turn() || !others_suffice(Others::kHere);
   if (waits && others_suffice(Others::kAll)) return lead_nothing();
+  if (!log_.lets_close()) return lead_nothing();
   found(read.what.empty() ? "a table of its database" : read.what, !read.what.empty());
 }
 
@@ -291,6 +293,7 @@ void Damage::tick(bool disk_is_low) {
           what + "; no key needs the damaged bytes, and the file is collected: check the disk");
   bad_places_.tick();
   scrubber_.tick(runtime_.now(), disk_is_low);
+  judge_log_find();
   tend_find();
 }
 
@@ -307,6 +310,7 @@ bool Damage::others_are_well() const {
 /// node after another goes. Rot on several disks (a bad batch of them, a bug) would otherwise take
 /// a majority away at once, though each of its members could still have told what it knows.
 void Damage::scrub_found(const std::string& what, const std::string& path) {
+  if (path.ends_with("/wal/")) return log_found(what);
   if (find_.empty()) found_at_ = runtime_.now();
   note_find(what, path);
   if (others_suffice(Others::kAll))
@@ -328,17 +332,15 @@ void Damage::tend_find() {
   if (find_.empty()) return;
   const BadPlaces::State read = bad_places_.judge(find_path_).state;
   if (read == BadPlaces::State::kPassed)
-    return runtime_.log(
-        LogLine::Level::kWarning,
-        "a read error has not lasted, and the data stay: " + std::exchange(find_, {}));
+    return runtime_.log(LogLine::Level::kWarning, kReadErrorPassed + std::exchange(find_, {}));
   if (read == BadPlaces::State::kUndecided) {
     found_at_ = runtime_.now();
     return;
   }
+  if (!others_are_well() && !no_database_) found_at_ = runtime_.now();
   const bool waits = runtime_.now() < found_at_ + turn() || !others_are_well();
   if (waits && others_suffice(Others::kAll)) return lead_nothing();
-  const std::string what = std::exchange(find_, {});
-  find_path_.ends_with("/wal/") ? give_up_log(what) : found(what, true);
+  if (log_.lets_close()) found(std::exchange(find_, {}), true);
 }
 
 Micros Damage::turn() const {
@@ -354,10 +356,13 @@ void Damage::lead_nothing() {
     if (!r->leads()) continue;
     const raft::Status status = r->core().status();
     if (status.transferee != raft::kNobody) continue;
-    std::vector<raft::NodeId> ready;
-    std::copy_if(status.config.voters.begin(), status.config.voters.end(),
-                 std::back_inserter(ready), [this](raft::NodeId voter) { return is_here(voter); });
-    if (!ready.empty()) (void)r->transfer(ready[seams_.random() % ready.size()]);
+    std::vector<raft::PeerStatus> ready = status.peers;
+    std::erase_if(ready, [this](const auto& peer) { return peer.learner || !is_here(peer.id); });
+    if (ready.empty()) continue;
+    raft::PeerStatus heir = ready[seams_.random() % ready.size()];
+    if (!r->could_take_over(heir, options_.election_timeout))
+      heir = std::ranges::max(ready, {}, &raft::PeerStatus::match);
+    (void)r->transfer(heir.id);
   }
 }
 

@@ -30,16 +30,20 @@ class Damage {
   /// Runs its first argument where identity files are written, then its second on home.
   using ChangeIdentity =
       std::function<void(std::function<Result<void>(Identity&)>, Callback<void>)>;
-  /// Trims the log to what the database has on disk, and then runs its argument.
-  using TrimLog = std::function<void(std::function<void()>)>;
+  struct LogHooks {
+    /// Begins to replace the log's damaged files. If that fails, give_up_log() follows.
+    std::function<void(const std::string& what)> rescue;
+    /// Returns false while the node's memory or open files hold what its directory lacks.
+    std::function<bool()> lets_close;
+  };
 
   Damage(Runtime& runtime, PeerCalls& peers, const LocalReplicas& replicas, LocalData& data,
          Lifecycle& life, const Membership& membership, States& states, const NodeSeams& seams,
-         const Options& options, ChangeIdentity change_identity, TrimLog trim_log);
+         const Options& options, ChangeIdentity change_identity, LogHooks log);
 
-  /// Found while the directory was opened, before this node said a word. The next open() begins
-  /// anew.
-  [[nodiscard]] Error found_at_start(const Identity& identity, const Error& error);
+  /// Judges damage that was found while the directory was opened. On success the others could give
+  /// the data back, and the node must be suspended until they are seen to have a majority.
+  [[nodiscard]] Result<void> found_at_start(const Error& error);
   /// The same of what says who this directory is, or whom it met. Success: it never had data, and
   /// is empty now.
   [[nodiscard]] Result<void> identity_at_start(const Error& error);
@@ -47,11 +51,9 @@ class Damage {
   void found_none() { looked_ = true; }
   /// Found while it runs. `what` names the file, or the database is looked through for it.
   void found(const std::string& what, bool names_file);
-  /// Like found(), for damage to the log. The node withdraws, and then flushes what it has applied,
-  /// since memory may hold the only good copy.
+  /// Withdraws a node whose log lacks what it has acknowledged. Its data stay in place for now.
   void give_up_log(const std::string& what);
-  [[nodiscard]] bool is_flushing() const { return is_flushing_; }
-  /// Like give_up_log(), for a read of the log, which may have met an error that passes.
+  /// Has the log rescued after a read has failed, unless the error passes.
   void log_found(const std::string& what);
   /// By what it read, while it runs; said again and again from then on.
   void database_failed();
@@ -76,13 +78,13 @@ class Damage {
   void show(Distrust what, const std::string& why) const;
   /// Returns whether the others can go on without this node.
   bool withdraw(const std::string& what);
-  void leave(const std::string& what, bool names_file, bool spared);
   [[nodiscard]] bool may_look() const { return seams_.reopen && !looked_; }
   void doubt(const std::string& why);
   /// `successor`: the cluster that it asks for a place in its next life; 0: the same one.
   void end_life(const std::string& why, bool names_file, std::uint64_t successor,
                 std::function<void()> failed);
   void tend_find();
+  void judge_log_find();
   /// Delay before this node sets its data aside, so that nodes do so one at a time.
   [[nodiscard]] Micros turn() const;
   void lead_nothing();
@@ -100,7 +102,7 @@ class Damage {
   Lifecycle& life_;
   const Membership& membership_;
   const ChangeIdentity change_identity_;
-  const TrimLog trim_log_;
+  const LogHooks log_;
   const NodeSeams& seams_;
   const Options& options_;
   const NodeNumber self_;
@@ -108,10 +110,10 @@ class Damage {
   Scrubber scrubber_;
   std::string find_;       // of the scrubber, that nothing has been done about yet
   std::string find_path_;  // its file or directory
-  Micros found_at_{0};
+  std::string log_find_;   // waits for the verdict on a read error
+  Micros found_at_{0};     // or when the node last had to wait; its turn counts from there
   bool no_database_ = false;
   bool looked_ = false;
-  bool is_flushing_ = false;
   bool leaving_ = false;  // the host was asked to open this node anew
 };
 

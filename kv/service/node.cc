@@ -465,7 +465,7 @@ void Node::glance(std::vector<GroupGlance>& out) const {
   for (const auto& [group, r] : parts_->replicas) {
     const raft::Core& core = r->core();
     out.push_back({group, core.role(), core.term(), core.leader(), r->commit(), r->applied(),
-                   r->last(), core.config_index()});
+                   r->last(), core.config_index(), &core});
   }
 }
 

@@ -185,7 +185,8 @@ class Node {
     raft::Term term = 0;
     raft::NodeId leader = 0;
     raft::Index commit = 0, applied = 0, last = 0;
-    raft::Index config = 0;  // log index of the configuration in effect
+    raft::Index config = 0;            // log index of the configuration in effect
+    const raft::Core* core = nullptr;  // valid until the node's next task
   };
   /// Replaces `out` with a subset of groups() that is cheap enough to read after every event.
   void glance(std::vector<GroupGlance>& out) const;

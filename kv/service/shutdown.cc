@@ -1,5 +1,6 @@
 #include "kv/service/shutdown.h"
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <utility>
@@ -106,19 +107,10 @@ void Shutdown::advance() {
       if (!parts_.storage.apply().idle() && !late) return;
       end_all_calls(parts_, Error(Errc::kShuttingDown, "this node is stopping"));
       parts_.links.stop();
-      step_ = Step::kFlushing;
-      deadline_ = parts_.runtime.now() + kFlushMax;
-      table_progress_ = parts_.storage.table_progress();
-      if (parts_.life.withdrawn()) {
-        if (!parts_.damage.is_flushing()) finish();
-        return;
-      }
-      if (parts_.disk.exhausted())
-        close_log();  // the next start replays what could not be flushed
-      else
-        parts_.storage.flush_engine([this](bool) { close_log(); });
-      return;
+      return begin_flush();
     }
+    case Step::kRescuing:
+      return await_rescue();
     case Step::kFlushing:
       return await_flush();
     case Step::kClosing:
@@ -127,15 +119,40 @@ void Shutdown::advance() {
   }
 }
 
+/// A log that has lost a file is rescued first.
+void Shutdown::begin_flush() {
+  deadline_ = parts_.runtime.now() + kFlushMax;
+  table_progress_ = parts_.storage.table_progress();
+  const bool rescues = !parts_.log_rescue.lets_close() && parts_.log_rescue.under_way();
+  step_ = rescues ? Step::kRescuing : Step::kFlushing;
+  if (rescues) return;
+  if (parts_.life.withdrawn()) return finish();
+  if (parts_.disk.exhausted())
+    close_log();  // the next start replays what could not be flushed
+  else
+    parts_.storage.flush_engine([this](bool) { close_log(); });
+}
+
+/// Writes are at stake, so only a lack of room ends the wait before the stop's time is used up.
+void Shutdown::await_rescue() {
+  if (!parts_.log_rescue.under_way()) return begin_flush();
+  parts_.disk_monitor.look();
+  const Micros limit = parts_.life.lacks_room() && !parts_.disk.lets_flush()
+                           ? deadline_
+                           : std::max(deadline_ + kFlushMax, flush_limit_);
+  if (parts_.runtime.now() >= limit) return finish();
+  if (const auto& tell = parts_.runtime.seams().stop_advances) tell();
+}
+
 /// The flush queues behind a running merge, so it may be late on a sound disk.
 void Shutdown::await_flush() {
-  if (parts_.life.withdrawn() && !parts_.damage.is_flushing()) return finish();
+  if (parts_.life.withdrawn()) return finish();
   const Micros now = parts_.runtime.now();
   const std::uint64_t progress = parts_.storage.table_progress();
   if (std::exchange(table_progress_, progress) != progress) advanced_at_ = now;
   if (now < deadline_) return;
   if (now >= advanced_at_ + kFlushMax) return give_up();
-  if (now >= flush_limit_) return parts_.life.withdrawn() ? give_up() : close_log(true);
+  if (now >= flush_limit_) return close_log(true);
   if (const auto& tell = parts_.runtime.seams().stop_advances; tell && advanced_at_ == now) tell();
 }
 
@@ -188,7 +205,8 @@ void Shutdown::on_report(const Error& error) {
 void Shutdown::reopen_with_room() {
   parts_.runtime.after(kRoomLook, [this] {
     if (parts_.life.stop_requested()) return;
-    if (parts_.disk.lets_start()) return parts_.runtime.seams().reopen();
+    if (parts_.disk.lets_start() && parts_.log_rescue.lets_close())
+      return parts_.runtime.seams().reopen();
     if (parts_.life.lacks_room()) parts_.upkeep.log().drop_flushed();
     reopen_with_room();
   });
@@ -212,6 +230,8 @@ void Shutdown::finish() {
   end_all_calls(parts_, Error(Errc::kShuttingDown, "this node is stopping"));
   parts_.storage.stop();
   parts_.links.stop();
+  if (const std::string loss = parts_.log_rescue.loss_at_stop(); !loss.empty())
+    parts_.runtime.write({LogLine::Level::kError, "stopped while " + loss, "stopped"});
   parts_.life.finish_stopping();
   if (const auto done = std::exchange(stopped_, {})) done();
 }

@@ -21,7 +21,7 @@ class Shutdown final : private Lifecycle::Observer {
   void release();
 
  private:
-  enum class Step { kDraining, kHandingOver, kFlushing, kClosing };
+  enum class Step { kDraining, kHandingOver, kRescuing, kFlushing, kClosing };
 
   void on_withdrawn(const Error& error) override;
   void on_awaiting_room(const std::string& why) override;
@@ -29,6 +29,8 @@ class Shutdown final : private Lifecycle::Observer {
   void on_report(const Error& error) override;
 
   void reopen_with_room();
+  void begin_flush();
+  void await_rescue();
   void await_flush();
   void close_log(bool gave_up_flush = false);
   void give_up();

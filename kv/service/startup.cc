@@ -57,9 +57,15 @@ Result<void> open_founded(Services& parts) {
                  "partitions: the cluster was bootstrapped with " + std::to_string(founded) +
                      ": start the node with that number or with none, and use kvctl partitions");
   auto opened = open_data(parts);
-  if (!opened && opened.error().code == Errc::kCorrupt)
-    return parts.damage.found_at_start(parts.directory.identity(), opened.error());
-  return opened;
+  if (opened || opened.error().code != Errc::kCorrupt) return opened;
+  if (auto spared = parts.damage.found_at_start(opened.error()); !spared) return spared;
+  // A suspended node has opened nothing, and the other parts rely on that.
+  parts.replica_manager.release();
+  parts.storage.release();
+  parts.membership.adopt({});
+  parts.routes = Routes();
+  parts.suspension.damaged(opened.error().detail);
+  return {};
 }
 
 void say_started(Services& parts) {

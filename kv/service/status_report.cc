@@ -94,6 +94,7 @@ void add_findings(const Services& parts, const Principal* viewer, NodeStatus& st
   add_network_warnings(parts, status.warnings);
   parts.pacer.add_warnings(status.warnings);
   parts.storage.add_warnings(status.warnings);
+  parts.log_rescue.add_warnings(status.warnings);
   if (options.idempotency_keys_max == 0)
     status.warnings.push_back(
         {"idempotency_keys_max is 0, so it refuses every write with an idempotency key, and kvctl "
@@ -144,6 +145,23 @@ void add_unreachable_leaders(const Services& parts, std::vector<std::string>& re
     else if (here == nullptr && !parts.gossip.is_led(group) &&
              (is_in_minority || std::ranges::any_of(parts.routes.members(group), is_cut_off)))
       reasons.push_back("it hears no leader of " + name);
+  }
+}
+
+/// Adds a not-ready reason for each leader whose answers wait too long behind its log entries.
+/// Every linearizable read needs such an answer, whether it is forwarded or not.
+void add_congested_leaders(const Services& parts, std::vector<std::string>& reasons) {
+  const Micros limit =
+      std::max<Micros>(parts.runtime.options().timeout / 2, std::chrono::seconds{2});
+  for (const auto& peer : parts.links.all()) {
+    const NodeNumber node = peer.first;
+    const auto follows = [node](const auto& one) {
+      return node_of(one.second->core().leader()) == node;
+    };
+    if (parts.round_trips.answer_delay(node) > limit && parts.link_monitor.is_busy(node) &&
+        std::ranges::any_of(parts.replicas, follows))
+      reasons.push_back("it catches up over a full link from node " + std::to_string(node) +
+                        ", whose answers come too late for requests");
   }
 }
 
@@ -203,6 +221,7 @@ std::vector<std::string> report_not_ready(const Services& parts) {
       reasons.push_back(name + " has not caught up");
   }
   add_unreachable_leaders(parts, reasons);
+  add_congested_leaders(parts, reasons);
   return reasons;
 }
 

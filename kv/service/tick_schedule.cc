@@ -112,7 +112,7 @@ void TickSchedule::tick() {
   if (looks && comes(look)) parts_.disk_monitor.look();
   if (looks && comes(kTicksPerDirectoryLook))
     parts_.directory.check_in_place(parts_.storage.wal(),
-                                    std::bind_front(&Damage::give_up_log, &parts_.damage));
+                                    std::bind_front(&LogRescue::segment_lost, &parts_.log_rescue));
   if (comes(kTicksPerUpkeep)) parts_.adjust_date();
   if (comes(kTicksPerUpkeep) && parts_.suspension.active())
     parts_.suspension.tick();

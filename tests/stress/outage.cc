@@ -103,8 +103,15 @@ class MemberOutage {
     std::error_code gone;
     for (const auto& file : std::vector(fs::directory_iterator(directory_ + "/wal"), {}))
       if (file.path().filename().string().starts_with("wal-")) fs::remove(file.path(), gone);
-    require(eventually([this] { return has_quarantine(); }), directory_ + " does not miss its log");
-    await_new_copy();
+    const auto is_rescue = [](const kv::Sample& sample) {
+      return sample.name == "cairn_wal_rescues_total" && sample.value > 0;
+    };
+    require(eventually([&] { return std::ranges::any_of(nodes_.at(node_)->metrics(), is_rescue); }),
+            directory_ + " does not save its log");
+    nodes_.close(node_);
+    nodes_.open(node_);
+    await_all();
+    require(!has_quarantine(), directory_ + " has set its data aside for a log that it had saved");
   }
 
   /// A bit may hit what nobody needs, so this goes on until the member notices. Each round leaves a

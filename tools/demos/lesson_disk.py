@@ -54,10 +54,10 @@ def tell_lie(lie: str, node: Node, copy: pathlib.Path) -> None:
 
 def refuse_and_recover(lie: str, first: Node, second: Node, third: Node) -> None:
     is_old = lie == "old-copy"
-    sign = "rolled-back" if is_old else "quarantine/*/note"
-    wait_until(lambda: list(directory_of(third).glob(sign)), "node 3 does not notice the damage")
+    wait_until(lambda: "neither votes nor serves" in third.ask("GET", "/readyz")[1],
+               "node 3 does not notice the damage")
     info("Node 3 learns that it was rolled back, and does not vote" if is_old else
-         "Node 3 moves its data to quarantine/, and does not vote")
+         "Node 3 finds its log damaged, and does not vote")
     status, _ = second.ask("GET", "/v1/kv/balance", seconds=30)
     expect(status == 503, f"a read was answered with {status}")
     info("A read at node 2 is refused with 503")

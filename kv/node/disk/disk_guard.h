@@ -72,6 +72,8 @@ class DiskGuard {
   }
   /// Not for a flush, and not for deletes either.
   [[nodiscard]] bool exhausted() const { return exhausted_; }
+  /// Says whether a flush fits with a margin, as it must where a failed one would do harm.
+  [[nodiscard]] bool lets_flush() const { return !known_ || space_.free > flush_ + kSmallestFlush; }
   /// What is not flushed takes so much of the room that it had better be.
   [[nodiscard]] bool wants_flush() const {
     return known_ && unflushed_ > std::max(kUnflushedMin, space_.free / 16);

@@ -47,7 +47,7 @@ void DiskMonitor::look() {
           log_bytes_ = *log;
           quarantine_bytes_ = quarantine;
         }
-        if (space && life_.serves_reads()) seen(*space, tables.value_or(0));
+        if (space && !life_.ended()) seen(*space, tables.value_or(0));
       });
   seams.log->post([files = seams.files, disk_space = seams.disk_space,
                    directory = runtime_.options().data_dir, measure, finish] {
@@ -73,8 +73,7 @@ void DiskMonitor::seen(const DiskSpace& space, std::uint64_t table_bytes) {
   // before the first tick.
   if (!disk_.low()) database.allow_value_copies(true);
   // Flush early when disk space is low, since each flush lets more of the log be truncated.
-  if (disk_.low() && !life_.withdrawn() &&
-      storage_.engine().metrics().unflushed_bytes > kLowFlushBytes)
+  if (disk_.low() && life_.works() && storage_.engine().metrics().unflushed_bytes > kLowFlushBytes)
     storage_.start_flush();
   if (disk_.low() == was_low_) return;
   was_low_ = disk_.low();

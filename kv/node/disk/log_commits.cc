@@ -18,6 +18,11 @@ void LogCommits::add(std::function<void()> durable) {
   commit();
 }
 
+void LogCommits::hold(bool held) {
+  held_ = held;
+  if (!held && !stopped_ && !waiting_.empty()) commit();
+}
+
 void LogCommits::commit() {
   log_.commit(
       [weak = weak_from_this(), upto = told_ + waiting_.size()](const wal::Result<void>& result) {
@@ -36,7 +41,7 @@ void LogCommits::commit() {
 }
 
 void LogCommits::tell(std::uint64_t upto) {
-  while (told_ < upto && !stopped_) {
+  while (told_ < upto && !stopped_ && !held_) {
     const auto durable = std::move(waiting_.front());
     waiting_.pop_front();
     ++told_;

@@ -25,7 +25,9 @@ class LogCommits : public std::enable_shared_from_this<LogCommits> {
 
   /// Runs `durable` once all that was added to the log so far is on disk.
   void add(std::function<void()> durable);
-  [[nodiscard]] bool is_idle() const { return waiting_.empty() && !stopped_; }
+  [[nodiscard]] bool is_idle() const { return waiting_.empty() && !stopped_ && !held_; }
+  /// While `held`, commits are written but nobody is told, so nothing is acknowledged.
+  void hold(bool held);
   /// Nothing is tried and nobody told from here on.
   void stop() { stopped_ = true; }
 
@@ -42,6 +44,7 @@ class LogCommits : public std::enable_shared_from_this<LogCommits> {
   bool full_ = false;
   bool timer_set_ = false;
   bool stopped_ = false;
+  bool held_ = false;
 };
 
 }  // namespace cairn::kv

@@ -12,23 +12,25 @@
 #include "kv/cluster/placement/hash.h"
 #include "kv/replica/member/roles.h"
 #include "kv/replica/member/seams.h"
+#include "wal/segment.h"
 
 namespace cairn::kv {
 namespace {
 
-bool is_known_absent(wal::FileSystem& files, const std::string& path) {
-  const wal::Result<bool> there = files.exists(path);
-  return there && !*there;
-}
+struct DirectoryState {
+  bool in_place = true;
+  std::optional<wal::LiveSegment> lost;  // the newest segment that is gone or too short
+};
 
-/// Returns the path of the newest segment that is gone or too short, or an empty string.
-std::string lost_segment(wal::FileSystem& files, const std::vector<wal::LiveSegment>& segments) {
-  std::string lost;
-  for (const auto& [path, file_bytes] : segments) {
-    const wal::Result<std::uint64_t> size = files.file_size(path);
-    if (size ? *size < file_bytes : is_known_absent(files, path)) lost = path;
-  }
-  return lost;
+DirectoryState look_at_directory(wal::FileSystem& files, const std::string& dir,
+                                 const wal::FileLock& lock,
+                                 const std::vector<wal::LiveSegment>& segments) {
+  DirectoryState state;
+  for (const wal::LiveSegment& segment : segments)
+    if (wal::is_file_lost(files, segment.path, segment.file_bytes)) state.lost = segment;
+  const bool is_emptied = state.lost && wal::is_file_lost(files, dir + "/identity");
+  state.in_place = !is_emptied && lock.in_place();
+  return state;
 }
 
 }  // namespace
@@ -53,20 +55,19 @@ Result<void> NodeDirectory::lock() {
   return {};
 }
 
-void NodeDirectory::check_in_place(const wal::Wal& log,
-                                   std::function<void(const std::string&)> log_lost) {
-  struct Found {
-    bool in_place = true;
-    std::string lost;
-  };
-  const auto found = std::make_shared<Found>();
+std::optional<wal::LiveSegment> NodeDirectory::lost_segment(const wal::Wal& log) const {
+  const DirectoryState state = look_at_directory(
+      *runtime_.seams().files, runtime_.options().data_dir, *lock_, log.live_segments());
+  return state.in_place ? state.lost : std::nullopt;
+}
+
+void NodeDirectory::check_in_place(const wal::Wal& log, LogLost log_lost) {
+  const auto found = std::make_shared<DirectoryState>();
   runtime_.run(
       Worker::kLog,
       [lock = lock_, found, files = runtime_.seams().files, dir = runtime_.options().data_dir,
        segments = log.live_segments()] {
-        found->lost = lost_segment(*files, segments);
-        const bool is_emptied = !found->lost.empty() && is_known_absent(*files, dir + "/identity");
-        found->in_place = !is_emptied && lock->in_place();
+        *found = look_at_directory(*files, dir, *lock, segments);
       },
       [this, found, &log, log_lost = std::move(log_lost)] {
         if (!found->in_place)
@@ -74,10 +75,10 @@ void NodeDirectory::check_in_place(const wal::Wal& log,
               runtime_.options().data_dir +
                   ": the directory was removed, moved or replaced while this node ran on it",
               Errc::kIo);
-        if (found->lost.empty() || !life_.works()) return;
+        const std::optional<wal::LiveSegment>& lost = found->lost;
         // The log itself may have given the segment up meanwhile.
-        if (std::ranges::count(log.live_segments(), found->lost, &wal::LiveSegment::path) != 0)
-          log_lost(found->lost + " was removed or cut short while this node ran");
+        if (lost && life_.running() && log.live_segments().front().sequence <= lost->sequence)
+          log_lost(*lost);
       });
 }
 

@@ -5,6 +5,7 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -19,6 +20,8 @@ class NodeDirectory {
  public:
   using Change = std::function<Result<void>(Identity&)>;
 
+  using LogLost = std::function<void(const wal::LiveSegment&)>;
+
   NodeDirectory(Lifecycle& life, NodeRuntime& runtime) : life_(life), runtime_(runtime) {}
 
   /// Creates and locks the directory. Moves the data aside if an earlier run has marked them for
@@ -28,7 +31,10 @@ class NodeDirectory {
   /// Fences the node if the directory is gone. Otherwise its open files would still take writes,
   /// which would be lost when the process ends. For the same reason it tells `log_lost` of a
   /// segment that was removed or cut short.
-  void check_in_place(const wal::Wal& log, std::function<void(const std::string&)> log_lost);
+  void check_in_place(const wal::Wal& log, LogLost log_lost);
+  /// Returns the newest segment that was removed or cut short, if the directory is in place. It
+  /// blocks, and is for the moment before the log's files are closed.
+  [[nodiscard]] std::optional<wal::LiveSegment> lost_segment(const wal::Wal& log) const;
 
   /// Reads the identity, and durably records this boot in it.
   [[nodiscard]] Result<void> open_identity();

@@ -64,6 +64,11 @@ Result<void> NodeStorage::open_log(std::uint64_t cluster_id,
   wal_options.first_segment_share = alone ? 1024 : 64;
   if (alone) wal_options.segments_to_double = 8;
   wal_options.recovered = std::move(recovered);
+  wal_options.trimmable = [this, files = seams.files, dir = options.data_dir] {
+    runtime_.log(LogLine::Level::kWarning,
+                 dir + "/wal lacks files: the node goes on if its database has their entries");
+    return look_at_groups(*files, dir + "/engine").value_or(std::map<raft::GroupId, raft::Index>());
+  };
   wal_options.deferred_syncs = seams.deferred_syncs;
   wal_options.total_bytes_max =
       fitted_bytes(options, std::max(kLogFilesBytes, 4 * options.segment_bytes), 8);
@@ -306,7 +311,8 @@ void NodeStorage::start_flush() {
   if (flush_under_way_) return;
   // Do not flush to a full disk, which would fail the database. The log keeps what is unflushed,
   // but can be truncated up to what the database has flushed by itself.
-  if (disk_.exhausted()) return note_flushed(engine_->database().flusher().flushed());
+  if (disk_.exhausted() || (life_.lacks_room() && !disk_.lets_flush()))
+    return note_flushed(engine_->database().flusher().flushed());
   flush([](bool) {}, FlushPace::kSteady);
 }
 

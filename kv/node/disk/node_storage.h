@@ -59,6 +59,8 @@ class NodeStorage final : public LocalData {
   [[nodiscard]] Result<void> open_engine(std::uint64_t cluster_id, FeatureLevel offered);
   /// Writes the clean-shutdown marker. The log accepts no record afterwards.
   void close_log(std::function<void(bool clean)> done);
+  /// Delays the callbacks that report durable log writes, for as long as `held`.
+  void hold_commits(bool held) { commits_->hold(held); }
   /// Stops the callbacks that report durable log writes.
   void stop_commits();
   /// Stops the callbacks that report durable log writes or applied entries.

@@ -1,7 +1,7 @@
 // Keeps a node out of its cluster while its data directory cannot be trusted: the directory was
-// rolled back, or may be a copy at another address. A suspended node opens neither its log nor its
-// database, so it cannot vote or serve. It only exchanges handshakes, which no peer accepts, and is
-// reopened once they have shown what to do (docs/disks.md).
+// rolled back or damaged, or may be a copy at another address. A suspended node opens neither its
+// log nor its database, so it cannot vote or serve. It only exchanges handshakes, which no peer
+// accepts, and is reopened once they have shown what to do (docs/disks.md).
 #pragma once
 
 #include <cstdint>
@@ -32,6 +32,11 @@ class Suspension {
   /// Adds the members of the stored cluster record as peers.
   void add_peers();
 
+  /// Suspends a node that has failed to open its data. Nothing is recorded, so the node starts as
+  /// usual if its files are put back.
+  void damaged(const std::string& what) {
+    suspend(Cause::kRolledBack, "its data are damaged: " + what);
+  }
   /// Stops a running node at once, durably records the rollback, and reopens the node.
   void rolled_back(const std::string& why);
 

@@ -152,7 +152,10 @@ void LinkMonitor::message_arrived(NodeNumber from, net::Channel channel) {
 void LinkMonitor::bytes_arrived(NodeNumber from, net::Channel channel) {
   message_arrived(from, channel);
   if (channel == net::Channel::kBulk) probe_arrived(from);  // A probe may wait behind these bytes.
-  if (Peer* const peer = find(from)) peer->bytes += net::kProgressBytes;
+  Peer* const peer = find(from);
+  if (peer == nullptr) return;
+  peer->bytes += net::kProgressBytes;
+  if (channel == net::Channel::kControl) peer->busy_until = now_ + kSilentAfter;
 }
 
 void LinkMonitor::probe_arrived(NodeNumber from) {
@@ -168,6 +171,11 @@ void LinkMonitor::heard(NodeNumber from, const net::Gossip& word) {
   const std::uint64_t stamp = word.time.wall_ms, before = std::exchange(peer->stamp_ms, stamp);
   const std::chrono::milliseconds advance{std::min(stamp - std::min(stamp, before), kAdvanceMsMax)};
   peer->behind = std::max(Micros{0}, peer->behind - advance);
+}
+
+bool LinkMonitor::is_busy(NodeNumber peer) const {
+  const auto known = peers_.find(peer);
+  return known != peers_.end() && now_ < known->second.busy_until;
 }
 
 bool LinkMonitor::reports_links(NodeNumber peer) const {

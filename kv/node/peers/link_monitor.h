@@ -49,6 +49,8 @@ class LinkMonitor {
   [[nodiscard]] const LinkGraph& graph() const { return graph_; }
   /// Returns the faults of the links to and from this node, for its gossip.
   [[nodiscard]] const LinkGraph::Report& report() const { return report_; }
+  /// Says whether many bytes have lately come from the peer on the control channel.
+  [[nodiscard]] bool is_busy(NodeNumber peer) const;
   [[nodiscard]] bool reports_links(NodeNumber peer) const;
 
  private:
@@ -61,6 +63,7 @@ class LinkMonitor {
     Micros behind{0};  // how far the peer's gossip timestamps lag behind this node's clock
     std::uint64_t stamp_ms = 0;
     std::uint64_t bytes = 0;  // received since the last ping was sent
+    Micros busy_until{0};
     bool pinged = false;
     bool is_thin = false;
     Micros next_probe{0}, next_comparison{0};

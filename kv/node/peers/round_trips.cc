@@ -32,6 +32,7 @@ void RoundTrips::tick() {
 
 void RoundTrips::ping(NodeNumber node, Peer& peer) {
   const Micros sent = runtime_.now();
+  peer.pinged_at = sent;
   peer.next_ping = sent + kPingAfter;
   peer.on_bulk = !peer.on_bulk;
   peer.under_way = calls_.try_request(
@@ -46,12 +47,21 @@ void RoundTrips::answered(NodeNumber node, std::optional<Micros> took) {
   if (known == peers_.end()) return;
   Peer& peer = known->second;
   peer.under_way = false;
+  if (!peer.on_bulk) peer.last_delay = runtime_.now() - peer.pinged_at;
   if (!took) return;
   peer.filter.add(*took);
   peer.pings.add(*took);
   links_.set_round_trip(node, peer.filter.value());
   sum_up();
   if (peer.filter.is_in_doubt()) ping(node, peer);
+}
+
+Micros RoundTrips::answer_delay(NodeNumber node) const {
+  const auto known = peers_.find(node);
+  if (known == peers_.end()) return Micros{0};
+  const Peer& peer = known->second;
+  const bool waits = peer.under_way && !peer.on_bulk;
+  return std::max(peer.last_delay, waits ? runtime_.now() - peer.pinged_at : Micros{0});
 }
 
 void RoundTrips::sum_up() {

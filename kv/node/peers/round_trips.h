@@ -26,6 +26,8 @@ class RoundTrips {
   /// Returns the time in which a majority of the cluster's voting nodes answers this node.
   [[nodiscard]] Micros to_quorum() const { return to_quorum_; }
   [[nodiscard]] Micros to_farthest() const { return to_farthest_; }
+  /// Returns how long the peer's answers take on the control channel now, with all queues.
+  [[nodiscard]] Micros answer_delay(NodeNumber node) const;
   /// Warns of a round trip that is too long for the timeouts, and names timeouts that fit.
   void add_warnings(std::vector<NodeWarning>& warnings) const;
   void add_metrics(Samples& out) const;
@@ -34,7 +36,8 @@ class RoundTrips {
   struct Peer {
     RoundTripFilter filter;
     Durations pings;
-    Micros next_ping{0};
+    Micros pinged_at{0}, next_ping{0};
+    Micros last_delay{0};  // of the last ping on the control channel, even if it was lost
     bool under_way = false;
     bool on_bulk = true;  // the channel of the last ping
   };

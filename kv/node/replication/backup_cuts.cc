@@ -199,19 +199,24 @@ void BackupCuts::keep_here(std::uint64_t name, raft::GroupId group, Revision rev
 }
 
 void BackupCuts::complete_here(std::uint64_t name, raft::GroupId group, Callback<void> done) {
-  reads_.await(group, {}, runtime_.now() + kSurveyWithin,
-               [=, this, done = std::move(done)](std::optional<Error> error) {
-                 if (error) return done(std::move(*error));
-                 const auto kept = kept_.find({name, group});
-                 if (kept == kept_.end()) return done(no_leader());
-                 kept->second.point->set_complete();
-                 done({});
-               });
+  reads_.await_here(group, {}, runtime_.now() + kSurveyWithin,
+                    [=, this, done = std::move(done)](std::optional<Error> error) {
+                      if (error) return done(std::move(*error));
+                      const auto kept = kept_.find({name, group});
+                      if (kept == kept_.end()) return done(no_leader());
+                      kept->second.point->set_complete();
+                      done({});
+                    });
 }
 
 BackupCuts::Kept BackupCuts::claim(std::uint64_t name, raft::GroupId group) {
   auto kept = kept_.extract({name, group});
   return kept ? std::move(kept.mapped()) : Kept();
+}
+
+LowDiskGrace BackupCuts::grace_of(std::uint64_t name, raft::GroupId group) const {
+  const auto kept = kept_.find({name, group});
+  return kept != kept_.end() ? kept->second.grace : LowDiskGrace();
 }
 
 void BackupCuts::serve_peer(std::string_view body, Callback<std::string> done) {
@@ -245,7 +250,7 @@ void BackupCuts::tell_holders(const Cut& cut, bool keeps) {
                      runtime_.now() + kCutStepWithin, [](const std::optional<RpcReply>&) {});
 }
 
-void BackupCuts::tick() {
+void BackupCuts::tick(bool disk_is_low) {
   const Micros now = runtime_.now();
   std::erase_if(owned_, [this](const Owned& owned) {
     if (owned.cut.expired()) tell_holders(owned.copy, false);
@@ -256,8 +261,14 @@ void BackupCuts::tick() {
     owned.renewed = now;
     tell_holders(owned.copy, true);
   }
-  std::erase_if(kept_,
-                [now](const auto& one) { return one.second.renewed + kKeptWithoutRenewal < now; });
+  for (auto at = kept_.begin(); at != kept_.end();) {
+    const bool gives_way = at->second.grace.is_over(disk_is_low, now, data_);
+    if (gives_way)
+      runtime_.log(LogLine::Level::kWarning,
+                   "a backup was ended to free space on the nearly full disk: start it again");
+    at = gives_way || at->second.renewed + kKeptWithoutRenewal < now ? kept_.erase(at)
+                                                                     : std::next(at);
+  }
 }
 
 void BackupCuts::end_all(const Error& error) {

@@ -16,6 +16,7 @@
 #include "kv/engine/engine.h"
 #include "kv/replica/member/roles.h"
 #include "kv/replica/read/reads.h"
+#include "kv/replica/snapshot/low_disk_grace.h"
 
 namespace cairn::kv {
 
@@ -40,6 +41,7 @@ class BackupCuts {
     std::shared_ptr<Engine> engine{};  // must outlive `point`
     std::shared_ptr<CutPoint> point{};
     Micros renewed{0};
+    LowDiskGrace grace{};
   };
 
   BackupCuts(Runtime& runtime, const PartitionMap& map, PeerCalls& peers, const Leaders& leaders,
@@ -58,10 +60,13 @@ class BackupCuts {
   /// Removes and returns the group's part of the cluster-wide snapshot `name`. Kept::point is null
   /// if this node does not have that part.
   [[nodiscard]] Kept claim(std::uint64_t name, raft::GroupId group);
+  /// Returns the grace of that part, which goes on for whoever claims it.
+  [[nodiscard]] LowDiskGrace grace_of(std::uint64_t name, raft::GroupId group) const;
   void serve_peer(std::string_view body, Callback<std::string> done);
 
-  /// Renews the snapshots that backups still use, and drops the local parts that nobody renews.
-  void tick();
+  /// Renews the snapshots that backups still use, and drops the local parts that nobody renews
+  /// or that keep the disk low.
+  void tick(bool disk_is_low);
   void end_all(const Error& error);
 
  private:

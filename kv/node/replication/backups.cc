@@ -238,6 +238,7 @@ void Backups::serve(raft::NodeId from, const BackupRequest& request, Callback<Ba
     if (served_.size() >= kServedMax)
       return done(Error(Errc::kOverloaded, "too many backups read from this node"));
     auto fresh = std::make_shared<Served>();
+    fresh->grace = cuts_.grace_of(request.cut, request.group);
     fresh->stream = open_stream(request.group, request.cut);
     if (!fresh->stream) return done(gone());
     found = served_.emplace(key, std::move(fresh)).first;
@@ -266,7 +267,8 @@ void Backups::serve(raft::NodeId from, const BackupRequest& request, Callback<Ba
 void Backups::tick(bool disk_is_low, bool is_stalled) {
   const Micros now = runtime_.now();
   const auto must_end = [&](auto& reader, bool is_busy) {
-    if (!reader.grace.is_over(disk_is_low, now)) return !is_busy && reader.used < now - kStandstill;
+    if (!reader.grace.is_over(disk_is_low, now, data_))
+      return !is_busy && reader.used < now - kStandstill;
     runtime_.log(LogLine::Level::kWarning,
                  "a backup was ended to free space on the nearly full disk: start it again");
     return true;

@@ -80,8 +80,15 @@ void GarbageManager::step() {
   busy_ = false;
   if (!life_.running() || life_.withdrawn() || !storage_.has_engine()) return;
   const bool calm = is_calm();
-  const Database& database = storage_.engine().database();
-  if (disk_.low() && !disk_.lets_merge()) {
+  Database& database = storage_.engine().database();
+  if (disk_.low() && disk_.lets_flush() && database.can_compact() &&
+      database.flusher().has_obsolete_tables()) {
+    // LevelDB removes the tables that a reader has let go only after its next flush or compaction.
+    run([](Database& same) {
+      same.flusher().run_round();
+      return false;
+    });
+  } else if (disk_.low() && !disk_.lets_merge()) {
     if (disk_.room_for_collection() != 0u && database.has_value_garbage(calm))
       run([calm](Database& same) { return same.collect_values(calm); });
   } else if (database.garbage().has_work(calm)) {

@@ -70,6 +70,24 @@ void LogRetention::drop_flushed() {
   }
 }
 
+bool LogRetention::drop_abandoned() {
+  wal::Wal& log = storage_.wal();
+  bool needs_flush = false;
+  for (const auto& entry : replicas_) {
+    const raft::GroupId group = entry.first;
+    const raft::Status status = entry.second->core().status();
+    const raft::Index wanted = std::min(log.last_abandoned(group), status.applied);
+    const raft::Index to = std::min(wanted, storage_.flushed(group));
+    needs_flush = needs_flush || to < wanted;
+    const auto term = log.term_at(group, to);
+    if (!term || to == log.start(group)) continue;
+    archive_.drop_if([group](raft::GroupId archived) { return archived == group; });
+    if (to > status.start) entry.second->compacted(to, *term);
+    log.trim(group, to, *term);
+  }
+  return needs_flush;
+}
+
 /// Measures a group's log. KeptLog::room leaves a margin so that the log is trimmed before writes
 /// are refused, although DiskGuard::line() rises until the next flush. Unknown free space is 0.
 LogRetention::KeptLog LogRetention::look_at_log(const Replica& replica) {

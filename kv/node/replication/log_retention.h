@@ -39,6 +39,9 @@ class LogRetention {
   /// Trims all flushed entries from the log after the database has failed on a full disk. The node
   /// applies no deletes then, so it would otherwise wait for space that its own log occupies.
   void drop_flushed();
+  /// Trims the flushed entries of abandoned segments, whatever followers need. Returns true if a
+  /// further flush would let more of them go.
+  bool drop_abandoned();
 
   /// A follower that will not catch up at the unthrottled write rate.
   struct Straggler {

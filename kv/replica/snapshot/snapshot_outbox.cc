@@ -231,7 +231,7 @@ void SnapshotOutbox::tick(bool disk_is_low) {
         replica != nullptr && replica->leads() && replica->core().term() == stream->term;
     const Micros still = runtime_.now() - stream->progress;
     // A snapshot is not worth waiting for once the log that follows it is gone.
-    if (!leads || stream->grace.is_over(disk_is_low, runtime_.now()) ||
+    if (!leads || stream->grace.is_over(disk_is_low, runtime_.now(), data_) ||
         still > (disk_is_low ? kOutboxStandstill : kInterruptedStreamKept) ||
         (stream->interrupted_at && replica->core().status().start > stream->source->meta().index))
       end(stream, false);

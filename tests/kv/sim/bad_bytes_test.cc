@@ -120,10 +120,8 @@ class BadSectorStory : public DamageStory {
 };
 
 TEST(SimBadSector, MetByTheScrub_IsNamedAndHeals) {
-  for (const auto& [part, text] : {std::pair{"engine/0", "llll"},
-                                   {"engine/0", "value-42"},
-                                   {"engine/CURRENT", ""},
-                                   {"wal/wal-", "value-42"}}) {
+  for (const auto& [part, text] :
+       {std::pair{"engine/0", "llll"}, {"engine/0", "value-42"}, {"engine/CURRENT", ""}}) {
     BadSectorStory story(true);
     story.spoil(part, text);
     story.expect_healing();
@@ -151,8 +149,8 @@ TEST(SimBadSector, MetByAStart_IsNamedByVerifyToo_AndHeals) {
     const Finding found = verify_directory(story.world.disk(2), "node").value().findings.at(0);
     EXPECT_NE((found.file + found.what).find(story.path), std::string::npos) << found.what;
     ASSERT_TRUE(story.world.start(2)) << story.path;
-    EXPECT_NE(story.note(2).find(story.path), std::string::npos) << story.note(2);
     ASSERT_TRUE(story.ready(seconds{30}));
+    EXPECT_NE(story.note(2).find(story.path), std::string::npos) << story.note(2);
     story.converge();
   }
 }

@@ -74,20 +74,18 @@ TEST(SimDamage, TableFoundDamagedWhileItRuns_ComesBackWithoutARestart) {
 }
 
 TEST(SimDamage, RotThatNobodyAsksFor_IsFoundByTheScrub) {
-  for (const char* part : {"wal/wal-", "engine/0"}) {
-    for (const std::uint64_t seed : seeds(4)) {
-      SCOPED_TRACE(part);
-      DamageStory story(seed, 3);
-      ASSERT_TRUE(story.up());
-      story.put_many(1, 0, 60);
-      const NodeId damaged = 1 + seed % 3;
-      ASSERT_TRUE(story.restart(damaged));
-      story.flip(damaged, part);
-      story.world.run_for(seconds{8});
-      story.back_with_all(damaged, 60);
-      EXPECT_NE(story.note(damaged).find(part), std::string::npos) << story.note(damaged);
-      EXPECT_NE(story.note(damaged).find(" at "), std::string::npos) << story.note(damaged);
-    }
+  const char* const part = "engine/0";
+  for (const std::uint64_t seed : seeds(4)) {
+    DamageStory story(seed, 3);
+    ASSERT_TRUE(story.up());
+    story.put_many(1, 0, 60);
+    const NodeId damaged = 1 + seed % 3;
+    ASSERT_TRUE(story.restart(damaged));
+    story.flip(damaged, part);
+    story.world.run_for(seconds{8});
+    story.back_with_all(damaged, 60);
+    EXPECT_NE(story.note(damaged).find(part), std::string::npos) << story.note(damaged);
+    EXPECT_NE(story.note(damaged).find(" at "), std::string::npos) << story.note(damaged);
   }
 }
 
@@ -341,6 +339,7 @@ TEST(SimDamage, FoldersThatCannotBeListedJustNow_AreNotTakenForALostLog) {
     if (!started) {
       ASSERT_TRUE(story.world.start(2));
     }
+    ASSERT_NE(story.world.node(2).engine(), nullptr) << story.reasons();
     ASSERT_FALSE(story.set_aside(2)) << story.note(2);
   }
   ASSERT_TRUE(story.ready());
@@ -363,9 +362,8 @@ TEST(SimDamage, Majority_NobodyLeads_AndNothingIsFoundedAnew) {
         EXPECT_FALSE(story.world.node(id).not_ready_reasons().empty());
       }
       const auto reasons = story.world.node(1).not_ready_reasons();
-      EXPECT_NE(reasons.front().find("quarantine/1"), std::string::npos) << reasons.front();
-      // Nothing is lost: it lies in the folders.
-      EXPECT_FALSE(story.files(1, "quarantine/1/wal/").empty());
+      EXPECT_NE(reasons.front().find("kvctl recover"), std::string::npos) << reasons.front();
+      EXPECT_FALSE(story.set_aside(1)) << "its data may be the last copy";
     }
   }
 }

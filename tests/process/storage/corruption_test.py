@@ -202,13 +202,14 @@ class Corruption(unittest.TestCase):
                 damage_log(node)
                 node.start()
             for node in cluster.nodes:
-                wait_until(lambda: any("quarantine/1" in r for r in node.reasons()), 20,
+                wait_until(lambda: any("kvctl recover" in r for r in node.reasons()), 20,
                            f"node {node.id} says what happened")
             self.assertFalse(any(node.ready() for node in cluster.nodes))
+            for path in ("/metrics", "/v1/node", "/v1/cluster"):
+                self.assertEqual(cluster.nodes[0].ask("GET", path).status, 200, path)
             self.assertNotEqual(cluster.nodes[0].put("k", b"v").status, 200)
             for node in cluster.nodes:
-                self.assertTrue(os.path.isdir(os.path.join(node.data_dir, "quarantine", "1",
-                                                           "wal")))
+                self.assertFalse(os.path.exists(os.path.join(node.data_dir, "quarantine")))
 
 
 if __name__ == "__main__":

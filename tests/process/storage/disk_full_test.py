@@ -155,6 +155,28 @@ class DiskFull(unittest.TestCase):
             wait_until(filled_half, 30, "the room of what was deleted comes back")
             self.check_all(node, again)
 
+    def test_TablesThatOnlyABackupKept_GoThoughNoCompactionFits(self):
+        cluster = Cluster(1, ["--value-file-threshold", "off", "--segment-bytes", "1MiB",
+                              "--log-bytes-kept", "1MiB", "--watch-bytes-max", "0",
+                              "--scrub-rate", "0"])
+        node = cluster.nodes[0]
+        node.data_dir = os.path.join(self.disk.path, "node")
+        with cluster, socket.socket() as backup:
+            for i in range(40):
+                node.write(f"k{i}", os.urandom(400_000))
+            self.assertEqual(cluster.kvctl("compact")[0], 0)
+            backup.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+            backup.connect(("127.0.0.1", node.http_port))
+            backup.sendall(b"GET /v1/backup HTTP/1.1\r\nHost: localhost\r\n\r\n")
+            backup.recv(100_000, socket.MSG_WAITALL)
+            self.assertEqual(cluster.kvctl("compact")[0], 0)
+            with open(os.path.join(self.disk.path, "ballast"), "wb") as file:
+                os.posix_fallocate(file.fileno(), 0, self.disk.free() - (2 << 20))
+            wait_until(lambda: node.metric("cairn_disk_full") == 1, 10, "the disk is full")
+            self.assertGreater(node.metric("cairn_database_bytes"), 30_000_000)
+            backup.close()
+            wait_until(lambda: node.metric("cairn_database_bytes") < 20_000_000, 15, "they go")
+
     def test_SomethingElseFillsTheDisk_HealsWhenItGoes(self):
         cluster = Cluster(1, flags=["--segment-bytes", "4MiB"])
         node = self.alone(cluster)

@@ -52,6 +52,33 @@ class SlowLeader(unittest.TestCase):
             wait_until(handed_over, 15, "a node with a faster disk leads")
 
 
+class HungRead(unittest.TestCase):
+    def test_it_freezes_its_node_whose_livez_fails_and_the_others_go_on(self):
+        with FaultyCluster(flags=["--scrub-rate", "0"]) as cluster:
+            cluster.nodes[0].write("cold", VALUE)
+            for node in cluster.nodes:
+                self.assertEqual(node.get("cold").status, 200)
+            for node in cluster.nodes:
+                node.stop()
+            cluster.start()
+            frozen = cluster.leader()
+            frozen.fail("read:1+:hang@/engine/")
+
+            def answers(path):
+                try:
+                    return frozen.ask("GET", path, timeout=1).status == 200
+                except OSError:
+                    return False
+            self.assertFalse(answers("/v1/kv/cold"))
+            wait_until(lambda: not answers("/livez"), 30, "/livez fails")
+            for other in cluster.nodes:
+                if other is not frozen:
+                    other.write("meanwhile", b"v")
+                    self.assertEqual(other.get("cold", "?raw").body, VALUE)
+            frozen.fail()
+            wait_until(lambda: answers("/livez") and answers("/v1/kv/meanwhile"), 20, "it is back")
+
+
 class SlowTables(unittest.TestCase):
     def test_a_stop_waits_for_them_up_to_its_limit_and_closes_the_log_either_way(self):
         with FaultyCluster(1, ["--value-file-threshold", "off"]) as cluster:

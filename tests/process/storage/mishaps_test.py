@@ -1,10 +1,11 @@
 """Files are damaged or removed below a running node, and no acknowledged write is lost."""
 import os
+import shutil
 import subprocess
 import unittest
 from pathlib import Path
 
-from cluster import PATIENCE, Cluster, Node, free_ports, read_all, wait_until
+from cluster import BIN, PATIENCE, Cluster, Node, free_ports, read_all, wait_until
 from backups.recover_test import export
 
 ORDERS = {f"order{i}": "paid" for i in range(20)}
@@ -19,6 +20,10 @@ def write_orders(node: Node) -> None:
         node.write(key, value.encode())
 
 
+def await_rescue(node: Node) -> None:
+    wait_until(lambda: node.metric("cairn_wal_rescues_total"), 30, "its log is whole again")
+
+
 def damage_record(node: Node, text: bytes) -> None:
     """Changes a byte in place, since the node may be writing to the file."""
     path = next(path for path in files(node, "wal/wal-*") if text in path.read_bytes())
@@ -28,27 +33,43 @@ def damage_record(node: Node, text: bytes) -> None:
 
 
 class Mishaps(unittest.TestCase):
-    def exits_with_its_orders(self, cluster: Cluster, node: Node) -> None:
-        self.assertEqual(node.process.wait(30 * PATIENCE), 1)
-        self.assertIn("kvctl export", node.log_text())
-        self.assertLessEqual(ORDERS.items(), export(cluster, node.data_dir)[0].items())
+    def has_orders_after_a_kill(self, cluster: Cluster) -> None:
+        for node in cluster.nodes:
+            if node.process:
+                node.kill()
+        cluster.start()
+        for node in cluster.nodes:
+            self.assertEqual(len(read_all(node, "&prefix=order")), len(ORDERS))
+            self.assertEqual(files(node, "quarantine"), [])
 
     def test_a_lone_node_whose_log_is_deleted_saves_its_writes(self) -> None:
         with Cluster(1) as cluster:
             node = cluster.nodes[0]
             write_orders(node)
-            for path in files(node, "wal/*"):
-                path.unlink(missing_ok=True)
-            self.exits_with_its_orders(cluster, node)
+            shutil.rmtree(Path(node.data_dir, "wal"), ignore_errors=True)
+            await_rescue(node)
+            self.has_orders_after_a_kill(cluster)
 
-    def test_a_member_whose_log_is_emptied_saves_its_writes_and_rejoins(self) -> None:
+    def test_a_member_whose_log_is_emptied_saves_its_writes(self) -> None:
         with Cluster() as cluster:
             node = cluster.leader()
             write_orders(node)
             os.truncate(files(node, "wal/wal-*")[-1], 0)
-            wait_until(lambda: files(node, "quarantine/1/wal") and node.ready(), 30, "it rejoins")
-            self.assertEqual(len(read_all(node)), len(ORDERS))
-            self.assertEqual(export(cluster, node.data_dir + "/quarantine/1")[0], ORDERS)
+            await_rescue(node)
+            self.has_orders_after_a_kill(cluster)
+
+    def test_recover_brings_back_a_cluster_whose_logs_are_all_gone(self) -> None:
+        with Cluster() as cluster:
+            write_orders(cluster.nodes[0])
+            for node in cluster.nodes:
+                node.stop()
+                shutil.rmtree(Path(node.data_dir, "wal"))
+            survivors = ",".join(node.data_dir for node in cluster.nodes)
+            done = subprocess.run([Path(BIN, "kvctl"), "recover", "--survivor", survivors, "--yes"],
+                                  text=True, capture_output=True, timeout=30 * PATIENCE)
+            self.assertEqual(done.returncode, 0, done.stderr)
+            self.assertIn("node 2: its log is damaged", done.stdout)
+            self.has_orders_after_a_kill(cluster)
 
     def test_a_lone_node_outlives_damage_to_an_older_segment(self) -> None:
         with Cluster(1, ["--segment-bytes", "64KiB", "--scrub-rate", "256KiB"]) as cluster:
@@ -60,8 +81,7 @@ class Mishaps(unittest.TestCase):
             cluster.start()
             damage_record(node, b"old20")
             node.write("later", b"v")
-            wait_until(lambda: node.log_text().count("started: version") == 3 and node.ready(),
-                       30, "it has found the damage, and serves again")
+            await_rescue(node)
             node.kill()
             cluster.start()
             self.assertEqual(len(read_all(node)), 31)
@@ -100,6 +120,9 @@ class Mishaps(unittest.TestCase):
             node = cluster.nodes[0]
             for path in files(node, "**/LOCK"):
                 path.unlink()
+            reader = subprocess.run([Path(BIN, "kvctl"), "export", "", "--data-dir", node.data_dir],
+                                    text=True, capture_output=True, timeout=20 * PATIENCE)
+            self.assertIn("is open in another process", reader.stderr)
             second = subprocess.run(Node(cluster, node.id, *free_ports(2)).command(), text=True,
                                     capture_output=True, timeout=20 * PATIENCE)
             self.assertIn("is open in another process", second.stderr)
