@@ -23,7 +23,9 @@ cairn_library(sim
   operators/clones.cc
   operators/config_changes.cc
   operators/ghosts.cc
+  operators/lost_files.cc
   operators/mishaps.cc
+  operators/offline.cc
   operators/reshards.cc
   operators/rollbacks.cc
   operators/upgrades.cc

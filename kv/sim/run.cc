@@ -13,6 +13,7 @@
 #include "kv/sim/operators/clones.h"
 #include "kv/sim/operators/config_changes.h"
 #include "kv/sim/operators/ghosts.h"
+#include "kv/sim/operators/lost_files.h"
 #include "kv/sim/operators/mishaps.h"
 #include "kv/sim/operators/reshards.h"
 #include "kv/sim/operators/rollbacks.h"
@@ -236,14 +237,15 @@ class Run {
     world_.dismiss(&availability_);
     if (plan_.ghosts) Ghosts(world_).haunt();
     if (plan_.mishaps) play_mishaps(world_);
-    if (plan_.copies) play_copies();
+    if (plan_.copies || plan_.loses_files) tamper_with_disks();
   }
 
-  void play_copies() {
+  void tamper_with_disks() {
     world_.dismiss(&upgrades_);
     world_.dismiss(&workloads_);
     world_.run_for(seconds{4});  // The last faults of the run end.
     world_.start_all();
+    if (plan_.loses_files) return play_lost_files(world_, lost_files_);
     play_clones(world_);
     if (go_on()) rollbacks_ = play_rollbacks(world_, plan_.nodes);
   }
@@ -345,6 +347,7 @@ class Run {
     r.probes = probes_.counts();
     r.probes.insert(reshards_.probes().begin(), reshards_.probes().end());
     r.probes.insert(workloads_.probes().begin(), workloads_.probes().end());
+    r.probes.insert(lost_files_.begin(), lost_files_.end());
     add_probes(r.probes);
     r.plan = plan_.describe();
     r.log = world_.recent_log();
@@ -431,6 +434,7 @@ class Run {
   Workloads workloads_;
   Liveness liveness_;
   RollbackOutcome rollbacks_;
+  std::map<std::string, std::uint64_t> lost_files_;  // probes
   bool outage_played_ = false, links_broken_ = false;
   std::size_t spares_killed_ = 0, nodes_lost_ = 0;
   std::uint64_t value_files_checked_ = 0;

@@ -283,15 +283,16 @@ class Draw {
   void end() {
     raft::Random r = random("plan-end");
     plan_.heal_core_only = chance(r, 500) && plan_.nodes >= 3 && !plan_.calm && !profile_.ghosts &&
-                           !profile_.mishaps && !profile_.copies;
+                           !profile_.mishaps && !profile_.copies && !profile_.loses_files;
     // A member that stays away would keep the level down that the workloads need.
     if (!plan_.workloads.empty() && plan_.levels == Levels::kMixed) plan_.heal_core_only = false;
     plan_.mishaps = profile_.mishaps;
+    plan_.loses_files = profile_.loses_files;
     plan_.ghosts = profile_.ghosts;
     plan_.copies = profile_.copies;
     const bool has_last_act = plan_.nodes >= 3 && !plan_.calm && !plan_.heal_core_only &&
                               !plan_.past_budget && !plan_.ghosts && !plan_.mishaps &&
-                              !plan_.copies;
+                              !plan_.copies && !plan_.loses_files;
     plan_.outage = chance(r, 500) && has_last_act;
     plan_.kills_spares = chance(r, 400) && has_last_act && !plan_.outage;
     plan_.breaks_links = chance(r, 700) && has_last_act && !plan_.outage && !plan_.kills_spares;

@@ -84,6 +84,8 @@ struct Plan {
   bool ghosts = false;
   /// Once all is judged, the cluster meets an operator's mishaps (mishaps.h).
   bool mishaps = false;
+  /// Once all is judged, files are removed and sectors go bad (lost_files.h).
+  bool loses_files = false;
   /// Once all is judged, machines are cloned (clones.h) and disks rolled back (rollbacks.h).
   bool copies = false;
   /// Once all is judged, a minority fails for good (outage.h).

@@ -257,8 +257,15 @@ std::vector<Profile> by_operation() {
   copies_of_five.info = {"copies-of-five", "the same with five nodes and several partitions"};
   copies_of_five.nodes = 5;
   copies_of_five.small = false;
+  Profile lost = of_any_size(directed("lost-files",
+                                      "lost log files and bad sectors, also on all nodes at once",
+                                      {kKill, kPowerCut}));
+  lost.loses_files = true;
+  lost.small = false;
+  lost.length_max = Time(2'000'000);
   return {replicas,
           week,
+          with_levels(Levels::kNewest, lost),
           copies,
           copies_of_five,
           wide_area_profile(),

@@ -13,6 +13,7 @@
 
 #include "kv/offline/recover.h"
 #include "kv/sim/operators/log_conflicts.h"
+#include "kv/sim/operators/offline.h"
 #include "kv/sim/world/random.h"
 #include "kv/sim/world/roster.h"
 
@@ -364,35 +365,18 @@ class Rollbacks final : public Observer {
   bool leaves_out(const RefusedDirectory& refused) {
     const bool is_misled = refused.contradicted_in && misled_.contains(*refused.contradicted_in);
     for (NodeId id = 1; id <= members_; ++id)
-      if (refused.dir == prefix(id) + world_.options_of(id).data_dir)
+      if (refused.dir == survivor_path(world_, id))
         return (emptied_.contains(id) || is_misled) && left_out_.insert(id).second;
     return false;
   }
 
   Result<void> recover_all(RefusedDirectory& refused) {
-    Image all;
-    std::vector<std::string> dirs;
+    std::set<NodeId> survivors;
     for (NodeId id = 1; id <= members_; ++id) {
       world_.crash(id, CrashKind::kProcess);
-      const Image own = world_.disk(id).image();
-      if (!left_out_.contains(id)) dirs.push_back(prefix(id) + world_.options_of(id).data_dir);
-      for (const std::string& dir : own.directories) all.directories.push_back(prefix(id) + dir);
-      for (const auto& [path, bytes] : own.files) all.files[prefix(id) + path] = bytes;
+      if (!left_out_.contains(id)) survivors.insert(id);
     }
-    wal::MemoryFileSystem bench;
-    bench.load(all);
-    if (const auto done = recover(bench, dirs, true, {}, &refused); !done) return done.error();
-    all = bench.image();
-    for (NodeId id = 1; id <= members_; ++id) {
-      const std::string own = prefix(id);
-      Image image;
-      for (const std::string& dir : all.directories)
-        if (dir.starts_with(own)) image.directories.push_back(dir.substr(own.size()));
-      for (const auto& [path, bytes] : all.files)
-        if (path.starts_with(own)) image.files[path.substr(own.size())] = bytes;
-      world_.disk(id).load(image);
-    }
-    return {};
+    return recover_nodes(world_, survivors, {}, &refused);
   }
 
   void judge_writes() {
@@ -450,7 +434,6 @@ class Rollbacks final : public Observer {
     return there && *there;
   }
   static std::string key_of(std::size_t write) { return "rollback/" + std::to_string(write) + "/"; }
-  static std::string prefix(NodeId id) { return std::to_string(id) + "-"; }
   [[nodiscard]] raft::GroupId group_of(const std::string& key) const {
     return map_.group_of_partition(map_.partition_of(key));
   }

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "kv/sim/world/world.h"
+#include "raft/invariants.h"
 
 namespace cairn::kv::sim {
 
@@ -84,6 +85,7 @@ struct World::Life {
   Time paused_slot{0};                 // where the next event goes that the pause holds up
   std::optional<Time> outrun_until{};  // when its apply thread last ended a wait as a follower
   std::map<raft::GroupId, GroupEvent::State> seen;  // of its groups, by observers
+  std::map<raft::GroupId, raft::InvariantWatch> cores;
   std::unique_ptr<SimTransport> transport;
   std::map<std::uint64_t, std::shared_ptr<Pending>> pending;  // by number: calls without an answer
   std::shared_ptr<Node> node;

@@ -5,12 +5,23 @@
 #include "kv/cluster/placement/member.h"
 #include "kv/sim/world/life.h"
 #include "kv/sim/world/world.h"
+#include "kv/types/invariant.h"
+#include "raft/check.h"
 
 namespace cairn::kv::sim {
 
 namespace {
 
 constexpr Time kWatchEvery{2'000};
+
+/// Runs Raft's own checks. Comparing two states costs more, so it is done only after a change.
+void check_core(const raft::Core& core, raft::InvariantWatch& watch, bool has_changed) {
+  try {
+    has_changed ? watch.observe(core) : raft::check_invariants(core);
+  } catch (const raft::InvariantBroken& broken) {
+    CAIRN_INVARIANT(false, broken.what());
+  }
+}
 
 }  // namespace
 
@@ -89,6 +100,10 @@ void World::watch_groups(NodeId id) {
     GroupEvent::State& seen = at->second;
     const GroupEvent::State state{g.role, g.term,  kv::node_of(g.leader), g.commit, g.applied,
                                   g.last, g.config};
+    if (first) life->cores[g.group] = {};
+    // A task that has found no memory may have left its core in the middle of a step.
+    if (!life->memory.ran_out && failures_.empty())
+      check_core(*g.core, life->cores[g.group], seen != state);
     if (seen == state && !first) continue;
     std::vector<raft::ConfigEntry> configurations;
     if (first || seen.config != state.config) configurations = life->node->configurations(g.group);

@@ -28,6 +28,8 @@ cairn_test(kv_sim_availability_test LIBS cairn::sim LABELS unit simulated
 cairn_test(kv_sim_steady_load_test LIBS cairn::sim TIMEOUT 600 LABELS unit simulated
   SOURCES steady_load_test.cc)
 cairn_test(kv_sim_copies_test LIBS cairn::sim LABELS unit simulated SOURCES copies_test.cc)
+cairn_test(kv_sim_mishaps_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated
+  SOURCES lost_log_test.cc straggler_test.cc)
 cairn_test(kv_sim_space_test LIBS cairn::sim LABELS unit simulated SOURCES space_test.cc)
 cairn_test(kv_sim_upgrade_test LIBS cairn::sim LABELS unit simulated SOURCES upgrade_test.cc)
 cairn_test(kv_sim_workloads_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated
