@@ -41,18 +41,18 @@ void calls(benchmark::State& state, Call call) {
   if (::mkdtemp(home.data()) == nullptr) return state.SkipWithError("there is no directory");
   leveldb::Options options;
   options.create_if_missing = true;
-  const leveldb_adapter::Options adapter{.on_lost = [](const leveldb::Status&) {}};
+  const cairn::leveldb_adapter::Options adapter{.on_lost = [](const leveldb::Status&) {}};
   std::optional<cairn::kv::TestCluster> cluster;
   leveldb::DB* db = nullptr;
   leveldb::Status status;
   if (state.range() == 0) {
     status = leveldb::DB::Open(options, home, &db);
   } else if (state.range() == 1) {
-    status = leveldb_adapter::open(options, {.data_dir = home}, adapter, &db);
+    status = cairn::leveldb_adapter::open(options, {.data_dir = home}, adapter, &db);
   } else {
     cluster = cairn::kv::TestCluster::start(3).value();
     const auto follower = cluster->node(1).ring("{db}").leader % 3 + 1;
-    status = leveldb_adapter::open(options, cluster->node(follower), adapter, &db);
+    status = cairn::leveldb_adapter::open(options, cluster->node(follower), adapter, &db);
   }
   if (status.ok())
     make_calls(state, call, *std::unique_ptr<leveldb::DB>(db));

@@ -41,7 +41,7 @@ int main(int argc, char** argv) try {
   else
     node.peer = words.at(node.node_id + 1);
   leveldb::DB* db = nullptr;
-  leveldb::Status status = leveldb_adapter::open(
+  leveldb::Status status = cairn::leveldb_adapter::open(
       options, node, {.on_lost = leave, .lock_ttl = std::chrono::seconds{2}}, &db);
   while (status.ok()) {
     // Like many programs, it takes any error for an absent key.

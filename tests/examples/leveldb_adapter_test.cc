@@ -14,10 +14,9 @@
 #include <random>
 #include <vector>
 
-namespace leveldb_adapter {
+namespace cairn::leveldb_adapter {
 namespace {
 
-namespace kv = cairn::kv;
 using namespace std::chrono_literals;
 using Db = std::unique_ptr<leveldb::DB>;
 
@@ -261,4 +260,4 @@ TEST_F(LeveldbAdapter, AWriteThatStaysUnresolved_CountsAsALostLock) {
 }
 
 }  // namespace
-}  // namespace leveldb_adapter
+}  // namespace cairn::leveldb_adapter

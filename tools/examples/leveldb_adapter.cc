@@ -14,10 +14,9 @@
 #include <thread>
 #include <utility>
 
-namespace leveldb_adapter {
+namespace cairn::leveldb_adapter {
 namespace {
 
-namespace kv = cairn::kv;
 using kv::Errc;
 using leveldb::Slice;
 using leveldb::Status;
@@ -405,4 +404,4 @@ Status destroy(leveldb::DB* db) {
   return std::unique_ptr<Database>(static_cast<Database*>(db))->destroy();
 }
 
-}  // namespace leveldb_adapter
+}  // namespace cairn::leveldb_adapter

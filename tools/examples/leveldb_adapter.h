@@ -12,7 +12,7 @@
 #include <stop_token>
 #include <string>
 
-namespace leveldb_adapter {
+namespace cairn::leveldb_adapter {
 
 struct Options {
   /// It is required, and should end the program, as by std::_Exit(1). It is called once, on any
@@ -33,15 +33,15 @@ struct Options {
 /// Like leveldb::DB::Open. The database owns a store with the options `node`, in which default
 /// limits of values and batches are raised as far as they go. A store without a `peer` needs no
 /// lock but that of its directory, and like LevelDB waits for the disk only with `sync`.
-leveldb::Status open(const leveldb::Options& options, cairn::kv::Options node, Options adapter,
+leveldb::Status open(const leveldb::Options& options, kv::Options node, Options adapter,
                      leveldb::DB** db);
 
 /// Opens a database in the program's own store, which must outlive it. It always takes the lock.
-leveldb::Status open(const leveldb::Options& options, cairn::kv::Store& store, Options adapter,
+leveldb::Status open(const leveldb::Options& options, kv::Store& store, Options adapter,
                      leveldb::DB** db);
 
 /// Deletes the contents of a database that open() has returned, and then `db` itself. It replaces
 /// leveldb::DestroyDB, which would leave the keys. If it is cut off, the next open() finishes it.
 leveldb::Status destroy(leveldb::DB* db);
 
-}  // namespace leveldb_adapter
+}  // namespace cairn::leveldb_adapter
