@@ -31,6 +31,9 @@ BackupStatus read_backup_status(ByteReader& in, std::uint64_t version) {
        {&read.taken_ms, &read.node, &read.bytes, &read.writer, &read.first_due_ms})
     *field = in.le<std::uint64_t>();
   read.file = in.sized();
+  if (in.rest().empty()) return read;
+  for (std::uint64_t* field : {&read.written_ms, &read.auth_revision, &read.auth_ms})
+    *field = in.le<std::uint64_t>();
   return read;
 }
 
@@ -41,6 +44,12 @@ ChangeBackupStatus read_change_status(ByteReader& in, std::uint64_t version) {
     *field = in.le<std::uint64_t>();
   read.needs_full_backup = in.le<std::uint8_t>() != 0;
   read.has_access_control = in.le<std::uint8_t>() != 0;
+  if (in.rest().empty()) return read;
+  read.began = in.le<std::uint64_t>();
+  for (HistoryMark* mark : {&read.broke, &read.saved, &read.seen})
+    *mark = {in.le<std::uint64_t>(), in.le<std::uint64_t>()};
+  read.shipped_digest = in.le<std::uint64_t>();
+  read.is_stuck = in.le<std::uint8_t>() != 0;
   return read;
 }
 
@@ -69,6 +78,13 @@ std::optional<std::uint64_t> add_config_record(std::string_view key, std::string
   return in.done() && version != 0 ? std::optional(version) : std::nullopt;
 }
 
+FeatureLevel level_of_config_record(std::string_view key, std::string_view value) {
+  ConfigState state;
+  (void)add_config_record(key, value, state);
+  if (state.backup.written_ms != 0 || state.changes.began != 0) return kBackupHistoryLevel;
+  return key == kChangeBackupKey ? kChangeBackupLevel : kFirstLevel;
+}
+
 Command config_command(const ConfigVersion& next) {
   Command command = begin_config_command(kPresentConfigKey, next.version);
   append_le(command.record, next.time_ms);
@@ -86,6 +102,9 @@ Command config_command(const BackupStatus& next) {
        {next.taken_ms, next.node, next.bytes, next.writer, next.first_due_ms})
     append_le(command.record, field);
   append_sized(command.record, next.file);
+  if (next.written_ms == 0) return command;
+  command.level = kBackupHistoryLevel;
+  append_le(command.record, next.written_ms, next.auth_revision, next.auth_ms);
   return command;
 }
 
@@ -95,6 +114,12 @@ Command config_command(const ChangeBackupStatus& next) {
   append_le(command.record, next.cluster, next.writer, next.destination, next.shipped_upto,
             next.quiet_upto, next.complete_ms, std::uint8_t{next.needs_full_backup},
             std::uint8_t{next.has_access_control});
+  if (next.began == 0) return command;
+  command.level = kBackupHistoryLevel;
+  append_le(command.record, next.began);
+  for (const HistoryMark& mark : {next.broke, next.saved, next.seen})
+    append_le(command.record, mark.revision, mark.digest);
+  append_le(command.record, next.shipped_digest, std::uint8_t{next.is_stuck});
   return command;
 }
 

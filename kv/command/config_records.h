@@ -24,12 +24,17 @@ inline constexpr std::string_view kBackupStatusKey = "pb", kPresentConfigKey = "
 inline constexpr std::string_view kChangeBackupKey = "pc";
 /// The table may have the record kChangeBackupKey, and the setting `backup_changes_every`.
 inline constexpr FeatureLevel kChangeBackupLevel = kNinthLevel;
+/// The records of backups, and change files, say which history they belong to.
+inline constexpr FeatureLevel kBackupHistoryLevel = kTenthLevel;
 [[nodiscard]] std::string earlier_config_key(std::uint64_t version);
 
 /// Adds a record to `state`, and returns its version. Returns nullopt if the bytes are no record.
 [[nodiscard]] std::optional<std::uint64_t> add_config_record(std::string_view key,
                                                              std::string_view value,
                                                              ConfigState& state);
+
+/// Returns the feature level that a valid record needs.
+[[nodiscard]] FeatureLevel level_of_config_record(std::string_view key, std::string_view value);
 
 /// These commands replace the record of the previous version. If another version is stored, they
 /// are answered with kRevisionMismatch.

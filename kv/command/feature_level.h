@@ -16,13 +16,14 @@ inline constexpr FeatureLevel kRevisionSetsLevel = 2;
 inline constexpr FeatureLevel kCoordinationLevel = 3;
 /// Adds users, roles, tokens and quotas.
 inline constexpr FeatureLevel kAccessLevel = 4;
-/// kv/FORMAT.md lists what levels 5 to 8 add. Code uses an alias for each feature, defined below or
-/// beside the feature.
+/// kv/FORMAT.md lists what levels 5 to 10 add. Code uses an alias for each feature, defined below
+/// or beside the feature.
 inline constexpr FeatureLevel kFifthLevel = 5;
 inline constexpr FeatureLevel kSixthLevel = 6;
 inline constexpr FeatureLevel kSeventhLevel = 7;
 inline constexpr FeatureLevel kEighthLevel = 8;
 inline constexpr FeatureLevel kNinthLevel = 9;
+inline constexpr FeatureLevel kTenthLevel = 10;
 
 /// A node may compress its tables and its event log.
 inline constexpr FeatureLevel kCompressionLevel = kFifthLevel;
@@ -78,6 +79,6 @@ inline constexpr FeatureLevel kLongLeasesLevel = kEighthLevel;
 inline constexpr FeatureLevel kFoldersLevel = kNinthLevel;
 
 /// The highest level that this build can apply.
-inline constexpr FeatureLevel kNewestLevel = kNinthLevel;
+inline constexpr FeatureLevel kNewestLevel = kTenthLevel;
 
 }  // namespace cairn::kv

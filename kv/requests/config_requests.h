@@ -41,6 +41,15 @@ struct FieldList<EffectiveSetting> : FieldListOf<EffectiveSetting> {
 };
 
 template <>
+struct FieldList<HistoryMark> : FieldListOf<HistoryMark> {
+  static constexpr std::string_view kName = "HistoryMark";
+  static void list(auto& f, auto& x) {
+    f(1, x.revision);
+    f(2, x.digest);
+  }
+};
+
+template <>
 struct FieldList<ChangeBackupStatus> : FieldListOf<ChangeBackupStatus> {
   static constexpr std::string_view kName = "ChangeBackupStatus";
   static void list(auto& f, auto& x) {
@@ -53,6 +62,12 @@ struct FieldList<ChangeBackupStatus> : FieldListOf<ChangeBackupStatus> {
     f(7, x.complete_ms);
     f(8, x.needs_full_backup);
     f(9, x.has_access_control);
+    f(10, x.began);
+    f(11, x.broke);
+    f(12, x.saved);
+    f(13, x.seen);
+    f(14, x.shipped_digest);
+    f(15, x.is_stuck);
   }
 };
 

@@ -76,6 +76,9 @@ struct FieldList<BackupStatus> : FieldListOf<BackupStatus> {
     f(5, x.writer);
     f(6, x.version);
     f(7, x.first_due_ms);
+    f(8, x.written_ms);
+    f(9, x.auth_revision);
+    f(10, x.auth_ms);
   }
 };
 
@@ -201,16 +204,20 @@ struct FieldList<BeginBackupRequest> : FieldListOf<BeginBackupRequest> {
     f(1, x.node);
     f(2, x.timeout);
     f(3, x.explain);
+    f(4, x.by_schedule);
   }
 };
 
 template <>
 struct FieldList<BackupHandle> : FieldListOf<BackupHandle> {
+  static constexpr std::string_view kName = "ScheduledBackup";
   static void list(auto& f, auto& x) {
-    f(1, x.node);
+    f(1, "node", x.node);
     f(2, x.handle);
     f(3, x.revision);
     f(4, x.timing);
+    f(5, "file", x.file, style::kBytes);
+    f(6, "bytes", x.bytes, style::kQuoted);
   }
 };
 

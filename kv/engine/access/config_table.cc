@@ -35,7 +35,7 @@ class ConfigTable final : public Table {
     const std::string key(in.sized<std::uint8_t>());
     const std::uint64_t version = config_version_of(key, in.rest());
     if (version == 0 || !key.starts_with(kPresentConfigPrefix) ||
-        (key == kChangeBackupKey && entry.command.level < kChangeBackupLevel))
+        entry.command.level < level_of_config_record(key, in.rest()))
       return refused_with(Errc::kBadRequest);
     const auto stored = entry.read_record(prefix_ + key);
     if (!stored) return stored.error();

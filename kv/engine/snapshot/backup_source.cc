@@ -47,9 +47,9 @@ class LoweredSnapshot final : public SnapshotSource {
       if (!more) return more.error();
       if (!*more) break;
       if (!schema_.has_table_for(level_, reader_.key())) continue;
-      // An older version knows the table of settings, but not this record in it.
+      // An older version knows the table of settings, but not all records in it.
       if (reader_.key().starts_with(char{kConfigTable}) &&
-          reader_.key().substr(1) == kChangeBackupKey)
+          level_of_config_record(reader_.key().substr(1), reader_.value()) > level_)
         continue;
       add_retimed(reader_.key(), reader_.value());
     }

@@ -36,6 +36,8 @@ struct BackupHandle {
   std::uint64_t handle = 0;
   Revision revision = 0;  // always 0; every reply has this member
   TimingPtr timing{};
+  std::string file{};       // the node's file, after BeginBackupRequest::by_schedule
+  std::uint64_t bytes = 0;  // of that file
 };
 
 struct BeginBackupRequest {
@@ -43,6 +45,9 @@ struct BeginBackupRequest {
   std::uint64_t node = 0;  // 0: the node that gets the request; a Client picks any node
   Timeout timeout{};
   bool explain = false;
+  /// Has the node's BackupSchedule write and ship a full backup now. The answer comes after that,
+  /// and has no handle. Give a Client a `timeout` that is long enough.
+  bool by_schedule = false;
 };
 
 struct BackupPiece {

@@ -33,6 +33,13 @@ struct EffectiveSetting {
   std::string source{};  // "cluster", "stored", "default", a flag, a variable, or a file's line
 };
 
+/// A point in the cluster's history, with a digest of the changes that led to it.
+struct HistoryMark {
+  Revision revision = 0;
+  std::uint64_t digest = 0;
+  friend bool operator==(const HistoryMark&, const HistoryMark&) = default;
+};
+
 /// How far the cluster's continuous backup has come (docs/backups.md).
 struct ChangeBackupStatus {
   std::uint64_t version = 0;  // rises every few seconds while the writer works; 0: never used
@@ -44,6 +51,15 @@ struct ChangeBackupStatus {
   std::uint64_t complete_ms = 0;  // All writes before this date can be restored.
   bool needs_full_backup = false;
   bool has_access_control = false;
+
+  // The following fields are set from feature level 10 on.
+
+  Revision began = 0;   // where the chain of files began, or went on after its last hole
+  HistoryMark broke{};  // where that hole begins; at revision 0 if there was none
+  HistoryMark saved{};  // the end of the last change file, shipped or not
+  HistoryMark seen{};   // the last change that a writer has read
+  std::uint64_t shipped_digest = 0;  // at `shipped_upto`
+  bool is_stuck = false;             // This version does not renew the writer's turn.
   friend bool operator==(const ChangeBackupStatus&, const ChangeBackupStatus&) = default;
 };
 

@@ -96,6 +96,12 @@ struct BackupStatus {
   std::uint64_t writer = 0;   // the node that is writing the next backup, or 0
   std::uint64_t version = 0;  // rises with each change, and every few seconds while a node writes
   std::uint64_t first_due_ms = 0;  // when the first backup became due; 0 if no node has tried
+
+  // The following fields are set from feature level 10 on.
+
+  std::uint64_t written_ms = 0;     // the start time of the last verified backup, shipped or not
+  std::uint64_t auth_revision = 0;  // The last good backup has the users and rights up to this.
+  std::uint64_t auth_ms = 0;        // when a change of those last caused a backup
 };
 
 /// The state of automatic replacement (Options::replace_after) for a node that is down, or whose
