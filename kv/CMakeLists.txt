@@ -443,9 +443,14 @@ cairn_library(kv
 cairn_compile_alone(store/restore.cc)
 cairn_add_part(cairn_kv schedule
   schedule/backup_files.cc
-  schedule/backup_schedule.cc
+  schedule/change_feed.cc
   schedule/change_queue.cc
-  schedule/change_writer.cc)
+  schedule/change_writer.cc
+  schedule/full_backup_job.cc
+  schedule/full_backups.cc
+  schedule/schedule.cc
+  store/backup_schedule.cc)
+cairn_compile_alone(store/backup_schedule.cc)
 target_include_directories(cairn_kv PUBLIC
   $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>
   $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)

@@ -7,6 +7,7 @@ x-node: &node
   image: cairn
   pull_policy: never
   restart: unless-stopped
+  stop_grace_period: 45s
   read_only: true
   tmpfs: ["/tmp:mode=1777"]   # for large imports and exports
   cap_drop: [ALL]

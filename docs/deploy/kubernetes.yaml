@@ -51,7 +51,7 @@ spec:
     metadata:
       labels: {app: cairn}
     spec:
-      terminationGracePeriodSeconds: 30
+      terminationGracePeriodSeconds: 45
       enableServiceLinks: false     # their variables would begin with CAIRN_, like settings
       securityContext:
         runAsNonRoot: true

@@ -11,6 +11,7 @@
 #include "http/handlers/serve.h"
 #include "http/routing/params.h"
 #include "kv/requests/admin_requests.h"
+#include "kv/requests/node_requests.h"
 
 namespace cairn::http {
 namespace {
@@ -144,6 +145,11 @@ void get_backup(HandlerContext& context, Call&& call, Responder&& respond) {
   });
 }
 
+void back_up_now(HandlerContext& context, Call&& call, Responder&& respond) {
+  serve(context.backend, call, kv::BeginBackupRequest{.by_schedule = true}, std::move(respond),
+        json_of<kv::BackupHandle>);
+}
+
 void add_partition_routes(std::vector<Route>& routes, const std::vector<Code>& errors) {
   using namespace parameter;
   constexpr Parameter kPartition{
@@ -262,6 +268,14 @@ std::vector<Route> member_routes() {
        .body = body_of<kv::ReshardRequest>(),
        .answers = {{"The plan of a dry run.", schema_of<kv::ReshardPlan>},
                    {"The cluster has recorded the number.", schema_of<kv::ReshardPlan>, 202}}},
+      {.method = Method::kPost,
+       .path = "/v1/node/backup",
+       .id = "backUpNow",
+       .summary = "Have the node's schedule write and ship a full backup",
+       .guard = Guard::kStore,
+       .access = Access::kNothing,
+       .handler = back_up_now,
+       .answers = {{"The backup is shipped.", schema_of<kv::BackupHandle>}}},
   };
   add_partition_routes(routes, refusals);
   return routes;

@@ -1,8 +1,10 @@
 # What is done with data directories and backups while no node runs on them.
 cairn_library(kv_offline COLD
   addresses.cc
+  backup_evidence.cc
   backup_file.cc
   backup_folder.cc
+  backup_histories.cc
   change_file.cc
   roll_forward.cc
   scratch_map.cc
@@ -11,6 +13,7 @@ cairn_library(kv_offline COLD
   rebuilt_log.cc
   recover.cc
   restore.cc
+  restore_target.cc
   restored_locks.cc
   restored_txns.cc
   rewind.cc

@@ -11,12 +11,16 @@
 #include "kv/replica/time/revision_clock.h"
 #include "kv/util/count_text.h"
 #include "kv/util/hex.h"
+#include "kv/util/plain_text.h"
 
 namespace cairn::kv {
 namespace {
 
-bool has_backup_suffix(std::string_view name) {
-  return !name.starts_with('.') && (name.ends_with(".cairn") || name.ends_with(kChangeFileSuffix));
+/// The end of a full backup's name, with 0 for each digit.
+constexpr std::string_view kBackupNameEnd = "00000000T000000.000Z.cairn";
+
+std::string backup_name_stem(std::uint64_t cluster) {
+  return "cairn-" + padded_hex(cluster) + '-';
 }
 
 /// Ends a walk at the first partition's head, which has the revision if there is no other.
@@ -33,25 +37,22 @@ struct BackupHeadReader final : BackupVisitor {
   std::optional<GroupRecord> record;
 };
 
-/// Returns the file's cluster.
-Result<std::uint64_t> add_to_folder(wal::FileSystem& files, const std::string& path,
-                                    BackupFolder& folder) {
+Result<void> add_to_its_cluster(wal::FileSystem& files, const std::string& path,
+                                std::map<std::uint64_t, BackupHistory>& clusters) {
   if (path.ends_with(kChangeFileSuffix)) {
     const Result<ChangeHeader> header = read_change_header(files, path);
     if (!header) return header.error();
     const auto bytes = files.file_size(path);
-    folder.changes.push_back({path, bytes ? *bytes : 0, *header});
-    folder.highest = std::max(folder.highest, header->upto);
-    return header->cluster;
+    clusters[header->cluster].changes.push_back({path, bytes ? *bytes : 0, *header});
+    return {};
   }
   const Result<FullBackup> backup = read_backup_head(files, path);
   if (!backup) return backup.error();
-  folder.backups.push_back(*backup);
-  folder.highest = std::max(folder.highest, backup->revision);
-  return backup->cluster;
+  clusters[backup->cluster].backups.push_back(*backup);
+  return {};
 }
 
-std::vector<RevisionSpan> spans_in(const BackupFolder& folder) {
+std::vector<RevisionSpan> spans_in(const BackupHistory& folder) {
   std::vector<RevisionSpan> spans;
   for (const FullBackup& backup : folder.backups) {
     if (!spans.empty() && backup.revision <= spans.back().to) continue;
@@ -63,7 +64,7 @@ std::vector<RevisionSpan> spans_in(const BackupFolder& folder) {
 
 /// A span ends in a hole if a later change file does not connect to it. Full backups from before
 /// the first change file, and those of an idle store, leave no hole between them.
-std::vector<RevisionSpan> holes_in(const BackupFolder& folder,
+std::vector<RevisionSpan> holes_in(const BackupHistory& folder,
                                    const std::vector<RevisionSpan>& spans) {
   std::vector<RevisionSpan> holes;
   for (std::size_t i = 0; i < spans.size(); ++i) {
@@ -94,42 +95,65 @@ Result<FullBackup> read_backup_head(wal::FileSystem& files, const std::string& p
   return backup;
 }
 
-Result<BackupFolder> BackupFolder::read(wal::FileSystem& files, const std::string& dir) {
+Result<std::vector<BackupHistory>> read_files_by_cluster(wal::FileSystem& files,
+                                                         const std::string& dir) {
   const auto names = files.list(dir);
   if (!names) return Error(Errc::kIo, dir + ": " + names.error().message());
-  BackupFolder folder;
-  std::map<std::uint64_t, std::string> examples;  // one file of each cluster
+  std::map<std::uint64_t, BackupHistory> clusters;
+  std::vector<UnreadableFile> unreadable;
   std::vector<std::string> ignored;
   for (const std::string& name : *names) {
     if (!has_backup_suffix(name)) {
       if (!name.starts_with('.') && name != "lost+found") ignored.push_back(name);
-    } else if (const auto cluster = add_to_folder(files, dir + '/' + name, folder)) {
-      examples.emplace(folder.cluster = *cluster, name);
-    } else {
-      folder.unreadable.push_back(cluster.error());
-      if (const auto named = parse_change_file_name(name))
-        folder.highest = std::max(folder.highest, named->upto);
+    } else if (const auto added = add_to_its_cluster(files, dir + '/' + name, clusters); !added) {
+      const auto bytes = files.file_size(dir + '/' + name);
+      unreadable.push_back({name, added.error(), bytes && *bytes == 0});
     }
   }
-  if (examples.size() > 1) {
-    std::string text = dir + " has files of several clusters; keep only those of one in it";
-    for (const auto& [cluster, name] : examples)
-      text += "; " + name + " is of " + padded_hex(cluster);
-    return Error(Errc::kForeign, std::move(text));
-  }
-  if (folder.backups.empty())
-    return folder.unreadable.empty()
+  if (std::ranges::all_of(clusters, [](const auto& one) { return one.second.backups.empty(); }))
+    return unreadable.empty()
                ? Error(Errc::kIo, dir + " has no full backup: add a file that ends in .cairn")
-               : folder.unreadable.front();
-  if (!ignored.empty())
-    folder.notes.push_back("ignored " + count_text(ignored.size(), "file") +
-                           " without the ending .cairn or .changes, such as " + ignored.front());
-  std::ranges::stable_sort(folder.backups, {}, &FullBackup::revision);
-  std::ranges::stable_sort(folder.changes, {}, [](const auto& one) { return one.header.after; });
-  return folder;
+               : unreadable.front().why;
+  std::vector<BackupHistory> found;
+  for (auto& [cluster, all] : clusters) {
+    all.cluster = cluster;
+    all.unreadable = unreadable;
+    if (!ignored.empty())
+      all.notes.push_back("ignored " + count_text(ignored.size(), "file") +
+                          " without the ending .cairn or .changes, such as " + ignored.front());
+    std::ranges::stable_sort(all.backups, {}, &FullBackup::revision);
+    found.push_back(std::move(all));
+  }
+  return found;
 }
 
-std::vector<ChangeFile> BackupFolder::chain(const FullBackup& from, Revision target) const {
+bool has_backup_suffix(std::string_view name) {
+  return !name.starts_with('.') && (name.ends_with(".cairn") || name.ends_with(kChangeFileSuffix));
+}
+
+std::string full_backup_name(std::uint64_t cluster, std::uint64_t date_ms) {
+  std::string time;
+  append_utc_time(time, date_ms);
+  std::erase_if(time, [](char c) { return c == '-' || c == ':'; });
+  return backup_name_stem(cluster) + time + ".cairn";
+}
+
+bool is_full_backup_name(std::string_view name, std::uint64_t cluster) {
+  const std::string stem = backup_name_stem(cluster);
+  const auto fits = [](char c, char form) {
+    return form == '0' ? c >= '0' && c <= '9' : c == form;
+  };
+  return name.starts_with(stem) &&
+         std::ranges::equal(name.substr(stem.size()), kBackupNameEnd, fits);
+}
+
+const ChangeFile* BackupHistory::file_after(Revision revision) const {
+  for (const ChangeFile& file : changes)
+    if (file.header.after <= revision && revision < file.header.upto) return &file;
+  return nullptr;
+}
+
+std::vector<ChangeFile> BackupHistory::chain(const FullBackup& from, Revision target) const {
   std::vector<ChangeFile> chosen;
   Revision reached = from.revision;
   for (const ChangeFile& file : changes) {
@@ -141,11 +165,11 @@ std::vector<ChangeFile> BackupFolder::chain(const FullBackup& from, Revision tar
   return chosen;
 }
 
-void BackupFolder::set_aside(const std::string& path, Error why) {
+void BackupHistory::set_aside(const std::string& path, Error why) {
   const auto is_it = [&path](const auto& file) { return file.path == path; };
   std::erase_if(changes, is_it);
   std::erase_if(backups, is_it);
-  unreadable.push_back(std::move(why));
+  unreadable.push_back({path.substr(path.rfind('/') + 1), std::move(why)});
 }
 
 std::string dated_revision_text(Revision revision) {
@@ -159,24 +183,22 @@ bool is_backup_folder(wal::FileSystem& files, const std::string& path) {
          std::ranges::none_of(*names, is_of_node);
 }
 
-Result<BackupFolderReport> verify_backup_folder(wal::FileSystem& files, const std::string& dir,
-                                                const Progress& progress) {
-  const Result<BackupFolder> all = BackupFolder::read(files, dir);
-  if (!all) return all.error();
-  BackupFolder sound = *all;
+BackupFolderReport verify_history(wal::FileSystem& files, const BackupHistory& all,
+                                  const Progress& progress) {
+  BackupHistory sound = all;
   std::uint64_t done = 0, total = 0;
-  for (const FullBackup& backup : all->backups) total += backup.bytes;
-  for (const ChangeFile& file : all->changes) total += file.bytes;
+  for (const FullBackup& backup : all.backups) total += backup.bytes;
+  for (const ChangeFile& file : all.changes) total += file.bytes;
   const auto show = [&](std::uint64_t more, std::uint64_t /*of*/) {
     if (progress) progress(done + more, total);
   };
-  for (const FullBackup& backup : all->backups) {
+  for (const FullBackup& backup : all.backups) {
     const Result<BackupFile> file = BackupFile::open(files, backup.path);
     if (const auto whole = file ? file->check(show) : file.error(); !whole)
       sound.set_aside(backup.path, whole.error());
     done += backup.bytes;
   }
-  for (const ChangeFile& file : all->changes) {
+  for (const ChangeFile& file : all.changes) {
     if (const auto whole = read_change_file(files, file.path); !whole)
       sound.set_aside(file.path, whole.error());
     show(file.bytes, file.bytes);
@@ -187,9 +209,12 @@ Result<BackupFolderReport> verify_backup_folder(wal::FileSystem& files, const st
     sound.notes.emplace_back(
         "between some spans the store was idle, or no changes were saved, or all their files are "
         "missing");
-  return BackupFolderReport{sound.cluster, sound.backups.size(),   sound.changes.size(),
-                            spans,         holes_in(sound, spans), sound.unreadable,
-                            sound.notes};
+  std::vector<Error> damaged;
+  damaged.reserve(sound.unreadable.size());
+  for (const UnreadableFile& file : sound.unreadable) damaged.push_back(file.why);
+  return {
+      sound.cluster, sound.backups.size(), sound.changes.size(), spans,    holes_in(sound, spans),
+      damaged,       sound.notes,          sound.name,           sound.own};
 }
 
 }  // namespace cairn::kv

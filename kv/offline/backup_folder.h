@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "cairn/kv/restore.h"
@@ -25,29 +26,49 @@ struct ChangeFile {
   ChangeHeader header{};
 };
 
-struct BackupFolder {
-  std::uint64_t cluster = 0;
-  std::vector<FullBackup> backups{};  // by revision
-  std::vector<ChangeFile> changes{};  // by ChangeHeader::after
-  std::vector<Error> unreadable{};    // of the files that are in neither list
-  std::vector<std::string> notes{};
-  Revision highest = 0;  // of all files
+struct UnreadableFile {
+  std::string name{};
+  Error why;
+  bool is_empty = false;
+};
 
-  /// Reads the headers. It fails if the files are of several clusters, or none is a full backup.
-  [[nodiscard]] static Result<BackupFolder> read(wal::FileSystem& files, const std::string& dir);
+/// Files that tell of one past (backup_histories.h).
+struct BackupHistory {
+  std::uint64_t cluster = 0;
+  std::vector<FullBackup> backups{};         // by revision
+  std::vector<ChangeFile> changes{};         // by ChangeHeader::after
+  std::vector<UnreadableFile> unreadable{};  // These are in neither list, and may be of any past.
+  std::vector<std::string> notes{};
+  Revision highest = 0;  // of the files whose headers can be read
+  std::string name{};
+  std::string example{};  // the name of a file that no other history shares
+  RevisionSpan own{};     // of all such files
+
+  /// Returns a file with the changes that follow the revision, or null.
+  [[nodiscard]] const ChangeFile* file_after(Revision revision) const;
   /// Returns the files that follow the backup without a hole, until one reaches `target`.
   [[nodiscard]] std::vector<ChangeFile> chain(const FullBackup& from, Revision target) const;
   /// Moves a file that has turned out to be damaged to `unreadable`.
   void set_aside(const std::string& path, Error why);
 };
 
+/// Reads the headers, and does not yet tell the histories of one cluster apart. It fails if no file
+/// is a full backup.
+[[nodiscard]] Result<std::vector<BackupHistory>> read_files_by_cluster(wal::FileSystem& files,
+                                                                       const std::string& dir);
+
+[[nodiscard]] bool has_backup_suffix(std::string_view name);
+/// Returns cairn-CLUSTER-TIME.cairn. The names of a cluster sort by their time.
+[[nodiscard]] std::string full_backup_name(std::uint64_t cluster, std::uint64_t date_ms);
+[[nodiscard]] bool is_full_backup_name(std::string_view name, std::uint64_t cluster);
+
 /// Returns a text such as "2026-12-20T10:00:00.000Z (revision 123)".
 [[nodiscard]] std::string dated_revision_text(Revision revision);
 
 /// Tells a folder of backups from a node's data directory, and from a file.
 [[nodiscard]] bool is_backup_folder(wal::FileSystem& files, const std::string& path);
-[[nodiscard]] Result<BackupFolderReport> verify_backup_folder(wal::FileSystem& files,
-                                                              const std::string& dir,
-                                                              const Progress& progress);
+/// Reads all files of the history.
+[[nodiscard]] BackupFolderReport verify_history(wal::FileSystem& files, const BackupHistory& all,
+                                                const Progress& progress);
 
 }  // namespace cairn::kv

@@ -15,7 +15,7 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::string_view kChangeMagic = "CAIRNCHG";
-constexpr std::uint32_t kChangeFileVersion = 1;
+constexpr std::uint32_t kChangeFileVersion = 2;
 constexpr std::size_t kChangeBlockBytes = 256u << 10;
 constexpr std::size_t kChangeBlockHeadBytes = 12;
 constexpr Revision kRevisionLimit = Revision{1} << 53;
@@ -40,7 +40,7 @@ class ChangeReader {
     ByteReader in(bytes_);
     if (in.take(kChangeMagic.size()) != kChangeMagic) return damage("this is no change file");
     const auto version = in.le<std::uint32_t>(), flags = in.le<std::uint32_t>();
-    ChangeHeader header{.has_access_control = flags == 1};
+    ChangeHeader header{.has_access_control = (flags & 1U) != 0, .catches_up = (flags & 2U) != 0};
     for (std::uint64_t* field :
          {&header.cluster, &header.after, &header.upto, &header.date_ms, &header.chain})
       *field = in.le<std::uint64_t>();
@@ -48,9 +48,10 @@ class ChangeReader {
       return damage("the header is damaged");
     if (version > kChangeFileVersion)
       return Error(Errc::kNewerFormat, path_ + " was made by a newer version: use that one");
-    if (version == 0 || flags > 1 || header.after >= header.upto || header.upto >= kRevisionLimit)
+    if (version == 0 || flags > (version == 1 ? 1U : 3U) || header.after >= header.upto ||
+        header.upto >= kRevisionLimit)
       return damage("the header is malformed");
-    return header;
+    return version == 1 ? header : read_history(header);
   }
 
   Result<void> read_blocks(const ChangeHeader& header,
@@ -78,6 +79,20 @@ class ChangeReader {
   }
 
  private:
+  Result<ChangeHeader> read_history(ChangeHeader header) {
+    const std::uint64_t seed = hash64(bytes_);
+    if (auto got = read(kChangeHistoryBytes); !got) return got.error();
+    ByteReader in(bytes_);
+    for (std::uint64_t* field : {&header.began, &header.broke, &header.digest_after,
+                                 &header.digest_upto, &header.backup_ms})
+      *field = in.le<std::uint64_t>();
+    if (in.le<std::uint64_t>() != hash64(bytes_.substr(0, kChangeHistoryBytes - 8), seed))
+      return damage("the header is damaged");
+    if (header.began == 0 || header.broke > header.began || header.began > header.after)
+      return damage("the header is malformed");
+    return header;
+  }
+
   Error damage(const char* what) const {
     return {Errc::kCorrupt, path_ + " at " + std::to_string(at_) + ": " + what};
   }
@@ -99,6 +114,11 @@ class ChangeReader {
 };
 
 }  // namespace
+
+std::uint64_t digest_of_change(const ChangeView& change) {
+  return hash64(change.value,
+                hash64(change.key, change.revision) + (change.removed ? 0 : change.version));
+}
 
 void append_saved_change(std::string& out, const SavedChange& saved) {
   append_change(out, saved.change);
@@ -141,7 +161,8 @@ wal::Result<void> ChangeFileWriter::add(const SavedChange& saved) {
 }
 
 wal::Result<void> ChangeFileWriter::write_block() {
-  std::string bytes(out_.size() == 0 ? kChangeHeaderBytes : 0, '\0');
+  const std::size_t header_bytes = kChangeHeaderBytes + (names_history_ ? kChangeHistoryBytes : 0);
+  std::string bytes(out_.size() == 0 ? header_bytes : 0, '\0');
   chain_ = hash64(block_, chain_);
   append_le(bytes, static_cast<std::uint32_t>(block_.size()), chain_);
   bytes += block_;
@@ -151,10 +172,19 @@ wal::Result<void> ChangeFileWriter::write_block() {
 
 wal::Result<void> ChangeFileWriter::finish(const ChangeHeader& header) {
   wal::Result<void> done = write_block();
+  const std::uint32_t flags =
+      (header.has_access_control ? 1U : 0U) | (names_history_ && header.catches_up ? 2U : 0U);
   std::string bytes(kChangeMagic);
-  append_le(bytes, kChangeFileVersion, std::uint32_t{header.has_access_control}, header.cluster,
-            header.after, header.upto, header.date_ms, chain_);
+  append_le(bytes, names_history_ ? kChangeFileVersion : 1U, flags, header.cluster, header.after,
+            header.upto, header.date_ms, chain_);
   append_le(bytes, hash64(bytes));
+  if (names_history_) {
+    std::string more;
+    append_le(more, header.began, header.broke, header.digest_after, header.digest_upto,
+              header.backup_ms);
+    append_le(more, hash64(more, hash64(bytes)));
+    bytes += more;
+  }
   if (done) done = out_.file().write_at(0, bytes);
   return done ? out_.file().sync() : done;
 }

@@ -18,6 +18,8 @@ namespace cairn::kv {
 
 inline constexpr std::string_view kChangeFileSuffix = ".changes";
 inline constexpr std::size_t kChangeHeaderBytes = 64;
+/// From version 2 on, so many more bytes of the header tie the file to its history.
+inline constexpr std::size_t kChangeHistoryBytes = 48;
 
 struct ChangeHeader {
   std::uint64_t cluster = 0;
@@ -25,7 +27,18 @@ struct ChangeHeader {
   std::uint64_t date_ms = 0;     // the cluster's date when the file was closed
   bool has_access_control = false;
   std::uint64_t chain = 0;  // the check of the last block, which covers all blocks
+
+  // The following fields are 0 in a file of version 1.
+
+  Revision began = 0, broke = 0;  // as in ChangeBackupStatus
+  /// The history's digest at `after` and at `upto`. Each change adds its own.
+  std::uint64_t digest_after = 0, digest_upto = 0;
+  std::uint64_t backup_ms = 0;  // the date of the history's last scheduled full backup
+  bool catches_up = false;      // It covers time from before its writer's turn.
 };
+
+/// Digests are added up, because two writers may order the changes of one revision differently.
+[[nodiscard]] std::uint64_t digest_of_change(const ChangeView& change);
 
 struct SavedChange {
   ChangeView change{};
@@ -43,7 +56,9 @@ void append_saved_change(std::string& out, const SavedChange& saved);
 
 class ChangeFileWriter {
  public:
-  explicit ChangeFileWriter(std::unique_ptr<wal::File> file) : out_(std::move(file)) {}
+  /// With `names_history` the file is of version 2.
+  explicit ChangeFileWriter(std::unique_ptr<wal::File> file, bool names_history = false)
+      : out_(std::move(file)), names_history_(names_history) {}
 
   [[nodiscard]] wal::Result<void> add(const SavedChange& saved);
   /// Writes the last block and the header, and syncs the file.
@@ -54,6 +69,7 @@ class ChangeFileWriter {
   [[nodiscard]] wal::Result<void> write_block();
 
   wal::FileAppender out_;
+  bool names_history_;
   std::string block_;
   std::uint64_t chain_ = 0;
 };

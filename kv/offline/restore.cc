@@ -13,6 +13,7 @@
 #include "kv/engine/core/keyspace.h"
 #include "kv/engine/engine.h"
 #include "kv/engine/snapshot/snapshot_chunk.h"
+#include "kv/offline/restore_target.h"
 #include "kv/offline/restored_locks.h"
 #include "kv/offline/state_installer.h"
 #include "kv/replica/time/revision_clock.h"
@@ -190,28 +191,6 @@ class Installer final : public BackupVisitor {
   std::optional<boost::system::error_code> error_;
 };
 
-/// Makes the directory and holds it; refuses one that has anything in it.
-Result<std::unique_ptr<wal::FileLock>> claim(wal::FileSystem& files, const std::string& dir) {
-  const auto failed = [&](const boost::system::error_code& why) {
-    return Error(Errc::kIo, dir + ": " + why.message());
-  };
-  if (const auto made = files.create_directories(dir); !made) return failed(made.error());
-  const auto names = files.list(dir);
-  if (!names) return failed(names.error());
-  // Each new ext4 begins with a lost+found.
-  const bool empty = std::all_of(names->begin(), names->end(), [](const std::string& name) {
-    return name == "LOCK" || name == "lost+found";
-  });
-  if (!empty)
-    return Error(Errc::kConfiguration,
-                 dir + " is not empty: name another --data-dir, or remove it first");
-  auto lock = files.lock(dir + "/LOCK");
-  if (lock) return std::move(*lock);
-  if (lock.error() == boost::system::errc::resource_unavailable_try_again)
-    return Error(Errc::kLocked, dir + " is open in another process or in this one");
-  return failed(lock.error());
-}
-
 /// As a node that was stopped leaves it: each group's log goes on where its state ends. Were there
 /// none, a state that is lost from the database later would pass for one that has just begun.
 Result<void> begin_log(wal::FileSystem& files, std::uint64_t cluster, std::uint64_t self,
@@ -331,10 +310,12 @@ Result<Restored> restore_backup(wal::FileSystem& files, const BackupFile& backup
                                 const RestoreOptions& options, const Random64& random,
                                 const Progress& progress, const LaterChanges* later) {
   if (later == nullptr &&
-      (options.up_to_hole || options.allow_open || options.leased_ttl || options.skip_leased) &&
+      (options.up_to_hole || options.allow_open || options.leased_ttl || options.skip_leased ||
+       !options.history.empty()) &&
       !files.list(options.backup))
     return Error(Errc::kConfiguration,
-                 "--up-to-hole and --allow-open and --leased are only for a folder of backups");
+                 "--history and --up-to-hole and --allow-open and --leased are only for a folder "
+                 "of backups");
   LockCensus locks;
   const auto summary = backup.walk(locks);
   if (!summary) return summary.error();
@@ -371,17 +352,17 @@ Result<Restored> restore_backup(wal::FileSystem& files, const BackupFile& backup
   out.locks_held = locks.held();
   out.lock_names = locks.names();
 
-  const auto lock = claim(files, options.data_dir);
+  const auto lock = claim_restore_target(files, options);
   if (!lock) return lock.error();
   if (auto done =
           fill_engine(files, backup, *first, self, options, locks, history, later, progress, &out);
       !done) {
     return done.error();
   }
-  // Last, for it is what makes this a data directory.
   const PeerTriple as{find_founder(*record, self)->incarnation, 1, never_zero(random())};
   const auto identity = Identity::restore(files, options.data_dir, self, as, *record, *first);
   if (!identity) return identity.error();
+  if (auto done = finish_restore_target(files, options.data_dir); !done) return done.error();
   return out;
 }
 

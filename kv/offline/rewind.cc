@@ -44,11 +44,20 @@ std::string changes_prefix(raft::GroupId group) {
   return prefix;
 }
 
+struct FoldedChanges {
+  explicit FoldedChanges(const Rewind& job)
+      : last(job.files, job.options.data_dir + "/scratch-changes") {}
+
+  ScratchMap last;  // the last change of each key
+  /// The backup's leases, each with the partitions in which it has got a key since.
+  std::set<std::pair<LeaseId, std::uint32_t>> lease_partitions;
+};
+
 /// Installs the other state as a snapshot. Items are streamed, and other records wait on disk.
 class GroupRewind {
  public:
-  /// `changes` has the last change of each key, or is null on the way back.
-  GroupRewind(const Rewind& job, raft::GroupId group, const ScratchMap* changes)
+  /// `changes` is null on the way back.
+  GroupRewind(const Rewind& job, raft::GroupId group, const FoldedChanges* changes)
       : job_(job), group_(group), changes_(changes) {}
 
   EngineResult<void> run(const HistoryCensus& history, const PartitionMap& map) {
@@ -56,6 +65,9 @@ class GroupRewind {
     EngineResult<void> done = read_tables(history.settings_of(partition));
     if (const OwnershipPtr now = engine_.ownership(group_))
       own_again(*now, map.partitions()[partition].intervals, history.quotas());
+    if (changes_ != nullptr)
+      for (const auto& [lease, where] : changes_->lease_partitions)
+        where == partition ? add_lease_branch(lease) : register_lease_branch(lease, where);
     // Count the items' timers in a first pass, because the snapshot's header holds their number.
     if (done) done = for_each_item(&GroupRewind::account_for);
     if (!done) return done;
@@ -138,12 +150,39 @@ class GroupRewind {
     record_.counts.set(Space::kQuota, static_cast<std::uint32_t>(quotas_.size()));
   }
 
+  /// Gives a lease that another partition has granted a record here, for its keys to stay with it.
+  void add_lease_branch(LeaseId id) {
+    const std::string key = numbered_key(id);
+    LeaseRecord lease;
+    if (!find(key, lease)) {
+      lease.branch = record_.last_revision;
+      lease.deadline_ms = lease.timer_ms = record_.lease_elapsed + kLifeGraceMs;
+      records_.put(key_in(Space::kTimer, timer_key(lease.timer_ms, Space::kLease, key)), "");
+      record_.counts.set(Space::kTimer, record_.counts.of(Space::kTimer) + 1);
+    } else if (lease.state < LeaseState::kPrepared) {
+      return;
+    }
+    lease.state = LeaseState::kHere;
+    lease.follows_home = true;
+    records_.put(key_in(Space::kLease, key), encode_record(lease));
+  }
+
+  /// If this partition has granted the lease, it must end the keys in that one too.
+  void register_lease_branch(LeaseId id, std::uint32_t partition) {
+    LeaseRecord lease;
+    if (!find(numbered_key(id), lease) || lease.is_branch() ||
+        std::ranges::count(lease.branches, partition) != 0)
+      return;
+    lease.branches.push_back(partition);
+    records_.put(key_in(Space::kLease, numbered_key(id)), encode_record(lease));
+  }
+
   EngineResult<void> for_each_item(ItemStep step) {
     EngineView::Range range;
     range.revision = job_.options.at;
     std::unique_ptr<Cursor> changed;
     if (changes_ != nullptr) {
-      auto opened = changes_->walk(changes_prefix(group_));
+      auto opened = changes_->last.walk(changes_prefix(group_));
       if (!opened) return opened.error();
       changed = std::move(*opened);
     }
@@ -175,8 +214,7 @@ class GroupRewind {
       job_.later->merged(std::exchange(unreported_, 0));
   }
 
-  /// Passes the item that a change has left. It keeps its lease only if the backup has that lease
-  /// in this partition.
+  /// Passes the item that a change has left. It keeps its lease only if the backup has that lease.
   EngineResult<void> pass_change(std::string_view bytes, ItemStep step) {
     note_progress(bytes.size());
     const std::optional<SavedChange> saved = take_saved_change(bytes);
@@ -187,7 +225,7 @@ class GroupRewind {
                            put.revision, put.version, put.lease};
     const LeaseId id = lease_in_word(put.lease);
     LeaseRecord lease;
-    if (id == 0 || (find(numbered_key(id), lease) && lease.state <= LeaseState::kHere))
+    if (id == 0 || (find(numbered_key(id), lease) && lease.state < LeaseState::kPrepared))
       return (this->*step)(item);
     const bool counts = step == &GroupRewind::account_for;
     if (counts) ++losses_.of_later_leases;
@@ -289,7 +327,7 @@ class GroupRewind {
 
   const Rewind& job_;
   const raft::GroupId group_;
-  const ScratchMap* const changes_;
+  const FoldedChanges* const changes_;
   Engine& engine_ = job_.engine;
   RewindLosses& losses_ = job_.losses;
   std::uint64_t unreported_ = 0;
@@ -304,20 +342,23 @@ class GroupRewind {
 
 /// Keeps the last change of each key that belongs here. The backup's map assigns the keys, so later
 /// splits do not matter.
-Result<void> fold_changes(const Rewind& job, ScratchMap& changes) {
+Result<void> fold_changes(const Rewind& job, FoldedChanges& changes) {
   std::set<raft::GroupId> here;
   for (const EngineGroup& group : job.engine.groups()) here.insert(group.group);
   std::string bytes;
   return job.later->read([&](const SavedChange& saved) {
     const raft::GroupId group = job.map.group_of(saved.change.key);
+    if (const LeaseId lease = lease_in_word(saved.change.lease); job.history.has_lease(lease))
+      changes.lease_partitions.emplace(lease, job.map.partition_of_group(group));
     if (!here.contains(group)) return;
     bytes.clear();
     append_saved_change(bytes, saved);
-    changes.put(changes_prefix(group).append(saved.change.key), bytes);
+    changes.last.put(changes_prefix(group).append(saved.change.key), bytes);
   });
 }
 
-EngineResult<void> rewind_group(const Rewind& job, raft::GroupId group, const ScratchMap* changes) {
+EngineResult<void> rewind_group(const Rewind& job, raft::GroupId group,
+                                const FoldedChanges* changes) {
   // A backup has the lowest level that its own records need, but a change may bring a ttl.
   if (changes != nullptr)
     if (auto raised = raise_restored_group(job.engine, group, kItemTtlLevel); !raised)
@@ -363,6 +404,9 @@ bool HistoryCensus::entry(std::uint32_t partition, std::string_view key, std::st
     if (head->on()) oldest_[partition] = std::min(oldest_[partition], head->floor);
   } else if (key.starts_with(static_cast<char>(Space::kQuota))) {
     quotas_.emplace(key.substr(2), decode_quota_record(value).value_or(QuotaRecord()));
+  } else if (LeaseRecord lease; key.starts_with(static_cast<char>(Space::kLease))) {
+    if (decode_record(value, lease) && !lease.is_branch() && !lease.ended())
+      leases_.insert(ByteReader(key.substr(1)).be<LeaseId>());
   }
   return true;
 }
@@ -416,9 +460,9 @@ std::string revision_time_text(Revision revision) {
 }
 
 Result<void> rewind_groups(const Rewind& job) {
-  std::optional<ScratchMap> changes;
+  std::optional<FoldedChanges> changes;
   if (job.later != nullptr) {
-    changes.emplace(job.files, job.options.data_dir + "/scratch-changes");
+    changes.emplace(job);
     if (auto folded = fold_changes(job, *changes); !folded) return folded;
   }
   for (const EngineGroup& group : job.engine.groups())

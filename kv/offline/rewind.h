@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -45,8 +46,11 @@ class HistoryCensus : public BackupVisitor {
   [[nodiscard]] HistorySettings settings_of(std::uint32_t partition) const;
   /// Returns the quotas of all partitions, since a quota may have moved with its keys.
   [[nodiscard]] const QuotaRecords& quotas() const { return quotas_; }
+  /// Says whether the partition that has granted the lease would still renew it.
+  [[nodiscard]] bool has_lease(LeaseId id) const { return leases_.contains(id); }
 
  private:
+  std::set<LeaseId> leases_;
   QuotaRecords quotas_;
   Revision newest_ = 0;
   Revision date_ = 0;  // when the backup was begun

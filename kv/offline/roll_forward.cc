@@ -8,7 +8,7 @@
 
 #include "cairn/kv/lease.h"
 #include "kv/command/limits.h"
-#include "kv/offline/backup_folder.h"
+#include "kv/offline/backup_histories.h"
 #include "kv/offline/restore.h"
 #include "kv/replica/time/revision_clock.h"
 
@@ -17,25 +17,29 @@ namespace {
 
 class FolderRestore {
  public:
-  FolderRestore(wal::FileSystem& files, BackupFolder folder, const RestoreOptions& options,
+  FolderRestore(wal::FileSystem& files, BackupHistory history, const RestoreOptions& options,
                 const Random64& random, const Progress& progress)
       : files_(files),
-        folder_(std::move(folder)),
+        history_(std::move(history)),
         options_(options),
         random_(random),
         progress_(progress) {
     options_.end_locks = true;  // Locks make no events, so their holders are unknown.
-    options_.revisions_past = std::max(options.revisions_past, folder_.highest);
+    for (const UnreadableFile& file : history_.unreadable)
+      if (const auto named = parse_change_file_name(file.name);
+          named && named->cluster == history_.cluster)
+        history_.highest = std::max(history_.highest, named->upto);
+    options_.revisions_past = std::max(options.revisions_past, history_.highest);
   }
 
   Result<Restored> run() {
     const auto later =
-        std::ranges::upper_bound(folder_.backups, target_, {}, &FullBackup::revision);
-    const bool has_later = later != folder_.backups.end();
-    if (later == folder_.backups.begin()) return restore_from_history(*later);
+        std::ranges::upper_bound(history_.backups, target_, {}, &FullBackup::revision);
+    const bool has_later = later != history_.backups.end();
+    if (later == history_.backups.begin()) return restore_from_history(*later);
     base_ = *std::prev(later);
     // An earlier backup and a longer chain may stand in for a damaged one.
-    if (std::prev(later) != folder_.backups.begin() && !check_base()) return run();
+    if (std::prev(later) != history_.backups.begin() && !check_base()) return run();
     while (!check_chain()) {
     }
     if (is_misdated())
@@ -45,8 +49,8 @@ class FolderRestore {
     if (const std::optional<Error> lack = shortfall()) {
       if (has_later && is_in_history(*later)) return restore_from_history(*later);
       if (!options_.up_to_hole || lack->code == Errc::kConfiguration) return *lack;
-      folder_.notes.push_back("the restore ends at a hole, and the folder's files go on to " +
-                              dated_revision_text(folder_.highest));
+      history_.notes.push_back("the restore ends at a hole, and the folder's files go on to " +
+                               dated_revision_text(history_.highest));
     }
     if (found_.has_long_lease && !options_.leased_ttl && !options_.skip_leased)
       return Error(Errc::kConfiguration,
@@ -78,7 +82,7 @@ class FolderRestore {
       if (whole && whole->chain != file.header.chain)
         whole = Error(Errc::kCorrupt, file.path + " has changed during the restore");
       if (!whole) {
-        folder_.set_aside(file.path, whole.error());
+        history_.set_aside(file.path, whole.error());
         return false;
       }
       reached_ = std::min(file.header.upto, target_);
@@ -90,13 +94,13 @@ class FolderRestore {
   bool check_base() {
     const Result<BackupFile> file = BackupFile::open(files_, base_.path);
     const auto whole = file ? file->check({}) : file.error();
-    if (!whole) folder_.set_aside(base_.path, whole.error());
+    if (!whole) history_.set_aside(base_.path, whole.error());
     return whole.has_value();
   }
 
   /// Returns false after a damaged file, for which overlapping ones may stand in.
   bool check_chain() {
-    chain_ = folder_.chain(base_, target_);
+    chain_ = history_.chain(base_, target_);
     found_ = {};
     work_done_ = 0;
     bytes_ = base_.bytes;
@@ -119,7 +123,19 @@ class FolderRestore {
       return file.header.upto > date + kAheadOfBackupMax &&
              std::min(date, file.header.after) <= target_ && target_ <= file.header.upto;
     };
-    return options_.by_time && std::ranges::any_of(folder_.changes, is_ahead_at_target);
+    return options_.by_time && std::ranges::any_of(history_.changes, is_ahead_at_target);
+  }
+
+  /// Says whether a damaged file may have a later state, as far as its name tells.
+  bool may_go_beyond(const UnreadableFile& file, Revision date) const {
+    if (const auto named = parse_change_file_name(file.name))
+      return named->cluster == history_.cluster && named->upto > reached_;
+    const auto date_ms =
+        static_cast<std::uint64_t>(time_of(date).time_since_epoch() / std::chrono::milliseconds{1});
+    if (is_full_backup_name(file.name, history_.cluster))
+      return file.name > full_backup_name(history_.cluster, date_ms);
+    // This cluster's schedule has not made it.
+    return !file.is_empty && (chain_.empty() || file.name.ends_with(kChangeFileSuffix));
   }
 
   /// Says why the chain does not reach what was asked for.
@@ -131,14 +147,17 @@ class FolderRestore {
       return std::nullopt;
     const std::string there = dated_revision_text(reached_);
     const std::string advice = "; --up-to-hole restores the state of " + there;
-    if (!folder_.unreadable.empty() && (has_unreadable_header_ || folder_.highest > reached_))
-      return Error(folder_.unreadable.back().code, folder_.unreadable.back().detail + advice);
-    if (folder_.highest > reached_ &&
-        (folder_.changes.empty() || folder_.changes.back().header.upto <= reached_))
+    for (std::size_t i = history_.unreadable.size(); i-- > 0;) {
+      const UnreadableFile& file = history_.unreadable[i];
+      if ((i < unreadable_headers_ || history_.highest > reached_) && may_go_beyond(file, end))
+        return Error(file.why.code, file.why.detail + advice);
+    }
+    if (history_.highest > reached_ &&
+        (history_.changes.empty() || history_.changes.back().header.upto <= reached_))
       return Error(
           Errc::kCorrupt,
           "no change file covers that time: the store was idle, or files are missing" + advice);
-    if (folder_.highest > reached_)
+    if (history_.highest > reached_)
       return Error(Errc::kCorrupt, "there is a hole: no file has the changes that follow " +
                                        (chain_.empty() ? base_.path : chain_.back().path) + advice);
     if (options_.at == 0) return std::nullopt;
@@ -162,7 +181,7 @@ class FolderRestore {
   Result<void> fold(const std::function<void(const SavedChange&)>& take) {
     if (walk_chain([&take](const ChangeFile&, const SavedChange& saved) { take(saved); }))
       return {};
-    return folder_.unreadable.back();
+    return history_.unreadable.back().why;
   }
 
   Result<Restored> restore_base(const LaterChanges* changes) {
@@ -185,9 +204,9 @@ class FolderRestore {
     restored->full_backup = base_.path;
     restored->reached = reached_;
     restored->changes = found_.changes;
-    restored->notes = folder_.notes;
-    for (const Error& error : folder_.unreadable)
-      restored->notes.push_back("not used: " + error.detail);
+    restored->notes = history_.notes;
+    for (const UnreadableFile& damaged : history_.unreadable)
+      restored->notes.push_back("not used: " + damaged.why.detail);
     return restored;
   }
 
@@ -199,12 +218,12 @@ class FolderRestore {
   static constexpr std::uint64_t kPasses = 4;  // Each byte is checked, stored, counted and merged.
 
   wal::FileSystem& files_;
-  BackupFolder folder_;
+  BackupHistory history_;
   RestoreOptions options_;
   const Random64& random_;
   const Progress& progress_;
   const Revision target_ = options_.at != 0 ? options_.at : UINT64_MAX;
-  const bool has_unreadable_header_ = !folder_.unreadable.empty();  // It may hide the last changes.
+  const std::size_t unreadable_headers_ = history_.unreadable.size();
   FullBackup base_;
   std::vector<ChangeFile> chain_;
   Revision reached_ = 0;
@@ -219,9 +238,16 @@ Result<Restored> restore_folder(wal::FileSystem& files, const RestoreOptions& op
   if (const auto ttl = options.leased_ttl; ttl && ttl->count() != 0)
     if (*ttl < kTtlMin || *ttl > kTtlMax)
       return Error(Errc::kConfiguration, "--leased takes a ttl from 1s to 30d");
-  Result<BackupFolder> folder = BackupFolder::read(files, options.backup);
-  if (!folder) return folder.error();
-  return FolderRestore(files, std::move(*folder), options, random, progress).run();
+  auto histories = read_histories(files, options.backup);
+  if (!histories) return histories.error();
+  // Clients may have seen the revisions of the other histories too.
+  RestoreOptions above_all = options;
+  above_all.revisions_past = std::max(options.revisions_past, histories->back().highest);
+  Result<BackupHistory> history = choose_history(std::move(*histories), options.history);
+  if (!history) return history.error();
+  if (history->backups.empty())
+    return Error(Errc::kIo, "no full backup is known to be of that history: see kvctl verify");
+  return FolderRestore(files, std::move(*history), above_all, random, progress).run();
 }
 
 }  // namespace cairn::kv

@@ -6,6 +6,8 @@
 #include <tuple>
 #include <utility>
 
+#include "kv/requests/backup_health.h"
+
 namespace cairn::kv::health {
 namespace {
 
@@ -421,7 +423,10 @@ class Assessment {
     std::int64_t ms = -1;
     for (const NodeStatus& status : statuses_)
       if (status.saves_changes) ms = std::max<std::int64_t>(ms, status.backup_lag.count());
-    if (ms == 0) note("continuous backup: all writes are shipped");
+    if (ms == 0)
+      note(knows_all_writes(cluster_, statuses_)
+               ? "continuous backup: all writes are shipped"
+               : "continuous backup: it is not known whether the latest writes are saved");
     if (ms > 0) note("continuous backup: the oldest unshipped write is " + age_text(ms) + " old");
   }
 

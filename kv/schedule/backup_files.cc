@@ -1,50 +1,22 @@
 #include "kv/schedule/backup_files.h"
 
-#include <sys/stat.h>
-
 #include <algorithm>
-#include <condition_variable>
 #include <exception>
-#include <filesystem>
-#include <mutex>
+#include <set>
 
-#include "kv/host/store_backup_ledger.h"
 #include "kv/offline/backup_file.h"
-#include "kv/offline/backup_folder.h"
+#include "kv/offline/backup_histories.h"
 #include "kv/requests/health.h"
+#include "kv/service/settings/backup_ledger.h"
 #include "kv/util/hex.h"
-#include "kv/util/plain_text.h"
-#include "wal/file_appender.h"
-#include "wal/posix_file_system.h"
 
 namespace cairn::kv {
 namespace {
 
-/// The end of a backup's name, with 0 for each digit. Names sort by their time.
-constexpr std::string_view kBackupNameEnd = "00000000T000000.000Z.cairn";
-
-std::string backup_name(const std::string& cluster, std::uint64_t wall_ms) {
-  std::string time;
-  append_utc_time(time, wall_ms);
-  std::erase_if(time, [](char c) { return c == '-' || c == ':'; });
-  return "cairn-" + cluster + "-" + time + ".cairn";
-}
-
-/// Lists the backups of the cluster that `own` is named for, oldest first.
-wal::Result<std::vector<std::string>> backups_like(wal::FileSystem& files, const std::string& dir,
-                                                   const std::string& own) {
-  const std::string stem = own.substr(0, own.rfind('-') + 1);
-  auto names = files.list(dir);
-  if (!names) return names;
-  const auto fits = [](char c, char form) {
-    return form == '0' ? c >= '0' && c <= '9' : c == form;
-  };
-  std::erase_if(*names, [&](std::string_view name) {
-    return !name.starts_with(stem) ||
-           !std::ranges::equal(name.substr(stem.size()), kBackupNameEnd, fits);
-  });
-  return names;
-}
+/// Change files leave a tenth of their disk to the store's growth, within these bounds.
+constexpr std::uint64_t kGrowthRoomMax = std::uint64_t{1} << 30;
+constexpr std::uint64_t kSparedInodesMin = 64, kSparedInodesMax = 10'000;
+constexpr std::string_view kExtraMarkSuffix = ".extra";
 
 struct StoppableCheck final : BackupVisitor {
   explicit StoppableCheck(const std::stop_token& token) : stop(token) {}
@@ -55,63 +27,111 @@ struct StoppableCheck final : BackupVisitor {
   const std::stop_token& stop;
 };
 
-Result<BackupSummary> verify_backup_file(wal::FileSystem& files, const std::string& path,
-                                         const std::stop_token& stop) {
-  const auto backup = BackupFile::open(files, path);
-  if (!backup) return backup.error();
-  StoppableCheck check(stop);
-  return backup->walk(check);
+/// Returns the paths of the full backups that are to go.
+std::set<std::string> outdated_backups(FullBackupNames names, const Pruning& job) {
+  const BackupView& view = job.view;
+  const std::string good = full_backup_name(view.cluster, view.full.taken_ms);
+  const std::string settled = full_backup_name(view.cluster, job.settled_ms);
+  const std::string now = std::max(settled, full_backup_name(view.cluster, view.date_ms));
+  std::set<std::string> outdated;
+  const auto trim = [&](std::vector<std::string>& list, std::size_t keep) {
+    std::erase_if(list, [&](const std::string& name) { return settled < name && name <= now; });
+    // Files with dates of the future were made before a clock went back.
+    std::rotate(list.begin(), std::ranges::upper_bound(list, now), list.end());
+    for (; list.size() > keep; list.erase(list.begin()))
+      if (list.front() != good) outdated.insert(job.dir + '/' + list.front());
+  };
+  trim(names.regular, std::max(job.keep, 1U));
+  trim(names.extra, 1);
+  if (!names.extra.empty() && !names.regular.empty() && names.extra[0] < names.regular[0])
+    trim(names.extra, 0);
+  return outdated;
 }
 
-Result<BackupSummary> write_and_verify(Store& store, wal::FileSystem& files,
-                                       const std::string& path, const BackupRoom& room,
-                                       const std::stop_token& stop, int attempts = 3) {
-  auto file = files.open(path, wal::OpenMode::kCreateTruncate);
-  if (!file) return backup_io_error("create " + path, file.error());
-  wal::FileAppender out(std::move(*file));
-  wal::Result<void> written;
-  bool fits = true;
-  const Result<void> taken = store.backup([&](std::string_view piece) {
-    fits = room.takes(piece.size());
-    if (!fits) return false;
-    written = out.append(piece);
-    return written && !stop.stop_requested();
-  });
-  if (!fits) return room.refusal();
-  if (written && taken) written = out.file().sync();
-  if (!written) return backup_io_error("write " + path, written.error());
-  // A node that it read has left the cluster or died, and a new backup reads other replicas.
-  if (!taken && taken.error().code == Errc::kNoLeader && out.size() > 0 && attempts > 1)
-    return write_and_verify(store, files, path, room, stop, attempts - 1);
-  if (!taken) return taken.error();
-  return verify_backup_file(files, path, stop);
+void warn_of_ending_histories(ScheduleSeams& seams, const std::string& dir,
+                              const std::set<std::string>& outdated) {
+  const auto histories = read_histories(seams.files(), dir, UnnamedBackups::kGuess);
+  if (!histories || histories->size() == 1) return;
+  const auto goes = [&](const FullBackup& backup) { return outdated.contains(backup.path); };
+  for (const BackupHistory& history : *histories)
+    if (!history.backups.empty() && std::ranges::all_of(history.backups, goes))
+      log_backup_event(seams, LogLine::Level::kWarning,
+                       history.backups.back().path +
+                           " is pruned, and was the last full backup here of the history " +
+                           history.name,
+                       "backup_history_pruned");
+}
+
+Result<void> remove_backup_file(wal::FileSystem& files, const std::string& path) {
+  const auto gone = files.remove(path);
+  if (gone || gone.error() == boost::system::errc::no_such_file_or_directory) return {};
+  return backup_io_error("remove " + path, gone.error());
+}
+
+/// Removes the change files and the marks that no full backup needs.
+Result<void> prune_small_files(wal::FileSystem& files, const Pruning& job) {
+  const auto names = files.list(job.dir);
+  if (!names) return {};
+  const std::vector<ChangeHeader> changes = list_change_files(files, job.dir, job.view.cluster);
+  std::optional<Revision> unneeded;
+  for (const std::string& name : *names) {
+    if (name.starts_with(".cairn-") && name.ends_with(kExtraMarkSuffix) &&
+        !std::ranges::binary_search(*names,
+                                    name.substr(1, name.size() - 1 - kExtraMarkSuffix.size())))
+      (void)files.remove(job.dir + '/' + name);
+    if (changes.empty() || !is_full_backup_name(name, job.view.cluster)) continue;
+    const Result<FullBackup> backup = read_backup_head(files, job.dir + '/' + name);
+    if (!backup) return backup.error();
+    unneeded = std::min(unneeded.value_or(job.unshipped_after), backup->revision);
+  }
+  for (const ChangeHeader& named : changes) {
+    if (named.upto > unneeded.value_or(0)) continue;
+    if (auto gone = remove_backup_file(files, job.dir + '/' + change_file_name(named)); !gone)
+      return gone;
+  }
+  return {};
 }
 
 }  // namespace
+
+void log_backup_event(ScheduleSeams& seams, LogLine::Level level, std::string text,
+                      const char* event) {
+  seams.post([line = LogLine{level, std::move(text), event}](Node& node) {
+    node.backup_ledger().log(line);
+  });
+}
 
 Error backup_io_error(const std::string& what, const boost::system::error_code& why) {
   return {Errc::kIo, "cannot " + what + ": " + why.message()};
 }
 
-BackupRoom::BackupRoom(const Store& store, std::string dir) : dir_(std::move(dir)) {
-  struct stat backups {
-  }, data{};
-  if (::stat(dir_.c_str(), &backups) != 0 || ::stat(store.options().data_dir.c_str(), &data) != 0 ||
-      backups.st_dev != data.st_dev)
-    return;
-  // Half as much again is left for what clients write until the next backup.
-  for (const Sample& sample : store.metrics())
-    if (sample.name == "cairn_disk_full_below_bytes")
-      reserve_ = static_cast<std::uint64_t>(sample.value * 1.5);
+BackupRoom::BackupRoom(const ScheduleContext& context, std::string dir)
+    : dir_(std::move(dir)),
+      space_(context.seams.space(dir_)),
+      // Half as much again is left for what clients write until the next backup.
+      reserve_(space_.holds_data ? context.view.disk_full_below / 2 * 3 : 0),
+      last_backup_bytes_(context.view.full.bytes),
+      next_backup_bytes_(std::max(last_backup_bytes_, context.view.database_bytes)),
+      spared_inodes_(space_.total_inodes == 0 ? 0
+                                              : std::clamp(space_.total_inodes / 10,
+                                                           kSparedInodesMin, kSparedInodesMax)) {}
+
+bool BackupRoom::takes(std::uint64_t bytes, bool frees_room) const {
+  return space_.total_bytes == 0 ||
+         space_.free_bytes >= (frees_room ? reserve_ / 10 * 7 : reserve_) + bytes;
 }
 
-bool BackupRoom::takes(std::uint64_t bytes) const {
-  std::error_code unknown;
-  const std::uintmax_t free = std::filesystem::space(dir_, unknown).available;
-  return unknown || free >= reserve_ + bytes;
+BackupRoom::ForChanges BackupRoom::for_changes() const {
+  const std::uint64_t growth = std::min(space_.total_bytes / 10, kGrowthRoomMax);
+  if (!takes(last_backup_bytes_ + growth / 2) || space_.free_inodes < spared_inodes_ / 4 * 3)
+    return ForChanges::kNone;
+  return takes(next_backup_bytes_ + growth) && !is_short_of_inodes() ? ForChanges::kAmple
+                                                                     : ForChanges::kShort;
 }
 
 Error BackupRoom::refusal() const {
+  if (is_short_of_inodes())
+    return {Errc::kDiskFull, dir_ + " has too few free inodes: move backup_dir to another disk"};
   return {Errc::kDiskFull,
           dir_ + " has too little free space for another backup" +
               (reserve_ != 0 ? " beside the " + health::size_text(reserve_) + " that the node needs"
@@ -119,110 +139,36 @@ Error BackupRoom::refusal() const {
               ": lower backup_keep, or move backup_dir to another disk"};
 }
 
-Result<void> name_backup_file(Store& store, const std::string& part, const std::string& dir,
+Result<void> make_backup_directory(wal::FileSystem& files, const std::string& dir) {
+  if (const auto made = files.create_directories(dir); !made)
+    return backup_io_error("create " + dir, made.error());
+  // A parent that cannot be opened was not made here.
+  if (!dir.starts_with('/')) (void)files.sync_directory(".");
+  for (std::size_t at = dir.find('/'); at != std::string::npos; at = dir.find('/', at + 1))
+    (void)files.sync_directory(dir.substr(0, at + 1));
+  return {};
+}
+
+std::string backup_part_path(const std::string& dir, const BackupView& view, const char* suffix) {
+  return dir + "/.cairn-" + padded_hex(view.cluster) + "-node" + std::to_string(view.node) + suffix;
+}
+
+Result<void> name_backup_file(ScheduleSeams& seams, const std::string& part, const std::string& dir,
                               const std::string& name) {
-  if (store.options().storage == Storage::kBackgroundSync)
-    if (auto flushed = store.flush(); !flushed) return flushed;
-  wal::PosixFileSystem files;
+  if (auto durable = seams.make_durable(); !durable) return durable;
   const std::string path = dir + '/' + name;
-  wal::Result<void> named = files.rename(part, path, wal::RenameMode::kReplace);
-  if (named) named = files.sync_directory(dir);
+  wal::Result<void> named = seams.files().rename(part, path, wal::RenameMode::kReplace);
+  if (named) named = seams.files().sync_directory(dir);
   if (!named) return backup_io_error("create " + path, named.error());
   return {};
 }
 
-Result<BackupStatus> write_backup(Store& store, const BackupPlan& plan,
-                                  const std::stop_token& stop) {
-  wal::PosixFileSystem files;
-  if (const auto made = files.create_directories(plan.dir); !made)
-    return backup_io_error("create " + plan.dir, made.error());
-  std::error_code unknown;
-  const std::filesystem::path dir = std::filesystem::canonical(plan.dir, unknown);
-  if (unknown) return backup_io_error("find " + plan.dir, unknown);
-  // The next attempt writes over what a crash has left.
-  const std::string part = dir / (".cairn-" + store.cluster().cluster_id + "-node" +
-                                  std::to_string(store.node_id()) + ".part");
-  const BackupRoom room(store, dir);
-  auto summary = write_and_verify(store, files, part, room, stop);
-  // The oldest backup would go after this one anyway, and its room may be enough.
-  if (!summary && summary.error().code == Errc::kDiskFull && files.remove(part)) {
-    const Result<std::size_t> removed = prune_backups(store, dir, plan.keep - 1);
-    if (removed && *removed > 0) summary = write_and_verify(store, files, part, room, stop);
-  }
-  if (!summary) {
-    (void)files.remove(part);
-    return summary.error();
-  }
-  const BackupHeader& header = summary->header;
-  const std::string name = backup_name(padded_hex(header.cluster), header.wall_ms);
-  if (auto named = name_backup_file(store, part, dir, name); !named) return named.error();
-  return BackupStatus{header.wall_ms, store.node_id(), dir / name, summary->bytes};
-}
-
-std::optional<BackupStatus> find_backup(Store& store, const BackupPlan& plan,
-                                        std::uint64_t after_ms, const std::stop_token& stop) {
-  wal::PosixFileSystem files;
-  const std::string earlier = backup_name(store.cluster().cluster_id, after_ms);
-  const auto names = backups_like(files, plan.dir, earlier);
-  if (!names || names->empty() || names->back() <= earlier) return std::nullopt;
-  const std::string path = std::filesystem::canonical(plan.dir) / names->back();
-  const auto summary = verify_backup_file(files, path, stop);
-  if (!summary) return std::nullopt;
-  return BackupStatus{summary->header.wall_ms, store.node_id(), path, summary->bytes};
-}
-
-Result<std::size_t> prune_backups(Store& store, const std::string& dir, std::uint32_t keep,
-                                  std::uint64_t newest_ms) {
-  wal::PosixFileSystem files;
-  const auto now_ms = std::max(newest_ms, static_cast<std::uint64_t>(time_since(store, 0).count()));
-  const std::string now = backup_name(store.cluster().cluster_id, now_ms);
-  auto names = backups_like(files, dir, now);
-  if (!names && names.error() == boost::system::errc::no_such_file_or_directory) return 0;
-  if (!names) return backup_io_error("list " + dir, names.error());
-  // Files with dates of the future were made before a clock went back.
-  std::rotate(names->begin(), std::ranges::upper_bound(*names, now), names->end());
-  const std::string good = std::filesystem::path(backup_status_of(store).file).filename();
-  std::size_t removed = 0;
-  for (std::size_t i = 0; i + std::max(keep, 1U) < names->size(); ++i) {
-    if ((*names)[i] == good) continue;
-    const std::string path = dir + '/' + (*names)[i];
-    if (const auto gone = files.remove(path); !gone)
-      return backup_io_error("remove " + path, gone.error());
-    ++removed;
-  }
-  return removed;
-}
-
-std::vector<ChangeHeader> list_change_files(const std::string& dir, std::uint64_t cluster) {
-  std::vector<ChangeHeader> found;
-  if (const auto names = wal::PosixFileSystem().list(dir))
-    for (const std::string& name : *names)
-      if (const auto named = parse_change_file_name(name); named && named->cluster == cluster)
-        found.push_back(*named);
-  return found;
-}
-
-Result<void> prune_change_files(Store& store, const std::string& dir, Revision unshipped_after) {
-  wal::PosixFileSystem files;
-  const ChangeBackupView view = change_backup_view(store);
-  const std::vector<ChangeHeader> changes = list_change_files(dir, view.cluster);
-  if (changes.empty()) return {};
-  const auto names = backups_like(files, dir, backup_name(padded_hex(view.cluster), 0));
-  if (!names) return backup_io_error("list " + dir, names.error());
-  if (names->empty()) return {};
-  Revision unneeded = unshipped_after;
-  for (const std::string& name : *names) {
-    const Result<FullBackup> backup = read_backup_head(files, dir + '/' + name);
-    if (!backup) return backup.error();
-    unneeded = std::min(unneeded, backup->revision);
-  }
-  for (const ChangeHeader& named : changes) {
-    if (named.upto > unneeded) continue;
-    const std::string path = dir + '/' + change_file_name(named);
-    if (const auto gone = files.remove(path); !gone)
-      return backup_io_error("remove " + path, gone.error());
-  }
-  return {};
+Result<BackupSummary> verify_backup_file(wal::FileSystem& files, const std::string& path,
+                                         const std::stop_token& stop) {
+  const auto backup = BackupFile::open(files, path);
+  if (!backup) return backup.error();
+  StoppableCheck check(stop);
+  return backup->walk(check);
 }
 
 Result<void> ship_file(const BackupPlan& plan, const std::string& path,
@@ -236,10 +182,66 @@ Result<void> ship_file(const BackupPlan& plan, const std::string& path,
   }
 }
 
-void pause_unless_stopped(std::chrono::milliseconds time, const std::stop_token& stop) {
-  std::mutex mutex;
-  std::unique_lock lock(mutex);
-  std::condition_variable_any().wait_for(lock, stop, time, [] { return false; });
+std::vector<ChangeHeader> list_change_files(wal::FileSystem& files, const std::string& dir,
+                                            std::uint64_t cluster) {
+  std::vector<ChangeHeader> found;
+  if (const auto names = files.list(dir))
+    for (const std::string& name : *names)
+      if (const auto named = parse_change_file_name(name); named && named->cluster == cluster)
+        found.push_back(*named);
+  return found;
+}
+
+std::string extra_mark_name(const std::string& backup_name) {
+  return ('.' + backup_name).append(kExtraMarkSuffix);
+}
+
+Result<FullBackupNames> list_full_backups(wal::FileSystem& files, const std::string& dir,
+                                          std::uint64_t cluster) {
+  FullBackupNames found;
+  const auto names = files.list(dir);
+  if (!names && names.error() == boost::system::errc::no_such_file_or_directory) return found;
+  if (!names) return backup_io_error("list " + dir, names.error());
+  for (const std::string& name : *names) {
+    if (!is_full_backup_name(name, cluster)) continue;
+    const bool is_extra = std::ranges::binary_search(*names, extra_mark_name(name));
+    (is_extra ? found.extra : found.regular).push_back(name);
+  }
+  return found;
+}
+
+Result<std::size_t> prune_backups(ScheduleSeams& seams, const Pruning& job) {
+  const Result<FullBackupNames> names = list_full_backups(seams.files(), job.dir, job.view.cluster);
+  if (!names) return names.error();
+  const std::set<std::string> outdated = outdated_backups(*names, job);
+  if (!outdated.empty()) warn_of_ending_histories(seams, job.dir, outdated);
+  for (const std::string& path : outdated)
+    if (auto gone = remove_backup_file(seams.files(), path); !gone) return gone.error();
+  if (auto pruned = prune_small_files(seams.files(), job); !pruned) return pruned.error();
+  return outdated.size();
+}
+
+std::deque<std::string> files_overtaken_by(wal::FileSystem& files, const std::string& backup,
+                                           HistoryMark saved, const std::stop_token& stop) {
+  const Result<FullBackup> own = read_backup_head(files, backup);
+  if (!own || !verify_backup_file(files, backup, stop)) return {};
+  const auto histories =
+      read_histories(files, backup.substr(0, backup.rfind('/')), UnnamedBackups::kGuess);
+  if (!histories) return {};
+  std::deque<std::string> overtaken;
+  for (const BackupHistory& history : *histories) {
+    const auto is_saved = [&saved](const ChangeFile& file) {
+      return file.header.upto == saved.revision && file.header.digest_upto == saved.digest;
+    };
+    const bool is_alone =
+        std::ranges::count(*histories, own->cluster, &BackupHistory::cluster) == 1;
+    if (history.cluster != own->cluster ||
+        !(is_alone || std::ranges::any_of(history.changes, is_saved)))
+      continue;
+    for (const ChangeFile& file : history.changes)
+      if (file.header.upto <= own->revision) overtaken.push_back(file.path);
+  }
+  return overtaken;
 }
 
 }  // namespace cairn::kv

@@ -232,7 +232,8 @@ void answer(Services& parts, LogLevelRequest&& asked, const Callback<LogLevelRes
 
 // Backups.
 
-void answer(Services& parts, BeginBackupRequest&& /*asked*/, const Callback<BackupHandle>& done) {
+void answer(Services& parts, BeginBackupRequest&& asked, const Callback<BackupHandle>& done) {
+  if (asked.by_schedule) return parts.backup_ledger.order_backup(asked.timeout, done);
   const Result<std::uint64_t> handle = parts.backups.begin(
       parts.directory.identity().founding(), parts.runtime.cluster_clock().earliest_date_ms());
   handle ? done(BackupHandle{parts.runtime.self(), *handle}) : done(handle.error());

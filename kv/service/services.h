@@ -80,7 +80,8 @@ struct Services : NodeParts {
   QuotaService quotas{quota_partitions, quota_manager};
   ConfigService config{
       {runtime, routes, storage, replicas, levels, reads, all_partition_reads, writes}};
-  BackupLedger backup_ledger{life, runtime, stalls, membership, access.copy, config};
+  BackupLedger backup_ledger{{life, runtime, stalls, membership, access.copy, config, levels,
+                              storage, replicas, routes, disk, disk_monitor}};
 
   // Leases, locks and fencing tokens.
   LeaseCalls lease_calls{life, runtime, membership, storage, reads, writes};

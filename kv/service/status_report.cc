@@ -206,7 +206,8 @@ std::vector<std::string> report_not_ready(const Services& parts) {
       parts.healer.awaits_even_placement())
     reasons.push_back("the replicas are not spread evenly yet");
   if (parts.membership.removed())
-    reasons.push_back("this node was removed from the cluster: stop it, its directory may go");
+    reasons.push_back(
+        "this node was removed from the cluster: stop it, its data may go, but keep any backups");
   for (raft::GroupId group = 0; parts.life.running() && !is_spare(parts, group); ++group)
     if (parts.membership.wants(group) && parts.replicas.find(group) == nullptr &&
         !is_moving_here(parts, group))

@@ -7,8 +7,9 @@
 #include <utility>
 
 #include "kv/offline/backup_file.h"
-#include "kv/offline/backup_folder.h"
+#include "kv/offline/backup_histories.h"
 #include "kv/offline/restore.h"
+#include "kv/offline/restore_target.h"
 #include "kv/offline/roll_forward.h"
 #include "kv/offline/salvage.h"
 #include "kv/offline/verify.h"
@@ -26,6 +27,7 @@ Error naming_restore_options(Error error) {
                                                                  {"--data-dir", "data_dir"},
                                                                  {"--end-locks", "end_locks"},
                                                                  {"--id", "node_id"},
+                                                                 {"--history", "history"},
                                                                  {"--allow-open", "allow_open"},
                                                                  {"--leased", "leased_ttl"},
                                                                  {"--up-to-hole", "up_to_hole"},
@@ -52,9 +54,11 @@ Result<Restored> restore(const RestoreOptions& options, const Progress& progress
   if (options.revisions_past >= Revision{1} << 53 || options.at >= Revision{1} << 53)
     return Error(Errc::kConfiguration, "revisions_past and at: must be revisions, below 2^53");
   wal::PosixFileSystem files;
-  Result<Restored> restored = files.list(options.backup)
-                                  ? restore_folder(files, options, port::system_random, progress)
-                                  : restore_backup(files, options, port::system_random, progress);
+  Result<Restored> restored = with_target_marked(files, options, [&] {
+    return files.list(options.backup)
+               ? restore_folder(files, options, port::system_random, progress)
+               : restore_backup(files, options, port::system_random, progress);
+  });
   if (restored) return restored;
   return naming_restore_options(restored.error());
 }
@@ -75,7 +79,16 @@ Result<BackupReport> verify_backup(const StringArg& file, const Progress& progre
 
 Result<BackupFolderReport> verify_backup_folder(const StringArg& folder, const Progress& progress) {
   wal::PosixFileSystem files;
-  return verify_backup_folder(files, folder, progress);
+  auto histories = read_histories(files, folder);
+  const auto only = histories ? choose_history(std::move(*histories), "") : histories.error();
+  if (!only) return naming_restore_options(only.error());
+  return verify_history(files, *only, progress);
+}
+
+Result<std::vector<BackupFolderReport>> verify_backup_histories(const StringArg& folder,
+                                                                const Progress& progress) {
+  wal::PosixFileSystem files;
+  return verify_backup_histories(files, folder, progress);
 }
 
 Result<DirectoryReport> verify_directory(const StringArg& directory) {

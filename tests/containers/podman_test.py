@@ -129,7 +129,7 @@ class Compose(Engine):
         self.sh(f"export CAIRN_ENDPOINTS={endpoints}; kvctl compact; {HEALTHY}; kvctl drain 2")
 
     def test_ABackupIsRestored_AndOneNodeRecovered(self) -> None:
-        self.sh(documented("Restore and recover", "down --volumes"))
+        self.sh(documented("Restore and recover", "compose.yaml down"))
         self.expect_all_items("cairn3")
         self.sh("podman rm -f -t 0 cairn1 cairn2")
         self.sh(documented("Restore and recover", "docker stop"))

@@ -14,8 +14,10 @@ using namespace cairn;
 void seal(std::string& bytes) {
   const std::string_view all = bytes;
   if (bytes.size() < kv::kChangeHeaderBytes) return;
+  const std::size_t more = bytes[8] == 2 ? kv::kChangeHistoryBytes : 0;
+  if (bytes.size() < kv::kChangeHeaderBytes + more) return;
   std::uint64_t chain = 0;
-  for (std::size_t at = kv::kChangeHeaderBytes; at + 12 <= bytes.size();) {
+  for (std::size_t at = kv::kChangeHeaderBytes + more; at + 12 <= bytes.size();) {
     const std::size_t length = kv::load_le<std::uint32_t>(&bytes[at]);
     chain = kv::hash64(all.substr(at + 12, length), chain);
     kv::store_le(chain, &bytes[at + 4]);
@@ -23,6 +25,8 @@ void seal(std::string& bytes) {
   }
   kv::store_le(chain, &bytes[48]);
   kv::store_le(kv::hash64(all.substr(0, 56)), &bytes[56]);
+  if (more != 0)
+    kv::store_le(kv::hash64(all.substr(64, 40), kv::hash64(all.substr(0, 64))), &bytes[104]);
 }
 
 }  // namespace

@@ -36,9 +36,9 @@ KV_FLOORS = (
     ("node",),
     ("service",),
     ("door", "offline"),
-    ("host",),
+    ("host", "schedule"),
     ("client", "saga", "sim"),
-    ("store", "schedule"),
+    ("store",),
 )
 _KV_FLOOR = {folder: floor for floor, folders in enumerate(KV_FLOORS) for folder in folders}
 

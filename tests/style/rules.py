@@ -37,7 +37,8 @@ _OPEN_ENDS = re.compile(r"TO" r"DO|FIX" r"ME|HA" r"CK|\bX" r"XX\b|not impl" r"em
 # Where the real clock and the real threads live; everything else in these folders runs in the
 # simulator as well.
 _HOST = re.compile(
-    r"^(?:kv/(?:host|schedule)|wal/[a-z_]*executor|wal/po(?:six|rt/)|net/asio|net/[a-z_]*clock)"
+    r"^(?:kv/(?:host|store/backup_schedule)|wal/[a-z_]*executor|wal/po(?:six|rt/)"
+    r"|net/asio|net/[a-z_]*clock)"
 )
 
 _WALL_CLOCK = re.compile(r"(?:\.|->)(?:wall|wall_ms|own_vote_ms)\s*\(\)|\bsystem_clock::now\b")

@@ -13,8 +13,11 @@
 #include "tools/kvctl/backup_summary.h"
 #include "tools/kvctl/flags.h"
 #include "tools/kvctl/kvctl.h"
+#include "tools/kvctl/nodes.h"
 #include "tools/lib/output/progress_line.h"
 #include "tools/lib/settings/setting_values.h"
+#include "tools/lib/text/json_view.h"
+#include "tools/lib/text/text_table.h"
 #include "wal/posix_file_system.h"
 
 namespace cairn::tools::ctl {
@@ -161,7 +164,48 @@ bool is_stdout(const struct stat& file) {
          out.st_ino == file.st_ino;
 }
 
+/// Prefers the node that has the last good backup, so that the files stay in one place. A user who
+/// may only take backups cannot find that node, and gets the one that answers.
+NodeEndpoint node_to_back_up(const Context& context, const boost::json::object& status) {
+  NodeEndpoint asked{json_number(status, "node"), context.client.current()};
+  const std::uint64_t last = json_number(json_part(status, "backup"), "node");
+  for (const boost::json::object& peer : json_objects(status, "peers")) {
+    std::vector<NodeEndpoint> found;
+    if (json_number(peer, "node") != last || json_text(peer, "up") != "true" ||
+        find_endpoints(context, {last}, found) != kDone)
+      continue;
+    const std::optional<Endpoint>& endpoint = found.front().endpoint;
+    const auto deadline = std::chrono::steady_clock::now() + context.settings.duration("timeout");
+    if (endpoint && HttpClient(*endpoint).send({"GET", "/livez", {}, ""}, deadline).response)
+      return found.front();
+  }
+  return asked;
+}
+
+int backup_now(const Context& context) {
+  HttpResponse response;
+  Answer status = fetch_answer(context, {"GET", "/v1/node", {}, ""});
+  if (status.kind != Answer::Kind::kResponse) return accept_answer(std::move(status), response);
+  const NodeEndpoint node = node_to_back_up(context, json_object(status.response.body));
+  if (const int failed =
+          ask_node(context, node, {"POST", "/v1/node/backup", {}, ""}, response, "wait-timeout"))
+    return failed;
+  const boost::json::object made = json_object(response.body);
+  const std::string text = context.output != Output::kTable
+                               ? boost::json::serialize(made)
+                               : "backed up: " + size_text(json_number(made, "bytes")) +
+                                     ", on node " + std::to_string(json_number(made, "node")) +
+                                     " in " + printable(json_bytes(made, "file").value_or(""));
+  return print(text + "\n") ? kDone : kRefused;
+}
+
 int backup(const Context& context) {
+  const Settings& settings = context.settings;
+  if (settings.on("now") != context.arguments.empty())
+    return fail(kUsage, "backup takes either FILE|- or --now");
+  if (settings.on("now") && (settings.on("force") || settings.on("compress")))
+    return fail(kUsage, "--force and --compress need a FILE, and do not go with --now");
+  if (settings.on("now")) return backup_now(context);
   const std::string& path = context.arguments[0];
   if (path == "-") return backup_to_stream(context, STDOUT_FILENO, "stdout");
   struct stat there {};
@@ -213,14 +257,17 @@ int verify_backup(const Context& context) {
 Verb backup_verb() {
   return {
       "backup",
-      "FILE|-",
+      "[FILE|-]",
       "write a verified backup of all partitions",
-      "kvctl backup monday.cairn\n  kvctl backup - | gzip > monday.cairn.gz",
-      1,
+      "kvctl backup monday.cairn\n  kvctl backup - | gzip > monday.cairn.gz\n  kvctl backup --now",
+      0,
       1,
       {switch_flag("force", "replace FILE if it exists"),
        switch_flag("compress",
-                   "have the node compress it with Snappy; restore and verify read both kinds")},
+                   "have the node compress it with Snappy; restore and verify read both kinds"),
+       switch_flag("now", "have the schedule write and ship a full backup, and wait for it"),
+       time_flag("wait-timeout", "1h", "how long --now waits; the backup goes on afterwards", 1,
+                 kFlagDayMs)},
       backup};
 }
 

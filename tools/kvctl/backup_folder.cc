@@ -3,7 +3,7 @@
 #include <boost/json.hpp>
 #include <vector>
 
-#include "kv/offline/backup_folder.h"
+#include "kv/offline/backup_histories.h"
 #include "kv/offline/rewind.h"
 #include "kv/util/count_text.h"
 #include "tools/lib/output/progress_line.h"
@@ -25,20 +25,21 @@ boost::json::array revision_spans_json(const std::vector<kv::RevisionSpan>& span
   return out;
 }
 
-std::string backup_folder_json(const std::string& dir, const kv::BackupFolderReport& report) {
+boost::json::object backup_folder_json(const std::string& dir,
+                                       const kv::BackupFolderReport& report) {
   boost::json::array damaged;
   for (const kv::Error& error : report.damaged) damaged.emplace_back(error.detail);
-  const boost::json::object out{
-      {"directory", dir},
-      {"whole", report.holes.empty() && report.damaged.empty()},
-      {"cluster_id", format_id(report.cluster_id)},
-      {"backups", report.backups},
-      {"change_files", report.change_files},
-      {"spans", revision_spans_json(report.spans)},
-      {"holes", revision_spans_json(report.holes)},
-      {"damaged", std::move(damaged)},
-      {"notes", boost::json::array(report.notes.begin(), report.notes.end())}};
-  return boost::json::serialize(out) + "\n";
+  return {{"directory", dir},
+          {"whole", report.holes.empty() && report.damaged.empty()},
+          {"cluster_id", format_id(report.cluster_id)},
+          {"history", report.history},
+          {"own", revision_spans_json({report.own}).front()},
+          {"backups", report.backups},
+          {"change_files", report.change_files},
+          {"spans", revision_spans_json(report.spans)},
+          {"holes", revision_spans_json(report.holes)},
+          {"damaged", std::move(damaged)},
+          {"notes", boost::json::array(report.notes.begin(), report.notes.end())}};
 }
 
 std::string backup_folder_text(const std::string& dir, const kv::BackupFolderReport& report) {
@@ -52,11 +53,45 @@ std::string backup_folder_text(const std::string& dir, const kv::BackupFolderRep
   return text;
 }
 
+std::string backup_histories_text(const std::string& dir,
+                                  const std::vector<kv::BackupFolderReport>& reports,
+                                  Output output) {
+  std::string text;
+  boost::json::array list;
+  for (const kv::BackupFolderReport& report : reports) {
+    if (reports.size() > 1)
+      text += (text.empty() ? "history " : "\nhistory ") + report.history + ", on its own from " +
+              kv::revision_time_text(report.own.from) + " to " +
+              kv::revision_time_text(report.own.to) + "\n";
+    text += backup_folder_text(dir, report);
+    list.push_back(backup_folder_json(dir, report));
+  }
+  if (output == Output::kTable) return text;
+  if (list.size() == 1) return boost::json::serialize(list.front()) + "\n";
+  return boost::json::serialize(
+             boost::json::object{{"directory", dir}, {"whole", false}, {"histories", list}}) +
+         "\n";
+}
+
+kv::Result<std::vector<kv::BackupFolderReport>> verify_histories(const std::string& dir,
+                                                                 const std::string& name) {
+  wal::PosixFileSystem files;
+  ProgressLine line("verify:");
+  const auto show = [&line](std::uint64_t done, std::uint64_t all) { line.show(done, all); };
+  if (name.empty()) return kv::verify_backup_histories(files, dir, show);
+  auto histories = kv::read_histories(files, dir);
+  const auto named =
+      histories ? kv::choose_history(std::move(*histories), name) : histories.error();
+  if (!named) return named.error();
+  return std::vector{kv::verify_history(files, *named, show)};
+}
+
 }  // namespace
 
 std::optional<std::string> read_folder_options(const Settings& settings,
                                                kv::RestoreOptions& options) {
   options.up_to_hole = settings.on("up-to-hole");
+  options.history = settings.text("history");
   options.allow_open = settings.on("allow-open");
   if (!settings.given("leased")) return std::nullopt;
   const std::string& word = settings.text("leased");
@@ -79,28 +114,27 @@ std::string tell_of_roll_forward(const kv::Restored& restored) {
         std::to_string(keys));
   say("users, tokens, quotas, settings, partitions and leases are those of the full backup, and "
       "all locks are free");
-  say("ship the new cluster's backups to another folder, since a restore refuses a mix of "
-      "clusters");
+  say("ship the new cluster's backups to another folder, or the next restore needs --history");
   return "reached " + kv::dated_revision_text(restored.reached) + ": " +
          printable(restored.full_backup) + " and " + kv::count_text(restored.changes, "change") +
          "\n";
 }
 
 int verify_backup_folder(const Context& context, const std::string& dir) {
-  const auto report = [&dir] {
-    wal::PosixFileSystem files;
-    ProgressLine line("verify:");
-    return kv::verify_backup_folder(
-        files, dir, [&line](std::uint64_t done, std::uint64_t all) { line.show(done, all); });
-  }();
-  if (!report) return fail(kRefused, report.error().message());
-  const auto as_text = context.output == Output::kTable ? backup_folder_text : backup_folder_json;
-  int status = print(as_text(dir, *report)) ? kDone : kRefused;
-  for (const kv::Error& error : report->damaged) status = fail(kRefused, error.message());
-  for (const auto& [from, to] : report->holes)
-    status =
-        fail(kRefused, "there is a hole: no file has the changes from " +
-                           kv::dated_revision_text(from) + " to " + kv::dated_revision_text(to));
+  const auto reports = verify_histories(dir, context.settings.text("history"));
+  if (!reports) return fail(kRefused, reports.error().message());
+  int status = print(backup_histories_text(dir, *reports, context.output)) ? kDone : kRefused;
+  for (const kv::BackupFolderReport& report : *reports) {
+    const std::string where = reports->size() > 1 ? "history " + report.history + ": " : "";
+    for (const kv::Error& error : report.damaged) status = fail(kRefused, where + error.message());
+    if (report.backups == 0) status = fail(kRefused, where + "there is no sound full backup");
+    for (const auto& [from, to] : report.holes)
+      status =
+          fail(kRefused, where + "there is a hole: no file has the changes from " +
+                             kv::dated_revision_text(from) + " to " + kv::dated_revision_text(to));
+  }
+  if (reports->size() > 1)
+    return fail(kRefused, "the folder has several histories: name one with --history");
   return status;
 }
 

@@ -8,6 +8,7 @@
 #include "kv/offline/verify.h"
 #include "kv/offline/wal_dump.h"
 #include "tools/kvctl/backup_folder.h"
+#include "tools/kvctl/flags.h"
 #include "tools/kvctl/kvctl.h"
 #include "tools/lib/output/progress_line.h"
 #include "tools/lib/text/text_table.h"
@@ -101,6 +102,8 @@ int verify(const Context& context) {
   const std::string& path = context.arguments[0];
   wal::PosixFileSystem files;
   if (path != "-" && kv::is_backup_folder(files, path)) return verify_backup_folder(context, path);
+  if (context.settings.given("history"))
+    return fail(kUsage, "--history is only for a folder of backups");
   if (path != "-" && files.list(path)) return verify_directory(context, path);
   return verify_backup(context);
 }
@@ -156,7 +159,7 @@ Verb verify_verb() {
           "kvctl verify cairn-data\n  zcat monday.cairn.gz | kvctl verify -",
           1,
           1,
-          {},
+          {text_flag("history", "NAME", "check only this one of a folder's histories")},
           verify};
 }
 

@@ -10,6 +10,7 @@
 #include "http/text/times.h"
 #include "kv/offline/backup_file.h"
 #include "kv/offline/restore.h"
+#include "kv/offline/restore_target.h"
 #include "kv/offline/roll_forward.h"
 #include "kv/util/count_text.h"
 #include "tools/kvctl/backup_folder.h"
@@ -160,16 +161,13 @@ kv::Result<kv::BackupFile> open_to_restore(wal::FileSystem& files,
 }
 
 /// The restore itself claims its directory only after it has read the whole backup.
-int check_directory_to_restore(const std::string& data_dir) {
+int check_directory_to_restore(const kv::RestoreOptions& options) {
   namespace fs = std::filesystem;
+  const std::string& data_dir = options.data_dir;
+  wal::PosixFileSystem files;
+  if (const auto empty = kv::check_restore_target(files, options); !empty)
+    return fail(empty.error().code == kv::Errc::kIo ? kRefused : kUsage, empty.error().message());
   std::error_code unknown;
-  for (fs::directory_iterator entry(data_dir, unknown); entry != fs::directory_iterator();
-       entry.increment(unknown))
-    if (const fs::path name = entry->path().filename(); name != "LOCK" && name != "lost+found")
-      return fail(kUsage,
-                  kv::Error(kv::Errc::kConfiguration,
-                            data_dir + " is not empty: name another --data-dir, or remove it first")
-                      .message());
   fs::path nearest = fs::absolute(data_dir, unknown);
   while (nearest.has_relative_path() && !fs::exists(nearest, unknown))
     nearest = nearest.parent_path();
@@ -192,9 +190,11 @@ kv::Result<kv::Restored> restore_with_progress(const kv::RestoreOptions& options
 int restore(const Context& context) {
   kv::RestoreOptions options;
   if (auto wrong = read_restore_options(context.settings, options)) return fail(kUsage, *wrong);
-  if (const int status = check_directory_to_restore(options.data_dir)) return status;
   options.backup = context.arguments[0];
-  const kv::Result<kv::Restored> restored = restore_with_progress(options);
+  if (const int status = check_directory_to_restore(options)) return status;
+  wal::PosixFileSystem files;
+  const kv::Result<kv::Restored> restored =
+      kv::with_target_marked(files, options, [&options] { return restore_with_progress(options); });
   if (restored) return print_restored(context, options.data_dir, *restored);
   const bool usage = restored.error().code == kv::Errc::kConfiguration;
   return fail(usage ? kUsage : kRefused, restored.error().message());
@@ -211,7 +211,7 @@ Verb restore_verb() {
       "  zcat monday.cairn.gz | kvctl restore - --data-dir new",
       1,
       1,
-      {path_flag("data-dir", "DIR", "the directory to make; it must not exist, or be empty"),
+      {path_flag("data-dir", "DIR", "the directory to make; it may hold nothing but backups"),
        {.name = "id",
         .kind = Setting::Kind::kNumber,
         .argument = "N",
@@ -231,6 +231,7 @@ Verb restore_verb() {
            "free all locks and make their tokens stale; say it for every member or for none"),
        text_flag("at", "TIME",
                  "restore the keys of 2026-12-20T10:00:00Z, of 10m ago, or of a revision"),
+       text_flag("history", "NAME", "which of a folder's histories to restore; verify lists them"),
        switch_flag("up-to-hole", "restore a folder as far as its change files are whole"),
        switch_flag(
            "allow-open",

@@ -40,7 +40,7 @@ namespace cairn::tools {
 namespace {
 
 // With the store's own bound of about three seconds the whole stop stays below five, unless
-// tables are being written.
+// tables are being written or backups shipped.
 constexpr std::chrono::seconds kStopFlushWait{8};
 constexpr std::chrono::milliseconds kHttpStopTimeout{1500};
 constexpr int kReadyPollMs = 10;
@@ -253,15 +253,15 @@ int run(KvdOptions options, const OpenStore& open, Log& log, LiveSettings& live)
   if (server.has_error()) return fail_to_start(server.error(), store->options());
   warn_of_open_ports(*store, log);
 
-  kv::BackupSchedule backups(*store, backup_plan(options.backups, *store));
-  follow_settings(live, *store, *server, etcd->get(), backups, log);
+  auto backups = std::make_unique<kv::BackupSchedule>(*store, backup_plan(options.backups, *store));
+  follow_settings(live, *store, *server, etcd->get(), *backups, log);
   if (reload) live.reload();
   const auto event = serve(events, *store, *server, member, options, log, live);
-  backups.request_stop();
   live.detach();
   live.save_copy();
   options.drain_time = live.options().drain_time;
   const bool failed = event == Events::Kind::kFailure;
+  if (failed) backups->request_stop();
   if (failed) fail(kCannotGoOn, events.failure() + advice_on_owner(store->options().data_dir));
   tell_service_manager("STOPPING=1\nSTATUS=" + (failed ? events.failure() : "stopping"));
   events.next_signal_ends_at_once(kCannotGoOn);
@@ -271,6 +271,7 @@ int run(KvdOptions options, const OpenStore& open, Log& log, LiveSettings& live)
   }
   etcd->reset();
   server->stop();
+  backups.reset();  // It ships what the last requests have written.
   store->stop();
   return failed ? kCannotGoOn : kClean;
 }

@@ -85,6 +85,8 @@ std::vector<kv::OptionRow> backup_rows(BackupSettings& b) {
      {.argument = "COMMAND", .live = true, .local = true, .verbatim = true}},
     {"backups.ship_timeout", &b.ship_timeout, {kMilliseconds, kSecond, kHour * 24 * 7},
      "backup-ship-timeout", "how long that command may take", {.live = true}},
+    {"backups.stop_timeout", &b.stop_timeout, {kMilliseconds, 0, kHour}, "backup-stop-timeout",
+     "how long a stop tries to ship what is left", {.live = true, .local = true}},
   };
   // clang-format on
 }
@@ -106,7 +108,7 @@ namespace {
 std::optional<std::string> wrong_backup_flags(const Settings& settings) {
   const Settings defaults(settings.table());  // The output of --print-config gives them all.
   for (const char* flag : {"backup-every", "backup-changes-every", "backup-keep", "backup-ship",
-                           "backup-ship-timeout"})
+                           "backup-ship-timeout", "backup-stop-timeout"})
     if (settings.text(flag) != defaults.text(flag) && settings.text("backup-dir").empty() &&
         settings.where(flag) != kClusterSource)
       return settings.where(flag) + ": makes no backups: give --backup-dir as well";

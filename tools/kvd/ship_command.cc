@@ -99,6 +99,7 @@ kv::Result<void> run_ship_command(const BackupSettings& plan, const std::string&
 kv::BackupPlan backup_plan(const BackupSettings& settings, const kv::Store& store) {
   if (settings.dir.empty()) return {};  // The cluster's settings also reach nodes without one.
   kv::BackupPlan plan{settings.dir, settings.every, settings.keep, settings.changes_every};
+  plan.stop_timeout = settings.stop_timeout;
   if (settings.ship.empty()) return plan;
   plan.destination = settings.ship;
   plan.ship = [settings, &store](const std::string& file, const std::stop_token& stop) {

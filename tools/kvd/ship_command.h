@@ -16,6 +16,7 @@ struct BackupSettings {
   std::chrono::milliseconds changes_every{0};
   std::string ship;  // a command for /bin/sh
   std::chrono::milliseconds ship_timeout = std::chrono::hours{1};
+  std::chrono::milliseconds stop_timeout = kv::BackupPlan().stop_timeout;
   friend bool operator==(const BackupSettings&, const BackupSettings&) = default;
 };
 

@@ -153,6 +153,10 @@ Result<Identity> Identity::restore(wal::FileSystem& files, const std::string& di
 }
 
 Result<void> Identity::load(bool& fresh) {
+  const auto is_unfinished = files_->exists(dir_ + "/" + kUnfinishedRestore);
+  if (!is_unfinished) return Error(Errc::kIo, dir_ + ": " + is_unfinished.error().message());
+  if (*is_unfinished)
+    return Error(Errc::kForeign, dir_ + " holds an unfinished restore: run the restore again");
   const auto identity = read_sealed(*files_, dir_, kIdentityFile);
   if (!identity) return identity.error();
   const auto peers = read_sealed(*files_, dir_, kPeersFile);
@@ -182,8 +186,8 @@ Result<void> Identity::load(bool& fresh) {
   return {};
 }
 
-/// The first start writes `identity` before anything else can be there. (A restore begins with the
-/// database, and is none before it ends.)
+/// The first start writes `identity` before anything else can be there. A database alone is what
+/// an unfinished restore of version 0.7.0 or earlier has left.
 Result<void> Identity::none_beside() const {
   for (const std::string_view name :
        {kPeersFile.name, kClusterFile.name, std::string_view(kLogFolder)}) {
@@ -192,6 +196,9 @@ Result<void> Identity::none_beside() const {
     if (!there) return Error(Errc::kIo, what + ": " + there.error().message());
     if (*there) return Error(Errc::kCorrupt, "identity: missing, though " + what + " is there");
   }
+  if (const auto there = files_->exists(dir_ + "/engine"); there && *there)
+    return Error(Errc::kCorrupt,
+                 "identity: missing, though engine is there, as after an unfinished restore");
   return {};
 }
 

@@ -31,6 +31,9 @@ using Random64 = std::function<std::uint64_t()>;
 /// first, so an older one stops there and cannot take a newer file for a damaged one.
 inline constexpr FeatureLevel kLevelInIdentityLevel = kSixthLevel;
 
+/// A restore makes this empty folder first, and removes it last. Nothing opens a directory with it.
+inline constexpr const char* kUnfinishedRestore = "unfinished-restore";
+
 inline constexpr std::size_t kBootsKept = 1'000;
 inline constexpr std::size_t kPeersMax = 4'096;
 

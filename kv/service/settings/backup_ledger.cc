@@ -3,6 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "kv/command/config_records.h"
+#include "kv/engine/core/undecided.h"
+#include "kv/replica/rpc/errors.h"
+
 namespace cairn::kv {
 namespace {
 
@@ -12,6 +16,11 @@ constexpr std::chrono::minutes kBackupOverdueGrace{1};
 /// delay the next backup.
 constexpr std::chrono::minutes kBackupDateSlack{1};
 constexpr std::chrono::hours kHoleShownFor{1};
+constexpr std::size_t kBackupOrdersMax = 64;
+constexpr std::chrono::hours kBackupOrderTimeout{24};
+constexpr std::chrono::milliseconds kBackupOrdersWatchedEvery{250};
+/// Events must outlast the interval of the change files by this time, which a takeover may need.
+constexpr std::chrono::seconds kBackupTakeoverMax{30};
 
 }  // namespace
 
@@ -30,8 +39,7 @@ BackupStatus BackupLedger::status() const {
 }
 
 void BackupLedger::replace(const BackupStatus& next, Callback<void> done) {
-  if (!life_.works() || stalls_.stalled())
-    return done(Error(Errc::kNoLeader, "this node does not serve"));
+  if (auto refused = refuse_work()) return done(std::move(*refused));
   BackupStatus successor = next;
   ++successor.version;
   successor.first_due_ms = first_due_ms();
@@ -45,15 +53,72 @@ void BackupLedger::replace(const BackupStatus& next, Callback<void> done) {
       });
 }
 
-ChangeBackupView BackupLedger::change_view() {
-  if (!life_.running()) return {};
-  return {config_.change_status(), membership_.record().cluster_id, runtime_.date_ms(),
-          policy_.policy().enabled};
+std::optional<Error> BackupLedger::refuse_work() const {
+  if (life_.works() && !needs_.stalls.stalled()) return std::nullopt;
+  return Error(Errc::kNoLeader, "this node does not serve");
+}
+
+std::optional<Error> BackupLedger::refuse_orders() const {
+  if (every_.count() != 0) return refuse_work();
+  return Error(Errc::kBadRequest, "this node writes no scheduled backups: give it a backup_dir");
+}
+
+void BackupLedger::order_backup(Timeout timeout, Callback<BackupHandle> done) {
+  if (auto refused = refuse_orders()) return done(std::move(*refused));
+  if (orders_.size() >= kBackupOrdersMax)
+    return done(overloaded("too many callers wait for a backup of this node"));
+  // The numbers follow the clock, so that they also rise across a reopening of the node.
+  const Micros now = runtime_.now();
+  orders_.push_back({std::max(static_cast<std::uint64_t>(now.count()), view().order + 1),
+                     now + timeout.or_else(kBackupOrderTimeout), std::move(done)});
+  if (!watches_orders_) watch_orders();
+}
+
+void BackupLedger::answer_orders(std::uint64_t upto, const Result<BackupStatus>& made) {
+  for (Order& order : std::exchange(orders_, {})) {
+    if (order.number > upto)
+      orders_.push_back(std::move(order));
+    else if (made)
+      order.done(BackupHandle{.node = made->node, .file = made->file, .bytes = made->bytes});
+    else
+      order.done(made.error());
+  }
+}
+
+void BackupLedger::watch_orders() {
+  if (const auto refused = refuse_orders()) answer_orders(UINT64_MAX, *refused);
+  for (Order& order : std::exchange(orders_, {})) {
+    if (runtime_.now() < order.deadline)
+      orders_.push_back(std::move(order));
+    else
+      order.done(Error(Errc::kTimeout, "the backup is not shipped yet: see kvctl status"));
+  }
+  watches_orders_ = !orders_.empty();
+  if (watches_orders_) runtime_.after(kBackupOrdersWatchedEvery, [this] { watch_orders(); });
+}
+
+BackupView BackupLedger::view() {
+  if (!life_.running()) return {.works = life_.joining()};
+  // A short-lived program cannot wait for the next tick.
+  if (life_.works() && config_.backup_status().version == 0) config_.tick();
+  const Policy& policy = needs_.policy.policy();
+  return {.full = status(),
+          .changes = config_.change_status(),
+          .cluster = needs_.membership.record().cluster_id,
+          .node = runtime_.self(),
+          .date_ms = runtime_.date_ms(),
+          .auth_revision = policy.revision,
+          .order = orders_.empty() ? 0 : orders_.back().number,
+          .disk_full_below = needs_.disk.line(),
+          .database_bytes = needs_.disk_monitor.database_bytes(),
+          .works = life_.works(),
+          .has_peers = !runtime_.options().peer.empty(),
+          .has_access_control = policy.enabled,
+          .names_histories = needs_.levels.agreed() >= kBackupHistoryLevel};
 }
 
 void BackupLedger::replace_changes(ChangeBackupStatus next, Callback<void> done) {
-  if (!life_.works() || stalls_.stalled())
-    return done(Error(Errc::kNoLeader, "this node does not serve"));
+  if (auto refused = refuse_work()) return done(std::move(*refused));
   ++next.version;
   config_.replace_change_status(next, std::move(done));
 }
@@ -61,6 +126,36 @@ void BackupLedger::replace_changes(ChangeBackupStatus next, Callback<void> done)
 void BackupLedger::report_changes(ChangeBackupReport report) {
   if (changes_.every.count() == 0) changes_since_ = runtime_.now();
   changes_ = std::move(report);
+  if (changes_.every.count() != 0 && !has_unshipped_changes()) all_shipped_ms_ = runtime_.date_ms();
+  const std::string before = std::exchange(setting_warning_, setting_warning());
+  if (!setting_warning_.empty() && setting_warning_ != before)
+    log({LogLine::Level::kWarning, setting_warning_, "backup_setting"});
+}
+
+std::string BackupLedger::setting_warning() const {
+  if (changes_.every.count() == 0) return {};
+  const Options& options = runtime_.options();
+  const char* const harm = ", so a restart or a takeover may leave a hole in the continuous backup";
+  if (options.watch_bytes_max == 0)
+    return std::string("watch_bytes_max is 0") + harm + ": raise it";
+  const auto needed = std::chrono::ceil<std::chrono::seconds>(changes_.every) + kBackupTakeoverMax;
+  if (options.watch_window >= needed) return {};
+  return "watch_window is below " + std::to_string(needed.count()) + "s" + harm + ": raise it";
+}
+
+bool BackupLedger::has_unshipped_changes() const {
+  const ChangeBackupStatus& status = config_.change_status();
+  if (!needs_.storage.has_engine() || status.cluster != needs_.membership.record().cluster_id)
+    return true;
+  const Engine& engine = needs_.storage.engine();
+  return std::ranges::any_of(needs_.routes.map().groups(), [&](raft::GroupId group) {
+    const Replica* const here = needs_.replicas.find(group);
+    if (here == nullptr) return false;
+    if (here->leads() && !here->serves()) return true;  // It has yet to apply the earlier terms.
+    // A transaction may be acknowledged before its participants have written.
+    return engine.last_change(group) > status.quiet_upto || here->lacks_answered() ||
+           engine.undecided(group).writer_of(KeyRange(), engine.revision(group)).has_value();
+  });
 }
 
 void BackupLedger::report_hole(std::string text) {
@@ -70,8 +165,9 @@ void BackupLedger::report_hole(std::string text) {
   log({LogLine::Level::kError, std::move(text), "backup_hole"});
 }
 
-/// Only the writer knows of the latest writes. Others, and a node whose writer hangs, go by the
-/// replicated status once that is older than a working writer would let it become.
+/// Each node compares its own replicas with the replicated status, so the leaders together know of
+/// every acknowledged write, whatever has become of the writer. A status that is older than a
+/// working writer would let it become counts as a lag too.
 std::chrono::milliseconds BackupLedger::change_lag() const {
   using std::chrono::milliseconds;
   const ChangeBackupStatus& status = config_.change_status();
@@ -83,7 +179,9 @@ std::chrono::milliseconds BackupLedger::change_lag() const {
   const milliseconds own = changes_.oldest_ms != 0 ? age_of(changes_.oldest_ms) : milliseconds{0};
   const milliseconds shared = age_of(status.complete_ms);
   const bool is_late = shared > 3 * changes_.every + std::chrono::seconds{3};
-  return is_late || status.needs_full_backup ? std::max(own, shared) : own;
+  if (is_late || status.needs_full_backup) return std::max(own, shared);
+  if (!has_unshipped_changes()) return own;
+  return std::max(own, std::min(shared, age_of(all_shipped_ms_)));
 }
 
 void BackupLedger::add_change_status(NodeStatus& out) const {
@@ -91,6 +189,7 @@ void BackupLedger::add_change_status(NodeStatus& out) const {
   out.saves_changes = true;
   out.backup_lag = change_lag();
   if (!changes_.problem.empty()) out.warnings.push_back({changes_.problem});
+  if (!setting_warning_.empty()) out.warnings.push_back({setting_warning_});
   if (holes_ != 0 && runtime_.now() - hole_at_ < kHoleShownFor) out.warnings.push_back({hole_});
   if (out.backup_lag > 3 * changes_.every + kBackupOverdueGrace)
     out.warnings.push_back({"the continuous backup lags: the nodes' logs say why", true});
@@ -158,6 +257,8 @@ void BackupLedger::add_metrics(Samples& out) const {
   out.gauge("cairn_backup_interval_seconds", "--backup-every", Seconds(every_).count());
   out.counter("cairn_backup_failures_total", "attempts at a scheduled backup that failed here",
               failures_);
+  out.gauge("cairn_backup_callers_waiting", "callers that wait for a backup by the schedule",
+            static_cast<double>(orders_.size()));
   if (changes_.every.count() == 0) return;
   out.gauge("cairn_backup_lag_seconds", "age of the oldest write that is not shipped yet",
             Seconds(change_lag()).count());

@@ -11,10 +11,13 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
+#include "cairn/kv/backup_stream.h"
 #include "cairn/kv/status.h"
 #include "kv/access/policy_copy.h"
 #include "kv/cluster/membership.h"
+#include "kv/node/disk/disk_monitor.h"
 #include "kv/node/disk/stall_monitor.h"
 #include "kv/node/runtime/samples.h"
 #include "kv/service/settings/change_backup.h"
@@ -25,14 +28,22 @@ namespace cairn::kv {
 /// Only the event loop uses this class.
 class BackupLedger {
  public:
-  BackupLedger(const Lifecycle& life, NodeRuntime& runtime, const StallMonitor& stalls,
-               const Membership& membership, PolicyCopy& policy, ConfigService& config)
-      : life_(life),
-        runtime_(runtime),
-        stalls_(stalls),
-        membership_(membership),
-        policy_(policy),
-        config_(config) {}
+  struct Needs {
+    const Lifecycle& life;
+    NodeRuntime& runtime;
+    const StallMonitor& stalls;
+    const Membership& membership;
+    PolicyCopy& policy;
+    ConfigService& config;
+    const FeatureLevels& levels;
+    NodeStorage& storage;
+    const ReplicaSet& replicas;
+    const Routes& routes;
+    const DiskGuard& disk;
+    const DiskMonitor& disk_monitor;
+  };
+
+  explicit BackupLedger(const Needs& needs) : needs_(needs) {}
 
   /// Records the backup interval (0 without a schedule) and this node's failed attempts. `failure`
   /// is empty unless the last attempt failed.
@@ -46,7 +57,12 @@ class BackupLedger {
   /// on the next backup expires.
   void replace(const BackupStatus& next, Callback<void> done);
 
-  [[nodiscard]] ChangeBackupView change_view();
+  /// Has this node's schedule take a full backup, and calls `done` once that is shipped.
+  void order_backup(Timeout timeout, Callback<BackupHandle> done);
+  /// Answers the callers up to the one that BackupView::order has named.
+  void answer_orders(std::uint64_t upto, const Result<BackupStatus>& made);
+
+  [[nodiscard]] BackupView view();
   /// Like replace(), for the state of the continuous backup.
   void replace_changes(ChangeBackupStatus next, Callback<void> done);
   void report_changes(ChangeBackupReport report);
@@ -57,6 +73,20 @@ class BackupLedger {
   void add_metrics(Samples& out) const;
 
  private:
+  struct Order {
+    std::uint64_t number = 0;
+    Micros deadline{0};
+    Callback<BackupHandle> done;
+  };
+
+  [[nodiscard]] std::optional<Error> refuse_work() const;
+  [[nodiscard]] std::optional<Error> refuse_orders() const;
+  /// Ends the orders that cannot be served in time, also if the schedule hangs.
+  void watch_orders();
+  /// Says whether a replica here has a change that the replicated status does not call shipped.
+  [[nodiscard]] bool has_unshipped_changes() const;
+  /// Returns a warning if a setting keeps events too briefly for the continuous backup.
+  [[nodiscard]] std::string setting_warning() const;
   void add_change_status(NodeStatus& out) const;
   /// Returns the age of the oldest write that is not shipped.
   [[nodiscard]] std::chrono::milliseconds change_lag() const;
@@ -70,12 +100,12 @@ class BackupLedger {
   /// Returns the time since the date, which is negative for a date in the future.
   [[nodiscard]] std::chrono::milliseconds time_since(std::uint64_t date_ms) const;
 
-  const Lifecycle& life_;
-  NodeRuntime& runtime_;
-  const StallMonitor& stalls_;
-  const Membership& membership_;
-  PolicyCopy& policy_;
-  ConfigService& config_;
+  const Needs needs_;
+  const Lifecycle& life_ = needs_.life;
+  NodeRuntime& runtime_ = needs_.runtime;
+  ConfigService& config_ = needs_.config;
+  std::vector<Order> orders_;  // oldest first
+  bool watches_orders_ = false;
   std::optional<BackupStatus> unshared_;
   std::chrono::milliseconds every_{0};
   Micros scheduled_at_{0};
@@ -89,7 +119,8 @@ class BackupLedger {
   ChangeBackupReport changes_;
   Micros changes_since_{0}, hole_at_{0};
   std::uint64_t holes_ = 0;
-  std::string hole_;
+  std::string hole_, setting_warning_;
+  std::uint64_t all_shipped_ms_ = 0;  // when has_unshipped_changes() was last seen to be false
 };
 
 }  // namespace cairn::kv

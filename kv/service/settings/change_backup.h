@@ -1,4 +1,4 @@
-// What the writer of continuous backups (kv/schedule) and its node tell each other.
+// What the schedule of backups (kv/schedule) and its node tell each other.
 #pragma once
 
 #include <chrono>
@@ -9,11 +9,19 @@
 
 namespace cairn::kv {
 
-struct ChangeBackupView {
-  ChangeBackupStatus status{};
+struct BackupView {
+  BackupStatus full{};
+  ChangeBackupStatus changes{};
   std::uint64_t cluster = 0;  // 0 while the node does not run
+  std::uint64_t node = 0;
   std::uint64_t date_ms = 0;
+  std::uint64_t auth_revision = 0;
+  std::uint64_t order = 0;  // names the newest caller that waits for a full backup, or is 0
+  std::uint64_t disk_full_below = 0, database_bytes = 0;
+  bool works = false;  // The node has neither failed nor stopped.
+  bool has_peers = false;
   bool has_access_control = false;
+  bool names_histories = false;  // The cluster has reached kBackupHistoryLevel.
 };
 
 struct ChangeBackupReport {

@@ -281,11 +281,13 @@ TEST(Restore, CutOffAnywhere_LeavesNothingThatStarts) {
     disk.fail_changes(kth, EIO);
     whole = restore_backup(disk, options, chance(1), nullptr).has_value();
     disk.crash(wal::MemoryFileSystem::Crash::kRandom, kth);
+    const auto left = disk.list(options.data_dir);
+    const bool is_untouched = !left || left->empty() || *left == std::vector<std::string>{"LOCK"};
     const auto started = fresh.world.start(1);
     if (!started) continue;  // refused: nobody is told an empty store
     if (!fresh.ready()) return;
     const auto found = all_items(fresh, 1);
-    EXPECT_TRUE(found.size() == 5 || (!whole && found.empty())) << found.size();
+    EXPECT_TRUE(found.size() == 5 || (is_untouched && found.empty())) << found.size();
     EXPECT_TRUE(!whole || found.size() == 5);
   }
 }

@@ -81,6 +81,7 @@ const std::vector<RouteCase> kRouteCases{
     {kAdmin, "POST", "/v1/config/rollback", R"({"version":0})"},
     {kUser, "GET", "/v1/ring/app/key"},
     {kAdmin, "GET", "/v1/backup"},
+    {kAdmin, "POST", "/v1/node/backup"},
     {kNothing, "GET", "/health"},
     {kNothing, "GET", "/livez"},
     {kNothing, "GET", "/readyz"},

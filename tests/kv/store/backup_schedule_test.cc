@@ -33,6 +33,13 @@ class BackupScheduleTest : public StoreFixture {
                                           .unshipped_bytes_max = unshipped_bytes_max});
     await_line("is written and verified, and shipped");
   }
+  /// Only a flush or a stop closes its change files.
+  BackupPlan unhurried_plan() {
+    return {.dir = directory("b"),
+            .changes_every = seconds{500},
+            .ship = std::bind_front(&BackupScheduleTest::ship, this),
+            .stop_timeout = seconds{60}};
+  }
   Result<void> ship(const std::string& path, const std::stop_token& stop) {
     std::unique_lock lock(mutex_);
     if (!changed_.wait(lock, stop, [this] { return !hangs_; })) return Error(Errc::kCancelled);
@@ -148,6 +155,60 @@ TEST_F(BackupScheduleTest, ShipHangsAndThrows_WritesGoOn_AndTheFilesStayWithinTh
   await_line("no route");
   put_shipped("last");
   EXPECT_EQ(restore_as("new").value().items, 61u);
+}
+
+TEST_F(BackupScheduleTest, EachRunOfAShortProgramIsBackedUp) {
+  for (int run = 0; run < 5; ++run) {
+    open_with_log();
+    const BackupSchedule schedule(store(), unhurried_plan());
+    put(std::to_string(run), "1");
+  }
+  EXPECT_EQ(verify_backup_folder(directory("b")).value().backups, 1u);
+  EXPECT_EQ(restore_as("new").value().items, 5u);
+}
+
+TEST_F(BackupScheduleTest, AFlushShipsAllThatIsAcknowledged_OrSaysWhatIsLeft) {
+  open_with_log();
+  BackupSchedule& schedule = schedule_.emplace(store(), unhurried_plan());
+  ASSERT_TRUE(schedule.flush(seconds{60}));
+  change([this] { hangs_ = true; });
+  const Revision written = store().put("a", "1").value().revision;
+  EXPECT_EQ(schedule.flush(milliseconds{100}).error().code, Errc::kTimeout);
+  change([this] { hangs_ = false; });
+  ASSERT_TRUE(schedule.flush(seconds{60}));
+  EXPECT_EQ(store().status().backup_lag.count(), 0);
+  const Revision abandoned = store().put("b", "1").value().revision;
+  schedule.request_stop();
+  EXPECT_EQ(schedule.flush(seconds{60}).error().code, Errc::kShuttingDown);
+  schedule_.reset();
+  EXPECT_TRUE(written <= shipped_ && shipped_ < abandoned);
+}
+
+TEST_F(BackupScheduleTest, AStoppedStoreIsNotFlushed) {
+  open_with_log();
+  BackupSchedule schedule(store(), unhurried_plan());
+  ASSERT_TRUE(schedule.flush(seconds{60}));
+  store().stop();
+  EXPECT_EQ(schedule.flush(seconds{60}).error().code, Errc::kShuttingDown);
+}
+
+TEST_F(BackupScheduleTest, AnAbandonedBackupPrunesNothing) {
+  open_with_log();
+  int offered = 0;
+  const auto hangs_at_third = [&](const std::string& path, const std::stop_token& stop) {
+    change([&] { hangs_ = ++offered >= 3; });
+    return ship(path, stop);
+  };
+  for (const int offers : {3, 4}) {
+    const BackupSchedule schedule(store(), {.dir = directory("b"),
+                                            .every = seconds{1},
+                                            .keep = 2,
+                                            .ship = hangs_at_third,
+                                            .stop_timeout = milliseconds{50}});
+    await([&] { return offered == offers; });
+  }
+  await_line("the full backup that is due is not shipped");
+  EXPECT_GE(verify_backup_folder(directory("b")).value().backups, 3u);
 }
 
 TEST_F(BackupScheduleTest, AnInvalidPlanIsTold) {

@@ -216,6 +216,7 @@ class Backup(unittest.TestCase):
             file = os.path.join(folder, "file")
             with open(file, "wb") as junk:
                 junk.write(bytes(1000))
+            os.mkdir(os.path.join(folder, "other"))
             self.assertIn("is not empty", kvctl("restore", file, "--data-dir", folder)[2])
             self.assertIn("Not a directory", kvctl("restore", file, "--data-dir", file + "/d")[2])
             self.assertIn("not a backup", kvctl("restore", file, "--data-dir", folder + "/a/b")[2])

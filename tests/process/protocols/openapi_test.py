@@ -11,6 +11,7 @@ import tempfile
 import unittest
 
 import openapi
+from backups.scheduled_backups_test import Scheduled
 from cluster import Cluster, wait_until
 
 TRANSACTION = {
@@ -119,6 +120,9 @@ class Served(unittest.TestCase):
             self.use_data()
             self.use_cluster(cluster)
             self.use_access_control()
+        with Scheduled(1) as cluster:
+            self.node, self.token = cluster.nodes[0], None
+            self.call("POST", "/v1/node/backup")
         succeeded = {kind[:2] for kind in openapi.seen if kind[2] < 300}
         described = {(method.upper(), path) for path, methods in openapi.document()["paths"].items()
                      for method in methods if method != "head"}

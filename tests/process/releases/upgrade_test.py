@@ -13,7 +13,7 @@ from old_release import (FIFTH, FIRST, FOURTH, SECOND, SEVENTH, SIXTH, THIRD, Mi
                          fill_tables, old_kvd)
 
 HOLD = ("--feature-level", "1")
-NEWEST = 9
+NEWEST = 10
 
 
 def newer_write(node, key="present", tags="*", name="first"):

@@ -31,6 +31,8 @@ struct BackupPlan {
   std::uint64_t unshipped_bytes_max = std::uint64_t{1} << 30;
   /// Names the place that `ship` copies to. When it changes, a full backup is sent there at once.
   std::string destination{};
+  /// How long the destructor tries to flush, up to an hour. With 0 it abandons the work.
+  std::chrono::milliseconds stop_timeout = std::chrono::seconds{5};
 };
 
 /// A BackupSchedule is thread-safe. Its store must outlive it, and must not be moved meanwhile.
@@ -38,7 +40,9 @@ class BackupSchedule {
  public:
   /// With an invalid plan nothing is written, and the store's log and status say why.
   BackupSchedule(Store& store, BackupPlan plan);
-  /// Requests a stop and waits for it. The next schedule ships the changes that are left.
+  /// Flushes for BackupPlan::stop_timeout, logs what is left, and takes up to a second more to hand
+  /// the turn over. It does not flush after request_stop(), if the store has failed or stopped, or
+  /// while another node has the turn.
   ~BackupSchedule();
   BackupSchedule(const BackupSchedule&) = delete;
   BackupSchedule& operator=(const BackupSchedule&) = delete;
@@ -46,6 +50,12 @@ class BackupSchedule {
   /// Replaces the plan, except for a full backup that is running. An invalid plan is refused with
   /// kConfiguration.
   [[nodiscard]] Result<void> set_plan(BackupPlan plan);
+  /// Ships all changes that were acknowledged before the call, and then a full backup if one is
+  /// due. If another node has the turn, it waits for that node. Without `changes_every` only a due
+  /// backup is shipped. Errors: kTimeout, which says what is left and lets the work go on,
+  /// kShuttingDown, kConfiguration without a directory, and those of a failed backup. Do not call
+  /// it from `ship` or from a callback of the store.
+  [[nodiscard]] Result<void> flush(std::chrono::milliseconds timeout);
   /// Abandons the running work for good, without waiting.
   void request_stop();
 

@@ -25,7 +25,7 @@ using Progress = std::function<void(std::uint64_t done, std::uint64_t total)>;
 
 struct RestoreOptions {
   std::string backup{};           // a backup file, or a folder of backups and change files
-  std::string data_dir{};         // absent or empty, but for the lost+found of a fresh disk
+  std::string data_dir{};         // absent or empty, but for backups and a lost+found
   std::uint64_t node_id = 0;      // 0 with an empty `cluster`: a store of one node
   std::vector<Member> cluster{};  // the new cluster's members; the same list for each of them
   std::uint32_t replicas = 3;
@@ -57,6 +57,8 @@ struct RestoreOptions {
   /// their lease's ttl, or a minute if that is unknown.
   std::optional<std::chrono::milliseconds> leased_ttl{};
   bool skip_leased = false;  // leaves those keys out
+  /// Chooses among the folder's histories, by a name from verify_backup_histories().
+  std::string history{};
 };
 
 /// What a restore to another revision than the backup's own could not recover.
@@ -87,7 +89,7 @@ struct Restored {
 /// Makes the directory of a new store, or of one member of a new cluster, from a backup. Items keep
 /// their revisions. It checks the whole backup before it writes, and a restore that fails leaves no
 /// directory that opens. Errors: kConfiguration, kLocked, kCorrupt, kNewerFormat and kIo, and
-/// kForeign for a folder with files of several clusters.
+/// kForeign for a folder with several histories, unless one is named.
 [[nodiscard]] Result<Restored> restore(const RestoreOptions& options,
                                        const Progress& progress = {});
 
@@ -118,12 +120,18 @@ struct BackupFolderReport {
   std::vector<RevisionSpan> holes{};            // The changes in these are missing.
   std::vector<Error> damaged{};                 // one for each file that cannot be read
   std::vector<std::string> notes{};
+  std::string history{};  // the name for RestoreOptions::history
+  RevisionSpan own{};     // from the first to the last file that no other history shares
 };
 
-/// Reads all files of such a folder. It fails if they are of several clusters (kForeign), or if
+/// Reads all files of such a folder. It fails if they are of several histories (kForeign), or if
 /// none is a full backup.
 [[nodiscard]] Result<BackupFolderReport> verify_backup_folder(const StringArg& folder,
                                                               const Progress& progress = {});
+/// The same, with a report for each history, the one that ends last at the end. A folder has
+/// several after a rollback, a restore or a recovery, or if a clone has shipped to it.
+[[nodiscard]] Result<std::vector<BackupFolderReport>> verify_backup_histories(
+    const StringArg& folder, const Progress& progress = {});
 
 /// Damage in a data directory, and what to do about it.
 struct Finding {

@@ -1,0 +1,152 @@
+#include "kv/offline/backup_evidence.h"
+
+#include <algorithm>
+
+#include "kv/backup/backup_map.h"
+#include "kv/engine/core/keyspace.h"
+#include "kv/offline/backup_file.h"
+#include "kv/storage/common/hash.h"
+
+namespace cairn::kv {
+namespace {
+
+constexpr std::size_t kSummedFilesMax = 3;
+
+/// Covers only what a change also tells of the item that it replaces.
+std::uint64_t item_term(std::string_view key, Revision created, std::uint64_t version) {
+  return version == 0 ? 0 : hash64(key, hash64(key, created) + version);
+}
+
+/// Returns what a change adds to the sum of item_term() over all items.
+std::uint64_t item_difference(const ChangeView& change) {
+  const std::uint64_t own = item_term(change.key, change.create_revision, change.version);
+  if (change.removed) return 0 - own;
+  return own - item_term(change.key, change.create_revision, change.version - 1);
+}
+
+}  // namespace
+
+struct BackupEvidence::Items final : BackupVisitor {
+  bool entry(std::uint32_t partition, std::string_view key, std::string_view value) override {
+    map.note(partition, key, value);
+    const auto space = static_cast<Space>(key.front());
+    has_prepared |= space == Space::kPrepared;
+    if (space != Space::kCurrent) return true;
+    const std::optional<ItemMeta> item = parse_item_trailer(value);
+    if (!item) return false;
+    sum += item_term(key.substr(1), item->create_revision, item->version);
+    if (item->mod_revision <= summary.newest) return true;
+    summary.newest = item->mod_revision;
+    summary.newest_digest = digest_of_change({.key = key.substr(1),
+                                              .value = value.substr(0, item->value_size),
+                                              .revision = item->mod_revision,
+                                              .version = item->version});
+    return true;
+  }
+
+  ItemSummary summary;
+  std::uint64_t sum = 0;
+  BackupMap map;
+  bool has_prepared = false;
+};
+
+std::optional<std::uint64_t> BackupEvidence::sum_of(const ChangeFile& file, Revision after,
+                                                    Revision upto) {
+  if (upto <= after) return 0;
+  // The largest file stays, because it may overlap many small ones.
+  if (sums_.size() == kSummedFilesMax && !sums_.contains(file.path))
+    sums_.erase(std::ranges::min_element(sums_, {}, [](auto& one) { return one.second.size(); }));
+  const bool is_new = !sums_.contains(file.path);
+  auto& sums = sums_[file.path];
+  if (is_new) {
+    sums.emplace_back(0, 0);
+    const auto add = [&sums](const SavedChange& saved) {
+      sums.emplace_back(saved.change.revision, sums.back().second + digest_of_change(saved.change));
+    };
+    if (!read_change_file(files_, file.path, add)) sums.clear();
+  }
+  if (sums.empty()) return std::nullopt;
+  const auto sum_upto = [&sums](Revision revision) {
+    return std::prev(std::ranges::upper_bound(sums, std::pair(revision, ~std::uint64_t{0})))
+        ->second;
+  };
+  return sum_upto(upto) - sum_upto(after);
+}
+
+Kinship BackupEvidence::compare(const ChangeFile& earlier, const ChangeFile& later) {
+  const ChangeHeader &old = earlier.header, &next = later.header;
+  const bool have_digests = old.began != 0 && next.began != 0;
+  // No file of its own history reaches into a hole, or precedes a cluster's first chain.
+  if (next.began != 0 && next.began != old.began && old.upto > next.broke &&
+      (have_digests || (next.broke == 0 && old.after < next.began)))
+    return Kinship::kForeign;
+  if (old.upto < next.after)
+    return have_digests && old.digest_upto == next.digest_after ? Kinship::kFollows
+                                                                : Kinship::kUnknown;
+  const Revision from = have_digests ? next.after : std::max(old.after, next.after);
+  const auto has = sum_of(later, from, old.upto);
+  const auto needs = have_digests ? std::optional(old.digest_upto - next.digest_after)
+                                  : sum_of(earlier, from, old.upto);
+  if (!has || !needs) return Kinship::kAgrees;
+  if (*has != *needs) return Kinship::kForeign;
+  return have_digests || old.upto == next.after ? Kinship::kFollows : Kinship::kAgrees;
+}
+
+const BackupEvidence::ItemSummary& BackupEvidence::items_of(const FullBackup& backup) {
+  const auto [known, is_new] = items_.try_emplace(backup.path);
+  if (!is_new) return known->second;
+  Items items;
+  const Result<BackupFile> file = BackupFile::open(files_, backup.path);
+  if (!file || !file->walk(items)) return known->second;
+  if (backup.is_one_revision && !items.has_prepared && !items.map.has_foreign_items())
+    items.summary.sum = items.sum;
+  return known->second = items.summary;
+}
+
+bool BackupEvidence::lacks_newest(const BackupHistory& history, const ItemSummary& items) {
+  const ChangeFile* const file = items.newest != 0 ? history.file_after(items.newest - 1) : nullptr;
+  bool is_there = false;
+  const auto look = [&](const SavedChange& saved) {
+    if (saved.change.revision == items.newest)
+      is_there |= digest_of_change(saved.change) == items.newest_digest;
+  };
+  return file != nullptr && read_change_file(files_, file->path, look) && !is_there;
+}
+
+Kinship BackupEvidence::compare(const BackupHistory& history, const FullBackup& backup) {
+  if (lacks_newest(history, items_of(backup))) return Kinship::kForeign;
+  return history.backups.empty() ? Kinship::kUnknown
+                                 : compare(history, history.backups.back(), backup);
+}
+
+Kinship BackupEvidence::compare(const BackupHistory& history, const FullBackup& previous,
+                                const FullBackup& backup) {
+  const ItemSummary& items = items_of(backup);
+  const std::optional<std::uint64_t> before = items_of(previous).sum;
+  if (!before || !items.sum) return Kinship::kUnknown;
+  std::uint64_t sum = *before;
+  Revision reached = previous.revision;
+  const auto add = [&](const SavedChange& saved) {
+    if (saved.change.revision > reached && saved.change.revision <= backup.revision)
+      sum += item_difference(saved.change);
+  };
+  for (const ChangeFile& file : history.chain(previous, backup.revision)) {
+    if (!read_change_file(files_, file.path, add)) return Kinship::kUnknown;
+    reached = file.header.upto;
+  }
+  if (sum == *items.sum && items.newest <= reached) return Kinship::kAgrees;
+  return reached >= backup.revision ? Kinship::kForeign : Kinship::kUnknown;
+}
+
+std::uint64_t BackupEvidence::digest_at(const BackupHistory& history, Revision revision) {
+  const ChangeFile* file = history.file_after(revision);
+  if (file == nullptr)
+    for (const ChangeFile& one : history.changes)
+      if (one.header.upto <= revision) file = &one;
+  if (file == nullptr) return 0;
+  const ChangeHeader& header = file->header;
+  return (header.began != 0 ? header.digest_after : header.after) +
+         sum_of(*file, header.after, revision).value_or(0);
+}
+
+}  // namespace cairn::kv

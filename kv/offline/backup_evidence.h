@@ -1,0 +1,53 @@
+// Compares change files with each other and with full backups. A file that cannot be read proves
+// nothing here; whoever needs it finds the damage.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "kv/offline/backup_folder.h"
+
+namespace cairn::kv {
+
+/// What two files say about having the same past, from the worst to the best.
+enum class Kinship { kForeign, kUnknown, kAgrees, kFollows };
+
+class BackupEvidence {
+ public:
+  explicit BackupEvidence(wal::FileSystem& files) : files_(files) {}
+
+  /// `later` must not end before `earlier`.
+  [[nodiscard]] Kinship compare(const ChangeFile& earlier, const ChangeFile& later);
+  /// Compares the backup's items with the history's changes and with its last full backup.
+  [[nodiscard]] Kinship compare(const BackupHistory& history, const FullBackup& backup);
+  /// Says whether the history's changes lead from the items of one backup to those of a later one.
+  [[nodiscard]] Kinship compare(const BackupHistory& history, const FullBackup& previous,
+                                const FullBackup& backup);
+  /// Returns a number that is equal for two histories whose files agree up to the revision.
+  [[nodiscard]] std::uint64_t digest_at(const BackupHistory& history, Revision revision);
+
+ private:
+  struct Items;
+  struct ItemSummary {
+    std::optional<std::uint64_t> sum;  // unset while transactions or handovers are in progress
+    Revision newest = 0;
+    std::uint64_t newest_digest = 0;  // of the change that has made the newest item
+  };
+
+  /// Adds up the digests of the file's changes above `after` and up to `upto`.
+  [[nodiscard]] std::optional<std::uint64_t> sum_of(const ChangeFile& file, Revision after,
+                                                    Revision upto);
+  [[nodiscard]] const ItemSummary& items_of(const FullBackup& backup);
+  [[nodiscard]] bool lacks_newest(const BackupHistory& history, const ItemSummary& items);
+
+  wal::FileSystem& files_;
+  /// The running sums of a few files, by path. Those of a damaged file are empty.
+  std::map<std::string, std::vector<std::pair<Revision, std::uint64_t>>> sums_;
+  std::map<std::string, ItemSummary> items_;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,229 @@
+#include "kv/offline/backup_histories.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "kv/offline/backup_evidence.h"
+#include "kv/offline/backup_file.h"
+#include "kv/offline/rewind.h"
+#include "kv/storage/common/hash.h"
+#include "kv/util/hex.h"
+
+namespace cairn::kv {
+namespace {
+
+constexpr std::size_t kHistoriesMax = 256;
+
+/// Splits the files of one cluster.
+class HistorySorter {
+ public:
+  HistorySorter(wal::FileSystem& files, const BackupHistory& all, UnnamedBackups unnamed)
+      : evidence_(files), all_(all), unnamed_(unnamed) {}
+
+  Result<std::vector<BackupHistory>> sort() && {
+    std::vector<ChangeFile> by_end = all_.changes;
+    std::ranges::stable_sort(by_end, {}, [](const auto& one) { return one.header.upto; });
+    for (const ChangeFile& file : by_end) {
+      history_for(file).changes.push_back(file);
+      if (histories_.size() > kHistoriesMax)
+        return Error(Errc::kForeign, "the folder has more than 256 histories: move old files away");
+    }
+    for (BackupHistory& history : histories_)
+      std::ranges::stable_sort(history.changes, {}, [](auto& one) { return one.header.after; });
+    std::vector<FullBackup> unplaced;
+    for (const FullBackup& backup : all_.backups)
+      if (!place(backup)) unplaced.push_back(backup);
+    // Without changes, these are only ever restored one by one.
+    if (!unplaced.empty()) histories_.push_back({.backups = std::move(unplaced)});
+    describe();
+    return std::move(histories_);
+  }
+
+ private:
+  /// How a file fits behind the first `kept` files of a history.
+  struct Fit {
+    Kinship kinship = Kinship::kUnknown;
+    std::size_t kept = 0;
+  };
+
+  /// Compares a file with all of the history that it touches. Unless it `may_branch`, one foreign
+  /// file settles the matter.
+  Fit fit_of(const BackupHistory& history, const ChangeFile& file, bool may_branch) {
+    Fit fit{.kept = history.changes.size()};
+    for (std::size_t i = fit.kept; i-- > 0;) {
+      const Kinship kinship = evidence_.compare(history.changes[i], file);
+      if (kinship == Kinship::kForeign) {
+        if (!may_branch) return {kinship};
+        fit = {.kept = i};
+        continue;
+      }
+      fit.kinship = std::max(fit.kinship, kinship);
+      if (history.changes[i].header.upto < file.header.after) break;
+    }
+    return fit;
+  }
+
+  BackupHistory& history_for(const ChangeFile& file) {
+    std::vector<BackupHistory*> possible;
+    for (BackupHistory& history : histories_) {
+      const Kinship kinship = fit_of(history, file, false).kinship;
+      if (kinship == Kinship::kFollows) return history;
+      if (kinship != Kinship::kForeign) possible.push_back(&history);
+    }
+    Fit best;
+    BackupHistory* parent = nullptr;
+    for (BackupHistory& history : histories_) {
+      const Fit fit = fit_of(history, file, true);
+      if (fit.kinship == Kinship::kUnknown ||
+          std::pair(fit.kinship, fit.kept) <= std::pair(best.kinship, best.kept))
+        continue;
+      best = fit;
+      parent = &history;
+    }
+    // Files are missing before this one. Among several histories, it could be of any.
+    if (parent == nullptr) return possible.size() == 1 ? *possible[0] : histories_.emplace_back();
+    if (best.kept == parent->changes.size()) return *parent;
+    BackupHistory branch = *parent;
+    branch.changes.resize(best.kept);
+    return histories_.emplace_back(std::move(branch));
+  }
+
+  static bool names(const BackupHistory& history, const FullBackup& backup) {
+    const auto names_it = [&](const auto& file) { return file.header.backup_ms == backup.date_ms; };
+    const std::vector<ChangeFile> chain = history.chain(backup, UINT64_MAX);
+    return std::ranges::any_of(chain.empty() ? history.changes : chain, names_it);
+  }
+
+  Kinship kinship_of(const BackupHistory& history, const FullBackup& backup) {
+    if (names(history, backup)) return Kinship::kFollows;
+    if (unnamed_ == UnnamedBackups::kGuess ||
+        (histories_.size() == 1 && history.file_after(backup.revision) == nullptr))
+      return Kinship::kUnknown;
+    const Kinship kinship = evidence_.compare(history, backup);
+    if (kinship != Kinship::kUnknown) return kinship;
+    // A chain that has just gone on beyond a hole awaits its backup. No changes follow it yet.
+    const ChangeHeader& last = history.changes.back().header;
+    if (last.upto <= backup.revision && last.began > last.broke &&
+        history.file_after(backup.revision) == nullptr &&
+        (history.backups.empty() || history.backups.back().revision < last.began))
+      return Kinship::kAgrees;
+    for (const FullBackup& later : all_.backups)
+      if (later.revision >= backup.revision && names(history, later))
+        return evidence_.compare(history, backup, later);
+    return kinship;
+  }
+
+  /// Gives the backup to the history with the best claim, and to those that had not parted from
+  /// that one yet. If different pasts have equal claims, none gets it.
+  bool place(const FullBackup& backup) {
+    struct Claimant {
+      BackupHistory* history = nullptr;
+      std::pair<Kinship, bool> strength;  // The second says that a file goes on from the backup.
+      std::uint64_t digest = 0;
+    };
+    std::vector<Claimant> claims;
+    bool is_in_doubt = false;
+    for (BackupHistory& history : histories_) {
+      const Kinship kinship = kinship_of(history, backup);
+      const ChangeFile* const next = history.file_after(backup.revision);
+      // An abandoned past lies in the time that a new writer has caught up on.
+      if (kinship == Kinship::kUnknown && next != nullptr && next->header.catches_up)
+        is_in_doubt = true;
+      else if (kinship != Kinship::kForeign)
+        claims.push_back(
+            {&history,
+             {kinship, next != nullptr},
+             histories_.size() > 1 ? evidence_.digest_at(history, backup.revision) : 0});
+    }
+    if (claims.empty() && is_in_doubt)
+      notes_.push_back("not used: " + backup.path +
+                       " may be of another history; restore it by its name");
+    if (claims.empty()) return is_in_doubt;
+    const Claimant best = std::ranges::max(claims, {}, &Claimant::strength);
+    for (const Claimant& claim : claims)
+      if (claim.strength == best.strength && claim.digest != best.digest) return false;
+    for (const Claimant& claim : claims)
+      if (claim.digest == best.digest && (best.strength.second || claim.strength == best.strength ||
+                                          claim.strength.first > Kinship::kUnknown))
+        claim.history->backups.push_back(backup);
+    return true;
+  }
+
+  /// A history is named after its first own file, so that its name stays while it grows.
+  void describe() {
+    std::map<std::string_view, std::size_t> holders;
+    for (const BackupHistory& history : histories_) {
+      for (const ChangeFile& file : history.changes) ++holders[file.path];
+      for (const FullBackup& backup : history.backups) ++holders[backup.path];
+    }
+    for (BackupHistory& history : histories_) {
+      const auto note = [&](const std::string& path, RevisionSpan span, std::uint64_t content) {
+        history.highest = std::max(history.highest, span.to);
+        if (holders[path] > 1) return;
+        if (history.example.empty()) {
+          history.example = path.substr(path.rfind('/') + 1);
+          history.name = padded_hex(hash64(std::to_string(span.to), content));
+          history.own = span;
+        }
+        history.own = {std::min(history.own.from, span.from), std::max(history.own.to, span.to)};
+      };
+      for (const auto& [path, bytes, header] : history.changes)
+        note(path, {header.after, header.upto}, header.chain + header.digest_upto + header.after);
+      for (const FullBackup& backup : history.backups)
+        note(backup.path, {backup.revision, backup.revision}, backup.date_ms);
+      if (histories_.size() == 1) history.name = padded_hex(all_.cluster);
+      history.cluster = all_.cluster;
+      history.unreadable = all_.unreadable;
+      history.notes = notes_;
+    }
+  }
+
+  BackupEvidence evidence_;
+  const BackupHistory& all_;
+  const UnnamedBackups unnamed_;
+  std::vector<std::string> notes_ = all_.notes;
+  std::vector<BackupHistory> histories_;
+};
+
+}  // namespace
+
+Result<std::vector<BackupHistory>> read_histories(wal::FileSystem& files, const std::string& dir,
+                                                  UnnamedBackups unnamed) {
+  const Result<std::vector<BackupHistory>> clusters = read_files_by_cluster(files, dir);
+  if (!clusters) return clusters;
+  std::vector<BackupHistory> histories;
+  for (const BackupHistory& cluster : *clusters) {
+    auto sorted = HistorySorter(files, cluster, unnamed).sort();
+    if (!sorted) return sorted;
+    std::ranges::move(*sorted, std::back_inserter(histories));
+  }
+  std::ranges::stable_sort(histories, {}, &BackupHistory::highest);
+  return histories;
+}
+
+Result<BackupHistory> choose_history(std::vector<BackupHistory> histories,
+                                     const std::string& name) {
+  std::string list;
+  for (BackupHistory& history : histories) {
+    if (name.empty() ? histories.size() == 1 : history.name == name) return std::move(history);
+    list += "; " + history.example + " is of " + history.name + ", from " +
+            revision_time_text(history.own.from) + " to " + revision_time_text(history.own.to);
+  }
+  if (!name.empty())
+    return Error(Errc::kConfiguration, "--history names none of the folder's histories" + list);
+  return Error(Errc::kForeign, "the folder has several histories: name one with --history" + list);
+}
+
+Result<std::vector<BackupFolderReport>> verify_backup_histories(wal::FileSystem& files,
+                                                                const std::string& dir,
+                                                                const Progress& progress) {
+  const Result<std::vector<BackupHistory>> histories = read_histories(files, dir);
+  if (!histories) return histories.error();
+  std::vector<BackupFolderReport> reports;
+  for (const BackupHistory& history : *histories)
+    reports.push_back(verify_history(files, history, progress));
+  return reports;
+}
+
+}  // namespace cairn::kv

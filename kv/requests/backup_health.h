@@ -1,0 +1,32 @@
+// What the statuses of the nodes together say about the continuous backup.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <set>
+#include <span>
+
+#include "cairn/kv/members.h"
+#include "cairn/kv/status.h"
+
+namespace cairn::kv::health {
+
+/// Says whether NodeStatus::backup_lag covers every acknowledged write. A partition's leader
+/// answers for it. If that saves no changes, the writer does, so all members must have answered.
+[[nodiscard]] inline bool knows_all_writes(const ClusterView& cluster,
+                                           std::span<const NodeStatus> statuses) {
+  const bool all_answered = std::ranges::all_of(cluster.nodes, [&](const NodeView& node) {
+    return node.membership == "removed" ||
+           std::ranges::count(statuses, node.id, &NodeStatus::node) != 0;
+  });
+  std::set<std::uint32_t> known;
+  for (const NodeStatus& status : statuses)
+    for (const LedPartition& led : status.leads)
+      if (!led.metadata && led.failures_tolerated >= 0 && (status.saves_changes || all_answered))
+        known.insert(led.partition);
+  return !known.empty() && std::ranges::all_of(cluster.partitions, [&](const PartitionView& one) {
+    return known.contains(one.id);
+  });
+}
+
+}  // namespace cairn::kv::health

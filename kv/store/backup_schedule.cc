@@ -1,0 +1,250 @@
+// Runs the step function of kv/schedule on a thread, with real files and the real clock.
+#include "cairn/kv/backup_schedule.h"
+
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+
+#include <algorithm>
+#include <condition_variable>
+#include <exception>
+#include <filesystem>
+#include <future>
+#include <list>
+#include <mutex>
+#include <optional>
+#include <utility>
+
+#include "kv/host/store_impl.h"
+#include "kv/schedule/schedule.h"
+#include "kv/service/settings/backup_ledger.h"
+#include "wal/port/threads.h"
+#include "wal/posix_file_system.h"
+
+namespace cairn::kv {
+namespace {
+
+Result<void> check_backup_plan(const BackupPlan& plan) {
+  const bool has_changes = plan.changes_every.count() != 0;
+  const char* wrong = nullptr;
+  if (plan.dir.empty() && (has_changes || plan.ship)) wrong = "dir is needed to write backups";
+  if (plan.every < std::chrono::seconds{1} || plan.every > std::chrono::years{1})
+    wrong = "every must be from a second to a year";
+  if (plan.keep == 0) wrong = "keep must be at least 1";
+  if (plan.changes_every.count() < 0 || plan.changes_every > std::chrono::days{1})
+    wrong = "changes_every must be from 0 to a day";
+  if (plan.stop_timeout.count() < 0 || plan.stop_timeout > std::chrono::hours{1})
+    wrong = "stop_timeout must be from 0 to an hour";
+  if (wrong == nullptr) return {};
+  return Error(Errc::kConfiguration, std::string("BackupPlan::") + wrong);
+}
+
+/// What other threads ask of the schedule's thread. Late answers of the node outlive the schedule.
+struct ScheduleInbox {
+  struct Flush {
+    std::chrono::steady_clock::time_point deadline;
+    std::optional<Result<void>> outcome{};
+  };
+
+  void change(const auto& edit) {
+    const std::lock_guard lock(mutex);
+    edit();
+    wants_step = true;
+    changed.notify_all();
+  }
+
+  std::mutex mutex;  // guards all below, and the outcomes
+  std::condition_variable changed;
+  std::optional<BackupPlan> plan;
+  std::list<std::shared_ptr<Flush>> flushes;  // that have not begun; one for each waiting thread
+  bool wants_step = false, has_new_plan = false, stops = false, abandons = false;
+};
+
+class StoreScheduleSeams final : public ScheduleSeams {
+ public:
+  StoreScheduleSeams(Store& store, std::shared_ptr<ScheduleInbox> inbox)
+      : store_(store), inbox_(std::move(inbox)) {}
+
+  wal::FileSystem& files() override { return files_; }
+  BackupSpace space(const std::string& dir) override {
+    struct statvfs disk {};
+    struct stat own {};
+    struct stat data {};
+    if (::statvfs(dir.c_str(), &disk) != 0) return {};
+    return {std::uint64_t{disk.f_bavail} * disk.f_frsize,
+            std::uint64_t{disk.f_blocks} * disk.f_frsize, disk.f_favail, disk.f_files,
+            ::stat(dir.c_str(), &own) == 0 && ::stat(data_dir_.c_str(), &data) == 0 &&
+                own.st_dev == data.st_dev};
+  }
+  std::string resolve(const std::string& dir) override {
+    std::error_code unknown;
+    const auto path =
+        std::filesystem::weakly_canonical(std::filesystem::absolute(dir, unknown), unknown);
+    return unknown ? dir : (path.has_filename() ? path : path.parent_path()).string();
+  }
+  void look(const std::function<void(Node&)>& task) override {
+    (void)StoreAccess::impl(store_).look(false, [&task](Node& node) {
+      task(node);
+      return true;
+    });
+  }
+  void post(std::function<void(Node&)> task) override {
+    Host& host = StoreAccess::host(store_);
+    host.run([&host, task = std::move(task)] { task(host.node()); });
+  }
+  void work(std::function<void()> task) override {
+    workers_.remove_if([](const std::future<void>& worker) {
+      return worker.wait_for(std::chrono::seconds{0}) == std::future_status::ready;
+    });
+    // The task is destroyed even if it throws, which tells whoever awaits it.
+    workers_.push_back(std::async(std::launch::async, [task = std::move(task)]() mutable {
+      std::exchange(task, nullptr)();
+    }));
+  }
+  Result<void> make_durable() override {
+    return syncs_in_background_ ? store_.flush() : Result<void>();
+  }
+  std::function<void()> waker() override {
+    return [inbox = inbox_] { inbox->change([] {}); };
+  }
+  void join_workers() { workers_.clear(); }
+
+ private:
+  Store& store_;
+  const std::shared_ptr<ScheduleInbox> inbox_;
+  const std::string data_dir_ = store_.options().data_dir;
+  const bool syncs_in_background_ = store_.options().storage == Storage::kBackgroundSync;
+  wal::PosixFileSystem files_;
+  std::list<std::future<void>> workers_;
+};
+
+}  // namespace
+
+class BackupSchedule::Impl {
+ public:
+  explicit Impl(Store& store) : store_(store), thread_("cairn-backups", [this] { run(); }) {}
+  ~Impl() {
+    inbox_->change([this] { inbox_->stops = true; });
+    thread_.join();
+    inbox_->plan.reset();
+  }
+
+  void set_plan(BackupPlan plan) {
+    inbox_->change([&] {
+      inbox_->plan = std::move(plan);
+      inbox_->has_new_plan = true;
+    });
+  }
+  void show_refusal(const Error& error) {
+    log_backup_event(seams_, LogLine::Level::kError, error.detail, "backup_failed");
+    seams_.post([error](Node& node) {
+      node.backup_ledger().set_schedule(BackupPlan().every, 1, error.detail);
+    });
+  }
+  void request_stop() {
+    inbox_->change([this] { inbox_->abandons = true; });
+  }
+  Result<void> flush(std::chrono::milliseconds timeout);
+
+ private:
+  using Clock = std::chrono::steady_clock;
+
+  void run();
+  void run_until_stopped();
+  void pass_requests(Schedule& schedule);
+
+  Store& store_;
+  const std::shared_ptr<ScheduleInbox> inbox_ = std::make_shared<ScheduleInbox>();
+  StoreScheduleSeams seams_{store_, inbox_};
+  port::Thread thread_;
+};
+
+Result<void> BackupSchedule::Impl::flush(std::chrono::milliseconds timeout) {
+  // The schedule says what is left at the deadline, unless it hangs or serves another caller.
+  constexpr std::chrono::milliseconds kGrace{250};
+  if (auto refused = StoreAccess::impl(store_).refuse_waiting()) return std::move(*refused);
+  timeout = std::clamp<std::chrono::milliseconds>(timeout, {}, std::chrono::years{1});
+  const auto asked =
+      std::make_shared<ScheduleInbox::Flush>(ScheduleInbox::Flush{Clock::now() + timeout});
+  inbox_->change([&] { inbox_->flushes.push_back(asked); });
+  std::unique_lock lock(inbox_->mutex);
+  inbox_->changed.wait_until(lock, asked->deadline + kGrace,
+                             [&] { return asked->outcome || inbox_->abandons; });
+  inbox_->flushes.remove(asked);
+  return asked->outcome.value_or(inbox_->abandons
+                                     ? Error(Errc::kShuttingDown, "the schedule was stopped")
+                                     : Error(Errc::kTimeout, "the backup is not shipped yet"));
+}
+
+void BackupSchedule::Impl::run() {
+  for (bool ends = false; !ends; seams_.join_workers()) {
+    try {
+      run_until_stopped();
+      ends = true;
+    } catch (const std::exception& error) {
+      // A lack of memory or threads must not end the node. The work begins as after a restart.
+      std::unique_lock lock(inbox_->mutex);
+      ends = inbox_->changed.wait_for(lock, std::chrono::seconds{1},
+                                      [this] { return inbox_->stops || inbox_->abandons; });
+      inbox_->has_new_plan = true;
+      lock.unlock();
+      log_backup_event(seams_, LogLine::Level::kError, std::string("backup: ") + error.what(),
+                       "backup_failed");
+    }
+  }
+}
+
+void BackupSchedule::Impl::run_until_stopped() {
+  Schedule schedule(seams_);
+  for (const Clock::time_point began = Clock::now();;) {
+    pass_requests(schedule);
+    const Micros pause = schedule.step(std::chrono::duration_cast<Micros>(Clock::now() - began));
+    // The last lines reach the log before the program stops its store.
+    if (schedule.state() == Schedule::State::kStopped) return seams_.look([](Node&) {});
+    std::unique_lock lock(inbox_->mutex);
+    inbox_->changed.wait_for(lock, pause, [this] { return inbox_->wants_step; });
+  }
+}
+
+void BackupSchedule::Impl::pass_requests(Schedule& schedule) {
+  ScheduleInbox& inbox = *inbox_;
+  std::unique_lock lock(inbox.mutex);
+  inbox.wants_step = false;
+  if (std::exchange(inbox.has_new_plan, false) && inbox.plan) schedule.set_plan(*inbox.plan);
+  if (inbox.abandons) {
+    lock.unlock();
+    return schedule.abandon();
+  }
+  if (schedule.state() != Schedule::State::kRunning) return;
+  if (inbox.stops) return schedule.stop();
+  if (inbox.flushes.empty()) return;
+  const auto asked = inbox.flushes.front();
+  inbox.flushes.pop_front();
+  schedule.flush(std::chrono::ceil<std::chrono::milliseconds>(asked->deadline - Clock::now()),
+                 [&inbox, asked](const Result<void>& outcome) {
+                   inbox.change([&] { asked->outcome = outcome; });
+                 });
+}
+
+BackupSchedule::BackupSchedule(Store& store, BackupPlan plan)
+    : impl_(std::make_unique<Impl>(store)) {
+  if (const Result<void> taken = set_plan(std::move(plan)); !taken)
+    impl_->show_refusal(taken.error());
+}
+
+BackupSchedule::~BackupSchedule() = default;
+
+Result<void> BackupSchedule::set_plan(BackupPlan plan) {
+  Result<void> valid = check_backup_plan(plan);
+  if (valid) impl_->set_plan(std::move(plan));
+  return valid;
+}
+
+Result<void> BackupSchedule::flush(std::chrono::milliseconds timeout) {
+  return impl_->flush(timeout);
+}
+
+void BackupSchedule::request_stop() {
+  impl_->request_stop();
+}
+
+}  // namespace cairn::kv
