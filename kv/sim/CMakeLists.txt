@@ -22,6 +22,7 @@ cairn_library(sim
   faults/profiles.cc
   operators/clones.cc
   operators/config_changes.cc
+  operators/continuous_backup.cc
   operators/ghosts.cc
   operators/lost_files.cc
   operators/mishaps.cc
@@ -30,6 +31,7 @@ cairn_library(sim
   operators/rollbacks.cc
   operators/upgrades.cc
   oracles/backup_items.cc
+  oracles/backup_pasts.cc
   oracles/durable_log.cc
   oracles/durable_tail.cc
   oracles/history.cc
@@ -85,6 +87,7 @@ cairn_library(sim
 target_include_directories(cairn_sim PUBLIC
   $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>
   $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
+cairn_compile_alone(operators/continuous_backup.cc oracles/backup_pasts.cc)
 cairn_compile_alone(oracles/durable_tail.cc oracles/model.cc report/report.cc)
 target_link_libraries(cairn_sim PUBLIC cairn::kv cairn::kv_node
   cairn::kv_offline cairn::net cairn::wal cairn::raft

@@ -12,6 +12,7 @@
 #include "kv/sim/faults/nemesis.h"
 #include "kv/sim/operators/clones.h"
 #include "kv/sim/operators/config_changes.h"
+#include "kv/sim/operators/continuous_backup.h"
 #include "kv/sim/operators/ghosts.h"
 #include "kv/sim/operators/lost_files.h"
 #include "kv/sim/operators/mishaps.h"
@@ -237,15 +238,26 @@ class Run {
     world_.dismiss(&availability_);
     if (plan_.ghosts) Ghosts(world_).haunt();
     if (plan_.mishaps) play_mishaps(world_);
-    if (plan_.copies || plan_.loses_files) tamper_with_disks();
+    if (plan_.copies) play_copies();
+    if (plan_.loses_files) {
+      leave_to_operator();
+      play_lost_files(world_, lost_files_);
+    }
+    if (plan_.backs_up) {
+      leave_to_operator();
+      backup_probes_ = play_continuous_backup(world_);
+    }
   }
 
-  void tamper_with_disks() {
+  void leave_to_operator() {
     world_.dismiss(&upgrades_);
     world_.dismiss(&workloads_);
     world_.run_for(seconds{4});  // The last faults of the run end.
     world_.start_all();
-    if (plan_.loses_files) return play_lost_files(world_, lost_files_);
+  }
+
+  void play_copies() {
+    leave_to_operator();
     play_clones(world_);
     if (go_on()) rollbacks_ = play_rollbacks(world_, plan_.nodes);
   }
@@ -348,6 +360,7 @@ class Run {
     r.probes.insert(reshards_.probes().begin(), reshards_.probes().end());
     r.probes.insert(workloads_.probes().begin(), workloads_.probes().end());
     r.probes.insert(lost_files_.begin(), lost_files_.end());
+    r.probes.merge(backup_probes_);
     add_probes(r.probes);
     r.plan = plan_.describe();
     r.log = world_.recent_log();
@@ -421,6 +434,7 @@ class Run {
 
   const Plan& plan_;
   Probes probes_;
+  std::map<std::string, std::uint64_t> backup_probes_;
   World world_;
   InvariantRecorder invariants_{world_};
   Nemesis nemesis_;

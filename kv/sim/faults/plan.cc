@@ -63,7 +63,7 @@ class Draw {
     if (profile_.nodes != 0) plan_.nodes = profile_.nodes;
     if (profile_.heals && plan_.nodes < 4) plan_.nodes = 5;
     // Four nodes are enough to leave one without a replica, and idle groups are what costs time.
-    const bool crowded = !profile_.workloads.empty();
+    const bool crowded = !profile_.workloads.empty() || profile_.backs_up;
     if (crowded && plan_.nodes > 4) plan_.nodes = plan_.nodes == 5 ? 4 : 3;
     plan_.nodes = plan_.request.nodes.value_or(plan_.nodes);
     const std::uint64_t some = r.between(2, profile_.partitioned ? 5 : crowded ? 2 : 8);
@@ -283,16 +283,18 @@ class Draw {
   void end() {
     raft::Random r = random("plan-end");
     plan_.heal_core_only = chance(r, 500) && plan_.nodes >= 3 && !plan_.calm && !profile_.ghosts &&
-                           !profile_.mishaps && !profile_.copies && !profile_.loses_files;
+                           !profile_.mishaps && !profile_.copies && !profile_.loses_files &&
+                           !profile_.backs_up;
     // A member that stays away would keep the level down that the workloads need.
     if (!plan_.workloads.empty() && plan_.levels == Levels::kMixed) plan_.heal_core_only = false;
     plan_.mishaps = profile_.mishaps;
     plan_.loses_files = profile_.loses_files;
+    plan_.backs_up = profile_.backs_up;
     plan_.ghosts = profile_.ghosts;
     plan_.copies = profile_.copies;
     const bool has_last_act = plan_.nodes >= 3 && !plan_.calm && !plan_.heal_core_only &&
                               !plan_.past_budget && !plan_.ghosts && !plan_.mishaps &&
-                              !plan_.copies && !plan_.loses_files;
+                              !plan_.copies && !plan_.loses_files && !plan_.backs_up;
     plan_.outage = chance(r, 500) && has_last_act;
     plan_.kills_spares = chance(r, 400) && has_last_act && !plan_.outage;
     plan_.breaks_links = chance(r, 700) && has_last_act && !plan_.outage && !plan_.kills_spares;

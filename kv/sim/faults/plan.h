@@ -88,6 +88,8 @@ struct Plan {
   bool loses_files = false;
   /// Once all is judged, machines are cloned (clones.h) and disks rolled back (rollbacks.h).
   bool copies = false;
+  /// Once all is judged, the nodes back the cluster up (continuous_backup.h).
+  bool backs_up = false;
   /// Once all is judged, a minority fails for good (outage.h).
   bool outage = false;
   /// Some hangs of a disk outlast the time after which its node says that it is stalled.

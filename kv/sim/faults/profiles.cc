@@ -218,6 +218,18 @@ Profile wide_area_profile() {
   return p;
 }
 
+Profile continuous_backup_profile() {
+  Profile p = of_any_size(directed("continuous-backup",
+                                   "backups through kills, stops, splits, rollbacks and full disks",
+                                   {Fault::kKill}));
+  p.backs_up = true;
+  p.small = false;
+  p.length_max = Time(2'000'000);
+  p.think_min = Time(20'000);
+  p.value_max = 200;
+  return with_levels(Levels::kNewest, p);
+}
+
 Profile healing_profile() {
   using enum Fault;
   Profile p = of_any_size(
@@ -270,6 +282,7 @@ std::vector<Profile> by_operation() {
           copies_of_five,
           wide_area_profile(),
           healing_profile(),
+          continuous_backup_profile(),
           with_leases(directed("q4-paused-machines", "leases on virtual machines that are paused",
                                {kMachinePause, kIsolate, kClog}))};
 }

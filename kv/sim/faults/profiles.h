@@ -27,6 +27,7 @@ struct Profile {
   std::optional<Levels> levels = Levels::kOldest;  // nullopt: drawn
   bool mishaps = false;      // in the end an operator's mishaps follow each other
   bool loses_files = false;  // in the end files are removed and damaged, on all nodes at once too
+  bool backs_up = false;     // in the end a continuous backup meets faults of its own
   bool partitioned = false;  // always several partitions, and more jumps of wall clocks
   bool reshards = false;     // their number changes, and each run takes only one workload
   bool wide_area = false;    // links are always long and thin; else sometimes a little
