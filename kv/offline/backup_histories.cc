@@ -191,7 +191,7 @@ class HistorySorter {
 Result<std::vector<BackupHistory>> read_histories(wal::FileSystem& files, const std::string& dir,
                                                   UnnamedBackups unnamed) {
   const Result<std::vector<BackupHistory>> clusters = read_files_by_cluster(files, dir);
-  if (!clusters) return clusters;
+  if (!clusters) return clusters.error();
   std::vector<BackupHistory> histories;
   for (const BackupHistory& cluster : *clusters) {
     auto sorted = HistorySorter(files, cluster, unnamed).sort();
