@@ -34,7 +34,7 @@ std::string NativeTarget::open() {
     kv::ClientOptions options = options_;
     options.connect_timeout = std::min(options.connect_timeout, std::chrono::milliseconds{2000});
     if (const auto client = kv::Client::connect({endpoints_[i]}, options); !client)
-      dead_endpoints_["cairn://" + endpoints_[i]] = client.error().message();
+      dead_endpoints_["cairn://" + endpoints_[i]] = kv::name(client.error().code);
   }
   return "";
 }
