@@ -80,7 +80,8 @@ class Model {
     options.phase.duration = std::chrono::seconds{10};
     EXPECT_FALSE(parse_slo("p99<" + std::to_string(server_.target) + "s", options.slo));
     const auto run = [this](const Phase& phase, const std::string&, RunReport& result) {
-      result = {.offered = phase.rate};
+      result = RunReport();
+      result.offered = phase.rate;
       offer(phase.rate, Seconds(phase.duration).count(), result.tally);
       return now_ < 3600 ? std::nullopt : std::optional(Trouble{});
     };
