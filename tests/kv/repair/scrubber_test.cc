@@ -49,10 +49,10 @@ class ScrubberTest : public ::testing::Test, private test::FakeRoles {
  protected:
   ScrubberTest() {
     begin_again();
-    EXPECT_TRUE(disk.create_directories("node/engine"));
     std::uint64_t chance = 0;
     auto identity = Identity::open(disk, "node", 1, [&chance] { return ++chance; });
     EXPECT_TRUE(identity);
+    EXPECT_TRUE(disk.create_directories("node/engine"));
     EXPECT_TRUE(identity->record_peer(2, {.incarnation = 7, .boot = 1, .nonce = 3}));
   }
 
