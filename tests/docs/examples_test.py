@@ -10,7 +10,8 @@ import sys
 
 import pages
 
-PAGES = ("README.md", "docs/embedding.md", "docs/patterns.md", "docs/tutorial.md")
+PAGES = ("README.md", "docs/backups.md", "docs/embedding.md", "docs/patterns.md",
+         "docs/tutorial.md")
 CAREFUL = ("-Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wsign-conversion -Wold-style-cast "
            "-Wcast-qual -Wnon-virtual-dtor -Woverloaded-virtual -Wdouble-promotion -Wundef "
            "-Werror").split()
