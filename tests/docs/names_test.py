@@ -21,7 +21,8 @@ TARGETS = ("cairn::kv", "cairn::client", "cairn::sim", "cairn::http")
 TYPE_OF = {"store": "Store", "kv": "KeyValue", "error": "Error", "t": "Transaction"}
 
 CODE = re.sub(r"//.*", "", "".join(
-    path.read_text() for folder in ("kv/include", "kv/sim/include", "http/include")
+    path.read_text() for folder in ("kv/include", "kv/sim/include", "http/include",
+                                    "tools/examples")
     for path in sorted((pages.ROOT / folder).rglob("*.h"))))
 WORDS = set(re.findall(r"\w+", CODE))
 

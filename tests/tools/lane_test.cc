@@ -115,7 +115,7 @@ TEST(Lane, Load_EveryKeyOnceOverAllLanes) {
   EXPECT_EQ(*keys.rbegin(), 1000u);
 }
 
-TEST(Lane, Load_KeyThatFails_EndsIt) {
+TEST(Lane, Load_KeyThatKeepsFailing_EndsIt) {
   Work work;
   work.keys = 1000;
   Phase load;
@@ -127,8 +127,11 @@ TEST(Lane, Load_KeyThatFails_EndsIt) {
   refused.result = Outcome::Result::kError;
   refused.code = "timeout";
   EXPECT_FALSE(lane.ended(*first, refused, kStart + seconds(10)));
-  EXPECT_TRUE(lane.spent(kStart + seconds(10)));
-  EXPECT_FALSE(lane.take(kStart + seconds(10)));
+  const Operation again = lane.take(kStart + seconds(11)).value();
+  EXPECT_EQ(again.key, first->key);
+  EXPECT_FALSE(lane.ended(again, refused, kStart + seconds(61)));
+  EXPECT_TRUE(lane.spent(kStart + seconds(61)));
+  EXPECT_FALSE(lane.take(kStart + seconds(61)));
   EXPECT_EQ(lane.tally().errors, 1u);
 }
 
