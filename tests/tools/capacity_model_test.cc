@@ -23,7 +23,8 @@ struct Server {
   double pause = 0, pause_every = 1;
   double limit = 0, burst = 0;  // It refuses what is over this rate, but saves up for `burst`.
   double spell_from = 0, spell_length = 0;  // Meanwhile every answer misses the target.
-  double sprint = 0;  // For so long after the start of a step, it is twice as fast.
+  double sprint = 0;    // For so long after the start of a step, it is twice as fast.
+  double settling = 0;  // The latency rises by this in the first second of a step, and stays there.
 
   /// Returns the highest rate at which nothing is refused, and the queue does not keep growing.
   [[nodiscard]] double capacity() const {
@@ -119,7 +120,8 @@ class Model {
       if (sent > start + 2 * length) break;
       while (!busy_until.empty() && busy_until.top() <= sent) busy_until.pop();
       const bool is_admitted = admits(sent);
-      const double ended = server_.link + (is_admitted ? serve(sent) : sent);
+      const double ended = server_.link + server_.settling * std::min(sent - start, 1.0) +
+                           (is_admitted ? serve(sent) : sent);
       busy_until.push(ended);
       now_ = std::max(now_, ended);
       (is_admitted ? tally.latency : tally.failing).record(nanoseconds(ended - due));
@@ -188,6 +190,10 @@ TEST(CapacityModel, AGrowingQueue_IsNoCapacity_WhateverTheTargetAllows) {
 TEST(CapacityModel, AQueueThatGrowsOnlyLateInTheConfirmation_FailsIt) {
   // A step may end half a second late, which is a sixth of its last three seconds.
   EXPECT_NEAR(Model({.rate = 1000, .target = 60, .sprint = 7}).search(), 1, 0.2);
+}
+
+TEST(CapacityModel, ALatencyThatRisesAndSettles_IsNoBacklog) {
+  expect_close({.rate = 900, .settling = 0.3});
 }
 
 TEST(CapacityModel, TheBurstOfARateLimit_IsNoCapacity) {

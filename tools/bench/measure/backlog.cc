@@ -26,22 +26,26 @@ void Backlog::merge(const Backlog& other) {
   }
 }
 
-bool Backlog::grows() const {
+double Backlog::rise(std::size_t first, std::size_t first_late) const {
   double early = HUGE_VAL, late = HUGE_VAL;
-  for (std::size_t i = 0; i < kSlices; ++i) {
+  for (std::size_t i = first; i < kSlices; ++i) {
     const auto [count, sum, squares] = slices_[i];
     if (count == 0) continue;
     // Two standard errors allow for the number of slow answers that a slice happens to get.
     const double mean = sum / count;
     const double doubt = 2 * std::sqrt(std::max(squares / count - mean * mean, 0.0) / count);
-    if (i < kFirstLateSlice)
+    if (i < first_late)
       early = std::min(early, mean + doubt);
     else
       late = std::min(late, mean - doubt);
   }
+  return std::isfinite(early + late) ? late - early : 0;
+}
+
+bool Backlog::grows() const {
   // An overload of half a percent has added this much when the last third begins.
   const double allowed = std::clamp(schedule_ / 300, 0.01, 1.0);
-  return std::isfinite(late) && late > early + allowed;
+  return rise(0, kFirstLateSlice) > allowed && rise(kSlices / 2, 3 * kSlices / 4) > allowed / 3;
 }
 
 }  // namespace cairn::tools::bench

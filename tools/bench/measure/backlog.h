@@ -21,8 +21,8 @@ class Backlog {
   void record(Seconds due, Seconds latency);
   void merge(const Backlog& other);
 
-  /// Says whether even the quickest slice of the last third was clearly slower than the quickest
-  /// one before it.
+  /// Says whether the latency has risen by the last third, and still rose in the second half. One
+  /// that settles at a higher level belongs to the rate, and is for the targets to judge.
   [[nodiscard]] bool grows() const;
   /// Returns the highest latency before the last third.
   [[nodiscard]] Seconds slowest_early() const { return Seconds(slowest_early_); }
@@ -32,6 +32,9 @@ class Backlog {
     double count = 0, sum = 0, squares = 0;
   };
   static constexpr std::size_t kSlices = 48, kFirstLateSlice = 32;
+
+  /// Returns how much slower the quickest late slice clearly was than the quickest one before it.
+  [[nodiscard]] double rise(std::size_t first, std::size_t first_late) const;
 
   double schedule_ = 0;
   double slowest_early_ = 0;

@@ -10,7 +10,7 @@ namespace {
 /// Bisecting ends at this ratio of the failed rate to the held one. Long steps cost more time.
 constexpr double kShortStepsRatio = 1.06, kLongStepsRatio = 1.12;
 /// A short step cannot show a slight overload, so this share of its rate is confirmed.
-constexpr double kConfirmedShare = 0.97;
+constexpr double kConfirmedShare = 0.96;
 
 /// Rounds down to a whole number with three significant digits.
 double plain_rate(double rate) {
