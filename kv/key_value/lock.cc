@@ -156,7 +156,7 @@ class Lock::State final : public calls::Renewer {
     });
   }
 
-  /// Answers the caller while a request is still under way.
+  /// Answers the caller while a request is still in flight.
   void give_up(const Error& why) {
     std::unique_lock lock(mutex_);
     const Callback<Lock> done = std::exchange(acquired_, nullptr);

@@ -260,7 +260,7 @@ class LostFiles {
 
   static std::string value_of(const std::string& key) { return key + std::string(600, 'v'); }
 
-  /// The last write is still under way when this returns.
+  /// The last write is still in flight when this returns.
   void write_for(Time span) {
     for (const Time end = world_.now() + span; world_.now() < end;) {
       pass(milliseconds{20});
