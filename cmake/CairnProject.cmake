@@ -143,12 +143,12 @@ function(cairn_add_part library part)
   target_sources(${library} PRIVATE $<TARGET_OBJECTS:${part}>)
 endfunction()
 
-# cairn_library(name [INTERNAL] sources... [COLD sources...]): the static library cairn_<name>, known
-# as cairn::<name>. Unless it is INTERNAL, the folder's include/ has its public headers: they are
-# installed, and compiled alone by the target all_verify_interface_header_sets. A source that
-# generates a header stands before COLD.
+# cairn_library(name [INTERNAL | HEADERS folder] sources... [COLD sources...]): the static library
+# cairn_<name>, known as cairn::<name>. Unless it is INTERNAL, its public headers are in HEADERS, by
+# default include/: they are installed, and compiled alone by the target
+# all_verify_interface_header_sets. A source that generates a header stands before COLD.
 function(cairn_library name)
-  cmake_parse_arguments(L INTERNAL "" COLD ${ARGN})
+  cmake_parse_arguments(L INTERNAL HEADERS COLD ${ARGN})
   if(L_COLD AND cairn_lightens_cold_code)
     add_library(cairn_${name} STATIC ${L_COLD})
     set_target_properties(cairn_${name} PROPERTIES CAIRN_COLD ON)
@@ -175,6 +175,9 @@ function(cairn_library name)
     target_link_options(cairn_${name} INTERFACE $<${is_shared}:LINKER:-Bsymbolic-functions>)
   endif()
   set(include_dir ${CMAKE_CURRENT_SOURCE_DIR}/include)
+  if(L_HEADERS)
+    set(include_dir ${L_HEADERS})
+  endif()
   if(IS_DIRECTORY ${include_dir} AND NOT L_INTERNAL)
     file(GLOB_RECURSE headers CONFIGURE_DEPENDS ${include_dir}/*.h)
     target_sources(cairn_${name} PUBLIC FILE_SET HEADERS BASE_DIRS ${include_dir} FILES ${headers})

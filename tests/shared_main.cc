@@ -11,7 +11,7 @@
 #include <set>
 #include <string>
 
-#include "kv/types/invariant.h"
+#include "kv/command/types/invariant.h"
 
 namespace cairn {
 namespace {

@@ -6,7 +6,7 @@
 #include "http/etcd/connection.h"
 #include "http/server/server_impl.h"
 #include "http/server/store_backend.h"
-#include "kv/host/store_loop.h"
+#include "kv/store/host/store_loop.h"
 
 namespace cairn::http::etcd {
 namespace {

@@ -13,7 +13,7 @@
 #include "http/handlers/serve.h"
 #include "http/routing/params.h"
 #include "http/text/json_reader.h"
-#include "kv/requests/auth_requests.h"
+#include "kv/command/requests/auth_requests.h"
 
 namespace cairn::http {
 namespace {

@@ -17,7 +17,7 @@
 #include "cairn/kv/options.h"
 #include "cairn/kv/request.h"
 #include "cairn/kv/status.h"
-#include "kv/host/store_loop.h"
+#include "kv/store/host/store_loop.h"
 #include "net/loop/asio_loop.h"
 #include "net/tls/tls_context.h"
 

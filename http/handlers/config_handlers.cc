@@ -5,7 +5,7 @@
 #include "http/handlers/handlers.h"
 #include "http/handlers/serve.h"
 #include "http/routing/params.h"
-#include "kv/requests/config_requests.h"
+#include "kv/command/requests/config_requests.h"
 
 namespace cairn::http {
 namespace {

@@ -10,7 +10,7 @@
 #include "http/handlers/serve.h"
 #include "http/json/render.h"
 #include "http/routing/params.h"
-#include "kv/requests/description.h"
+#include "kv/command/requests/description.h"
 
 namespace cairn::http {
 namespace {

@@ -10,8 +10,8 @@
 #include "http/handlers/handlers.h"
 #include "http/handlers/serve.h"
 #include "http/routing/params.h"
-#include "kv/requests/admin_requests.h"
-#include "kv/requests/node_requests.h"
+#include "kv/command/requests/admin_requests.h"
+#include "kv/command/requests/node_requests.h"
 
 namespace cairn::http {
 namespace {

@@ -11,9 +11,9 @@
 #include "http/routing/openapi.h"
 #include "http/routing/params.h"
 #include "http/text/prometheus.h"
-#include "kv/requests/admin_requests.h"
-#include "kv/requests/health.h"
-#include "kv/requests/node_requests.h"
+#include "kv/command/requests/admin_requests.h"
+#include "kv/command/requests/health.h"
+#include "kv/command/requests/node_requests.h"
 
 namespace cairn::kv {
 

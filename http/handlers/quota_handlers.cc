@@ -6,7 +6,7 @@
 #include "http/handlers/handlers.h"
 #include "http/handlers/serve.h"
 #include "http/routing/params.h"
-#include "kv/requests/data_requests.h"
+#include "kv/command/requests/data_requests.h"
 
 namespace cairn::http {
 namespace {

@@ -1,6 +1,6 @@
-// JSON from lists of fields (kv/requests/fields.h): the text of an answer, the reading of a body,
-// and the schemas of both. A shape is a kv::FieldList, or a struct like one that shows a value in
-// another way:
+// JSON from lists of fields (kv/command/requests/fields.h): the text of an answer, the reading of a
+// body, and the schemas of both. A shape is a kv::FieldList, or a struct like one that shows a
+// value in another way:
 //
 //   struct LivingLease : kv::FieldListOf<kv::Lease> {
 //     static constexpr std::string_view kName = "LivingLease";
@@ -25,7 +25,7 @@
 #include "http/text/json_reader.h"
 #include "http/text/json_text.h"
 #include "http/text/times.h"
-#include "kv/requests/fields.h"
+#include "kv/command/requests/fields.h"
 
 namespace cairn::http {
 

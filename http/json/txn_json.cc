@@ -7,7 +7,7 @@
 
 #include "http/routing/params.h"
 #include "http/text/json_reader.h"
-#include "kv/requests/description.h"
+#include "kv/command/requests/description.h"
 
 namespace cairn::http {
 namespace {

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "http/routing/params.h"
-#include "kv/host/store_loop.h"
+#include "kv/store/host/store_loop.h"
 #include "net/tls/tls_session.h"
 
 namespace cairn::http {

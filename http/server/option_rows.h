@@ -1,10 +1,10 @@
-// The rows of ServerOptions in the table of options (kv/types/option_table.h).
+// The rows of ServerOptions in the table of options (kv/command/types/option_table.h).
 #pragma once
 
 #include <vector>
 
 #include "cairn/http/server.h"
-#include "kv/types/option_table.h"
+#include "kv/command/types/option_table.h"
 
 namespace cairn::http {
 

@@ -4,7 +4,7 @@
 
 #include "http/server/server_impl.h"
 #include "http/server/store_backend.h"
-#include "kv/host/store_loop.h"
+#include "kv/store/host/store_loop.h"
 #include "wal/process.h"
 
 namespace cairn::http {

@@ -1,7 +1,7 @@
 #include "http/server/store_backend.h"
 
-#include "kv/host/io_thread.h"
-#include "kv/requests/traits.h"
+#include "kv/command/requests/traits.h"
+#include "kv/store/host/io_thread.h"
 
 namespace cairn::http {
 namespace {

@@ -11,7 +11,7 @@
 #include <stop_token>
 #include <vector>
 
-#include "kv/util/fair_share.h"
+#include "kv/command/util/fair_share.h"
 
 namespace cairn::http {
 

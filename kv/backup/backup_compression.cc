@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "kv/storage/leveldb/compression.h"
-#include "kv/storage/leveldb/leveldb_bytes.h"
-#include "kv/util/bytes.h"
+#include "kv/command/util/bytes.h"
+#include "kv/engine/storage/leveldb/compression.h"
+#include "kv/engine/storage/leveldb/leveldb_bytes.h"
 
 namespace cairn::kv {
 namespace {

@@ -2,8 +2,8 @@
 
 #include <stdexcept>
 
-#include "kv/storage/common/hash.h"
-#include "kv/util/bytes.h"
+#include "kv/command/util/bytes.h"
+#include "kv/engine/storage/common/hash.h"
 
 namespace cairn::kv {
 

@@ -15,7 +15,7 @@
 #include <string>
 #include <string_view>
 
-#include "kv/command/feature_level.h"
+#include "kv/command/codec/feature_level.h"
 
 namespace cairn::kv {
 

@@ -4,7 +4,7 @@
 #include <set>
 #include <utility>
 
-#include "kv/command/lease_id.h"
+#include "kv/command/codec/lease_id.h"
 
 namespace cairn::kv {
 namespace {

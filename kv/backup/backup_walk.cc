@@ -7,11 +7,11 @@
 #include "kv/backup/backup_compression.h"
 #include "kv/backup/backup_format.h"
 #include "kv/backup/backup_map.h"
+#include "kv/command/util/bytes.h"
 #include "kv/engine/core/digest.h"
 #include "kv/engine/core/keyspace.h"
 #include "kv/engine/snapshot/snapshot_chunk.h"
-#include "kv/storage/common/hash.h"
-#include "kv/util/bytes.h"
+#include "kv/engine/storage/common/hash.h"
 
 namespace cairn::kv {
 namespace {

@@ -16,8 +16,8 @@
 
 #include "cairn/kv/item.h"
 #include "cairn/kv/request.h"
-#include "kv/door/messages.h"
-#include "kv/requests/traits.h"
+#include "kv/command/requests/traits.h"
+#include "kv/native_protocol/messages.h"
 
 namespace cairn::kv::client {
 

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "kv/client/requests.h"
-#include "kv/host/one_answer.h"
-#include "kv/types/stopped.h"
+#include "kv/command/types/stopped.h"
+#include "kv/store/host/one_answer.h"
 
 namespace cairn::kv::client {
 namespace {

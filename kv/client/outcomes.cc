@@ -7,7 +7,7 @@
 #include <variant>
 
 #include "kv/client/core.h"
-#include "kv/requests/codec.h"
+#include "kv/command/requests/codec.h"
 #include "net/loop/lookup_failures.h"
 #include "net/tls/tls_failures.h"
 

@@ -10,7 +10,7 @@
 #include <variant>
 #include <vector>
 
-#include "kv/requests/codec.h"
+#include "kv/command/requests/codec.h"
 #include "wal/port/system.h"
 
 namespace cairn::kv::client {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "kv/door/routing.h"
+#include "kv/native_protocol/routing.h"
 
 namespace cairn::kv::client {
 namespace {

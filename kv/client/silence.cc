@@ -5,7 +5,7 @@
 #include <variant>
 
 #include "kv/client/core.h"
-#include "kv/requests/codec.h"
+#include "kv/command/requests/codec.h"
 
 namespace cairn::kv::client {
 namespace {

@@ -5,14 +5,14 @@
 #include <utility>
 
 #include "kv/cluster/placement/partition_map.h"
-#include "kv/command/lease_command.h"
-#include "kv/command/limits.h"
-#include "kv/command/txn_codec.h"
+#include "kv/command/codec/lease_command.h"
+#include "kv/command/codec/limits.h"
+#include "kv/command/codec/txn_codec.h"
+#include "kv/command/types/invariant.h"
 #include "kv/engine/core/cut_point.h"
 #include "kv/engine/core/handover_source.h"
+#include "kv/engine/storage/common/prefetch.h"
 #include "kv/engine/usage/usage_view.h"
-#include "kv/storage/common/prefetch.h"
-#include "kv/types/invariant.h"
 #include "raft/core.h"
 
 namespace cairn::kv {

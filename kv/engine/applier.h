@@ -17,7 +17,7 @@
 #include "kv/engine/core/prior_log.h"
 #include "kv/engine/engine.h"
 #include "kv/engine/history/revision_gaps.h"
-#include "kv/storage/database.h"
+#include "kv/engine/storage/database.h"
 
 namespace cairn::kv {
 

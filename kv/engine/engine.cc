@@ -22,9 +22,9 @@
 #include "kv/engine/snapshot/install.h"
 #include "kv/engine/snapshot/snapshot.h"
 #include "kv/engine/snapshot/state_view.h"
+#include "kv/engine/storage/database.h"
 #include "kv/engine/usage/usage_view.h"
 #include "kv/engine/view.h"
-#include "kv/storage/database.h"
 #include "wal/deferred_syncs.h"
 
 namespace cairn::kv {

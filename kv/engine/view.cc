@@ -3,12 +3,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "kv/command/util/range.h"
 #include "kv/engine/core/digest.h"
 #include "kv/engine/core/lease_records.h"
 #include "kv/engine/history/past_view.h"
+#include "kv/engine/storage/common/hash.h"
 #include "kv/engine/usage/usage_view.h"
-#include "kv/storage/common/hash.h"
-#include "kv/util/range.h"
 
 namespace cairn::kv {
 namespace {

@@ -5,7 +5,7 @@
 #include <set>
 #include <system_error>
 
-#include "kv/command/txn_codec.h"
+#include "kv/command/codec/txn_codec.h"
 
 namespace cairn::kv::calls {
 namespace {

@@ -8,7 +8,7 @@
 #include <string_view>
 #include <utility>
 
-#include "kv/command/txn_codec.h"
+#include "kv/command/codec/txn_codec.h"
 #include "kv/key_value/attempt.h"
 #include "kv/key_value/waiting.h"
 

@@ -11,8 +11,8 @@
 
 #include "cairn/kv/driver.h"
 #include "cairn/kv/key_value.h"
+#include "kv/command/types/stopped.h"
 #include "kv/key_value/waiting.h"
-#include "kv/types/stopped.h"
 
 namespace cairn::kv::calls {
 

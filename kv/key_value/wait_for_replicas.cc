@@ -8,8 +8,8 @@
 
 #include "cairn/kv/key_value.h"
 #include "cairn/kv/stoppable_calls.h"
+#include "kv/command/util/count_text.h"
 #include "kv/key_value/waiting.h"
-#include "kv/util/count_text.h"
 
 namespace cairn::kv {
 namespace {

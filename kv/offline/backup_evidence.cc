@@ -4,8 +4,8 @@
 
 #include "kv/backup/backup_map.h"
 #include "kv/engine/core/keyspace.h"
+#include "kv/engine/storage/common/hash.h"
 #include "kv/offline/backup_file.h"
-#include "kv/storage/common/hash.h"
 
 namespace cairn::kv {
 namespace {

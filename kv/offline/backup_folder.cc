@@ -4,14 +4,14 @@
 #include <map>
 #include <utility>
 
+#include "kv/command/util/count_text.h"
+#include "kv/command/util/hex.h"
+#include "kv/command/util/plain_text.h"
 #include "kv/engine/core/keyspace.h"
 #include "kv/engine/snapshot/snapshot_chunk.h"
+#include "kv/node/replica/time/revision_clock.h"
 #include "kv/offline/backup_file.h"
 #include "kv/offline/rewind.h"
-#include "kv/replica/time/revision_clock.h"
-#include "kv/util/count_text.h"
-#include "kv/util/hex.h"
-#include "kv/util/plain_text.h"
 
 namespace cairn::kv {
 namespace {

@@ -4,11 +4,11 @@
 #include <map>
 #include <utility>
 
+#include "kv/command/util/hex.h"
+#include "kv/engine/storage/common/hash.h"
 #include "kv/offline/backup_evidence.h"
 #include "kv/offline/backup_file.h"
 #include "kv/offline/rewind.h"
-#include "kv/storage/common/hash.h"
-#include "kv/util/hex.h"
 
 namespace cairn::kv {
 namespace {

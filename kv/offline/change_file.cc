@@ -5,11 +5,11 @@
 
 #include "cairn/kv/lease.h"
 #include "kv/backup/backup_format.h"
-#include "kv/command/lifetime_word.h"
-#include "kv/storage/common/hash.h"
-#include "kv/util/bytes.h"
-#include "kv/util/hex.h"
-#include "kv/watch/change_record.h"
+#include "kv/command/codec/lifetime_word.h"
+#include "kv/command/util/bytes.h"
+#include "kv/command/util/hex.h"
+#include "kv/engine/storage/common/hash.h"
+#include "kv/node/watch/change_record.h"
 
 namespace cairn::kv {
 namespace {

@@ -5,9 +5,9 @@
 #include <string>
 #include <utility>
 
-#include "kv/command/history_command.h"
-#include "kv/command/lease_command.h"
-#include "kv/command/lease_id.h"
+#include "kv/command/codec/history_command.h"
+#include "kv/command/codec/lease_command.h"
+#include "kv/command/codec/lease_id.h"
 #include "kv/engine/core/lease_records.h"
 #include "kv/engine/leases/lease_reader.h"
 

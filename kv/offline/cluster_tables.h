@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "cairn/kv/history.h"
-#include "kv/command/policy.h"
-#include "kv/command/quota_command.h"
+#include "kv/command/codec/policy.h"
+#include "kv/command/codec/quota_command.h"
 #include "kv/offline/forced_group.h"
 
 namespace cairn::kv {

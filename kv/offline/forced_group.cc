@@ -4,9 +4,9 @@
 #include <set>
 #include <string>
 
-#include "kv/command/history_command.h"
-#include "kv/command/lease_command.h"
-#include "kv/command/lease_id.h"
+#include "kv/command/codec/history_command.h"
+#include "kv/command/codec/lease_command.h"
+#include "kv/command/codec/lease_id.h"
 #include "kv/engine/core/handover_source.h"
 #include "kv/engine/core/undecided.h"
 #include "kv/engine/leases/lease_reader.h"

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "kv/cluster/placement/handover_command.h"
-#include "kv/command/commit_command.h"
+#include "kv/command/codec/commit_command.h"
 #include "kv/engine/core/ownership.h"
 #include "kv/offline/survivor.h"
 

@@ -6,7 +6,7 @@
 #include <optional>
 #include <utility>
 
-#include "kv/command/lease_id.h"
+#include "kv/command/codec/lease_id.h"
 
 namespace cairn::kv {
 namespace {

@@ -5,9 +5,9 @@
 #include <string>
 #include <utility>
 
-#include "kv/command/lease_id.h"
+#include "kv/command/codec/lease_id.h"
 #include "kv/engine/core/undecided.h"
-#include "kv/node/disk/recovery.h"
+#include "kv/node/hosting/disk/recovery.h"
 #include "kv/offline/cluster_tables.h"
 #include "kv/offline/restored_locks.h"
 #include "kv/offline/state_installer.h"

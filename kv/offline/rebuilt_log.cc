@@ -7,7 +7,7 @@
 
 #include "kv/cluster/identity/founding_record.h"
 #include "kv/cluster/identity/markers.h"
-#include "kv/node/disk/recovery.h"
+#include "kv/node/hosting/disk/recovery.h"
 #include "kv/offline/overlay_file_system.h"
 #include "raft/core.h"
 #include "wal/log_salvage.h"

@@ -12,7 +12,7 @@
 #include "kv/cluster/identity/identity.h"
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/engine/engine.h"
-#include "kv/node/disk/recovery.h"
+#include "kv/node/hosting/disk/recovery.h"
 #include "kv/offline/lost_identity.h"
 #include "kv/offline/partition_repair.h"
 #include "kv/offline/surviving_logs.h"

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "kv/backup/backup_format.h"
-#include "kv/command/policy.h"
+#include "kv/command/codec/policy.h"
 #include "kv/engine/core/keyspace.h"
 #include "kv/offline/restored_txns.h"
 

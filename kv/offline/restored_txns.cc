@@ -4,7 +4,7 @@
 #include <span>
 #include <vector>
 
-#include "kv/command/lease_id.h"
+#include "kv/command/codec/lease_id.h"
 #include "kv/engine/core/keyspace.h"
 #include "kv/engine/core/undecided.h"
 

@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "kv/backup/backup_map.h"
-#include "kv/command/commit_command.h"
+#include "kv/command/codec/commit_command.h"
 #include "kv/engine/engine.h"
 #include "kv/offline/forced_group.h"
 

@@ -7,19 +7,19 @@
 #include <set>
 #include <utility>
 
-#include "kv/command/history_command.h"
-#include "kv/command/limits.h"
-#include "kv/command/quota_command.h"
+#include "kv/command/codec/history_command.h"
+#include "kv/command/codec/limits.h"
+#include "kv/command/codec/quota_command.h"
+#include "kv/command/util/plain_text.h"
 #include "kv/engine/core/digest.h"
 #include "kv/engine/core/lease_records.h"
 #include "kv/engine/core/ownership.h"
 #include "kv/engine/snapshot/snapshot_chunk.h"
 #include "kv/engine/usage/usage_records.h"
+#include "kv/node/replica/time/revision_clock.h"
 #include "kv/offline/restored_locks.h"
 #include "kv/offline/scratch_map.h"
 #include "kv/offline/state_installer.h"
-#include "kv/replica/time/revision_clock.h"
-#include "kv/util/plain_text.h"
 
 namespace cairn::kv {
 namespace {

@@ -15,13 +15,13 @@
 #include "cairn/kv/restore.h"
 #include "kv/backup/backup_format.h"
 #include "kv/cluster/placement/partition_map.h"
-#include "kv/command/limits.h"
-#include "kv/command/quota_command.h"
+#include "kv/command/codec/limits.h"
+#include "kv/command/codec/quota_command.h"
 #include "kv/engine/core/timeline.h"
 #include "kv/engine/engine.h"
 #include "kv/engine/history/history_records.h"
+#include "kv/engine/storage/database.h"
 #include "kv/offline/change_file.h"
-#include "kv/storage/database.h"
 
 namespace cairn::kv {
 

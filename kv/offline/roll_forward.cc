@@ -7,10 +7,10 @@
 #include <vector>
 
 #include "cairn/kv/lease.h"
-#include "kv/command/limits.h"
+#include "kv/command/codec/limits.h"
+#include "kv/node/replica/time/revision_clock.h"
 #include "kv/offline/backup_histories.h"
 #include "kv/offline/restore.h"
-#include "kv/replica/time/revision_clock.h"
 
 namespace cairn::kv {
 namespace {

@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "kv/storage/database.h"
+#include "kv/engine/storage/database.h"
 
 namespace cairn::kv {
 

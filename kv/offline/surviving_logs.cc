@@ -5,7 +5,7 @@
 
 #include "kv/cluster/identity/founding_record.h"
 #include "kv/cluster/placement/handover_command.h"
-#include "kv/node/disk/recovery.h"
+#include "kv/node/hosting/disk/recovery.h"
 #include "raft/core.h"
 
 namespace cairn::kv {

@@ -5,9 +5,9 @@
 #include <vector>
 
 #include "kv/cluster/identity/markers.h"
+#include "kv/engine/storage/database.h"
 #include "kv/offline/overlay_file_system.h"
 #include "kv/offline/rebuilt_log.h"
-#include "kv/storage/database.h"
 
 namespace cairn::kv {
 namespace {

@@ -3,8 +3,8 @@
 #include <utility>
 #include <vector>
 
-#include "kv/command/command.h"
-#include "kv/util/count_text.h"
+#include "kv/command/codec/command.h"
+#include "kv/command/util/count_text.h"
 #include "raft/types.h"
 #include "wal/record_codec.h"
 #include "wal/segment.h"

@@ -12,13 +12,13 @@
 #include <variant>
 
 #include "cairn/kv/driver.h"
-#include "kv/command/commit_command.h"
+#include "kv/command/codec/commit_command.h"
+#include "kv/command/types/stopped.h"
 #include "kv/key_value/retry_turns.h"
 #include "kv/sim/faults/nemesis.h"
 #include "kv/sim/faults/plan.h"
 #include "kv/sim/oracles/ledger.h"
 #include "kv/sim/world/world.h"
-#include "kv/types/stopped.h"
 
 namespace cairn::sim {
 

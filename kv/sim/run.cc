@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <stdexcept>
 
+#include "kv/command/types/invariant.h"
+#include "kv/command/util/hex.h"
 #include "kv/sim/availability/availability.h"
 #include "kv/sim/availability/broken_links.h"
 #include "kv/sim/availability/liveness.h"
@@ -28,8 +30,6 @@
 #include "kv/sim/workloads/witness.h"
 #include "kv/sim/workloads/workloads.h"
 #include "kv/sim/world/roster.h"
-#include "kv/types/invariant.h"
-#include "kv/util/hex.h"
 
 namespace cairn::kv::sim {
 

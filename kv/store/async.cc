@@ -3,7 +3,7 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/system_executor.hpp>
 
-#include "kv/host/store_loop.h"
+#include "kv/store/host/store_loop.h"
 
 namespace cairn::kv {
 

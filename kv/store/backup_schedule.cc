@@ -1,4 +1,5 @@
-// Runs the step function of kv/schedule on a thread, with real files and the real clock.
+// Runs the step function of kv/store/scheduled_backups on a thread, with real files and the real
+// clock.
 #include "cairn/kv/backup_schedule.h"
 
 #include <sys/stat.h>
@@ -14,9 +15,9 @@
 #include <optional>
 #include <utility>
 
-#include "kv/host/store_impl.h"
-#include "kv/schedule/schedule.h"
-#include "kv/service/settings/backup_ledger.h"
+#include "kv/node/service/settings/backup_ledger.h"
+#include "kv/store/host/store_impl.h"
+#include "kv/store/scheduled_backups/schedule.h"
 #include "wal/port/threads.h"
 #include "wal/posix_file_system.h"
 

@@ -9,11 +9,11 @@
 #include <vector>
 
 #include "cairn/kv/stoppable_calls.h"
-#include "kv/host/store_impl.h"
+#include "kv/command/requests/traits.h"
+#include "kv/command/types/stopped.h"
 #include "kv/key_value/waiting.h"
-#include "kv/replica/rpc/errors.h"
-#include "kv/requests/traits.h"
-#include "kv/types/stopped.h"
+#include "kv/node/replica/rpc/errors.h"
+#include "kv/store/host/store_impl.h"
 
 namespace cairn::kv {
 

@@ -1,10 +1,10 @@
-// The reads of a store that run on their caller's thread (kv/service/read/direct_reads.h).
+// The reads of a store that run on their caller's thread (kv/node/service/read/direct_reads.h).
 #include <cstdint>
 #include <functional>
 #include <optional>
 #include <string_view>
 
-#include "kv/host/store_impl.h"
+#include "kv/store/host/store_impl.h"
 
 namespace cairn::kv {
 

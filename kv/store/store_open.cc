@@ -10,9 +10,9 @@
 
 #include "cairn/kv/store.h"
 #include "kv/cluster/identity/identity.h"
-#include "kv/host/closing_hosts.h"
-#include "kv/host/store_impl.h"
-#include "kv/storage/leveldb/compression.h"
+#include "kv/engine/storage/leveldb/compression.h"
+#include "kv/store/host/closing_hosts.h"
+#include "kv/store/host/store_impl.h"
 #include "wal/memory_file_system.h"
 #include "wal/posix_file_system.h"
 

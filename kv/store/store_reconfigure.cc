@@ -1,12 +1,13 @@
-// Options that change while a store runs. The rows of kv/types/option_rows.cc say which those are.
+// Options that change while a store runs. The rows of kv/command/types/option_rows.cc say which
+// those are.
 #include <cstddef>
 #include <type_traits>
 #include <variant>
 
 #include "cairn/kv/store.h"
-#include "kv/host/store_impl.h"
-#include "kv/types/option_table.h"
-#include "kv/types/stopped.h"
+#include "kv/command/types/option_table.h"
+#include "kv/command/types/stopped.h"
+#include "kv/store/host/store_impl.h"
 
 namespace cairn::kv {
 namespace {

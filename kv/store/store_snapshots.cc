@@ -10,9 +10,9 @@
 
 #include "cairn/kv/iterator.h"
 #include "cairn/kv/store.h"
-#include "kv/host/store_impl.h"
-#include "kv/replica/read/scans.h"
-#include "kv/util/range.h"
+#include "kv/command/util/range.h"
+#include "kv/node/replica/read/scans.h"
+#include "kv/store/host/store_impl.h"
 
 namespace cairn::kv {
 namespace {

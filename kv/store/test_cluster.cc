@@ -19,7 +19,7 @@
 #include <utility>
 #include <vector>
 
-#include "kv/host/store_impl.h"
+#include "kv/store/host/store_impl.h"
 #include "net/port/sockets.h"
 #include "wal/port/system.h"
 #include "wal/process.h"

@@ -5,7 +5,7 @@
 //        0     4  magic: "CRNF" between nodes, "CRNC" on the native door
 //        4     2  format version
 //        6     2  type (FrameType): names the payload's root struct in peer.capnp, or in
-//                 kv/door/door.capnp
+//                 kv/native_protocol/door.capnp
 //        8     8  cluster id, 0 while unfounded (a client's: while not known)
 //       16     8  from: node id, or the client's number
 //       24     8  to: node id, or the client's number; 0 in a client's hello

@@ -67,7 +67,7 @@ struct FoundingRecord {
 
 /// First frame on every connection, both ways.
 struct Hello {
-  /// Why the sender takes no part in its cluster (kv/node/members/suspension.h).
+  /// Why the sender takes no part in its cluster (kv/node/hosting/members/suspension.h).
   enum class Suspended : std::uint8_t { kNone = 0, kRolledBack, kMoved };
   /// What the sender knows of the receiver's node.
   enum class Receiver : std::uint8_t {
@@ -182,13 +182,13 @@ struct Gossip {
     bool moved = false;         // An operator has moved the leadership here.
     std::uint32_t stuck = 0;    // a node that is to join the group and has long not advanced; or 0
   };
-  /// See kv/replica/time/cluster_clock.h. 0 says nothing.
+  /// See kv/node/replica/time/cluster_clock.h. 0 says nothing.
   struct Time {
     std::uint64_t wall_ms = 0;
     std::uint64_t agreed_ms = 0;
     std::uint64_t newest_revision = 0;
   };
-  /// See kv/node/peers/link_graph.h.
+  /// See kv/node/hosting/peers/link_graph.h.
   struct BrokenLink {
     std::uint64_t from = 0;
     std::uint64_t to = 0;

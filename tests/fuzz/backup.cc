@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "kv/backup/backup_format.h"
-#include "kv/storage/common/hash.h"
-#include "kv/util/bytes.h"
+#include "kv/command/util/bytes.h"
+#include "kv/engine/storage/common/hash.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace {

@@ -2,8 +2,8 @@
 // right, so that what is behind them is reached.
 #include "kv/offline/change_file.h"
 
-#include "kv/storage/common/hash.h"
-#include "kv/util/bytes.h"
+#include "kv/command/util/bytes.h"
+#include "kv/engine/storage/common/hash.h"
 #include "tests/fuzz/fuzz.h"
 #include "wal/memory_file_system.h"
 

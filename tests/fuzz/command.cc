@@ -1,5 +1,5 @@
 // The command decoder: entries of the log, commands and answers of peers.
-#include "kv/command/command.h"
+#include "kv/command/codec/command.h"
 #include "tests/fuzz/fuzz.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

@@ -1,7 +1,7 @@
 // The decoders of the native door. The first byte is the frame's type; with an odd second byte the
 // rest is a header that the door looks at, else a payload that came under right checksums. A
 // request that is taken must come back as it is when it is sent again.
-#include "kv/door/messages.h"
+#include "kv/native_protocol/messages.h"
 #include "tests/fuzz/fuzz.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

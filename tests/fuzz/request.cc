@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "kv/requests/codec.h"
+#include "kv/command/requests/codec.h"
 #include "tests/fuzz/fuzz.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

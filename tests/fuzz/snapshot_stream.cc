@@ -1,8 +1,8 @@
 // The snapshot stream's reader. The input is a series of chunks, each with a length before it; with
 // an even first byte their checksums and chain are made right, so that what is behind is reached.
+#include "kv/command/util/bytes.h"
 #include "kv/engine/snapshot/snapshot_chunk.h"
-#include "kv/storage/common/hash.h"
-#include "kv/util/bytes.h"
+#include "kv/engine/storage/common/hash.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace {

@@ -3,12 +3,12 @@
 #include <optional>
 #include <string_view>
 
-#include "kv/command/commit_command.h"
-#include "kv/command/footprint.h"
-#include "kv/command/history_command.h"
-#include "kv/command/lease_command.h"
-#include "kv/command/policy.h"
-#include "kv/command/quota_command.h"
+#include "kv/command/codec/commit_command.h"
+#include "kv/command/codec/footprint.h"
+#include "kv/command/codec/history_command.h"
+#include "kv/command/codec/lease_command.h"
+#include "kv/command/codec/policy.h"
+#include "kv/command/codec/quota_command.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace {

@@ -4,8 +4,8 @@
 #include <string>
 #include <string_view>
 
-#include "kv/storage/values/value_format.h"
-#include "kv/util/bytes.h"
+#include "kv/command/util/bytes.h"
+#include "kv/engine/storage/values/value_format.h"
 #include "tests/fuzz/fuzz.h"
 #include "wal/memory_file_system.h"
 

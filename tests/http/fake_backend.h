@@ -18,7 +18,7 @@ class FakeBackend final : public Backend {
  public:
   explicit FakeBackend(net::AsioLoop& loop) : loop_(loop) {}
 
-  // It has no access control: tests/kv/doors tries the routes with a real store.
+  // It has no access control: tests/kv/rights tries the routes with a real store.
   std::shared_ptr<Backend> as(const kv::Credentials&) override {
     return {std::shared_ptr<void>(), this};
   }

@@ -7,7 +7,7 @@
 
 #include "http/json/json_shape.h"
 #include "http/wire/response.h"
-#include "kv/requests/admin_requests.h"
+#include "kv/command/requests/admin_requests.h"
 
 namespace cairn::http {
 namespace {

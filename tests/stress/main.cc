@@ -20,7 +20,7 @@
 #include <string_view>
 
 #include "cairn/kv/restore.h"
-#include "kv/types/invariant.h"
+#include "kv/command/types/invariant.h"
 #include "tests/stress/failure.h"
 #include "tests/stress/life.h"
 #include "tests/stress/model.h"

@@ -8,7 +8,7 @@
 #include <chrono>
 #include <cstring>
 
-#include "kv/util/hex.h"
+#include "kv/command/util/hex.h"
 #include "tests/stress/failure.h"
 
 namespace cairn::stress {

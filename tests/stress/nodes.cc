@@ -5,7 +5,7 @@
 #include <string_view>
 #include <utility>
 
-#include "kv/host/store_impl.h"
+#include "kv/store/host/store_impl.h"
 #include "tests/stress/failure.h"
 #include "tests/stress/model.h"
 #include "tests/stress/reach.h"

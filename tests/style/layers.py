@@ -11,48 +11,34 @@ MAY_INCLUDE = {
     "net": ("raft/types.h", "raft/message.h", "wal/executor.h", "wal/process.h", "wal/port/",
             "wal/thread_executor.h"),
     "kv": ("raft/", "wal/", "net/", "cairn/kv/"),
-    "http": ("cairn/kv/", "cairn/http/", "kv/host/store_loop.h", "net/address.h",
+    "http": ("cairn/kv/", "cairn/http/", "kv/store/host/store_loop.h", "net/address.h",
              "net/loop/asio_loop.h", "net/stream/connection_host.h", "net/stream/stream.h",
              "net/tls/tls_context.h", "net/tls/tls_session.h", "net/stream/server_port.h",
-             "net/stream/tally.h", "kv/host/io_thread.h", "kv/types/option_table.h",
-             "kv/util/fair_share.h", "kv/requests/", "wal/process.h", "wal/port/"),
+             "net/stream/tally.h", "kv/store/host/io_thread.h",
+             "kv/command/types/option_table.h", "kv/command/util/fair_share.h",
+             "kv/command/requests/", "wal/process.h", "wal/port/"),
     "tools": ("raft/", "wal/", "net/", "kv/", "http/", "cairn/"),
     "tests": ("raft/", "wal/", "net/", "kv/", "http/", "tools/", "cairn/"),
     "benchmarks": ("raft/", "wal/", "net/", "kv/", "http/", "tools/", "cairn/"),
 }
 
-# The folders of kv/, lowest first. Each includes only itself and the floors below its own.
-KV_FLOORS = (
-    ("util",),
-    ("command", "include"),
-    ("types",),
-    ("requests",),
-    ("key_value", "cluster"),
-    ("storage", "two_phase"),
-    ("engine",),
-    ("backup", "replica"),
-    ("repair", "watch", "access"),
-    ("limits", "audit"),
-    ("node",),
-    ("service",),
-    ("door", "offline"),
-    ("host", "schedule"),
-    ("client", "saga", "sim"),
-    ("store",),
-)
-_KV_FLOOR = {folder: floor for floor, folders in enumerate(KV_FLOORS) for folder in folders}
-
 # The subfolders of a folder, lowest first. Each includes only itself and the floors below its own.
 # The files directly in the folder put its parts together and stand above them all.
 SUBFOLDERS = {
-    "kv/engine": (("core",), ("history", "leases", "usage", "retries"), ("txn", "access"),
-                  ("items", "snapshot", "handover")),
-    "kv/storage": (("common",), ("leveldb",), ("values",), ("buffer",), ("garbage",)),
-    "kv/replica": (("time",), ("rpc",), ("member",), ("routing",), ("read", "snapshot")),
+    "kv": (("command", "include"), ("key_value", "cluster"), ("engine",), ("backup",), ("node",),
+           ("native_protocol", "offline"), ("store",), ("client", "sim")),
+    "kv/command": (("util",), ("codec",), ("types",), ("requests",)),
+    "kv/node": (("two_phase",), ("replica",), ("repair", "watch", "access"), ("limits",),
+                ("hosting",), ("service",)),
+    "kv/store": (("audit",), ("host", "scheduled_backups"), ("saga",)),
+    "kv/engine": (("storage",), ("core",), ("history", "leases", "usage", "retries"),
+                  ("txn", "access"), ("items", "snapshot", "handover")),
+    "kv/engine/storage": (("common",), ("leveldb",), ("values",), ("buffer",), ("garbage",)),
+    "kv/node/replica": (("time",), ("rpc",), ("member",), ("routing",), ("read", "snapshot")),
     "net": (("port", "wire", "tls"), ("loop",), ("stream",), ("peer",)),
-    "kv/node": (("runtime",), ("disk",), ("peers",), ("replication",), ("members",)),
-    "kv/service": (("admission",), ("write",), ("revisions",), ("read",), ("settings", "leases"),
-                   ("txn", "resharding")),
+    "kv/node/hosting": (("runtime",), ("disk",), ("peers",), ("replication",), ("members",)),
+    "kv/node/service": (("admission",), ("write",), ("revisions",), ("read",),
+                        ("settings", "leases"), ("txn", "resharding")),
     "http": (("text",), ("wire",), ("routing",), ("json", "console"), ("handlers",), ("server",),
              ("etcd",)),
     "http/etcd": (("wire",), ("transport",), ("services",)),
@@ -92,13 +78,10 @@ def _begins(name, prefixes):
 
 
 def _kv_refusal(path, name):
-    own, other = path.split("/")[1], name.split("/")[1]
-    if own not in _KV_FLOOR:
-        return f"kv/{own}/ needs a place in KV_FLOORS of tests/style/layers.py"
-    if other != own and _KV_FLOOR.get(other, len(KV_FLOORS)) >= _KV_FLOOR[own]:
-        return f'kv/{own}/ must not include "{name}", which is not below it'
-    if name == "kv/node/node_parts.h" and path.count("/") > 2:
+    if name == "kv/node/hosting/node_parts.h" and path.count("/") > 3:
         return "a part of the node must not see all parts: pass it those that it needs"
+    if name == "kv/engine/engine.h" and path.startswith("kv/engine/storage/"):
+        return f'kv/engine/storage/ must not include "{name}", which is not below it'
     return None
 
 
@@ -109,7 +92,7 @@ def _subfolder_refusal(path, name):
         floor = {sub: number for number, subs in enumerate(floors) for sub in subs}
         own, *below = path.removeprefix(folder + "/").split("/")
         other = name.removeprefix(folder + "/").split("/")[0]
-        if not below or own == other or name in SEEN_BY_SUBFOLDERS:
+        if not below or own == other or f"{folder}/{other}" in SEEN_BY_SUBFOLDERS:
             continue
         if own not in floor:
             return f"{folder}/{own}/ needs a place in SUBFOLDERS of tests/style/layers.py"

@@ -37,7 +37,7 @@ _OPEN_ENDS = re.compile(r"TO" r"DO|FIX" r"ME|HA" r"CK|\bX" r"XX\b|not impl" r"em
 # Where the real clock and the real threads live; everything else in these folders runs in the
 # simulator as well.
 _HOST = re.compile(
-    r"^(?:kv/(?:host|store/backup_schedule)|wal/[a-z_]*executor|wal/po(?:six|rt/)"
+    r"^(?:kv/store/(?:host|backup_schedule)|wal/[a-z_]*executor|wal/po(?:six|rt/)"
     r"|net/asio|net/[a-z_]*clock)"
 )
 
@@ -45,10 +45,10 @@ _WALL_CLOCK = re.compile(r"(?:\.|->)(?:wall|wall_ms|own_vote_ms)\s*\(\)|\bsystem
 # These tell the peers of the machine's clock, notice that the machine has slept, or write for
 # people and programs that go by that clock.
 _READS_WALL_CLOCK = re.compile(
-    r"^(?:kv/(?:sim/|audit/|host/certificates|repair/damage"
-    r"|replica/(?:time/(?:cluster|leader_lease)_clock|member/read_permit)"
-    r"|service/read/direct_reads"
-    r"|node/(?:members/peer_admission|peers/leader_gossip|node_ticks"
+    r"^(?:kv/(?:sim/|store/audit/|store/host/certificates|node/repair/damage"
+    r"|node/replica/(?:time/(?:cluster|leader_lease)_clock|member/read_permit)"
+    r"|node/service/read/direct_reads"
+    r"|node/hosting/(?:members/peer_admission|peers/leader_gossip|node_ticks"
     r"|runtime/tracer))|tools/kvd/kvd)"
 )
 

@@ -27,10 +27,10 @@ class Planted(unittest.TestCase):
         for path, name in (
             ("raft/core.cc", "wal/wal.h"),
             ("wal/wal.cc", "raft/core.h"),
-            ("net/peer/peer_set.cc", "kv/service/node.h"),
+            ("net/peer/peer_set.cc", "kv/node/service/node.h"),
             ("net/peer/peer_set.cc", "raft/core.h"),
             ("kv/store/store.cc", "http/routing/router.h"),
-            ("http/routing/router.cc", "kv/service/node.h"),
+            ("http/routing/router.cc", "kv/node/service/node.h"),
             ("http/routing/router.cc", "tools/lib/flags.h"),
             ("kv/store/store.cc", "store.h"),
         ):
@@ -45,7 +45,7 @@ class Planted(unittest.TestCase):
             ("raft/core.cc", "raft/log.h"),
             ("net/wire/wire.h", "raft/message.h"),
             ("net/peer/peer_set.h", "wal/executor.h"),
-            ("kv/service/node.h", "wal/wal.h"),
+            ("kv/node/service/node.h", "wal/wal.h"),
             ("http/routing/router.cc", "cairn/kv/store.h"),
             ("tools/kvd/kvd.cc", "cairn/http/server.h"),
             ("tests/raft/core_test.cc", "raft/core.h"),
@@ -54,18 +54,22 @@ class Planted(unittest.TestCase):
 
     def test_layers_folders_of_kv_keep_their_order(self):
         check = layers.check_layers
-        order = "command cluster storage engine replica repair node service host client".split()
+        order = ("command/util command/codec cluster engine/storage engine/core node/replica "
+                 "node/repair node/hosting node/service store/host client").split()
         for lower, upper in zip(order, order[1:]):
             self.allowed(check, f"kv/{upper}/a.cc", f'#include "kv/{lower}/b.h"\n')
             self.refused(check, f"kv/{lower}/a.cc", f'#include "kv/{upper}/b.h"\n', "not below")
-        self.refused(check, "kv/door/a.cc", '#include "kv/offline/b.h"\n', "not below")
-        self.refused(check, "kv/attic/a.cc", '#include "kv/command/b.h"\n', "needs a place")
+        self.refused(check, "kv/native_protocol/a.cc", '#include "kv/offline/b.h"\n', "not below")
+        for path in ("kv/cluster/a.cc", "kv/engine/storage/a.cc"):
+            self.refused(check, path, '#include "kv/engine/engine.h"\n', "not below")
+        self.refused(check, "kv/attic/a.cc", '#include "kv/command/codec/b.h"\n', "needs a place")
         self.allowed(check, "kv/cluster/identity/a.cc", '#include "kv/cluster/placement/b.h"\n')
-        self.allowed(check, "kv/store/store.cc", '#include "kv/host/host.h"\n')
+        self.allowed(check, "kv/store/store.cc", '#include "kv/store/host/host.h"\n')
 
     def test_layers_subfolders_keep_their_order(self):
         check = layers.check_layers
-        for folder, lower, upper in (("kv/node", "disk", "peers"), ("kv/engine", "core", "txn"),
+        for folder, lower, upper in (("kv/node/hosting", "disk", "peers"),
+                                     ("kv/engine", "core", "txn"),
                                      ("http", "wire", "server"), ("tools", "lib", "kvd"),
                                      ("tools/lib", "text", "client")):
             self.allowed(check, f"{folder}/{upper}/a.cc", f'#include "{folder}/{lower}/b.h"\n')
@@ -76,15 +80,15 @@ class Planted(unittest.TestCase):
         self.refused(check, "tools/kvd/a.cc", '#include "tools/kvctl/b.h"\n', "not below")
 
     def test_layers_part_that_sees_all_parts_refused(self):
-        check, parts = layers.check_layers, '#include "kv/node/node_parts.h"\n'
-        self.refused(check, "kv/node/replication/raft_driver.cc", parts, "all parts")
-        self.refused(check, "kv/service/leases/keep_alives.cc", parts, "all parts")
-        self.allowed(check, "kv/service/services.h", parts)
+        check, parts = layers.check_layers, '#include "kv/node/hosting/node_parts.h"\n'
+        self.refused(check, "kv/node/hosting/replication/raft_driver.cc", parts, "all parts")
+        self.refused(check, "kv/node/service/leases/keep_alives.cc", parts, "all parts")
+        self.allowed(check, "kv/node/service/services.h", parts)
 
     def test_layers_node_does_not_see_its_services(self):
-        writes = '#include "kv/service/write/writes.h"\n'
-        self.refused(layers.check_layers, "kv/node/members/healer.cc", writes, "not below")
-        self.allowed(layers.check_layers, "kv/service/txn/commits.cc", writes)
+        writes = '#include "kv/node/service/write/writes.h"\n'
+        self.refused(layers.check_layers, "kv/node/hosting/members/healer.cc", writes, "not below")
+        self.allowed(layers.check_layers, "kv/node/service/txn/commits.cc", writes)
 
     def test_layers_impure_core_refused(self):
         for name in layers.CORE_NEVER:
@@ -99,7 +103,7 @@ class Planted(unittest.TestCase):
             "#include <capnp/message.h>\n",
             "#include <leveldb/db.h>\n",
             "#include <boost/asio/post.hpp>\n",
-            '#include "kv/service/node.h"\n',
+            '#include "kv/node/service/node.h"\n',
         ):
             self.refused(layers.check_layers, path, text, "public header")
         asio = "kv/include/cairn/kv/async.h"
@@ -130,26 +134,27 @@ class Planted(unittest.TestCase):
 
     def test_dates(self):
         check = rules.check_dates
-        self.refused(check, "kv/service/read/a.cc", "x = seams.clock->wall_ms();", "ClusterClock")
+        self.refused(check, "kv/node/service/read/a.cc", "x = seams.clock->wall_ms();",
+                     "ClusterClock")
         self.refused(check, "tools/kvd/a.cc", "x = system_clock::now();", "ClusterClock")
-        self.allowed(check, "kv/service/read/a.cc", "x = runtime.date_ms() - header.wall_ms;")
-        self.allowed(check, "kv/audit/audit_log.cc", "x = seams.clock->wall_ms();")
+        self.allowed(check, "kv/node/service/read/a.cc", "x = runtime.date_ms() - header.wall_ms;")
+        self.allowed(check, "kv/store/audit/audit_log.cc", "x = seams.clock->wall_ms();")
 
     def test_portability(self):
         check = rules.check_portability
-        self.refused(check, "kv/host/a.cc", "::fsync(file);", "wal/port")
+        self.refused(check, "kv/store/host/a.cc", "::fsync(file);", "wal/port")
         self.refused(check, "tools/kvd/a.cc", 'read("/proc/self/stat");', "wal/port")
         self.allowed(check, "wal/port/linux/a.cc", "::fsync(file);")
         self.allowed(check, "tools/bench/a.cc", "#include <sys/epoll.h>")
 
     def test_determinism(self):
         check = rules.check_determinism
-        self.refused(check, "kv/service/node.cc", "std::jthread t;", "thread")
+        self.refused(check, "kv/node/service/node.cc", "std::jthread t;", "thread")
         self.refused(check, "wal/wal.cc", "auto t = std::chrono::steady_clock::now();", "clock")
         self.refused(check, "net/a.cc", SLEEP, "sleep")
         self.refused(check, "raft/a.cc", "std::uniform_int_distribution<int> d;", "seeded")
         self.refused(check, "raft/a.cc", "x = rand();", "seeded")
-        self.allowed(check, "kv/host/runtime.cc", "std::jthread t; steady_clock::now();")
+        self.allowed(check, "kv/store/host/runtime.cc", "std::jthread t; steady_clock::now();")
         self.allowed(check, "wal/thread_executor.cc", "std::thread t;")
         self.allowed(check, "kv/a.cc", "auto n = operand(); std::chrono::milliseconds m;")
 

@@ -2,7 +2,7 @@
 
 #include <set>
 
-#include "kv/host/recent_refusals.h"
+#include "kv/store/host/recent_refusals.h"
 #include "tools/kvd/flags.h"
 #include "tools/kvd/kvd.h"
 

@@ -6,7 +6,7 @@
 #include <array>
 #include <thread>
 
-#include "kv/util/count_text.h"
+#include "kv/command/util/count_text.h"
 #include "tools/bench/drivers/call_driver.h"
 #include "tools/bench/drivers/grpc_loop.h"
 #include "tools/bench/drivers/http_driver.h"

@@ -1,6 +1,6 @@
 #include <thread>
 
-#include "kv/util/count_text.h"
+#include "kv/command/util/count_text.h"
 #include "tools/bench/session.h"
 #include "tools/lib/output/console.h"
 

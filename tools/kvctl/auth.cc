@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "kv/util/count_text.h"
+#include "kv/command/util/count_text.h"
 #include "tools/kvctl/flags.h"
 #include "tools/kvctl/kvctl.h"
 #include "tools/lib/text/json_view.h"

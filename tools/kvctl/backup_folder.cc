@@ -3,9 +3,9 @@
 #include <boost/json.hpp>
 #include <vector>
 
+#include "kv/command/util/count_text.h"
 #include "kv/offline/backup_histories.h"
 #include "kv/offline/rewind.h"
-#include "kv/util/count_text.h"
 #include "tools/lib/output/progress_line.h"
 #include "tools/lib/settings/setting_values.h"
 #include "tools/lib/text/text_table.h"

@@ -6,8 +6,8 @@
 #include <cstdint>
 
 #include "http/text/times.h"
+#include "kv/command/util/count_text.h"
 #include "kv/offline/rewind.h"
-#include "kv/util/count_text.h"
 #include "tools/lib/text/units.h"
 
 namespace cairn::tools::ctl {

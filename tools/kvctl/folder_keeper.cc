@@ -5,7 +5,7 @@
 #include <csignal>
 #include <utility>
 
-#include "kv/util/count_text.h"
+#include "kv/command/util/count_text.h"
 #include "tools/lib/text/json_view.h"
 #include "tools/lib/text/text_table.h"
 #include "tools/transfer/session.h"

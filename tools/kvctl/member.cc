@@ -3,8 +3,8 @@
 #include <chrono>
 #include <thread>
 
+#include "kv/command/util/count_text.h"
 #include "kv/offline/addresses.h"
-#include "kv/util/count_text.h"
 #include "tools/kvctl/kvctl.h"
 #include "tools/kvctl/nodes.h"
 #include "tools/lib/settings/flag_makers.h"

@@ -5,7 +5,7 @@
 #include <thread>
 
 #include "kv/cluster/placement/hash.h"
-#include "kv/util/count_text.h"
+#include "kv/command/util/count_text.h"
 #include "tools/kvctl/kvctl.h"
 #include "tools/lib/settings/flag_makers.h"
 #include "tools/lib/status/cluster_page.h"

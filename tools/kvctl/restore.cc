@@ -8,11 +8,11 @@
 #include <optional>
 
 #include "http/text/times.h"
+#include "kv/command/util/count_text.h"
 #include "kv/offline/backup_file.h"
 #include "kv/offline/restore.h"
 #include "kv/offline/restore_target.h"
 #include "kv/offline/roll_forward.h"
-#include "kv/util/count_text.h"
 #include "tools/kvctl/backup_folder.h"
 #include "tools/kvctl/backup_streams.h"
 #include "tools/kvctl/flags.h"

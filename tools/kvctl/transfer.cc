@@ -10,8 +10,8 @@
 #include <utility>
 #include <vector>
 
+#include "kv/command/util/count_text.h"
 #include "kv/offline/salvage.h"
-#include "kv/util/count_text.h"
 #include "tools/kvctl/etcd_source.h"
 #include "tools/kvctl/flags.h"
 #include "tools/kvctl/kvctl.h"

@@ -5,7 +5,7 @@
 #include <optional>
 #include <string>
 
-#include "kv/util/count_text.h"
+#include "kv/command/util/count_text.h"
 #include "tools/kvctl/flags.h"
 #include "tools/kvctl/kvctl.h"
 #include "tools/lib/text/json_view.h"

@@ -1,12 +1,12 @@
-// Turns a table of options (kv/types/option_table.h) into flags, and the flags' values into its
-// fields.
+// Turns a table of options (kv/command/types/option_table.h) into flags, and the flags' values into
+// its fields.
 #pragma once
 
 #include <optional>
 #include <string>
 #include <vector>
 
-#include "kv/types/option_table.h"
+#include "kv/command/types/option_table.h"
 #include "tools/lib/settings/settings.h"
 
 namespace cairn::tools {

@@ -14,8 +14,8 @@
 #include <utility>
 
 #include "cairn/kv/store.h"
-#include "kv/host/store_loop.h"
-#include "kv/requests/open_ports.h"
+#include "kv/command/requests/open_ports.h"
+#include "kv/store/host/store_loop.h"
 #include "tools/kvd/admin_token.h"
 #include "tools/kvd/data_directory.h"
 #include "tools/kvd/etcd.h"

@@ -10,7 +10,7 @@
 
 #include "cairn/http/server.h"
 #include "cairn/kv/store.h"
-#include "kv/types/option_table.h"
+#include "kv/command/types/option_table.h"
 #include "tools/kvd/log.h"
 #include "tools/kvd/otlp_options.h"
 #include "tools/kvd/ship_command.h"

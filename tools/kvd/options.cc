@@ -6,7 +6,7 @@
 
 #include "cairn/http/option_ranges.h"
 #include "http/server/option_rows.h"
-#include "kv/host/process.h"
+#include "kv/store/host/process.h"
 #include "net/ip_network.h"
 #include "tools/kvd/etcd.h"
 #include "tools/kvd/flags.h"

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "kv/node/runtime/samples.h"
+#include "kv/node/hosting/runtime/samples.h"
 #include "net/tls/tls_context.h"
 #include "tools/kvd/otlp_json.h"
 #include "tools/lib/client/http_client.h"

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "cairn/kv/tracing.h"
-#include "kv/types/option_table.h"
+#include "kv/command/types/option_table.h"
 #include "tools/lib/client/http_message.h"
 
 namespace cairn::tools {

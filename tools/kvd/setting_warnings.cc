@@ -4,9 +4,9 @@
 #include <cstdint>
 #include <string_view>
 
-#include "kv/command/feature_level.h"
-#include "kv/host/audit_sinks.h"
-#include "kv/util/count_text.h"
+#include "kv/command/codec/feature_level.h"
+#include "kv/command/util/count_text.h"
+#include "kv/store/host/audit_sinks.h"
 #include "tools/kvd/etcd.h"
 
 namespace cairn::tools {

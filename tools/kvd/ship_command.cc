@@ -11,8 +11,8 @@
 #include <cerrno>
 #include <csignal>
 
-#include "kv/host/store_backup_ledger.h"
-#include "kv/schedule/backup_files.h"
+#include "kv/store/host/store_backup_ledger.h"
+#include "kv/store/scheduled_backups/backup_files.h"
 #include "tools/lib/text/text_table.h"
 #include "wal/port/files.h"
 #include "wal/port/system.h"

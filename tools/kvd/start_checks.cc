@@ -5,7 +5,7 @@
 #include <system_error>
 #include <utility>
 
-#include "kv/host/audit_sinks.h"
+#include "kv/store/host/audit_sinks.h"
 #include "net/loop/name_lookup.h"
 
 namespace cairn::tools {

@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "kv/util/count_text.h"
-#include "kv/util/hex.h"
+#include "kv/command/util/count_text.h"
+#include "kv/command/util/hex.h"
 #include "tools/lab/compare.h"
 #include "tools/lab/crash_guard.h"
 #include "tools/lab/options.h"

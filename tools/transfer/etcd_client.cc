@@ -3,7 +3,7 @@
 #include <functional>
 #include <thread>
 
-#include "kv/util/range.h"
+#include "kv/command/util/range.h"
 #include "tools/lib/text/text_table.h"
 
 namespace cairn::tools::transfer {

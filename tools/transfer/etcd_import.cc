@@ -5,7 +5,7 @@
 #include <thread>
 #include <utility>
 
-#include "kv/util/count_text.h"
+#include "kv/command/util/count_text.h"
 #include "tools/lib/output/console.h"
 #include "tools/lib/text/json_view.h"
 #include "tools/lib/text/units.h"

@@ -15,7 +15,7 @@
 
 #include "http/text/json_text.h"
 #include "kv/cluster/placement/partition_map.h"
-#include "kv/util/count_text.h"
+#include "kv/command/util/count_text.h"
 #include "tools/lib/output/console.h"
 #include "tools/lib/output/progress_line.h"
 #include "tools/lib/text/json_view.h"

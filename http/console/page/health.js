@@ -1,5 +1,5 @@
 // Puts the node's account of the cluster's health into words, and tells what has changed between
-// two looks. The node does the judging (kv/requests/health.h).
+// two looks. The node does the judging (kv/command/requests/health.h).
 /** @import { Cluster, Health, Member, Partition } from "./types.js" */
 /** @import { Tone } from "./widgets.js" */
 import { count, partitionList } from "./format.js";

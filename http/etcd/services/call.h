@@ -15,7 +15,7 @@
 
 #include "http/etcd/services/context.h"
 #include "http/server/guest.h"
-#include "kv/host/store_loop.h"
+#include "kv/store/host/store_loop.h"
 
 namespace cairn::http::etcd {
 

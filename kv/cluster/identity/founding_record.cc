@@ -5,8 +5,8 @@
 #include <stdexcept>
 
 #include "kv/cluster/placement/hash.h"
-#include "kv/command/plain_form.h"
-#include "kv/util/bytes.h"
+#include "kv/command/codec/plain_form.h"
+#include "kv/command/util/bytes.h"
 
 namespace cairn::kv {
 namespace {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "kv/cluster/placement/cluster_record.h"
-#include "kv/command/command.h"
+#include "kv/command/codec/command.h"
 #include "net/wire/wire.h"
 
 namespace cairn::kv {

@@ -5,8 +5,8 @@
 #include "kv/cluster/identity/founding_record.h"
 #include "kv/cluster/identity/markers.h"
 #include "kv/cluster/identity/sealed_file.h"
-#include "kv/command/plain_form.h"
-#include "kv/util/bytes.h"
+#include "kv/command/codec/plain_form.h"
+#include "kv/command/util/bytes.h"
 
 namespace cairn::kv {
 namespace {

@@ -16,7 +16,7 @@
 
 #include "cairn/kv/error.h"
 #include "kv/cluster/placement/cluster_record.h"
-#include "kv/command/feature_level.h"
+#include "kv/command/codec/feature_level.h"
 #include "net/wire/wire.h"
 #include "wal/file_system.h"
 

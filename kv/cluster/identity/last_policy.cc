@@ -3,8 +3,8 @@
 #include <utility>
 
 #include "kv/cluster/identity/sealed_file.h"
-#include "kv/command/plain_form.h"
-#include "kv/command/policy.h"
+#include "kv/command/codec/plain_form.h"
+#include "kv/command/codec/policy.h"
 
 namespace cairn::kv {
 namespace {

@@ -8,8 +8,8 @@
 #include "kv/cluster/identity/founding_record.h"
 #include "kv/cluster/identity/identity.h"
 #include "kv/cluster/identity/sealed_file.h"
-#include "kv/command/plain_form.h"
-#include "kv/util/plain_text.h"
+#include "kv/command/codec/plain_form.h"
+#include "kv/command/util/plain_text.h"
 
 namespace cairn::kv {
 namespace {

@@ -3,7 +3,7 @@
 #include "kv/cluster/identity/sealed_file.h"
 
 #include "kv/cluster/placement/hash.h"
-#include "kv/util/bytes.h"
+#include "kv/command/util/bytes.h"
 #include "wal/read_retries.h"
 
 namespace cairn::kv {

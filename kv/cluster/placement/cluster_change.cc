@@ -7,7 +7,7 @@
 #include <set>
 #include <string_view>
 
-#include "kv/util/count_text.h"
+#include "kv/command/util/count_text.h"
 
 namespace cairn::kv {
 namespace {

@@ -6,8 +6,8 @@
 
 #include "kv/cluster/placement/ring.h"
 #include "kv/cluster/placement/spread.h"
-#include "kv/command/plain_form.h"
-#include "kv/util/hex.h"
+#include "kv/command/codec/plain_form.h"
+#include "kv/command/util/hex.h"
 
 namespace cairn::kv {
 

@@ -12,7 +12,7 @@
 
 #include "kv/cluster/placement/member.h"
 #include "kv/cluster/placement/partition_map.h"
-#include "kv/command/command.h"
+#include "kv/command/codec/command.h"
 
 namespace cairn::kv {
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "kv/cluster/placement/hash_ranges.h"
-#include "kv/command/moved.h"
+#include "kv/command/codec/moved.h"
 #include "raft/types.h"
 
 namespace cairn::kv {

@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "kv/cluster/placement/hash.h"
-#include "kv/command/plain_form.h"
-#include "kv/util/range.h"
+#include "kv/command/codec/plain_form.h"
+#include "kv/command/util/range.h"
 
 namespace cairn::kv {
 

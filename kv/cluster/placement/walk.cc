@@ -4,7 +4,7 @@
 #include <string>
 #include <tuple>
 
-#include "kv/util/little_endian.h"
+#include "kv/command/util/little_endian.h"
 
 namespace cairn::kv {
 namespace {

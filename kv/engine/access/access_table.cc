@@ -14,13 +14,13 @@
 #include <utility>
 #include <vector>
 
-#include "kv/command/lease_command.h"
-#include "kv/command/policy.h"
+#include "kv/command/codec/lease_command.h"
+#include "kv/command/codec/policy.h"
+#include "kv/command/util/key_set.h"
 #include "kv/engine/core/groups.h"
 #include "kv/engine/core/lease_records.h"
 #include "kv/engine/core/table.h"
 #include "kv/engine/leases/timed_records.h"
-#include "kv/util/key_set.h"
 
 namespace cairn::kv {
 namespace {

@@ -1,14 +1,14 @@
 // The table of the cluster's settings and of the state of its scheduled backups
-// (kv/command/config_records.h). Its one command replaces a record by its next version.
+// (kv/command/codec/config_records.h). Its one command replaces a record by its next version.
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
 
-#include "kv/command/config_records.h"
+#include "kv/command/codec/config_records.h"
+#include "kv/command/util/bytes.h"
 #include "kv/engine/core/groups.h"
 #include "kv/engine/core/table.h"
-#include "kv/util/bytes.h"
 
 namespace cairn::kv {
 namespace {

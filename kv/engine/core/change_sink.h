@@ -1,4 +1,5 @@
-// The interface to which the engine reports item changes. The event log of kv/watch implements it.
+// The interface to which the engine reports item changes. The event log of kv/node/watch implements
+// it.
 #pragma once
 
 #include <cstdint>

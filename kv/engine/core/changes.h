@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "kv/storage/buffer/record_batch.h"
+#include "kv/engine/storage/buffer/record_batch.h"
 
 namespace cairn::kv {
 
@@ -29,7 +29,7 @@ class Changes {
 
   std::size_t bytes() const { return batch_.bytes() + record_bytes_; }
   /// All of it, the records last, each once and in order: neighbours are found fast
-  /// (kv/storage/buffer/memtable.h). Nothing more is added before clear().
+  /// (kv/engine/storage/buffer/memtable.h). Nothing more is added before clear().
   const RecordBatch& finish();
   void clear();
 

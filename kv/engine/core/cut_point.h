@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "cairn/kv/item.h"
-#include "kv/storage/database.h"
+#include "kv/engine/storage/database.h"
 
 namespace cairn::kv {
 

@@ -9,8 +9,8 @@
 #include <cstdint>
 #include <string>
 
-#include "kv/command/feature_level.h"
-#include "kv/storage/database.h"
+#include "kv/command/codec/feature_level.h"
+#include "kv/engine/storage/database.h"
 
 namespace cairn::kv {
 

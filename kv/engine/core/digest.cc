@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "kv/util/bytes.h"
+#include "kv/command/util/bytes.h"
 
 namespace cairn::kv {
 

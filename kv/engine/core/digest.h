@@ -6,8 +6,8 @@
 
 #include "kv/engine/core/keyspace.h"
 #include "kv/engine/engine.h"
-#include "kv/storage/common/hash.h"
-#include "kv/storage/database.h"
+#include "kv/engine/storage/common/hash.h"
+#include "kv/engine/storage/database.h"
 
 namespace cairn::kv {
 

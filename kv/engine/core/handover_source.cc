@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "kv/command/limits.h"
+#include "kv/command/codec/limits.h"
 #include "kv/engine/core/digest.h"
 #include "kv/engine/core/ownership.h"
 

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "kv/command/util/bytes.h"
 #include "kv/engine/core/lease_records.h"
-#include "kv/util/bytes.h"
 
 namespace cairn::kv {
 namespace {

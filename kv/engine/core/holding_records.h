@@ -9,7 +9,7 @@
 #include <string>
 #include <string_view>
 
-#include "kv/command/holdings.h"
+#include "kv/command/codec/holdings.h"
 #include "kv/engine/core/keyspace.h"
 
 namespace cairn::kv {

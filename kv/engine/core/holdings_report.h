@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <map>
 
-#include "kv/command/holdings.h"
+#include "kv/command/codec/holdings.h"
 
 namespace cairn::kv {
 

@@ -1,12 +1,12 @@
 #include "kv/engine/core/item_store.h"
-#include "kv/command/lifetime_word.h"
+#include "kv/command/codec/lifetime_word.h"
 
 #include <algorithm>
 #include <functional>
 #include <optional>
 #include <utility>
 
-#include "kv/types/invariant.h"
+#include "kv/command/types/invariant.h"
 
 namespace cairn::kv {
 namespace {

@@ -3,7 +3,7 @@
 #include <bit>
 #include <cstring>
 
-#include "kv/util/little_endian.h"
+#include "kv/command/util/little_endian.h"
 
 namespace cairn::kv {
 namespace {

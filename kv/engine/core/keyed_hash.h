@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <string_view>
 
-#include "kv/storage/common/hash.h"
+#include "kv/engine/storage/common/hash.h"
 
 namespace cairn::kv {
 

@@ -1,9 +1,9 @@
 #include "kv/engine/core/keyspace.h"
 
 #include <algorithm>
-#include "kv/command/lifetime_word.h"
-#include "kv/command/limits.h"
-#include "kv/util/bytes.h"
+#include "kv/command/codec/lifetime_word.h"
+#include "kv/command/codec/limits.h"
+#include "kv/command/util/bytes.h"
 #include "raft/core.h"
 
 namespace cairn::kv {

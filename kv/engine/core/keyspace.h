@@ -9,10 +9,10 @@
 #include <string_view>
 
 #include "cairn/kv/item.h"
-#include "kv/command/feature_level.h"
+#include "kv/command/codec/feature_level.h"
 #include "kv/engine/core/timeline.h"
-#include "kv/storage/common/hash.h"
-#include "kv/storage/values/value_format.h"
+#include "kv/engine/storage/common/hash.h"
+#include "kv/engine/storage/values/value_format.h"
 #include "raft/types.h"
 
 namespace cairn::kv {
@@ -143,7 +143,7 @@ struct ItemMeta {
   Revision create_revision = 0;
   Revision mod_revision = 0;
   std::uint64_t version = 0;
-  std::uint64_t lease = 0;  // a lifetime word (kv/command/lifetime_word.h)
+  std::uint64_t lease = 0;  // a lifetime word (kv/command/codec/lifetime_word.h)
   std::uint32_t value_size = 0;
   Hash128 value_hash;
 };

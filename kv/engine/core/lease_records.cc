@@ -1,7 +1,7 @@
 #include "kv/engine/core/lease_records.h"
 
-#include "kv/command/plain_form.h"
-#include "kv/util/bytes.h"
+#include "kv/command/codec/plain_form.h"
+#include "kv/command/util/bytes.h"
 
 namespace cairn::kv {
 namespace {

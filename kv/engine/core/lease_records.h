@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "cairn/kv/item.h"
-#include "kv/command/lease_command.h"
+#include "kv/command/codec/lease_command.h"
 #include "kv/engine/core/holding_records.h"
 #include "kv/engine/core/keyspace.h"
 

@@ -7,10 +7,10 @@
 
 #include "kv/engine/core/keyspace.h"
 #include "kv/engine/core/state_hash.h"
-#include "kv/storage/leveldb/manifest.h"
-#include "kv/storage/leveldb/read_only_db.h"
-#include "kv/storage/values/live_values.h"
-#include "kv/storage/values/value_files.h"
+#include "kv/engine/storage/leveldb/manifest.h"
+#include "kv/engine/storage/leveldb/read_only_db.h"
+#include "kv/engine/storage/values/live_values.h"
+#include "kv/engine/storage/values/value_files.h"
 
 namespace cairn::kv {
 namespace {

@@ -9,8 +9,8 @@
 #include <set>
 #include <string>
 
-#include "kv/command/feature_level.h"
-#include "kv/storage/leveldb/table_check.h"
+#include "kv/command/codec/feature_level.h"
+#include "kv/engine/storage/leveldb/table_check.h"
 #include "raft/types.h"
 #include "wal/file_system.h"
 

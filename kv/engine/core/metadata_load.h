@@ -10,7 +10,7 @@
 #include <string>
 
 #include "kv/engine/core/metadata_table.h"
-#include "kv/storage/database.h"
+#include "kv/engine/storage/database.h"
 #include "wal/executor.h"
 
 namespace cairn::kv {

@@ -4,9 +4,9 @@
 #include <bit>
 #include <new>
 
-#include "kv/storage/common/huge_pages.h"
-#include "kv/storage/common/prefetch.h"
-#include "kv/types/invariant.h"
+#include "kv/command/types/invariant.h"
+#include "kv/engine/storage/common/huge_pages.h"
+#include "kv/engine/storage/common/prefetch.h"
 
 namespace cairn::kv {
 namespace {

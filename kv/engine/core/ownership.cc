@@ -2,10 +2,10 @@
 
 #include <algorithm>
 
-#include "kv/command/commit_command.h"
-#include "kv/command/footprint.h"
-#include "kv/command/lease_command.h"
-#include "kv/requests/range_rules.h"
+#include "kv/command/codec/commit_command.h"
+#include "kv/command/codec/footprint.h"
+#include "kv/command/codec/lease_command.h"
+#include "kv/command/requests/range_rules.h"
 
 namespace cairn::kv {
 

@@ -18,7 +18,7 @@
 #include "kv/cluster/placement/handover_command.h"
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/engine/core/keyspace.h"
-#include "kv/storage/database.h"
+#include "kv/engine/storage/database.h"
 
 namespace cairn::kv {
 

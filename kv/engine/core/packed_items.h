@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "cairn/kv/item.h"
-#include "kv/command/lifetime_word.h"
+#include "kv/command/codec/lifetime_word.h"
 
 namespace cairn::kv {
 

@@ -4,8 +4,8 @@
 #include <tuple>
 #include <utility>
 
-#include "kv/storage/common/hash.h"
-#include "kv/util/bytes.h"
+#include "kv/command/util/bytes.h"
+#include "kv/engine/storage/common/hash.h"
 
 namespace cairn::kv {
 namespace {

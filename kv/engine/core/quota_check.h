@@ -6,10 +6,10 @@
 #include <string_view>
 #include <vector>
 
-#include "kv/command/command.h"
-#include "kv/command/commit_command.h"
+#include "kv/command/codec/command.h"
+#include "kv/command/codec/commit_command.h"
+#include "kv/command/util/key_set.h"
 #include "kv/engine/core/table.h"
-#include "kv/util/key_set.h"
 
 namespace cairn::kv {
 

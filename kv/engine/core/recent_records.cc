@@ -4,7 +4,7 @@
 #include <array>
 #include <utility>
 
-#include "kv/storage/common/prefetch.h"
+#include "kv/engine/storage/common/prefetch.h"
 
 namespace cairn::kv {
 namespace {

@@ -14,7 +14,7 @@ class Schema {
   /// Commands go through the tables in this order. Throws std::logic_error if two tables claim one
   /// space or a type lacks a function.
   explicit Schema(std::vector<TableType> tables);
-  /// Returns the tables that kv/CMakeLists.txt lists.
+  /// Returns the tables that kv/engine/CMakeLists.txt lists.
   [[nodiscard]] static const Schema& standard();
 
   [[nodiscard]] const std::vector<TableType>& tables() const { return tables_; }

@@ -1,7 +1,7 @@
 #include "kv/engine/core/state_hash.h"
 
-#include "kv/storage/common/hash.h"
-#include "kv/util/bytes.h"
+#include "kv/command/util/bytes.h"
+#include "kv/engine/storage/common/hash.h"
 
 namespace cairn::kv {
 namespace {

@@ -18,7 +18,7 @@
 
 #include "kv/engine/core/keyspace.h"
 #include "kv/engine/engine.h"
-#include "kv/storage/database.h"
+#include "kv/engine/storage/database.h"
 
 namespace cairn::kv {
 

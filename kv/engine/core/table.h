@@ -18,11 +18,11 @@
 #include <vector>
 
 #include "kv/cluster/placement/handover_command.h"
-#include "kv/command/command.h"
+#include "kv/command/codec/command.h"
 #include "kv/engine/core/changes.h"
 #include "kv/engine/core/keyspace.h"
 #include "kv/engine/core/state_hash.h"
-#include "kv/storage/database.h"
+#include "kv/engine/storage/database.h"
 
 namespace cairn::kv {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstddef>
 
-#include "kv/command/limits.h"
+#include "kv/command/codec/limits.h"
 
 namespace cairn::kv {
 namespace {

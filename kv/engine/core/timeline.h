@@ -1,8 +1,8 @@
 // Tracks a group's log time, the clock of its retention windows, and maps recent revisions to it.
 //
-// Log time is lease time (kv/node/replication/lease_time.h) plus a constant, so no wall clock moves
-// it. The timestamps in revisions keep pace with it while the clocks are right, and a Mark records
-// each divergence. kv/FORMAT.md has the rules; replicas must agree on them.
+// Log time is lease time (kv/node/hosting/replication/lease_time.h) plus a constant, so no wall
+// clock moves it. The timestamps in revisions keep pace with it while the clocks are right, and a
+// Mark records each divergence. kv/FORMAT.md has the rules; replicas must agree on them.
 #pragma once
 
 #include <cstdint>
@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "cairn/kv/item.h"
-#include "kv/command/feature_level.h"
-#include "kv/util/bytes.h"
+#include "kv/command/codec/feature_level.h"
+#include "kv/command/util/bytes.h"
 #include "raft/types.h"
 
 namespace cairn::kv {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "kv/types/invariant.h"
+#include "kv/command/types/invariant.h"
 
 namespace cairn::kv {
 

@@ -18,8 +18,8 @@
 #include <string_view>
 #include <vector>
 
-#include "kv/command/commit_command.h"
-#include "kv/command/footprint.h"
+#include "kv/command/codec/commit_command.h"
+#include "kv/command/codec/footprint.h"
 
 namespace cairn::kv {
 

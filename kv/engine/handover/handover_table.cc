@@ -6,11 +6,11 @@
 #include <algorithm>
 #include <utility>
 
+#include "kv/command/types/invariant.h"
 #include "kv/engine/core/groups.h"
 #include "kv/engine/core/handover_source.h"
 #include "kv/engine/core/ownership.h"
 #include "kv/engine/core/table.h"
-#include "kv/types/invariant.h"
 
 namespace cairn::kv {
 namespace {

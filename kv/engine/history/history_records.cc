@@ -4,9 +4,9 @@
 #include <chrono>
 #include <cstddef>
 
-#include "kv/command/history_command.h"
-#include "kv/command/limits.h"
-#include "kv/util/bytes.h"
+#include "kv/command/codec/history_command.h"
+#include "kv/command/codec/limits.h"
+#include "kv/command/util/bytes.h"
 
 namespace cairn::kv {
 namespace {

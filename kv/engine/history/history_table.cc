@@ -11,14 +11,14 @@
 #include <string_view>
 #include <utility>
 
-#include "kv/command/history_command.h"
-#include "kv/command/limits.h"
+#include "kv/command/codec/history_command.h"
+#include "kv/command/codec/limits.h"
+#include "kv/command/util/bytes.h"
 #include "kv/engine/core/groups.h"
 #include "kv/engine/core/item_observer.h"
 #include "kv/engine/core/table.h"
 #include "kv/engine/history/history_records.h"
 #include "kv/engine/history/past_view.h"
-#include "kv/util/bytes.h"
 
 namespace cairn::kv {
 namespace {

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "kv/command/util/bytes.h"
+#include "kv/command/util/range.h"
 #include "kv/engine/core/digest.h"
-#include "kv/util/bytes.h"
-#include "kv/util/range.h"
 
 namespace cairn::kv {
 namespace {

@@ -11,7 +11,7 @@
 #include "kv/engine/core/ownership.h"
 #include "kv/engine/engine.h"
 #include "kv/engine/history/history_records.h"
-#include "kv/storage/database.h"
+#include "kv/engine/storage/database.h"
 
 namespace cairn::kv {
 

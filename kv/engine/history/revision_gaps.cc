@@ -5,9 +5,9 @@
 #include <cstdint>
 #include <utility>
 
+#include "kv/command/util/bytes.h"
 #include "kv/engine/core/digest.h"
 #include "kv/engine/core/groups.h"
-#include "kv/util/bytes.h"
 
 namespace cairn::kv {
 namespace {

@@ -17,10 +17,10 @@
 #include <string_view>
 #include <vector>
 
-#include "kv/command/command.h"
+#include "kv/command/codec/command.h"
 #include "kv/engine/core/changes.h"
 #include "kv/engine/core/keyspace.h"
-#include "kv/storage/database.h"
+#include "kv/engine/storage/database.h"
 
 namespace cairn::kv {
 

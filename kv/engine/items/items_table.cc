@@ -8,8 +8,9 @@
 
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/cluster/placement/step_scope.h"
-#include "kv/command/limits.h"
-#include "kv/command/txn_codec.h"
+#include "kv/command/codec/limits.h"
+#include "kv/command/codec/txn_codec.h"
+#include "kv/command/requests/range_rules.h"
 #include "kv/engine/core/groups.h"
 #include "kv/engine/core/item_store.h"
 #include "kv/engine/core/quota_check.h"
@@ -17,7 +18,6 @@
 #include "kv/engine/leases/leases.h"
 #include "kv/engine/txn/range_apply.h"
 #include "kv/engine/txn/txn_apply.h"
-#include "kv/requests/range_rules.h"
 
 namespace cairn::kv {
 namespace {

@@ -5,10 +5,10 @@
 #include <optional>
 #include <string_view>
 
-#include "kv/command/lease_id.h"
+#include "kv/command/codec/lease_id.h"
+#include "kv/command/util/bytes.h"
 #include "kv/engine/core/groups.h"
 #include "kv/engine/core/table.h"
-#include "kv/util/bytes.h"
 
 namespace cairn::kv {
 

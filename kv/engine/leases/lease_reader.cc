@@ -5,12 +5,12 @@
 #include <string>
 #include <utility>
 
-#include "kv/command/lease_command.h"
+#include "kv/command/codec/lease_command.h"
+#include "kv/command/util/range.h"
 #include "kv/engine/core/digest.h"
 #include "kv/engine/core/groups.h"
 #include "kv/engine/core/lease_records.h"
-#include "kv/storage/database.h"
-#include "kv/util/range.h"
+#include "kv/engine/storage/database.h"
 
 namespace cairn::kv {
 namespace {

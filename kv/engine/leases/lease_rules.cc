@@ -5,9 +5,9 @@
 #include <string>
 #include <utility>
 
-#include "kv/command/commit_command.h"
-#include "kv/command/lease_id.h"
-#include "kv/command/lifetime_word.h"
+#include "kv/command/codec/commit_command.h"
+#include "kv/command/codec/lease_id.h"
+#include "kv/command/codec/lifetime_word.h"
 #include "kv/engine/core/item_store.h"
 
 namespace cairn::kv {

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "kv/command/lease_command.h"
+#include "kv/command/codec/lease_command.h"
 #include "kv/engine/core/lease_records.h"
 #include "kv/engine/core/table.h"
 #include "kv/engine/leases/lease_cursor.h"

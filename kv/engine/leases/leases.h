@@ -12,7 +12,7 @@
 
 #include "cairn/kv/error.h"
 #include "cairn/kv/item.h"
-#include "kv/command/lifetime_word.h"
+#include "kv/command/codec/lifetime_word.h"
 #include "kv/engine/core/item_store.h"
 #include "kv/engine/core/table.h"
 

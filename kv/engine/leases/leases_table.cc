@@ -12,8 +12,8 @@
 #include <string_view>
 #include <utility>
 
-#include "kv/command/lease_command.h"
-#include "kv/command/limits.h"
+#include "kv/command/codec/lease_command.h"
+#include "kv/command/codec/limits.h"
 #include "kv/engine/core/groups.h"
 #include "kv/engine/core/lease_records.h"
 #include "kv/engine/core/table.h"

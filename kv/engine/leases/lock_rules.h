@@ -5,7 +5,7 @@
 #include <optional>
 #include <string_view>
 
-#include "kv/command/lease_command.h"
+#include "kv/command/codec/lease_command.h"
 #include "kv/engine/core/lease_records.h"
 #include "kv/engine/core/table.h"
 #include "kv/engine/leases/timed_records.h"

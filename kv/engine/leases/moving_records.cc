@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <string>
 
-#include "kv/command/footprint.h"
-#include "kv/command/lease_id.h"
+#include "kv/command/codec/footprint.h"
+#include "kv/command/codec/lease_id.h"
 #include "kv/engine/leases/lock_rules.h"
 
 namespace cairn::kv {

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "kv/command/footprint.h"
+#include "kv/command/codec/footprint.h"
 
 namespace cairn::kv {
 namespace {

@@ -13,13 +13,13 @@
 #include <utility>
 #include <vector>
 
-#include "kv/command/lease_command.h"
-#include "kv/command/limits.h"
-#include "kv/command/txn_codec.h"
+#include "kv/command/codec/lease_command.h"
+#include "kv/command/codec/limits.h"
+#include "kv/command/codec/txn_codec.h"
+#include "kv/command/util/bytes.h"
 #include "kv/engine/core/groups.h"
 #include "kv/engine/core/table.h"
 #include "kv/engine/retries/idempotency_record.h"
-#include "kv/util/bytes.h"
 
 namespace cairn::kv {
 namespace {

@@ -1,6 +1,6 @@
 #include "kv/engine/retries/session_copies.h"
 
-#include "kv/util/bytes.h"
+#include "kv/command/util/bytes.h"
 
 namespace cairn::kv {
 

@@ -9,14 +9,14 @@
 #include <utility>
 #include <vector>
 
-#include "kv/command/footprint.h"
-#include "kv/command/lease_command.h"
-#include "kv/command/wide_sessions.h"
+#include "kv/command/codec/footprint.h"
+#include "kv/command/codec/lease_command.h"
+#include "kv/command/codec/wide_sessions.h"
+#include "kv/command/types/invariant.h"
+#include "kv/command/util/bytes.h"
 #include "kv/engine/core/groups.h"
 #include "kv/engine/core/table.h"
 #include "kv/engine/retries/session_copies.h"
-#include "kv/types/invariant.h"
-#include "kv/util/bytes.h"
 
 namespace cairn::kv {
 namespace {

@@ -8,10 +8,10 @@
 #include <string_view>
 #include <utility>
 
-#include "kv/command/config_records.h"
-#include "kv/command/limits.h"
-#include "kv/command/policy.h"
-#include "kv/command/txn_codec.h"
+#include "kv/command/codec/config_records.h"
+#include "kv/command/codec/limits.h"
+#include "kv/command/codec/policy.h"
+#include "kv/command/codec/txn_codec.h"
 #include "kv/engine/core/cut_point.h"
 #include "kv/engine/core/digest.h"
 #include "kv/engine/core/keyspace.h"

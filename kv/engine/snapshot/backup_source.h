@@ -5,10 +5,10 @@
 #include <cstdint>
 #include <memory>
 
-#include "kv/command/feature_level.h"
+#include "kv/command/codec/feature_level.h"
 #include "kv/engine/core/schema.h"
 #include "kv/engine/engine.h"
-#include "kv/storage/database.h"
+#include "kv/engine/storage/database.h"
 
 namespace cairn::kv {
 

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "kv/command/types/invariant.h"
 #include "kv/engine/access/access_table.h"
-#include "kv/types/invariant.h"
 
 namespace cairn::kv {
 namespace {

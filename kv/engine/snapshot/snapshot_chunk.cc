@@ -1,7 +1,7 @@
 #include "kv/engine/snapshot/snapshot_chunk.h"
 
+#include "kv/command/util/bytes.h"
 #include "kv/engine/core/schema.h"
-#include "kv/util/bytes.h"
 
 namespace cairn::kv {
 namespace {

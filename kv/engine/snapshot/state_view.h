@@ -8,8 +8,8 @@
 
 #include "kv/engine/core/schema.h"
 #include "kv/engine/engine.h"
-#include "kv/storage/buffer/record_batch.h"
-#include "kv/storage/database.h"
+#include "kv/engine/storage/buffer/record_batch.h"
+#include "kv/engine/storage/database.h"
 
 namespace cairn::kv {
 

@@ -3,7 +3,7 @@
 #include <utility>
 #include <vector>
 
-#include "kv/command/plain_form.h"
+#include "kv/command/codec/plain_form.h"
 
 namespace cairn::kv {
 

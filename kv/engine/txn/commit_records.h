@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "kv/command/commit_command.h"
+#include "kv/command/codec/commit_command.h"
 #include "kv/engine/core/undecided.h"
 
 namespace cairn::kv {

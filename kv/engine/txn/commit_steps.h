@@ -3,7 +3,7 @@
 
 #include <span>
 
-#include "kv/command/commit_command.h"
+#include "kv/command/codec/commit_command.h"
 #include "kv/engine/core/table.h"
 #include "kv/engine/core/undecided.h"
 

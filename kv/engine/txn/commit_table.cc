@@ -17,9 +17,9 @@
 #include <variant>
 #include <vector>
 
-#include "kv/command/commit_command.h"
-#include "kv/command/footprint.h"
-#include "kv/command/limits.h"
+#include "kv/command/codec/commit_command.h"
+#include "kv/command/codec/footprint.h"
+#include "kv/command/codec/limits.h"
 #include "kv/engine/core/groups.h"
 #include "kv/engine/core/lease_records.h"
 #include "kv/engine/core/table.h"

@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "kv/command/page_room.h"
+#include "kv/command/codec/page_room.h"
 #include "kv/engine/core/groups.h"
 #include "kv/engine/core/item_store.h"
 #include "kv/engine/txn/txn_apply.h"

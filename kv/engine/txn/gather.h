@@ -4,7 +4,7 @@
 #include <cstddef>
 #include <span>
 
-#include "kv/command/commit_command.h"
+#include "kv/command/codec/commit_command.h"
 #include "kv/engine/core/table.h"
 
 namespace cairn::kv {

@@ -6,8 +6,8 @@
 #include <string_view>
 #include <utility>
 
-#include "kv/command/footprint.h"
-#include "kv/command/quota_command.h"
+#include "kv/command/codec/footprint.h"
+#include "kv/command/codec/quota_command.h"
 #include "kv/engine/core/groups.h"
 #include "kv/engine/core/item_store.h"
 

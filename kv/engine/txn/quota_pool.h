@@ -1,12 +1,12 @@
 // Checks the quotas for all partitions of a transaction at once, in the entry that decides it. The
-// transaction's total growth must fit the deciding partition's share. kv/limits/README.md says why
-// the sum then stays within the limit.
+// transaction's total growth must fit the deciding partition's share. kv/node/limits/README.md says
+// why the sum then stays within the limit.
 #pragma once
 
 #include <optional>
 #include <vector>
 
-#include "kv/command/commit_command.h"
+#include "kv/command/codec/commit_command.h"
 #include "kv/engine/core/quota_check.h"
 #include "kv/engine/txn/remote_keys.h"
 

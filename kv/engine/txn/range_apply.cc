@@ -3,12 +3,12 @@
 #include <functional>
 #include <utility>
 
+#include "kv/command/requests/range_rules.h"
 #include "kv/engine/core/groups.h"
 #include "kv/engine/history/past_view.h"
 #include "kv/engine/history/revision_gaps.h"
 #include "kv/engine/txn/range_plan.h"
 #include "kv/engine/txn/txn_apply.h"
-#include "kv/requests/range_rules.h"
 
 namespace cairn::kv {
 namespace {

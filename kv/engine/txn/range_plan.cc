@@ -4,9 +4,9 @@
 #include <map>
 #include <utility>
 
+#include "kv/command/requests/range_rules.h"
 #include "kv/engine/engine.h"
 #include "kv/engine/txn/range_selection.h"
-#include "kv/requests/range_rules.h"
 
 namespace cairn::kv {
 namespace {

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "kv/command/moved.h"
-#include "kv/requests/range_rules.h"
+#include "kv/command/codec/moved.h"
+#include "kv/command/requests/range_rules.h"
 
 namespace cairn::kv {
 namespace {

@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "cairn/kv/ranges.h"
+#include "kv/command/util/range.h"
 #include "kv/engine/engine.h"
 #include "kv/engine/txn/range_selection.h"
-#include "kv/util/range.h"
 
 namespace cairn::kv {
 

@@ -4,7 +4,7 @@
 #include <compare>
 #include <utility>
 
-#include "kv/command/limits.h"
+#include "kv/command/codec/limits.h"
 #include "kv/engine/txn/txn_plan.h"
 
 namespace cairn::kv {

@@ -4,8 +4,8 @@
 #include <cstddef>
 #include <utility>
 
-#include "kv/command/footprint.h"
-#include "kv/command/limits.h"
+#include "kv/command/codec/footprint.h"
+#include "kv/command/codec/limits.h"
 
 namespace cairn::kv {
 namespace {

@@ -11,9 +11,9 @@
 #include <string_view>
 #include <vector>
 
-#include "kv/command/commit_command.h"
+#include "kv/command/codec/commit_command.h"
+#include "kv/command/util/key_set.h"
 #include "kv/engine/txn/txn_plan.h"
-#include "kv/util/key_set.h"
 
 namespace cairn::kv {
 

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "kv/command/txn_codec.h"
+#include "kv/command/codec/txn_codec.h"
 #include "kv/engine/core/groups.h"
 #include "kv/engine/core/item_store.h"
 #include "kv/engine/core/quota_check.h"

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "kv/command/command.h"
+#include "kv/command/codec/command.h"
 #include "kv/engine/core/metadata_table.h"
 #include "kv/engine/core/quota_check.h"
 #include "kv/engine/core/table.h"

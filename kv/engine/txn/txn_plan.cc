@@ -7,9 +7,9 @@
 #include <system_error>
 #include <utility>
 
-#include "kv/command/lifetime_word.h"
-#include "kv/command/limits.h"
-#include "kv/command/txn_codec.h"
+#include "kv/command/codec/lifetime_word.h"
+#include "kv/command/codec/limits.h"
+#include "kv/command/codec/txn_codec.h"
 
 namespace cairn::kv {
 

@@ -17,8 +17,8 @@
 #include <vector>
 
 #include "cairn/kv/item.h"
-#include "kv/command/command.h"
-#include "kv/util/range.h"
+#include "kv/command/codec/command.h"
+#include "kv/command/util/range.h"
 
 namespace cairn::kv {
 

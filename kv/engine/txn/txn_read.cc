@@ -6,10 +6,10 @@
 #include <optional>
 #include <string_view>
 
-#include "kv/command/moved.h"
-#include "kv/command/txn_codec.h"
+#include "kv/command/codec/moved.h"
+#include "kv/command/codec/txn_codec.h"
+#include "kv/command/util/range.h"
 #include "kv/engine/txn/txn_plan.h"
-#include "kv/util/range.h"
 
 namespace cairn::kv {
 namespace {

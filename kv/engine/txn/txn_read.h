@@ -3,7 +3,7 @@
 
 #include "cairn/kv/error.h"
 #include "cairn/kv/txn.h"
-#include "kv/command/command.h"
+#include "kv/command/codec/command.h"
 #include "kv/engine/engine.h"
 #include "raft/types.h"
 

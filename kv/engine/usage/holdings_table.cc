@@ -9,10 +9,10 @@
 #include <string>
 #include <utility>
 
+#include "kv/command/util/bytes.h"
 #include "kv/engine/core/groups.h"
 #include "kv/engine/core/holding_records.h"
 #include "kv/engine/core/table.h"
-#include "kv/util/bytes.h"
 
 namespace cairn::kv {
 namespace {

@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "kv/command/quota_command.h"
+#include "kv/command/codec/quota_command.h"
 #include "kv/engine/core/groups.h"
 
 namespace cairn::kv {

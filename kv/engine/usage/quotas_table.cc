@@ -18,8 +18,8 @@
 #include <utility>
 #include <vector>
 
-#include "kv/command/limits.h"
-#include "kv/command/quota_command.h"
+#include "kv/command/codec/limits.h"
+#include "kv/command/codec/quota_command.h"
 #include "kv/engine/core/groups.h"
 #include "kv/engine/core/item_observer.h"
 #include "kv/engine/core/item_store.h"

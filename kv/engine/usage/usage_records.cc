@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "kv/util/bytes.h"
-#include "kv/util/little_endian.h"
+#include "kv/command/util/bytes.h"
+#include "kv/command/util/little_endian.h"
 
 namespace cairn::kv {
 

@@ -20,8 +20,8 @@
 #include <utility>
 #include <vector>
 
-#include "kv/command/history_command.h"
-#include "kv/command/limits.h"
+#include "kv/command/codec/history_command.h"
+#include "kv/command/codec/limits.h"
 #include "kv/engine/core/groups.h"
 #include "kv/engine/core/item_observer.h"
 #include "kv/engine/core/table.h"

@@ -7,11 +7,11 @@
 #include <string_view>
 #include <utility>
 
+#include "kv/command/util/range.h"
 #include "kv/engine/core/digest.h"
 #include "kv/engine/core/keyspace.h"
 #include "kv/engine/core/ownership.h"
 #include "kv/engine/usage/usage_records.h"
-#include "kv/util/range.h"
 
 namespace cairn::kv {
 namespace {

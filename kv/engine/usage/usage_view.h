@@ -10,7 +10,7 @@
 #include "cairn/kv/usage.h"
 #include "kv/engine/core/keyspace.h"
 #include "kv/engine/engine.h"
-#include "kv/storage/database.h"
+#include "kv/engine/storage/database.h"
 #include "raft/types.h"
 
 namespace cairn::kv {

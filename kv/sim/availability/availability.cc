@@ -4,7 +4,7 @@
 #include <string>
 
 #include "kv/cluster/placement/member.h"
-#include "kv/command/quota_command.h"
+#include "kv/command/codec/quota_command.h"
 #include "kv/sim/workloads/workload.h"
 #include "kv/sim/world/roster.h"
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "kv/requests/health.h"
+#include "kv/command/requests/health.h"
 #include "kv/sim/world/roster.h"
 
 namespace cairn::kv::sim {

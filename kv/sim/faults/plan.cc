@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <array>
 
+#include "kv/command/util/count_text.h"
 #include "kv/sim/faults/profiles.h"
-#include "kv/util/count_text.h"
 
 namespace cairn::kv::sim {
 

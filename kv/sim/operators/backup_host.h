@@ -6,9 +6,9 @@
 #include <optional>
 #include <string>
 
-#include "kv/schedule/schedule.h"
 #include "kv/sim/world/random.h"
 #include "kv/sim/world/world.h"
+#include "kv/store/scheduled_backups/schedule.h"
 
 namespace cairn::kv::sim {
 

@@ -7,9 +7,9 @@
 #include <utility>
 #include <vector>
 
+#include "kv/command/requests/health.h"
+#include "kv/node/service/settings/backup_ledger.h"
 #include "kv/offline/backup_folder.h"
-#include "kv/requests/health.h"
-#include "kv/service/settings/backup_ledger.h"
 #include "kv/sim/operators/backup_host.h"
 #include "kv/sim/oracles/backup_pasts.h"
 

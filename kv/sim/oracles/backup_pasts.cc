@@ -4,10 +4,10 @@
 #include <memory>
 #include <set>
 
+#include "kv/node/service/settings/backup_ledger.h"
 #include "kv/offline/backup_histories.h"
 #include "kv/offline/roll_forward.h"
 #include "kv/offline/salvage.h"
-#include "kv/service/settings/backup_ledger.h"
 
 namespace cairn::kv::sim {
 namespace {

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "kv/command/holdings.h"
-#include "kv/command/lease_command.h"
-#include "kv/requests/range_rules.h"
+#include "kv/command/codec/holdings.h"
+#include "kv/command/codec/lease_command.h"
+#include "kv/command/requests/range_rules.h"
 #include "kv/sim/oracles/range_model.h"
 #include "kv/sim/oracles/txn_model.h"
 

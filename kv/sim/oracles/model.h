@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "kv/cluster/placement/handover_command.h"
-#include "kv/command/commit_command.h"
+#include "kv/command/codec/commit_command.h"
 #include "kv/sim/oracles/ledger.h"
 
 namespace cairn::kv::sim {

@@ -1,5 +1,5 @@
 #include "kv/sim/oracles/value_files_check.h"
-#include "kv/storage/database.h"
+#include "kv/engine/storage/database.h"
 
 #include <chrono>
 #include <string>

@@ -1,7 +1,7 @@
 // Clients of a cluster whose wall clocks are wrong by up to a year. The short retention windows
 // must last as configured, in true time. A read by time must be right or refused. A minority of
 // wrong clocks, or a brief jump, must change neither revisions nor the backup schedule.
-#include "kv/service/settings/backup_ledger.h"
+#include "kv/node/service/settings/backup_ledger.h"
 #include "kv/sim/workloads/call_scope.h"
 #include "kv/sim/workloads/workload.h"
 

@@ -11,9 +11,9 @@
 #include <utility>
 #include <vector>
 
+#include "kv/command/util/range.h"
 #include "kv/sim/oracles/model.h"
 #include "kv/sim/oracles/txn_model.h"
-#include "kv/util/range.h"
 
 namespace cairn::kv::sim {
 

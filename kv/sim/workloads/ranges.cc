@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 
-#include "kv/requests/range_rules.h"
+#include "kv/command/requests/range_rules.h"
 #include "kv/sim/oracles/range_model.h"
 #include "kv/sim/workloads/call_scope.h"
 #include "kv/sim/workloads/workload.h"

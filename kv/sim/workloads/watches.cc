@@ -6,8 +6,8 @@
 #include <array>
 
 #include "kv/cluster/placement/cluster_record.h"
+#include "kv/node/watch/event_log.h"
 #include "kv/sim/workloads/workload.h"
-#include "kv/watch/event_log.h"
 
 namespace cairn::kv::sim {
 

@@ -4,10 +4,10 @@
 #include <array>
 
 #include "kv/cluster/placement/cluster_record.h"
+#include "kv/node/watch/event_log.h"
 #include "kv/sim/workloads/call_scope.h"
 #include "kv/sim/workloads/witness.h"
 #include "kv/sim/world/roster.h"
-#include "kv/watch/event_log.h"
 
 namespace cairn::kv::sim {
 

@@ -6,8 +6,8 @@
 #include <functional>
 #include <utility>
 
+#include "kv/engine/storage/leveldb/merge_backlog.h"
 #include "kv/sim/world/event_queue.h"
-#include "kv/storage/leveldb/merge_backlog.h"
 
 namespace cairn::kv::sim {
 

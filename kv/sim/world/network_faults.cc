@@ -1,8 +1,8 @@
 // What goes wrong on a network: held-up links, connections that die on one side alone, frames that
 // come twice, late or out of turn; and telling observers what became of each Raft frame.
-#include "kv/command/command.h"
-#include "kv/command/commit_command.h"
-#include "kv/replica/rpc/rpc.h"
+#include "kv/command/codec/command.h"
+#include "kv/command/codec/commit_command.h"
+#include "kv/node/replica/rpc/rpc.h"
 #include "kv/sim/world/network.h"
 #include "net/wire/frame.h"
 

@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include "kv/cluster/placement/member.h"
+#include "kv/command/types/invariant.h"
 #include "kv/sim/world/life.h"
 #include "kv/sim/world/world.h"
-#include "kv/types/invariant.h"
 #include "raft/check.h"
 
 namespace cairn::kv::sim {

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "kv/engine/engine.h"
-#include "kv/service/node.h"
+#include "kv/node/service/node.h"
 #include "kv/sim/world/event_queue.h"
 #include "net/wire/wire.h"
 #include "raft/core.h"

@@ -377,7 +377,7 @@ void World::run_task(Event& event, Life* life) {
   event.run = nullptr;
   life->node->fail("no memory for a task");
   // A call that went with the task is over, as a program hears from its callback's end
-  // (kv/host/one_answer.h). All others have their answer long before.
+  // (kv/store/host/one_answer.h). All others have their answer long before.
   queue_.at(now() + kLostAfter, 0, "lost", [held = life->pending] {
     for (const auto& [number, call] : held) call->lost();
   });

@@ -18,7 +18,7 @@
 
 #include "cairn/kv/item.h"
 #include "cairn/kv/options.h"
-#include "kv/service/node.h"
+#include "kv/node/service/node.h"
 #include "kv/sim/world/event_queue.h"
 #include "kv/sim/world/executor.h"
 #include "kv/sim/world/merges.h"

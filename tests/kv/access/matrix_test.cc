@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "kv/command/builders.h"
-#include "kv/command/policy.h"
+#include "kv/command/codec/builders.h"
+#include "kv/command/codec/policy.h"
 #include "tests/kv/access/guarded_story.h"
 
 namespace cairn::kv::sim {

@@ -1,14 +1,14 @@
 // Sets of keys against brute force (hazard A2), and the bytes of the policy.
-#include "kv/command/policy.h"
+#include "kv/command/codec/policy.h"
 
 #include <algorithm>
 #include <random>
 #include <string>
 #include <vector>
 
-#include "kv/access/edits.h"
-#include "kv/access/tokens.h"
-#include "kv/util/key_set.h"
+#include "kv/command/util/key_set.h"
+#include "kv/node/access/edits.h"
+#include "kv/node/access/tokens.h"
 #include "tests/kv/access/guarded_story.h"
 
 namespace cairn::kv::sim {

@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "kv/command/builders.h"
-#include "kv/replica/read/list_cursor.h"
-#include "kv/replica/read/scans.h"
+#include "kv/command/codec/builders.h"
+#include "kv/node/replica/read/list_cursor.h"
+#include "kv/node/replica/read/scans.h"
 #include "tests/kv/access/guarded_story.h"
 
 namespace cairn::kv::sim {

@@ -1,5 +1,5 @@
 // The auditor and its queue in virtual time, on a sink that fails and stalls when it is told to.
-#include "kv/audit/audit_log.h"
+#include "kv/store/audit/audit_log.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "kv/audit/auditor.h"
+#include "kv/store/audit/auditor.h"
 #include "tests/net/manual_loop.h"
 
 namespace cairn::kv {

@@ -1,5 +1,5 @@
 // The audit log's real file. tests/process/access/audit_test.py has syslog and a disk that is full.
-#include "kv/host/audit_sinks.h"
+#include "kv/store/host/audit_sinks.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "kv/host/store_impl.h"
+#include "kv/store/host/store_impl.h"
 #include "tests/kv/client/client_fixture.h"
-#include "tests/kv/door/raw_client.h"
+#include "tests/kv/native_protocol/raw_client.h"
 
 namespace cairn::kv {
 namespace {

@@ -18,7 +18,7 @@
 #include <thread>
 #include <vector>
 
-#include "kv/door/messages.h"
+#include "kv/native_protocol/messages.h"
 
 namespace cairn::kv {
 

@@ -4,7 +4,7 @@
 #include <mutex>
 #include <vector>
 
-#include "kv/requests/codec.h"
+#include "kv/command/requests/codec.h"
 #include "tests/kv/client/client_fixture.h"
 #include "tests/kv/client/fake_node.h"
 

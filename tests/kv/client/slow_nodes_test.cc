@@ -6,7 +6,7 @@
 #include <mutex>
 #include <thread>
 
-#include "kv/requests/codec.h"
+#include "kv/command/requests/codec.h"
 #include "tests/kv/client/fake_node.h"
 #include "tests/kv/client/stepped_clock.h"
 

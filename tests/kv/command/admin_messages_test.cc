@@ -1,5 +1,5 @@
 // What nodes ask each other about the cluster, in bytes.
-#include "kv/requests/admin_messages.h"
+#include "kv/command/requests/admin_messages.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "kv/command/command.h"
+#include "kv/command/codec/command.h"
 
 #include <gtest/gtest.h>
 
@@ -6,9 +6,9 @@
 #include <random>
 #include <string>
 
-#include "kv/command/history_command.h"
-#include "kv/command/limits.h"
-#include "kv/util/hex.h"
+#include "kv/command/codec/history_command.h"
+#include "kv/command/codec/limits.h"
+#include "kv/command/util/hex.h"
 
 namespace cairn::kv {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <cstdint>
 
-#include "kv/command/command.h"
+#include "kv/command/codec/command.h"
 
 namespace cairn::kv {
 namespace {

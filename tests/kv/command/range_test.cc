@@ -1,4 +1,4 @@
-#include "kv/util/range.h"
+#include "kv/command/util/range.h"
 
 #include <gtest/gtest.h>
 

@@ -8,9 +8,9 @@
 #include <typeinfo>
 #include <variant>
 
-#include "kv/requests/codec.h"
-#include "kv/requests/requests.h"
-#include "kv/requests/wire.h"
+#include "kv/command/requests/codec.h"
+#include "kv/command/requests/requests.h"
+#include "kv/command/requests/wire.h"
 
 namespace cairn::kv {
 

@@ -4,7 +4,7 @@
 #include <map>
 
 #include "kv/engine/engine.h"
-#include "kv/storage/database.h"
+#include "kv/engine/storage/database.h"
 #include "tests/kv/engine/fixture.h"
 #include "tests/kv/engine/stream.h"
 

@@ -3,7 +3,7 @@
 #include <span>
 
 #include "kv/engine/engine.h"
-#include "kv/storage/database.h"
+#include "kv/engine/storage/database.h"
 #include "tests/kv/engine/fixture.h"
 #include "tests/kv/engine/stream.h"
 #include "wal/memory_file_system.h"

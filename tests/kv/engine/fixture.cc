@@ -1,7 +1,7 @@
 #include "tests/kv/engine/fixture.h"
 
-#include "kv/command/command.h"
-#include "kv/storage/database.h"
+#include "kv/command/codec/command.h"
+#include "kv/engine/storage/database.h"
 
 namespace cairn::kv::test {
 

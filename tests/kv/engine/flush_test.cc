@@ -8,7 +8,7 @@
 #include <future>
 #include <vector>
 
-#include "kv/storage/database.h"
+#include "kv/engine/storage/database.h"
 #include "tests/kv/engine/fixture.h"
 #include "tests/kv/store/hanging_disk.h"
 #include "wal/manual_executor.h"

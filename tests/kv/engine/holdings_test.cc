@@ -4,8 +4,8 @@
 #include <vector>
 
 #include "cairn/kv/options.h"
-#include "kv/command/holdings.h"
-#include "kv/command/lease_command.h"
+#include "kv/command/codec/holdings.h"
+#include "kv/command/codec/lease_command.h"
 #include "kv/engine/engine.h"
 #include "tests/kv/engine/fixture.h"
 

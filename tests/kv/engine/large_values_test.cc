@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "kv/engine/core/look.h"
-#include "kv/storage/database.h"
-#include "kv/storage/leveldb/merge_backlog.h"
-#include "kv/storage/values/value_format.h"
+#include "kv/engine/storage/database.h"
+#include "kv/engine/storage/leveldb/merge_backlog.h"
+#include "kv/engine/storage/values/value_format.h"
 #include "tests/kv/engine/fixture.h"
 #include "tests/kv/engine/stream.h"
 

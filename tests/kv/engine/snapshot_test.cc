@@ -1,7 +1,7 @@
 // A group's state on its way to another node: complete, checked, all or nothing.
 #include "tests/kv/engine/fixture.h"
 
-#include "kv/storage/database.h"
+#include "kv/engine/storage/database.h"
 #include "tests/kv/engine/stream.h"
 
 namespace cairn::kv::test {

@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "kv/command/command.h"
+#include "kv/command/codec/command.h"
 #include "raft/types.h"
 
 namespace cairn::kv::test {

@@ -5,11 +5,11 @@
 #include <map>
 #include <stdexcept>
 
+#include "kv/command/util/bytes.h"
 #include "kv/engine/core/groups.h"
 #include "kv/engine/core/schema.h"
 #include "kv/engine/open.h"
 #include "kv/engine/snapshot/snapshot_chunk.h"
-#include "kv/util/bytes.h"
 #include "tests/kv/engine/fixture.h"
 
 namespace cairn::kv::test {

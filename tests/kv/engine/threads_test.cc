@@ -9,7 +9,7 @@
 #include <thread>
 
 #include "kv/engine/engine.h"
-#include "kv/storage/database.h"
+#include "kv/engine/storage/database.h"
 #include "tests/kv/engine/fixture.h"
 #include "tests/kv/engine/stream.h"
 #include "wal/posix_file_system.h"

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "kv/command/lease_id.h"
+#include "kv/command/codec/lease_id.h"
 #include "tests/kv/leases/stories.h"
 
 namespace cairn::kv::sim {

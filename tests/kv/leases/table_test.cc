@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "kv/command/lease_command.h"
+#include "kv/command/codec/lease_command.h"
 #include "kv/engine/core/lease_records.h"
 #include "kv/engine/core/schema.h"
 #include "kv/engine/leases/lease_reader.h"

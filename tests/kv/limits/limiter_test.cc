@@ -1,5 +1,5 @@
 // The limits of users and addresses, on a clock that the test moves (hazards A8, O7 and O9).
-#include "kv/limits/limiter.h"
+#include "kv/node/limits/limiter.h"
 
 #include <gtest/gtest.h>
 

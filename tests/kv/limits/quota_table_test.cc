@@ -8,10 +8,10 @@
 #include <string>
 #include <vector>
 
-#include "kv/command/quota_command.h"
-#include "kv/limits/quota_partitions.h"
-#include "kv/limits/shares.h"
-#include "kv/util/hex.h"
+#include "kv/command/codec/quota_command.h"
+#include "kv/command/util/hex.h"
+#include "kv/node/limits/quota_partitions.h"
+#include "kv/node/limits/shares.h"
 #include "net/ip_network.h"
 #include "tests/kv/engine/fixture.h"
 

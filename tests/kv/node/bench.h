@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "kv/node/runtime/node_runtime.h"
+#include "kv/node/hosting/runtime/node_runtime.h"
 #include "tests/net/fake_transport.h"
 #include "wal/memory_file_system.h"
 

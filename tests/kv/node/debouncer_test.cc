@@ -1,4 +1,4 @@
-#include "kv/node/runtime/debouncer.h"
+#include "kv/node/hosting/runtime/debouncer.h"
 
 #include <gtest/gtest.h>
 

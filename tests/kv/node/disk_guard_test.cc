@@ -1,4 +1,4 @@
-#include "kv/node/disk/disk_guard.h"
+#include "kv/node/hosting/disk/disk_guard.h"
 
 #include <gtest/gtest.h>
 

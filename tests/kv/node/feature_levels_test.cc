@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <string>
 
-#include "kv/node/peers/feature_levels.h"
+#include "kv/node/hosting/peers/feature_levels.h"
 #include "tests/kv/node/bench.h"
 
 namespace cairn::kv {

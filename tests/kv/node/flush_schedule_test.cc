@@ -1,4 +1,4 @@
-#include "kv/node/replication/flush_schedule.h"
+#include "kv/node/hosting/replication/flush_schedule.h"
 
 #include <gtest/gtest.h>
 

@@ -4,10 +4,10 @@
 #include <string>
 #include <vector>
 
-#include "kv/command/builders.h"
-#include "kv/node/disk/node_storage.h"
-#include "kv/node/peers/replica_set.h"
-#include "kv/service/admission/gate.h"
+#include "kv/command/codec/builders.h"
+#include "kv/node/hosting/disk/node_storage.h"
+#include "kv/node/hosting/peers/replica_set.h"
+#include "kv/node/service/admission/gate.h"
 #include "tests/kv/node/bench.h"
 #include "tests/kv/replica/fake_roles.h"
 

@@ -1,5 +1,5 @@
 // One line for each thing that changes, with what to do about it.
-#include "kv/node/runtime/health_log.h"
+#include "kv/node/hosting/runtime/health_log.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

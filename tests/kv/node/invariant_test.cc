@@ -1,4 +1,4 @@
-#include "kv/types/invariant.h"
+#include "kv/command/types/invariant.h"
 
 #include <gtest/gtest-spi.h>
 #include <gtest/gtest.h>

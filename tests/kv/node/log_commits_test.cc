@@ -1,5 +1,5 @@
 // Who waits for the log is told in order, whatever the disk does meanwhile.
-#include "kv/node/disk/log_commits.h"
+#include "kv/node/hosting/disk/log_commits.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "kv/node/replication/log_write_batcher.h"
+#include "kv/node/hosting/replication/log_write_batcher.h"
 
 #include <gtest/gtest.h>
 

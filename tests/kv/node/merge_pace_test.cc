@@ -1,9 +1,9 @@
 // From the sizes of LevelDB's levels to the backlog, and from that to a rate for the writers.
-#include "kv/node/disk/merge_pace.h"
+#include "kv/node/hosting/disk/merge_pace.h"
 
 #include <gtest/gtest.h>
 
-#include "kv/storage/common/types.h"
+#include "kv/engine/storage/common/types.h"
 
 namespace cairn::kv {
 namespace {

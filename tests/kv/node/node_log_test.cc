@@ -1,4 +1,4 @@
-#include "kv/node/runtime/node_log.h"
+#include "kv/node/hosting/runtime/node_log.h"
 
 #include <gtest/gtest.h>
 

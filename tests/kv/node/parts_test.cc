@@ -6,12 +6,12 @@
 #include <utility>
 #include <vector>
 
-#include "kv/command/builders.h"
-#include "kv/node/node_ticks.h"
-#include "kv/service/peer_dispatch.h"
-#include "kv/service/shutdown.h"
-#include "kv/service/startup.h"
-#include "kv/service/tick_schedule.h"
+#include "kv/command/codec/builders.h"
+#include "kv/node/hosting/node_ticks.h"
+#include "kv/node/service/peer_dispatch.h"
+#include "kv/node/service/shutdown.h"
+#include "kv/node/service/startup.h"
+#include "kv/node/service/tick_schedule.h"
 #include "tests/kv/node/bench.h"
 
 namespace cairn::kv {

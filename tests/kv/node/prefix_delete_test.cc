@@ -4,9 +4,9 @@
 #include <string>
 #include <vector>
 
-#include "kv/command/builders.h"
-#include "kv/replica/read/scans.h"
-#include "kv/service/write/prefix_delete.h"
+#include "kv/command/codec/builders.h"
+#include "kv/node/replica/read/scans.h"
+#include "kv/node/service/write/prefix_delete.h"
 #include "tests/kv/node/bench.h"
 
 namespace cairn::kv {

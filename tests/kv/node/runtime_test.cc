@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
-#include "kv/node/replication/compaction.h"
-#include "kv/node/runtime/ticker.h"
+#include "kv/node/hosting/replication/compaction.h"
+#include "kv/node/hosting/runtime/ticker.h"
 #include "tests/kv/node/bench.h"
 
 namespace cairn::kv {

@@ -4,9 +4,9 @@
 #include <string>
 #include <vector>
 
-#include "kv/node/disk/disk_monitor.h"
-#include "kv/node/disk/node_directory.h"
-#include "kv/node/disk/recovery.h"
+#include "kv/node/hosting/disk/disk_monitor.h"
+#include "kv/node/hosting/disk/node_directory.h"
+#include "kv/node/hosting/disk/recovery.h"
 #include "tests/kv/node/bench.h"
 
 namespace cairn::kv {

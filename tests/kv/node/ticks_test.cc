@@ -1,5 +1,5 @@
 // A node that sleeps through its ticks counts them by the clock, never too many.
-#include "kv/node/runtime/ticks.h"
+#include "kv/node/hosting/runtime/ticks.h"
 
 #include <gtest/gtest.h>
 

@@ -1,7 +1,7 @@
 // The bytes of a backup: every flip and every cut is known; newer ones are named as such.
 #include <gtest/gtest.h>
 
-#include "kv/storage/common/hash.h"
+#include "kv/engine/storage/common/hash.h"
 #include "tests/kv/offline/disk_tools.h"
 
 namespace cairn::kv::sim {

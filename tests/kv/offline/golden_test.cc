@@ -6,11 +6,11 @@
 #include <fstream>
 #include <iterator>
 
+#include "kv/engine/storage/common/hash.h"
 #include "kv/offline/restore.h"
 #include "kv/offline/verify.h"
 #include "kv/offline/wal_dump.h"
 #include "kv/sim/oracles/value_files_check.h"
-#include "kv/storage/common/hash.h"
 #include "tests/kv/offline/disk_tools.h"
 #include "tests/kv/store/support.h"
 

@@ -3,7 +3,7 @@
 #include <memory>
 #include <set>
 
-#include "kv/command/lease_id.h"
+#include "kv/command/codec/lease_id.h"
 #include "kv/engine/core/undecided.h"
 #include "tests/kv/offline/disk_tools.h"
 #include "tests/kv/offline/workbench.h"

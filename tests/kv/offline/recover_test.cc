@@ -4,7 +4,7 @@
 #include <algorithm>
 
 #include "kv/cluster/identity/identity.h"
-#include "kv/storage/database.h"
+#include "kv/engine/storage/database.h"
 #include "tests/kv/offline/disk_tools.h"
 #include "tests/kv/offline/workbench.h"
 #include "tests/kv/sim/damage_story.h"

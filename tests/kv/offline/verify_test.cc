@@ -5,9 +5,9 @@
 #include <set>
 
 #include "kv/engine/core/keyspace.h"
+#include "kv/engine/storage/database.h"
 #include "kv/offline/salvage.h"
 #include "kv/offline/wal_dump.h"
-#include "kv/storage/database.h"
 #include "tests/kv/offline/disk_tools.h"
 
 namespace cairn::kv::sim {

@@ -2,8 +2,8 @@
 #include <algorithm>
 #include <string>
 
-#include "kv/command/limits.h"
-#include "kv/service/read/all_partition_reads.h"
+#include "kv/command/codec/limits.h"
+#include "kv/node/service/read/all_partition_reads.h"
 #include "tests/kv/sim/story.h"
 
 namespace cairn::kv::sim {

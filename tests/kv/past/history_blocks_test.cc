@@ -8,10 +8,10 @@
 #include <utility>
 #include <vector>
 
+#include "kv/command/util/bytes.h"
 #include "kv/engine/history/history_records.h"
 #include "kv/engine/snapshot/snapshot_chunk.h"
-#include "kv/storage/database.h"
-#include "kv/util/bytes.h"
+#include "kv/engine/storage/database.h"
 #include "tests/kv/past/past_fixture.h"
 
 namespace cairn::kv::test {

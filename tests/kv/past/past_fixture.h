@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <string>
 
-#include "kv/command/history_command.h"
+#include "kv/command/codec/history_command.h"
 #include "tests/kv/engine/fixture.h"
 
 namespace cairn::kv::test {

@@ -5,7 +5,7 @@
 
 #include <map>
 
-#include "kv/command/limits.h"
+#include "kv/command/codec/limits.h"
 
 namespace cairn::kv {
 namespace {

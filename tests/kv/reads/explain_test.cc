@@ -2,8 +2,8 @@
 #include <string>
 #include <vector>
 
-#include "kv/command/builders.h"
-#include "kv/node/runtime/timings.h"
+#include "kv/command/codec/builders.h"
+#include "kv/node/hosting/runtime/timings.h"
 #include "tests/kv/reads/read_story.h"
 
 namespace cairn::kv::sim {

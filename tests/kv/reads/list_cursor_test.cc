@@ -1,5 +1,5 @@
 // The text of a list's cursor comes back from clients, so any text must be survived.
-#include "kv/replica/read/list_cursor.h"
+#include "kv/node/replica/read/list_cursor.h"
 
 #include <gtest/gtest.h>
 
@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "kv/replica/read/scans.h"
+#include "kv/node/replica/read/scans.h"
 
 namespace cairn::kv {
 namespace {

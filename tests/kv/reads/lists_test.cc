@@ -3,9 +3,9 @@
 #include <string>
 #include <vector>
 
-#include "kv/replica/read/list_cursor.h"
-#include "kv/replica/read/pins.h"
-#include "kv/replica/read/scans.h"
+#include "kv/node/replica/read/list_cursor.h"
+#include "kv/node/replica/read/pins.h"
+#include "kv/node/replica/read/scans.h"
 #include "tests/kv/reads/read_story.h"
 
 namespace cairn::kv::sim {

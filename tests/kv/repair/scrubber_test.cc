@@ -1,6 +1,6 @@
 // The scrub reads everything, and believes what it sees of tables twice: in passing, and while none
 // is being written.
-#include "kv/repair/scrubber.h"
+#include "kv/node/repair/scrubber.h"
 
 #include <gtest/gtest.h>
 #include <leveldb/env.h>
@@ -12,9 +12,9 @@
 #include <vector>
 
 #include "kv/cluster/identity/identity.h"
-#include "kv/repair/state_count.h"
-#include "kv/repair/states.h"
-#include "kv/storage/database.h"
+#include "kv/engine/storage/database.h"
+#include "kv/node/repair/state_count.h"
+#include "kv/node/repair/states.h"
 #include "tests/kv/replica/fake_roles.h"
 #include "tests/kv/replica/world.h"
 #include "wal/manual_executor.h"

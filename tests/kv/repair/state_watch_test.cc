@@ -1,5 +1,5 @@
 // Who is diverged, by what replicas say.
-#include "kv/repair/state_watch.h"
+#include "kv/node/repair/state_watch.h"
 
 #include <gtest/gtest.h>
 

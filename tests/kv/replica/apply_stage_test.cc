@@ -1,6 +1,6 @@
 // Committed entries on their way to the engine, which has one writer at a time: the apply executor,
 // or home itself for a few entries while that one has nothing to do.
-#include "kv/replica/member/apply_stage.h"
+#include "kv/node/replica/member/apply_stage.h"
 
 #include <gtest/gtest.h>
 

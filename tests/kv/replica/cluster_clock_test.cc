@@ -1,5 +1,5 @@
 // The cluster's date follows a majority of clocks that lasts, and nothing else.
-#include "kv/replica/time/cluster_clock.h"
+#include "kv/node/replica/time/cluster_clock.h"
 
 #include <gtest/gtest.h>
 

@@ -5,7 +5,7 @@
 #include <stdexcept>
 #include <string>
 
-#include "kv/replica/member/roles.h"
+#include "kv/node/replica/member/roles.h"
 
 namespace cairn::kv::test {
 

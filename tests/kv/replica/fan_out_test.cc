@@ -1,4 +1,4 @@
-#include "kv/replica/rpc/fan_out.h"
+#include "kv/node/replica/rpc/fan_out.h"
 
 #include <gtest/gtest.h>
 
@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "kv/replica/read/scans.h"
+#include "kv/node/replica/read/scans.h"
 
 namespace cairn::kv {
 namespace {

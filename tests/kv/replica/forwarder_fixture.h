@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "kv/replica/routing/forwarder.h"
+#include "kv/node/replica/routing/forwarder.h"
 #include "tests/kv/replica/fake_roles.h"
 
 namespace cairn::kv::forwarding {

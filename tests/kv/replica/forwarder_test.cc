@@ -1,5 +1,5 @@
 // Writes for partitions led elsewhere: numbered once, sent as often as needed, ended with a truth.
-#include "kv/replica/routing/forwarder.h"
+#include "kv/node/replica/routing/forwarder.h"
 
 #include <gtest/gtest.h>
 

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "kv/replica/member/lifecycle.h"
+#include "kv/node/replica/member/lifecycle.h"
 
 namespace cairn::kv {
 namespace {

@@ -1,7 +1,7 @@
 // A clock that tests set.
 #pragma once
 
-#include "kv/replica/time/revision_clock.h"
+#include "kv/node/replica/time/revision_clock.h"
 #include "net/clock.h"
 
 namespace cairn::kv {

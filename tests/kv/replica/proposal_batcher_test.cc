@@ -1,4 +1,4 @@
-#include "kv/replica/member/proposal_batcher.h"
+#include "kv/node/replica/member/proposal_batcher.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // Long reads take turns with short ones.
-#include "kv/replica/read/read_queue.h"
+#include "kv/node/replica/read/read_queue.h"
 
 #include <gtest/gtest.h>
 

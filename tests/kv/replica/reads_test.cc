@@ -1,5 +1,5 @@
 // Reads here and elsewhere: a value or a typed error, once, by the deadline.
-#include "kv/replica/read/reads.h"
+#include "kv/node/replica/read/reads.h"
 
 #include "tests/kv/replica/fake_roles.h"
 #include "tests/kv/replica/world.h"

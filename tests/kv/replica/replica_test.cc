@@ -1,5 +1,5 @@
 // One group's member: what waits on it ends with a truth.
-#include "kv/replica/member/replica.h"
+#include "kv/node/replica/member/replica.h"
 
 #include <gtest/gtest.h>
 

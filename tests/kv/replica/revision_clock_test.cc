@@ -1,5 +1,5 @@
 // Stamps: strictly rising, whatever the clocks say.
-#include "kv/replica/time/revision_clock.h"
+#include "kv/node/replica/time/revision_clock.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // Hints of who leads where: newest term first, never a stranger.
-#include "kv/replica/routing/routes.h"
+#include "kv/node/replica/routing/routes.h"
 
 #include <gtest/gtest.h>
 

@@ -1,12 +1,12 @@
 // Bodies between nodes: what goes in comes out, and no bytes do harm.
-#include "kv/replica/rpc/rpc.h"
+#include "kv/node/replica/rpc/rpc.h"
 
 #include <gtest/gtest.h>
 
 #include <random>
 
-#include "kv/command/moved.h"
-#include "kv/replica/rpc/errors.h"
+#include "kv/command/codec/moved.h"
+#include "kv/node/replica/rpc/errors.h"
 
 namespace cairn::kv {
 namespace {

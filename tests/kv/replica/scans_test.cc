@@ -1,5 +1,5 @@
 // Cursors, ranges, and the merge of what partitions answer.
-#include "kv/replica/read/scans.h"
+#include "kv/node/replica/read/scans.h"
 
 #include <gtest/gtest.h>
 

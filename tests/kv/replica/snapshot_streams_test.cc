@@ -1,7 +1,7 @@
 // A snapshot's way from a leader's engine into a follower's: an outbox and an inbox face to face.
-#include "kv/replica/snapshot/snapshot_streams.h"
+#include "kv/node/replica/snapshot/snapshot_streams.h"
 
-#include "kv/storage/database.h"
+#include "kv/engine/storage/database.h"
 #include "tests/kv/replica/fake_roles.h"
 #include "tests/kv/replica/world.h"
 

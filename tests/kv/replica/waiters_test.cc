@@ -1,4 +1,4 @@
-#include "kv/replica/member/waiters.h"
+#include "kv/node/replica/member/waiters.h"
 
 #include <gtest/gtest.h>
 

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "kv/engine/engine.h"
-#include "kv/replica/member/replica.h"
+#include "kv/node/replica/member/replica.h"
 #include "wal/memory_file_system.h"
 
 namespace cairn::kv::test {

@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "kv/command/lease_id.h"
+#include "kv/command/codec/lease_id.h"
 #include "kv/engine/leases/lease_reader.h"
 #include "tests/kv/leases/stories.h"
 #include "tests/kv/resharding/resharding.h"

@@ -4,9 +4,9 @@
 #include <string>
 #include <vector>
 
-#include "kv/command/moved.h"
-#include "kv/replica/read/list_cursor.h"
-#include "kv/replica/read/scans.h"
+#include "kv/command/codec/moved.h"
+#include "kv/node/replica/read/list_cursor.h"
+#include "kv/node/replica/read/scans.h"
 #include "tests/kv/resharding/resharding.h"
 
 namespace cairn::kv::sim {

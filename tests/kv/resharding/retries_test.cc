@@ -1,5 +1,5 @@
 // Repeated requests and prefix deletes while the number of partitions changes.
-#include "kv/command/builders.h"
+#include "kv/command/codec/builders.h"
 #include "tests/kv/resharding/resharding.h"
 
 namespace cairn::kv::sim {

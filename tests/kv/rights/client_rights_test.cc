@@ -9,7 +9,7 @@
 
 #include "cairn/kv/client.h"
 #include "cairn/kv/request.h"
-#include "tests/kv/door/raw_client.h"
+#include "tests/kv/native_protocol/raw_client.h"
 #include "tests/kv/rights/people.h"
 
 namespace cairn::kv::rights {

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "cairn/kv/sim/cluster.h"
-#include "kv/saga/record.h"
+#include "kv/store/saga/record.h"
 
 namespace cairn::kv {
 namespace {

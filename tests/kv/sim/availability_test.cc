@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "kv/command/quota_command.h"
+#include "kv/command/codec/quota_command.h"
 #include "kv/engine/core/undecided.h"
 #include "kv/sim/world/roster.h"
 #include "tests/kv/sim/story.h"

@@ -5,8 +5,8 @@
 #include <cerrno>
 #include <string>
 
+#include "kv/engine/storage/database.h"
 #include "kv/offline/verify.h"
-#include "kv/storage/database.h"
 #include "tests/kv/sim/damage_story.h"
 
 namespace cairn::kv::sim {

@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "kv/node/peers/fitness.h"
-#include "kv/node/peers/probation.h"
-#include "kv/requests/health.h"
+#include "kv/command/requests/health.h"
+#include "kv/node/hosting/peers/fitness.h"
+#include "kv/node/hosting/peers/probation.h"
 #include "kv/sim/run.h"
 #include "tests/kv/sim/story.h"
 

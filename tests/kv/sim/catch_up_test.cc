@@ -6,8 +6,8 @@
 #include <utility>
 #include <vector>
 
-#include "kv/node/replication/catch_up.h"
-#include "kv/storage/database.h"
+#include "kv/engine/storage/database.h"
+#include "kv/node/hosting/replication/catch_up.h"
 #include "tests/kv/sim/story.h"
 
 namespace cairn::kv::sim {

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <cerrno>
 
-#include "kv/storage/leveldb/manifest.h"
+#include "kv/engine/storage/leveldb/manifest.h"
 #include "tests/kv/sim/damage_story.h"
 
 namespace cairn::kv::sim {

@@ -3,8 +3,8 @@
 #include <set>
 #include <string>
 
-#include "kv/requests/health.h"
-#include "kv/service/resharding/backlog_pace.h"
+#include "kv/command/requests/health.h"
+#include "kv/node/service/resharding/backlog_pace.h"
 #include "kv/sim/world/roster.h"
 #include "tests/kv/sim/member_story.h"
 

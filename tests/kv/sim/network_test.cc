@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "kv/command/command.h"
-#include "kv/replica/rpc/rpc.h"
+#include "kv/command/codec/command.h"
+#include "kv/node/replica/rpc/rpc.h"
 #include "net/wire/frame.h"
 #include "net/wire/wire.h"
 

@@ -1,9 +1,9 @@
 // Requests, the plans drawn from them, and runs as kvsim makes them.
 #include <gmock/gmock.h>
 
+#include "kv/command/types/invariant.h"
 #include "kv/sim/faults/profiles.h"
 #include "kv/sim/run.h"
-#include "kv/types/invariant.h"
 #include "tests/kv/sim/story.h"
 
 namespace cairn::kv::sim {

@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "kv/requests/health.h"
-#include "kv/service/settings/backup_ledger.h"
+#include "kv/command/requests/health.h"
+#include "kv/node/service/settings/backup_ledger.h"
 #include "kv/sim/world/roster.h"
 #include "tests/kv/sim/member_story.h"
 

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "kv/repair/state_rpc.h"
+#include "kv/node/repair/state_rpc.h"
 #include "tests/kv/sim/story.h"
 
 namespace cairn::kv::sim {

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "kv/engine/core/ownership.h"
-#include "kv/service/write/log_window.h"
+#include "kv/node/service/write/log_window.h"
 #include "tests/kv/sim/story.h"
 
 namespace cairn::kv::sim {

@@ -1,7 +1,7 @@
 // Stories of feature levels. A node that offers only the first level plays an older build.
 #include <gmock/gmock.h>
 
-#include "kv/command/limits.h"
+#include "kv/command/codec/limits.h"
 #include "tests/kv/sim/member_story.h"
 
 namespace cairn::kv::sim {

@@ -1,7 +1,7 @@
 // The database is one ordered map, with moments that stay as they were, whatever of it is in the
 // write buffer, on its way, or in tables. Random changes against a std::map; CAIRN_SEED=N plays
 // one seed alone.
-#include "kv/storage/database.h"
+#include "kv/engine/storage/database.h"
 
 #include <gtest/gtest.h>
 

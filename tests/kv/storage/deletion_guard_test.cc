@@ -16,8 +16,8 @@
 #include <utility>
 #include <vector>
 
-#include "kv/storage/database.h"
-#include "kv/storage/leveldb/manifest.h"
+#include "kv/engine/storage/database.h"
+#include "kv/engine/storage/leveldb/manifest.h"
 #include "wal/manual_executor.h"
 #include "wal/memory_file_system.h"
 #include "wal/thread_executor.h"

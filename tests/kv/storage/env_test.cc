@@ -1,5 +1,5 @@
 // LevelDB's world, looked at from LevelDB's side.
-#include "kv/storage/leveldb/leveldb_env.h"
+#include "kv/engine/storage/leveldb/leveldb_env.h"
 
 #include <gtest/gtest.h>
 

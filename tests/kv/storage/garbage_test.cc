@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "kv/storage/database.h"
+#include "kv/engine/storage/database.h"
 #include "tests/kv/engine/stream.h"
 #include "wal/manual_executor.h"
 #include "wal/memory_file_system.h"

@@ -1,6 +1,6 @@
 // A manifest's edits are there or not, whatever moment the power goes, and damage is told from an
 // edit that a crash cut off.
-#include "kv/storage/leveldb/manifest.h"
+#include "kv/engine/storage/leveldb/manifest.h"
 
 #include <gtest/gtest.h>
 
@@ -8,10 +8,10 @@
 #include <cerrno>
 #include <memory>
 
-#include "kv/storage/database.h"
-#include "kv/storage/leveldb/leveldb_bytes.h"
-#include "kv/storage/leveldb/leveldb_env.h"
-#include "kv/util/bytes.h"
+#include "kv/command/util/bytes.h"
+#include "kv/engine/storage/database.h"
+#include "kv/engine/storage/leveldb/leveldb_bytes.h"
+#include "kv/engine/storage/leveldb/leveldb_env.h"
 #include "tests/kv/engine/fixture.h"
 #include "tests/kv/engine/stream.h"
 

@@ -1,5 +1,5 @@
 // Tables read in pieces by those who walk through them.
-#include "kv/storage/leveldb/read_ahead.h"
+#include "kv/engine/storage/leveldb/read_ahead.h"
 
 #include <gtest/gtest.h>
 

@@ -11,7 +11,7 @@
 #include <string>
 #include <thread>
 
-#include "kv/storage/database.h"
+#include "kv/engine/storage/database.h"
 #include "wal/memory_file_system.h"
 #include "wal/thread_executor.h"
 

@@ -7,7 +7,7 @@
 #include <optional>
 #include <string>
 
-#include "kv/storage/database.h"
+#include "kv/engine/storage/database.h"
 #include "wal/memory_file_system.h"
 #include "wal/thread_executor.h"
 

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "kv/engine/core/keyspace.h"
-#include "kv/storage/database.h"
+#include "kv/engine/storage/database.h"
 #include "tests/kv/engine/fixture.h"
 #include "tests/kv/engine/stream.h"
 #include "wal/thread_executor.h"

@@ -3,7 +3,7 @@
 #include <cstdlib>
 #include <random>
 
-#include "kv/host/store_impl.h"
+#include "kv/store/host/store_impl.h"
 #include "tests/kv/store/hanging_disk.h"
 #include "tests/kv/store/threads.h"
 #include "wal/memory_file_system.h"

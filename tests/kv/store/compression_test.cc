@@ -5,7 +5,7 @@
 #include <fstream>
 
 #include "kv/backup/backup_format.h"
-#include "kv/storage/leveldb/table_check.h"
+#include "kv/engine/storage/leveldb/table_check.h"
 #include "tests/kv/store/threads.h"
 #include "wal/posix_file_system.h"
 

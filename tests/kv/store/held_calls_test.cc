@@ -1,6 +1,6 @@
 // Keep-alives that wait for the loop without waking it, and batches of events that a caller takes
 // from a store while its request waits on.
-#include "kv/host/held_calls.h"
+#include "kv/store/host/held_calls.h"
 
 #include <gtest/gtest.h>
 

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "cairn/kv/restore.h"
-#include "kv/host/snapshot_age.h"
+#include "kv/store/host/snapshot_age.h"
 #include "tests/kv/store/threads.h"
 
 namespace cairn::kv {

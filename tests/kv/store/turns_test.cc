@@ -9,7 +9,7 @@
 
 #include "cairn/kv/async.h"
 #include "cairn/kv/test_cluster.h"
-#include "kv/host/store_impl.h"
+#include "kv/store/host/store_impl.h"
 #include "tests/kv/store/hanging_disk.h"
 #include "tests/kv/store/threads.h"
 

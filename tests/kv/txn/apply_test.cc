@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "kv/command/limits.h"
+#include "kv/command/codec/limits.h"
 #include "kv/engine/txn/txn_read.h"
 #include "tests/kv/engine/fixture.h"
 #include "tests/kv/txn/random_txn.h"

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "kv/cluster/placement/scope.h"
-#include "kv/service/admission/txn_checks.h"
+#include "kv/node/service/admission/txn_checks.h"
 #include "tests/kv/txn/random_txn.h"
 
 namespace cairn::kv::test {

@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <string>
 
-#include "kv/command/txn_codec.h"
+#include "kv/command/codec/txn_codec.h"
 #include "tests/kv/txn/random_txn.h"
 
 namespace cairn::kv::test {

@@ -8,8 +8,8 @@
 #include <utility>
 #include <variant>
 
-#include "kv/command/txn_codec.h"
-#include "kv/two_phase/coordinator.h"
+#include "kv/command/codec/txn_codec.h"
+#include "kv/node/two_phase/coordinator.h"
 #include "tests/kv/engine/fixture.h"
 #include "tests/kv/txn/random_txn.h"
 

@@ -8,9 +8,9 @@
 
 #include "cairn/kv/error.h"
 #include "cairn/kv/txn.h"
-#include "kv/command/builders.h"
-#include "kv/command/command.h"
-#include "kv/command/txn_codec.h"
+#include "kv/command/codec/builders.h"
+#include "kv/command/codec/command.h"
+#include "kv/command/codec/txn_codec.h"
 
 namespace cairn::kv::test {
 

@@ -2,7 +2,7 @@
 // `ranges` compares ordinary requests with a model.
 #include <gtest/gtest.h>
 
-#include "kv/requests/range_requests.h"
+#include "kv/command/requests/range_requests.h"
 #include "tests/kv/watch/watch_story.h"
 
 namespace cairn::kv::sim {

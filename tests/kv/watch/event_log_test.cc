@@ -1,5 +1,5 @@
 // The event log alone, on a disk in memory.
-#include "kv/watch/event_log.h"
+#include "kv/node/watch/event_log.h"
 
 #include <gtest/gtest.h>
 
@@ -10,7 +10,7 @@
 #include <thread>
 #include <vector>
 
-#include "kv/watch/event_reader.h"
+#include "kv/node/watch/event_reader.h"
 #include "wal/memory_file_system.h"
 
 namespace cairn::kv {

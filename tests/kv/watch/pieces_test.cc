@@ -6,10 +6,10 @@
 #include <string_view>
 #include <vector>
 
-#include "kv/watch/change_record.h"
-#include "kv/watch/previous_ranges.h"
-#include "kv/watch/range_index.h"
-#include "kv/watch/watch_cursor.h"
+#include "kv/node/watch/change_record.h"
+#include "kv/node/watch/previous_ranges.h"
+#include "kv/node/watch/range_index.h"
+#include "kv/node/watch/watch_cursor.h"
 
 namespace cairn::kv {
 namespace {

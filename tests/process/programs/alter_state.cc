@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "kv/engine/engine.h"
-#include "kv/storage/database.h"
+#include "kv/engine/storage/database.h"
 #include "wal/posix_file_system.h"
 
 namespace cairn::kv {

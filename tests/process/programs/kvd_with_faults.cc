@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
-#include "kv/host/store_impl.h"
-#include "kv/types/invariant.h"
+#include "kv/command/types/invariant.h"
+#include "kv/store/host/store_impl.h"
 #include "tests/process/programs/faulty_file_system.h"
 #include "tools/kvd/kvd.h"
 

@@ -15,7 +15,7 @@
 #include <fstream>
 #include <sstream>
 
-#include "kv/util/count_text.h"
+#include "kv/command/util/count_text.h"
 #include "tools/bench/verdicts/slo.h"
 #include "tools/lib/text/text_table.h"
 #include "tools/lib/text/units.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
-#include "kv/util/count_text.h"
+#include "kv/command/util/count_text.h"
 #include "tools/bench/text/text.h"
 #include "tools/bench/verdicts/slo.h"
 #include "tools/lib/output/console.h"

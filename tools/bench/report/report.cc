@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "kv/util/count_text.h"
+#include "kv/command/util/count_text.h"
 #include "tools/bench/text/text.h"
 
 namespace cairn::tools::bench {

@@ -1,6 +1,6 @@
 #include <algorithm>
 
-#include "kv/util/count_text.h"
+#include "kv/command/util/count_text.h"
 #include "tools/bench/report/report.h"
 #include "tools/bench/text/columns.h"
 #include "tools/bench/text/text.h"

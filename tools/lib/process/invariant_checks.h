@@ -4,7 +4,7 @@
 #include <cstdio>
 #include <cstdlib>
 
-#include "kv/types/invariant.h"
+#include "kv/command/types/invariant.h"
 
 namespace cairn::tools {
 

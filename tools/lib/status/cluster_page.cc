@@ -6,7 +6,7 @@
 #include <map>
 #include <utility>
 
-#include "kv/util/count_text.h"
+#include "kv/command/util/count_text.h"
 #include "tools/lib/status/placement_notes.h"
 #include "tools/lib/status/status_json.h"
 #include "tools/lib/text/json_view.h"

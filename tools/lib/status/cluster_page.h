@@ -1,5 +1,5 @@
 // A whole cluster on one page: what /v1/cluster of one node and /v1/node of each say together, and
-// what kv/requests/health.h makes of it. Pure.
+// what kv/command/requests/health.h makes of it. Pure.
 #pragma once
 
 #include <boost/json.hpp>
@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "kv/requests/health.h"
+#include "kv/command/requests/health.h"
 
 namespace cairn::tools {
 

@@ -4,7 +4,7 @@
 #include <map>
 #include <vector>
 
-#include "kv/requests/health.h"
+#include "kv/command/requests/health.h"
 #include "tools/lib/text/json_view.h"
 #include "tools/lib/text/text_table.h"
 

@@ -9,7 +9,7 @@
 #include "kv/cluster/identity/founding_record.h"
 #include "kv/cluster/identity/identity.h"
 #include "kv/cluster/placement/hash.h"
-#include "kv/util/hex.h"
+#include "kv/command/util/hex.h"
 #include "wal/memory_file_system.h"
 
 namespace cairn::kv {

@@ -6,7 +6,7 @@
 #include <stdexcept>
 
 #include "kv/cluster/placement/hash.h"
-#include "kv/util/hex.h"
+#include "kv/command/util/hex.h"
 
 namespace cairn::kv {
 namespace {

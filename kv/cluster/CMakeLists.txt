@@ -1,0 +1,2 @@
+add_subdirectory(placement)
+add_subdirectory(identity)

@@ -1,0 +1,167 @@
+#include "kv/engine/storage/buffer/write_buffer.h"
+
+#include <algorithm>
+#include <span>
+#include <utility>
+
+#include "kv/command/types/invariant.h"
+#include "kv/engine/storage/buffer/value_mover.h"
+#include "kv/engine/storage/common/prefetch.h"
+#include "kv/engine/storage/leveldb/leveldb_slice.h"
+
+namespace cairn::kv {
+// --- writing
+// --------------------------------------------------------------------------------------
+
+void WriteBuffer::write(const RecordBatch& batch) {
+  places_.clear();
+  for (std::size_t i = 0; i < batch.size(); ++i) {
+    const RecordBatch::Change change = batch[i];
+    places_.push_back({change.key, Memtable::hash_of(change.key), change.bytes.size()});
+  }
+  // Finding the places of new keys takes longest. It needs no lock, because no other thread changes
+  // the table. An entry is not seen before it has a value.
+  for (std::span rest(places_); !rest.empty();) {
+    const std::span some = rest.first(std::min(rest.size(), Memtable::kLocatedAtOnce));
+    rest = rest.subspan(some.size());
+    filling_->locate(some);
+    for (const Memtable::Place& place : some)
+      if (place.entry == nullptr) filters_[filling_filter_].add(place.hash);
+    const std::lock_guard lock(mutex_);
+    for (Memtable::Place& place : some)
+      if (place.entry == nullptr) place.entry = &filling_->make_entry(place);
+  }
+  const std::lock_guard lock(mutex_);
+  const Memtable::Sequence newest_reader = readers_.empty() ? 0 : *readers_.rbegin();
+  ++newest_;
+  for (std::size_t i = 0; i < batch.size(); ++i) {
+    CAIRN_INVARIANT(filters_[filling_filter_].may_contain(places_[i].hash),
+                    "a key is in its write buffer's filter before it can be read");
+    filling_->set(*places_[i].entry, batch[i], newest_, newest_reader);
+  }
+}
+
+std::size_t WriteBuffer::bytes() const {
+  return filling_->bytes();
+}
+
+void WriteBuffer::seal() {
+  auto fresh = std::make_shared<Memtable>(spare_);
+  const std::lock_guard lock(mutex_);
+  CAIRN_INVARIANT(!moving_, "a write buffer is sealed only after the previous one has moved");
+  moving_ = std::exchange(filling_, std::move(fresh));
+  filling_filter_ = 1 - filling_filter_;
+  next_ = moving_->end();
+  cache_.end_era();
+}
+
+bool WriteBuffer::next(std::size_t bytes_max, leveldb::WriteBatch& out, ValueMover& values) {
+  // Nobody changes a table that moves, and only this thread lets it go.
+  const auto begin = std::as_const(*moving_).begin();
+  if (next_ == begin) return false;
+  // Values lie in the order of their writes, so each is asked for some entries before its turn.
+  constexpr int kEntriesAhead = 8;
+  auto ahead = next_;
+  for (int i = 0; i < kEntriesAhead && ahead != begin; ++i) --ahead;
+  while (next_ != begin && out.ApproximateSize() < bytes_max) {
+    if (ahead != begin) fetch_memory((--ahead)->newest);
+    --next_;
+    const Memtable::Value* const value = next_->newest;
+    if (value == nullptr) continue;
+    cache_.forget(next_->key());
+    if (value->sequence <= moved_upto_ || values.take(*next_, *value)) continue;
+    if (value->removed) {
+      out.Delete(slice(next_->key()));
+    } else {
+      out.Put(slice(next_->key()), slice(value->bytes()));
+    }
+  }
+  return true;
+}
+
+void WriteBuffer::moved() {
+  std::shared_ptr<Memtable> gone;  // freed without the lock
+  const std::lock_guard lock(mutex_);
+  CAIRN_INVARIANT(next_ == moving().begin(),
+                  "a write buffer is dropped only when LevelDB has all its records");
+  gone.swap(moving_);
+  filters_[1 - filling_filter_].clear();
+}
+
+// --- reading
+// --------------------------------------------------------------------------------------
+
+WriteBuffer::Found WriteBuffer::get(std::string_view key, std::string* value,
+                                    const Frozen* moment) const {
+  const std::uint64_t hash = Memtable::hash_of(key);
+  if (moment == nullptr && !filters_[0].may_contain(hash) && !filters_[1].may_contain(hash))
+    return Found::kUnknown;
+  const std::lock_guard lock(mutex_);
+  const Memtable::Sequence at = moment != nullptr ? moment->at : newest_;
+  for (const Memtable* table : {moment != nullptr ? moment->filling.get() : filling_.get(),
+                                moment != nullptr ? moment->moving.get() : moving_.get()}) {
+    const Memtable::Entry* const entry = table != nullptr ? table->find(key, hash) : nullptr;
+    const Memtable::Value* const found = entry != nullptr ? entry->value_at(at) : nullptr;
+    if (found == nullptr) continue;
+    if (found->removed) return Found::kAbsent;
+    value->assign(found->bytes());
+    return Found::kPresent;
+  }
+  return Found::kUnknown;
+}
+
+void WriteBuffer::release(const Frozen& moment) {
+  const std::lock_guard lock(mutex_);
+  CAIRN_INVARIANT(readers_.contains(moment.at), "a snapshot of the write buffer is released once");
+  readers_.erase(readers_.find(moment.at));
+}
+
+// --- walking
+// --------------------------------------------------------------------------------------
+
+void WriteBuffer::Cursor::seek(std::string_view key) {
+  const std::lock_guard lock(mutex_);
+  position_ = table_.lower_bound(key);
+  forward();
+}
+
+void WriteBuffer::Cursor::seek_below(std::string_view bound) {
+  const std::lock_guard lock(mutex_);
+  position_ = bound.empty() ? table_.end() : table_.lower_bound(bound);
+  backward();
+}
+
+void WriteBuffer::Cursor::next() {
+  const std::lock_guard lock(mutex_);
+  ++position_;
+  forward();
+}
+
+void WriteBuffer::Cursor::prev() {
+  const std::lock_guard lock(mutex_);
+  backward();
+}
+
+/// From here on to the first entry that was there then.
+void WriteBuffer::Cursor::forward() {
+  for (value_ = nullptr; position_ != table_.end(); ++position_) {
+    value_ = position_->value_at(at_);
+    if (value_ == nullptr) continue;
+    key_ = position_->key();
+    return;
+  }
+}
+
+/// To the last one before here.
+void WriteBuffer::Cursor::backward() {
+  value_ = nullptr;
+  while (position_ != table_.begin()) {
+    --position_;
+    value_ = position_->value_at(at_);
+    if (value_ == nullptr) continue;
+    key_ = position_->key();
+    return;
+  }
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,315 @@
+#include "kv/engine/storage/database.h"
+
+#include <algorithm>
+
+#include "kv/command/util/range.h"
+#include "kv/engine/storage/leveldb/compression.h"
+#include "kv/engine/storage/leveldb/leveldb_slice.h"
+#include "kv/engine/storage/leveldb/manifest.h"
+#include "kv/engine/storage/leveldb/reopenable_db.h"
+#include "kv/engine/storage/leveldb/split_keys.h"
+#include "kv/engine/storage/leveldb/table_check.h"
+
+namespace cairn::kv {
+namespace {
+
+constexpr int kBloomBitsPerKey = 10;
+/// More than LevelDB's memtable ever gets: when it is made a table is the Flusher's to say.
+constexpr std::size_t kNeverFull = 1u << 30;
+
+/// LevelDB takes a directory without CURRENT for a new database, and removes the tables it does not
+/// know. A crash while one is made leaves no tables, so tables mean that CURRENT was lost.
+EngineResult<void> check_current(wal::FileSystem& files, const std::string& directory,
+                                 std::string* detail) {
+  const wal::Result<std::vector<std::string>> names = files.list(directory);
+  if (!names) {
+    *detail = directory + ": " + names.error().message();
+    return EngineError::kFailed;
+  }
+  const bool tables = std::ranges::any_of(
+      *names, [](const std::string& name) { return is_table(name) || value_file_number(name); });
+  if (std::find(names->begin(), names->end(), "CURRENT") != names->end()) {
+    // What it holds instead of a name would be in LevelDB's words.
+    const auto current = files.open(directory + "/CURRENT", wal::OpenMode::kRead);
+    const auto fault = current ? read_current(**current).fault : std::nullopt;
+    if (!fault || fault->unread) return {};
+    *detail = directory + "/CURRENT at 0: " + fault->what;
+    return EngineError::kCorrupt;
+  }
+  if (!tables) return {};
+  *detail = directory + ": there are tables, but CURRENT is gone";
+  return EngineError::kCorrupt;
+}
+
+/// The directory that holds `path`'s last name.
+std::string parent_of(std::string path) {
+  while (path.size() > 1 && path.back() == '/') path.pop_back();
+  const std::size_t slash = path.rfind('/');
+  if (slash == std::string::npos) return ".";
+  return slash == 0 ? "/" : path.substr(0, slash);
+}
+
+}  // namespace
+
+Database::Database(wal::FileSystem& files, const std::string& directory,
+                   const EngineOptions& options, wal::Executor* background)
+    : env_(std::make_unique<LevelDbEnv>(
+          files, directory, background, [this] { flusher_.item_ended(); },
+          [this] { return flusher_.ease(); })),
+      timer_(options.merge_timer),
+      records_(options.record_cache_bytes),
+      garbage_(*this, GapHints(files, directory)),
+      values_(files, directory, *env_, options),
+      value_mover_(values_, *env_, options, std::bind_front(&Database::fail_flush, this)),
+      flusher_(*env_, buffer_, value_mover_, deletions_, options.write_buffer_bytes,
+               std::bind_front(&Database::fail_flush, this)),
+      cache_(counting_blocks(
+          std::unique_ptr<leveldb::Cache>(leveldb::NewLRUCache(options.block_cache_bytes)),
+          inserted_block_bytes_)),
+      filter_(leveldb::NewBloomFilterPolicy(kBloomBitsPerKey)),
+      cache_bytes_max_(options.block_cache_bytes),
+      buffer_bytes_(options.write_buffer_bytes),
+      compression_allowed_(options.compression == TableCompression::kOn) {
+  leveldb::Logger* silence = nullptr;
+  (void)env_->NewLogger({}, &silence);
+  silence_.reset(silence);
+  env_->watch_merges(std::bind_front(&Flusher::item_begins, &flusher_),
+                     std::bind_front(&DeletionGuard::note_split, &deletions_));
+  flusher_.around_move({std::bind_front(&GarbageCollector::before_move, &garbage_),
+                        std::bind_front(&GarbageCollector::after_move, &garbage_),
+                        [this] { return lasting_.move_ahead(buffer_, *db_, value_mover_); }});
+  flusher_.after_round([this] { values_.remove_dropped(flusher_.flushes()); });
+}
+
+EngineResult<std::unique_ptr<Database>> Database::open(wal::FileSystem& files,
+                                                       const std::string& directory,
+                                                       const EngineOptions& options,
+                                                       wal::Executor* background,
+                                                       std::string* detail) {
+  if (auto why = refuse_leveldb_without_snappy()) {
+    *detail = std::move(*why);
+    return EngineError::kFailed;
+  }
+  for (const auto& done :
+       {files.create_directories(directory), files.sync_directory(parent_of(directory))}) {
+    if (done) continue;
+    *detail = directory + ": " + done.error().message();
+    return done.error();
+  }
+  if (auto done = check_current(files, directory, detail); !done) return done.error();
+  std::unique_ptr<Database> out(new Database(files, directory, options, background));
+  leveldb::Options leveldb_options;
+  leveldb_options.create_if_missing = true;
+  leveldb_options.paranoid_checks = true;
+  leveldb_options.env = out->env_.get();
+  leveldb_options.info_log = out->silence_.get();
+  leveldb_options.write_buffer_size = kNeverFull;
+  leveldb_options.max_open_files = options.open_files_max;
+  leveldb_options.block_cache = out->cache_.get();
+  leveldb_options.filter_policy = out->filter_.get();
+  leveldb_options.max_file_size = table_file_bytes(options.write_buffer_bytes);
+  leveldb_options.compression = options.compression == TableCompression::kOn
+                                    ? leveldb::kSnappyCompression
+                                    : leveldb::kNoCompression;
+  leveldb::Status status = repair_split_keys(files, directory, *out->env_);
+  if (status.ok()) status = out->open_leveldb(leveldb_options, directory, &out->db_);
+  if (status.ok()) status = out->values_.open(*out->db_);
+  if (!status.ok()) {
+    *detail = out->env_->health().broken() ? out->env_->health().failure() : status.ToString();
+    if (out->starved()) return make_error_code(boost::system::errc::no_space_on_device);
+    return out->failure(status);
+  }
+  if (options.compression == TableCompression::kOnceAllowed)
+    out->reopen_once_compression_is_allowed(leveldb_options, directory);
+  out->flusher_.attach(out->db_.get());
+  out->garbage_.find_gaps_at_start();
+  out->env_->drain();
+  return out;
+}
+
+leveldb::Status Database::open_leveldb(const leveldb::Options& options,
+                                       const std::string& directory,
+                                       std::unique_ptr<leveldb::DB>* db) {
+  leveldb::DB* opened = nullptr;
+  leveldb::Status status = leveldb::DB::Open(options, directory, &opened);
+  if (status.ok()) *db = deletions_.protect(std::unique_ptr<leveldb::DB>(opened));
+  return status;
+}
+
+/// The snapshots of the first instance do not hold back the second, so no key may be split then.
+void Database::reopen_once_compression_is_allowed(leveldb::Options options,
+                                                  const std::string& directory) {
+  options.compression = leveldb::kSnappyCompression;
+  options.create_if_missing = false;
+  auto reopenable = std::make_unique<ReopenableDb>(
+      *env_, std::move(db_), [this, options, directory](leveldb::DB** db) {
+        std::unique_ptr<leveldb::DB> opened;
+        leveldb::Status status = open_leveldb(options, directory, &opened);
+        *db = opened.release();
+        if (status.ok()) options.block_cache->Prune();  // The tables have other names there now.
+        return status;
+      });
+  flusher_.before_move([this, db = reopenable.get()] {
+    if (compression_allowed_ && !deletions_.needs_repair()) db->try_reopen();
+  });
+  db_ = std::move(reopenable);
+}
+
+Database::~Database() {
+  garbage_.runs().close();
+  env_->drain();
+  flusher_.close();
+  env_->drain();  // Closing has scheduled the deferred item, if there was one.
+  db_.reset();    // waits for what is scheduled
+  env_->wait_idle();
+}
+
+/// What the disk refused to give is not known to be damaged. Nor has the database failed for that:
+/// a table that could not be opened, because the process had too many files, can be the next time.
+EngineError Database::failure(const leveldb::Status& status) const noexcept {
+  const bool damaged = status.IsCorruption() || status.IsInvalidArgument();
+  return damaged && !env_->health().broken() ? corrupt() : EngineError::kFailed;
+}
+
+void Database::fail_flush(const leveldb::Status& status) noexcept {
+  (void)failure(status);
+  failed_.store(true, std::memory_order_relaxed);
+}
+
+EngineError Database::corrupt() const noexcept {
+  failed_.store(true, std::memory_order_relaxed);
+  corrupt_.store(true, std::memory_order_relaxed);
+  return EngineError::kCorrupt;
+}
+
+void Database::run_due_work() const {
+  if (timer_ == nullptr) return settle();
+  env_->drain([this] {
+    timer_->count(env_->table_bytes_written());
+    return timer_->is_busy();
+  });
+}
+
+void Database::wait_for_buffer() {
+  run_due_work();
+  if (!flusher_.is_full()) return;
+  env_->drain([this] { return !flusher_.is_full(); });
+  timer_->count(env_->table_bytes_written());
+  timer_->block_writer();
+}
+
+MergeBacklog Database::backlog() const {
+  if (timer_ != nullptr) run_due_work();
+  MergeBacklog backlog = flusher_.backlog();
+  backlog.pending_bytes += values_.pending_bytes();
+  return backlog;
+}
+
+EngineResult<void> Database::write(const RecordBatch& batch,
+                                   std::span<const AppliedIndex> applied) {
+  if (timer_ != nullptr) wait_for_buffer();
+  const leveldb::Status status = [&] {
+    const DeadRangeIndex::Writing writing(garbage_.dead_ranges(), batch);
+    return flusher_.write(batch, applied);
+  }();
+  garbage_.batch_written();
+  run_due_work();
+  if (status.ok()) return {};
+  failed_.store(true, std::memory_order_relaxed);
+  return failure(status);
+}
+
+void Database::flush(Flusher::Done done, FlushPace pace) {
+  flusher_.flush(std::move(done), pace);
+  run_due_work();
+}
+
+EngineResult<bool> Database::get_stored(std::string_view key, std::string* value,
+                                        const Moment& moment, std::size_t loaded_bytes_max) const {
+  const WriteBuffer::Found found = buffer_.get(key, value, moment ? &moment->buffer : nullptr);
+  if (found != WriteBuffer::Found::kUnknown) return found == WriteBuffer::Found::kPresent;
+  moment ? flusher_.count_reads(1) : flusher_.count_look_up();
+  return get_from_tables(key, value, moment, loaded_bytes_max);
+}
+
+EngineResult<bool> Database::get_cached(std::string_view key, std::string* value) const {
+  const RecordCache::Era era = records_.era();
+  const WriteBuffer::Found found = buffer_.get(key, value, nullptr);
+  if (found != WriteBuffer::Found::kUnknown) return found == WriteBuffer::Found::kPresent;
+  if (records_.find(key, value)) return true;
+  flusher_.count_reads(1);
+  const EngineResult<bool> there = get_from_tables(key, value, nullptr, SIZE_MAX);
+  if (there && *there) records_.keep(key, *value, era);
+  return there;
+}
+
+EngineResult<bool> Database::get_from_tables(std::string_view key, std::string* value,
+                                             const Moment& moment,
+                                             std::size_t loaded_bytes_max) const {
+  leveldb::ReadOptions options;
+  options.verify_checksums = true;
+  if (moment) options.snapshot = moment->tables;
+  const leveldb::Status status = db_->Get(options, slice(key), value);
+  settle();
+  if (status.IsNotFound()) return false;
+  if (!status.ok()) return failure(status);
+  if (!is_placed(key, *value) || value_size_in(*value) > loaded_bytes_max) return true;
+  return load_value(key, value, moment);
+}
+
+/// LevelDB merges a table that was read in vain too often: once for every 16 KiB of it, and a
+/// hundred times at least. A key that no table has is looked for in all whose range it is in; the
+/// newest of them pays.
+void Database::merge_at(std::string_view key) {
+  const std::size_t reads = table_file_bytes(SIZE_MAX) / (16u << 10);
+  std::string absent(key);
+  absent += '\0';
+  std::string value;
+  leveldb::ReadOptions options;
+  options.fill_cache = false;
+  flusher_.count_reads(SIZE_MAX);
+  for (std::size_t i = 0; i < reads; ++i) (void)db_->Get(options, absent, &value);
+  settle();
+}
+
+Moment Database::moment() const {
+  auto moment = std::make_unique<FrozenDatabase>();
+  const auto release = [this](const leveldb::Snapshot* tables) { db_->ReleaseSnapshot(tables); };
+  std::unique_ptr<const leveldb::Snapshot, decltype(release)> tables(nullptr, release);
+  moment->buffer = buffer_.freeze([&] {
+    moment->dead = garbage_.dead_ranges().current();  // first, so that its era is never too new
+    moment->values = values_.pin();
+    tables.reset(db_->GetSnapshot());
+  });
+  moment->tables = tables.release();
+  return Moment(moment.release(), [this](const FrozenDatabase* m) {
+    db_->ReleaseSnapshot(m->tables);
+    buffer_.release(m->buffer);
+    delete m;
+  });
+}
+
+bool Database::next_scan_fills_cache() const noexcept {
+  constexpr auto kRelaxed = std::memory_order_relaxed;
+  if ((scans_.fetch_add(1, kRelaxed) + 1) % 16 != 0) return cache_has_room_.load(kRelaxed);
+  cache_has_room_.store(cache_->TotalCharge() < cache_bytes_max_ - cache_bytes_max_ / 32, kRelaxed);
+  return true;
+}
+
+std::uint64_t Database::table_bytes(const std::string& prefix) const {
+  return table_bytes(range_of_prefix(prefix));
+}
+
+std::uint64_t Database::table_bytes(const KeyRange& keys) const {
+  const leveldb::Range range(keys.start, keys.end);
+  std::uint64_t bytes = 0;
+  db_->GetApproximateSizes(&range, 1, &bytes);
+  return bytes;
+}
+
+/// Blocks leave the cache only to make room for others.
+std::uint64_t Database::cached_bytes() const {
+  return std::min<std::uint64_t>(inserted_block_bytes_, cache_bytes_max_);
+}
+
+}  // namespace cairn::kv

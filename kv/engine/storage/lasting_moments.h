@@ -1,0 +1,73 @@
+// Long-lived database snapshots that do not pin the write buffer. A plain Moment pins the buffer's
+// memtables, so many snapshots would keep as many buffers in memory. A LastingMoment releases them
+// at their flush, which writes the records to LevelDB in snapshot order and takes a LevelDB
+// snapshot for each LastingMoment.
+#pragma once
+
+#include <leveldb/db.h>
+
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "kv/engine/storage/buffer/write_buffer.h"
+
+namespace cairn::kv {
+
+class Cursor;
+struct FrozenDatabase;
+
+/// A cursor that is kept between two pages of a scan, positioned at the first key >= `from`.
+struct ParkedCursor {
+  std::shared_ptr<Cursor> cursor;
+  std::string from;  // includes the cursor's prefix
+  bool fills_cache = false;
+};
+
+/// A database snapshot that a flush rebases from the write buffer onto LevelDB. It is thread-safe.
+class LastingMoment {
+ public:
+  using Frozen = std::shared_ptr<const FrozenDatabase>;
+
+  explicit LastingMoment(Frozen frozen) : frozen_(std::move(frozen)) {}
+
+  /// Returns the underlying snapshot, to be held for one read only. All results show the same data.
+  [[nodiscard]] Frozen get() const;
+  void replace(Frozen same_keys);
+  /// Keeps one cursor for the next page. replace() drops the cursor, because it holds write buffers
+  /// and table files.
+  void park(ParkedCursor parked) const;
+  [[nodiscard]] ParkedCursor take_parked() const;
+
+ private:
+  mutable std::mutex mutex_;
+  Frozen frozen_;
+  mutable ParkedCursor parked_;
+  bool is_replaced_ = false;
+};
+
+class LastingMoments {
+ public:
+  /// Registers the snapshot of the current state that `freeze` returns. Any thread may call it.
+  [[nodiscard]] std::shared_ptr<const LastingMoment> add(
+      const std::function<LastingMoment::Frozen()>& freeze);
+  /// Writes the records that the registered snapshots see to `db`, and rebases those snapshots onto
+  /// `db`. The flush calls it in the background, before it writes the rest of the memtable.
+  [[nodiscard]] leveldb::Status move_ahead(WriteBuffer& buffer, leveldb::DB& db,
+                                           ValueMover& values);
+  /// Destroys the cursors kept between pages, which would pin the tables that a compaction
+  /// replaces. Any thread may call it.
+  void drop_parked();
+
+ private:
+  /// Removes and returns the snapshots that see nothing newer than `table`, oldest first.
+  [[nodiscard]] std::vector<std::shared_ptr<LastingMoment>> take_within(const Memtable& table);
+
+  std::mutex mutex_;
+  std::vector<std::weak_ptr<LastingMoment>> in_memory_;  // oldest first
+};
+
+}  // namespace cairn::kv

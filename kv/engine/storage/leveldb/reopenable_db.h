@@ -1,0 +1,68 @@
+// A LevelDB that can be opened again with other options, once, while other threads use it. LevelDB
+// fixes its compression when it is opened, but a node may only begin to compress when its cluster
+// reaches the feature level for that.
+//
+// The second instance is opened beside the first. The first then becomes read-only, and serves the
+// snapshots and iterators that it has given out until the last of them ends. So readers neither
+// wait for the reopening nor delay it, and they go on if it fails.
+#pragma once
+
+#include <leveldb/db.h>
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <string>
+
+#include "kv/engine/storage/leveldb/leveldb_base.h"
+#include "kv/engine/storage/leveldb/leveldb_env.h"
+
+namespace cairn::kv {
+
+class ReopenableDb final : public LevelDbBase<leveldb::DB> {
+ public:
+  using Opener = std::function<leveldb::Status(leveldb::DB**)>;
+
+  /// `db`, and the LevelDB instance that `open_again` opens, both use `env`.
+  ReopenableDb(LevelDbEnv& env, std::unique_ptr<leveldb::DB> db, Opener open_again);
+
+  /// Opens the second instance, unless that has succeeded before. Call it where LevelDB's
+  /// background work runs, while the memtable is empty and nobody writes. After a failure that has
+  /// changed no file, the database works as before and the call may be repeated. After any other
+  /// failure, writes fail and reads go on.
+  void try_reopen();
+
+  leveldb::Status Put(const leveldb::WriteOptions& options, const leveldb::Slice& key,
+                      const leveldb::Slice& value) override;
+  leveldb::Status Delete(const leveldb::WriteOptions& options, const leveldb::Slice& key) override;
+  leveldb::Status Write(const leveldb::WriteOptions& options, leveldb::WriteBatch* batch) override;
+  leveldb::Status Get(const leveldb::ReadOptions& options, const leveldb::Slice& key,
+                      std::string* value) override;
+  leveldb::Iterator* NewIterator(const leveldb::ReadOptions& options) override;
+  const leveldb::Snapshot* GetSnapshot() override;
+  void ReleaseSnapshot(const leveldb::Snapshot* snapshot) override;
+  bool GetProperty(const leveldb::Slice& property, std::string* value) override;
+  void GetApproximateSizes(const leveldb::Range* ranges, int count, std::uint64_t* sizes) override;
+  void CompactRange(const leveldb::Slice* begin, const leveldb::Slice* end) override;
+
+ private:
+  /// An owning pointer for the first instance, non-owning for the second, which outlives its users.
+  using Instance = std::shared_ptr<leveldb::DB>;
+  struct InstanceSnapshot;
+
+  [[nodiscard]] Instance current() const;
+  /// Returns the LevelDB instance that owns `options.snapshot`, and replaces that wrapper by the
+  /// instance's own snapshot.
+  [[nodiscard]] Instance instance_for(leveldb::ReadOptions& options) const;
+
+  LevelDbEnv& env_;
+  const Opener open_again_;
+  std::unique_ptr<leveldb::DB> second_;
+  std::atomic<bool> reopened_{false};  // set after `second_`
+  mutable std::mutex mutex_;           // guards the reset of `first_`
+  Instance first_;
+};
+
+}  // namespace cairn::kv

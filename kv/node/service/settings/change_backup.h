@@ -1,0 +1,33 @@
+// What the schedule of backups (kv/store/scheduled_backups) and its node tell each other.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <string>
+
+#include "cairn/kv/config.h"
+
+namespace cairn::kv {
+
+struct BackupView {
+  BackupStatus full{};
+  ChangeBackupStatus changes{};
+  std::uint64_t cluster = 0;  // 0 while the node does not run
+  std::uint64_t node = 0;
+  std::uint64_t date_ms = 0;
+  std::uint64_t auth_revision = 0;
+  std::uint64_t order = 0;  // names the newest caller that waits for a full backup, or is 0
+  std::uint64_t disk_full_below = 0, database_bytes = 0;
+  bool works = false;  // The node has neither failed nor stopped.
+  bool has_peers = false;
+  bool has_access_control = false;
+  bool names_histories = false;  // The cluster has reached kBackupHistoryLevel.
+};
+
+struct ChangeBackupReport {
+  std::chrono::milliseconds every{0};  // 0: continuous backup is off
+  std::uint64_t oldest_ms = 0;         // the date of the oldest unshipped write, or 0
+  std::string problem{};
+};
+
+}  // namespace cairn::kv

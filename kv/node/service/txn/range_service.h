@@ -1,0 +1,47 @@
+// Answers the requests of <cairn/kv/ranges.h>. It serves only a cluster of one partition, so it
+// never meets a transaction that is prepared and undecided. Event loop only.
+#pragma once
+
+#include <deque>
+#include <optional>
+
+#include "cairn/kv/ranges.h"
+#include "kv/engine/txn/range_reader.h"
+#include "kv/node/hosting/peers/feature_levels.h"
+#include "kv/node/replica/read/reads.h"
+#include "kv/node/replica/routing/routes.h"
+#include "kv/node/service/write/writes.h"
+
+namespace cairn::kv {
+
+class RangeService {
+ public:
+  RangeService(const Routes& routes, FeatureLevels& levels, Reads& reads, Writes& writes)
+      : routes_(routes), levels_(levels), reads_(reads), writes_(writes) {}
+
+  void answer(RangeRead&& asked, Micros deadline, Callback<RangePage> done);
+  void answer(RangeTxn&& txn, AuthStamp auth_stamp, Micros deadline, Callback<RangeTxnResult> done);
+  /// Both overloads read the local replica, for this node or for a peer that has no replica.
+  void read_here(const RangeRead& asked, Micros deadline, Callback<RangePage> done);
+  void read_here(RangeTxn&& txn, Micros deadline, Callback<RangeTxnResult> done);
+
+ private:
+  [[nodiscard]] raft::GroupId group() const { return routes_.map().group_of_partition(0); }
+  [[nodiscard]] std::optional<Error> refuse_cluster() const;
+  template <class Asked>
+  void read_somewhere(Asked asked, const Freshness& fresh, Micros deadline,
+                      Callback<typename Asked::Reply> done);
+  void run_steps(const Freshness& fresh, Micros deadline, Reads::ViewStep step,
+                 Callback<void> done);
+  [[nodiscard]] std::optional<CountedRange> counted_around(const RangeRead& asked) const;
+
+  const Routes& routes_;
+  FeatureLevels& levels_;
+  Reads& reads_;
+  Writes& writes_;
+  /// Caches how many keys remained after recent pages of paginated scans. A later page counts only
+  /// the keys passed since then, perhaps at other nodes, so a whole scan takes linear time.
+  std::deque<CountedRange> rests_;
+};
+
+}  // namespace cairn::kv

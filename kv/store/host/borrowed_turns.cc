@@ -1,0 +1,29 @@
+#include "kv/store/host/borrowed_turns.h"
+
+#include <sys/resource.h>
+
+#include <thread>
+
+#include "kv/store/host/host.h"
+
+namespace cairn::kv {
+
+/// The program's threads may run the loop's tasks only if the store has no peer or client port,
+/// because they must not run TLS. RLIMIT_FSIZE must also be unlimited, because they do not block
+/// SIGXFSZ.
+bool callers_may_borrow(const Options& options) {
+  rlimit file_size{};
+  return options.peer.empty() && options.client.empty() &&
+         ::getrlimit(RLIMIT_FSIZE, &file_size) == 0 && file_size.rlim_cur == RLIM_INFINITY;
+}
+
+void Host::run_plain_write(wal::Task task) {
+  if (!callers_borrow_) return loop_.post(std::move(task));
+  // Yield to a busy loop, whose turn is soon over if it has no sync. Otherwise a caller that came
+  // back just before the turn's end would leave this write, and every later write, to the loop's
+  // thread.
+  if (options_.storage != Storage::kDurable && loop_.is_busy()) std::this_thread::yield();
+  loop_.dispatch(std::move(task));
+}
+
+}  // namespace cairn::kv

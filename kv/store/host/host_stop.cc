@@ -1,0 +1,83 @@
+// Stops a host within a bounded time.
+#include <algorithm>
+#include <chrono>
+#include <condition_variable>
+#include <mutex>
+#include <thread>
+#include <utility>
+
+#include "kv/store/host/closing_hosts.h"
+#include "kv/store/host/host.h"
+
+namespace cairn::kv {
+namespace {
+
+using std::chrono::milliseconds;
+
+// The node promises about two seconds; what is left is for joining.
+constexpr milliseconds kNodeStop{2'300};
+constexpr milliseconds kStop{3'000};
+
+}  // namespace
+
+void Host::stop() {
+  port::Thread closer;
+  if (!stopped_.exchange(true)) {
+    note_closing(shared_from_this());
+    closer = watchdog_.retire_to([self = shared_from_this()] {
+      self->closer_ = std::this_thread::get_id();
+      self->stop_node();
+      self->tear_down();
+    });
+  }
+  const bool closed = await_stop(kStop, [this](milliseconds most) { return await_closed(most); });
+  if (!closer.joinable()) return;
+  if (closed) {
+    closer.join();
+  } else {
+    closer.detach();  // it owns us, and ends when what it waits for does
+  }
+}
+
+bool Host::await_stop(milliseconds usual, const std::function<bool(milliseconds)>& wait) {
+  using Steady = std::chrono::steady_clock;
+  const auto limit = Steady::now() + options_.stop_flush_wait + std::chrono::seconds{1};
+  auto seen = stop_advanced_at_.load();
+  for (milliseconds left = usual; !wait(left);) {
+    const auto advanced = stop_advanced_at_.load();
+    left = std::chrono::ceil<milliseconds>(std::min(advanced + usual, limit) - Steady::now());
+    if (std::exchange(seen, advanced) == advanced || left.count() <= 0) return false;
+  }
+  return true;
+}
+
+bool Host::await_closed(milliseconds most) {
+  if (loop_.on_loop_thread() || closer_ == std::this_thread::get_id()) return false;
+  std::unique_lock lock(mutex_);
+  return closed_cv_.wait_for(lock, most, [this] { return closed_; });
+}
+
+void Host::stop_node() {
+  struct Done {
+    std::mutex mutex;
+    std::condition_variable set;
+    bool is_set = false;
+  };
+  auto done = std::make_shared<Done>();
+  loop_.post([this, done] {
+    if (door_) door_->stop_accepting();
+    node_->stop([this, done] {
+      if (door_) door_->finish();
+      const std::lock_guard lock(done->mutex);
+      done->is_set = true;
+      done->set.notify_one();
+    });
+    changes_.look();
+  });
+  std::unique_lock lock(done->mutex);
+  await_stop(kNodeStop, [&](milliseconds most) {
+    return done->set.wait_for(lock, most, [&] { return done->is_set; });
+  });
+}
+
+}  // namespace cairn::kv

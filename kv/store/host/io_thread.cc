@@ -1,0 +1,180 @@
+#include "kv/store/host/io_thread.h"
+
+#include <algorithm>
+#include <functional>
+#include <iterator>
+#include <stop_token>
+
+#include "kv/command/requests/traits.h"
+#include "kv/node/replica/rpc/errors.h"
+#include "kv/store/host/host.h"
+#include "net/loop/poller.h"
+
+namespace cairn::kv {
+
+/// Passes a watch's batches to the I/O thread. The node cannot wait for the result of `take`, so it
+/// assumes that each batch is accepted. A batch that `take` rejects becomes the answer, as it would
+/// have on the loop, and the request is stopped.
+class IoThread::EventRelay : public std::enable_shared_from_this<EventRelay> {
+ public:
+  using Take = std::function<bool(const EventBatch&)>;
+
+  EventRelay(IoThread& home, Take take, Callback<Reply> done, const std::stop_token& callers_stop)
+      : home_(home),
+        take_(home, std::move(take)),
+        done_(home, std::move(done)),
+        on_callers_stop_(callers_stop, [this] { stop_.request_stop(); }) {}
+
+  [[nodiscard]] std::stop_token stop_token() const { return stop_.get_token(); }
+
+  /// Sends a batch to the I/O thread, or returns false if too much is queued. Node's loop only.
+  [[nodiscard]] bool offer(const EventBatch& batch) {
+    if (travelling_ >= kTravellingMax) return false;
+    Reply copy = batch;
+    const std::size_t bytes = payload_bytes(copy);
+    if (!home_.travelling_.admit(bytes)) return false;
+    ++travelling_;
+    home_.send_home([self = shared_from_this(), bytes, copy = std::move(copy)]() mutable {
+      --self->travelling_;
+      self->home_.travelling_.leave(bytes);
+      self->deliver(std::move(copy));
+    });
+    return true;
+  }
+
+  /// Completes the request, on the I/O thread. Answers after the first are dropped.
+  void end(Result<Reply> answer) {
+    take_.at_home() = nullptr;
+    if (const auto done = std::exchange(done_.at_home(), nullptr)) done(std::move(answer));
+  }
+
+ private:
+  static constexpr unsigned kTravellingMax = 2;
+
+  void deliver(Reply&& batch) {
+    if (!take_.at_home() || take_.at_home()(std::get<EventBatch>(batch))) return;
+    stop_.request_stop();
+    end(std::move(batch));
+  }
+
+  IoThread& home_;
+  HomeBound<Take> take_;
+  HomeBound<Callback<Reply>> done_;
+  std::atomic<unsigned> travelling_{0};
+  std::stop_source stop_;
+  const std::stop_callback<std::function<void()>> on_callers_stop_;
+};
+
+IoThread::IoThread(Host& host, std::size_t number, const SummaryBoard& board,
+                   TravellingAnswers& answers)
+    : host_(host),
+      board_(board),
+      travelling_(answers),
+      gets_(host, *this),
+      loop_(host.thread_name("io" + std::to_string(number)),
+            [&host](std::exception_ptr what) { host.broken(std::move(what)); }) {
+  loop_.poller().after_each_turn([this] { hand_over_requests(); });
+  loop_.post([this, name = host.thread_name("tls" + std::to_string(number))] {
+    {
+      const std::lock_guard lock(clock_mutex_);
+      processor_clock_ = port::ThreadClock::of_this_thread();
+    }
+    if (!host_.certificates().clients()) return;
+    loop_.run_aside(net::AsioLoop::Lane::kClients,
+                    [name] { port::name_this_thread(name.c_str()); });
+  });
+  loop_.start();
+}
+
+void IoThread::stop() {
+  arrived_.clear();
+  const std::lock_guard lock(ending_);
+  {
+    const std::lock_guard clock_lock(clock_mutex_);
+    processor_clock_.reset();
+  }
+  loop_.stop();
+}
+
+std::chrono::nanoseconds IoThread::processor_time() const {
+  const std::lock_guard lock(clock_mutex_);
+  return processor_clock_ ? processor_clock_->now() : std::chrono::nanoseconds(0);
+}
+
+// --- to the node -------------------------------------------------------------------------------
+
+void IoThread::ask(wal::Task task, std::size_t bytes) {
+  requests_.push_back({std::move(task), bytes});
+  loop_.poller().ensure_turn();
+}
+
+std::optional<Error> IoThread::admit(std::size_t bytes) {
+  if (bytes == 0 || host_.waiting_calls().admit(bytes)) return std::nullopt;
+  return overloaded("too many requests wait for this node: try again");
+}
+
+void IoThread::hand_over_requests() {
+  gets_.ask_for_read_indexes();
+  if (requests_.empty()) return;
+  host_.loop().post([this, batch = std::exchange(requests_, {})]() mutable {
+    std::move(batch.begin(), batch.end(), std::back_inserter(arrived_));
+    serve_arrived();
+  });
+}
+
+/// Runs a bounded batch of this thread's requests: in one turn, about as much as the node's loop
+/// would read from sockets of its own. So peers do not wait behind clients, nor one thread's
+/// clients behind another's.
+void IoThread::serve_arrived() {
+  constexpr std::size_t kBytesPerTurn = 512u << 10, kBytesOfARequest = kBytesPerTurn / 256;
+  while (!arrived_.empty() && work_of_turn_ < kBytesPerTurn) {
+    const Asked next = std::move(arrived_.front());
+    arrived_.pop_front();
+    work_of_turn_ += kBytesOfARequest + next.bytes;
+    if (next.bytes != 0) host_.waiting_calls().leave(next.bytes);
+    host_.run(next.task);
+  }
+}
+
+void IoThread::relay_events(EventsRequest& request, Callback<Reply>& done) {
+  const auto relay =
+      std::make_shared<EventRelay>(*this, std::move(request.take), std::move(done), request.stop);
+  request.stop = relay->stop_token();
+  request.take = std::bind_front(&EventRelay::offer, relay);
+  done = std::bind_front(&EventRelay::end, relay);
+}
+
+PartitionSummary IoThread::first_partition() {
+  PartitionSummary first = node().first_partition;
+  if (first.revision == 0) return first;
+  const raft::GroupId group = summary_.leaders->map.group_of_partition(0);
+  first.revision = std::max(first.revision, host_.direct_reads().revision(group));
+  return first;
+}
+
+// --- and back ----------------------------------------------------------------------------------
+
+Error IoThread::too_many_answers() {
+  return overloaded("other large answers take this node's memory: try again, or ask for less");
+}
+
+void IoThread::send_home(wal::Task task) {
+  if (host_.loop().on_loop_thread()) {
+    answers_.push_back(std::move(task));
+    return host_.loop().poller().ensure_turn();
+  }
+  const std::lock_guard lock(ending_);
+  loop_.post(std::move(task));
+}
+
+void IoThread::end_nodes_turn() {
+  work_of_turn_ = 0;
+  if (!arrived_.empty()) host_.loop().post([this] { serve_arrived(); });
+  if (answers_.empty()) return;
+  // An exception from a callback does not end the node, just as on the loop.
+  loop_.post([&host = host_, batch = std::exchange(answers_, {})]() mutable {
+    for (wal::Task& task : batch) host.call_out(std::exchange(task, nullptr));
+  });
+}
+
+}  // namespace cairn::kv

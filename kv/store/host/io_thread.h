@@ -1,0 +1,190 @@
+// A thread that serves clients' connections beside the node's loop. The two loops exchange batches:
+// what one has for the other is sent, in order, at the end of its turn.
+//
+// Only values travel between the threads. A callback may hold a connection, so it runs and is
+// destroyed on the I/O thread that made it. An I/O thread may wait for the node's loop, but that
+// loop never waits for an I/O thread.
+#pragma once
+
+#include <time.h>
+
+#include <atomic>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "cairn/kv/events.h"
+#include "cairn/kv/request.h"
+#include "kv/node/access/sizes.h"
+#include "kv/store/host/summary_board.h"
+#include "kv/store/host/thread_gets.h"
+#include "net/loop/asio_loop.h"
+#include "wal/port/threads.h"
+
+namespace cairn::kv {
+
+class Host;
+
+/// Bounds the large answers that the node has read, and the I/O threads have yet to encode. Any
+/// thread may use this class.
+class TravellingAnswers {
+ public:
+  explicit TravellingAnswers(std::size_t bytes_max) : bytes_max_(bytes_max) {}
+
+  /// Counts the answer until leave(), or refuses it. The last answer admitted may exceed the bound.
+  [[nodiscard]] bool admit(std::size_t bytes) {
+    if (bytes < kLarge || bytes_.fetch_add(bytes) < bytes_max_) return true;
+    leave(bytes);
+    ++refused_;
+    return false;
+  }
+  void leave(std::size_t bytes) {
+    if (bytes >= kLarge) bytes_ -= bytes;
+  }
+  [[nodiscard]] std::uint64_t refused() const { return refused_; }
+
+ private:
+  static constexpr std::size_t kLarge = 4u << 10;
+
+  const std::size_t bytes_max_;
+  std::atomic<std::size_t> bytes_{0};
+  std::atomic<std::uint64_t> refused_{0};
+};
+
+/// kIfRoom replaces a large answer by kOverloaded if there is no room for it. It is for reads,
+/// which can be repeated.
+enum class Answering : std::uint8_t { kAlways, kIfRoom };
+
+class IoThread {
+ public:
+  /// Starts the thread. Throws if the system has no thread or descriptor left.
+  IoThread(Host& host, std::size_t number, const SummaryBoard& board, TravellingAnswers& answers);
+  ~IoThread() { stop(); }
+
+  // --- any thread
+
+  [[nodiscard]] net::AsioLoop& loop() { return loop_; }
+  [[nodiscard]] std::chrono::nanoseconds processor_time() const;
+  /// Runs the task on this I/O thread. A task from the node's loop waits for end_nodes_turn().
+  void send_home(wal::Task task);
+  /// Ends the thread. Call this after the node's loop has stopped.
+  void stop();
+
+  // --- the node's loop
+
+  /// Sends this I/O thread the answers from the turn of the node's loop that has just ended.
+  void end_nodes_turn();
+
+  // --- this thread
+
+  /// Posts the task to the node's loop. If admit() has counted the call, pass the same `bytes`.
+  void ask(wal::Task task, std::size_t bytes = 0);
+  /// Counts a call with `bytes` of keys and values among those that wait for the node's loop, or
+  /// refuses it.
+  [[nodiscard]] std::optional<Error> admit(std::size_t bytes);
+  /// Wraps `done` in a one-shot callback for the node's loop, which posts it to this I/O thread.
+  template <class T>
+  [[nodiscard]] Callback<T> bring_back(Callback<T> done, Answering kind = Answering::kAlways);
+  /// Rewires `request` and `done` so that the request's `take` runs on this thread. `done` still
+  /// has to go through bring_back().
+  void relay_events(EventsRequest& request, Callback<Reply>& done);
+  [[nodiscard]] ThreadGets& gets() { return gets_; }
+  [[nodiscard]] const NodeSummary& node() {
+    board_.copy_to(summary_);
+    return summary_;
+  }
+  /// Returns the first partition's summary, with a revision as new as any that a read on any thread
+  /// has seen.
+  [[nodiscard]] PartitionSummary first_partition();
+
+ private:
+  template <class Function>
+  class HomeBound;
+  template <class T>
+  struct PendingTask;
+  class EventRelay;
+  struct Asked {
+    wal::Task task;
+    std::size_t bytes = 0;
+  };
+
+  [[nodiscard]] static Error too_many_answers();
+  void hand_over_requests();
+  void serve_arrived();
+
+  Host& host_;
+  const SummaryBoard& board_;
+  TravellingAnswers& travelling_;
+  mutable std::mutex clock_mutex_;
+  std::optional<port::ThreadClock> processor_clock_;  // only while the thread lives
+  /// Held while the thread ends, so that no other thread destroys a callback at the same time.
+  std::recursive_mutex ending_;
+
+  // Only the node's loop uses these.
+  alignas(128) std::deque<Asked> arrived_;
+  std::size_t work_of_turn_ = 0;
+  std::vector<wal::Task> answers_;
+
+  // Only this thread uses these.
+  alignas(128) std::vector<Asked> requests_;
+  NodeSummary summary_;
+  ThreadGets gets_;
+
+  net::AsioLoop loop_;
+};
+
+/// A function that only its I/O thread may call. It is destroyed on that thread, whoever drops it.
+template <class Function>
+class IoThread::HomeBound {
+ public:
+  HomeBound(IoThread& home, Function function) : home_(home), function_(std::move(function)) {}
+  ~HomeBound() {
+    if (!function_ || home_.loop_.on_loop_thread()) return;
+    try {
+      home_.send_home([last = std::move(function_)] {});
+    } catch (const std::bad_alloc&) {  // A destructor must not throw.
+    }
+  }
+  HomeBound(const HomeBound&) = delete;
+  HomeBound& operator=(const HomeBound&) = delete;
+
+  [[nodiscard]] Function& at_home() { return function_; }
+
+ private:
+  IoThread& home_;
+  Function function_;
+};
+
+template <class T>
+struct IoThread::PendingTask {
+  PendingTask(IoThread& home, Callback<T>&& callback) : done(home, std::move(callback)) {}
+
+  HomeBound<Callback<T>> done;
+  std::optional<Result<T>> result;
+};
+
+template <class T>
+Callback<T> IoThread::bring_back(Callback<T> done, Answering kind) {
+  return [this, kind,
+          task = std::make_shared<PendingTask<T>>(*this, std::move(done))](Result<T> result) {
+    std::size_t bytes = kind == Answering::kIfRoom && result ? response_info_of(*result).bytes : 0;
+    if (!travelling_.admit(bytes)) {
+      result = too_many_answers();
+      bytes = 0;
+    }
+    task->result.emplace(std::move(result));
+    send_home([this, bytes, task] {
+      travelling_.leave(bytes);
+      std::exchange(task->done.at_home(), nullptr)(std::move(*task->result));
+    });
+  };
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,56 @@
+// What the I/O threads need to know of the node for every request, without asking its loop. The
+// loop brings it up to date after each turn, and before that turn's answers leave.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "kv/cluster/placement/partition_map.h"
+#include "kv/node/service/partition_summary.h"
+
+namespace cairn::kv {
+
+class Node;
+
+/// A table never changes once it is published.
+struct LeaderTable {
+  PartitionMap map;
+  std::vector<LeaderHint> by_partition;
+
+  /// Returns the leader of the key's partition, like Node::leader_hint().
+  [[nodiscard]] LeaderHint of(std::optional<std::string_view> key) const;
+};
+
+struct NodeSummary {
+  std::uint64_t version = 0;
+  PartitionSummary first_partition;
+  bool orders_writes = false;
+  std::shared_ptr<const LeaderTable> leaders = std::make_shared<LeaderTable>();
+};
+
+class SummaryBoard {
+ public:
+  /// Publishes the node's summary if it has changed. Only the node's loop may call this.
+  void refresh(const Node& node);
+  /// Brings a thread's own copy up to date. It takes the lock only after a change.
+  void copy_to(NodeSummary& copy) const {
+    if (copy.version == version_) return;
+    const std::lock_guard lock(mutex_);
+    copy = published_;
+  }
+
+ private:
+  [[nodiscard]] bool leaders_differ(const Node& node);
+
+  alignas(128) std::atomic<std::uint64_t> version_{0};
+  alignas(128) mutable std::mutex mutex_;  // The loop takes it only to change published_.
+  NodeSummary published_;
+  std::uint32_t looks_ = 0;  // rotates the partitions that are compared; loop thread only
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,142 @@
+#include "kv/store/host/thread_gets.h"
+
+#include <algorithm>
+#include <bit>
+#include <cstdint>
+#include <optional>
+#include <utility>
+
+#include "kv/store/host/io_thread.h"
+#include "kv/store/host/store_impl.h"
+#include "net/loop/poller.h"
+#include "wal/port/system.h"
+
+namespace cairn::kv {
+namespace {
+
+using std::chrono::milliseconds;
+
+/// If gets take longer than this on average, they go to the node's loop: they are waiting for the
+/// disk, and would hold up the thread's other connections.
+constexpr std::chrono::nanoseconds kThreadGetMax = std::chrono::microseconds{200};
+/// Limits the gets that wait for a read index. The rest go to the node's loop, with its own limit.
+constexpr std::size_t kWaitingGetsMax = 4096;
+
+/// Returns how long a get waits for its batch: at most a quarter of its timeout, rounded so that
+/// similar timeouts share a batch. The rest is left for the loop, which may ask a peer, and which
+/// says why a get fails.
+milliseconds batch_timeout_of(milliseconds timeout) {
+  const auto quarter = static_cast<std::uint64_t>(timeout.count() / 4);
+  return milliseconds(std::bit_floor(std::max<std::uint64_t>(quarter, 1)));
+}
+
+}  // namespace
+
+struct ThreadGets::Get {
+  std::shared_ptr<ThreadCaller> caller;
+  std::string key;
+  ReadOptions options;
+  Callback<ReadResult> done;
+  DirectReads::GetPlan plan{};
+};
+
+struct ThreadGets::Batch {
+  raft::GroupId group = 0;
+  milliseconds timeout{0};
+  std::vector<Get> gets{};
+};
+
+ThreadGets::ThreadGets(Host& host, IoThread& thread)
+    : host_(host), thread_(thread), random_(port::system_random()) {}
+
+ThreadGets::~ThreadGets() = default;
+
+void ThreadGets::get(const std::shared_ptr<ThreadCaller>& caller, std::string&& key,
+                     ReadOptions&& options, Callback<ReadResult>&& done) {
+  Get get{caller, std::move(key), std::move(options), std::move(done)};
+  if (cost_ > kThreadGetMax) {
+    cost_ -= cost_ / 64;  // decays, so that the thread tries again
+    return leave_to_loop(std::move(get));
+  }
+  const Store::Impl& store = StoreAccess::impl(caller->store);
+  if (store.is_sampled() || waiting_ >= kWaitingGetsMax) return leave_to_loop(std::move(get));
+  const auto plan = host_.read_directly([&] {
+    return host_.direct_reads().plan_get(get.key, get.options, store.who, caller->known);
+  });
+  if (!plan) return leave_to_loop(std::move(get));
+  if (draws_sample(*caller)) return leave_to_loop(std::move(get), true);
+  get.plan = *plan;
+  plan->needs_read_index ? gather(std::move(get)) : read(get);
+}
+
+/// Decides whether to trace a get. Only the loop makes spans, but it never sees the gets that this
+/// thread answers, so it cannot choose among them.
+bool ThreadGets::draws_sample(const ThreadCaller& caller) {
+  const TracingOptions& tracing = host_.options().tracing;
+  if (!tracing.on_spans || !StoreAccess::caller(caller.store).trace.empty()) return false;
+  random_ = random_ * 6364136223846793005u + 1442695040888963407u;  // Knuth's MMIX generator
+  return static_cast<double>(random_ >> 11) * 0x1p-53 < tracing.sample;
+}
+
+void ThreadGets::gather(Get&& get) {
+  const milliseconds timeout = batch_timeout_of(get.options.timeout.or_else(host_.timeout()));
+  const auto fitting = std::find_if(gathered_.begin(), gathered_.end(), [&](const Batch& batch) {
+    return batch.group == get.plan.group && batch.timeout == timeout;
+  });
+  Batch& batch = fitting != gathered_.end()
+                     ? *fitting
+                     : gathered_.emplace_back(Batch{get.plan.group, timeout});
+  batch.gets.push_back(std::move(get));
+  ++waiting_;
+  thread_.loop().poller().ensure_turn();
+}
+
+void ThreadGets::ask_for_read_indexes() {
+  for (Batch& batch : std::exchange(gathered_, {})) {
+    std::shared_ptr<ThreadCaller> first = batch.gets.front().caller;
+    auto read_all = [this, gets = std::move(batch.gets)](const Result<bool>& reached) mutable {
+      waiting_ -= gets.size();
+      const bool may_read = reached.has_value() && *reached;
+      for (Get& get : gets)
+        host_.call_out([&] { may_read ? read(get) : leave_to_loop(std::move(get)); });
+    };
+    thread_.ask([first = std::move(first), group = batch.group, timeout = batch.timeout,
+                 done = thread_.bring_back<bool>(std::move(read_all))]() mutable {
+      StoreAccess::impl(first->store)
+          .submit<bool>(Committed::kNo, std::move(done), [=](Node& node, Callback<bool> answer) {
+            node.await_read_index(group, timeout, std::move(answer));
+          });
+    });
+  }
+}
+
+void ThreadGets::read(Get& get) {
+  const auto begun = std::chrono::steady_clock::now();
+  std::optional<ReadResult> result = host_.read_directly([&] {
+    return host_.direct_reads().get(get.plan, get.key, get.options,
+                                    StoreAccess::caller(get.caller->store), get.caller->known);
+  });
+  // Cap each sample: one slow read may only mean that the thread lost the processor.
+  cost_ += (std::min(std::chrono::steady_clock::now() - begun, 4 * kThreadGetMax) - cost_) / 8;
+  result ? std::exchange(get.done, nullptr)(std::move(*result)) : leave_to_loop(std::move(get));
+}
+
+void ThreadGets::leave_to_loop(Get&& get, bool sampled) {
+  if (get.plan.needs_read_index) {
+    const auto deadline = get.plan.begun + get.options.timeout.or_else(host_.timeout());
+    get.options.timeout =
+        std::max<std::chrono::microseconds>(deadline - thread_.loop().monotonic(), milliseconds{1});
+  }
+  get.done = thread_.bring_back<ReadResult>(std::move(get.done), Answering::kIfRoom);
+  thread_.ask([get = std::move(get), sampled]() mutable {
+    Store& store = get.caller->store;
+    if (!sampled)
+      return store.async_get(std::move(get.key), std::move(get.options), std::move(get.done));
+    Caller who = StoreAccess::caller(store);
+    who.trace.sampled = true;
+    Store::Impl(StoreAccess::impl(store), std::move(who))
+        .get(std::move(get.key), std::move(get.options), std::move(get.done));
+  });
+}
+
+}  // namespace cairn::kv

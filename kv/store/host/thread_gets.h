@@ -1,0 +1,56 @@
+// Serves gets directly on an I/O thread (kv/node/service/read/direct_reads.h). The linearizable
+// gets of one turn of its loop first wait together for one read index per partition. Anything
+// unusual goes to the node's loop like any other call. Only that I/O thread uses this class.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "cairn/kv/store.h"
+#include "raft/types.h"
+
+namespace cairn::kv {
+
+class Host;
+class IoThread;
+struct Principal;
+
+/// A caller on whose behalf an I/O thread calls the store.
+struct ThreadCaller {
+  Store store;                               // Thread-safe.
+  std::shared_ptr<const Principal> known{};  // Only the I/O thread uses it.
+};
+
+class ThreadGets {
+ public:
+  ThreadGets(Host& host, IoThread& thread);
+  ~ThreadGets();
+
+  /// Reads the key. `done` runs on this thread, perhaps before get() returns.
+  void get(const std::shared_ptr<ThreadCaller>& caller, std::string&& key, ReadOptions&& options,
+           Callback<ReadResult>&& done);
+  /// Asks for the read indexes of the gathered gets. Call this at the end of each turn of the loop.
+  void ask_for_read_indexes();
+
+ private:
+  struct Get;
+  struct Batch;
+
+  [[nodiscard]] bool draws_sample(const ThreadCaller& caller);
+  void gather(Get&& get);
+  void read(Get& get);
+  void leave_to_loop(Get&& get, bool sampled = false);
+
+  Host& host_;
+  IoThread& thread_;
+  std::vector<Batch> gathered_;
+  std::size_t waiting_ = 0;           // gets that are gathered, or wait for their read index
+  std::chrono::nanoseconds cost_{0};  // the moving average of a read's time
+  std::uint64_t random_;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,247 @@
+#include "kv/store/scheduled_backups/backup_files.h"
+
+#include <algorithm>
+#include <exception>
+#include <set>
+
+#include "kv/command/requests/health.h"
+#include "kv/command/util/hex.h"
+#include "kv/node/service/settings/backup_ledger.h"
+#include "kv/offline/backup_file.h"
+#include "kv/offline/backup_histories.h"
+
+namespace cairn::kv {
+namespace {
+
+/// Change files leave a tenth of their disk to the store's growth, within these bounds.
+constexpr std::uint64_t kGrowthRoomMax = std::uint64_t{1} << 30;
+constexpr std::uint64_t kSparedInodesMin = 64, kSparedInodesMax = 10'000;
+constexpr std::string_view kExtraMarkSuffix = ".extra";
+
+struct StoppableCheck final : BackupVisitor {
+  explicit StoppableCheck(const std::stop_token& token) : stop(token) {}
+  bool entry(std::uint32_t /*partition*/, std::string_view /*key*/,
+             std::string_view /*value*/) override {
+    return !stop.stop_requested();
+  }
+  const std::stop_token& stop;
+};
+
+/// Returns the paths of the full backups that are to go.
+std::set<std::string> outdated_backups(FullBackupNames names, const Pruning& job) {
+  const BackupView& view = job.view;
+  const std::string good = full_backup_name(view.cluster, view.full.taken_ms);
+  const std::string settled = full_backup_name(view.cluster, job.settled_ms);
+  const std::string now = std::max(settled, full_backup_name(view.cluster, view.date_ms));
+  std::set<std::string> outdated;
+  const auto trim = [&](std::vector<std::string>& list, std::size_t keep) {
+    std::erase_if(list, [&](const std::string& name) { return settled < name && name <= now; });
+    // Files with dates of the future were made before a clock went back.
+    std::rotate(list.begin(), std::ranges::upper_bound(list, now), list.end());
+    for (; list.size() > keep; list.erase(list.begin()))
+      if (list.front() != good) outdated.insert(job.dir + '/' + list.front());
+  };
+  trim(names.regular, std::max(job.keep, 1U));
+  trim(names.extra, 1);
+  if (!names.extra.empty() && !names.regular.empty() && names.extra[0] < names.regular[0])
+    trim(names.extra, 0);
+  return outdated;
+}
+
+void warn_of_ending_histories(ScheduleSeams& seams, const std::string& dir,
+                              const std::set<std::string>& outdated) {
+  const auto histories = read_histories(seams.files(), dir, UnnamedBackups::kGuess);
+  if (!histories || histories->size() == 1) return;
+  const auto goes = [&](const FullBackup& backup) { return outdated.contains(backup.path); };
+  for (const BackupHistory& history : *histories)
+    if (!history.backups.empty() && std::ranges::all_of(history.backups, goes))
+      log_backup_event(seams, LogLine::Level::kWarning,
+                       history.backups.back().path +
+                           " is pruned, and was the last full backup here of the history " +
+                           history.name,
+                       "backup_history_pruned");
+}
+
+Result<void> remove_backup_file(wal::FileSystem& files, const std::string& path) {
+  const auto gone = files.remove(path);
+  if (gone || gone.error() == boost::system::errc::no_such_file_or_directory) return {};
+  return backup_io_error("remove " + path, gone.error());
+}
+
+/// Removes the change files and the marks that no full backup needs.
+Result<void> prune_small_files(wal::FileSystem& files, const Pruning& job) {
+  const auto names = files.list(job.dir);
+  if (!names) return {};
+  const std::vector<ChangeHeader> changes = list_change_files(files, job.dir, job.view.cluster);
+  std::optional<Revision> unneeded;
+  for (const std::string& name : *names) {
+    if (name.starts_with(".cairn-") && name.ends_with(kExtraMarkSuffix) &&
+        !std::ranges::binary_search(*names,
+                                    name.substr(1, name.size() - 1 - kExtraMarkSuffix.size())))
+      (void)files.remove(job.dir + '/' + name);
+    if (changes.empty() || !is_full_backup_name(name, job.view.cluster)) continue;
+    const Result<FullBackup> backup = read_backup_head(files, job.dir + '/' + name);
+    if (!backup) return backup.error();
+    unneeded = std::min(unneeded.value_or(job.unshipped_after), backup->revision);
+  }
+  for (const ChangeHeader& named : changes) {
+    if (named.upto > unneeded.value_or(0)) continue;
+    if (auto gone = remove_backup_file(files, job.dir + '/' + change_file_name(named)); !gone)
+      return gone;
+  }
+  return {};
+}
+
+}  // namespace
+
+void log_backup_event(ScheduleSeams& seams, LogLine::Level level, std::string text,
+                      const char* event) {
+  seams.post([line = LogLine{level, std::move(text), event}](Node& node) {
+    node.backup_ledger().log(line);
+  });
+}
+
+Error backup_io_error(const std::string& what, const boost::system::error_code& why) {
+  return {Errc::kIo, "cannot " + what + ": " + why.message()};
+}
+
+BackupRoom::BackupRoom(const ScheduleContext& context, std::string dir)
+    : dir_(std::move(dir)),
+      space_(context.seams.space(dir_)),
+      // Half as much again is left for what clients write until the next backup.
+      reserve_(space_.holds_data ? context.view.disk_full_below / 2 * 3 : 0),
+      last_backup_bytes_(context.view.full.bytes),
+      next_backup_bytes_(std::max(last_backup_bytes_, context.view.database_bytes)),
+      spared_inodes_(space_.total_inodes == 0 ? 0
+                                              : std::clamp(space_.total_inodes / 10,
+                                                           kSparedInodesMin, kSparedInodesMax)) {}
+
+bool BackupRoom::takes(std::uint64_t bytes, bool frees_room) const {
+  return space_.total_bytes == 0 ||
+         space_.free_bytes >= (frees_room ? reserve_ / 10 * 7 : reserve_) + bytes;
+}
+
+BackupRoom::ForChanges BackupRoom::for_changes() const {
+  const std::uint64_t growth = std::min(space_.total_bytes / 10, kGrowthRoomMax);
+  if (!takes(last_backup_bytes_ + growth / 2) || space_.free_inodes < spared_inodes_ / 4 * 3)
+    return ForChanges::kNone;
+  return takes(next_backup_bytes_ + growth) && !is_short_of_inodes() ? ForChanges::kAmple
+                                                                     : ForChanges::kShort;
+}
+
+Error BackupRoom::refusal() const {
+  if (is_short_of_inodes())
+    return {Errc::kDiskFull, dir_ + " has too few free inodes: move backup_dir to another disk"};
+  return {Errc::kDiskFull,
+          dir_ + " has too little free space for another backup" +
+              (reserve_ != 0 ? " beside the " + health::size_text(reserve_) + " that the node needs"
+                             : "") +
+              ": lower backup_keep, or move backup_dir to another disk"};
+}
+
+Result<void> make_backup_directory(wal::FileSystem& files, const std::string& dir) {
+  if (const auto made = files.create_directories(dir); !made)
+    return backup_io_error("create " + dir, made.error());
+  // A parent that cannot be opened was not made here.
+  if (!dir.starts_with('/')) (void)files.sync_directory(".");
+  for (std::size_t at = dir.find('/'); at != std::string::npos; at = dir.find('/', at + 1))
+    (void)files.sync_directory(dir.substr(0, at + 1));
+  return {};
+}
+
+std::string backup_part_path(const std::string& dir, const BackupView& view, const char* suffix) {
+  return dir + "/.cairn-" + padded_hex(view.cluster) + "-node" + std::to_string(view.node) + suffix;
+}
+
+Result<void> name_backup_file(ScheduleSeams& seams, const std::string& part, const std::string& dir,
+                              const std::string& name) {
+  if (auto durable = seams.make_durable(); !durable) return durable;
+  const std::string path = dir + '/' + name;
+  wal::Result<void> named = seams.files().rename(part, path, wal::RenameMode::kReplace);
+  if (named) named = seams.files().sync_directory(dir);
+  if (!named) return backup_io_error("create " + path, named.error());
+  return {};
+}
+
+Result<BackupSummary> verify_backup_file(wal::FileSystem& files, const std::string& path,
+                                         const std::stop_token& stop) {
+  const auto backup = BackupFile::open(files, path);
+  if (!backup) return backup.error();
+  StoppableCheck check(stop);
+  return backup->walk(check);
+}
+
+Result<void> ship_file(const BackupPlan& plan, const std::string& path,
+                       const std::stop_token& stop) {
+  try {
+    return plan.ship ? plan.ship(path, stop) : Result<void>();
+  } catch (const std::exception& error) {
+    return Error(Errc::kIo, std::string("BackupPlan::ship has thrown: ") + error.what());
+  } catch (...) {
+    return Error(Errc::kIo, "BackupPlan::ship has thrown");
+  }
+}
+
+std::vector<ChangeHeader> list_change_files(wal::FileSystem& files, const std::string& dir,
+                                            std::uint64_t cluster) {
+  std::vector<ChangeHeader> found;
+  if (const auto names = files.list(dir))
+    for (const std::string& name : *names)
+      if (const auto named = parse_change_file_name(name); named && named->cluster == cluster)
+        found.push_back(*named);
+  return found;
+}
+
+std::string extra_mark_name(const std::string& backup_name) {
+  return ('.' + backup_name).append(kExtraMarkSuffix);
+}
+
+Result<FullBackupNames> list_full_backups(wal::FileSystem& files, const std::string& dir,
+                                          std::uint64_t cluster) {
+  FullBackupNames found;
+  const auto names = files.list(dir);
+  if (!names && names.error() == boost::system::errc::no_such_file_or_directory) return found;
+  if (!names) return backup_io_error("list " + dir, names.error());
+  for (const std::string& name : *names) {
+    if (!is_full_backup_name(name, cluster)) continue;
+    const bool is_extra = std::ranges::binary_search(*names, extra_mark_name(name));
+    (is_extra ? found.extra : found.regular).push_back(name);
+  }
+  return found;
+}
+
+Result<std::size_t> prune_backups(ScheduleSeams& seams, const Pruning& job) {
+  const Result<FullBackupNames> names = list_full_backups(seams.files(), job.dir, job.view.cluster);
+  if (!names) return names.error();
+  const std::set<std::string> outdated = outdated_backups(*names, job);
+  if (!outdated.empty()) warn_of_ending_histories(seams, job.dir, outdated);
+  for (const std::string& path : outdated)
+    if (auto gone = remove_backup_file(seams.files(), path); !gone) return gone.error();
+  if (auto pruned = prune_small_files(seams.files(), job); !pruned) return pruned.error();
+  return outdated.size();
+}
+
+std::deque<std::string> files_overtaken_by(wal::FileSystem& files, const std::string& backup,
+                                           HistoryMark saved, const std::stop_token& stop) {
+  const Result<FullBackup> own = read_backup_head(files, backup);
+  if (!own || !verify_backup_file(files, backup, stop)) return {};
+  const auto histories =
+      read_histories(files, backup.substr(0, backup.rfind('/')), UnnamedBackups::kGuess);
+  if (!histories) return {};
+  std::deque<std::string> overtaken;
+  for (const BackupHistory& history : *histories) {
+    const auto is_saved = [&saved](const ChangeFile& file) {
+      return file.header.upto == saved.revision && file.header.digest_upto == saved.digest;
+    };
+    const bool is_alone =
+        std::ranges::count(*histories, own->cluster, &BackupHistory::cluster) == 1;
+    if (history.cluster != own->cluster ||
+        !(is_alone || std::ranges::any_of(history.changes, is_saved)))
+      continue;
+    for (const ChangeFile& file : history.changes)
+      if (file.header.upto <= own->revision) overtaken.push_back(file.path);
+  }
+  return overtaken;
+}
+
+}  // namespace cairn::kv

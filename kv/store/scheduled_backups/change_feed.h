@@ -1,0 +1,49 @@
+// Reads the changes of all keys in batches, each change with the ttl of its lease.
+#pragma once
+
+#include <chrono>
+#include <map>
+#include <optional>
+#include <stop_token>
+#include <vector>
+
+#include "kv/offline/change_file.h"
+#include "kv/store/scheduled_backups/schedule_context.h"
+
+namespace cairn::kv {
+
+class ChangeFeed {
+ public:
+  struct Batch {
+    EventBatch events;
+    std::vector<SavedChange> changes;  // They point into `events`.
+  };
+
+  explicit ChangeFeed(ScheduleSeams& seams) : seams_(seams) {}
+  ~ChangeFeed() { cancel(); }
+
+  [[nodiscard]] bool is_running() const { return poll_.is_running() || polled_; }
+  /// Returns the revision after which the last batch was asked for.
+  [[nodiscard]] Revision after() const { return after_; }
+  void begin(Revision after, std::chrono::milliseconds wait);
+  void cancel();
+  [[nodiscard]] std::optional<Result<Batch>> take();
+  /// A lease's id may be granted again, with another ttl.
+  void forget_leases() {
+    if (!polled_) ttls_.clear();
+  }
+
+ private:
+  /// Says whether the ttls of all leases of these events are known, and asks for more if not.
+  [[nodiscard]] Result<bool> learn_ttls(const std::vector<Event>& events);
+
+  ScheduleSeams& seams_;
+  Revision after_ = 0;
+  std::stop_source stop_;
+  Awaited<EventBatch> poll_;
+  std::optional<EventBatch> polled_;
+  std::map<LeaseId, Awaited<Lease>> inspected_;
+  std::map<LeaseId, std::chrono::milliseconds> ttls_;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,103 @@
+// The change files of one node: the open one, and the closed ones that wait to be shipped in order.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <span>
+#include <stop_token>
+#include <string>
+#include <vector>
+
+#include "kv/store/scheduled_backups/backup_files.h"
+
+namespace cairn::kv {
+
+/// A place in the chain of change files.
+struct ChainPosition {
+  Revision after = 0;  // where the next file begins
+  Revision quiet = 0;  // No key has changed above `after` and up to here, so a watch may resume.
+  std::uint64_t digest = 0;
+  Revision began = 0, broke = 0;  // as in ChangeBackupStatus
+};
+
+class ChangeQueue {
+ public:
+  explicit ChangeQueue(ScheduleContext& context);
+  ~ChangeQueue() { stop_.request_stop(); }
+
+  [[nodiscard]] std::uint64_t cluster() const { return cluster_; }
+  /// Returns the point up to which all changes have been added.
+  [[nodiscard]] HistoryMark position() const;
+  /// These return the places up to which all changes are in closed files, and have been shipped.
+  [[nodiscard]] const ChainPosition& saved() const { return next_; }
+  [[nodiscard]] const ChainPosition& shipped() const;
+  /// Returns the date of the oldest change that is not shipped, or 0.
+  [[nodiscard]] std::uint64_t oldest_ms() const;
+  [[nodiscard]] bool has_open_file() const { return open_.has_value(); }
+  /// Says whether `ship` has failed last time, or seems to hang.
+  [[nodiscard]] bool is_stuck() const;
+
+  /// Goes on where the status says, unless the queue is ahead of that. It takes over the files of
+  /// this history that an earlier process has left unshipped.
+  void resume(const ChangeBackupStatus& status);
+  /// Closes the open file, and goes on at a later point of the same chain, which needs a full
+  /// backup.
+  void skip_to(HistoryMark mark);
+  /// Lets old files give way. Fails with kDiskFull if the queue or the disk still has no room.
+  [[nodiscard]] Result<void> make_room();
+  /// Adds the changes up to a revision. Without changes it opens a file only if it `catches_up`. If
+  /// this or close() fails, the open file is dropped, and position() goes back to its beginning.
+  [[nodiscard]] Result<void> add(std::span<const SavedChange> changes, Revision upto,
+                                 bool has_access_control, bool catches_up);
+  /// Says whether the open file is old or large enough to be closed.
+  [[nodiscard]] bool is_due() const;
+  [[nodiscard]] bool is_full() const;
+  /// Syncs, verifies and names the open file, if there is one.
+  [[nodiscard]] Result<void> close();
+  void drop_open();
+  /// Starts `ship` for the oldest file, or takes its outcome. Returns the last outcome.
+  [[nodiscard]] const Result<void>& ship();
+  void stop_shipping() { stop_.request_stop(); }
+
+ private:
+  struct Open {
+    ChangeFileWriter writer;
+    ChangeHeader header;
+    std::uint64_t oldest_ms = 0;
+    Micros since{0};
+  };
+  struct Closed {
+    std::string name;
+    ChainPosition begin;
+    std::uint64_t bytes = 0, oldest_ms = 0;
+  };
+
+  [[nodiscard]] std::string path_of(const std::string& name) const { return dir_ + '/' + name; }
+  [[nodiscard]] std::vector<ChangeHeader> own_unshipped_files(
+      const ChangeBackupStatus& status) const;
+  [[nodiscard]] bool is_short_of_room() const;
+  void remove_shipped_files();
+  void remove_overtaken_files();
+  void enqueue(const ChangeHeader& header, std::uint64_t bytes, std::uint64_t oldest_ms);
+
+  ScheduleContext& context_;
+  const BackupPlan& plan_ = context_.plan;
+  wal::FileSystem& files_ = context_.seams.files();
+  const std::uint64_t cluster_ = context_.view.cluster;
+  const std::string dir_, part_;
+  ChainPosition next_;  // the beginning of the open file, or of the next one
+  std::optional<Open> open_;
+  bool catches_up_ = false;  // for the header of the next file that is closed
+  std::deque<Closed> closed_;
+  Awaited<void> shipping_;
+  Result<void> last_ship_;
+  Micros ship_began_{0};
+  int hangs_ = 0;  // of `ship`, since it last succeeded
+  std::stop_source stop_;
+};
+
+/// Tells of changes that no file has.
+void report_backup_hole(ScheduleContext& context, Revision after, const char* why);
+
+}  // namespace cairn::kv

@@ -1,0 +1,380 @@
+#include "kv/store/scheduled_backups/change_writer.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "kv/cluster/placement/partition_map.h"
+#include "kv/command/types/invariant.h"
+#include "kv/engine/storage/common/hash.h"
+#include "kv/node/service/settings/backup_ledger.h"
+#include "kv/offline/backup_folder.h"
+
+namespace cairn::kv {
+namespace {
+
+constexpr std::chrono::milliseconds kRenewalMin{1000}, kRenewalMax{10'000};
+constexpr int kRenewalsMissedMax = 3;
+constexpr int kTagsTriedMax = 100'000;
+/// Events gather for this long between two polls, so that a busy store is read in large batches.
+constexpr std::chrono::milliseconds kGatherTime{50};
+constexpr std::chrono::milliseconds kStandByPause{250}, kIdleWait{1000};
+constexpr std::chrono::milliseconds kRecordWaitMax{500}, kHandOverMax{1000};
+
+Micros renewal_of(const BackupPlan& plan) {
+  return std::clamp(plan.changes_every, kRenewalMin, kRenewalMax);
+}
+
+HistoryMark later_mark(const HistoryMark& one, const HistoryMark& other) {
+  return other.revision > one.revision ? other : one;
+}
+
+/// Brings all partitions to the revision of partition 0, which has the claim. Otherwise a watch of
+/// several idle partitions would stay at their last change.
+void advance_to_claim(Node& node, const Callback<Revision>& done) {
+  const PartitionMap& map = node.partition_map();
+  std::string tag = "{0}";
+  for (int i = 1; i < kTagsTriedMax && map.group_of(tag) != map.group_of_partition(0); ++i)
+    tag = '{' + std::to_string(i) + '}';
+  node.ask(EventsRequest{.watch = {.prefix = tag}}, [&node, done](const Result<EventBatch>& head) {
+    if (!head) return done(head.error());
+    const Revision claimed = head->revision;
+    node.ask(EventsRequest{.watch = {.after = claimed}},
+             [claimed, done](const Result<EventBatch>& /*later*/) { done(claimed); });
+  });
+}
+
+}  // namespace
+
+ChangeWriter::ChangeWriter(ScheduleContext& context)
+    : context_(context),
+      destination_(context.plan.ship ? hash64(context.plan.destination)
+                                     : hash64(context.plan.dir, view_.node)) {}
+
+ChangeWriter::~ChangeWriter() {
+  context_.has_turn = context_.is_short_of_room = false;
+  context_.unshipped_after = UINT64_MAX;
+}
+
+Micros ChangeWriter::step() {
+  follow_status();
+  if (state_ >= State::kLeaving) {
+    hand_over();
+    return kGatherTime;
+  }
+  const Result<void> room = queue_.make_room();  // also for a former writer
+  if (state_ == State::kStandby && context_.now >= rests_until_ && view_.works &&
+      !queue_.is_stuck() && !is_turn_of_another() && !record_.is_running())
+    status_.cluster == cluster() && status_.quiet_upto != 0 ? claim(std::nullopt) : locate();
+  if (const auto present = present_.take())
+    *present ? claim((*present)->revision) : stand_by(present->error());
+  if (state_ == State::kSaving) save(room);
+  if (state_ == State::kStandby && is_turn_of_another()) saving_ = {};
+  const Result<void>& shipped = queue_.ship();
+  outcome_ = shipped ? saving_ : shipped;
+  context_.has_turn = state_ == State::kSaving;
+  if (context_.has_turn) renew(false);
+  name_problem();
+  return context_.has_turn && (queue_.has_open_file() || !feed_.is_running()) ? kGatherTime
+                                                                              : kStandByPause;
+}
+
+void ChangeWriter::hurry(Revision target) {
+  closes_at_ = target;
+  rests_until_ = {};
+  if (!is_behind_) feed_.cancel();  // It may wait for events.
+}
+
+bool ChangeWriter::has_shipped(Revision target) const {
+  if (state_ == State::kSaving)
+    return !must_show_history_ && queue_.shipped().quiet >= std::max(target, closes_at_);
+  return is_turn_of_another() && status_.quiet_upto >= target && !status_.needs_full_backup;
+}
+
+// --- the turn ----------------------------------------------------------------------------------
+
+bool ChangeWriter::is_turn_of_another() const {
+  return status_.cluster == cluster() && status_.writer != 0 && status_.writer != view_.node &&
+         context_.now - renewal_seen_ <= kRenewalsMissedMax * renewal_of(context_.plan);
+}
+
+void ChangeWriter::record(const ChangeBackupStatus& next) {
+  CAIRN_INVARIANT(next.cluster != status_.cluster || next.quiet_upto >= status_.quiet_upto,
+                  "what is shipped stays shipped");
+  claimed_ = next;
+  ++claimed_.version;
+  recorded_ = context_.now;
+  record_.call(context_.seams, [next](Node& node, const Callback<void>& done) {
+    node.backup_ledger().replace_changes(next, done);
+  });
+}
+
+void ChangeWriter::follow_status() {
+  const std::optional<Result<void>> stored = record_.take();
+  if (stored) has_failed_to_record_ = !*stored;
+  const auto learn = [this](const ChangeBackupStatus& status) {
+    if (status.version <= status_.version) return;  // A node that was opened anew knows nothing.
+    if (!status.is_stuck || status.writer != status_.writer) renewal_seen_ = context_.now;
+    status_ = status;
+  };
+  if (stored && *stored) learn(claimed_);
+  learn(view_.changes);
+  if (stored && state_ == State::kClaiming) {
+    const Errc code = *stored ? Errc::kInternal : stored->error().code;
+    // A node that still has the turn need not write, which a full disk would refuse.
+    claimed_.version = status_.version;
+    claimed_.is_stuck = status_.is_stuck;
+    if (*stored || (code == Errc::kDiskFull && claimed_ == status_))
+      take_turn();
+    else
+      stand_by(code == Errc::kRevisionMismatch ? Result<void>() : *stored);
+  }
+  if (state_ != State::kSaving) return;
+  const bool is_upgraded = view_.names_histories && status_.began == 0;
+  if (status_.writer != view_.node || status_.began != queue_.saved().began || is_upgraded)
+    return stand_by({});
+  if (view_.has_access_control && !std::exchange(has_access_control_, true))
+    context_.requests.make(FullBackupRequests::Kind::kExtra);
+}
+
+void ChangeWriter::stand_by(Result<void> why) {
+  state_ = State::kStandby;
+  rests_until_ = context_.now + (why ? kGatherTime : kStandByPause);
+  saving_ = std::move(why);
+  feed_.cancel();
+  closing_since_.reset();
+  // A file that reaches into a successor's hole would look like another history.
+  if (status_.began != queue_.saved().began) queue_.drop_open();
+  (void)queue_.close();
+}
+
+void ChangeWriter::locate() {
+  state_ = State::kLocating;
+  present_.ask(context_.seams, EventsRequest{});
+}
+
+void ChangeWriter::claim(std::optional<Revision> begins_at) {
+  ChangeBackupStatus next = status_;
+  if (next.cluster != cluster())  // Nobody has written yet, or this cluster was recovered.
+    next = {.version = next.version, .cluster = cluster(), .complete_ms = view_.date_ms};
+  const bool is_first = next.quiet_upto == 0;
+  // Somebody else may have gone on while the present was being asked for.
+  const bool is_outdated = position() == 0 || queue_.saved().began != next.began ||
+                           std::max(next.seen.revision, next.quiet_upto) > position();
+  if (is_turn_of_another() || (begins_at && !is_first && is_outdated)) return stand_by({});
+  next.writer = view_.node;
+  next.is_stuck = false;
+  must_show_history_ = !is_first;
+  needs_base_ = begins_at || next.needs_full_backup || context_.plan.ship;
+  next.needs_full_backup |= std::exchange(next.destination, destination_) != destination_;
+  if (is_first) next.has_access_control = view_.has_access_control;
+  if (begins_at) {
+    // A watch after revision 0 would begin with whatever event is the oldest.
+    const Revision begin = std::max({*begins_at, position(), Revision{1}});
+    next.needs_full_backup = true;
+    if (next.began == 0) {
+      next.shipped_upto = next.quiet_upto = begin;
+    } else {
+      next.began = begin;
+      next.broke = queue_.position();
+      next.seen = {begin, next.broke.digest};
+    }
+  }
+  if (view_.names_histories && next.began == 0) {
+    next.began = next.shipped_upto;
+    next.shipped_digest = hash64("began", next.began);
+    next.broke = {is_first ? 0 : next.began, next.shipped_digest};
+  }
+  state_ = State::kClaiming;
+  record(next);
+}
+
+void ChangeWriter::take_turn() {
+  state_ = State::kSaving;
+  saving_ = {};
+  is_behind_ = true;
+  queue_.resume(status_);
+  if (must_show_history_) advancing_.call(context_.seams, advance_to_claim);
+  caught_up_ms_ = status_.complete_ms;
+  has_access_control_ = status_.has_access_control;
+  if (status_.needs_full_backup || has_lost_chain())
+    context_.requests.make(needs_base_ ? FullBackupRequests::Kind::kBase
+                                       : FullBackupRequests::Kind::kExtra);
+}
+
+/// Returns the status with all that this writer has done.
+ChangeBackupStatus ChangeWriter::progress() const {
+  ChangeBackupStatus next = status_;
+  const ChainPosition &shipped = queue_.shipped(), &saved = queue_.saved();
+  // The digests of other files than these do not lead to the present chain.
+  if (shipped.began == next.began || (shipped.began != 0 && shipped.quiet <= next.broke.revision)) {
+    if (shipped.after > next.shipped_upto && next.began != 0) next.shipped_digest = shipped.digest;
+    next.shipped_upto = std::max(next.shipped_upto, shipped.after);
+    next.quiet_upto = std::max(next.quiet_upto, shipped.quiet);
+  }
+  if (next.began != 0 && saved.began == next.began) {
+    next.saved = later_mark(next.saved, {saved.after, saved.digest});
+    next.seen = later_mark(next.seen, queue_.position());
+  }
+  next.needs_full_backup = context_.requests.open() != 0;
+  // A successor reads the unshipped changes again, and must know what held for them.
+  next.has_access_control =
+      has_access_control_ || (next.has_access_control && has_unshipped_files() &&
+                              next.shipped_upto == status_.shipped_upto);
+  next.complete_ms = complete_ms();
+  return next;
+}
+
+void ChangeWriter::renew(bool at_once) {
+  if (record_.is_running() || (has_failed_to_record_ && context_.now - recorded_ < kStandByPause))
+    return;
+  ChangeBackupStatus next = progress();
+  next.is_stuck = !saving_ || queue_.is_stuck();
+  if (next.is_stuck && next.began == 0) return;  // Each version of that form renews the turn.
+  const bool has_news = next.shipped_upto != status_.shipped_upto ||
+                        next.needs_full_backup != status_.needs_full_backup ||
+                        next.has_access_control != status_.has_access_control ||
+                        next.is_stuck != status_.is_stuck ||
+                        (status_.quiet_upto < closes_at_ && closes_at_ <= next.quiet_upto);
+  if (at_once || has_news || context_.now - recorded_ >= renewal_of(context_.plan)) record(next);
+}
+
+void ChangeWriter::leave() {
+  if (state_ >= State::kLeaving) return;
+  state_ = State::kLeaving;
+  leaves_by_ = context_.now + kHandOverMax;
+  feed_.cancel();
+  queue_.stop_shipping();
+}
+
+void ChangeWriter::hand_over() {
+  const bool has_time = context_.now < leaves_by_ && view_.works;
+  if (has_time && record_.is_running()) return;
+  if (has_time && state_ == State::kLeaving && status_.writer == view_.node) {
+    ChangeBackupStatus next = context_.has_turn ? progress() : status_;
+    if (view_.has_peers) next.writer = 0;
+    state_ = State::kReleasing;
+    return record(next);
+  }
+  (void)queue_.close();
+  state_ = State::kLeft;
+}
+
+// --- the chain ---------------------------------------------------------------------------------
+
+void ChangeWriter::save(const Result<void>& room) {
+  if (const auto reached = advancing_.take()) claimed_at_ = *reached ? **reached : 0;
+  if (advancing_.is_running()) return;
+  // The queue goes back after a failure.
+  if (feed_.after() != position()) feed_.cancel();
+  if (const auto batch = closing_since_ ? std::nullopt : feed_.take()) {
+    if (!*batch && batch->error().code == Errc::kCompacted) return pass_hole();
+    if (*batch)
+      add(**batch);
+    else
+      saving_ = batch->error();
+    const bool hurries = is_behind_ || position() < closes_at_;
+    rests_until_ = context_.now + (!saving_ ? kStandByPause : hurries ? Micros{0} : kGatherTime);
+  }
+  close_when_due();
+  if (!room) saving_ = room;
+  if (!room || closing_since_ || feed_.is_running() || context_.now < rests_until_) return;
+  const bool is_idle = !has_unshipped_files() && context_.requests.open() == 0 && !is_behind_;
+  polled_ms_ = view_.date_ms;
+  polled_with_access_control_ = view_.has_access_control;
+  const bool waits = position() >= closes_at_ && !must_show_history_;
+  feed_.begin(position(), !waits    ? std::chrono::milliseconds{0}
+                          : is_idle ? kIdleWait
+                                    : kGatherTime);
+}
+
+void ChangeWriter::add(const ChangeFeed::Batch& batch) {
+  saving_ =
+      queue_.add(batch.changes, batch.events.revision, has_access_control_, must_show_history_);
+  if (!saving_) return;
+  is_behind_ = batch.events.more || (!batch.changes.empty() && position() < claimed_at_);
+  if (is_behind_) {
+    caught_up_ms_ = std::max(caught_up_ms_, queue_.oldest_ms());
+    return;
+  }
+  if (std::exchange(must_show_history_, false)) closes_at_ = std::max(closes_at_, position());
+  caught_up_ms_ = polled_ms_;
+  has_access_control_ = polled_with_access_control_ || view_.has_access_control;
+}
+
+void ChangeWriter::pass_hole() {
+  if (std::exchange(hole_after_, position()) != position())
+    report_backup_hole(context_, position(), "those events are gone");
+  // An earlier writer has read further, and may still ship that. Its digests must stay valid.
+  if (status_.seen.revision > position()) return queue_.skip_to(status_.seen);
+  if (record_.is_running()) return;
+  (void)queue_.close();
+  locate();
+}
+
+/// The status learns of a file's end before the file has a name, so that the next process knows the
+/// file as its own. Without a majority or on a full disk, the file is closed all the same.
+void ChangeWriter::close_when_due() {
+  const bool is_wanted = queue_.saved().quiet < closes_at_ && closes_at_ <= position();
+  if (!closing_since_ && (queue_.is_due() || is_wanted)) closing_since_ = context_.now;
+  if (!closing_since_) return;
+  if (status_.began != 0 && status_.seen.revision < position() &&
+      context_.now - *closing_since_ < kRecordWaitMax)
+    return renew(true);
+  closing_since_.reset();
+  if (auto closed = queue_.close(); !closed) saving_ = closed;
+  if (!is_behind_) feed_.forget_leases();
+  if (context_.requests.open() == 0 && has_lost_full_backup())
+    context_.requests.make(FullBackupRequests::Kind::kBase);
+}
+
+bool ChangeWriter::has_lost_full_backup() const {
+  // `ship` may have moved the file.
+  if (context_.plan.ship || view_.full.node != view_.node || view_.full.writer != 0) return false;
+  const auto is_there = context_.seams.files().exists(view_.full.file);
+  return is_there && !*is_there;
+}
+
+/// Somebody may have emptied the directory since the last turn, or an abandoned past has pruned it.
+bool ChangeWriter::has_lost_chain() const {
+  if (context_.plan.ship) return false;
+  wal::FileSystem& files = context_.seams.files();
+  const Result<FullBackup> last = read_backup_head(files, view_.full.file);
+  if (!last) return true;
+  Revision reached = last->revision;
+  for (const ChangeHeader& named : list_change_files(files, context_.plan.dir, cluster()))
+    if (named.after <= reached) reached = std::max(reached, named.upto);
+  return reached < queue_.saved().after;
+}
+
+// --- reports -----------------------------------------------------------------------------------
+
+std::uint64_t ChangeWriter::complete_ms() const {
+  if (context_.requests.open() != 0) return status_.complete_ms;
+  return has_unshipped_files() ? queue_.oldest_ms() : caught_up_ms_;
+}
+
+void ChangeWriter::name_problem() {
+  if (outcome_) worked_ = context_.now;
+  std::string problem;
+  // An election or a start is no failure of the backup, unless it lasts.
+  const bool may_pass = !outcome_ && outcome_.error().code != Errc::kIo &&
+                        context_.now - worked_ < kRenewalsMissedMax * kRenewalMin;
+  if (!outcome_ && !may_pass)
+    problem = outcome_.error().code == Errc::kUpgradePending
+                  ? "no changes are saved until the cluster has feature level 9"
+                  : "changes are not saved: " + outcome_.error().message();
+  else if (outcome_ && queue_.is_stuck())
+    problem = "changes are not saved: shipping a file takes too long";
+  if (std::exchange(problem_, problem) != problem && !problem.empty())
+    log_backup_event(context_.seams, LogLine::Level::kWarning, problem, "backup_changes_failed");
+}
+
+ChangeBackupReport ChangeWriter::report() const {
+  const bool lags = state_ == State::kSaving ? is_behind_ || !saving_ || has_unshipped_files() ||
+                                                   context_.requests.open() != 0
+                                             : !is_turn_of_another();
+  const std::uint64_t since_ms = state_ == State::kSaving ? complete_ms() : status_.complete_ms;
+  return {context_.plan.changes_every, lags ? since_ms : 0, problem_};
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,115 @@
+// Continuous backup. The node that has the turn in the replicated ChangeBackupStatus watches all
+// keys, and saves their changes. It renews the turn while that works, or else another takes over.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "kv/store/scheduled_backups/change_feed.h"
+#include "kv/store/scheduled_backups/change_queue.h"
+
+namespace cairn::kv {
+
+class ChangeWriter {
+ public:
+  enum class State {
+    kStandby,    // Another node has the turn. Files of an earlier turn are still shipped.
+    kLocating,   // asks for the present revision, at which the chain begins or goes on after a hole
+    kClaiming,   // writes itself into the status
+    kSaving,     // has the turn
+    kLeaving,    // waits for its last write of the status
+    kReleasing,  // gives the turn up
+    kLeft,
+  };
+
+  explicit ChangeWriter(ScheduleContext& context);
+  ~ChangeWriter();
+
+  /// Returns how long the next step may wait, unless an outcome arrives.
+  [[nodiscard]] Micros step();
+  /// Closes a file as soon as it has the changes up to `target`.
+  void hurry(Revision target);
+  /// Closes the open file with what it has.
+  void close_early() {
+    if (queue_.has_open_file() && !closing_since_) closing_since_ = context_.now;
+  }
+  /// Stops the work, and hands the turn over within a second.
+  void leave();
+
+  [[nodiscard]] State state() const { return state_; }
+  [[nodiscard]] std::uint64_t cluster() const { return queue_.cluster(); }
+  [[nodiscard]] bool is_turn_of_another() const;
+  /// Says whether its first file is about to be closed. A full backup follows that one.
+  [[nodiscard]] bool is_beginning() const {
+    return state_ == State::kSaving && must_show_history_ && saving_ && !queue_.has_open_file();
+  }
+  [[nodiscard]] Revision shipped_upto() const { return progress().quiet_upto; }
+  [[nodiscard]] bool has_shipped(Revision target) const;
+  [[nodiscard]] bool has_unshipped_files() const { return queue_.oldest_ms() != 0; }
+  /// Says whether the status is yet to learn something from this writer.
+  [[nodiscard]] bool is_recording() const { return record_.is_running(); }
+  /// Returns what keeps changes from being shipped at present.
+  [[nodiscard]] const Result<void>& outcome() const { return outcome_; }
+  [[nodiscard]] ChangeBackupReport report() const;
+
+ private:
+  [[nodiscard]] Revision position() const { return queue_.position().revision; }
+  void follow_status();
+  void record(const ChangeBackupStatus& next);
+  void stand_by(Result<void> why);
+  void locate();
+  void claim(std::optional<Revision> begins_at);
+  void take_turn();
+  [[nodiscard]] ChangeBackupStatus progress() const;
+  void renew(bool at_once);
+  void hand_over();
+
+  void save(const Result<void>& room);
+  void add(const ChangeFeed::Batch& batch);
+  void pass_hole();
+  void close_when_due();
+  [[nodiscard]] bool has_lost_full_backup() const;
+  [[nodiscard]] bool has_lost_chain() const;
+  /// Returns a date before which all writes can be restored.
+  [[nodiscard]] std::uint64_t complete_ms() const;
+  void name_problem();
+
+  ScheduleContext& context_;
+  const BackupView& view_ = context_.view;
+  /// Names where the files end up. Files in a new place need a full backup beside them.
+  const std::uint64_t destination_;
+  State state_ = State::kStandby;
+  ChangeQueue queue_{context_};
+  ChangeFeed feed_{context_.seams};
+  Micros rests_until_{0}, leaves_by_{0};
+
+  // The turn.
+  ChangeBackupStatus status_;  // the newest that this writer has seen
+  ChangeBackupStatus claimed_;
+  Awaited<void> record_;
+  Awaited<EventBatch> present_;
+  Micros renewal_seen_ = context_.now, recorded_{0};
+  bool has_failed_to_record_ = false;
+
+  // The chain.
+  /// A writer that goes on with a chain begins with a file, even an empty one. So the folder shows
+  /// a rollback before the store writes again.
+  bool must_show_history_ = true;
+  /// If the chain only moves to this node's directory, its backup pushes no regular one out.
+  bool needs_base_ = true;
+  Awaited<Revision> advancing_;
+  Revision claimed_at_ = 0, closes_at_ = 0, hole_after_ = 0;
+  std::optional<Micros> closing_since_;
+  std::uint64_t polled_ms_ = 0, caught_up_ms_ = 0;  // The watch has all writes before the latter.
+  /// The first stays set after access control is turned off, until the watch has caught up.
+  bool has_access_control_ = false, polled_with_access_control_ = false;
+  bool is_behind_ = false;
+
+  // Reports.
+  Result<void> saving_, outcome_;  // The latter also covers shipping.
+  Micros worked_ = context_.now;
+  std::string problem_;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,65 @@
+// One attempt at a full backup. Its file gets a name only after it was synced, read back and found
+// whole. The attempt fails with kDiskFull before it takes the space that the node needs.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <stop_token>
+#include <string>
+
+#include "kv/store/scheduled_backups/backup_files.h"
+#include "wal/file_appender.h"
+
+namespace cairn::kv {
+
+class FullBackupJob {
+ public:
+  struct Terms {
+    Pruning pruning;              // of its directory
+    std::string offered{};        // the name of an unshipped file that is to be offered again
+    std::string replaced{};       // or of one that the new file replaces
+    bool needs_new_file = false;  // It is written only once the offered one has been shipped.
+    bool is_extra = false, frees_room = false;
+  };
+
+  FullBackupJob(ScheduleContext& context, Terms terms);
+  ~FullBackupJob() { stop_.request_stop(); }
+
+  /// Returns the outcome, once there is one.
+  [[nodiscard]] std::optional<Result<BackupStatus>> step();
+  /// Removes the unfinished file, and lets the node end its side of the backup.
+  void drop_file();
+  /// Returns the date of the new file once that has its name, and 0 before.
+  [[nodiscard]] std::uint64_t written_ms() const { return is_new_ ? file_.taken_ms : 0; }
+  [[nodiscard]] bool is_extra() const { return terms_.is_extra; }
+
+ private:
+  [[nodiscard]] Result<void> advance();
+  [[nodiscard]] Result<void> begin_file();
+  [[nodiscard]] Result<void> write(const Result<BackupPiece>& piece);
+  void seal_file();
+
+  ScheduleContext& context_;
+  ScheduleSeams& seams_ = context_.seams;
+  const BackupPlan plan_ = context_.plan;
+  const Terms terms_;
+  const std::string& dir_ = terms_.pruning.dir;
+  const std::string part_ = backup_part_path(dir_, context_.view, ".part");
+  std::stop_source stop_;
+
+  // One of these runs at a time, in this order.
+  Awaited<std::size_t> making_room_;
+  Awaited<BackupHandle> beginning_;
+  Awaited<BackupPiece> reading_;
+  Awaited<BackupSummary> verifying_;
+  Awaited<void> shipping_;
+
+  std::uint64_t handle_ = 0;
+  std::shared_ptr<wal::FileAppender> out_;
+  BackupStatus file_;
+  int attempts_ = 0;
+  bool is_new_ = false, has_made_room_ = false, is_done_ = false;
+};
+
+}  // namespace cairn::kv

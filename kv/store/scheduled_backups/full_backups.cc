@@ -1,0 +1,353 @@
+#include "kv/store/scheduled_backups/full_backups.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "kv/node/service/settings/backup_ledger.h"
+#include "kv/offline/backup_folder.h"
+
+namespace cairn::kv {
+namespace {
+
+constexpr std::chrono::milliseconds kClaimRenewal{2000}, kClaimLife{10'000}, kClaimRetry{100};
+/// The node that wrote the last backup is ahead by this, so that the files stay in one place.
+constexpr std::chrono::milliseconds kWriterHeadStart{3000};
+constexpr std::chrono::milliseconds kRestAfterFailure{60'000};
+/// A file from further in the future was dated by a wrong clock.
+constexpr std::chrono::milliseconds kBackupClockSlack{60'000};
+/// The wait between backups that the changes need grows by this factor, so that a store whose
+/// events keep running out does not spend its time on backups, and push out all older ones.
+constexpr int kBaseBackoff = 4;
+constexpr std::chrono::seconds kBaseBackoffMin{1};
+/// A user, a role and a token are usually made together, and one backup should have them all.
+constexpr std::chrono::seconds kRightsGatherTime{5};
+constexpr std::chrono::hours kRightsBackupEvery{1};
+constexpr std::chrono::milliseconds kRoomSurveyedEvery{500};
+/// No backup is taken for room unless it frees this much, or so many inodes.
+constexpr std::uint64_t kFreedBytesMin = 64u << 10, kFreedFilesMin = 8;
+
+bool is_recent_date(std::uint64_t date_ms, const BackupView& view,
+                    std::chrono::milliseconds within) {
+  const std::chrono::milliseconds age(view.date_ms - date_ms);
+  return age < within && age >= -kBackupClockSlack;
+}
+
+/// Returns the name that a backup would have if it were just due for a successor.
+std::string name_at_due_age(const ScheduleContext& context) {
+  const auto every_ms = static_cast<std::uint64_t>(context.plan.every.count());
+  const BackupView& view = context.view;
+  return full_backup_name(view.cluster, view.date_ms - std::min(view.date_ms, every_ms));
+}
+
+}  // namespace
+
+void FullBackups::step(bool has_due_age, bool may_begin) {
+  follow_status();
+  has_due_age_ = has_due_age && view_.full.taken_ms == status_.taken_ms;
+  if (job_) work(*job_);
+  if (state_ == State::kEnding) end_turn();
+  if (state_ != State::kIdle || stop_.stop_requested()) return;
+  tidy();
+  if (view_.auth_revision <= status_.auth_revision) rights_saved_at_ = context_.now;
+  const Reasons why = reasons();
+  if (!why.any() || context_.now < retries_at_) not_due_at_ = context_.now;
+  if (!why.any() || !(may_begin || why.room) || is_pruning() || !may_claim(why)) return;
+  state_ = State::kClaiming;
+  reasons_ = why;
+  claimed_auth_revision_ = view_.auth_revision;
+  BackupStatus next = status_;
+  next.writer = view_.node;
+  record(next);
+}
+
+void FullBackups::follow_new_plan() {
+  rests_until_ = retries_at_ = bases_after_ = base_backoff_ = {};
+  not_due_at_ = context_.now;
+  written_for_request_ = surveyed_ms_ = 0;
+  must_prune_ = true;
+  survey_.forget();
+  context_.overtaken.clear();
+}
+
+void FullBackups::abandon() {
+  if (!stop_.request_stop() || state_ == State::kIdle) return;
+  if (job_) job_->drop_file();
+  job_.reset();
+  state_ = State::kEnding;
+  ends_by_ = context_.now + kClaimRenewal / 2;
+}
+
+// --- when a backup is due ----------------------------------------------------------------------
+
+std::chrono::milliseconds FullBackups::due_age(const BackupStatus& last, std::uint64_t self) const {
+  return context_.plan.every +
+         (last.node != 0 && last.node != self ? kWriterHeadStart : std::chrono::milliseconds{0});
+}
+
+FullBackups::Reasons FullBackups::reasons() const {
+  Reasons why;
+  if (context_.plan.dir.empty() || view_.cluster == 0) return why;
+  // An extra backup does not put the next regular one off.
+  why.schedule =
+      context_.now >= rests_until_ &&
+      (has_due_age_ || (!last_regular_.empty() && last_regular_ <= name_at_due_age(context_)));
+  why.request = context_.has_turn ? context_.requests.open() : 0;
+  why.base = why.request != 0 && context_.requests.needs_base();
+  why.order = view_.order;
+  why.room = frees_room_ && context_.is_short_of_room;
+  const auto head_start = due_age(status_, view_.node) - context_.plan.every;
+  why.rights =
+      !why.any() && view_.names_histories && view_.auth_revision > status_.auth_revision &&
+      !is_recent_date(status_.auth_ms, view_, kRightsBackupEvery + head_start) &&
+      (context_.is_flushing || context_.now - rights_saved_at_ >= kRightsGatherTime + head_start);
+  return why;
+}
+
+// --- the turn ----------------------------------------------------------------------------------
+
+bool FullBackups::is_turn_of_another() const {
+  if (state_ != State::kIdle || status_.writer == 0) return false;
+  if (status_.writer != view_.node) return context_.now < renewal_seen_ + kClaimLife;
+  // A member that has died in its turn may do so each time, so the others go first.
+  return view_.has_peers && !context_.is_flushing &&
+         context_.now < renewal_seen_ + kClaimLife + kWriterHeadStart;
+}
+
+bool FullBackups::may_claim(const Reasons& why) const {
+  const Micros now = context_.now;
+  if (is_turn_of_another() || now < claims_after_) return false;
+  if (why.order != 0 || (why.request != 0 && now >= bases_after_)) return true;
+  if (why.room) return failure_.empty() || now >= failed_at_ + kClaimRenewal;
+  if (now < retries_at_ || !(why.schedule || why.rights)) return false;
+  // The writer of the changes goes first, so that its directory can be restored and pruned.
+  const bool has_writer = context_.plan.changes_every.count() != 0 &&
+                          !(context_.is_flushing && view_.changes.version == 0);
+  return !has_writer || context_.has_turn || now >= not_due_at_ + kClaimLife;
+}
+
+void FullBackups::record(const BackupStatus& next) {
+  recorded_ = context_.now;
+  // The ledger may keep the status in memory, under the same version, so it is asked again.
+  record_.call(context_.seams, [next](Node& node, const Callback<BackupStatus>& done) {
+    node.backup_ledger().replace(next, [&node, done](const Result<void>& stored) {
+      stored ? done(node.backup_ledger().status()) : done(stored.error());
+    });
+  });
+}
+
+void FullBackups::follow_status() {
+  const std::optional<Result<BackupStatus>> stored = record_.take();
+  const BackupStatus& seen = stored && *stored ? **stored : view_.full;
+  if (seen.version != status_.version) renewal_seen_ = context_.now;
+  if (seen.taken_ms != status_.taken_ms) {
+    must_prune_ = true;
+    last_regular_.clear();
+    // Once others do the work, this node may never get the turn that would clear its failure.
+    if (context_.now > failed_at_ + context_.plan.every) failure_.clear();
+  }
+  status_ = seen;
+  if (!stored) return;
+  if (!*stored) claims_after_ = context_.now + kClaimRetry;
+  if (state_ != State::kClaiming) return;
+  if (*stored && !context_.plan.dir.empty()) return begin_job();
+  state_ = State::kIdle;
+  if (*stored || stored->error().code == Errc::kRevisionMismatch) return;
+  refuse(stored->error());
+  if (stored->error().code == Errc::kUpgradePending && !std::exchange(told_of_level_, true))
+    log_backup_event(
+        context_.seams, LogLine::Level::kInfo,
+        "below feature level 5, only the leader of partition 0 writes scheduled backups",
+        "backup_left_to_leader");
+}
+
+void FullBackups::refuse(const Error& error) {
+  ++setbacks_;
+  last_setback_ = error;
+  answer_orders(error);
+}
+
+void FullBackups::answer_orders(const Result<BackupStatus>& made) {
+  if (reasons_.order == 0) return;
+  context_.seams.look(
+      [&](Node& node) { node.backup_ledger().answer_orders(reasons_.order, made); });
+  if (view_.order == reasons_.order) context_.view.order = 0;
+}
+
+/// A file that could not be shipped is offered again, also after a restart. A new one for each
+/// attempt would push the older backups out of the directory. Only a file that this process or the
+/// status knows may serve the changes, because any other may be of an abandoned past.
+void FullBackups::begin_job() {
+  state_ = State::kWorking;
+  begun_ = context_.now;
+  FullBackupJob::Terms terms{.pruning = pruning(), .frees_room = reasons_.room};
+  terms.needs_new_file = reasons_.order != 0 || reasons_.rights ||
+                         (reasons_.request != 0 && reasons_.request != written_for_request_);
+  // A directory without a recent regular backup gets one, so that its pruning goes on.
+  const auto names = list_full_backups(context_.seams.files(), context_.plan.dir, view_.cluster);
+  const std::string newest = names && !names->regular.empty() ? names->regular.back() : "";
+  const bool has_recent = newest > name_at_due_age(context_);
+  terms.is_extra = has_recent && (reasons_.room || !(reasons_.base || reasons_.schedule));
+  const std::uint64_t unshipped_ms =
+      context_.written_ms > status_.taken_ms ? context_.written_ms : status_.written_ms;
+  if (unshipped_ms > status_.taken_ms && is_recent_date(unshipped_ms, view_, context_.plan.every)) {
+    terms.offered = full_backup_name(view_.cluster, unshipped_ms);
+    // A program that is always cut off while it ships must neither ship twice nor pile files up.
+    if (terms.needs_new_file && !terms.is_extra && failure_.empty())
+      terms.offered.swap(terms.replaced);
+  } else if (!view_.names_histories && has_recent &&
+             newest > full_backup_name(view_.cluster, status_.taken_ms) &&
+             newest <= full_backup_name(view_.cluster, view_.date_ms)) {
+    terms.offered = newest;
+    terms.needs_new_file |= context_.plan.changes_every.count() != 0;
+  }
+  if (reasons_.room) terms.offered.clear();
+  job_.emplace(context_, std::move(terms));
+}
+
+void FullBackups::work(FullBackupJob& job) {
+  const std::optional<Result<BackupStatus>> made = job.step();
+  if (job.written_ms() != 0) {
+    context_.written_ms = job.written_ms();
+    written_for_request_ = reasons_.request;
+    written_auth_revision_ = claimed_auth_revision_;
+  }
+  if (made) {
+    // Whatever the dates say, no node fills its directory faster than by the plan.
+    if (*made && !job.is_extra()) rests_until_ = begun_ + context_.plan.every;
+    return conclude(*made);
+  }
+  if (record_.is_running() || status_.writer != view_.node || context_.now < claims_after_) return;
+  BackupStatus next = status_;
+  if (view_.names_histories && job.written_ms() != 0) next.written_ms = job.written_ms();
+  if (next.written_ms != status_.written_ms || context_.now - recorded_ >= kClaimRenewal)
+    record(next);
+}
+
+void FullBackups::conclude(const Result<BackupStatus>& made) {
+  const BackupPlan& plan = context_.plan;
+  job_.reset();
+  state_ = State::kEnding;
+  ends_by_ = context_.now + kClaimLife;
+  settled_ms_ = context_.written_ms;
+  must_prune_ = true;
+  frees_room_ = false;
+  surveys_after_ = {};
+  made_ = made;
+  if (!made) return;
+  failure_.clear();
+  context_.requests.serve(reasons_.request);
+  if (reasons_.base || reasons_.schedule) space_bases(reasons_.base ? made->file : "");
+  log_backup_event(
+      context_.seams, LogLine::Level::kInfo,
+      "the backup " + made->file + " is written and verified" + (plan.ship ? ", and shipped" : ""),
+      "backup_done");
+}
+
+/// `base` is the new backup if the changes have made it due, and otherwise empty. In a long series
+/// each replaces the one before, so that the scheduled backups of earlier days stay.
+void FullBackups::space_bases(const std::string& base) {
+  const std::string previous = std::exchange(last_base_, base);
+  const Micros every = context_.plan.every;
+  if (base.empty()) {
+    base_backoff_ = {};
+  } else {
+    if (base_backoff_ > kBaseBackoff * kBaseBackoffMin && base_backoff_ < every && previous != base)
+      (void)context_.seams.files().remove(previous);
+    base_backoff_ = std::clamp<Micros>(base_backoff_ * kBaseBackoff, kBaseBackoffMin, every);
+  }
+  bases_after_ = context_.now + base_backoff_;
+}
+
+/// If the outcome cannot be recorded, the claim runs out and the backup is made again.
+void FullBackups::end_turn() {
+  const bool has_time = context_.now < ends_by_ && view_.works;
+  if (has_time && (record_.is_running() || context_.now < claims_after_)) return;
+  if (has_time && status_.writer == view_.node) return record(ended_status());
+  record_.forget();
+  state_ = State::kIdle;
+  const std::optional<Result<BackupStatus>> made = std::exchange(made_, std::nullopt);
+  if (!made) return;
+  if (*made) return answer_orders(*made);
+  ++failures_;
+  failure_ = made->error().detail;
+  failed_at_ = context_.now;
+  // The rest gives other nodes the turn.
+  retries_at_ = context_.now + std::min(context_.plan.every, kRestAfterFailure);
+  bases_after_ = std::min(retries_at_, context_.now + 6 * context_.plan.changes_every);
+  log_backup_event(context_.seams, LogLine::Level::kError,
+                   "the scheduled backup failed: " + failure_, "backup_failed");
+  refuse(made->error());
+}
+
+BackupStatus FullBackups::ended_status() const {
+  const bool is_good = made_ && *made_;
+  BackupStatus next = is_good ? **made_ : status_;
+  next.writer = 0;
+  next.version = status_.version;
+  if (!view_.names_histories) return next;
+  next.written_ms = is_good ? next.taken_ms : std::max(status_.written_ms, context_.written_ms);
+  if (!is_good) return next;
+  next.auth_revision = std::max(status_.auth_revision, written_auth_revision_);
+  next.auth_ms = reasons_.rights ? next.taken_ms : status_.auth_ms;
+  return next;
+}
+
+// --- the directory -----------------------------------------------------------------------------
+
+Pruning FullBackups::pruning() const {
+  Pruning job{context_.seams.resolve(context_.plan.dir), view_, context_.plan.keep,
+              std::max(settled_ms_, status_.taken_ms), context_.unshipped_after};
+  job.view.full = status_;
+  return job;
+}
+
+/// It needs no turn, since a full disk would refuse the claim.
+void FullBackups::tidy() {
+  ScheduleSeams& seams = context_.seams;
+  if (const auto pruned = pruning_.take(); pruned && !*pruned)
+    log_backup_event(seams, LogLine::Level::kWarning, pruned->error().detail, "backup_not_pruned");
+  if (auto found = survey_.take(); found && *found) context_.overtaken = std::move(**found);
+  if (context_.plan.dir.empty() || view_.cluster == 0 || is_pruning() || survey_.is_running())
+    return;
+  if (std::max(settled_ms_, status_.taken_ms) != 0 && std::exchange(must_prune_, false)) {
+    const auto names = list_full_backups(seams.files(), context_.plan.dir, view_.cluster);
+    const std::string good = full_backup_name(view_.cluster, status_.taken_ms);
+    const bool keeps_pace = names && !names->regular.empty() &&
+                            (context_.has_turn || std::ranges::count(names->extra, good) != 0);
+    last_regular_ = keeps_pace ? names->regular.back() : "";
+    return pruning_.work(seams, [&seams, job = pruning()] { return prune_backups(seams, job); });
+  }
+  if (!context_.is_short_of_room || !context_.overtaken.empty() || context_.now < surveys_after_)
+    return;
+  const std::uint64_t own_ms =
+      std::max(context_.written_ms, status_.node == view_.node ? status_.taken_ms : 0);
+  const std::string own = pruning().dir + '/' + full_backup_name(view_.cluster, own_ms);
+  if (std::exchange(surveyed_ms_, own_ms) != own_ms)
+    return survey_.work(seams,
+                        [&seams, own, saved = view_.changes.saved, stop = stop_.get_token()] {
+                          return files_overtaken_by(seams.files(), own, saved, stop);
+                        });
+  surveys_after_ = context_.now + kRoomSurveyedEvery;
+  const Result<FullBackup> head = read_backup_head(seams.files(), own);
+  frees_room_ = would_free_room(head ? head->revision : 0);
+}
+
+/// Says whether the change files above a revision take more room than a backup in their place.
+bool FullBackups::would_free_room(Revision after) const {
+  wal::FileSystem& files = context_.seams.files();
+  const std::string& dir = context_.plan.dir;
+  const BackupRoom room(context_, dir);
+  if (!room.takes(status_.bytes, true)) return false;
+  std::uint64_t bytes = 0, count = 0;
+  for (const ChangeHeader& named : list_change_files(files, dir, view_.cluster)) {
+    if (named.upto <= after) continue;
+    const auto size = files.file_size(dir + '/' + change_file_name(named));
+    bytes += size ? wal::round_up_to_page(*size) : 0;
+    if (bytes >= std::max(status_.bytes, kFreedBytesMin) ||
+        (++count >= kFreedFilesMin && room.is_short_of_inodes()))
+      return true;
+  }
+  return false;
+}
+
+}  // namespace cairn::kv

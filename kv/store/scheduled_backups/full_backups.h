@@ -1,0 +1,114 @@
+// Writes the cluster's full backups when they are due, and prunes this node's directory. A node
+// claims the turn in the replicated BackupStatus and renews that claim while it works, so another
+// takes over if it dies or fails. A claim only saves work: two backups at once would both be sound.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <stop_token>
+#include <string>
+
+#include "kv/store/scheduled_backups/backup_files.h"
+#include "kv/store/scheduled_backups/full_backup_job.h"
+
+namespace cairn::kv {
+
+class FullBackups {
+ public:
+  enum class State {
+    kIdle,
+    kClaiming,
+    kWorking,  // The job runs, and the claim is renewed.
+    kEnding,   // records the outcome, and gives the turn up
+  };
+
+  explicit FullBackups(ScheduleContext& context) : context_(context) {}
+  ~FullBackups() { stop_.request_stop(); }
+
+  /// Returns the age at which the last good backup makes another due on this node.
+  [[nodiscard]] std::chrono::milliseconds due_age(const BackupStatus& last,
+                                                  std::uint64_t self) const;
+  /// `has_due_age` is judged by the node. Unless it `may_begin`, only a lack of room starts a
+  /// backup.
+  void step(bool has_due_age, bool may_begin);
+  void follow_new_plan();
+  /// Lets a due backup begin without the pause that follows a failure.
+  void hurry() { retries_at_ = bases_after_ = {}; }
+  /// Ends the work for good, and prunes nothing more.
+  void abandon();
+
+  [[nodiscard]] State state() const { return state_; }
+  [[nodiscard]] bool is_due() const { return reasons().any(); }
+  [[nodiscard]] bool is_pruning() const { return pruning_.is_running(); }
+  [[nodiscard]] bool is_turn_of_another() const;
+  /// Attempts that failed, and claims that were refused, are both setbacks.
+  [[nodiscard]] std::uint64_t setbacks() const { return setbacks_; }
+  [[nodiscard]] const Error& last_setback() const { return last_setback_; }
+  [[nodiscard]] std::uint64_t failures() const { return failures_; }
+  [[nodiscard]] const std::string& failure() const { return failure_; }
+
+ private:
+  struct Reasons {
+    bool schedule = false, rights = false, room = false, base = false;
+    std::uint64_t request = 0, order = 0;
+
+    [[nodiscard]] bool any() const {
+      return schedule || rights || room || request != 0 || order != 0;
+    }
+  };
+
+  void follow_status();
+  void record(const BackupStatus& next);
+  [[nodiscard]] Reasons reasons() const;
+  [[nodiscard]] bool may_claim(const Reasons& why) const;
+  void refuse(const Error& error);
+  void answer_orders(const Result<BackupStatus>& made);
+  void begin_job();
+  void work(FullBackupJob& job);
+  void conclude(const Result<BackupStatus>& made);
+  void space_bases(const std::string& base);
+  void end_turn();
+  [[nodiscard]] BackupStatus ended_status() const;
+  [[nodiscard]] Pruning pruning() const;
+  void tidy();
+  [[nodiscard]] bool would_free_room(Revision after) const;
+
+  ScheduleContext& context_;
+  const BackupView& view_ = context_.view;
+  State state_ = State::kIdle;
+  std::stop_source stop_;
+
+  // The turn.
+  BackupStatus status_;
+  Awaited<BackupStatus> record_;
+  Micros renewal_seen_{0}, recorded_{0}, begun_{0}, ends_by_{0};
+  Reasons reasons_;  // of the present turn
+  std::optional<FullBackupJob> job_;
+  std::optional<Result<BackupStatus>> made_;
+
+  // When a backup is due.
+  bool has_due_age_ = false, frees_room_ = false;
+  Micros not_due_at_{0}, rights_saved_at_{0}, rests_until_{0}, retries_at_{0}, claims_after_{0};
+  Micros bases_after_{0}, base_backoff_{0};
+  std::string last_base_;
+  std::string last_regular_;  // its name, if this directory is to get the next regular one
+  /// What the newest file of this schedule was written for.
+  std::uint64_t written_for_request_ = 0, written_auth_revision_ = 0, claimed_auth_revision_ = 0;
+
+  // The directory.
+  bool must_prune_ = true;
+  std::uint64_t settled_ms_ = 0, surveyed_ms_ = 0;
+  Micros surveys_after_{0};
+  Awaited<std::size_t> pruning_;
+  Awaited<std::deque<std::string>> survey_;
+
+  // Reports.
+  std::uint64_t setbacks_ = 0, failures_ = 0;
+  Error last_setback_{Errc::kCancelled};
+  std::string failure_;
+  Micros failed_at_{0};
+  bool told_of_level_ = false;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,203 @@
+#include "kv/store/scheduled_backups/schedule.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "kv/command/types/invariant.h"
+#include "kv/node/service/settings/backup_ledger.h"
+#include "kv/offline/backup_folder.h"
+
+namespace cairn::kv {
+namespace {
+
+constexpr Micros kScheduleLookMax = std::chrono::seconds{1};
+constexpr Micros kScheduleLookWhileBusy = std::chrono::milliseconds{100};
+constexpr Micros kScheduleLookWhileFlushing = std::chrono::milliseconds{10};
+constexpr Micros kScheduleLookWithoutPlan = std::chrono::hours{1};
+
+bool saves_changes(const BackupPlan& plan) {
+  return plan.changes_every.count() != 0;
+}
+
+}  // namespace
+
+Micros Schedule::step(Micros now) {
+  context_.now = now;
+  context_.is_flushing = flush_.has_value();
+  follow_plan();
+  const BackupPlan& plan = context_.plan;
+  const bool has_due_age = look();
+  // A node may join a recovered cluster.
+  const std::uint64_t cluster = context_.view.cluster;
+  if (writer_ && cluster != 0 && writer_->cluster() != cluster) writer_.reset();
+  if (!writer_ && cluster != 0 && saves_changes(plan) && state_ < State::kHandingOver)
+    writer_.emplace(context_);
+  if (state_ == State::kHandingOver) {
+    if (writer_) writer_->leave();
+    backups_.abandon();
+  }
+  Micros pause = plan.dir.empty() ? kScheduleLookWithoutPlan
+                                  : std::min<Micros>(plan.every / 10, kScheduleLookMax);
+  const std::uint64_t request = context_.requests.open();
+  if (writer_) pause = std::min(pause, writer_->step());
+  if (writer_ && writer_->state() == ChangeWriter::State::kLeft) writer_.reset();
+  backups_.step(has_due_age, !next_plan_ && state_ != State::kFlushingChanges &&
+                                 !(writer_ && writer_->is_beginning()));
+  report();
+  if (request != context_.requests.open())
+    return Micros{0};  // The status is to learn of that first.
+  if (const auto outcome = flush_ ? advance_flush(*flush_) : std::nullopt) end_flush(*outcome);
+  const bool is_idle = backups_.state() == FullBackups::State::kIdle;
+  if (state_ == State::kHandingOver && !writer_ && is_idle) {
+    state_ = State::kStopped;
+    report();
+  }
+  if (state_ != State::kRunning) return kScheduleLookWhileFlushing;
+  return is_idle ? pause : std::min(pause, kScheduleLookWhileBusy);
+}
+
+bool Schedule::look() {
+  bool has_due_age = false;
+  // While a node is opened anew, the rest of the last view stays.
+  context_.view.works = false;
+  context_.seams.look([&](Node& node) {
+    BackupLedger& ledger = node.backup_ledger();
+    const BackupView view = ledger.view();
+    context_.view.works = view.works;
+    if (view.cluster == 0) return;
+    context_.view = view;
+    has_due_age = ledger.is_older_than(backups_.due_age(view.full, view.node));
+  });
+  return has_due_age;
+}
+
+/// A writer leaves before its files get another place.
+void Schedule::follow_plan() {
+  if (!next_plan_) return;
+  const BackupPlan &old = context_.plan, &next = *next_plan_;
+  if (writer_ && (!saves_changes(next) || next.dir != old.dir ||
+                  next.destination != old.destination || !next.ship != !old.ship))
+    return writer_->leave();
+  context_.plan = std::move(*next_plan_);
+  next_plan_.reset();
+  has_plan_ = true;
+  backups_.follow_new_plan();
+  report();
+}
+
+void Schedule::report() {
+  if (!has_plan_) return;  // The node goes on showing why its plan was refused.
+  const BackupPlan& plan = context_.plan;
+  const bool is_on = !plan.dir.empty() && state_ != State::kStopped;
+  const std::chrono::milliseconds never{0};
+  context_.seams.post(
+      [every = is_on ? plan.every : never, failures = backups_.failures(),
+       failure = backups_.failure(),
+       changes = writer_ ? writer_->report()
+                         : ChangeBackupReport{is_on ? plan.changes_every : never}](Node& node) {
+        node.backup_ledger().set_schedule(every, failures, failure);
+        node.backup_ledger().report_changes(changes);
+      });
+}
+
+// --- flushing and stopping ---------------------------------------------------------------------
+
+void Schedule::flush(std::chrono::milliseconds timeout, Callback<void> done) {
+  CAIRN_INVARIANT(state_ == State::kRunning, "one flush runs at a time, and none after a stop");
+  state_ = State::kFlushingChanges;
+  flush_ = Flush{.timeout = timeout, .done = std::move(done)};
+}
+
+void Schedule::stop() {
+  const BackupPlan& plan = next_plan_ ? *next_plan_ : context_.plan;
+  plan.dir.empty() || plan.stop_timeout.count() == 0 ? abandon() : flush(plan.stop_timeout, {});
+}
+
+void Schedule::abandon() {
+  if (state_ >= State::kHandingOver) return;
+  if (const auto flush = std::exchange(flush_, std::nullopt); flush && flush->done)
+    flush->done(Error(Errc::kShuttingDown, "the schedule was stopped"));
+  state_ = State::kHandingOver;
+}
+
+std::optional<Result<void>> Schedule::advance_flush(Flush& flush) {
+  if (!flush.began) flush.began = context_.now;
+  const Micros waited = context_.now - *flush.began;
+  const bool is_stop = !flush.done;
+  if (!context_.view.works) return Error(Errc::kShuttingDown, "the store has failed or stopped");
+  if (context_.plan.dir.empty()) return Error(Errc::kConfiguration, "BackupPlan::dir is needed");
+  const bool is_idle = backups_.state() == FullBackups::State::kIdle;
+  const bool is_known = context_.view.cluster != 0;
+  if (is_stop && is_idle &&
+      (!is_known || (writer_ ? writer_->is_turn_of_another() : backups_.is_turn_of_another())))
+    return Result<void>();
+  if (writer_)
+    if (auto outcome = flush_changes(flush, *writer_, waited)) return outcome;
+  const bool is_shipped = is_known && !next_plan_ && has_shipped_changes(flush);
+  const bool cannot_save =
+      writer_ && !writer_->outcome() && writer_->outcome().error().code == Errc::kUpgradePending;
+  if (state_ == State::kFlushingChanges) {
+    // A full backup may get through where the changes do not.
+    if (is_shipped || cannot_save || (flush.target && flush.is_past_half)) {
+      state_ = State::kFlushingBackup;
+      flush.setbacks = backups_.setbacks();
+      backups_.hurry();
+    }
+  } else if (is_idle && !backups_.is_pruning()) {
+    if (backups_.setbacks() != flush.setbacks && (is_shipped || cannot_save))
+      return backups_.last_setback();
+    if (!backups_.is_due() && cannot_save) return writer_->outcome();
+    if (!backups_.is_due() && is_shipped &&
+        (!writer_ || !writer_->is_recording() || waited >= flush.timeout))
+      return Result<void>();
+  }
+  if (waited >= flush.timeout) return what_is_left(flush);
+  return std::nullopt;
+}
+
+std::optional<Result<void>> Schedule::flush_changes(Flush& flush, ChangeWriter& writer,
+                                                    Micros waited) {
+  if (const auto present = flush.present.take(); present && *present) {
+    flush.target = (*present)->revision;
+    writer.hurry((*present)->revision);
+  }
+  if (!flush.target && !flush.present.is_running() && context_.now >= flush.asks_after) {
+    flush.asks_after = context_.now + kScheduleLookWhileBusy;
+    flush.present.ask(context_.seams, EventsRequest{});
+  }
+  // Without a majority, the second half of the time serves to ship what is saved.
+  if (waited < flush.timeout / 2) return std::nullopt;
+  if (!std::exchange(flush.is_past_half, true)) writer.close_early();
+  if (!flush.done && !flush.target && !writer.has_unshipped_files()) return what_is_left(flush);
+  return std::nullopt;
+}
+
+bool Schedule::has_shipped_changes(const Flush& flush) const {
+  return !saves_changes(context_.plan) ||
+         (writer_ && flush.target && writer_->has_shipped(*flush.target));
+}
+
+Error Schedule::what_is_left(const Flush& flush) const {
+  if (has_shipped_changes(flush))
+    return {Errc::kTimeout, "the full backup that is due is not shipped"};
+  const Revision shipped = writer_ ? writer_->shipped_upto() : 0;
+  std::string text = shipped == 0
+                         ? "no changes are shipped"
+                         : "any changes after " + dated_revision_text(shipped) + " are not shipped";
+  if (!flush.target)
+    text += ", because no majority answers";
+  else if (writer_ && !writer_->outcome())
+    text += ": " + writer_->outcome().error().message();
+  return {Errc::kTimeout, std::move(text)};
+}
+
+void Schedule::end_flush(const Result<void>& outcome) {
+  const Callback<void> done = std::exchange(flush_, std::nullopt).value_or(Flush()).done;
+  state_ = done ? State::kRunning : State::kHandingOver;
+  if (done) return done(outcome);
+  if (!outcome)
+    log_backup_event(context_.seams, LogLine::Level::kWarning,
+                     "the backup stops with work left: " + outcome.error().detail, "backup_left");
+}
+
+}  // namespace cairn::kv
