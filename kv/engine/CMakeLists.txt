@@ -1,5 +1,6 @@
 # The state machine of all groups of a node, on LevelDB. xxHash is not seen outside.
 cairn_library(kv_engine
+  storage/leveldb/block_cache.cc
   storage/leveldb/compression.cc
   storage/cursor.cc
   storage/database.cc

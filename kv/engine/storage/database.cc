@@ -54,7 +54,11 @@ std::string parent_of(std::string path) {
 Database::Database(wal::FileSystem& files, const std::string& directory,
                    const EngineOptions& options, wal::Executor* background)
     : env_(std::make_unique<LevelDbEnv>(
-          files, directory, background, [this] { flusher_.item_ended(); },
+          files, directory, background,
+          [this] {
+            cache_.drop_closed();
+            flusher_.item_ended();
+          },
           [this] { return flusher_.ease(); })),
       timer_(options.merge_timer),
       records_(options.record_cache_bytes),
@@ -63,11 +67,8 @@ Database::Database(wal::FileSystem& files, const std::string& directory,
       value_mover_(values_, *env_, options, std::bind_front(&Database::fail_flush, this)),
       flusher_(*env_, buffer_, value_mover_, deletions_, options.write_buffer_bytes,
                std::bind_front(&Database::fail_flush, this)),
-      cache_(counting_blocks(
-          std::unique_ptr<leveldb::Cache>(leveldb::NewLRUCache(options.block_cache_bytes)),
-          inserted_block_bytes_)),
+      cache_(options.block_cache_bytes),
       filter_(leveldb::NewBloomFilterPolicy(kBloomBitsPerKey)),
-      cache_bytes_max_(options.block_cache_bytes),
       buffer_bytes_(options.write_buffer_bytes),
       compression_allowed_(options.compression == TableCompression::kOn) {
   leveldb::Logger* silence = nullptr;
@@ -105,7 +106,7 @@ EngineResult<std::unique_ptr<Database>> Database::open(wal::FileSystem& files,
   leveldb_options.info_log = out->silence_.get();
   leveldb_options.write_buffer_size = kNeverFull;
   leveldb_options.max_open_files = options.open_files_max;
-  leveldb_options.block_cache = out->cache_.get();
+  leveldb_options.block_cache = &out->cache_;
   leveldb_options.filter_policy = out->filter_.get();
   leveldb_options.max_file_size = table_file_bytes(options.write_buffer_bytes);
   leveldb_options.compression = options.compression == TableCompression::kOn
@@ -290,10 +291,7 @@ Moment Database::moment() const {
 }
 
 bool Database::next_scan_fills_cache() const noexcept {
-  constexpr auto kRelaxed = std::memory_order_relaxed;
-  if ((scans_.fetch_add(1, kRelaxed) + 1) % 16 != 0) return cache_has_room_.load(kRelaxed);
-  cache_has_room_.store(cache_->TotalCharge() < cache_bytes_max_ - cache_bytes_max_ / 32, kRelaxed);
-  return true;
+  return cache_.has_room() || scans_.fetch_add(1, std::memory_order_relaxed) % 16 == 15;
 }
 
 std::uint64_t Database::table_bytes(const std::string& prefix) const {
@@ -305,11 +303,6 @@ std::uint64_t Database::table_bytes(const KeyRange& keys) const {
   std::uint64_t bytes = 0;
   db_->GetApproximateSizes(&range, 1, &bytes);
   return bytes;
-}
-
-/// Blocks leave the cache only to make room for others.
-std::uint64_t Database::cached_bytes() const {
-  return std::min<std::uint64_t>(inserted_block_bytes_, cache_bytes_max_);
 }
 
 }  // namespace cairn::kv

@@ -3,7 +3,6 @@
 // nowhere else.
 #pragma once
 
-#include <leveldb/cache.h>
 #include <leveldb/db.h>
 #include <leveldb/filter_policy.h>
 #include <leveldb/iterator.h>
@@ -27,6 +26,7 @@
 #include "kv/engine/storage/garbage/table_cursor.h"
 #include "kv/engine/storage/garbage_collector.h"
 #include "kv/engine/storage/lasting_moments.h"
+#include "kv/engine/storage/leveldb/block_cache.h"
 #include "kv/engine/storage/leveldb/deletion_guard.h"
 #include "kv/engine/storage/leveldb/leveldb_env.h"
 #include "kv/engine/storage/values/table_survey.h"
@@ -203,7 +203,7 @@ class Database {
   int level0_files() const { return flusher_.level0_files(); }
   /// With a MergeTimer it also runs the work that is due, so it must be called regularly.
   MergeBacklog backlog() const;
-  std::uint64_t cached_bytes() const;
+  std::uint64_t cached_bytes() const { return cache_.TotalCharge(); }
   std::uint64_t cached_record_bytes() const { return records_.bytes(); }
   /// True while the cache has room, and then for one scan in sixteen. What is read often gets into
   /// the cache all the same; what is not costs more to put in, and to push out, than to read again.
@@ -269,16 +269,14 @@ class Database {
   ValueMover value_mover_;
   DeletionGuard deletions_;
   mutable Flusher flusher_;
-  std::atomic<std::uint64_t> inserted_block_bytes_{0};
-  std::unique_ptr<leveldb::Cache> cache_;
+  mutable BlockCache cache_;
   std::unique_ptr<const leveldb::FilterPolicy> filter_;
   std::unique_ptr<leveldb::Logger> silence_;
   std::unique_ptr<leveldb::DB> db_;
   mutable std::atomic<bool> failed_{false};
   mutable std::atomic<bool> corrupt_{false};
   mutable std::atomic<std::uint64_t> scans_{0};
-  const std::size_t cache_bytes_max_, buffer_bytes_;
-  mutable std::atomic<bool> cache_has_room_{true};
+  const std::size_t buffer_bytes_;
   std::atomic<bool> compression_allowed_;
 };
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <iterator>
 
-#include "kv/engine/storage/leveldb/leveldb_base.h"
+#include "kv/engine/storage/leveldb/block_cache.h"
 
 namespace cairn::kv {
 namespace {
@@ -12,51 +12,14 @@ namespace {
 /// fewer: a few blocks of each level and of each table in level 0.
 constexpr std::uint64_t kUnknownGapBlocks = 64;
 
-thread_local std::uint64_t blocks_read_by_thread = 0;
-
-class BlockCountingCache final : public LevelDbBase<leveldb::Cache> {
- public:
-  BlockCountingCache(std::unique_ptr<leveldb::Cache> cache,
-                     std::atomic<std::uint64_t>& inserted_bytes)
-      : cache_(std::move(cache)), inserted_bytes_(inserted_bytes) {}
-
-  Handle* Lookup(const leveldb::Slice& key) override {
-    ++blocks_read_by_thread;
-    return cache_->Lookup(key);
-  }
-  Handle* Insert(const leveldb::Slice& key, void* value, std::size_t charge,
-                 void (*deleter)(const leveldb::Slice&, void*)) override {
-    inserted_bytes_.fetch_add(charge, std::memory_order_relaxed);
-    return cache_->Insert(key, value, charge, deleter);
-  }
-  void Release(Handle* handle) override { cache_->Release(handle); }
-  void* Value(Handle* handle) override { return cache_->Value(handle); }
-  void Erase(const leveldb::Slice& key) override { cache_->Erase(key); }
-  std::uint64_t NewId() override { return cache_->NewId(); }
-  void Prune() override {
-    cache_->Prune();
-    inserted_bytes_ = cache_->TotalCharge();
-  }
-  [[nodiscard]] std::size_t TotalCharge() const override { return cache_->TotalCharge(); }
-
- private:
-  const std::unique_ptr<leveldb::Cache> cache_;
-  std::atomic<std::uint64_t>& inserted_bytes_;
-};
-
 }  // namespace
-
-std::unique_ptr<leveldb::Cache> counting_blocks(std::unique_ptr<leveldb::Cache> cache,
-                                                std::atomic<std::uint64_t>& inserted_bytes) {
-  return std::make_unique<BlockCountingCache>(std::move(cache), inserted_bytes);
-}
 
 /// Runs `move` and counts the blocks that it reads. Returns true if it crossed a long unknown gap.
 template <class Move>
 bool TableCursor::measure(bool up, Move move) {
-  const std::uint64_t before = blocks_read_by_thread;
+  const std::uint64_t before = block_reads.count;
   valid_ = move() && iterator_->Valid();
-  const std::uint64_t blocks = blocks_read_by_thread - before;
+  const std::uint64_t blocks = block_reads.count - before;
   blocks_read_ += blocks;
   if (blocks < kUnknownGapBlocks) return false;
   if (up)

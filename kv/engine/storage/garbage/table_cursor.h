@@ -4,10 +4,8 @@
 // that LevelDB got after the iterator's snapshot form such a gap too, but only for this cursor.
 #pragma once
 
-#include <leveldb/cache.h>
 #include <leveldb/iterator.h>
 
-#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -23,11 +21,6 @@ namespace cairn::kv {
 
 /// Sorts after every key of the database.
 inline constexpr std::string_view kPastAllKeys = "\xff\xff";
-
-/// Wraps LevelDB's block cache, which is asked for every block, so that cursors can count blocks.
-/// `inserted_bytes` adds up the blocks that have entered since the cache was last emptied.
-[[nodiscard]] std::unique_ptr<leveldb::Cache> counting_blocks(
-    std::unique_ptr<leveldb::Cache> cache, std::atomic<std::uint64_t>& inserted_bytes);
 
 class TableCursor {
  public:
