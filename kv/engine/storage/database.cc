@@ -1,6 +1,7 @@
 #include "kv/engine/storage/database.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "kv/command/util/range.h"
 #include "kv/engine/storage/leveldb/compression.h"
@@ -78,7 +79,8 @@ Database::Database(wal::FileSystem& files, const std::string& directory,
                      std::bind_front(&DeletionGuard::note_split, &deletions_));
   flusher_.around_move({std::bind_front(&GarbageCollector::before_move, &garbage_),
                         std::bind_front(&GarbageCollector::after_move, &garbage_),
-                        [this] { return lasting_.move_ahead(buffer_, *db_, value_mover_); }});
+                        [this] { return lasting_.move_ahead(buffer_, *db_, value_mover_); },
+                        std::bind_front(&Database::run_of_new_keys, this)});
   flusher_.after_round([this] { values_.remove_dropped(flusher_.flushes()); });
 }
 
@@ -223,6 +225,33 @@ EngineResult<void> Database::write(const RecordBatch& batch,
 void Database::flush(Flusher::Done done, FlushPace pace) {
   flusher_.flush(std::move(done), pace);
   run_due_work();
+}
+
+/// Returns a range of items that holds most of the flushed buffer, and in which LevelDB has no key.
+/// It is only a hint. Values for value files gain nothing, since their places are written last.
+std::optional<KeyRange> Database::run_of_new_keys() const {
+  const Memtable& table = buffer_.moving();
+  const auto goes_to_table = [threshold = placement().threshold](const Memtable::Entry& entry) {
+    return entry.newest != nullptr && !entry.newest->removed &&
+           (threshold == 0 || entry.newest->size < threshold + kItemTrailerBytes);
+  };
+  if (table.empty() || !is_item_key(table.middle()->key())) return std::nullopt;
+  const std::string_view middle = table.middle()->key();
+  KeyRange run = range_of_prefix(std::string(middle.substr(0, kGenerationPrefixBytes + 1)));
+  leveldb::ReadOptions options;
+  options.verify_checksums = true;
+  options.fill_cache = false;
+  const auto dead = garbage_.dead_ranges().current();
+  TableCursor stored(std::unique_ptr<leveldb::Iterator>(db_->NewIterator(options)), dead->gaps);
+  stored.seek(middle);
+  if (stored.valid()) run.end = std::min(run.end, std::string(stored.key()));
+  stored.seek_below(middle);
+  if (stored.valid()) run.start = std::max(run.start, key_after(stored.key()));
+  if (!stored.status().ok() || !run.contains(middle)) return std::nullopt;
+  const auto count =
+      std::count_if(table.lower_bound(run.start), table.lower_bound(run.end), goes_to_table);
+  if (std::cmp_less_equal(count, table.keys() / 2)) return std::nullopt;
+  return run;
 }
 
 EngineResult<bool> Database::get_stored(std::string_view key, std::string* value,

@@ -248,6 +248,7 @@ class Database {
                                      std::size_t loaded_bytes_max) const;
   EngineResult<bool> load_value(std::string_view key, std::string* record,
                                 const Moment& moment) const;
+  std::optional<KeyRange> run_of_new_keys() const;
   std::uint64_t stored_bytes() const;
   void reopen_once_compression_is_allowed(leveldb::Options options, const std::string& directory);
   /// Without an executor: LevelDB's work is done now, that no later call waits for it.

@@ -26,6 +26,8 @@ constexpr double kLevel0EaseFiles = 3;
 constexpr std::size_t kLookUpLeadMin = 64;
 /// Once writes have ended, a deferred compaction waits for at most this many reads.
 constexpr std::size_t kLookUpLeadMax = 1024;
+/// With more tables in level 0, the three parts of a round might not fit below LevelDB's stop.
+constexpr int kLevel0FilesForParts = int{kLevel0StopFiles} - 4;
 
 void merge(std::vector<AppliedIndex>& into, std::span<const AppliedIndex> from) {
   for (const AppliedIndex& one : from) {
@@ -272,9 +274,9 @@ void Flusher::item_ended() {
 
 double Flusher::ease() const {
   if (closing_ || hurried_ || flushed_bytes_ < awaited_bytes_) return 0;
-  // The node stops its writers before the buffer has taken twice its size.
+  // The node slows its writers once the buffer is full, so the rests end before that.
   const double buffer =
-      3 - 2 * static_cast<double>(filling_bytes_) / static_cast<double>(buffer_bytes_);
+      3 - 4 * static_cast<double>(filling_bytes_) / static_cast<double>(buffer_bytes_);
   const double files = (int{kLevel0StopFiles} - 1 - level0_files_) / kLevel0EaseFiles;
   return kEase * std::clamp(std::min(buffer, files), 0.0, 1.0);
 }
@@ -296,9 +298,17 @@ void Flusher::advance(Lock& lock, Calls& calls) {
     if (status.IsCorruption()) failed_(status);
     return fail(status, calls);
   }
-  if (running_ && running_->step == Round::Step::kMove) move(lock, calls);
+  if (running_ && is_ready_to_move()) move(lock, calls);
   if (running_ && running_->step == Round::Step::kRotate) rotate(lock, calls);
   if (running_ && running_->step == Round::Step::kTable) look_for_table(calls);
+}
+
+/// A part moves as soon as the one before it is a table, which is before LevelDB's next item runs.
+/// A new round lets a compaction go first if the small tables of parts are about to fill level 0.
+bool Flusher::is_ready_to_move() const {
+  if (running_->step == Round::Step::kMove)
+    return !had_parts_ || measured_level0_files_ <= kLevel0FilesForParts || env_.idle();
+  return running_->step == Round::Step::kTable && !parts_.empty() && !env_.log_live(running_->log);
 }
 
 bool Flusher::use_database(Lock& lock, Calls& calls, const std::function<leveldb::Status()>& work) {
@@ -320,8 +330,9 @@ bool Flusher::use_database(Lock& lock, Calls& calls, const std::function<leveldb
 void Flusher::move(Lock& lock, Calls& calls) {
   schedule_deferred();
   const std::uint64_t batches = running_->changes;
-  if (!use_database(lock, calls, [this, batches] { return move_records(batches); })) return;
-  buffer_.moved();
+  const auto work = [&] { return parts_.empty() ? move_records(batches) : move_part(batches); };
+  if (!use_database(lock, calls, work)) return;
+  if (parts_.empty()) buffer_.moved();
   running_->step = Round::Step::kRotate;
 }
 
@@ -332,14 +343,34 @@ leveldb::Status Flusher::move_records(std::uint64_t batches) {
   if (move_hooks_.before) move_hooks_.before(batches);
   if (move_hooks_.move_ahead)
     if (auto status = move_hooks_.move_ahead(); !status.ok()) return status;
+  plan_parts();
+  return move_part(batches);
+}
+
+/// A small buffer stays whole: no compaction would ever join the small tables of its runs.
+void Flusher::plan_parts() {
+  const Memtable& table = buffer_.moving();
+  parts_ = {table.begin()};
+  const bool may_have_parts = move_hooks_.find_run && table.bytes() >= buffer_bytes_ / 2 &&
+                              knows_levels_ && measured_level0_files_ <= kLevel0FilesForParts;
+  if (const auto run = may_have_parts ? move_hooks_.find_run() : std::nullopt)
+    for (const auto& begin : {table.lower_bound(run->start), table.lower_bound(run->end)})
+      if (begin != parts_.back() && begin != table.end()) parts_.push_back(begin);
+  had_parts_ = parts_.size() > 1;
+  if (had_parts_) ++flushes_in_parts_;
+}
+
+leveldb::Status Flusher::move_part(std::uint64_t batches) {
   leveldb::WriteBatch batch;
-  while (!closing_ && buffer_.next(kMovedAtOnce, batch, values_)) {
+  while (!closing_ && buffer_.next(parts_.back(), kMovedAtOnce, batch, values_)) {
     const leveldb::Status status = db_->Write(leveldb::WriteOptions(), &batch);
     if (!status.ok()) return status;
     batch.Clear();
     env_.rest();
   }
   if (closing_) return leveldb::Status::IOError("the database is closed");
+  parts_.pop_back();
+  if (!parts_.empty()) return leveldb::Status::OK();
   const bool is_awaited = flushed_bytes_ < awaited_bytes_;
   if (auto status = values_.finish(is_awaited ? 0 : buffer_.moving().bytes()); !status.ok())
     return status;
@@ -367,13 +398,14 @@ void Flusher::rotate(Lock& lock, Calls& calls) {
     if (idle) fail(leveldb::Status::IOError("level 0 is full and nothing is compacted"), calls);
     return;
   }
-  if (deletions_.needs_repair() &&
+  if (parts_.empty() && deletions_.needs_repair() &&
       !use_database(lock, calls, [this] { return repair_deletions(); }))
     return;
   running_->log = env_.newest_log();
   running_->step = Round::Step::kTable;
   const leveldb::Status status = db_->Write(leveldb::WriteOptions(), nullptr);
-  if (!status.ok()) fail(status, calls);
+  if (!status.ok()) return fail(status, calls);
+  env_.expect_edit(parts_.empty() ? NextEdit::kEndOfFlush : NextEdit::kPartOfFlush);
 }
 
 void Flusher::look_for_table(Calls& calls) {
@@ -383,6 +415,7 @@ void Flusher::look_for_table(Calls& calls) {
     if (idle) fail(leveldb::Status::IOError("a table could not be written"), calls);
     return;
   }
+  CAIRN_INVARIANT(parts_.empty(), "a flush ends only with its last part");
   deletions_.flushed();
   flushed_ = running_->point;
   flushed_changes_ = running_->changes;

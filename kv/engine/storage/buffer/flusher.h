@@ -7,6 +7,10 @@
 // that its memtable had (see leveldb_env.h); if LevelDB has nothing scheduled any more and that log
 // is still there, it never will.
 //
+// A run of new keys becomes a table of its own, which overlaps no other and so needs no compaction.
+// The round then has up to three parts, each with those steps. No compaction runs between them, and
+// the manifest records them in one edit.
+//
 // The steps of a round run where LevelDB's work runs: whoever writes waits only when three
 // rounds' worth has gathered.
 #pragma once
@@ -24,6 +28,7 @@
 #include <utility>
 #include <vector>
 
+#include "kv/command/util/range.h"
 #include "kv/engine/storage/buffer/write_buffer.h"
 #include "kv/engine/storage/common/types.h"
 #include "kv/engine/storage/leveldb/deletion_guard.h"
@@ -68,6 +73,8 @@ class Flusher {
     std::function<void(std::uint64_t)> before, after;
     /// It follows `before`, and may move some of the records itself.
     std::function<leveldb::Status()> move_ahead{};
+    /// It follows `move_ahead`, and returns the range of a run of new keys, if there is one.
+    std::function<std::optional<KeyRange>()> find_run{};
   };
   void around_move(MoveHooks hooks) { move_hooks_ = std::move(hooks); }
   /// What is on disk already, right after opening.
@@ -123,6 +130,7 @@ class Flusher {
   /// Counts the batches that have been written. Apply thread.
   std::uint64_t batches() const noexcept { return changes_; }
   std::uint64_t flushes() const noexcept { return flushes_; }
+  std::uint64_t flushes_in_parts() const noexcept { return flushes_in_parts_; }
   /// One more than flushes() while one is under way.
   std::uint64_t begun() const noexcept { return begun_; }
 
@@ -157,7 +165,10 @@ class Flusher {
   [[nodiscard]] bool use_database(Lock& lock, Calls& calls,
                                   const std::function<leveldb::Status()>& work);
   void move(Lock& lock, Calls& calls);
+  [[nodiscard]] bool is_ready_to_move() const;
+  void plan_parts();                                                  // without the lock
   [[nodiscard]] leveldb::Status move_records(std::uint64_t batches);  // without the lock
+  [[nodiscard]] leveldb::Status move_part(std::uint64_t batches);     // without the lock
   [[nodiscard]] leveldb::Status repair_deletions();                   // without the lock
   void rotate(Lock& lock, Calls& calls);
   void look_for_table(Calls& calls);
@@ -170,6 +181,10 @@ class Flusher {
   const std::function<void(const leveldb::Status&)> failed_;
   std::function<void()> before_round_, before_move_, after_round_;
   MoveHooks move_hooks_;
+  /// Where each part begins that has yet to move, lowest first. Only the background uses these two.
+  std::vector<Memtable::Position> parts_;
+  bool had_parts_ = false;  // the last round that has moved
+  std::atomic<std::uint64_t> flushes_in_parts_{0};
   std::atomic<std::uint64_t> written_bytes_{0}, flushed_bytes_{0}, flushes_{0}, begun_{0};
   std::atomic<std::uint64_t> awaited_bytes_{0};  // somebody waits until so many are flushed
   std::atomic<std::size_t> filling_bytes_{0};    // of the buffer's table that fills

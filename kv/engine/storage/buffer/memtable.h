@@ -112,6 +112,10 @@ class Memtable {
   Position begin() const { return in_order_.begin(); }
   Position end() const { return in_order_.end(); }
   Position lower_bound(std::string_view key) const { return in_order_.lower_bound(key, ByKey()); }
+  /// Returns an entry near the middle, without a search.
+  Position middle() const { return in_order_.root(); }
+  /// Keys with the same hash count as one.
+  std::size_t keys() const { return by_hash_.size(); }
   bool empty() const { return by_hash_.empty(); }
   /// Of memory used.
   std::size_t bytes() const { return bytes_ + by_hash_.size() * kIndexBytes; }

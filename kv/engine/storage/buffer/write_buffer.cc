@@ -55,9 +55,9 @@ void WriteBuffer::seal() {
   cache_.end_era();
 }
 
-bool WriteBuffer::next(std::size_t bytes_max, leveldb::WriteBatch& out, ValueMover& values) {
+bool WriteBuffer::next(Memtable::Position begin, std::size_t bytes_max, leveldb::WriteBatch& out,
+                       ValueMover& values) {
   // Nobody changes a table that moves, and only this thread lets it go.
-  const auto begin = std::as_const(*moving_).begin();
   if (next_ == begin) return false;
   // Values lie in the order of their writes, so each is asked for some entries before its turn.
   constexpr int kEntriesAhead = 8;

@@ -50,10 +50,11 @@ class WriteBuffer {
   /// LevelDB has the records of the batches up to `at`, so next() leaves them out.
   void moved_upto(Memtable::Sequence at) { moved_upto_ = at; }
   /// Adds the next records of the table that moves, up to about `bytes_max`, and returns false if
-  /// none were left. The highest key comes first: LevelDB's skip list then finds each place with
-  /// one comparison a level, a third of what rising keys take. It leaves out the records that
-  /// `values` takes.
-  [[nodiscard]] bool next(std::size_t bytes_max, leveldb::WriteBatch& out, ValueMover& values);
+  /// none were left from `begin` on. The highest key comes first: LevelDB's skip list then finds
+  /// each place with one comparison a level, a third of what rising keys take. It leaves out the
+  /// records that `values` takes.
+  [[nodiscard]] bool next(Memtable::Position begin, std::size_t bytes_max, leveldb::WriteBatch& out,
+                          ValueMover& values);
   /// LevelDB has them all.
   void moved();
 

@@ -329,7 +329,8 @@ leveldb::Status LevelDbEnv::NewWritableFile(const std::string& path,
       *result = make_table_file(path, std::move(*opened), health_, table_bytes_written_,
                                 [this] { rest(); });
     else if (is_manifest(path))
-      *result = make_manifest_file(files_, path, std::move(*opened), health_, *this, keys_split_);
+      *result = make_manifest_file(files_, path, std::move(*opened), health_, *this, keys_split_,
+                                   next_edit_);
     else
       *result = make_writable_file(path, std::move(*opened), health_, this);
     return leveldb::Status::OK();

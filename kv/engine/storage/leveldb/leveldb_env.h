@@ -78,6 +78,8 @@ class LevelDbEnv final : public LevelDbBase<leveldb::Env>, private NameSync {
   /// them. 0 ends that, and has those removed that LevelDB has asked to remove meanwhile.
   void keep_tables_below(std::uint64_t number) noexcept;
 
+  void expect_edit(NextEdit kind) noexcept { next_edit_ = kind; }
+
   const DiskHealth& health() const noexcept { return health_; }
   DiskHealth& health() noexcept { return health_; }
   /// It includes value files.
@@ -137,6 +139,7 @@ class LevelDbEnv final : public LevelDbBase<leveldb::Env>, private NameSync {
   const std::function<double()> ease_;
   std::function<bool(Item)> item_begins_;
   KeysSplit keys_split_;
+  std::atomic<NextEdit> next_edit_{NextEdit::kOther};
   std::string replayed_log_;  // until LevelDB has opened it
   bool only_looks_ = false;
   DiskHealth health_;

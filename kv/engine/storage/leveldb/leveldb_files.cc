@@ -202,13 +202,15 @@ class BufferedWriter final : public LevelDbBase<leveldb::WritableFile> {
 class ManifestWriter final : public LevelDbBase<leveldb::WritableFile> {
  public:
   ManifestWriter(wal::FileSystem& files, std::string path, std::unique_ptr<wal::File> file,
-                 DiskHealth& health, NameSync& names, KeysSplit keys_split)
+                 DiskHealth& health, NameSync& names, KeysSplit keys_split,
+                 std::atomic<NextEdit>& next_edit)
       : files_(files),
         path_(std::move(path)),
         file_(std::move(file)),
         health_(health),
         names_(names),
-        keys_split_(std::move(keys_split)) {}
+        keys_split_(std::move(keys_split)),
+        next_edit_(next_edit) {}
 
   leveldb::Status Append(const leveldb::Slice& data) noexcept override {
     try {
@@ -222,10 +224,16 @@ class ManifestWriter final : public LevelDbBase<leveldb::WritableFile> {
 
   leveldb::Status Sync() noexcept override try {
     if (edit_.empty()) return leveldb::Status::OK();
-    if (leveldb::Status s = names_.sync_names(); !s.ok()) return s;
     const std::string records = std::exchange(edit_, {});
     const std::uint64_t given_at = std::exchange(given_, given_ + records.size());
-    if (given_at != 0) return append_edit(from_records(records, given_at));
+    const NextEdit kind = next_edit_.exchange(NextEdit::kOther);
+    if (kind == NextEdit::kOther && !held_.empty())
+      return leveldb::Status::IOError(path_, "a flush was not finished");
+    if (given_at != 0)
+      held_ += from_records(records, given_at);  // Of equal fields the last counts.
+    if (kind == NextEdit::kPartOfFlush) return leveldb::Status::OK();
+    if (leveldb::Status s = names_.sync_names(); !s.ok()) return s;
+    if (given_at != 0) return append_edit(std::exchange(held_, {}));
     // The first edits need no care: CURRENT does not name the file before they are durable.
     begin_with(records.size());
     return put(0, records);
@@ -302,6 +310,8 @@ class ManifestWriter final : public LevelDbBase<leveldb::WritableFile> {
   DiskHealth& health_;
   NameSync& names_;
   const KeysSplit keys_split_;
+  std::atomic<NextEdit>& next_edit_;
+  std::string held_;         // edits that LevelDB believes to be on disk
   std::string edit_;         // not yet on disk
   std::uint64_t given_ = 0;  // the size that LevelDB believes the file to have
   std::uint64_t offset_ = 0, compact_at_ = 0;
@@ -400,9 +410,10 @@ leveldb::WritableFile* make_table_file(std::string path, std::unique_ptr<wal::Fi
 
 leveldb::WritableFile* make_manifest_file(wal::FileSystem& files, std::string path,
                                           std::unique_ptr<wal::File> file, DiskHealth& health,
-                                          NameSync& names, KeysSplit keys_split) {
+                                          NameSync& names, KeysSplit keys_split,
+                                          std::atomic<NextEdit>& next_edit) {
   return new ManifestWriter(files, std::move(path), std::move(file), health, names,
-                            std::move(keys_split));
+                            std::move(keys_split), next_edit);
 }
 
 }  // namespace cairn::kv

@@ -73,12 +73,16 @@ leveldb::WritableFile* make_writable_file(std::string path, std::unique_ptr<wal:
 leveldb::WritableFile* make_table_file(std::string path, std::unique_ptr<wal::File> file,
                                        DiskHealth& health, std::atomic<std::uint64_t>& written,
                                        std::function<void()> rest);
+/// What a manifest's next edit is. The edits of a flush's parts are held back, and written as one
+/// with the last. Any other edit fails while some are held, since it would store half a flush.
+enum class NextEdit { kOther, kPartOfFlush, kEndOfFlush };
 using KeysSplit = std::function<void(std::set<std::string>)>;
 /// What a sync makes durable is one edit, and there as a whole or not at all
 /// (kv/engine/storage/leveldb/manifest.h). `keys_split` may be null; it hears of an edit before
 /// that is written. LevelDB only appends to its manifest, so the file compacts itself as it grows.
 leveldb::WritableFile* make_manifest_file(wal::FileSystem& files, std::string path,
                                           std::unique_ptr<wal::File> file, DiskHealth& health,
-                                          NameSync& names, KeysSplit keys_split);
+                                          NameSync& names, KeysSplit keys_split,
+                                          std::atomic<NextEdit>& next_edit);
 
 }  // namespace cairn::kv
