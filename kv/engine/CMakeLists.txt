@@ -26,6 +26,8 @@ cairn_library(kv_engine
   storage/leveldb/read_ahead.cc
   storage/buffer/record_cache.cc
   storage/leveldb/reopenable_db.cc
+  storage/pages/page_cache.cc
+  storage/pages/paged_cursor.cc
   storage/run_finder.cc
   storage/leveldb/split_keys.cc
   storage/leveldb/table_check.cc

@@ -308,6 +308,7 @@ ParkedCursor SnapshotView::cursor_for(const std::string& prefix, const Range& ra
   parked.cursor =
       std::make_shared<Cursor>(database_, prefix, frozen, fills_cache, Cursor::Begin::kNowhere);
   parked.cursor->leave_values_in_files();
+  if (!range.reverse) parked.cursor->use_pages();
   go_to_first(*parked.cursor, range);
   return parked;
 }

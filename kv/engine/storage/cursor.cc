@@ -13,7 +13,7 @@ namespace {
 /// past a known run counts as kStepsPerJump steps.
 constexpr std::uint64_t kStepsPerReportedRun = 64;
 constexpr std::uint64_t kStepsPerJump = 24;
-constexpr std::size_t kFetchedAheadBytes = 256;
+constexpr std::size_t kFetchedAheadBytes = 768;
 
 }  // namespace
 
@@ -31,17 +31,22 @@ Cursor::Cursor(const Database& database, std::string prefix, const Moment& momen
   options.verify_checksums = true;
   options.fill_cache = fill_cache;
   options.snapshot = moment_->tables;
-  tables_.emplace(std::unique_ptr<leveldb::Iterator>(database_.db_->NewIterator(options)),
-                  moment_->dead->gaps);
+  tables_.emplace(*database_.db_, options, moment_->dead->gaps);
   if (begin == Begin::kAtFirst) seek({});
 }
 
 Cursor::~Cursor() {
-  if (moment_->reports) database_.garbage_.count(tables_->blocks_read(), marks_passed_);
+  const TableCursor* const read = tables_->tables();
+  if (moment_->reports)
+    database_.garbage_.count(read != nullptr ? read->blocks_read() : 0, marks_passed_);
   tables_.reset();
   if (database_.flusher_.merges() != merges_before_) database_.flusher_.note_obsolete_tables();
   database_.flusher_.count_reads(1);
   database_.settle();
+}
+
+void Cursor::use_pages() {
+  tables_->use_pages(database_.pages_, moment_->page_era, prefix_);
 }
 
 void Cursor::seek(std::string_view suffix) {
@@ -94,9 +99,9 @@ void Cursor::step(Way way) {
 
 void Cursor::settle(Way way) {
   if (!goes_on_in_tables() && pick_nearest(way)) pass_deleted(way);
-  if (const auto& key = tables_->unknown_gap()) {
-    if (moment_->reports) database_.garbage_.saw_gap(*key);
-    tables_->forget_unknown_gap();
+  if (TableCursor* const read = tables_->tables(); read != nullptr && read->unknown_gap()) {
+    if (moment_->reports) database_.garbage_.saw_gap(*read->unknown_gap());
+    read->forget_unknown_gap();
   }
   if (valid_ && loads_values_ && is_placed(key_, value_)) read_placed_value();
 }

@@ -78,7 +78,10 @@ Database::Database(wal::FileSystem& files, const std::string& directory,
   env_->watch_merges(std::bind_front(&Flusher::item_begins, &flusher_),
                      std::bind_front(&DeletionGuard::note_split, &deletions_));
   flusher_.around_move({std::bind_front(&GarbageCollector::before_move, &garbage_),
-                        std::bind_front(&GarbageCollector::after_move, &garbage_),
+                        [this](std::uint64_t batches) {
+                          garbage_.after_move(batches);
+                          pages_.begin_era();
+                        },
                         [this] { return lasting_.move_ahead(buffer_, *db_, value_mover_); },
                         std::bind_front(&Database::run_of_new_keys, this)});
   flusher_.after_round([this] { values_.remove_dropped(flusher_.flushes()); });
@@ -279,6 +282,7 @@ EngineResult<bool> Database::get_from_tables(std::string_view key, std::string* 
   leveldb::ReadOptions options;
   options.verify_checksums = true;
   if (moment) options.snapshot = moment->tables;
+  pages_.count_get();
   const leveldb::Status status = db_->Get(options, slice(key), value);
   settle();
   if (status.IsNotFound()) return false;
@@ -309,8 +313,10 @@ Moment Database::moment() const {
   moment->buffer = buffer_.freeze([&] {
     moment->dead = garbage_.dead_ranges().current();  // first, so that its era is never too new
     moment->values = values_.pin();
+    moment->page_era = pages_.era();
     tables.reset(db_->GetSnapshot());
   });
+  if (moment->buffer.moving) moment->page_era = PageCache::kNoEra;
   moment->tables = tables.release();
   return Moment(moment.release(), [this](const FrozenDatabase* m) {
     db_->ReleaseSnapshot(m->tables);

@@ -29,6 +29,7 @@
 #include "kv/engine/storage/leveldb/block_cache.h"
 #include "kv/engine/storage/leveldb/deletion_guard.h"
 #include "kv/engine/storage/leveldb/leveldb_env.h"
+#include "kv/engine/storage/pages/paged_cursor.h"
 #include "kv/engine/storage/values/table_survey.h"
 #include "kv/engine/storage/values/value_files.h"
 
@@ -45,6 +46,7 @@ struct FrozenDatabase {
   std::shared_ptr<const DeadRanges> dead;
   bool reports = true;  // Its cursors tell the GarbageCollector of the deleted keys that they pass.
   ValueFiles::Pin values;
+  std::uint64_t page_era = PageCache::kNoEra;  // It has none while a flush changes the tables.
 };
 /// A frozen moment of the database; released with its last owner, before the database goes.
 using Moment = std::shared_ptr<const FrozenDatabase>;
@@ -67,6 +69,8 @@ class Cursor {
   /// From now on value() gives a placed record as it is (kv/engine/storage/values/value_format.h),
   /// and no value file is read unless load_value() asks for that.
   void leave_values_in_files() { loads_values_ = false; }
+  /// Lets a walk upwards over items use and make cached pages. Call it before the first seek.
+  void use_pages();
   /// Makes value() the whole, checked record. After an error the cursor is not valid.
   EngineResult<void> load_value() {
     if (!is_placed(key_, value_)) return {};
@@ -113,7 +117,7 @@ class Cursor {
   const std::uint64_t merges_before_;
   // The newest first: what an earlier one says of a key holds.
   std::array<std::optional<WriteBuffer::Cursor>, 2> buffer_;
-  std::optional<TableCursor> tables_;
+  std::optional<PagedCursor> tables_;
   std::string_view stop_;
   std::uint64_t marks_passed_ = 0;
   bool valid_ = false;
@@ -204,6 +208,7 @@ class Database {
   /// With a MergeTimer it also runs the work that is due, so it must be called regularly.
   MergeBacklog backlog() const;
   std::uint64_t cached_bytes() const { return cache_.TotalCharge(); }
+  std::uint64_t page_hits() const { return pages_.hits(); }
   std::uint64_t cached_record_bytes() const { return records_.bytes(); }
   /// True while the cache has room, and then for one scan in sixteen. What is read often gets into
   /// the cache all the same; what is not costs more to put in, and to push out, than to read again.
@@ -271,6 +276,7 @@ class Database {
   DeletionGuard deletions_;
   mutable Flusher flusher_;
   mutable BlockCache cache_;
+  mutable PageCache pages_{cache_};
   std::unique_ptr<const leveldb::FilterPolicy> filter_;
   std::unique_ptr<leveldb::Logger> silence_;
   std::unique_ptr<leveldb::DB> db_;
