@@ -12,7 +12,8 @@ namespace cairn::lab {
 
 namespace {
 
-/// JSON that may stand in a script element.
+/// JSON that may stand in a script element. Boost.JSON would leave "</script>" unescaped, and the
+/// lab must build without any library.
 class Json {
  public:
   Json& open(char bracket) {

@@ -1,4 +1,5 @@
-// JSON as text, its fields in the order they are written.
+// JSON as text, its fields in the order they are written. Scripts read its decimals, which
+// Boost.JSON would print with an exponent: 1.23456E4 for 12345.6.
 #pragma once
 
 #include <boost/json/serialize.hpp>
