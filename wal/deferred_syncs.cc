@@ -59,7 +59,8 @@ Result<void> DeferredSyncs::sync() noexcept {
 }
 
 void DeferredSyncs::forget_failure() noexcept {
-  const std::scoped_lock lock(syncing_, mutex_);
+  const std::lock_guard syncing(syncing_);
+  const std::lock_guard lock(mutex_);
   if (!std::exchange(outcome_, {})) owed_ = nullptr;
 }
 

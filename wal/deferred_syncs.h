@@ -5,11 +5,11 @@
 
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <utility>
 
 #include "wal/file_system.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::wal {
 
@@ -55,10 +55,10 @@ class DeferredSyncs final : public FileSystem {
  private:
   const std::shared_ptr<FileSystem> below_;
   const std::string log_directory_;
-  std::mutex syncing_;  // held for a whole sync, which defer() does not wait for
-  std::mutex mutex_;    // guards owed_ and outcome_
-  Sync owed_;
-  Result<void> outcome_;
+  port::Mutex syncing_;  // held for a whole sync, which defer() does not wait for
+  port::Mutex mutex_;
+  Sync owed_ CAIRN_GUARDED_BY(mutex_);
+  Result<void> outcome_ CAIRN_GUARDED_BY(mutex_);
 };
 
 }  // namespace cairn::wal

@@ -10,9 +10,10 @@
 #include <atomic>
 #include <cerrno>
 #include <cstddef>
-#include <mutex>
 #include <utility>
 #include <vector>
+
+#include "wal/port/mutex.h"
 
 namespace cairn::wal {
 namespace {
@@ -70,7 +71,7 @@ bool MadeHere::elsewhere() const noexcept {
 }
 
 void keep_for_good(std::shared_ptr<const void> object) {
-  static std::mutex mutex;
+  static port::Mutex mutex;
   static auto* const kept = new std::vector<std::shared_ptr<const void>>;  // never destroyed
   const std::lock_guard lock(mutex);
   kept->push_back(std::move(object));

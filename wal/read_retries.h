@@ -7,11 +7,11 @@
 #include <cerrno>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <utility>
 
 #include "wal/file_system.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::wal {
 
@@ -73,9 +73,9 @@ class ReadRetries final : public FileSystem {
 
   FileSystem& below_;
   const std::string probe_path_;
-  std::mutex probing_;
-  std::mutex mutex_;  // guards bad_places_, and is never held during I/O
-  std::map<std::string, Place> bad_places_;
+  port::Mutex probing_;
+  port::Mutex mutex_;  // is never held during I/O
+  std::map<std::string, Place> bad_places_ CAIRN_GUARDED_BY(mutex_);
 };
 
 }  // namespace cairn::wal

@@ -6,12 +6,12 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
-#include <mutex>
 #include <optional>
 #include <stop_token>
 #include <vector>
 
 #include "kv/command/util/fair_share.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::http {
 
@@ -39,9 +39,9 @@ class WaitCounts {
   }
 
  private:
-  mutable std::mutex mutex_;
-  std::size_t requests_ = 0;
-  std::map<std::uint64_t, std::size_t> by_caller_;  // by Guest::identity()
+  mutable port::Mutex mutex_;
+  std::size_t requests_ CAIRN_GUARDED_BY(mutex_) = 0;
+  std::map<std::uint64_t, std::size_t> by_caller_ CAIRN_GUARDED_BY(mutex_);  // by Guest::identity()
 };
 
 class Waits {

@@ -8,7 +8,6 @@
 #include <cstdint>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <stop_token>
 #include <utility>
@@ -17,6 +16,7 @@
 #include "cairn/kv/driver.h"
 #include "cairn/kv/key_value.h"
 #include "kv/key_value/waiting.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::kv {
 
@@ -38,7 +38,10 @@ class Follower::State : public std::enable_shared_from_this<State> {
     Callback<EventBatch> begun = [self = shared_from_this(),
                                   done = std::move(done)](Result<EventBatch> batch) {
       if (!batch) return done(batch.error());
-      self->first_batch_ = std::move(*batch);
+      {
+        const std::lock_guard lock(self->mutex_);
+        self->first_batch_ = std::move(*batch);
+      }
       try {
         done(Follower(self));
       } catch (...) {
@@ -295,18 +298,20 @@ class Follower::State : public std::enable_shared_from_this<State> {
   unsigned failures_ = 0;
 
   /// Held while a callback runs. It is recursive because a callback may cancel its follower.
-  std::recursive_mutex callback_mutex_;
-  bool applying_ = false;
+  port::RecursiveMutex callback_mutex_;
+  bool applying_ CAIRN_GUARDED_BY(callback_mutex_) = false;
 
-  mutable std::mutex mutex_;  // guards the fields below, and is never held during a call
-  std::optional<EventBatch> first_batch_;  // until the load begins
-  FollowerStatus status_;
-  std::optional<Error> ended_;
-  std::stop_source long_poll_;
-  bool stalled_ = false;  // sync() or wait_for() waits, and the last poll made no progress
-  std::uint64_t load_batches_ = 0;
-  std::map<std::uint64_t, Barrier> barriers_;
-  std::uint64_t last_barrier_ = 0;
+  /// Never held during a call.
+  mutable port::Mutex mutex_;
+  std::optional<EventBatch> first_batch_ CAIRN_GUARDED_BY(mutex_);  // until the load begins
+  FollowerStatus status_ CAIRN_GUARDED_BY(mutex_);
+  std::optional<Error> ended_ CAIRN_GUARDED_BY(mutex_);
+  std::stop_source long_poll_ CAIRN_GUARDED_BY(mutex_);
+  /// sync() or wait_for() waits, and the last poll made no progress.
+  bool stalled_ CAIRN_GUARDED_BY(mutex_) = false;
+  std::uint64_t load_batches_ CAIRN_GUARDED_BY(mutex_) = 0;
+  std::map<std::uint64_t, Barrier> barriers_ CAIRN_GUARDED_BY(mutex_);
+  std::uint64_t last_barrier_ CAIRN_GUARDED_BY(mutex_) = 0;
 };
 
 Follower::Follower(std::shared_ptr<State> state) : state_(std::move(state)) {}

@@ -39,7 +39,10 @@ class Lock::State final : public calls::Renewer {
 
   void begin(Callback<Lock> done) {
     if (options_.timeout.over()) return done(calls::given_no_time());
-    acquired_ = std::move(done);
+    {
+      const std::lock_guard lock(mutex_);
+      acquired_ = std::move(done);
+    }
     watch_for_stop();
     watch_cancellation();
     if (options_.wait) watch_deadline();
@@ -207,7 +210,7 @@ class Lock::State final : public calls::Renewer {
   Revision token_ = 0;
   unsigned failures_ = 0;
 
-  Callback<Lock> acquired_;  // under the mutex; empty once the caller has its answer
+  Callback<Lock> acquired_ CAIRN_GUARDED_BY(mutex_);  // empty once the caller has its answer
 };
 
 Lock::Lock(std::shared_ptr<State> state) : state_(std::move(state)) {}

@@ -4,13 +4,13 @@
 #include <cstddef>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <string_view>
 #include <utility>
 
 #include "kv/command/codec/txn_codec.h"
 #include "kv/key_value/attempt.h"
 #include "kv/key_value/waiting.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::kv::calls {
 namespace {
@@ -72,15 +72,15 @@ class PinnedResults : public std::enable_shared_from_this<PinnedResults> {
 
   /// Records one read's result. With a callback executor, several threads may call this at once.
   void take(std::size_t index, Result<TxnOpResult> result) {
-    {
-      const std::lock_guard lock(mutex_);
-      if (result)
-        results_[index] = std::move(*result);
-      else
-        failure_ = result.error();
-      if (--missing_ != 0) return;
-    }
-    if (failure_) return done_(*failure_);
+    std::unique_lock lock(mutex_);
+    if (result)
+      results_[index] = std::move(*result);
+    else
+      failure_ = result.error();
+    if (--missing_ != 0) return;
+    const std::optional<Error> failure = std::move(failure_);
+    lock.unlock();
+    if (failure) return done_(*failure);
     if (items_with_ttl(results_).empty()) return done_(std::move(results_));
     kv_.async_txn(std::move(present_), [self = shared_from_this()](Result<TxnResult> present) {
       if (!present) return self->done_(present.error());
@@ -102,10 +102,10 @@ class PinnedResults : public std::enable_shared_from_this<PinnedResults> {
 
   KeyValue kv_;
   Txn present_;
-  std::mutex mutex_;
-  std::vector<TxnOpResult> results_;
-  std::size_t missing_;
-  std::optional<Error> failure_;
+  port::Mutex mutex_;
+  std::vector<TxnOpResult> results_;  // Each read fills its own element; the last one takes all.
+  std::size_t missing_ CAIRN_GUARDED_BY(mutex_);
+  std::optional<Error> failure_ CAIRN_GUARDED_BY(mutex_);
   const Callback<std::vector<TxnOpResult>> done_;
 };
 

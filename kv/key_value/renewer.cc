@@ -108,7 +108,10 @@ void Renewer::driver_stops() {
   withdraw();
   if (phase_ != Phase::kHeld) return;
   StopHandle handle = std::move(stop_handle_);
-  (void)guarded([this] { lose(stopping()); });
+  (void)guarded([this] {
+    const std::lock_guard again(mutex_);  // clang does not carry a lock into a lambda.
+    lose(stopping());
+  });
   drop_grant(std::move(handle));
 }
 

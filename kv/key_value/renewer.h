@@ -6,13 +6,13 @@
 #include <chrono>
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <string>
 
 #include "cairn/kv/driver.h"
 #include "cairn/kv/key_value.h"
 #include "kv/command/types/stopped.h"
 #include "kv/key_value/waiting.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::kv::calls {
 
@@ -57,9 +57,8 @@ class Renewer : public std::enable_shared_from_this<Renewer> {
 
   /// Registers for the driver's stop. Call it before asking for the grant.
   void watch_for_stop();
-  /// Begins to renew what was granted or renewed by a request that was sent at `since`. The caller
-  /// holds the mutex.
-  void begin_holding(Micros since);
+  /// Begins to renew what was granted or renewed by a request that was sent at `since`.
+  void begin_holding(Micros since) CAIRN_REQUIRES(mutex_);
   /// Sends one release without retries, so that others need not wait for the ttl to run out.
   void drop_grant(StopHandle handle);
 
@@ -79,20 +78,19 @@ class Renewer : public std::enable_shared_from_this<Renewer> {
 
   KeyValue kv_;
   const std::chrono::milliseconds timeout_;
-  mutable std::recursive_mutex mutex_;
-  StopHandle stop_handle_;
-  bool driver_stops_ = false;
+  mutable port::RecursiveMutex mutex_;
+  StopHandle stop_handle_ CAIRN_GUARDED_BY(mutex_);
+  bool driver_stops_ CAIRN_GUARDED_BY(mutex_) = false;
 
  private:
   enum class Phase { kAcquiring, kHeld, kLost, kReleased };
 
-  // These run under the mutex.
-  void renewed(Micros since);
-  void while_held(Micros delay, void (Renewer::*step)());
-  void renew();
-  void renewal_answered(Micros sent, const Result<void>& answer);
-  void expire();
-  void lose(const Error& why);
+  void renewed(Micros since) CAIRN_REQUIRES(mutex_);
+  void while_held(Micros delay, void (Renewer::*step)()) CAIRN_REQUIRES(mutex_);
+  void renew() CAIRN_REQUIRES(mutex_);
+  void renewal_answered(Micros sent, const Result<void>& answer) CAIRN_REQUIRES(mutex_);
+  void expire() CAIRN_REQUIRES(mutex_);
+  void lose(const Error& why) CAIRN_REQUIRES(mutex_);
 
   void driver_stops();
   void begin_release(Callback<void> done);
@@ -100,10 +98,10 @@ class Renewer : public std::enable_shared_from_this<Renewer> {
   void release_until(Micros deadline, unsigned failures, Callback<void> done);
 
   const Terms terms_;
-  std::string renewal_failure_;
-  Phase phase_ = Phase::kAcquiring;
-  Micros valid_until_{0};
-  unsigned failed_renewals_ = 0;
+  std::string renewal_failure_ CAIRN_GUARDED_BY(mutex_);
+  Phase phase_ CAIRN_GUARDED_BY(mutex_) = Phase::kAcquiring;
+  Micros valid_until_ CAIRN_GUARDED_BY(mutex_){0};
+  unsigned failed_renewals_ CAIRN_GUARDED_BY(mutex_) = 0;
   bool asynchronous_ = false;
 };
 

@@ -6,9 +6,10 @@
 #include <deque>
 #include <functional>
 #include <map>
-#include <mutex>
 #include <stop_token>
 #include <string>
+
+#include "wal/port/mutex.h"
 
 namespace cairn::kv {
 
@@ -44,8 +45,8 @@ class RetryTurns {
   }
 
  private:
-  mutable std::mutex mutex_;
-  std::map<std::string, std::deque<Place>, std::less<>> queues_;
+  mutable port::Mutex mutex_;
+  std::map<std::string, std::deque<Place>, std::less<>> queues_ CAIRN_GUARDED_BY(mutex_);
 };
 
 }  // namespace cairn::kv

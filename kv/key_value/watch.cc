@@ -5,7 +5,6 @@
 #include <chrono>
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <stop_token>
 #include <string>
@@ -14,6 +13,7 @@
 #include "cairn/kv/driver.h"
 #include "cairn/kv/key_value.h"
 #include "kv/key_value/waiting.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::kv {
 namespace {
@@ -41,10 +41,12 @@ class Watch::State : public std::enable_shared_from_this<State> {
     Callback<EventBatch> begun = [self = shared_from_this(),
                                   done = std::move(done)](Result<EventBatch> batch) {
       if (!batch) return done(batch.error());
-      if (!has_news(*batch))
+      if (!has_news(*batch)) {
         self->move_to(std::move(batch->cursor));
-      else
+      } else {
+        const std::lock_guard lock(self->mutex_);
         self->ready_ = std::make_shared<EventBatch>(std::move(*batch));
+      }
       done(Watch(self));
       if (self->on_batch_) self->follow();
     };
@@ -137,7 +139,7 @@ class Watch::State : public std::enable_shared_from_this<State> {
     wait({}, for_program(std::move(deliver)));
   }
 
-  void wait(const NextOptions& options, Callback<Offer> done) {
+  void wait(const NextOptions& options, Callback<Offer> done) CAIRN_REQUIRES(mutex_) {
     const auto one = std::make_shared<Wait>(options.stop, cancel_.get_token());
     one->end = calls::end_of_wait(driver(), options.wait);
     one->timeout = options.timeout.or_else(driver().timeout());
@@ -232,7 +234,7 @@ class Watch::State : public std::enable_shared_from_this<State> {
     std::exchange(one.done, nullptr)(std::move(offer));
   }
 
-  Offer offer_of_ready() {
+  Offer offer_of_ready() CAIRN_REQUIRES(mutex_) {
     return [self = shared_from_this(), batch = ready_](const Callback<EventBatch>& take) {
       self->hand_out(batch, take);
     };
@@ -262,17 +264,19 @@ class Watch::State : public std::enable_shared_from_this<State> {
 
   KeyValue kv_;
   std::stop_source cancel_;
-  mutable std::recursive_mutex mutex_;
+  mutable port::RecursiveMutex mutex_;
   WatchOptions options_;  // its cursor is the position after what has been handed out
   const Callback<EventBatch> on_batch_;
-  std::shared_ptr<EventBatch> ready_;  // events that have come and are not handed out yet
-  std::weak_ptr<Poll> poll_;           // the poll in flight; none while a batch is ready
-  bool waiting_ = false;
+  /// Events that have come and are not handed out yet.
+  std::shared_ptr<EventBatch> ready_ CAIRN_GUARDED_BY(mutex_);
+  /// The poll in flight; none while a batch is ready.
+  std::weak_ptr<Poll> poll_ CAIRN_GUARDED_BY(mutex_);
+  bool waiting_ CAIRN_GUARDED_BY(mutex_) = false;
   /// Guards the position for cursor(), which must not wait for `mutex_`: the callback may be
   /// waiting for the caller of cursor(). A change of the position takes both mutexes.
-  mutable std::mutex cursor_mutex_;
+  mutable port::Mutex cursor_mutex_;
   // The previous position, while the callback runs.
-  std::optional<std::string> before_running_batch_;
+  std::optional<std::string> before_running_batch_ CAIRN_GUARDED_BY(cursor_mutex_);
 };
 
 Watch::Watch(std::shared_ptr<State> state) : state_(std::move(state)) {}

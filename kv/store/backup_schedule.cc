@@ -9,15 +9,16 @@
 #include <condition_variable>
 #include <exception>
 #include <filesystem>
+#include <functional>
 #include <future>
 #include <list>
-#include <mutex>
 #include <optional>
 #include <utility>
 
 #include "kv/node/service/settings/backup_ledger.h"
 #include "kv/store/host/store_impl.h"
 #include "kv/store/scheduled_backups/schedule.h"
+#include "wal/port/mutex.h"
 #include "wal/port/threads.h"
 #include "wal/posix_file_system.h"
 
@@ -48,16 +49,20 @@ struct ScheduleInbox {
 
   void change(const auto& edit) {
     const std::lock_guard lock(mutex);
-    edit();
+    std::invoke(edit);  // In a direct call, clang cannot tell that `edit` requires this mutex.
     wants_step = true;
     changed.notify_all();
   }
 
-  std::mutex mutex;  // guards all below, and the outcomes
+  port::Mutex mutex;  // guards the outcomes too
   std::condition_variable changed;
-  std::optional<BackupPlan> plan;
-  std::list<std::shared_ptr<Flush>> flushes;  // that have not begun; one for each waiting thread
-  bool wants_step = false, has_new_plan = false, stops = false, abandons = false;
+  std::optional<BackupPlan> plan CAIRN_GUARDED_BY(mutex);
+  /// Those that have not begun; one for each waiting thread.
+  std::list<std::shared_ptr<Flush>> flushes CAIRN_GUARDED_BY(mutex);
+  bool wants_step CAIRN_GUARDED_BY(mutex) = false;
+  bool has_new_plan CAIRN_GUARDED_BY(mutex) = false;
+  bool stops CAIRN_GUARDED_BY(mutex) = false;
+  bool abandons CAIRN_GUARDED_BY(mutex) = false;
 };
 
 class StoreScheduleSeams final : public ScheduleSeams {
@@ -124,13 +129,13 @@ class BackupSchedule::Impl {
  public:
   explicit Impl(Store& store) : store_(store), thread_("cairn-backups", [this] { run(); }) {}
   ~Impl() {
-    inbox_->change([this] { inbox_->stops = true; });
+    inbox_->change([this]() CAIRN_REQUIRES(inbox_->mutex) { inbox_->stops = true; });
     thread_.join();
     inbox_->plan.reset();
   }
 
   void set_plan(BackupPlan plan) {
-    inbox_->change([&] {
+    inbox_->change([&]() CAIRN_REQUIRES(inbox_->mutex) {
       inbox_->plan = std::move(plan);
       inbox_->has_new_plan = true;
     });
@@ -142,7 +147,7 @@ class BackupSchedule::Impl {
     });
   }
   void request_stop() {
-    inbox_->change([this] { inbox_->abandons = true; });
+    inbox_->change([this]() CAIRN_REQUIRES(inbox_->mutex) { inbox_->abandons = true; });
   }
   Result<void> flush(std::chrono::milliseconds timeout);
 
@@ -166,10 +171,11 @@ Result<void> BackupSchedule::Impl::flush(std::chrono::milliseconds timeout) {
   timeout = std::clamp<std::chrono::milliseconds>(timeout, {}, std::chrono::years{1});
   const auto asked =
       std::make_shared<ScheduleInbox::Flush>(ScheduleInbox::Flush{Clock::now() + timeout});
-  inbox_->change([&] { inbox_->flushes.push_back(asked); });
+  inbox_->change([&]() CAIRN_REQUIRES(inbox_->mutex) { inbox_->flushes.push_back(asked); });
   std::unique_lock lock(inbox_->mutex);
-  inbox_->changed.wait_until(lock, asked->deadline + kGrace,
-                             [&] { return asked->outcome || inbox_->abandons; });
+  inbox_->changed.wait_until(lock, asked->deadline + kGrace, [&]() CAIRN_REQUIRES(inbox_->mutex) {
+    return asked->outcome || inbox_->abandons;
+  });
   inbox_->flushes.remove(asked);
   return asked->outcome.value_or(inbox_->abandons
                                      ? Error(Errc::kShuttingDown, "the schedule was stopped")
@@ -184,8 +190,9 @@ void BackupSchedule::Impl::run() {
     } catch (const std::exception& error) {
       // A lack of memory or threads must not end the node. The work begins as after a restart.
       std::unique_lock lock(inbox_->mutex);
-      ends = inbox_->changed.wait_for(lock, std::chrono::seconds{1},
-                                      [this] { return inbox_->stops || inbox_->abandons; });
+      ends = inbox_->changed.wait_for(
+          lock, std::chrono::seconds{1},
+          [this]() CAIRN_REQUIRES(inbox_->mutex) { return inbox_->stops || inbox_->abandons; });
       inbox_->has_new_plan = true;
       lock.unlock();
       log_backup_event(seams_, LogLine::Level::kError, std::string("backup: ") + error.what(),
@@ -202,7 +209,8 @@ void BackupSchedule::Impl::run_until_stopped() {
     // The last lines reach the log before the program stops its store.
     if (schedule.state() == Schedule::State::kStopped) return seams_.look([](Node&) {});
     std::unique_lock lock(inbox_->mutex);
-    inbox_->changed.wait_for(lock, pause, [this] { return inbox_->wants_step; });
+    inbox_->changed.wait_for(lock, pause,
+                             [this]() CAIRN_REQUIRES(inbox_->mutex) { return inbox_->wants_step; });
   }
 }
 

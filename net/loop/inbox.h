@@ -4,11 +4,11 @@
 
 #include <atomic>
 #include <condition_variable>
-#include <mutex>
 #include <utility>
 #include <vector>
 
 #include "wal/executor.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::net {
 
@@ -48,7 +48,7 @@ class Inbox {
   void begin_own_turn() {
     std::unique_lock lock(mutex_);
     own_turn_.store(true, std::memory_order_relaxed);
-    returned_.wait(lock, [this] { return !borrowed_; });
+    returned_.wait(lock, [this]() CAIRN_REQUIRES(mutex_) { return !borrowed_; });
   }
   void end_own_turn() { own_turn_.store(false, std::memory_order_release); }
   /// Moves the queued tasks to `out` on the loop's own thread, after which push() asks for a
@@ -88,12 +88,12 @@ class Inbox {
  private:
   bool get_duty() { return !duty_taken_.exchange(true, std::memory_order_relaxed); }
 
-  std::mutex mutex_;
+  port::Mutex mutex_;
   std::condition_variable returned_;
-  std::vector<wal::Task> tasks_;
-  bool all_lendable_ = true;
-  bool borrowed_ = false;
-  bool closed_ = false;
+  std::vector<wal::Task> tasks_ CAIRN_GUARDED_BY(mutex_);
+  bool all_lendable_ CAIRN_GUARDED_BY(mutex_) = true;
+  bool borrowed_ CAIRN_GUARDED_BY(mutex_) = false;
+  bool closed_ CAIRN_GUARDED_BY(mutex_) = false;
   std::atomic<bool> duty_taken_{false};  // changes only under the lock
   std::atomic<bool> own_turn_{true};     // The loop's own thread has the turn, or waits for it.
 };

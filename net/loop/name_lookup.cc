@@ -7,11 +7,11 @@
 #include <condition_variable>
 #include <exception>
 #include <map>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <utility>
 
+#include "wal/port/mutex.h"
 #include "wal/port/threads.h"
 #include "wal/process.h"
 
@@ -90,13 +90,13 @@ class NameTable {
     bool running = false;
   };
 
-  void make_room_for(const std::string& host) {
+  void make_room_for(const std::string& host) CAIRN_REQUIRES(mutex_) {
     static_assert(kNamesKeptMax > kLookupThreadsMax, "so one of the names is idle");
     if (names_.size() < kNamesKeptMax || names_.contains(host)) return;
     names_.erase(std::ranges::find_if(names_, [](const auto& one) { return !one.second.running; }));
   }
 
-  bool start_thread(const std::string& host) {
+  bool start_thread(const std::string& host) CAIRN_REQUIRES(mutex_) {
     if (threads_ >= kLookupThreadsMax) return false;
     try {
       port::Thread("cairn-lookup", [this, host] { finish(host, ask_resolver(host)); }).detach();
@@ -125,9 +125,9 @@ class NameTable {
   }
 
   const wal::MadeHere made_here_;
-  std::mutex mutex_;  // guards what follows
-  std::map<std::string, Name> names_;
-  std::size_t threads_ = 0;
+  port::Mutex mutex_;
+  std::map<std::string, Name> names_ CAIRN_GUARDED_BY(mutex_);
+  std::size_t threads_ CAIRN_GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace
@@ -153,9 +153,9 @@ std::vector<SocketAddress> last_addresses(const HostPort& name) {
 boost::system::result<std::vector<SocketAddress>> look_up(const HostPort& name,
                                                           std::chrono::milliseconds timeout) {
   struct Answer {
-    std::mutex mutex;
+    port::Mutex mutex;
     std::condition_variable arrived;
-    std::optional<LookupResult> result;
+    std::optional<LookupResult> result CAIRN_GUARDED_BY(mutex);
   };
   LookupResult result{last_addresses(name), lookup_error(EAI_AGAIN)};
   if (!result.addresses.empty()) timeout = std::min(timeout, kLastAddressesAfter);
@@ -166,7 +166,9 @@ boost::system::result<std::vector<SocketAddress>> look_up(const HostPort& name,
     answer->arrived.notify_one();
   });
   std::unique_lock lock(answer->mutex);
-  if (answer->arrived.wait_for(lock, timeout, [&answer] { return answer->result.has_value(); }))
+  if (answer->arrived.wait_for(lock, timeout, [&answer]() CAIRN_REQUIRES(answer->mutex) {
+        return answer->result.has_value();
+      }))
     result = std::move(*answer->result);
   if (result.addresses.empty()) return result.error;
   return std::move(result.addresses);

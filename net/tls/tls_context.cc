@@ -183,6 +183,7 @@ boost::system::result<std::shared_ptr<TlsContext>, TlsLoadError> TlsContext::loa
   OPENSSL_init_ssl(OPENSSL_INIT_NO_ATEXIT, nullptr);
   std::shared_ptr<TlsContext> context(new TlsContext(std::move(settings)));
   context->reload();
+  const std::lock_guard lock(context->mutex_);
   if (!context->current_) return TlsLoadError{context->status_.reload_error};
   return context;
 }

@@ -10,12 +10,13 @@
 #include <cstdint>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
+
+#include "wal/port/mutex.h"
 
 struct ssl_ctx_st;
 struct ssl_session_st;
@@ -127,16 +128,17 @@ class TlsContext {
   void return_buffers();
 
   const Settings settings_;
-  mutable std::mutex mutex_;
-  std::shared_ptr<ssl_ctx_st> current_;
-  std::string fingerprint_;  // digest of the files as they were last read
-  std::chrono::system_clock::time_point read_again_at_;  // when a future certificate becomes valid
-  std::string own_digest_;  // SHA-256 of this end's current certificate
+  mutable port::Mutex mutex_;
+  std::shared_ptr<ssl_ctx_st> current_ CAIRN_GUARDED_BY(mutex_);
+  std::string fingerprint_ CAIRN_GUARDED_BY(mutex_);  // digest of the files as they were last read
+  /// When a future certificate becomes valid.
+  std::chrono::system_clock::time_point read_again_at_ CAIRN_GUARDED_BY(mutex_);
+  std::string own_digest_ CAIRN_GUARDED_BY(mutex_);  // SHA-256 of this end's current certificate
   const std::shared_ptr<std::atomic<std::uint64_t>> open_plain_ =
       std::make_shared<std::atomic<std::uint64_t>>(0);
-  std::map<std::string, std::shared_ptr<ssl_session_st>> tickets_;
-  TlsStatus status_;
-  std::size_t buffers_lent_ = 0;
+  std::map<std::string, std::shared_ptr<ssl_session_st>> tickets_ CAIRN_GUARDED_BY(mutex_);
+  TlsStatus status_ CAIRN_GUARDED_BY(mutex_);
+  std::size_t buffers_lent_ CAIRN_GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace cairn::net

@@ -2,6 +2,7 @@
 import json
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -64,6 +65,24 @@ class FreshClone(unittest.TestCase):
         for name in ("'InEdit'", "'InHeader'", "'InHeaderOfOld'", "'InExample'"):
             self.assertIn(name, ran.stdout, ran.stderr)
         self.assertNotRegex(ran.stdout, "InOldSource|InSameSource|InMoved|InPaths")
+
+    def test_a_field_is_used_only_under_its_mutex(self):
+        self.git("init")
+        self.commit("first", {".clang-tidy": (ROOT / ".clang-tidy").read_text(),
+                              "old.cc": "std::mutex old;\n"})
+        self.commit("newest", {"mutex.h": (ROOT / "wal/port/mutex.h").read_text(),
+                               "bare.cc": "std::mutex bare;\n"})
+        self.commit("today", {"count.cc": """#include "mutex.h"
+            cairn::port::Mutex mutex;
+            int count CAIRN_GUARDED_BY(mutex);
+            void add() CAIRN_REQUIRES(mutex) { ++count; }
+            void guarded() { const std::lock_guard lock(mutex); add(); }
+            void unguarded() { ++count; }
+            void too_late() { std::unique_lock lock(mutex); lock.unlock(); add(); }"""})
+        ran = self.lint()
+        self.assertEqual(ran.returncode, 1)
+        self.assertEqual(re.findall(r"count.cc:(\d+):.* requires holding", ran.stdout), ["6", "7"])
+        self.assertEqual(re.findall(r"(\w+).cc: use a mutex of", ran.stdout), ["bare"])
 
     def test_code_that_no_linter_reads_is_refused(self):
         self.git("init")

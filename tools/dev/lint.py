@@ -6,9 +6,9 @@ usage: lint.py BUILD_DIR JOBS [--all]
 
 BUILD_DIR is a configured tree with the tests; its flags and targets are used. clang-tidy reads the
 sources that have changed since the newest release, and one for each changed header. With --all it
-reads all sources but the first release's tests. The compiler's own warnings are left to
-clang_syntax.py. The other linters are flake8, mypy (not for tests), shellcheck, ESLint, go vet and
-javac.
+reads all sources but the first release's tests. It checks the use of mutexes too, but leaves most
+of the compiler's warnings to clang_syntax.py. The other linters are flake8, mypy (not for tests),
+shellcheck, ESLint, go vet and javac.
 
 With --changed only the changed scripts are read, by those linters that are on the PATH.
 """
@@ -29,7 +29,7 @@ from sources import Source, changed_files, headers_of, new_files, shared_flags, 
 
 # The compiler finds reserved names for free, where clang-tidy's check takes a fifth of its time.
 # Templates that nobody instantiates, nearly all of them foreign, need not be parsed.
-TIDY_FLAGS = ["-Wreserved-identifier", "-fdelayed-template-parsing"]
+TIDY_FLAGS = ["-Wreserved-identifier", "-Wthread-safety", "-fdelayed-template-parsing"]
 # The build does not compile these: they are for other systems, or belong to projects of their own.
 UNBUILT = re.compile(r"(tools/(examples|lab/assignments|dev)|tests/embed|\w+/port)/.*\.cc"
                      r"|.*_missing\.cc|tests/docs/manual_example\.h")
@@ -38,6 +38,8 @@ EXEMPT = {"tests/hacking/toy_test.cc"}
 JAVASCRIPT = (".js", ".mjs", ".cjs", ".ts", ".mts", ".cts")
 CODE = (*JAVASCRIPT, ".jsx", ".tsx", ".c", ".cc", ".cpp", ".cxx", ".h", ".hh", ".hpp", ".go",
         ".java", ".lua", ".pl", ".rb", ".rs")
+BARE_MUTEX = re.compile(r"\bstd::(recursive_)?mutex \w+;(?!.*unchecked, because)")
+MAY_HAVE_BARE_MUTEX = re.compile(r"(tests|benchmarks|tools/(examples|lab)|.*/include)/")
 ESLINT_HOME = pathlib.Path("build/eslint")
 
 
@@ -148,6 +150,16 @@ def check_each(tool: str, files: list[str], *options: str) -> tuple[int, int]:
     return len(files), sum(not run([tool, *options, name]) for name in files)
 
 
+def check_mutexes(files: list[str]) -> tuple[int, int]:
+    """Refuses the mutexes that -Wthread-safety cannot see."""
+    names = [name for name in files
+             if name.endswith((".cc", ".h")) and not MAY_HAVE_BARE_MUTEX.match(name)]
+    refused = [name for name in names if BARE_MUTEX.search(pathlib.Path(name).read_text())]
+    for name in refused:
+        print(f"{name}: use a mutex of wal/port/mutex.h, and mark the fields that it guards")
+    return len(names), len(refused)
+
+
 def install_eslint() -> bool:
     """Installs the versions that the tests of the clients use, unless they are there."""
     lock, installed = "tests/clients/package-lock.json", ESLINT_HOME / "installed.json"
@@ -250,7 +262,7 @@ def main() -> int:
                      "The benchmarks' targets need Google Benchmark and LMDB.")
         sources = tidied_sources(sys.argv[1], "--all" in sys.argv[3:])
         checks = {"clang-tidy": lambda: tidy(sources, int(sys.argv[2])),
-                  **script_checks(new_files())}
+                  "mutexes": lambda: check_mutexes(new_files()), **script_checks(new_files())}
     results = {tool: run_check() for tool, run_check in checks.items()}
     for tool, (read, refused) in results.items():
         print(f"{tool}: {read} files, {'refused' if refused else 'ok'}")

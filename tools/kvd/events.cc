@@ -62,8 +62,9 @@ void Events::store_failed(const kv::Error& error) {
 
 Events::Kind Events::wait(int timeout_ms) {
   std::unique_lock lock(mutex_);
-  changed_.wait_for(lock, std::chrono::milliseconds(timeout_ms),
-                    [this] { return failure_ || signalled_ || reload_wanted_; });
+  changed_.wait_for(lock, std::chrono::milliseconds(timeout_ms), [this]() CAIRN_REQUIRES(mutex_) {
+    return failure_ || signalled_ || reload_wanted_;
+  });
   if (failure_) return Kind::kFailure;
   if (signalled_) return Kind::kSignal;
   return std::exchange(reload_wanted_, false) ? Kind::kReload : Kind::kNothing;

@@ -2,11 +2,11 @@
 #pragma once
 
 #include <condition_variable>
-#include <mutex>
 #include <optional>
 #include <string>
 
 #include "cairn/kv/error.h"
+#include "wal/port/mutex.h"
 #include "wal/port/threads.h"
 
 namespace cairn::tools {
@@ -34,13 +34,13 @@ class Events {
  private:
   void take_signals();
 
-  std::mutex mutex_;  // guards all but the thread
+  port::Mutex mutex_;
   std::condition_variable changed_;
-  std::optional<std::string> failure_;
-  std::optional<int> exit_status_;
-  bool signalled_ = false;
-  bool reload_wanted_ = false;
-  bool closing_ = false;
+  std::optional<std::string> failure_ CAIRN_GUARDED_BY(mutex_);
+  std::optional<int> exit_status_ CAIRN_GUARDED_BY(mutex_);
+  bool signalled_ CAIRN_GUARDED_BY(mutex_) = false;
+  bool reload_wanted_ CAIRN_GUARDED_BY(mutex_) = false;
+  bool closing_ CAIRN_GUARDED_BY(mutex_) = false;
   port::Thread thread_;
 };
 

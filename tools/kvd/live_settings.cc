@@ -166,7 +166,7 @@ std::optional<std::string> LiveSettings::read_files(Settings& fresh) const {
 }
 
 void LiveSettings::reload() {
-  Settings fresh = own_;  // Only this thread changes it.
+  Settings fresh = own();
   const std::optional<std::string> wrong = read_files(fresh);
   const std::lock_guard lock(mutex_);
   own_warnings_.clear();
@@ -243,9 +243,10 @@ void LiveSettings::add_warnings(std::vector<kv::NodeWarning>& out) const {
 void LiveSettings::save_copy() {
   std::unique_lock lock(mutex_);
   const std::vector<kv::ConfigValue> values = cluster_;
+  const bool is_saved = saved_ == values;
   lock.unlock();
   std::error_code unknown;  // A node that sets its data aside moves the copy with them.
-  if (saved_ == values && (values.empty() || std::filesystem::exists(copy_path_, unknown))) return;
+  if (is_saved && (values.empty() || std::filesystem::exists(copy_path_, unknown))) return;
   const wal::Result<void> written = write_settings_copy(copy_path_, values);
   lock.lock();
   if (written) saved_ = values;

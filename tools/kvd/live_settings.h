@@ -4,13 +4,13 @@
 #pragma once
 
 #include <functional>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "cairn/kv/config.h"
 #include "tools/kvd/kvd.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::tools {
 
@@ -25,8 +25,9 @@ class LiveSettings final : public kv::ConfigHandler {
   LiveSettings(const Settings& own, std::vector<std::string> arguments);
 
   [[nodiscard]] KvdOptions options() const;
-  /// Returns the settings without those of the cluster. Only the thread that reloads may call it.
-  [[nodiscard]] const Settings& own() const { return own_; }
+  /// Returns the settings without those of the cluster. Only the thread that reloads may call it,
+  /// because no other changes them.
+  [[nodiscard]] const Settings& own() const CAIRN_NO_LOCK_CHECK { return own_; }
   [[nodiscard]] std::string print_config(std::size_t files_max) const;
   /// Changes take effect from now on, and so do those that have arrived since the start.
   void attach(Log log, Enforce enforce);
@@ -50,29 +51,30 @@ class LiveSettings final : public kv::ConfigHandler {
   [[nodiscard]] std::optional<std::string> lay_over(const kv::ConfigValue& value,
                                                     Settings& settings) const;
   [[nodiscard]] std::optional<std::string> read_files(Settings& fresh) const;
-  // The rest needs mutex_.
   /// Leaves out, with a warning, those of the cluster's values that this node cannot take.
-  [[nodiscard]] Settings compose(KvdOptions& options);
+  [[nodiscard]] Settings compose(KvdOptions& options) CAIRN_REQUIRES(mutex_);
   /// Returns the number of settings that have changed.
-  std::size_t put_into_force(const std::string& cause);
-  void tell(kv::LogLine::Level level, std::string text, const char* event);
+  std::size_t put_into_force(const std::string& cause) CAIRN_REQUIRES(mutex_);
+  void tell(kv::LogLine::Level level, std::string text, const char* event) CAIRN_REQUIRES(mutex_);
 
   const std::vector<std::string> arguments_;
   const std::string copy_path_;
   std::vector<Row> rows_;
   bool copy_failed_ = false;
 
-  mutable std::mutex mutex_;
-  Settings own_;  // What needs a restart stays as it was at the start.
-  Settings in_force_;
-  KvdOptions options_;
-  std::vector<kv::ConfigValue> cluster_;
-  std::optional<std::vector<kv::ConfigValue>> saved_;  // nullopt if the copy cannot be read
-  std::vector<std::string> own_warnings_;              // of the last reload
-  std::vector<std::string> cluster_warnings_;          // of the values that are not applied
-  std::vector<kv::LogLine> untold_;                    // before attach()
-  Log log_;
-  Enforce enforce_;
+  mutable port::Mutex mutex_;
+  Settings own_ CAIRN_GUARDED_BY(mutex_);  // What needs a restart stays as it was at the start.
+  Settings in_force_ CAIRN_GUARDED_BY(mutex_);
+  KvdOptions options_ CAIRN_GUARDED_BY(mutex_);
+  std::vector<kv::ConfigValue> cluster_ CAIRN_GUARDED_BY(mutex_);
+  /// Is nullopt if the copy cannot be read.
+  std::optional<std::vector<kv::ConfigValue>> saved_ CAIRN_GUARDED_BY(mutex_);
+  std::vector<std::string> own_warnings_ CAIRN_GUARDED_BY(mutex_);  // of the last reload
+  /// The warnings about the values that are not applied.
+  std::vector<std::string> cluster_warnings_ CAIRN_GUARDED_BY(mutex_);
+  std::vector<kv::LogLine> untold_ CAIRN_GUARDED_BY(mutex_);  // before attach()
+  Log log_ CAIRN_GUARDED_BY(mutex_);
+  Enforce enforce_ CAIRN_GUARDED_BY(mutex_);
 };
 
 }  // namespace cairn::tools

@@ -4,7 +4,6 @@
 #include <chrono>
 #include <condition_variable>
 #include <deque>
-#include <mutex>
 #include <utility>
 #include <vector>
 
@@ -13,6 +12,7 @@
 #include "tools/kvd/otlp_json.h"
 #include "tools/lib/client/http_client.h"
 #include "tools/lib/text/units.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::tools {
 
@@ -54,7 +54,7 @@ class OtlpExporter::Queue {
     std::unique_lock lock(mutex_);
     stopping_ = true;
     changed_.notify_all();
-    changed_.wait_for(lock, kFlushWithin, [this] { return finished_; });
+    changed_.wait_for(lock, kFlushWithin, [this]() CAIRN_REQUIRES(mutex_) { return finished_; });
     log_ = nullptr;
     requests_.clear();
     return finished_;
@@ -100,7 +100,7 @@ class OtlpExporter::Queue {
       std::unique_lock lock(mutex_);
       if (tries >= tries_allowed(exchange) || stopping_) return exchange;
       changed_.wait_for(lock, std::max<std::chrono::milliseconds>(backoff, wanted),
-                        [this] { return stopping_; });
+                        [this]() CAIRN_REQUIRES(mutex_) { return stopping_; });
       ++retries_;
     }
   }
@@ -108,9 +108,11 @@ class OtlpExporter::Queue {
   /// Waits for spans. Returns none only after stop().
   Spans next_batch() {
     std::unique_lock lock(mutex_);
-    changed_.wait(lock, [this] { return stopping_ || queued_ > 0; });
+    changed_.wait(lock, [this]() CAIRN_REQUIRES(mutex_) { return stopping_ || queued_ > 0; });
     changed_.wait_for(lock, failing_ ? kPauseAfterFailure : kGatherFor,
-                      [this] { return stopping_ || (!failing_ && queued_ >= batch_spans_); });
+                      [this]() CAIRN_REQUIRES(mutex_) {
+                        return stopping_ || (!failing_ && queued_ >= batch_spans_);
+                      });
     std::vector<Spans> taken;
     std::uint64_t size = 0;
     for (; size < batch_spans_ && !requests_.empty(); requests_.pop_front())
@@ -142,13 +144,18 @@ class OtlpExporter::Queue {
 
   const OtlpOptions options_;
   const std::uint64_t batch_spans_;
-  std::mutex mutex_;  // guards all below, and is never held while encoding or sending
+  port::Mutex mutex_;  // is never held while encoding or sending
   std::condition_variable changed_;
-  std::function<void(const kv::LogLine&)> log_;
-  std::deque<Spans> requests_;
-  std::uint64_t queued_ = 0, sent_ = 0, overflowed_ = 0, refused_ = 0;  // in spans
-  std::uint64_t retries_ = 0;
-  bool failing_ = false, stopping_ = false, finished_ = false;
+  std::function<void(const kv::LogLine&)> log_ CAIRN_GUARDED_BY(mutex_);
+  std::deque<Spans> requests_ CAIRN_GUARDED_BY(mutex_);
+  std::uint64_t queued_ CAIRN_GUARDED_BY(mutex_) = 0;      // in spans
+  std::uint64_t sent_ CAIRN_GUARDED_BY(mutex_) = 0;        // in spans
+  std::uint64_t overflowed_ CAIRN_GUARDED_BY(mutex_) = 0;  // in spans
+  std::uint64_t refused_ CAIRN_GUARDED_BY(mutex_) = 0;     // in spans
+  std::uint64_t retries_ CAIRN_GUARDED_BY(mutex_) = 0;
+  bool failing_ CAIRN_GUARDED_BY(mutex_) = false;
+  bool stopping_ CAIRN_GUARDED_BY(mutex_) = false;
+  bool finished_ CAIRN_GUARDED_BY(mutex_) = false;
 };
 
 std::optional<std::string> OtlpExporter::start(KvdOptions& options) {

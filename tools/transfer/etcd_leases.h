@@ -5,7 +5,6 @@
 #include <chrono>
 #include <cstdint>
 #include <map>
-#include <mutex>
 #include <optional>
 #include <set>
 #include <thread>
@@ -13,6 +12,7 @@
 
 #include "kv/cluster/placement/partition_map.h"
 #include "tools/transfer/etcd_client.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::tools::transfer {
 
@@ -60,9 +60,9 @@ class LeaseCopies {
   Session& session_;
   const kv::PartitionMap partitions_;
   bool keeps_ids_ = true;
-  std::mutex mutex_;  // guards the next two
-  std::map<Name, Copy> copies_;
-  bool lost_one_ = false;
+  port::Mutex mutex_;
+  std::map<Name, Copy> copies_ CAIRN_GUARDED_BY(mutex_);
+  bool lost_one_ CAIRN_GUARDED_BY(mutex_) = false;
   std::jthread renewer_;  // It ends before all that it uses.
 };
 

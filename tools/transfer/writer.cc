@@ -4,8 +4,8 @@
 #include <condition_variable>
 #include <deque>
 #include <exception>
+#include <functional>
 #include <map>
-#include <mutex>
 #include <optional>
 #include <set>
 #include <span>
@@ -20,6 +20,7 @@
 #include "tools/lib/output/progress_line.h"
 #include "tools/lib/text/json_view.h"
 #include "tools/lib/text/units.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::tools::transfer {
 namespace {
@@ -131,7 +132,7 @@ class Lanes {
   }
 
   void submit(Batch&& batch) {
-    wait_until([this] { return queue_.empty(); });
+    wait_until([this]() CAIRN_REQUIRES(mutex_) { return queue_.empty(); });
     const std::lock_guard lock(mutex_);
     queue_.push_back(std::move(batch));
     ++unfinished_;
@@ -139,20 +140,23 @@ class Lanes {
   }
 
   void wait_for_all() {
-    wait_until([this] { return unfinished_ == 0; });
+    wait_until([this]() CAIRN_REQUIRES(mutex_) { return unfinished_ == 0; });
   }
 
   /// Waits for the batches that are under way, and returns all that was written.
   Written stop() {
     threads_.clear();
+    const std::lock_guard lock(mutex_);
     return written_;
   }
 
  private:
+  /// In a direct call, clang could not tell that `condition` requires this mutex.
   template <class Condition>
   void wait_until(Condition condition) {
     std::unique_lock lock(mutex_);
-    changed_.wait(lock, [&] { return failure_ || condition(); });
+    changed_.wait(lock,
+                  [&]() CAIRN_REQUIRES(mutex_) { return failure_ || std::invoke(condition); });
     if (failure_) std::rethrow_exception(failure_);
     progress_.show(bytes_written_, bytes_in_all_);
   }
@@ -160,7 +164,8 @@ class Lanes {
   void work(const SessionOptions& options, const std::stop_token& stop) {
     Session session(options);
     std::unique_lock lock(mutex_);
-    while (changed_.wait(lock, stop, [this] { return !queue_.empty() && !failure_; })) {
+    while (changed_.wait(
+        lock, stop, [this]() CAIRN_REQUIRES(mutex_) { return !queue_.empty() && !failure_; })) {
       const Batch batch = std::move(queue_.front());
       queue_.pop_front();
       changed_.notify_all();
@@ -189,13 +194,13 @@ class Lanes {
 
   std::uint64_t bytes_in_all_;
   ProgressLine progress_{"written"};
-  std::mutex mutex_;
+  port::Mutex mutex_;
   std::condition_variable_any changed_;
-  std::deque<Batch> queue_;
-  std::size_t unfinished_ = 0;
-  std::exception_ptr failure_;
-  Written written_;
-  std::uint64_t bytes_written_ = 0;
+  std::deque<Batch> queue_ CAIRN_GUARDED_BY(mutex_);
+  std::size_t unfinished_ CAIRN_GUARDED_BY(mutex_) = 0;
+  std::exception_ptr failure_ CAIRN_GUARDED_BY(mutex_);
+  Written written_ CAIRN_GUARDED_BY(mutex_);
+  std::uint64_t bytes_written_ CAIRN_GUARDED_BY(mutex_) = 0;
   std::vector<std::jthread> threads_;  // They end before all that they use.
 };
 

@@ -7,13 +7,13 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <mutex>
 #include <vector>
 
 #include "cairn/kv/store.h"
 #include "http/etcd/services/metrics.h"
 #include "http/etcd/transport/exchange.h"
 #include "http/server/door.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::http::etcd {
 
@@ -26,7 +26,7 @@ struct SharedState {
   /// The newest revision that was answered although the replica here lagged too far to apply it.
   std::atomic<kv::Revision> answered_ahead{0};
   std::atomic<std::uint64_t> withdrawals{0};  // of failed claims, that are not done yet
-  std::mutex withdrawals_mutex;               // held to lower that number, or to wait for that
+  port::Mutex withdrawals_mutex;              // held to lower that number, or to wait for that
   std::condition_variable withdrawal_ended;
   /// With the node's id, these two give each put of a claim an idempotency key of its own.
   const Time started = Clock::now();

@@ -3,11 +3,11 @@
 #pragma once
 
 #include <atomic>
-#include <mutex>
 #include <utility>
 
 #include "cairn/kv/item.h"
 #include "kv/engine/storage/database.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::kv {
 
@@ -34,8 +34,8 @@ class CutPoint {
  private:
   std::atomic<bool> complete_{false};
   const Revision revision_;
-  mutable std::mutex mutex_;
-  Moment moment_;
+  mutable port::Mutex mutex_;
+  Moment moment_ CAIRN_GUARDED_BY(mutex_);
 };
 
 }  // namespace cairn::kv

@@ -7,7 +7,6 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
-#include <mutex>
 #include <optional>
 #include <set>
 #include <string>
@@ -15,6 +14,7 @@
 
 #include "kv/cluster/placement/handover_command.h"
 #include "kv/engine/core/schema.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::kv {
 
@@ -64,7 +64,7 @@ class HandoverSource {
   [[nodiscard]] bool has_many_changes() const;
 
  private:
-  void note(std::string_view full_key, RecordBytes value);
+  void note(std::string_view full_key, RecordBytes value) CAIRN_REQUIRES(mutex_);
   EngineResult<void> read_changed(const Moment& moment, Chunk& chunk);
   /// Continues the scan, adding moving records to `chunk`. Returns the bytes that it has visited.
   EngineResult<std::uint64_t> scan(const Moment& moment, std::size_t bytes, Chunk& chunk);
@@ -91,8 +91,8 @@ class HandoverSource {
   std::uint8_t percent_ = 0;
 
   std::atomic<std::uint64_t> written_bytes_{0};  // since the last chunk
-  std::mutex mutex_;
-  std::set<std::string, std::less<>> changed_;
+  port::Mutex mutex_;
+  std::set<std::string, std::less<>> changed_ CAIRN_GUARDED_BY(mutex_);
 };
 
 }  // namespace cairn::kv

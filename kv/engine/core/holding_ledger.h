@@ -9,7 +9,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
-#include <mutex>
 #include <optional>
 #include <set>
 #include <string>
@@ -19,6 +18,7 @@
 #include "kv/engine/core/holding_records.h"
 #include "kv/engine/core/holdings_report.h"
 #include "kv/engine/core/state_hash.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::kv {
 
@@ -88,8 +88,8 @@ class HoldingLedger {
   std::set<std::uint64_t> unsaved_, unpublished_;
   bool head_unsaved_ = false, changed_ = true, was_reset_ = false;
 
-  mutable std::mutex mutex_;
-  HoldingsReport shown_;
+  mutable port::Mutex mutex_;
+  HoldingsReport shown_ CAIRN_GUARDED_BY(mutex_);
 };
 
 }  // namespace cairn::kv

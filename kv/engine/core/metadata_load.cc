@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <deque>
-#include <mutex>
 #include <new>
 #include <optional>
 #include <utility>
@@ -10,6 +9,7 @@
 
 #include "kv/engine/core/item_store.h"
 #include "kv/engine/core/keyspace.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::kv {
 namespace {
@@ -37,7 +37,10 @@ struct MetadataLoad::Reading : std::enable_shared_from_this<Reading> {
       if (state != State::kLoading || loaded.size() >= kLoadedItemsMax) return;
       if (std::exchange(is_queued, true)) return;
     }
-    if (reader == nullptr) return step();
+    if (reader == nullptr) {
+      const std::lock_guard lock(step_mutex);
+      return step();
+    }
     reader->post([self = shared_from_this()] {
       const std::lock_guard lock(self->step_mutex);
       if (self->is_closed) return;
@@ -51,7 +54,7 @@ struct MetadataLoad::Reading : std::enable_shared_from_this<Reading> {
   }
 
   /// Reads the next items. On a read error it gives up, and leaves reporting to a write or a scrub.
-  void step() {
+  void step() CAIRN_REQUIRES(step_mutex) {
     std::vector<LoadedItem> items;
     Cursor cursor(database, space_prefix(group, generation, Space::kCurrent), nullptr, false,
                   Cursor::Begin::kNowhere);
@@ -83,14 +86,14 @@ struct MetadataLoad::Reading : std::enable_shared_from_this<Reading> {
   const std::uint64_t generation;
   wal::Executor* const reader;
 
-  std::mutex step_mutex;  // guards `is_closed` and `next_key`; is taken before `mutex`
-  bool is_closed = false;
-  std::string next_key;
+  port::Mutex step_mutex;  // is taken before `mutex`
+  bool is_closed CAIRN_GUARDED_BY(step_mutex) = false;
+  std::string next_key CAIRN_GUARDED_BY(step_mutex);
 
-  std::mutex mutex;  // guards the fields below
-  std::deque<LoadedItem> loaded;
-  State state = State::kLoading;
-  bool is_queued = false;
+  port::Mutex mutex;
+  std::deque<LoadedItem> loaded CAIRN_GUARDED_BY(mutex);
+  State state CAIRN_GUARDED_BY(mutex) = State::kLoading;
+  bool is_queued CAIRN_GUARDED_BY(mutex) = false;
 };
 
 MetadataLoad::MetadataLoad(const Database& database, MetadataTable& table, raft::GroupId group,

@@ -9,7 +9,6 @@
 #include <atomic>
 #include <cstdint>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -19,6 +18,7 @@
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/engine/core/keyspace.h"
 #include "kv/engine/storage/database.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::kv {
 
@@ -90,8 +90,8 @@ using OwnershipPtr = std::shared_ptr<const Ownership>;
 /// Publishes a group's ownership to all threads. Without an Ownership, a read is one atomic load.
 class PublishedOwnership {
  public:
-  /// Publishes `ownership`. Only the apply thread calls this.
-  void set(const OwnershipPtr& ownership) {
+  /// Publishes `ownership`. Only the apply thread calls this, so it compares without the lock.
+  void set(const OwnershipPtr& ownership) CAIRN_NO_LOCK_CHECK {
     if (ownership == value_) return;
     const std::lock_guard lock(mutex_);
     value_ = ownership;
@@ -109,8 +109,8 @@ class PublishedOwnership {
  private:
   std::atomic<bool> any_{false};
   std::atomic<std::uint32_t> epoch_{PartitionMap::kFoundingEpoch};
-  mutable std::mutex mutex_;
-  OwnershipPtr value_;
+  mutable port::Mutex mutex_;
+  OwnershipPtr value_ CAIRN_GUARDED_BY(mutex_);
 };
 
 }  // namespace cairn::kv

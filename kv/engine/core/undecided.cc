@@ -40,7 +40,7 @@ UndecidedTxns::Decisions UndecidedTxns::copy_decisions(Revision after) const {
 
 const PreparedTxn* UndecidedTxns::in_the_way_of(const Footprint& footprint) const {
   const PreparedTxn* first = nullptr;
-  for (const auto& [revision, txn] : prepared_)
+  for (const auto& [revision, txn] : prepared())
     if ((first == nullptr || txn->priority < first->priority) &&
         txn->locks.conflicts_with(footprint))
       first = txn.get();
@@ -49,11 +49,11 @@ const PreparedTxn* UndecidedTxns::in_the_way_of(const Footprint& footprint) cons
 
 bool UndecidedTxns::locks(std::string_view key) const {
   return std::ranges::any_of(
-      prepared_, [key](const auto& one) { return one.second->locks.all.contains(key); });
+      prepared(), [key](const auto& one) { return one.second->locks.all.contains(key); });
 }
 
 bool UndecidedTxns::keeps_lease(LeaseId lease) const {
-  return std::ranges::any_of(prepared_, [lease](const auto& one) {
+  return std::ranges::any_of(prepared(), [lease](const auto& one) {
     return std::ranges::count(one.second->leases, lease) != 0;
   });
 }

@@ -12,7 +12,6 @@
 #include <deque>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -20,6 +19,7 @@
 
 #include "kv/command/codec/commit_command.h"
 #include "kv/command/codec/footprint.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::kv {
 
@@ -73,10 +73,10 @@ class UndecidedTxns {
   /// Returns the decisions whose revisions are above `after`.
   [[nodiscard]] Decisions copy_decisions(Revision after) const;
 
-  // Only the apply thread may call these.
+  // Only the apply thread may call these. It is the only writer, so it reads without the lock.
 
-  [[nodiscard]] const Prepared& prepared() const { return prepared_; }
-  [[nodiscard]] const Decisions& decisions() const { return decisions_; }
+  [[nodiscard]] const Prepared& prepared() const CAIRN_NO_LOCK_CHECK { return prepared_; }
+  [[nodiscard]] const Decisions& decisions() const CAIRN_NO_LOCK_CHECK { return decisions_; }
   /// Returns the highest-priority transaction whose locks conflict with `footprint`, or null.
   [[nodiscard]] const PreparedTxn* in_the_way_of(const Footprint& footprint) const;
   [[nodiscard]] bool locks(std::string_view key) const;
@@ -106,11 +106,12 @@ class UndecidedTxns {
   std::atomic<Revision> quiet_since_{0};  // no transaction is prepared from this revision on
   std::atomic<bool> any_{false};
 
-  mutable std::mutex mutex_;  // The apply thread takes it only to change the fields below.
-  Prepared prepared_;
-  Decisions decisions_;
-  std::deque<Finished> finished_;  // the latest, for readers of a slightly older state
-  Revision known_from_ = 0;
+  mutable port::Mutex mutex_;
+  Prepared prepared_ CAIRN_GUARDED_BY(mutex_);
+  Decisions decisions_ CAIRN_GUARDED_BY(mutex_);
+  /// The latest, for readers of a slightly older state.
+  std::deque<Finished> finished_ CAIRN_GUARDED_BY(mutex_);
+  Revision known_from_ CAIRN_GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace cairn::kv

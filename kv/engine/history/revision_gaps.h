@@ -11,7 +11,6 @@
 #include <atomic>
 #include <compare>
 #include <map>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -21,6 +20,7 @@
 #include "kv/engine/core/changes.h"
 #include "kv/engine/core/keyspace.h"
 #include "kv/engine/storage/database.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::kv {
 
@@ -85,8 +85,8 @@ class LocalGaps {
 
   bool any_open_ = false;         // only the apply thread uses it
   std::atomic<bool> any_{false};  // spares readers the lock; most nodes have no gaps
-  mutable std::mutex mutex_;      // guards gaps_
-  std::map<raft::GroupId, RevisionGaps> gaps_;
+  mutable port::Mutex mutex_;
+  std::map<raft::GroupId, RevisionGaps> gaps_ CAIRN_GUARDED_BY(mutex_);
 };
 
 }  // namespace cairn::kv

@@ -11,7 +11,6 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
-#include <mutex>
 #include <set>
 #include <string>
 #include <string_view>
@@ -22,6 +21,7 @@
 #include "kv/engine/storage/garbage/gap_hints.h"
 #include "kv/engine/storage/garbage/garbage_map.h"
 #include "kv/engine/storage/run_finder.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::kv {
 
@@ -101,9 +101,10 @@ class GarbageCollector {
   TableGaps gaps_after_move_;
   std::atomic<std::uint64_t> compactions_{0}, blocks_read_{0}, marks_passed_{0};
 
-  mutable std::mutex mutex_;
-  std::set<std::string> reported_;                       // keys in gaps that cursors ran into
-  std::deque<std::weak_ptr<const std::uint64_t>> eras_;  // the eras that have ended, oldest first
+  mutable port::Mutex mutex_;
+  std::set<std::string> reported_ CAIRN_GUARDED_BY(mutex_);  // keys in gaps that cursors ran into
+  /// The eras that have ended, oldest first.
+  std::deque<std::weak_ptr<const std::uint64_t>> eras_ CAIRN_GUARDED_BY(mutex_);
 };
 
 }  // namespace cairn::kv

@@ -8,12 +8,12 @@
 
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "kv/engine/storage/buffer/write_buffer.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::kv {
 
@@ -43,10 +43,10 @@ class LastingMoment {
   [[nodiscard]] ParkedCursor take_parked() const;
 
  private:
-  mutable std::mutex mutex_;
-  Frozen frozen_;
-  mutable ParkedCursor parked_;
-  bool is_replaced_ = false;
+  mutable port::Mutex mutex_;
+  Frozen frozen_ CAIRN_GUARDED_BY(mutex_);
+  mutable ParkedCursor parked_ CAIRN_GUARDED_BY(mutex_);
+  bool is_replaced_ CAIRN_GUARDED_BY(mutex_) = false;
 };
 
 class LastingMoments {
@@ -66,8 +66,8 @@ class LastingMoments {
   /// Removes and returns the snapshots that see nothing newer than `table`, oldest first.
   [[nodiscard]] std::vector<std::shared_ptr<LastingMoment>> take_within(const Memtable& table);
 
-  std::mutex mutex_;
-  std::vector<std::weak_ptr<LastingMoment>> in_memory_;  // oldest first
+  port::Mutex mutex_;
+  std::vector<std::weak_ptr<LastingMoment>> in_memory_ CAIRN_GUARDED_BY(mutex_);  // oldest first
 };
 
 }  // namespace cairn::kv

@@ -20,6 +20,7 @@ constexpr std::size_t kRunProbesMax = 1024;
 
 void RunFinder::run_on(wal::Executor& executor) {
   link_ = std::make_shared<Link>();
+  const std::lock_guard lock(link_->mutex);
   link_->finder = this;
   executor_ = &executor;
 }

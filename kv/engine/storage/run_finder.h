@@ -8,13 +8,13 @@
 
 #include <cstdint>
 #include <memory>
-#include <mutex>
 #include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "wal/executor.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::kv {
 
@@ -43,8 +43,8 @@ class RunFinder {
  private:
   /// Lets a queued search reach the finder. The search shares the link, and may outlive the finder.
   struct Link {
-    std::mutex mutex;
-    RunFinder* finder = nullptr;
+    port::Mutex mutex;
+    RunFinder* finder CAIRN_GUARDED_BY(mutex) = nullptr;
   };
 
   void search_around(const std::string& probe) const;
@@ -57,10 +57,10 @@ class RunFinder {
   std::vector<std::string> batch_probes_;
   std::string batch_last_;
 
-  mutable std::mutex mutex_;  // guards the fields below
-  std::set<std::string> probes_;
-  std::string last_deleted_;  // the key deleted last; search() clears it
-  bool queued_ = false;
+  mutable port::Mutex mutex_;
+  std::set<std::string> probes_ CAIRN_GUARDED_BY(mutex_);
+  std::string last_deleted_ CAIRN_GUARDED_BY(mutex_);  // the key deleted last; search() clears it
+  bool queued_ CAIRN_GUARDED_BY(mutex_) = false;
 };
 
 }  // namespace cairn::kv

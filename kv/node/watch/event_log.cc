@@ -238,7 +238,7 @@ std::optional<EventLog::Slice> EventLog::find(raft::GroupId group, Revision posi
 }
 
 wal::Result<void> EventLog::load(Slice& slice) {
-  auto bytes = files_.read(slice.place, slice.head.size);
+  auto bytes = files_to_read().read(slice.place, slice.head.size);
   if (bytes) {
     slice.owner = std::make_shared<const std::string>(std::move(*bytes));
     slice.bytes = *slice.owner;
@@ -282,12 +282,13 @@ void EventLog::maintain(const Time& now, std::uint64_t room) {
   }
   for (auto block = blocks_.rbegin(); block != blocks_.rend() && !block->since; ++block)
     block->since = now.monotonic;
-  const auto age_of = [&](std::uint64_t number) { return now.monotonic - *block_at(number).since; };
+  const auto age_of = [&](const Block& block) { return now.monotonic - *block.since; };
   first_unexpired_ = std::max(first_unexpired_, first_);
   if (keeps_summaries_ && !blocks_.empty() &&
-      age_of(first_) <= limits_.window + limits_.window / kSummariesPerWindow)
+      age_of(block_at(first_)) <= limits_.window + limits_.window / kSummariesPerWindow)
     return;
-  while (first_unexpired_ < end() && age_of(first_unexpired_) > limits_.window) ++first_unexpired_;
+  while (first_unexpired_ < end() && age_of(block_at(first_unexpired_)) > limits_.window)
+    ++first_unexpired_;
   while (!keeps_summaries_ && first_ < first_unexpired_) drop_oldest();
 }
 
@@ -324,9 +325,9 @@ void EventLog::summarise(std::uint64_t before) {
   const auto watched = std::exchange(watched_, {});
   watched_bytes_ = 0;
   const bool has_room = room_ > 0;
+  const Summaries& present = *summaries_;  // Only the holder of writing_ replaces summaries_.
   lock.unlock();
-
-  Summaries summaries = *summaries_;  // Only the holder of writing_ replaces summaries_.
+  Summaries summaries = present;
   for (const auto& [group, start, end] : watched) summaries[group].note_watched({start, end});
   for (Slice& slice : slices) {
     if (slice.owner != nullptr || load(slice))
@@ -468,9 +469,8 @@ void EventLog::remove_files() {
   std::unique_lock lock(mutex_);
   while (!files_.empty() && (files_.bytes() > room_ || files_.oldest() < first_needed_file())) {
     if (keeps_summaries_) {
-      const auto last = std::find_if(blocks_.rbegin(), blocks_.rend(), [this](const Block& block) {
-        return block.place.file == files_.oldest();
-      });
+      const auto last = std::ranges::find(blocks_.rbegin(), blocks_.rend(), files_.oldest(),
+                                          [](const Block& block) { return block.place.file; });
       const std::uint64_t before = first_ + static_cast<std::uint64_t>(blocks_.rend() - last);
       lock.unlock();
       summarise(before);

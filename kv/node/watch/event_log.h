@@ -22,7 +22,6 @@
 #include <deque>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <set>
 #include <string>
@@ -35,6 +34,7 @@
 #include "kv/node/watch/event_files.h"
 #include "kv/node/watch/event_summary.h"
 #include "kv/node/watch/former_replicas.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::kv {
 
@@ -144,28 +144,32 @@ class EventLog final : public ChangeSink {
   };
   using Summaries = std::map<raft::GroupId, EventSummary>;
 
-  // The functions below require mutex_ to be held.
-  [[nodiscard]] GroupEvents& events_of(raft::GroupId group);
-  void add(GroupEvents& events, std::string_view changes, Revision upto, Revision late_from = 0);
-  void seal(GroupEvents& events);
-  void drop_oldest();
+  [[nodiscard]] GroupEvents& events_of(raft::GroupId group) CAIRN_REQUIRES(mutex_);
+  void add(GroupEvents& events, std::string_view changes, Revision upto, Revision late_from = 0)
+      CAIRN_REQUIRES(mutex_);
+  void seal(GroupEvents& events) CAIRN_REQUIRES(mutex_);
+  void drop_oldest() CAIRN_REQUIRES(mutex_);
   /// Frees written blocks beyond the memory limit. The newest block stays whatever its size, so
   /// that a watcher which keeps up needs no file.
-  void evict();
-  [[nodiscard]] std::uint64_t first_needed_file() const;
-  [[nodiscard]] std::uint64_t run_bytes() const;
-  [[nodiscard]] std::uint64_t end() const { return first_ + blocks_.size(); }
-  [[nodiscard]] Block& block_at(std::uint64_t number) { return blocks_[number - first_]; }
-  // The functions below require writing_ to be held, and take mutex_ themselves.
+  void evict() CAIRN_REQUIRES(mutex_);
+  [[nodiscard]] std::uint64_t first_needed_file() const CAIRN_REQUIRES(mutex_);
+  [[nodiscard]] std::uint64_t run_bytes() const CAIRN_REQUIRES(mutex_);
+  [[nodiscard]] std::uint64_t end() const CAIRN_REQUIRES(mutex_) { return first_ + blocks_.size(); }
+  [[nodiscard]] Block& block_at(std::uint64_t number) CAIRN_REQUIRES(mutex_) {
+    return blocks_[number - first_];
+  }
+  /// EventFiles::read() needs no lock.
+  [[nodiscard]] const EventFiles& files_to_read() const CAIRN_NO_LOCK_CHECK { return files_; }
+  // The functions below take mutex_ themselves.
   /// Writes the next blocks whose numbers are below `before`. Returns false if it wrote none.
-  bool write_run(std::uint64_t before);
-  void remove_files();
+  bool write_run(std::uint64_t before) CAIRN_REQUIRES(writing_);
+  void remove_files() CAIRN_REQUIRES(writing_);
   /// Adds the blocks numbered below `before` to the summaries. An unreadable block leaves a gap.
-  void summarise(std::uint64_t before);
-  void drop_expired();
-  void save_former_replicas();
+  void summarise(std::uint64_t before) CAIRN_REQUIRES(writing_);
+  void drop_expired() CAIRN_REQUIRES(writing_);
+  void save_former_replicas() CAIRN_REQUIRES(writing_);
 
-  Limits limits_;  // guarded by mutex_
+  Limits limits_ CAIRN_GUARDED_BY(mutex_);
   const std::size_t block_bytes_;
   const bool keeps_summaries_;
   std::vector<Unsettled> unsettled_;  // by group; only the engine's writer uses it
@@ -173,31 +177,33 @@ class EventLog final : public ChangeSink {
   std::atomic<bool> grown_{false};
   std::atomic<bool> compresses_{false};
 
-  std::mutex writing_;  // guards files_, and is taken before mutex_
-  EventFiles files_;
+  port::Mutex writing_;  // is taken before mutex_
+  EventFiles files_ CAIRN_GUARDED_BY(writing_);
 
-  mutable std::mutex mutex_;
-  std::map<raft::GroupId, GroupEvents> groups_;
+  mutable port::Mutex mutex_;
+  std::map<raft::GroupId, GroupEvents> groups_ CAIRN_GUARDED_BY(mutex_);
   /// The sealed blocks of all groups are numbered in the order in which they were sealed.
-  std::deque<Block> blocks_;
-  std::uint64_t first_ = 0;
-  std::uint64_t first_in_memory_ = 0;
-  std::uint64_t first_unwritten_ = 0;
-  std::uint64_t unwritten_bytes_ = 0;
-  std::uint64_t room_ = 0;
-  std::uint64_t wall_ms_ = 0;
-  std::uint64_t oldest_file_ = 0;   // 0 if there is none
-  std::uint64_t dropped_from_ = 0;  // the file of the block that was dropped last
-  bool short_of_files_ = false;     // out of descriptors; trim() reports no work until maintain()
-  Metrics metrics_;
-  std::shared_ptr<const Summaries> summaries_;
-  std::uint64_t first_unsummarised_ = 0;
-  std::uint64_t first_unexpired_ = 0;
+  std::deque<Block> blocks_ CAIRN_GUARDED_BY(mutex_);
+  std::uint64_t first_ CAIRN_GUARDED_BY(mutex_) = 0;
+  std::uint64_t first_in_memory_ CAIRN_GUARDED_BY(mutex_) = 0;
+  std::uint64_t first_unwritten_ CAIRN_GUARDED_BY(mutex_) = 0;
+  std::uint64_t unwritten_bytes_ CAIRN_GUARDED_BY(mutex_) = 0;
+  std::uint64_t room_ CAIRN_GUARDED_BY(mutex_) = 0;
+  std::uint64_t wall_ms_ CAIRN_GUARDED_BY(mutex_) = 0;
+  std::uint64_t oldest_file_ CAIRN_GUARDED_BY(mutex_) = 0;  // 0 if there is none
+  /// The file of the block that was dropped last.
+  std::uint64_t dropped_from_ CAIRN_GUARDED_BY(mutex_) = 0;
+  /// Out of descriptors; trim() reports no work until maintain().
+  bool short_of_files_ CAIRN_GUARDED_BY(mutex_) = false;
+  Metrics metrics_ CAIRN_GUARDED_BY(mutex_);
+  std::shared_ptr<const Summaries> summaries_ CAIRN_GUARDED_BY(mutex_);
+  std::uint64_t first_unsummarised_ CAIRN_GUARDED_BY(mutex_) = 0;
+  std::uint64_t first_unexpired_ CAIRN_GUARDED_BY(mutex_) = 0;
   /// The group, start and end of each range that was watched since the summaries were last made.
-  std::set<std::tuple<raft::GroupId, std::string, std::string>> watched_;
-  std::size_t watched_bytes_ = 0;
-  FormerReplicas former_replicas_;
-  bool former_replicas_unsaved_ = false;
+  std::set<std::tuple<raft::GroupId, std::string, std::string>> watched_ CAIRN_GUARDED_BY(mutex_);
+  std::size_t watched_bytes_ CAIRN_GUARDED_BY(mutex_) = 0;
+  FormerReplicas former_replicas_ CAIRN_GUARDED_BY(mutex_);
+  bool former_replicas_unsaved_ CAIRN_GUARDED_BY(mutex_) = false;
 };
 
 }  // namespace cairn::kv

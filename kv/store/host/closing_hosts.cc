@@ -3,11 +3,11 @@
 #include <atomic>
 #include <chrono>
 #include <filesystem>
-#include <mutex>
 #include <system_error>
 #include <vector>
 
 #include "kv/store/host/host.h"
+#include "wal/port/mutex.h"
 #include "wal/process.h"
 
 namespace cairn::kv {
@@ -15,8 +15,8 @@ namespace {
 
 struct ClosingHosts {
   const wal::MadeHere made_here;
-  std::mutex mutex;
-  std::vector<std::weak_ptr<Host>> hosts;
+  port::Mutex mutex;
+  std::vector<std::weak_ptr<Host>> hosts CAIRN_GUARDED_BY(mutex);
 };
 
 /// Returns the process's list of closing hosts. It is never destroyed, because a static Store may

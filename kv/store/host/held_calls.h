@@ -6,11 +6,11 @@
 #include <chrono>
 #include <cstddef>
 #include <memory>
-#include <mutex>
 #include <utility>
 #include <vector>
 
 #include "net/loop/asio_loop.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::kv {
 
@@ -50,9 +50,9 @@ class HeldCalls {
   using Tasks = std::vector<wal::Task>;
 
   net::AsioLoop& loop_;
-  std::mutex mutex_;
+  port::Mutex mutex_;
   /// The timer owns the held tasks, so a loop that stops drops them like its other tasks.
-  std::weak_ptr<Tasks> held_;
+  std::weak_ptr<Tasks> held_ CAIRN_GUARDED_BY(mutex_);
 };
 
 }  // namespace cairn::kv

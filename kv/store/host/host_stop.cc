@@ -2,12 +2,12 @@
 #include <algorithm>
 #include <chrono>
 #include <condition_variable>
-#include <mutex>
 #include <thread>
 #include <utility>
 
 #include "kv/store/host/closing_hosts.h"
 #include "kv/store/host/host.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::kv {
 namespace {
@@ -59,9 +59,9 @@ bool Host::await_closed(milliseconds most) {
 
 void Host::stop_node() {
   struct Done {
-    std::mutex mutex;
+    port::Mutex mutex;
     std::condition_variable set;
-    bool is_set = false;
+    bool is_set CAIRN_GUARDED_BY(mutex) = false;
   };
   auto done = std::make_shared<Done>();
   loop_.post([this, done] {
@@ -76,7 +76,8 @@ void Host::stop_node() {
   });
   std::unique_lock lock(done->mutex);
   await_stop(kNodeStop, [&](milliseconds most) {
-    return done->set.wait_for(lock, most, [&] { return done->is_set; });
+    return done->set.wait_for(lock, most,
+                              [&]() CAIRN_REQUIRES(done->mutex) { return done->is_set; });
   });
 }
 

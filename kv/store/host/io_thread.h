@@ -14,7 +14,6 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <utility>
@@ -26,6 +25,7 @@
 #include "kv/store/host/summary_board.h"
 #include "kv/store/host/thread_gets.h"
 #include "net/loop/asio_loop.h"
+#include "wal/port/mutex.h"
 #include "wal/port/threads.h"
 
 namespace cairn::kv {
@@ -122,10 +122,11 @@ class IoThread {
   Host& host_;
   const SummaryBoard& board_;
   TravellingAnswers& travelling_;
-  mutable std::mutex clock_mutex_;
-  std::optional<port::ThreadClock> processor_clock_;  // only while the thread lives
+  mutable port::Mutex clock_mutex_;
+  /// Set only while the thread lives.
+  std::optional<port::ThreadClock> processor_clock_ CAIRN_GUARDED_BY(clock_mutex_);
   /// Held while the thread ends, so that no other thread destroys a callback at the same time.
-  std::recursive_mutex ending_;
+  port::RecursiveMutex ending_;
 
   // Only the node's loop uses these.
   alignas(128) std::deque<Asked> arrived_;

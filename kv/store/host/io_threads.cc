@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <mutex>
 #include <string>
 
 #include "kv/command/types/stopped.h"
@@ -11,6 +10,7 @@
 #include "kv/store/host/io_thread.h"
 #include "kv/store/host/lack_of_resources.h"
 #include "net/loop/poller.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::kv {
 
@@ -23,9 +23,9 @@ struct IoThreads::Running {
   SummaryBoard board;
   TravellingAnswers answers;
   std::vector<IoThread*> known_to_loop;  // Only the node's loop uses it.
-  std::mutex mutex;                      // guards `threads` and `stopped`
-  std::vector<std::unique_ptr<IoThread>> threads;
-  bool stopped = false;
+  port::Mutex mutex;
+  std::vector<std::unique_ptr<IoThread>> threads CAIRN_GUARDED_BY(mutex);
+  bool stopped CAIRN_GUARDED_BY(mutex) = false;
 };
 
 IoThreads::IoThreads(Host& host)

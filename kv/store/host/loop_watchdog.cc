@@ -51,7 +51,7 @@ void LoopWatchdog::run() {
     {
       std::unique_lock lock(mutex_);
       sleeps_ = true;
-      changed_.wait(lock, [this] { return stopping_ || called_; });
+      changed_.wait(lock, [this]() CAIRN_REQUIRES(mutex_) { return stopping_ || called_; });
       sleeps_ = false;
       if (stopping_) return;
       called_ = false;
@@ -66,7 +66,8 @@ void LoopWatchdog::run() {
 
 bool LoopWatchdog::pause() {
   std::unique_lock lock(mutex_);
-  return !changed_.wait_for(lock, kProbeEvery, [this] { return stopping_; });
+  return !changed_.wait_for(lock, kProbeEvery,
+                            [this]() CAIRN_REQUIRES(mutex_) { return stopping_; });
 }
 
 bool LoopWatchdog::probe() {

@@ -11,7 +11,6 @@
 #include <condition_variable>
 #include <cstdint>
 #include <functional>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <vector>
@@ -19,6 +18,7 @@
 #include "cairn/kv/members.h"
 #include "cairn/kv/options.h"
 #include "net/loop/asio_loop.h"
+#include "wal/port/mutex.h"
 #include "wal/port/threads.h"
 
 namespace cairn::kv {
@@ -63,10 +63,11 @@ class LoopWatchdog {
   std::atomic<std::uint64_t> holds_{0}, held_ms_{0};
   std::optional<std::chrono::microseconds> logged_at_;  // only the watchdog's thread uses it
 
-  std::mutex mutex_;  // guards the fields below
+  port::Mutex mutex_;
   std::condition_variable changed_;
-  bool sleeps_ = false, stopping_ = false;
-  std::function<void()> last_;
+  bool sleeps_ CAIRN_GUARDED_BY(mutex_) = false;
+  bool stopping_ CAIRN_GUARDED_BY(mutex_) = false;
+  std::function<void()> last_ CAIRN_GUARDED_BY(mutex_);
   port::Thread thread_;
 };
 

@@ -5,10 +5,10 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
-#include <mutex>
 #include <vector>
 
 #include "cairn/kv/status.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::kv {
 
@@ -37,8 +37,8 @@ class RecentRefusals {
     std::size_t most = 0;
   };
 
-  mutable std::mutex mutex_;
-  std::map<RefusedAt, Latest> latest_;
+  mutable port::Mutex mutex_;
+  std::map<RefusedAt, Latest> latest_ CAIRN_GUARDED_BY(mutex_);
 };
 
 }  // namespace cairn::kv

@@ -8,9 +8,10 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <utility>
+
+#include "wal/port/mutex.h"
 
 namespace cairn::kv {
 
@@ -55,7 +56,9 @@ class StopTasks : public std::enable_shared_from_this<StopTasks> {
   /// Waits until all tasks have finished, or until kWaitMax after begin().
   void await_end() {
     std::unique_lock lock(mutex_);
-    if (deadline_) changed_.wait_until(lock, *deadline_, [this] { return unfinished_.empty(); });
+    if (deadline_)
+      changed_.wait_until(lock, *deadline_,
+                          [this]() CAIRN_REQUIRES(mutex_) { return unfinished_.empty(); });
   }
 
  private:
@@ -65,11 +68,11 @@ class StopTasks : public std::enable_shared_from_this<StopTasks> {
     if (unfinished_.empty()) changed_.notify_all();
   }
 
-  std::mutex mutex_;
+  port::Mutex mutex_;
   std::condition_variable changed_;
-  std::map<std::uint64_t, std::function<void()>> unfinished_;
-  std::uint64_t last_id_ = 0;
-  std::optional<std::chrono::steady_clock::time_point> deadline_;
+  std::map<std::uint64_t, std::function<void()>> unfinished_ CAIRN_GUARDED_BY(mutex_);
+  std::uint64_t last_id_ CAIRN_GUARDED_BY(mutex_) = 0;
+  std::optional<std::chrono::steady_clock::time_point> deadline_ CAIRN_GUARDED_BY(mutex_);
 };
 
 }  // namespace cairn::kv

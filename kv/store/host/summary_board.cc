@@ -27,7 +27,7 @@ LeaderHint LeaderTable::of(std::optional<std::string_view> key) const {
 }
 
 bool SummaryBoard::leaders_differ(const Node& node) {
-  const LeaderTable& known = *published_.leaders;
+  const LeaderTable& known = *on_loop().leaders;
   const PartitionMap& map = node.partition_map();
   if (map.epoch() != known.map.epoch() || map.size() != known.map.size()) return true;
   if (map.size() == 0) return false;
@@ -44,7 +44,7 @@ void SummaryBoard::refresh(const Node& node) {
   const PartitionSummary first = node.summary();
   const bool orders_writes = node.orders_writes();
   auto leaders = leaders_differ(node) ? leader_table_of(node) : nullptr;
-  if (!leaders && first == published_.first_partition && orders_writes == published_.orders_writes)
+  if (!leaders && first == on_loop().first_partition && orders_writes == on_loop().orders_writes)
     return;
   const std::lock_guard lock(mutex_);
   published_.first_partition = first;

@@ -5,13 +5,13 @@
 #include <atomic>
 #include <cstdint>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string_view>
 #include <vector>
 
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/node/service/partition_summary.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::kv {
 
@@ -45,11 +45,13 @@ class SummaryBoard {
   }
 
  private:
+  /// The loop is the only writer, so it reads without the lock.
+  [[nodiscard]] const NodeSummary& on_loop() const CAIRN_NO_LOCK_CHECK { return published_; }
   [[nodiscard]] bool leaders_differ(const Node& node);
 
   alignas(128) std::atomic<std::uint64_t> version_{0};
-  alignas(128) mutable std::mutex mutex_;  // The loop takes it only to change published_.
-  NodeSummary published_;
+  alignas(128) mutable port::Mutex mutex_;
+  NodeSummary published_ CAIRN_GUARDED_BY(mutex_);
   std::uint32_t looks_ = 0;  // rotates the partitions that are compared; loop thread only
 };
 

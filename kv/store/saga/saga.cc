@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <condition_variable>
 #include <exception>
-#include <mutex>
 #include <set>
 
 #include "kv/store/saga/record.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::kv {
 namespace {
@@ -286,7 +286,7 @@ Result<void> Saga::sleep(std::chrono::milliseconds time) {
     time = {};  // Still sleep on the database, which reports whether it has stopped.
   }
   if (database_.sleep) return database_.sleep(time);
-  std::mutex alone;
+  port::Mutex alone;
   std::condition_variable never;
   std::unique_lock lock(alone);
   never.wait_for(lock, time, [] { return false; });

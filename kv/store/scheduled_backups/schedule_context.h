@@ -7,7 +7,6 @@
 #include <deque>
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <utility>
@@ -16,6 +15,7 @@
 #include "kv/node/replica/member/roles.h"
 #include "kv/node/service/node.h"
 #include "kv/node/service/settings/change_backup.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::kv {
 
@@ -78,8 +78,8 @@ class Awaited {
 
  private:
   struct Slot {
-    std::mutex mutex;
-    std::optional<Result<T>> outcome;
+    port::Mutex mutex;
+    std::optional<Result<T>> outcome CAIRN_GUARDED_BY(mutex);
   };
   /// Gives an error if its callback is dropped, so that no state waits for ever.
   struct Giver {

@@ -9,12 +9,12 @@
 #include <array>
 #include <cerrno>
 #include <condition_variable>
-#include <mutex>
 #include <system_error>
 #include <utility>
 #include <vector>
 
 #include "wal/port/files.h"
+#include "wal/port/mutex.h"
 #include "wal/port/threads.h"
 
 namespace cairn::port {
@@ -56,21 +56,22 @@ short bits_of(Ready directions) {
 struct Readiness::State {
   void run();
   /// Lists the awaited sockets in `out`, whose capacity suffices, so that this never allocates.
-  void list_awaited(std::vector<pollfd>& out) const;
+  void list_awaited(std::vector<pollfd>& out) const CAIRN_REQUIRES(mutex);
   /// Returns once the thread has left poll(), in which it uses its list and holds the sockets open.
-  void interrupt_and_wait(std::unique_lock<std::mutex>& lock);
+  void interrupt_and_wait(std::unique_lock<std::mutex>& lock) CAIRN_REQUIRES(mutex);
 
-  std::mutex mutex;  // guards all that follows
+  Mutex mutex;  // is also held to set or test the two flags
   std::condition_variable changed;
   PipeFlag has_events;
   PipeFlag interruption;
-  std::vector<short> awaited;  // indexed by descriptor
-  std::vector<pollfd> waiting_list = std::vector<pollfd>(1);
-  std::vector<pollfd> taking_list;
-  std::size_t first = 0;  // the descriptor listed first; it rotates so that no socket starves
-  bool polling = false;
-  bool paused = false;
-  bool stopping = false;
+  std::vector<short> awaited CAIRN_GUARDED_BY(mutex);  // indexed by descriptor
+  std::vector<pollfd> waiting_list CAIRN_GUARDED_BY(mutex) = std::vector<pollfd>(1);
+  std::vector<pollfd> taking_list CAIRN_GUARDED_BY(mutex);
+  /// The descriptor listed first; it rotates so that no socket starves.
+  std::size_t first CAIRN_GUARDED_BY(mutex) = 0;
+  bool polling CAIRN_GUARDED_BY(mutex) = false;
+  bool paused CAIRN_GUARDED_BY(mutex) = false;
+  bool stopping CAIRN_GUARDED_BY(mutex) = false;
   Thread thread;
 };
 
@@ -85,14 +86,17 @@ void Readiness::State::list_awaited(std::vector<pollfd>& out) const {
 void Readiness::State::run() {
   std::unique_lock lock(mutex);
   for (;;) {
-    changed.wait(lock, [this] { return stopping || (!paused && !has_events.is_set()); });
+    changed.wait(lock, [this]() CAIRN_REQUIRES(mutex) {
+      return stopping || (!paused && !has_events.is_set());
+    });
     if (stopping) return;
     interruption.set(false);
     list_awaited(waiting_list);
     waiting_list.push_back({interruption.descriptor(), POLLIN, 0});
     polling = true;
+    const std::span<pollfd> list = waiting_list;  // Nobody changes it while `polling` is set.
     lock.unlock();
-    const int count = ::poll(waiting_list.data(), static_cast<nfds_t>(waiting_list.size()), -1);
+    const int count = ::poll(list.data(), static_cast<nfds_t>(list.size()), -1);
     lock.lock();
     polling = false;
     if (count != (waiting_list.back().revents != 0 ? 1 : 0)) has_events.set(true);
@@ -103,7 +107,7 @@ void Readiness::State::run() {
 void Readiness::State::interrupt_and_wait(std::unique_lock<std::mutex>& lock) {
   paused = true;
   interruption.set(true);
-  changed.wait(lock, [this] { return !polling; });
+  changed.wait(lock, [this]() CAIRN_REQUIRES(mutex) { return !polling; });
   paused = false;
   changed.notify_all();
 }
@@ -130,14 +134,15 @@ int Readiness::descriptor() const {
 
 bool Readiness::add(int socket) {
   State& state = *state_;
+  std::unique_lock lock(state.mutex);
   if (const auto index = static_cast<std::size_t>(socket); index >= state.awaited.size()) {
-    std::unique_lock lock(state.mutex);
     state.interrupt_and_wait(lock);
     const std::size_t size = 2 * index + 1;
     state.waiting_list.reserve(size + 1);
     state.taking_list.reserve(size);
     state.awaited.resize(size);
   }
+  lock.unlock();
   await(socket, {.read = true, .write = true});
   return true;
 }

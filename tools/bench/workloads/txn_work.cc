@@ -76,6 +76,7 @@ void TxnWork::set_balance(Transaction::Part& part, std::uint64_t balance) const 
 TxnWork::Ptr TxnWork::open_account(std::uint64_t account) const {
   using enum Transaction::Shape;
   Transaction txn{check_ ? kGuarded : kBlind, false, {account_part(account)}};
+  const std::lock_guard lock(mutex_);
   txn.parts[0].before.revision = accounts_[account].revision;
   set_balance(txn.parts[0], kOpeningBalance);
   return std::make_shared<Transaction>(std::move(txn));
@@ -108,9 +109,9 @@ TxnWork::AccountPair TxnWork::choose_accounts(KeyChooser& chooser, Random& rando
 }
 
 TxnWork::Ptr TxnWork::again(const Transaction& failed, Random& random) {
+  if (!failed.of_lists && failed.parts.size() == 1) return open_account(failed.parts[0].number);
   const std::lock_guard lock(mutex_);
   if (failed.of_lists) return use_lists(failed.shape, random);
-  if (failed.parts.size() == 1) return open_account(failed.parts[0].number);
   return transfer({failed.parts[0].number, failed.parts[1].number}, true, random);
 }
 
@@ -209,6 +210,7 @@ std::uint64_t TxnWork::total() const {
 }
 
 SerializableResult TxnWork::verdict() const {
+  const std::lock_guard lock(mutex_);
   return {kOpeningBalance * work_.keys, total(), history_.size(), history_.check()};
 }
 

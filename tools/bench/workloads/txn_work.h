@@ -9,7 +9,6 @@
 #include <array>
 #include <cstdint>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -21,6 +20,7 @@
 #include "tools/bench/workloads/list_history.h"
 #include "tools/bench/workloads/values.h"
 #include "tools/bench/workloads/work.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::tools::bench {
 
@@ -61,7 +61,10 @@ class TxnWork {
   [[nodiscard]] std::uint64_t key_count();
 
   /// These two are called while nothing is under way. The total is that of the balances last seen.
-  [[nodiscard]] bool total_is_right() const { return total() == kOpeningBalance * work_.keys; }
+  [[nodiscard]] bool total_is_right() const {
+    const std::lock_guard lock(mutex_);
+    return total() == kOpeningBalance * work_.keys;
+  }
   [[nodiscard]] SerializableResult verdict() const;
 
  private:
@@ -77,15 +80,18 @@ class TxnWork {
 
   using AccountPair = std::pair<std::uint64_t, std::uint64_t>;
 
-  [[nodiscard]] AccountPair choose_accounts(KeyChooser& chooser, Random& random) const;
+  [[nodiscard]] AccountPair choose_accounts(KeyChooser& chooser, Random& random) const
+      CAIRN_REQUIRES(mutex_);
   [[nodiscard]] Transaction::Part account_part(std::uint64_t account) const;
   void set_balance(Transaction::Part& part, std::uint64_t balance) const;
-  [[nodiscard]] Ptr transfer(AccountPair pair, bool reads_on_conflict, Random& random);
-  [[nodiscard]] Ptr use_lists(Transaction::Shape shape, Random& random);
-  void learn_accounts(const Transaction& txn, const Outcome& outcome);
-  void learn_lists(const Transaction& txn, const Outcome& outcome);
-  void record(const Operation& operation, const Outcome& outcome, Clock::time_point now);
-  [[nodiscard]] std::uint64_t total() const;
+  [[nodiscard]] Ptr transfer(AccountPair pair, bool reads_on_conflict, Random& random)
+      CAIRN_REQUIRES(mutex_);
+  [[nodiscard]] Ptr use_lists(Transaction::Shape shape, Random& random) CAIRN_REQUIRES(mutex_);
+  void learn_accounts(const Transaction& txn, const Outcome& outcome) CAIRN_REQUIRES(mutex_);
+  void learn_lists(const Transaction& txn, const Outcome& outcome) CAIRN_REQUIRES(mutex_);
+  void record(const Operation& operation, const Outcome& outcome, Clock::time_point now)
+      CAIRN_REQUIRES(mutex_);
+  [[nodiscard]] std::uint64_t total() const CAIRN_REQUIRES(mutex_);
 
   const Work& work_;
   const bool check_;
@@ -93,12 +99,12 @@ class TxnWork {
   const std::string first_account_;  // its key
   const ValuePool values_;
 
-  std::mutex mutex_;  // guards what follows
-  std::vector<Account> accounts_;
-  std::optional<AccountPair> upcoming_;  // of the next transfer
-  std::array<OpenList, 32> lists_;
-  ListElement last_element_ = 0;
-  ListHistory history_;
+  mutable port::Mutex mutex_;
+  std::vector<Account> accounts_ CAIRN_GUARDED_BY(mutex_);
+  std::optional<AccountPair> upcoming_ CAIRN_GUARDED_BY(mutex_);  // of the next transfer
+  std::array<OpenList, 32> lists_ CAIRN_GUARDED_BY(mutex_);
+  ListElement last_element_ CAIRN_GUARDED_BY(mutex_) = 0;
+  ListHistory history_ CAIRN_GUARDED_BY(mutex_);
 };
 
 }  // namespace cairn::tools::bench

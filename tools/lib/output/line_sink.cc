@@ -7,10 +7,11 @@
 #include <condition_variable>
 #include <csignal>
 #include <deque>
-#include <mutex>
 #include <string_view>
 #include <system_error>
 #include <utility>
+
+#include "wal/port/mutex.h"
 
 namespace cairn::tools {
 namespace {
@@ -65,14 +66,14 @@ struct LineSink::State {
   void run() {
     std::unique_lock lock(mutex);
     for (;;) {
-      changed.wait(lock, [this] { return closed || !lines.empty(); });
+      changed.wait(lock, [this]() CAIRN_REQUIRES(mutex) { return closed || !lines.empty(); });
       if (lines.empty()) return;
       write_first(lock);
       changed.notify_all();
     }
   }
 
-  void write_first(std::unique_lock<std::mutex>& lock) {
+  void write_first(std::unique_lock<std::mutex>& lock) CAIRN_REQUIRES(mutex) {
     const std::string line = std::move(lines.front());
     lines.pop_front();
     bytes -= line.size();
@@ -100,28 +101,30 @@ struct LineSink::State {
   }
 
   /// The gap is always in front of the oldest line that is left.
-  void drop_oldest() {
+  void drop_oldest() CAIRN_REQUIRES(mutex) {
     bytes -= lines.front().size();
     lines.pop_front();
     ++lost;
     ++untold;
   }
 
-  [[nodiscard]] bool idle() const { return lines.empty() && !writing; }
+  [[nodiscard]] bool idle() const CAIRN_REQUIRES(mutex) { return lines.empty() && !writing; }
 
   const int descriptor;
   const std::size_t bytes_max;
   bool torn = false;  // the thread's own: the reader has a line's beginning, the rest was refused
-  std::mutex mutex;   // guards all below
+  port::Mutex mutex;
   std::condition_variable changed;
-  std::deque<std::string> lines;
-  std::size_t bytes = 0;  // of them
-  GapLine gap_line = plain_gap_line;
-  std::uint64_t lost = 0;
-  std::uint64_t untold = 0;  // of the lost lines, those that no gap line has told of
-  bool writing = false;
-  bool closed = false;
-  bool gave_up = false;  // a flush has waited in vain, and nothing was written since
+  std::deque<std::string> lines CAIRN_GUARDED_BY(mutex);
+  std::size_t bytes CAIRN_GUARDED_BY(mutex) = 0;  // of them
+  GapLine gap_line CAIRN_GUARDED_BY(mutex) = plain_gap_line;
+  std::uint64_t lost CAIRN_GUARDED_BY(mutex) = 0;
+  /// Of the lost lines, those that no gap line has told of.
+  std::uint64_t untold CAIRN_GUARDED_BY(mutex) = 0;
+  bool writing CAIRN_GUARDED_BY(mutex) = false;
+  bool closed CAIRN_GUARDED_BY(mutex) = false;
+  /// A flush has waited in vain, and nothing was written since.
+  bool gave_up CAIRN_GUARDED_BY(mutex) = false;
 };
 
 LineSink::LineSink(int descriptor, std::size_t bytes_max)
@@ -166,7 +169,8 @@ void LineSink::write(std::string line) {
 bool LineSink::flush(std::chrono::milliseconds timeout) {
   std::unique_lock lock(state_->mutex);
   if (state_->gave_up) return state_->idle();
-  const bool flushed = state_->changed.wait_for(lock, timeout, [this] { return state_->idle(); });
+  const bool flushed = state_->changed.wait_for(
+      lock, timeout, [this]() CAIRN_REQUIRES(state_->mutex) { return state_->idle(); });
   state_->gave_up = !flushed;
   return flushed;
 }

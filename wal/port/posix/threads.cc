@@ -2,9 +2,9 @@
 
 #include <condition_variable>
 #include <ctime>
-#include <mutex>
 #include <new>
 
+#include "wal/port/mutex.h"
 #include "wal/port/system.h"
 
 #ifdef __APPLE__
@@ -62,9 +62,9 @@ std::chrono::nanoseconds ThreadClock::now() const noexcept {
 
 /// Uses a condition variable, because sem_init() compiles on macOS but always fails there.
 struct Semaphore::State {
-  std::mutex mutex;
+  Mutex mutex;
   std::condition_variable changed;
-  bool posted = false;
+  bool posted CAIRN_GUARDED_BY(mutex) = false;
 };
 
 Semaphore::Semaphore() noexcept {
@@ -89,7 +89,7 @@ void Semaphore::post() noexcept {
 
 void Semaphore::wait() noexcept {
   std::unique_lock lock(state().mutex);
-  state().changed.wait(lock, [this] { return state().posted; });
+  state().changed.wait(lock, [this]() CAIRN_REQUIRES(state().mutex) { return state().posted; });
 }
 
 }  // namespace cairn::port

@@ -7,9 +7,10 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <string_view>
+
+#include "wal/port/mutex.h"
 
 namespace cairn::kv {
 
@@ -40,19 +41,21 @@ class RecordCache {
   };
   /// Records are appended to a ring, so that the newest overwrite the oldest.
   struct alignas(64) Shard {
-    mutable std::mutex mutex;
-    std::unique_ptr<char[]> ring;
-    std::unique_ptr<Bucket[]> buckets;
-    std::uint64_t end = 0;  // counts the bytes that were ever appended or skipped
-    std::uint32_t offers = 0;
+    mutable port::Mutex mutex;
+    std::unique_ptr<char[]> ring CAIRN_GUARDED_BY(mutex);
+    std::unique_ptr<Bucket[]> buckets CAIRN_GUARDED_BY(mutex);
+    /// Counts the bytes that were ever appended or skipped.
+    std::uint64_t end CAIRN_GUARDED_BY(mutex) = 0;
+    std::uint32_t offers CAIRN_GUARDED_BY(mutex) = 0;
   };
   static constexpr std::size_t kShards = 32;
 
   [[nodiscard]] Shard& shard_of(std::uint64_t hash) { return shards_[hash % kShards]; }
-  [[nodiscard]] Bucket& bucket_of(Shard& shard, std::uint64_t hash) const {
+  [[nodiscard]] Bucket& bucket_of(Shard& shard, std::uint64_t hash) const
+      CAIRN_REQUIRES(shard.mutex) {
     return shard.buckets[hash / kShards % buckets_];
   }
-  [[nodiscard]] bool has_room(Shard& shard) const noexcept;
+  [[nodiscard]] bool has_room(Shard& shard) const noexcept CAIRN_REQUIRES(shard.mutex);
 
   const std::size_t buckets_;     // buckets per shard
   const std::size_t ring_bytes_;  // ring size per shard

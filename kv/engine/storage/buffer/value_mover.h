@@ -17,7 +17,6 @@
 #include <functional>
 #include <limits>
 #include <memory>
-#include <mutex>
 #include <span>
 #include <string>
 #include <string_view>
@@ -29,6 +28,7 @@
 #include "kv/engine/storage/values/dead_offsets.h"
 #include "kv/engine/storage/values/table_survey.h"
 #include "kv/engine/storage/values/value_files.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::kv {
 
@@ -86,8 +86,8 @@ class ValueMover {
   const PlacementRule rule_;
   const Failed failed_;
   std::atomic<std::uint64_t> allowed_from_{std::numeric_limits<std::uint64_t>::max()};
-  std::mutex mutex_;  // guards misplaced_
-  std::vector<MisplacedValue> misplaced_;
+  port::Mutex mutex_;
+  std::vector<MisplacedValue> misplaced_ CAIRN_GUARDED_BY(mutex_);
 
   DeadOffsets dead_;
   leveldb::DB* db_ = nullptr;

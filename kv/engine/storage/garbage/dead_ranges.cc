@@ -136,7 +136,8 @@ std::weak_ptr<const std::uint64_t> DeadRangeIndex::begin_era(std::uint64_t batch
       std::exchange(changed->era, std::make_shared<const std::uint64_t>(batches));
   // Forget a run after two flushes, by when both memtables that held its deletions are flushed.
   ++flushes_;
-  std::erase_if(changed->runs, [this](const auto& run) { return run.flushes + 2 <= flushes_; });
+  std::erase_if(changed->runs, [this](const auto& run)
+                                   CAIRN_REQUIRES(mutex_) { return run.flushes + 2 <= flushes_; });
   current_ = std::move(changed);
   return ended;
 }

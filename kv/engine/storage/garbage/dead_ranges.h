@@ -6,7 +6,6 @@
 
 #include <cstdint>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -14,6 +13,7 @@
 
 #include "kv/command/util/range.h"
 #include "kv/engine/storage/buffer/record_batch.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::kv {
 
@@ -79,13 +79,15 @@ class DeadRangeIndex {
   std::weak_ptr<const std::uint64_t> begin_era(std::uint64_t batches);
 
  private:
-  void see_puts(const RecordBatch& batch);
+  void see_puts(const RecordBatch& batch) CAIRN_REQUIRES(mutex_);
 
-  mutable std::mutex mutex_;
-  std::shared_ptr<const DeadRanges> current_ = std::make_shared<const DeadRanges>();
-  const RecordBatch* writing_ = nullptr;
-  std::optional<KeyRange> claim_;  // A put into this range truncates it at that key.
-  std::uint64_t flushes_ = 0;
+  mutable port::Mutex mutex_;
+  std::shared_ptr<const DeadRanges> current_ CAIRN_GUARDED_BY(mutex_) =
+      std::make_shared<const DeadRanges>();
+  const RecordBatch* writing_ CAIRN_GUARDED_BY(mutex_) = nullptr;
+  /// A put into this range truncates it at that key.
+  std::optional<KeyRange> claim_ CAIRN_GUARDED_BY(mutex_);
+  std::uint64_t flushes_ CAIRN_GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace cairn::kv

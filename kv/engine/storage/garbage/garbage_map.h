@@ -7,13 +7,13 @@
 #include <cstdint>
 #include <functional>
 #include <map>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "kv/command/util/range.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::kv {
 
@@ -66,17 +66,17 @@ class GarbageMap {
   void add_sample(std::string_view key, std::uint64_t batch);
   [[nodiscard]] std::optional<KeyRange> take_dead_range(const Terms& terms, const Tables& tables);
   [[nodiscard]] std::optional<KeyRange> take_samples(const Terms& terms, const Tables& tables);
-  /// thin_out() and recount() require `mutex_` to be held.
-  void thin_out();
-  void recount();
+  void thin_out() CAIRN_REQUIRES(mutex_);
+  void recount() CAIRN_REQUIRES(mutex_);
 
   std::uint64_t unsampled_bytes_ = 0;
   std::atomic<std::uint64_t> bytes_{0}, unflushed_bytes_{0}, noted_bytes_{0};
-  mutable std::mutex mutex_;
-  std::map<std::string, Sample> samples_;
-  std::vector<DeadRange> dead_ranges_;
-  std::uint64_t flushed_ = 0;
-  std::optional<Terms> exhausted_;  // the Terms for which take() last found nothing
+  mutable port::Mutex mutex_;
+  std::map<std::string, Sample> samples_ CAIRN_GUARDED_BY(mutex_);
+  std::vector<DeadRange> dead_ranges_ CAIRN_GUARDED_BY(mutex_);
+  std::uint64_t flushed_ CAIRN_GUARDED_BY(mutex_) = 0;
+  /// The Terms for which take() last found nothing.
+  std::optional<Terms> exhausted_ CAIRN_GUARDED_BY(mutex_);
 };
 
 }  // namespace cairn::kv

@@ -215,7 +215,9 @@ leveldb::Status DeletionGuard::hide_where_absent(const std::set<std::string>& ke
   {
     const std::lock_guard lock(mutex_);
     if (open_.empty()) return {};
-    std::erase_if(hidden_, [this](const auto& one) { return one.second.last < open_.front().id; });
+    std::erase_if(hidden_, [this](const auto& one) CAIRN_REQUIRES(mutex_) {
+      return one.second.last < open_.front().id;
+    });
     for (const GuardedSnapshot& one : open_)
       if (&one.db == db_) snapshots.push_back(one.self);
   }

@@ -22,12 +22,12 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <set>
 #include <string>
 #include <string_view>
 
 #include "kv/engine/storage/leveldb/leveldb_base.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::kv {
 
@@ -86,14 +86,16 @@ class DeletionGuard {
   [[nodiscard]] leveldb::Status hide_where_absent(const std::set<std::string>& keys);
   void close(leveldb::DB& db);
 
-  mutable std::mutex mutex_;   // taken before LevelDB's mutex, and never held during I/O
-  leveldb::DB* db_ = nullptr;  // the instance that merges
-  boost::intrusive::list<GuardedSnapshot> open_;  // oldest first
-  std::uint64_t last_id_ = 0;
-  std::shared_ptr<GuardedSnapshot> held_;  // kept open during a merge, and while a key is split
-  std::set<std::string> split_;
-  bool is_repaired_ = false;  // LevelDB's memtable has the repairs of `split_`.
-  std::multimap<std::string, SnapshotRange, std::less<>> hidden_;
+  mutable port::Mutex mutex_;  // taken before LevelDB's mutex, and never held during I/O
+  leveldb::DB* db_ CAIRN_GUARDED_BY(mutex_) = nullptr;  // the instance that merges
+  boost::intrusive::list<GuardedSnapshot> open_ CAIRN_GUARDED_BY(mutex_);  // oldest first
+  std::uint64_t last_id_ CAIRN_GUARDED_BY(mutex_) = 0;
+  /// Kept open during a merge, and while a key is split.
+  std::shared_ptr<GuardedSnapshot> held_ CAIRN_GUARDED_BY(mutex_);
+  std::set<std::string> split_ CAIRN_GUARDED_BY(mutex_);
+  /// LevelDB's memtable has the repairs of `split_`.
+  bool is_repaired_ CAIRN_GUARDED_BY(mutex_) = false;
+  std::multimap<std::string, SnapshotRange, std::less<>> hidden_ CAIRN_GUARDED_BY(mutex_);
   std::atomic<std::uint64_t> hindered_merges_{0};
 };
 

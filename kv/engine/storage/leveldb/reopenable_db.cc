@@ -26,7 +26,8 @@ ReopenableDb::ReopenableDb(LevelDbEnv& env, std::unique_ptr<leveldb::DB> db, Ope
         env.keep_tables_below(0);
       }) {}
 
-void ReopenableDb::try_reopen() {
+/// Reads `first_` without the lock, because no other function changes it.
+void ReopenableDb::try_reopen() CAIRN_NO_LOCK_CHECK {
   if (reopened_) return;
   const std::uint64_t log_before = env_.newest_log();
   env_.keep_tables_below(std::numeric_limits<std::uint64_t>::max());

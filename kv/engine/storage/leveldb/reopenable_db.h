@@ -13,11 +13,11 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <string>
 
 #include "kv/engine/storage/leveldb/leveldb_base.h"
 #include "kv/engine/storage/leveldb/leveldb_env.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::kv {
 
@@ -61,8 +61,8 @@ class ReopenableDb final : public LevelDbBase<leveldb::DB> {
   const Opener open_again_;
   std::unique_ptr<leveldb::DB> second_;
   std::atomic<bool> reopened_{false};  // set after `second_`
-  mutable std::mutex mutex_;           // guards the reset of `first_`
-  Instance first_;
+  mutable port::Mutex mutex_;
+  Instance first_ CAIRN_GUARDED_BY(mutex_);
 };
 
 }  // namespace cairn::kv

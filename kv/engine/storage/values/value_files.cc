@@ -114,7 +114,8 @@ ValueFiles::ValueFiles(wal::FileSystem& files, std::string directory, LevelDbEnv
       smallest_(options.value_file_threshold != 0 ? options.value_file_threshold
                                                   : std::numeric_limits<std::uint64_t>::max()) {}
 
-leveldb::Status ValueFiles::open(leveldb::DB& db) {
+/// Runs before any other thread uses the files.
+leveldb::Status ValueFiles::open(leveldb::DB& db) CAIRN_NO_LOCK_CHECK {
   if (auto status = read_value_files(db, &recorded_); !status.ok()) return status;
   empty_ = recorded_.files.empty();
   for (const auto& [number, file] : recorded_.files) {
@@ -172,8 +173,9 @@ bool ValueFiles::is_removable(const ValueFile& file, std::uint64_t flushes) cons
 
 bool ValueFiles::has_removable(std::uint64_t flushes) const {
   const std::lock_guard lock(mutex_);
-  return std::ranges::any_of(dropped_,
-                             [&](const auto& one) { return is_removable(one.second, flushes); });
+  return std::ranges::any_of(dropped_, [&](const auto& one) CAIRN_REQUIRES(mutex_) {
+    return is_removable(one.second, flushes);
+  });
 }
 
 /// Does not sync the removals, since startup removes any unlisted file again.

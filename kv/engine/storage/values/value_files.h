@@ -17,7 +17,6 @@
 #include <limits>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <set>
 #include <string>
@@ -28,6 +27,7 @@
 #include "kv/engine/storage/leveldb/leveldb_env.h"
 #include "kv/engine/storage/values/value_format.h"
 #include "kv/engine/storage/values/value_reader.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::kv {
 
@@ -131,14 +131,15 @@ class ValueFiles {
   enum class Effort { kNoCopies, kUsual, kThorough };
   using Files = std::map<std::uint64_t, ValueFile>;
 
-  // The functions below require `mutex_` to be held.
-  [[nodiscard]] std::vector<const Files::value_type*> due(Effort effort) const;
-  [[nodiscard]] bool is_removable(const ValueFile& file, std::uint64_t flushes) const;
+  [[nodiscard]] std::vector<const Files::value_type*> due(Effort effort) const
+      CAIRN_REQUIRES(mutex_);
+  [[nodiscard]] bool is_removable(const ValueFile& file, std::uint64_t flushes) const
+      CAIRN_REQUIRES(mutex_);
   [[nodiscard]] bool is_small(const ValueFile& file) const;
-  [[nodiscard]] std::uint64_t small_files() const;
-  [[nodiscard]] bool fits(std::uint64_t live_bytes) const;
-  [[nodiscard]] bool is_overdue() const;
-  void note_miscount(ValueFile& file);
+  [[nodiscard]] std::uint64_t small_files() const CAIRN_REQUIRES(mutex_);
+  [[nodiscard]] bool fits(std::uint64_t live_bytes) const CAIRN_REQUIRES(mutex_);
+  [[nodiscard]] bool is_overdue() const CAIRN_REQUIRES(mutex_);
+  void note_miscount(ValueFile& file) CAIRN_REQUIRES(mutex_);
 
   wal::FileSystem& file_system_;
   const std::string directory_;
@@ -150,18 +151,20 @@ class ValueFiles {
   std::atomic<bool> empty_{true}, copies_allowed_{false}, removal_posted_{false};
   std::atomic<std::uint64_t> pending_{0};
 
-  mutable std::mutex mutex_;  // the innermost lock; never held during I/O
-  RecordedValueFiles recorded_;
-  std::set<std::uint64_t> changed_files_;
-  std::set<std::string, std::less<>> changed_generations_;
-  Files dropped_, unrecorded_;
-  Pin pin_ = std::make_shared<const std::uint64_t>(0);  // holds the number of finished flushes
-  std::vector<std::weak_ptr<const std::uint64_t>> older_pins_;
-  std::optional<Effort> requested_;
-  std::vector<std::string> unneeded_damage_;
-  std::optional<std::uint64_t> room_;
-  ValueFileMetrics totals_;
-  std::uint64_t relocating_to_ = 0;
+  mutable port::Mutex mutex_;  // the innermost lock; never held during I/O
+  RecordedValueFiles recorded_ CAIRN_GUARDED_BY(mutex_);
+  std::set<std::uint64_t> changed_files_ CAIRN_GUARDED_BY(mutex_);
+  std::set<std::string, std::less<>> changed_generations_ CAIRN_GUARDED_BY(mutex_);
+  Files dropped_ CAIRN_GUARDED_BY(mutex_);
+  Files unrecorded_ CAIRN_GUARDED_BY(mutex_);
+  /// Holds the number of finished flushes.
+  Pin pin_ CAIRN_GUARDED_BY(mutex_) = std::make_shared<const std::uint64_t>(0);
+  std::vector<std::weak_ptr<const std::uint64_t>> older_pins_ CAIRN_GUARDED_BY(mutex_);
+  std::optional<Effort> requested_ CAIRN_GUARDED_BY(mutex_);
+  std::vector<std::string> unneeded_damage_ CAIRN_GUARDED_BY(mutex_);
+  std::optional<std::uint64_t> room_ CAIRN_GUARDED_BY(mutex_);
+  ValueFileMetrics totals_ CAIRN_GUARDED_BY(mutex_);
+  std::uint64_t relocating_to_ CAIRN_GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace cairn::kv

@@ -7,6 +7,7 @@
 #include "kv/node/access/filters.h"
 #include "kv/node/access/needs.h"
 #include "kv/node/access/principal.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::kv {
 namespace {
@@ -66,8 +67,8 @@ class GuardedView final : public PartitionsView {
   const std::shared_ptr<const PartitionsView> view_;
   const Credentials shown_;
   const std::shared_ptr<const PublishedPolicy> published_;
-  mutable std::mutex mutex_;
-  mutable PrincipalPtr reader_;
+  mutable port::Mutex mutex_;
+  mutable PrincipalPtr reader_ CAIRN_GUARDED_BY(mutex_);
 };
 
 }  // namespace

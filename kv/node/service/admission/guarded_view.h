@@ -4,12 +4,12 @@
 
 #include <cstdint>
 #include <memory>
-#include <mutex>
 #include <utility>
 
 #include "cairn/kv/auth.h"
 #include "kv/command/codec/policy.h"
 #include "kv/node/replica/read/partitions_view.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::kv {
 
@@ -30,8 +30,8 @@ class PublishedPolicy {
   }
 
  private:
-  mutable std::mutex mutex_;
-  Moment moment_;
+  mutable port::Mutex mutex_;
+  Moment moment_ CAIRN_GUARDED_BY(mutex_);
 };
 
 [[nodiscard]] std::shared_ptr<const PartitionsView> guarded_view(

@@ -16,7 +16,6 @@
 #include <functional>
 #include <list>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -34,6 +33,7 @@
 #include "kv/node/replica/read/partitions_view.h"
 #include "kv/node/replica/time/cluster_clock.h"
 #include "net/clock.h"
+#include "wal/port/mutex.h"
 #include "wal/process.h"
 
 namespace cairn::kv {
@@ -194,7 +194,7 @@ class DirectReads {
   static constexpr std::size_t kSlots = 64;
   /// A slot is aligned to two cache lines, because processors fetch them in pairs.
   struct alignas(128) Slot {
-    std::mutex mutex;  // guards the fields below
+    std::mutex mutex;  // guards the fields below; unchecked, because its lock is moved
     std::uint64_t version = 0;
     std::shared_ptr<const ReadSource> source;
     std::weak_ptr<const Login> login;  // the last external caller; `principal` is its user
@@ -208,11 +208,12 @@ class DirectReads {
   std::atomic<std::uint64_t> auth_revision_{0};
   std::array<Slot, kSlots> slots_;
 
-  std::mutex mutex_;  // guards the three fields below; lock it after a slot's mutex
-  std::shared_ptr<const ReadSource> source_;
-  std::array<OpenList, 64> lists_;  // indexed by the list's id modulo the size
+  port::Mutex mutex_;  // is taken after a slot's mutex
+  std::shared_ptr<const ReadSource> source_ CAIRN_GUARDED_BY(mutex_);
+  /// Indexed by the list's id modulo the size.
+  std::array<OpenList, 64> lists_ CAIRN_GUARDED_BY(mutex_);
   /// The snapshots of open Walk iterators. drain() nulls each pointer; its Walk erases the element.
-  std::list<std::unique_ptr<EngineView>> views_;
+  std::list<std::unique_ptr<EngineView>> views_ CAIRN_GUARDED_BY(mutex_);
 };
 
 }  // namespace cairn::kv
