@@ -5,6 +5,8 @@ cairn_test(kv_engine_test
     ../storage/database_test.cc
     ../storage/deletion_guard_test.cc
     ../storage/env_test.cc
+    ../storage/cache_test.cc
+    ../storage/flush_in_parts_test.cc
     ../storage/garbage_test.cc
     ../storage/manifest_test.cc
     ../storage/read_ahead_test.cc

@@ -132,6 +132,38 @@ TEST_F(SplitKey, DeletedUnderASnapshot_StaysDeleted_WhenItsFirstTableIsMergedAlo
   EXPECT_EQ(read(), "absent");
 }
 
+TEST_F(SplitKey, RepairedByAFlushInParts_StaysDeleted) {
+  wal::ManualExecutor background;
+  open(&background);
+  const auto flush = [&](const Records& records) {
+    ASSERT_TRUE(database_->write(batch_of(records), {}));
+    database_->flush([](const auto& point) { EXPECT_TRUE(point); });
+    background.run_all();
+  };
+  flush(first_records());
+  Moment before = database_->moment();
+  flush(change(std::nullopt));
+  Records run{{std::string(1, '\0'), "below"}, {"zz", "above"}};
+  for (int i = 0; i < 100; ++i)
+    run[std::string(kGenerationPrefixBytes + 1, '\1') + std::to_string(i)] =
+        std::string(kTableBytes / 40, 'v');
+  ASSERT_TRUE(database_->write(batch_of(run), {}));
+  database_->merge_at("m");
+  background.run_all();
+  EXPECT_EQ(split_keys().size(), 1u);
+  EXPECT_EQ(database_->flusher().flushes_in_parts(), 1u);
+  before.reset();
+  flush(beside_the_filler_);
+  for (int level = 0; level < 2; ++level) {
+    database_->merge_at("a1");
+    background.run_all();
+  }
+  EXPECT_TRUE(split_keys().empty()) << "LevelDB has not dropped the deletion";
+  EXPECT_EQ(read(), "absent");
+  background.run_all();
+  database_.reset();
+}
+
 TEST_F(SplitKey, FirstTableEndsWithAValueBehindTheDeletion_StaysDeleted) {
   open();
   ASSERT_TRUE(store(first_records(2)));

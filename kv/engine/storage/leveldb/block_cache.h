@@ -11,10 +11,10 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <mutex>
 #include <unordered_map>
 
 #include "kv/engine/storage/leveldb/leveldb_base.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::kv {
 
@@ -91,9 +91,9 @@ class BlockCache final : public LevelDbBase<leveldb::Cache> {
 
   const std::size_t bytes_max_;
   std::atomic<std::size_t> bytes_{0};
-  std::mutex mutex_;  // `lru_` takes it under its own locks.
-  std::unordered_map<std::uint64_t, Blocks> open_;
-  Blocks closed_;
+  port::Mutex mutex_;  // `lru_` takes it under its own locks.
+  std::unordered_map<std::uint64_t, Blocks> open_ CAIRN_GUARDED_BY(mutex_);
+  Blocks closed_ CAIRN_GUARDED_BY(mutex_);
   const std::unique_ptr<leveldb::Cache> lru_;  // the last member, since its end calls destroy()
 };
 

@@ -1,5 +1,6 @@
 #include "kv/engine/storage/pages/page_cache.h"
 
+#include <algorithm>
 #include <iterator>
 #include <utility>
 
@@ -9,6 +10,9 @@ namespace cairn::kv {
 namespace {
 
 constexpr int kLeadOfGetsMax = 16;
+/// So many hits of a page save as much time as it takes to read its blocks again after a flush.
+constexpr std::uint64_t kHitsToPayOff = 4;
+constexpr std::uint64_t kScansWithoutPagesMax = 100'000;
 /// What a page takes in the index, the block cache and the allocator, beside its own bytes.
 constexpr std::size_t kPageOverheadBytes = 512;
 
@@ -19,12 +23,20 @@ PageCache::~PageCache() {
   blocks_.drop_closed();
 }
 
+/// Blocks outlive a flush. So if the last pages have not paid off, scans cache blocks until an era
+/// has had several times as many scans.
 void PageCache::begin_era() {
   const std::uint64_t next = blocks_.open();
   Index ended;  // freed without the lock
   const std::lock_guard lock(mutex_);
   ended.swap(pages_);
   blocks_.close(era_.exchange(next));
+  const std::uint64_t scans = scans_in_era_.exchange(0), all_made = made_;
+  const std::uint64_t hits = hits_ - std::exchange(hits_before_era_, hits_);
+  const std::uint64_t made = all_made - std::exchange(made_before_era_, all_made);
+  scans_without_pages_ = hits < kHitsToPayOff * made
+                             ? std::min(kHitsToPayOff * scans, kScansWithoutPagesMax)
+                             : scans_without_pages_ * 7 / 8;
 }
 
 std::shared_ptr<const RecordPage> PageCache::find(std::uint64_t era, std::string_view key,
@@ -85,6 +97,7 @@ void PageCache::count_get() {
 }
 
 bool PageCache::admits_scan() {
+  if (scans_in_era_++ < scans_without_pages_) return false;
   if (lead_of_gets_ <= 0) return true;
   --lead_of_gets_;
   return blocks_.has_room();

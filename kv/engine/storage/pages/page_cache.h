@@ -9,13 +9,13 @@
 #include <cstdint>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "kv/command/util/range.h"
 #include "kv/engine/storage/leveldb/block_cache.h"
+#include "wal/port/mutex.h"
 
 namespace cairn::kv {
 
@@ -77,8 +77,11 @@ class PageCache {
   std::atomic<std::uint64_t> era_;  // the pages' id in `blocks_`; it changes under `mutex_`
   std::atomic<std::uint64_t> hits_{0}, made_{0};
   std::atomic<int> lead_of_gets_{0};
-  std::mutex mutex_;  // `blocks_` takes it under its own locks.
-  Index pages_;
+  port::Mutex mutex_;  // `blocks_` takes it under its own locks.
+  Index pages_ CAIRN_GUARDED_BY(mutex_);
+  std::uint64_t hits_before_era_ CAIRN_GUARDED_BY(mutex_) = 0, made_before_era_
+                                                               CAIRN_GUARDED_BY(mutex_) = 0;
+  std::atomic<std::uint64_t> scans_in_era_{0}, scans_without_pages_{0};
 };
 
 }  // namespace cairn::kv

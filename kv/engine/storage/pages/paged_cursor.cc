@@ -8,8 +8,10 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::size_t kRecordPageBytes = 32u << 10;
-/// With this, a page's offsets fit 16 bits.
+/// With this, a page's offsets fit 16 bits. A scan makes no more pages after a larger record.
 constexpr std::size_t kPagedRecordBytesMax = 16u << 10;
+/// A scan of fewer records leaves no page, since each gap between pages costs later scans a seek.
+constexpr std::size_t kPagedRecordsMin = 8;
 
 class ReplacingBlocks {
  public:
@@ -37,6 +39,8 @@ void PagedCursor::seek(std::string_view key) {
     return show_tables();
   }
   keep_passed();
+  drop_copied();
+  steps_ = 0;
   from_ = key;
   page_.reset();
   enter();
@@ -48,13 +52,14 @@ void PagedCursor::seek_below(std::string_view bound) {
 }
 
 void PagedCursor::next() {
+  ++steps_;
   if (page_) {
     if (++place_ != &page_->places.back()) return show_place();
     from_ = page_->keys.end;
     return enter();
   }
   {
-    const ReplacingBlocks scope(is_copying_);
+    const ReplacingBlocks scope(is_copying_ && steps_ >= kPagedRecordsMin);
     tables_->next();
   }
   if (cache_ == nullptr) return show_tables();
@@ -113,7 +118,8 @@ void PagedCursor::enter() {
 
 /// A scan that does not fill the cache still turns cached blocks into pages, of about their size.
 bool PagedCursor::wants_page() const {
-  return makes_pages_ && (options_.fill_cache || block_reads.last_was_cached);
+  return makes_pages_ && (options_.fill_cache || block_reads.last_was_cached) &&
+         era_ == cache_->era();
 }
 
 bool PagedCursor::take_from_tables() {
@@ -123,7 +129,6 @@ bool PagedCursor::take_from_tables() {
     from_ = limit_;
     return false;
   }
-  // No further page follows a large record, since each gap between pages costs later scans a seek.
   if (key_.size() + value_.size() > kPagedRecordBytesMax) makes_pages_ = is_copying_ = false;
   if (is_copying_ && copied_.size() >= kRecordPageBytes) keep_page(key_);
   if (!std::exchange(is_copying_, false)) {  // It stays off if memory runs out below.
@@ -150,18 +155,23 @@ void PagedCursor::keep_page(std::string_view end) {
     page->era = era_;
     cache_->keep(page);
   }
+  drop_copied();
+}
+
+void PagedCursor::drop_copied() {
+  is_copying_ = false;
   copied_.clear();
   copied_places_.clear();
 }
 
 void PagedCursor::keep_passed() noexcept {
-  if (!is_copying_ || copied_places_.empty()) return;
+  if (!is_copying_ || copied_places_.empty() || steps_ < kPagedRecordsMin) return;
   try {
     const RecordPage::Place last = copied_places_.back();
     keep_page(
         key_after(whole_key_.substr(0, prefix_bytes_).append(copied_, last.at, last.key_size)));
   } catch (const std::bad_alloc&) {
-    makes_pages_ = is_copying_ = false;
+    drop_copied();
   }
 }
 

@@ -55,6 +55,7 @@ class PagedCursor {
   [[nodiscard]] bool wants_page() const;
   /// Caches the copied records as the page from `from_` to `end`.
   void keep_page(std::string_view end);
+  void drop_copied();
   void keep_passed() noexcept;
 
   leveldb::DB& db_;
@@ -67,6 +68,7 @@ class PagedCursor {
   PageCache* cache_ = nullptr;
   std::uint64_t era_ = PageCache::kNoEra;
   bool makes_pages_ = false;
+  std::size_t steps_ = 0;  // since the last seek
   std::size_t prefix_bytes_ = 0;
   std::string whole_key_;  // begins with the prefix
   std::string end_;        // of the keys with the prefix
