@@ -133,6 +133,11 @@ class EngineImpl final : public Engine {
     return !applier_broken_ && applier_.applies_from_memory(group, command);
   }
 
+  std::optional<std::uint64_t> version_in_memory(raft::GroupId group,
+                                                 std::string_view key) override {
+    return applier_broken_ ? std::nullopt : applier_.version_in_memory(group, key);
+  }
+
   void report_changes(bool on) override { applier_.report_changes(on); }
 
   bool takes_plain_batches(raft::GroupId group) const override {
@@ -368,6 +373,8 @@ class EngineImpl final : public Engine {
     out.metadata_table_bytes = table_.bytes();
     out.recent_records_bytes = applier_.recent_records_bytes();
     out.block_cache_bytes = database_->cached_bytes();
+    out.page_hits = database_->page_hits();
+    out.flushes_in_parts = database_->flusher().flushes_in_parts();
     out.record_cache_bytes = database_->cached_record_bytes();
     out.flushes = database_->flusher().flushes();
     out.written_bytes = database_->flusher().written_bytes();

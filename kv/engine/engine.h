@@ -286,6 +286,7 @@ struct EngineMetrics {
   std::uint64_t buffered_bytes = 0;  // of memory, in what fills until the next flush
   std::uint64_t unflushed_bytes = 0, metadata_table_bytes = 0, metadata_table_misses = 0;
   std::uint64_t block_cache_bytes = 0;  // blocks of tables that are kept in memory
+  std::uint64_t page_hits = 0, flushes_in_parts = 0;
   std::uint64_t record_cache_bytes = 0;
   std::uint64_t deletes = 0;  // items, since it was opened
   std::uint64_t sessions = 0, idempotency_records = 0, level0_files = 0;
@@ -340,6 +341,10 @@ class Engine {
   /// Says whether this command reads no table if it is the group's next entry. In doubt it says no.
   /// Apply.
   [[nodiscard]] virtual bool applies_from_memory(raft::GroupId group, const Command& command) = 0;
+  /// Returns the key's applied version, which is 0 if it is absent. Returns nothing if a put of it
+  /// would have to read its item from a table. Apply.
+  [[nodiscard]] virtual std::optional<std::uint64_t> version_in_memory(raft::GroupId group,
+                                                                       std::string_view key) = 0;
   /// Turns ApplyResult::changes on or off from the next entry on. It is off at first, since it
   /// copies keys and values. A snapshot or a repair replaces items without such a report.
   virtual void report_changes(bool on) = 0;

@@ -35,6 +35,8 @@ void add_engine_metrics(const EngineMetrics& engine, Samples& out) {
   out.counter("cairn_applied_entries_total", "entries applied", engine.applied_entries);
   out.counter("cairn_apply_batches_total", "write batches of the engine", engine.batches);
   out.counter("cairn_engine_flushes_total", "flushes of the engine", engine.flushes);
+  out.counter("cairn_engine_flushes_in_parts_total",
+              "flushes that gave a run of new keys a table of its own", engine.flushes_in_parts);
   out.gauge("cairn_engine_failed", "1 once the engine has failed", engine.failed);
   out.gauge("cairn_engine_level0_files", "tables in level 0", double(engine.level0_files));
   out.gauge("cairn_engine_garbage_bytes", "deleted records that wait to be compacted",
@@ -43,6 +45,8 @@ void add_engine_metrics(const EngineMetrics& engine, Samples& out) {
               "ranges compacted for their deleted records", engine.garbage.compactions);
   out.counter("cairn_engine_scan_blocks_total", "blocks of tables read by scans",
               engine.garbage.blocks_read);
+  out.counter("cairn_engine_scan_page_hits_total", "cached pages of records read by scans",
+              engine.page_hits);
   out.counter("cairn_engine_scan_deleted_keys_total", "deleted keys in memory that scans passed",
               engine.garbage.marks_passed);
   out.gauge("cairn_sessions", "sessions open in the partitions here", double(engine.sessions));
