@@ -6,6 +6,7 @@
 
 #include <array>
 #include <chrono>
+#include <csignal>
 #include <string_view>
 #include <thread>
 
@@ -120,6 +121,8 @@ class CheckedDisk::CheckedFile final : public wal::File {
   }
   wal::Result<void> sync() noexcept override {
     if (is_of_log_) std::this_thread::sleep_for(disk_.log_sync_delay_.load(kRelaxed));
+    if (is_of_database_ && disk_.syncs_until_stop_.fetch_sub(1, kRelaxed) == 1)
+      (void)std::raise(SIGSTOP);
     return disk_.delayed([&] { return disk_.syncs_ ? file_->sync() : wal::Result<void>(); });
   }
   wal::Result<std::uint64_t> size() const noexcept override { return file_->size(); }
@@ -128,6 +131,8 @@ class CheckedDisk::CheckedFile final : public wal::File {
   std::atomic<bool> is_removed{false};
 
  private:
+  const bool is_of_database_ = path.ends_with(".ldb") || path.find("/MANIFEST") != path.npos;
+
   template <class Call>
   wal::Result<void> change(Call call) {
     return disk_.delayed([&]() -> wal::Result<void> {

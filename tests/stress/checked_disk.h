@@ -45,6 +45,8 @@ class CheckedDisk final : public wal::FileSystem {
   CheckedDisk(std::shared_ptr<Delays> delays, bool syncs)
       : delays_(std::move(delays)), syncs_(syncs) {}
 
+  /// Stops the process before that sync of a table or a manifest; 1 is the next.
+  void stop_at_database_sync(std::uint64_t count) { syncs_until_stop_ = count; }
   /// From now on, writes to the files below `directory` fail with this errno; 0 ends that.
   void fail_writes(const std::string& directory, int error);
   /// From now on, each sync of a log takes this much longer.
@@ -96,6 +98,7 @@ class CheckedDisk final : public wal::FileSystem {
   wal::PosixFileSystem disk_;
   std::mutex mutex_;  // It makes a change of names and its note in `written_` one step.
   std::set<CheckedFile*> written_;
+  std::atomic<std::uint64_t> syncs_until_stop_{0};
   std::string failing_directory_;
   std::atomic<int> write_error_{0};
   std::atomic<milliseconds> log_sync_delay_{};

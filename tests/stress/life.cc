@@ -13,6 +13,7 @@
 
 #include "tests/stress/damage.h"
 #include "tests/stress/failure.h"
+#include "tests/stress/lone_writer.h"
 #include "tests/stress/model.h"
 #include "tests/stress/monitor.h"
 #include "tests/stress/outage.h"
@@ -186,6 +187,7 @@ void live(const Site& site, const RunShape& run, const LifeShape& life, bool fol
       std::this_thread::sleep_for(std::chrono::microseconds{delay});
       (void)std::raise(SIGSTOP);
     });
+  if (run.has_lone_writer()) return live_as_lone_writer(site, run, life);
   keeps_priorities = life.outlasts_a_scrub;
   Life this_life(site, run, life);
   this_life.work(follows_kill);

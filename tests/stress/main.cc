@@ -214,10 +214,12 @@ class Run {
   void report() const {
     const Counts sum = total();
     std::cout << "seed " << shape_.seed << " is ok: " << lives_ << " lives, " << kills_
-              << (arguments_.power_switch.empty() ? " kills, " : " power cuts, ") << sum.writes
-              << " keys written, " << sum.reads << " read, " << sum.snapshots << " snapshots, "
-              << sum.past_reads << " lists of the past, " << sum.events << " events, "
-              << sum.restores << " restores" << std::endl;
+              << (arguments_.power_switch.empty() ? " kills" : " power cuts");
+    if (!shape_.has_lone_writer())
+      std::cout << ", " << sum.writes << " keys written, " << sum.reads << " read, "
+                << sum.snapshots << " snapshots, " << sum.past_reads << " lists of the past, "
+                << sum.events << " events, " << sum.restores << " restores";
+    std::cout << std::endl;
   }
 
   const Arguments& arguments_;

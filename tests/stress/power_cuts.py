@@ -12,6 +12,7 @@ Each file system gets SECONDS (120). A last run makes no syncs, and must lose da
 import contextlib
 import ctypes
 import fcntl
+import itertools
 import os
 import pathlib
 import random
@@ -106,8 +107,9 @@ def stress(kvstress, kind, *flags):
 
 
 def main(kvstress, seconds="120"):
-    for kind in KINDS:
-        status, output, folder = stress(kvstress, kind, "--seconds", seconds)
+    at_syncs_of_flushes = ["--seed", "6", "--seconds", "1"]
+    for kind, flags in itertools.product(KINDS, (at_syncs_of_flushes, ["--seconds", seconds])):
+        status, output, folder = stress(kvstress, kind, *flags)
         print(f"{kind}:\n{output}", flush=True)
         if status != 0:
             sys.exit(f"the image of the failed run is {folder}/image")

@@ -62,6 +62,16 @@ void outlast_a_scrub(LifeShape& life) {
   life.options.segment_bytes = life.options.log_bytes_kept = kMiB;
 }
 
+void leave_to_lone_writer(LifeShape& life, Dice& dice) {
+  leave_undisturbed(life);
+  life.is_killed = !dice.one_in(6);
+  life.options = {};
+  life.options.memory_bytes = 32 * kMiB;
+  life.options.segment_bytes = life.options.log_bytes_kept = 4 * kMiB;
+  life.options.timeout = std::chrono::seconds{60};
+  life.options.storage = kv::Storage::kBackgroundSync;
+}
+
 kv::Options draw_options(const RunShape& run, Dice& dice) {
   if (run.has_default_limits) return draw_default_options(run, dice);
   kv::Options options;
@@ -121,7 +131,7 @@ RunShape draw_run(std::uint64_t seed, std::size_t nodes) {
   RunShape run{.seed = seed};
   const bool needs_long_log = begins_with_archive(run) || begins_with_slow_return(run);
   run.nodes = dice.one_in(4) || begins_with_snapshot(run) || needs_long_log ? 3 : 1;
-  if (follows_the_scrub(run)) run.nodes = 1;
+  if (follows_the_scrub(run) || seed % 16 == 6) run.nodes = 1;
   if (nodes != 0) run.nodes = nodes;
   run.writers = dice.between(1, 4);
   run.key_bytes_max = dice.among<std::size_t>({9, 40, 400, 2000, 4096});
@@ -137,6 +147,10 @@ RunShape draw_run(std::uint64_t seed, std::size_t nodes) {
   run.has_default_limits =
       (dice.one_in(3) && !begins_with_snapshot(run)) || needs_long_log || follows_the_scrub(run);
   if (needs_long_log || follows_the_scrub(run)) run.feature_level = 0;
+  if (run.has_lone_writer()) {
+    run.partitions = 1;
+    run.length = std::chrono::seconds{15};
+  }
   return run;
 }
 
@@ -164,10 +178,12 @@ LifeShape draw_life(const RunShape& run, Dice& dice) {
   life.shares_keys = life.writes_max == UINT64_MAX && life.seed % 2 == 0;
   if (follows_the_scrub(run) && run.nodes == 1 && run.has_default_limits && !is_brief(run))
     outlast_a_scrub(life);
+  if (run.has_lone_writer()) leave_to_lone_writer(life, dice);
   return life;
 }
 
 void draw_hardships(const RunShape& run, bool is_first, LifeShape& life) {
+  if (run.has_lone_writer()) return;
   Dice dice(life.seed + run.seed);
   life.damages_a_dead_value = run.nodes == 1 && is_first &&
                               life.options.history == milliseconds{} &&
@@ -188,6 +204,8 @@ void draw_hardships(const RunShape& run, bool is_first, LifeShape& life) {
 }
 
 std::string describe(const RunShape& run) {
+  if (run.has_lone_writer())
+    return "one writer with ordered loads, repeated scans and runs of puts";
   std::ostringstream text;
   text << "nodes " << run.nodes << ", writers " << run.writers << " with " << run.keys
        << " keys each, keys up to " << run.key_bytes_max << " bytes, values up to "

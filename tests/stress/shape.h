@@ -52,6 +52,7 @@ struct RunShape {
   bool has_default_limits = false;
 
   [[nodiscard]] bool is_large() const { return seed % 2 == 1; }
+  [[nodiscard]] bool has_lone_writer() const { return seed % 16 == 6 && nodes == 1; }
 };
 
 /// What happens to one of three members at the beginning of a life.

@@ -266,15 +266,18 @@ catch_planted_bugs() {
 }
 stretched_bugs() { catch_planted_bugs 300; }
 stress_bugs() {
+  python3 tests/sim/plant.py --jobs "$jobs" --target kvstress || return
   stress_finds split-key-not-repaired && stress_finds spare-name-reused &&
     stress_finds manifest-never-compacted --seed 16 --seconds 1 &&
     stress_finds scrub-count-stalls --seed 12 --seconds 1 &&
-    stress_finds lagging-member-keeps-reads --seed 14 --seconds 1
+    stress_finds lagging-member-keeps-reads --seed 14 --seconds 1 &&
+    stress_finds flush-part-not-held --seed 6 --seconds 1 &&
+    stress_finds page-outlives-flush --seed 6 --seconds 1 &&
+    stress_finds early-put-repeats-version --seed 6 --seconds 1
 }
 # stress_finds BUG [FLAG...]: with that bug planted, kvstress must report a fault within ten minutes.
 stress_finds() {
   local scratch said
-  python3 tests/sim/plant.py --jobs "$jobs" --only "$1" --target kvstress || return
   scratch=$(mktemp -d) || return
   said=$(CAIRN_BUG=$1 TMPDIR=$scratch timeout 600 \
     build/mutants/tree/build/release/bin/kvstress --seconds 600 "${@:2}" 2>&1)
