@@ -1,6 +1,7 @@
 // One Cairn node with its default options, through the public API.
 #include <cairn/kv/store.h>
 
+#include <chrono>
 #include <stdexcept>
 #include <utility>
 
@@ -70,15 +71,23 @@ kv::Storage storage_of(Sync sync) {
 }  // namespace
 
 ContenderPtr open_cairn(const std::string& directory, Sync sync) {
+  return std::make_unique<CairnContender>(
+      kv::Options{.data_dir = directory, .storage = storage_of(sync)});
+}
+
+ContenderPtr open_cairn_with_caller_syncs(const std::string& directory, Sync sync) {
   return std::make_unique<CairnContender>(kv::Options{
-      .data_dir = directory, .storage = storage_of(sync), .caller_syncs = sync == Sync::kByCaller});
+      .data_dir = directory, .storage = storage_of(sync), .caller_syncs = sync != Sync::kLater});
+}
+
+ContenderPtr open_cairn_with_short_window(const std::string& directory, Sync sync) {
+  return std::make_unique<CairnContender>(kv::Options{
+      .data_dir = directory, .watch_window = std::chrono::seconds{5}, .storage = storage_of(sync)});
 }
 
 ContenderPtr open_cairn_uncompressed(const std::string& directory, Sync sync) {
-  return std::make_unique<CairnContender>(kv::Options{.data_dir = directory,
-                                                      .compress = false,
-                                                      .storage = storage_of(sync),
-                                                      .caller_syncs = sync == Sync::kByCaller});
+  return std::make_unique<CairnContender>(
+      kv::Options{.data_dir = directory, .compress = false, .storage = storage_of(sync)});
 }
 
 ContenderPtr open_cairn_without_value_files(const std::string& directory, Sync sync) {

@@ -15,9 +15,8 @@ namespace cairn::embedded {
 /// Of LevelDB and RocksDB. It is what Cairn takes by default.
 inline constexpr std::size_t kCacheBytes = 64u << 20;
 
-/// When a write is synced. kByCaller asks Cairn for Options::caller_syncs, as the others always
-/// work.
-enum class Sync : std::uint8_t { kBeforeItReturns, kByCaller, kLater };
+/// When a write is synced.
+enum class Sync : std::uint8_t { kBeforeItReturns, kLater };
 
 class Contender {
  public:
@@ -42,6 +41,9 @@ class Contender {
 using ContenderPtr = std::unique_ptr<Contender>;
 
 [[nodiscard]] ContenderPtr open_cairn(const std::string& directory, Sync sync);
+[[nodiscard]] ContenderPtr open_cairn_with_caller_syncs(const std::string& directory, Sync sync);
+/// Its watch events expire after five seconds.
+[[nodiscard]] ContenderPtr open_cairn_with_short_window(const std::string& directory, Sync sync);
 [[nodiscard]] ContenderPtr open_cairn_uncompressed(const std::string& directory, Sync sync);
 [[nodiscard]] ContenderPtr open_cairn_without_value_files(const std::string& directory, Sync sync);
 [[nodiscard]] ContenderPtr open_cairn_with_small_values_in_files(const std::string& directory,

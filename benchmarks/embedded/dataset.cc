@@ -2,6 +2,7 @@
 
 #include <array>
 #include <random>
+#include <stdexcept>
 #include <utility>
 
 namespace cairn::embedded {
@@ -13,7 +14,7 @@ constexpr std::array kWords{"amber",  "birch",  "copper", "delta",  "ember",  "f
                             "summit", "tundra", "umber",  "valley", "willow", "zephyr"};
 
 /// A user's record as JSON, which Snappy shrinks to about a half.
-std::string json_value(std::size_t id, std::mt19937_64& random) {
+std::string json_value(std::size_t id, std::size_t bytes, std::mt19937_64& random) {
   const auto word = [&random] { return std::string(kWords[random() % kWords.size()]); };
   std::string json = R"({"id":)" + std::to_string(id);
   json += R"(,"name":")" + word();
@@ -23,20 +24,21 @@ std::string json_value(std::size_t id, std::mt19937_64& random) {
   json += std::to_string(1'700'000'000 + random() % 100'000'000);
   json += R"(,"balance":)" + std::to_string(random() % 1'000'000);
   json += R"(,"active":true,"note":")";
-  while (json.size() < kValueBytes - 2) json += word() + " ";
-  json.resize(kValueBytes - 2);
+  while (json.size() < bytes - 2) json += word() + " ";
+  json.resize(bytes - 2);
   return json + R"("})";
 }
 
 }  // namespace
 
-Dataset::Dataset(std::size_t count) {
+Dataset::Dataset(std::size_t count, std::size_t value_bytes) {
+  if (value_bytes < 2) throw std::invalid_argument("a value needs at least 2 bytes");
   std::mt19937_64 random(count);
   records.reserve(count);
   for (std::size_t id = 0; id < count; ++id) {
     const std::string digits = std::to_string(id);
-    records.push_back(
-        {"user/" + std::string(10 - digits.size(), '0') + digits, json_value(id, random)});
+    records.push_back({"user/" + std::string(10 - digits.size(), '0') + digits,
+                       json_value(id, value_bytes, random)});
     in_order.push_back(&records.back());
     bytes += records.back().key.size() + records.back().value.size();
     checksum += checksum_of(records.back().value);

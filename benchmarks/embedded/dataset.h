@@ -9,15 +9,13 @@
 
 namespace cairn::embedded {
 
-inline constexpr std::size_t kValueBytes = 250;
-
 struct Record {
   std::string key;
   std::string value;
 };
 
 struct Dataset {
-  explicit Dataset(std::size_t count);
+  Dataset(std::size_t count, std::size_t value_bytes);
 
   std::vector<Record> records;  // in key order
   std::vector<const Record*> in_order, shuffled;

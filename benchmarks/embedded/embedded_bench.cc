@@ -15,16 +15,18 @@ namespace {
 constexpr const char* kUsage = R"(usage: embedded_bench [OPTION VALUE]...
 Measures below TMPDIR, which should be on a real disk, and prints a table. It takes minutes.
   --json FILE      also write the results there, with each round and the processor time
-  --stores LIST    of cairn,cairn-uncompressed,rocksdb,lmdb; LevelDB always takes part
+  --stores LIST    of leveldb,cairn,rocksdb,lmdb (these), cairn-uncompressed, cairn-caller-syncs,
+                   cairn-inline (no value files) and cairn-short-window (events expire in 5 s)
+  --baseline NAME  the store that the ratios refer to, which always takes part (leveldb)
   --sections LIST  of footprint,batches,gets,scans,sizes,puts (all)
   --rows LIST      only these rows of the sections, by their ids in the JSON (all)
-  --keys N         how many values of 250 bytes (200000)
-  --rounds N       how often each rate is measured (3)
+  --keys N         how many values (200000)
+  --value-bytes N  the size of each (250)
+  --rounds N       how often each row but the footprint is measured (3)
   --slice-ms N     how long one store works in a round, at least (600)
 )";
 
-/// Cairn without compression is last, since it is measured only on request.
-std::vector<Entrant> known_stores() {
+std::vector<Entrant> default_stores() {
   std::vector<Entrant> all{{"leveldb", open_leveldb}, {"cairn", open_cairn}};
 #ifdef CAIRN_WITH_ROCKSDB
   all.push_back({"rocksdb", open_rocksdb});
@@ -32,6 +34,14 @@ std::vector<Entrant> known_stores() {
 #ifdef CAIRN_WITH_LMDB
   all.push_back({"lmdb", open_lmdb});
 #endif
+  return all;
+}
+
+std::vector<Entrant> known_stores() {
+  std::vector<Entrant> all = default_stores();
+  all.push_back({"cairn-caller-syncs", open_cairn_with_caller_syncs});
+  all.push_back({"cairn-inline", open_cairn_without_value_files});
+  all.push_back({"cairn-short-window", open_cairn_with_short_window});
   all.push_back({"cairn-uncompressed", open_cairn_uncompressed});
   return all;
 }
@@ -56,15 +66,14 @@ std::vector<Entrant> stores_in(const std::string& list) {
   std::vector<Entrant> stores = known_stores();
   std::set<std::string> known;
   for (const Entrant& store : stores) known.insert(store.name);
-  std::set<std::string> wanted = names_in(list, known);
-  wanted.insert(stores.front().name);
+  const std::set<std::string> wanted = names_in(list, known);
   std::erase_if(stores, [&wanted](const Entrant& store) { return !wanted.contains(store.name); });
   return stores;
 }
 
 void run(const std::vector<std::string>& arguments) {
-  Plan plan{.stores = known_stores()};
-  plan.stores.pop_back();
+  Plan plan{.stores = default_stores()};
+  Entrant baseline = plan.stores.front();
   std::ofstream json;
   for (std::size_t i = 0; i < arguments.size(); i += 2) {
     const std::string& option = arguments[i];
@@ -75,12 +84,16 @@ void run(const std::vector<std::string>& arguments) {
       if (!json) throw std::runtime_error("cannot create " + value);
     } else if (option == "--stores") {
       plan.stores = stores_in(value);
+    } else if (option == "--baseline") {
+      baseline = stores_in(value).front();
     } else if (option == "--sections") {
       plan.sections = names_in(value, Plan().sections);
     } else if (option == "--rows") {
       plan.rows = names_in(value);
     } else if (option == "--keys") {
       plan.keys = positive_number(value);
+    } else if (option == "--value-bytes") {
+      plan.value_bytes = positive_number(value);
     } else if (option == "--rounds") {
       plan.rounds = positive_number(value);
     } else if (option == "--slice-ms") {
@@ -89,7 +102,9 @@ void run(const std::vector<std::string>& arguments) {
       throw std::invalid_argument("there is no option " + option);
     }
   }
-  const Dataset data(plan.keys);
+  std::erase_if(plan.stores, [&](const Entrant& store) { return store.name == baseline.name; });
+  plan.stores.insert(plan.stores.begin(), baseline);
+  const Dataset data(plan.keys, plan.value_bytes);
   const std::vector<Row> rows = measure(plan, data);
   write_table(std::cout, plan, rows);
   for (const std::string& id : plan.rows)

@@ -1,10 +1,13 @@
-// LevelDB and RocksDB, whose calls have the same form: Snappy, 64 MiB of cache, else the defaults.
+// LevelDB and RocksDB, whose calls have the same form. They have Snappy, 64 MiB of cache, a Bloom
+// filter, and otherwise their defaults.
 #include <leveldb/cache.h>
 #include <leveldb/db.h>
+#include <leveldb/filter_policy.h>
 #include <leveldb/write_batch.h>
 #ifdef CAIRN_WITH_ROCKSDB
 #include <rocksdb/cache.h>
 #include <rocksdb/db.h>
+#include <rocksdb/filter_policy.h>
 #include <rocksdb/table.h>
 #endif
 
@@ -15,6 +18,8 @@
 
 namespace cairn::embedded {
 namespace {
+
+constexpr int kFilterBitsPerKey = 10;
 
 template <class Status>
 void require_ok(const Status& status) {
@@ -54,7 +59,7 @@ class LevelContender : public Contender {
   }
 
  protected:
-  std::shared_ptr<void> cache_;  // It must outlive the database.
+  std::shared_ptr<const void> cache_, filter_;  // They must outlive the database.
   std::unique_ptr<Db> db_;
 
  private:
@@ -67,11 +72,15 @@ class LevelDbContender final : public LevelContender<leveldb::DB, leveldb::Write
  public:
   LevelDbContender(const std::string& directory, Sync sync) : LevelContender(sync) {
     const std::shared_ptr<leveldb::Cache> cache(leveldb::NewLRUCache(kCacheBytes));
+    const std::shared_ptr<const leveldb::FilterPolicy> filter(
+        leveldb::NewBloomFilterPolicy(kFilterBitsPerKey));
     cache_ = cache;
+    filter_ = filter;
     leveldb::Options options;
     options.create_if_missing = true;
     options.compression = leveldb::kSnappyCompression;
     options.block_cache = cache.get();
+    options.filter_policy = filter.get();
     leveldb::DB* db = nullptr;
     require_ok(leveldb::DB::Open(options, directory, &db));
     db_.reset(db);
@@ -86,6 +95,7 @@ class RocksDbContender final : public LevelContender<rocksdb::DB, rocksdb::Write
   RocksDbContender(const std::string& directory, Sync sync) : LevelContender(sync) {
     rocksdb::BlockBasedTableOptions table;
     table.block_cache = rocksdb::NewLRUCache(kCacheBytes);
+    table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(kFilterBitsPerKey));
     rocksdb::Options options;
     options.create_if_missing = true;
     options.compression = rocksdb::kSnappyCompression;

@@ -81,14 +81,22 @@ std::size_t load(Contender& store, std::span<const Record* const> records) {
   return records.size();
 }
 
-double bytes_in(const std::string& directory, bool tables_only) {
+using FileFilter = bool (*)(const std::filesystem::path&);
+
+bool is_table(const std::filesystem::path& file) {
+  const std::string name = file.filename();
+  return name.ends_with(".ldb") || name.ends_with(".val") || name.ends_with(".sst") ||
+         name == "data.mdb";
+}
+
+bool has_events(const std::filesystem::path& file) {
+  return file.parent_path().filename() == "events";
+}
+
+double bytes_in(const std::string& directory, FileFilter counts) {
   std::uintmax_t bytes = 0;
-  for (const auto& file : std::filesystem::recursive_directory_iterator(directory)) {
-    const std::string name = file.path().filename();
-    const bool is_table = name.ends_with(".ldb") || name.ends_with(".val") ||
-                          name.ends_with(".sst") || name == "data.mdb";
-    if (file.is_regular_file() && (is_table || !tables_only)) bytes += file.file_size();
-  }
+  for (const auto& file : std::filesystem::recursive_directory_iterator(directory))
+    if (file.is_regular_file() && counts(file.path())) bytes += file.file_size();
   return static_cast<double>(bytes);
 }
 
@@ -103,30 +111,23 @@ class Run {
       batches("batches_in_order", "batches of 1,000, keys in order", data_.in_order);
       batches("batches_shuffled", "batches of 1,000, keys shuffled", data_.shuffled);
     }
-    const auto needs_no_data = [](const auto& name) {
-      return name == "footprint" || name == "batches";
+    if (plan_.sections.contains("sizes")) sizes();
+    const auto has_own_stores = [](const auto& name) {
+      return name == "footprint" || name == "batches" || name == "sizes";
     };
-    if (std::ranges::all_of(plan_.sections, needs_no_data)) return std::move(rows_);
+    if (std::ranges::all_of(plan_.sections, has_own_stores)) return std::move(rows_);
     fill_and_compact();
-    const Clock::time_point written = Clock::now();
     if (plan_.sections.contains("gets")) gets();
     if (plan_.sections.contains("scans")) {
       scans("scan_iterator", "scan of all keys, by an iterator", &Contender::scan);
       scans("scan", "scan of all keys, by for_each", &Contender::scan_by_callback);
       scans("scan_pages", "scan of all keys, in pages of 1,000", &Contender::scan_in_pages);
       short_scans();
-    }
-    if (plan_.sections.contains("sizes")) {
-      std::this_thread::sleep_until(written + plan_.idle);
-      size("table_bytes", "bytes of tables", true);
-      size("directory_bytes", "the whole directory, once idle", false);
+      first_scans();
     }
     if (plan_.sections.contains("puts")) {
       puts("put_1", "durable put, 1 thread", 1);
       puts("put_8", "durable put, 8 threads", 8);
-      reopen(Sync::kByCaller);
-      puts("put_caller_syncs", "durable put with caller_syncs, 1 thread", 1);
-      puts("put_caller_syncs_8", "durable put with caller_syncs, 8 threads", 8);
       reopen(Sync::kLater);
       puts("put_synced_later", "put that is synced later, 1 thread", 1);
       puts("put_synced_later_4", "put that is synced later, 4 threads", 4);
@@ -143,7 +144,7 @@ class Run {
     std::cerr << row.title << " ...\n";
     const std::size_t count = plan_.stores.size();
     row.stores.resize(count);
-    for (std::size_t round = 0; round < (row.unit == Unit::kBytes ? 1 : plan_.rounds); ++round) {
+    for (std::size_t round = 0; round < plan_.rounds; ++round) {
       for (std::size_t turn = 0; turn < count; ++turn) {
         await_background_work();
         row.stores[(round + turn) % count].push_back(once((round + turn) % count));
@@ -189,22 +190,36 @@ class Run {
       add({"get_" + count, "get, " + count + (threads == 1 ? " thread" : " threads")},
           [&](std::size_t store) {
             return in_threads(threads, plan_.slice, 64, [&](std::mt19937_64& random) {
-              if (stores_[store]->get(any_record(random).key).size() != kValueBytes)
+              if (stores_[store]->get(any_record(random).key).size() != plan_.value_bytes)
                 throw std::runtime_error("a wrong value");
             });
           });
     }
   }
 
+  Measurement timed_scan(Contender& store, std::uint64_t (Contender::*scan)()) const {
+    return timed([&] {
+      if (std::invoke(scan, store) != data_.checksum)
+        throw std::runtime_error("a scan has found other values");
+      return data_.records.size();
+    });
+  }
+
   void scans(const char* id, const char* title, std::uint64_t (Contender::*scan)()) {
-    for (const ContenderPtr& store : stores_) (void)std::invoke(scan, *store);
     add({id, title}, [&](std::size_t store) {
+      timed_scan(*stores_[store], scan);  // This pass warms the caches.
+      return repeated(plan_.slice, [&] { return timed_scan(*stores_[store], scan); });
+    });
+  }
+
+  /// A store's own caches are empty after it is opened, but its files stay in the page cache.
+  void first_scans() {
+    add({"scan_first", "first scan after opening"}, [&](std::size_t store) {
+      const Entrant& entrant = plan_.stores[store];
       return repeated(plan_.slice, [&] {
-        return timed([&] {
-          if (std::invoke(scan, *stores_[store]) != data_.checksum)
-            throw std::runtime_error("a scan has found other values");
-          return data_.records.size();
-        });
+        stores_[store].reset();
+        stores_[store] = entrant.open(scratch_ / entrant.name, Sync::kBeforeItReturns);
+        return timed_scan(*stores_[store], &Contender::scan);
       });
     });
   }
@@ -225,10 +240,33 @@ class Run {
     });
   }
 
-  void size(const char* id, const char* title, bool tables_only) {
-    add({id, title, Unit::kBytes}, [&](std::size_t store) {
-      return Measurement{bytes_in(scratch_ / plan_.stores[store].name, tables_only)};
-    });
+  /// Each round loads stores of its own, and all of them share one idle time.
+  void sizes() {
+    const Scratch scratch;
+    std::vector<std::vector<std::string>> directories;  // by store, then by round
+    std::vector<ContenderPtr> idle;
+    for (const Entrant& entrant : plan_.stores) {
+      std::vector<std::string>& rounds = directories.emplace_back();
+      while (rounds.size() < plan_.rounds) {
+        rounds.push_back(scratch / std::to_string(idle.size()));
+        idle.push_back(entrant.open(rounds.back(), Sync::kBeforeItReturns));
+        load(*idle.back(), data_.in_order);
+        idle.back()->compact();
+      }
+    }
+    std::this_thread::sleep_for(plan_.idle);
+    const auto add_size = [&](const char* id, const char* title, FileFilter counts) {
+      Row row{id, title, Unit::kBytes};
+      for (const std::vector<std::string>& rounds : directories) {
+        row.stores.emplace_back();
+        for (const std::string& directory : rounds)
+          row.stores.back().push_back({bytes_in(directory, counts)});
+      }
+      if (is_wanted(row)) rows_.push_back(std::move(row));
+    };
+    add_size("table_bytes", "bytes of tables", is_table);
+    add_size("event_bytes", "bytes of watch events", has_events);
+    add_size("directory_bytes", "the whole directory, once idle", [](const auto&) { return true; });
   }
 
   void puts(const char* id, const char* title, unsigned threads) {

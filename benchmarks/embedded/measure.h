@@ -19,10 +19,11 @@ struct Entrant {
 };
 
 struct Plan {
-  std::vector<Entrant> stores;  // The first is LevelDB, which the ratios refer to.
+  std::vector<Entrant> stores;  // The ratios refer to the first.
   std::set<std::string> sections{"footprint", "batches", "gets", "scans", "sizes", "puts"};
   std::set<std::string> rows{};  // the ids of those to measure; all if it is empty
   std::size_t keys = 200'000;
+  std::size_t value_bytes = 250;
   std::size_t rounds = 3;
   std::chrono::milliseconds slice{600};  // of one store in one round, at least
   std::chrono::seconds idle{15};         // without a write, before directories are measured

@@ -71,7 +71,8 @@ void write_table(std::ostream& out, const Plan& plan, const std::vector<Row>& ro
       out << " | " << std::setw(kCellWidth) << cell(store);
     out << " |\n";
   };
-  line("(ratio to LevelDB)", [&](std::size_t store) { return plan.stores[store].name; });
+  line("(ratio to " + plan.stores.front().name + ")",
+       [&](std::size_t store) { return plan.stores[store].name; });
   line("---", [](std::size_t) { return "---:"; });
   for (const Row& row : rows)
     line(row.title, [&](std::size_t store) { return cell_of(row, store); });

@@ -14,13 +14,14 @@ from coordination import BASELINE
 from machine import environment
 from result import Results
 from sections import FULL, PUBLISHED, QUICK
+from servers import build_digest
 
-README = "benchmarks/README.md"
+README, FRONT_PAGE = "benchmarks/README.md", "README.md"
 EPILOG = """environment:
-  CAIRN_BIN            a directory with Cairn's programs; then nothing is built
+  CAIRN_BIN            a directory with Cairn's programs; then they are not built
   CAIRN_BASELINE       a directory with another build's kvd, for the section baseline
-  CAIRN_PEER_PROGRAMS  where etcd is, or is unpacked (default build/peer-programs)
-  CAIRN_ETCD_SUITE     the Debian suite that it is unpacked from (default trixie)
+  CAIRN_PEER_PROGRAMS  where etcd and its client are kept (default build/peer-programs)
+  CAIRN_ETCD_SUITE     the Debian suite that etcd is unpacked from (default trixie)
 
 example: tools/bench-peers --only puts,gets --seconds 3"""
 
@@ -28,14 +29,14 @@ example: tools/bench-peers --only puts,gets --seconds 3"""
 def options():
     parser = argparse.ArgumentParser(
         prog="tools/bench-peers", formatter_class=argparse.RawDescriptionHelpFormatter,
-        description="Cairn beside etcd, Redis and LevelDB on this machine, in turn.\n"
-        f"By default it measures the rows of {README}, in under 45 minutes.", epilog=EPILOG)
+        description="Cairn beside etcd, Redis and embedded stores on this machine, in turn.\n"
+        f"By default it measures the rows of {README}, in about 25 minutes.", epilog=EPILOG)
     size = parser.add_mutually_exclusive_group()
-    size.add_argument("--quick", action="store_true", help="the main rows, under 15 minutes")
+    size.add_argument("--quick", action="store_true", help="the main rows, under 10 minutes")
     size.add_argument("--full", action="store_true", help="all rows, several hours")
     size.add_argument("--only", metavar="NAMES", help="these sections alone, comma-separated")
-    parser.add_argument("--rounds", type=int, default=3,
-                        help="rounds of each row (default 3; some rows have half as many)")
+    parser.add_argument("--rounds", type=int, default=publish.ROUNDS_MIN,
+                        help="rounds of each row (default %(default)s)")
     parser.add_argument("--seconds", type=int, default=publish.SECONDS_MIN,
                         help="of each side in a round (default %(default)s)")
     parser.add_argument("--patience", type=float, metavar="SECONDS",
@@ -47,7 +48,7 @@ def options():
     parser.add_argument("--out", default="build/bench-peers", help="where results go")
     parser.add_argument("--list", action="store_true", help="print the sections' names and end")
     parser.add_argument("--readme", action="store_true",
-                        help=f"measure nothing: put the results into {README}")
+                        help=f"measure nothing: put the results into {README} and {FRONT_PAGE}")
     return parser.parse_args()
 
 
@@ -98,7 +99,7 @@ def measure(asked, sections, earlier):
     if earlier and (changed := results.differences(earlier)):
         return refuse(f"the earlier results had another {', '.join(changed)}; leave out --add")
     if earlier:
-        results.go_on_from(earlier)
+        results.go_on_from(earlier, build_digest())
     bench = Bench(data, asked.rounds, asked.seconds, results, say,
                   lambda: write(asked.out, results), 0.01 if asked.trial else 1)
     if asked.patience is not None:
@@ -107,12 +108,12 @@ def measure(asked, sections, earlier):
     try:
         for number, (name, section) in enumerate(sections.items(), 1):
             say(f"section {number} of {len(sections)}: {name}")
-            if not bench.measure(name, section.run, section.halves_rounds):
+            if not bench.measure(name, section.run):
                 lost.append(name)
             for row in results.measured():
                 if row.section == name:
                     say("  " + " | ".join(page.cells(row)))
-            if name in PUBLISHED and (why := publish.objection(results.sections[name])):
+            if name in PUBLISHED and (why := publish.objection(results, name)):
                 say(f"  not fit for {README}: {why}")
     finally:
         shutil.rmtree(data, ignore_errors=True)
@@ -145,13 +146,15 @@ def save(path, text):
 def into_readme(results, names):
     if not names:
         return refuse(f"{README} has only the sections {','.join(PUBLISHED)}")
-    with open(README) as file:
-        document = file.read()
     try:
-        save(README, publish.with_results(document, results, names))
+        with open(README) as tables, open(FRONT_PAGE) as front:
+            pages = {README: publish.with_results(tables.read(), results, names),
+                     FRONT_PAGE: publish.with_headlines(front.read(), results, names)}
     except ValueError as why:
-        return refuse(f"{README} is left as it is: {why}")
-    print(f"written: {README}", file=sys.stderr)
+        return refuse(f"the pages are left as they are: {why}")
+    for path, text in pages.items():
+        save(path, text)
+    print(f"written: {', '.join(pages)}", file=sys.stderr)
     return 0
 
 

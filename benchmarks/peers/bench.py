@@ -7,7 +7,7 @@ from contextlib import contextmanager
 import loads
 from machine import QUIET, Failed, others_cpu_seconds, stolen_cpu_seconds, wait_quiet
 from result import Conditions, Row
-from servers import Cairn, Etcd
+from servers import Cairn, Etcd, build_digest
 
 GATEWAY = "etcd, JSON gateway"
 
@@ -32,13 +32,11 @@ class Bench:
     def keys(self, count):
         return max(1000, int(count * self.scale))
 
-    def measure(self, name, section, halves_rounds=False):
+    def measure(self, name, section):
         """False: it was not measured to its end. What it has so far stays, and others go on."""
         self.section, began = name, time.monotonic()
         self.results.forget(name)
         conditions = self.results.sections[name] = Conditions(self.rounds, self.seconds)
-        if halves_rounds:
-            self.rounds = (self.rounds + 1) // 2
         others, stolen = others_cpu_seconds(), stolen_cpu_seconds()
         # No server runs yet, so this also sees the programs that a container hides.
         at_rest = wait_quiet(max(self.patience, 15 * self.scale))
@@ -53,7 +51,7 @@ class Bench:
             return False
         finally:
             took = time.monotonic() - began
-            self.rounds, conditions.took = conditions.rounds, round(took)
+            conditions.took, conditions.build = round(took), build_digest()
             conditions.busy = max((others_cpu_seconds() - others) / took / os.cpu_count(),
                                   at_rest if at_rest >= QUIET else 0)
             conditions.stolen = (stolen_cpu_seconds() - stolen) / took / os.cpu_count()

@@ -1,10 +1,11 @@
-"""Cairn's etcd API beside etcd. kvbench sends both the same gRPC requests."""
-from collections.abc import Iterator
+"""Cairn's etcd API beside etcd. Both get the same gRPC requests from the same client."""
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from functools import partial
 
 import loads
 from bench import Bench
+from coordination import add_rounds
 from machine import free_ports
 from result import Row
 from servers import Cairn, Cluster, Etcd
@@ -88,23 +89,44 @@ def lists(bench: Bench) -> None:
         compare_lists(bench, sides, bench.keys(100_000), 3)
 
 
+def compare_by_go_client(bench: Bench, sides: tuple[Cluster, ...], work: str, puts: bool) -> None:
+    """A client library takes more CPU time than kvbench, which costs the faster server more."""
+    def rate(side: Cluster) -> float:
+        bench.wait_quiet()
+        return loads.etcd_client(leaders_url(side), puts, bench.keys(100_000), bench.seconds,
+                                 bench.seed)
+    row = bench.row(f"{work}, etcd's Go client", "1/s", "etcd")
+    add_rounds(bench, row, partial(rate, sides[0]), partial(rate, sides[1]))
+
+
+def compare_latency(bench: Bench, sides: tuple[Cluster, ...], rate: int, connections: int,
+                    percentiles: Iterable[str]) -> None:
+    """Both stores get the same schedule, at a rate that both can keep."""
+    work = f"{rate:,} puts/s" + (", 1 connection" if connections == 1 else "")
+    rows = {PERCENTILES[name]: bench.row(f"{work}, {name}", "us", "etcd", lower=True)
+            for name in percentiles}
+    compare(bench, sides, rows, connections, "--rate", rate, "--pipeline", 64)
+
+
 def etcd_api(bench: Bench) -> None:
+    def by_kvbench(work: str, workload: str) -> None:
+        row = bench.row(work, "1/s", "etcd")
+        compare(bench, sides, {"ops_per_second": row}, 64, "--workload", workload)
+
     with loaded_pair(bench) as sides:
         restart(sides[1])
-        for workload, name in (("get", "linearizable gets"), ("put", "puts"),
-                               ("guarded", "guarded updates")):
-            row = bench.row(name, "1/s", "etcd", 3.3 if workload == "get" else None)
-            compare(bench, sides, {"ops_per_second": row}, 64, "--workload", workload)
+        compare_by_go_client(bench, sides, "linearizable gets", puts=False)
+        by_kvbench("linearizable gets, `kvbench`", "get")
+        compare_by_go_client(bench, sides, "puts", puts=True)
+        by_kvbench("guarded updates, `kvbench`", "guarded")
+        compare_latency(bench, sides, 500, 1, ["median", "p99"])
 
 
 def latency(bench: Bench) -> None:
-    """Both stores get the same schedule, at a rate that both can keep."""
+    """These tails need long rounds."""
     with loaded_pair(bench) as sides:
-        for work, rate, connections, names in (("500 puts/s, 1 connection", 500, 1, PERCENTILES),
-                                               ("2,000 puts/s", 2000, 64, ["p99"])):
-            rows = {PERCENTILES[name]: bench.row(f"{work}, {name}", "us", "etcd", lower=True)
-                    for name in names}
-            compare(bench, sides, rows, connections, "--rate", rate, "--pipeline", 64)
+        compare_latency(bench, sides, 500, 1, PERCENTILES)
+        compare_latency(bench, sides, 2000, 64, ["p99"])
 
 
 def protocols(bench: Bench) -> None:

@@ -77,6 +77,16 @@ def on_connections(count: int, result: dict[str, float]) -> dict[str, float]:
     return result
 
 
+def etcd_client(url: str, puts: bool, keys: int, seconds: int, seed: int) -> float:
+    """Returns the rate of 64 clients that use etcd's own Go library."""
+    run = subprocess.run(["etcd_client_load", f"-endpoint={url}", f"-puts={puts}", f"-keys={keys}",
+                          f"-duration={seconds}s", f"-seed={seed}"],
+                         capture_output=True, text=True, check=False)
+    if run.returncode:
+        raise Failed(f"etcd_client_load ended with {run.returncode}: {run.stderr[-300:]}")
+    return float(run.stdout)
+
+
 def redis_puts(port: int, connections: int, pipeline: int, seconds: float) -> float:
     """Returns their rate. redis-benchmark takes only a number of requests, so it runs once to warm
     up, and then until the time is over."""

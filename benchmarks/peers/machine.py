@@ -70,6 +70,8 @@ def environment(data_dir):
         "etcd": version("etcd", "--version"),
         "redis": version("redis-server", "--version"),
         "leveldb": version("dpkg-query", "-W", "libleveldb-dev"),
+        "rocksdb": version("dpkg-query", "-W", "librocksdb-dev"),
+        "lmdb": version("dpkg-query", "-W", "liblmdb-dev"),
         "wrk": version("wrk", "--version"),
         "cairn": first_line(["git", "describe", "--always", "--dirty"]),
         "date": time.strftime("%Y-%m-%d"),

@@ -1,4 +1,5 @@
 """The rows as Markdown, and as a picture: one bar a row, its length the ratio to the peer."""
+from collections.abc import Iterable
 from html import escape
 from math import floor, log2, log10
 from statistics import median
@@ -7,6 +8,7 @@ from result import Results, Row, rounded
 
 HEAD = ("| work | Cairn | other side | | ratio | spread (rounds) |",
         "| --- | --: | --: | --- | --: | --- |")
+NOT_MEASURED = "These rows have not been measured.\n"
 
 
 def significant(value: float, digits: int = 3) -> str:
@@ -50,7 +52,8 @@ def conditions(results: Results) -> str:
     sections = results.sections.values()
     return ("`tools/bench-peers` took {minutes:.0f} min on {date}, with `--rounds` {rounds} and "
             "`--seconds` {seconds}: Cairn {commits}, etcd {etcd}, Redis {redis}, LevelDB "
-            "{leveldb}; {cpu}, {cores} cores, {gib:.0f} GiB, Linux {kernel}, {filesystem}. Other "
+            "{leveldb}, RocksDB {rocksdb}, LMDB {lmdb}; "
+            "{cpu}, {cores} cores, {gib:.0f} GiB, Linux {kernel}, {filesystem}. Other "
             "programs took at most {busy:.1%} of the CPU time in a section, and the host withheld "
             "at most {stolen:.0%} (steal time).").format(
         stolen=max(one.stolen for one in sections),
@@ -82,8 +85,32 @@ def markdown(results):
 
 def published(rows: list[Row]) -> str:
     """Returns a table for users, which has no aims."""
-    lines = [f"| {' | '.join(cells(row))} |" for row in rows]
-    return "\n".join([*HEAD, *lines]) + "\n" if rows else "These rows have not been measured.\n"
+    if not rows:
+        return NOT_MEASURED
+    if not rows[0].others:
+        return table_of(HEAD, map(cells, rows))
+    stores = [rows[0].peer, *rows[0].others]
+    head = (f"| work | Cairn | {' | '.join(stores)} | ratio to {stores[0]} | spread (rounds) |",
+            "| --- |" + " --: |" * (len(stores) + 2) + " --- |")
+    return table_of(head, map(cells_by_store, rows))
+
+
+def cells_by_store(row: Row) -> list[str]:
+    work, ours, theirs, _, *ratio = cells(row)
+    others = [figure(median(rounds), row.unit) for rounds in row.others.values()]
+    return [work, ours, theirs, *others, *ratio]
+
+
+def headlines(rates: dict[str, Row]) -> str:
+    """Returns the short table of the front page, with the keys as the names of its rows."""
+    head = ("| work | Cairn | compared with |", "| --- | --: | --- |")
+    return table_of(head, ([title, f"{significant(median(row.ours), 2)}/s",
+                            f"{significant(median(row.theirs), 2)}/s, {row.peer}"]
+                           for title, row in rates.items())) if rates else NOT_MEASURED
+
+
+def table_of(head: Iterable[str], rows: Iterable[list[str]]) -> str:
+    return "\n".join([*head, *(f"| {' | '.join(row)} |" for row in rows)]) + "\n"
 
 
 def replaced(document, text, table):

@@ -42,3 +42,21 @@ provide_peers() {
   echo "error: no etcd of 3.5 or newer could be unpacked from Debian; put one into $directory" >&2
   return 1
 }
+
+# provide_etcd_client DIRECTORY: builds etcd_client_load there, with Debian's sources of etcd's
+# client. They fill over a hundred packages, so they too are only unpacked.
+provide_etcd_client() (
+  source=$PWD/benchmarks/peers/etcd_client_load.go directory=$(realpath "$1")
+  if cmp -s "$source" "$directory/etcd_client_load.go"; then exit 0; fi
+  { have go || install_packages golang-go; } && scratch=$(mktemp -d) || exit 1
+  trap 'rm -rf "$scratch"' EXIT
+  cd "$scratch" && cp "$source" main.go || exit 1
+  if [ "$(id -u)" -eq 0 ]; then chown _apt .; fi
+  apt-get -s install --no-install-recommends golang-etcd-server-dev |
+    awk '$1 == "Inst" && $2 ~ /^golang-.*-dev$/ { print $2 }' | xargs -r apt-get -qq download || exit 1
+  find . -maxdepth 1 -name '*.deb' -exec dpkg-deb -x {} packages \;
+  export GO111MODULE=off GOPATH=$PWD/packages/usr/share/gocode:/usr/share/gocode
+  # The client had another path before etcd 3.5.
+  go list go.etcd.io/etcd/client/v3 >/dev/null 2>&1 || sed -i 's,client/v3,clientv3,' main.go
+  go build -o "$directory/etcd_client_load" main.go && cp "$source" "$directory"
+)

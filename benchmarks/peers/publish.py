@@ -1,20 +1,37 @@
-"""Decides whether results are fit for benchmarks/README.md, and puts them into its tables."""
+"""Decides whether results are fit to be published, and puts them into the pages' tables."""
 from dataclasses import replace
 
 import page
 from machine import OTHERS_MAX, STOLEN_MAX
-from result import Conditions, Results
+from result import Results
 from sections import PUBLISHED
 
-SECONDS_MIN = 10
+SECONDS_MIN, ROUNDS_MIN = 5, 3
+# The rows that the front page repeats, and their names there.
+HEADLINES = {
+    "puts, etcd's Go client": "cluster: durable puts, etcd's Go client",
+    "linearizable gets, etcd's Go client": "cluster: linearizable gets, etcd's Go client",
+    "gets": "embedded: gets",
+    "durable puts": "embedded: durable puts",
+    "puts that are synced later": "embedded: puts without a sync",
+    "items of a first scan": "embedded: items of a first scan",
+    "items of a repeated scan": "embedded: items of a repeated scan",
+    "shuffled batches": "embedded: durable batches, shuffled keys",
+    "long ordered load": "embedded: long ordered load",
+}
 
 
-def objection(conditions: Conditions | None) -> str:
-    """Returns why a section that was measured so may not be published, or nothing."""
+def objection(results: Results, name: str) -> str:
+    """Returns why this section may not be published, or nothing."""
+    conditions = results.sections.get(name)
     if conditions is None or not conditions.complete:
         return "it was not measured to its end"
     if conditions.seconds < SECONDS_MIN:
         return f"its rounds lasted {conditions.seconds} s, and need {SECONDS_MIN}"
+    for row in results.rows:
+        rounds = min(map(len, (row.ours, row.theirs, *row.others.values())))
+        if row.section == name and rounds < ROUNDS_MIN:
+            return f'"{row.work}" has {rounds} of the {ROUNDS_MIN} rounds that a ratio needs'
     if conditions.busy > OTHERS_MAX:
         return f"the machine was busy: other programs took {conditions.busy:.0%} of its CPU time"
     if conditions.stolen > STOLEN_MAX:
@@ -22,9 +39,27 @@ def objection(conditions: Conditions | None) -> str:
     return ""
 
 
+def of_other_versions(results: Results, names: list[str]) -> dict[str, str]:
+    """Objects to the sections whose Cairn is not that of the one that was measured last."""
+    versions = {name: f"{row.cairn} (build {conditions.build})"
+                for name, conditions in results.sections.items() if name in names
+                for row in results.rows if row.section == name}
+    last = next(reversed(versions.values()), "")
+    return {name: f"it measured Cairn {version}, and a later section {last}"
+            for name, version in versions.items() if version != last}
+
+
+def with_headlines(document: str, results: Results, names: list[str]) -> str:
+    """Fills the front page's table from results that with_results() has accepted."""
+    rows = {row.work: row for row in results.measured() if row.section in names}
+    rates = {title: rows[work] for work, title in HEADLINES.items() if work in rows}
+    return page.replaced(document, page.headlines(rates), "headlines")
+
+
 def with_results(document: str, results: Results, names: list[str]) -> str:
     """Fills all tables from the sections `names`, so that no row of an older run remains."""
-    unfit = {name: why for name in names if (why := objection(results.sections.get(name)))}
+    unfit = {name: why for name in names if (why := objection(results, name))}
+    unfit = of_other_versions(results, names) | unfit
     if unfit:
         raise ValueError("".join(f"\n  {name}: {why}" for name, why in unfit.items())
                          + f"\nmeasure again: tools/bench-peers --add --only {','.join(unfit)}")

@@ -25,6 +25,7 @@ class Row:
     note: str = ""
     value_size: int = 0           # a point of the curve over sizes of values
     cairn: str = ""               # the commit it was measured at
+    others: dict = field(default_factory=dict)  # the rounds of further stores, by their names
 
     def add(self, ours, theirs, bound=None):
         self.ours.append(ours)
@@ -75,13 +76,14 @@ class Conditions:
     busy: float = 0.0       # the share of the machine's CPU time that other programs took
     complete: bool = False
     stolen: float = 0.0     # the share that a virtual machine's host withheld
+    build: str = ""         # the digest of Cairn's programs
 
 
 @dataclass
 class Results:
     """All of a run, or of several: a later one adds its sections."""
     environment: dict
-    sections: dict = field(default_factory=dict)  # the Conditions of each
+    sections: dict = field(default_factory=dict)  # the Conditions of each, oldest first
     troubles: list = field(default_factory=list)  # what gave no figure
     rows: list = field(default_factory=list)
 
@@ -90,14 +92,20 @@ class Results:
 
     def differences(self, earlier):
         """The page names one machine and one version of each peer, so these may not change."""
-        return [name for name in ("cpu", "cores", "filesystem", "etcd", "redis")
-                if self.environment[name] != earlier.environment[name]]
+        return [name for name in ("cpu", "cores", "filesystem", "etcd", "redis", "leveldb",
+                                  "rocksdb", "lmdb")
+                if self.environment[name] != earlier.environment.get(name)]
 
-    def go_on_from(self, earlier):
+    def go_on_from(self, earlier, build):
+        """The same programs keep their commit, though pages may have been changed since."""
+        for row in earlier.rows:
+            if earlier.sections[row.section].build == build:
+                self.environment["cairn"] = row.cairn
         self.sections = earlier.sections
         self.troubles, self.rows = earlier.troubles, earlier.rows
 
     def forget(self, section):
+        self.sections.pop(section, None)
         self.rows = [row for row in self.rows if row.section != section]
         self.troubles = [text for text in self.troubles if not text.startswith(section + ": ")]
 

@@ -25,30 +25,28 @@ from traces import tracing
 class Section(NamedTuple):
     run: Callable[[Bench], None]
     table: str = ""  # of the page
-    halves_rounds: bool = False
 
 
 PUBLISHED = {
     "etcd-api": Section(etcd_api, "etcd"),
-    "latency": Section(latency, "etcd"),
     "failover": Section(failover, "etcd"),
     "memory-and-restart": Section(memory_and_restart, "etcd"),
     "one-node": Section(one_node, "redis"),
-    "embedded-reads": Section(beside_leveldb.reads, "leveldb"),
-    "embedded-puts": Section(beside_leveldb.puts, "leveldb"),
-    "batches": Section(beside_leveldb.batches, "leveldb"),
-    "long-batches": Section(beside_leveldb.long_batches, "leveldb"),
-    "protocols": Section(protocols, "features"),
-    "eight-partitions": Section(eight_partitions, "features", halves_rounds=True),
-    "history": Section(history, "features", halves_rounds=True),
-    "https": Section(https, "features", halves_rounds=True),
-    "handshakes": Section(handshakes, "features", halves_rounds=True),
-    "consistency": Section(consistency, "consistency", halves_rounds=True),
-    "cpu-time": Section(cpu_time, "cpu-time", halves_rounds=True),
-    "io-threads": Section(io_threads, "io-threads", halves_rounds=True),
+    "embedded-reads": Section(beside_leveldb.reads, "embedded"),
+    "embedded-puts": Section(beside_leveldb.puts, "embedded"),
+    "batches": Section(beside_leveldb.batches, "embedded"),
+    "long-batches": Section(beside_leveldb.long_batches, "embedded"),
+    "disk-space": Section(beside_leveldb.disk_space, "embedded"),
+    "eight-partitions": Section(eight_partitions, "features"),
+    "history": Section(history, "features"),
+    "https": Section(https, "features"),
+    "value-files": Section(beside_leveldb.value_files, "features"),
+    "cpu-time": Section(cpu_time, "cpu-time"),
+    "io-threads": Section(io_threads, "io-threads"),
 }
 OTHERS: dict[str, Callable[[Bench], None]] = {
-    "puts": puts, "gets": gets, "mixes": mixes, "lists": lists,
+    "puts": puts, "gets": gets, "mixes": mixes, "lists": lists, "latency": latency,
+    "protocols": protocols, "handshakes": handshakes, "consistency": consistency,
     "one-node-pipelined": partial(one_node, shapes=[(64, 16)]), "embedded": embedded,
     "growth": growth, "scans": scans, "catch-up": catch_up, "compaction": compaction,
     "size-and-start": size_and_start, "many-keys": many_keys, "txn-and-put": txn_and_put,
@@ -59,4 +57,4 @@ OTHERS: dict[str, Callable[[Bench], None]] = {
     "sharding-follower": sharding_follower, "sharding-nodes": sharding_nodes, "split": split,
     "tracing": tracing, "networks": networks}
 FULL = {**PUBLISHED, **{name: Section(run) for name, run in OTHERS.items()}}
-QUICK = ("etcd-api", "latency", "failover", "one-node")
+QUICK = ("etcd-api", "failover", "one-node")

@@ -1,5 +1,6 @@
 """The servers under comparison: each starts processes of its own on free loopback ports, with its
 data in a directory that it is given, and ends only what it started."""
+import hashlib
 import http.client
 import json
 import os
@@ -8,10 +9,20 @@ import signal
 import subprocess
 import time
 from base64 import b64encode
+from contextlib import suppress
 
 from machine import Failed, free_ports
 
 BIN = os.environ.get("CAIRN_BIN", "build/release/bin")
+
+
+def build_digest() -> str:
+    """Identifies the measured programs. A commit does not: they may be built from another tree."""
+    digest = hashlib.sha256()
+    for program in ("kvd", "embedded_bench"):
+        with suppress(FileNotFoundError), open(os.path.join(BIN, program), "rb") as file:
+            digest.update(file.read())
+    return digest.hexdigest()[:12]
 
 
 def ask(port, method, path, body=None, timeout=2, trust=None, headers=None):

@@ -13,6 +13,7 @@ class FrugalEtcd(Etcd):
 
 
 def memory_and_restart(bench):
+    """Each round loads new servers, because a process keeps memory that it once needed."""
     keys = bench.keys(500_000)
     memory = bench.row(f"one node, {keys:,} keys: memory", "MiB", "etcd", lower=True)
     start = bench.row(f"one node, {keys:,} keys: start after a crash", "s", "etcd", lower=True)
@@ -22,16 +23,18 @@ def memory_and_restart(bench):
         bench.load(cluster, keys // 25)
         return start_after(kill, cluster)
 
-    with bench.pair(nodes=1, keys=keys, etcd=FrugalEtcd) as clusters:
-        fill_caches(bench, clusters, keys)
-        add_memory(memory, *clusters)
-        bench.each_round(start.work, lambda: start.add(*map(crash, clusters)))
+    def once():
+        with bench.pair(nodes=1, keys=keys, etcd=FrugalEtcd) as clusters:
+            fill_caches(bench, clusters, keys)
+            add_memory(memory, *clusters)
+            start.add(*map(crash, clusters))
+    bench.each_round("memory and start", once)
 
 
 def fill_caches(bench, clusters, keys):
     for cluster in clusters:
         bench.kvbench(f"http://127.0.0.1:{cluster.http[1]}", "--target", cluster.name,
-                      "--workload", "get", "--keys", keys)
+                      "--workload", "get", "--keys", keys, seconds=2 * bench.seconds)
 
 
 def size_and_start(bench):

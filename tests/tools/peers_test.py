@@ -8,12 +8,14 @@ import sys
 import tempfile
 import unittest
 import xml.etree.ElementTree as ElementTree
+from collections import defaultdict
 from contextlib import suppress
 from unittest import mock
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, TOOL := os.path.join(HERE, "..", "..", "benchmarks", "peers"))
 
+import beside_leveldb  # noqa: E402
 import loads  # noqa: E402
 import machine  # noqa: E402
 import page  # noqa: E402
@@ -27,7 +29,7 @@ from sections import PUBLISHED  # noqa: E402
 
 MACHINE = {"cpu": "a <fast> & small CPU", "cores": 2, "memory_mib": 1024, "kernel": "6",
            "filesystem": "ext4", "etcd": "3.5.1", "redis": "7.0.1", "wrk": "4.1.0",
-           "leveldb": "1.23", "cairn": "abc", "date": "2026-01-01"}
+           "leveldb": "1.23", "rocksdb": "7.8", "lmdb": "0.9", "cairn": "abc", "date": "2026-01-01"}
 
 
 def measured(target, ours, theirs, **more):
@@ -113,7 +115,7 @@ class Rounds(unittest.TestCase):
 
     def objection(self, outcomes=((1, 1),) * 3):
         self.bench.measure("puts", self.section(list(outcomes)))
-        return publish.objection(self.bench.results.sections["puts"])
+        return publish.objection(self.bench.results, "puts")
 
     def test_a_section_is_unfit_until_it_is_measured_to_its_end_on_a_quiet_machine(self):
         self.assertIn("to its end", self.objection([(1, 1)] + [Failed("x")] * 3))
@@ -128,10 +130,36 @@ class Rounds(unittest.TestCase):
         self.stolen.side_effect = [0, 1e6]
         self.assertIn("withheld", self.objection())
 
-    def test_only_the_section_that_halves_its_rounds_has_fewer(self):
-        self.bench.measure("gets", self.section([(1, 1)] * 3), halves_rounds=True)
-        self.bench.measure("puts", self.section([(1, 1)] * 3))
-        self.assertEqual([len(row.ours) for row in self.bench.results.rows], [2, 3])
+    def test_a_section_of_a_new_build_outdates_the_others_until_they_are_measured_again(self):
+        def outdated_after(name, build):
+            with mock.patch("bench.build_digest", return_value=build):
+                self.bench.measure(name, self.section([(1, 1)] * 3))
+            return list(publish.of_other_versions(self.bench.results, ["puts", "gets"]))
+        self.assertEqual(outdated_after("puts", "old") + outdated_after("gets", "old"), [])
+        self.assertEqual(outdated_after("puts", "new"), ["gets"])
+        self.assertEqual(outdated_after("gets", "new"), [])
+
+    def test_added_sections_keep_the_commit_only_of_the_same_programs(self):
+        with mock.patch("bench.build_digest", return_value="same"):
+            self.bench.measure("puts", self.section([(1, 1)] * 3))
+        for build, commit in (("same", "abc"), ("other", "abc-dirty")):
+            later = Results({**MACHINE, "cairn": "abc-dirty"})
+            later.go_on_from(self.bench.results, build)
+            self.assertEqual(later.environment["cairn"], commit)
+
+    def test_events_that_are_still_on_disk_give_no_figure(self):
+        found = {"event_bytes": {"cairn-short-window": [0, 4096, 0]}}
+        with mock.patch("beside_leveldb.measure", return_value=found), self.assertRaises(Failed):
+            beside_leveldb.disk_space(self.bench)
+
+    def test_each_headline_is_a_row_that_a_section_makes(self):
+        stores = defaultdict(lambda: [1])
+        mock.patch("beside_leveldb.measure", return_value=defaultdict(lambda: stores)).start()
+        mock.patch("etcd_api.loaded_pair").start()
+        mock.patch.object(self.bench, "each_round").start()
+        for name in ("etcd-api", "embedded-reads", "embedded-puts", "batches", "long-batches"):
+            PUBLISHED[name].run(self.bench)
+        self.assertLessEqual(set(publish.HEADLINES), {row.work for row in self.bench.results.rows})
 
     def test_sides_take_turns_in_who_begins(self):
         order = []
@@ -154,6 +182,11 @@ class Pages(unittest.TestCase):
 
     def test_the_page_for_users_has_no_aims(self):
         self.assertIn("| etcd | 6.50× | 6.00–7.00 (2) |\n", page.published(self.rows))
+
+    def test_further_stores_get_columns(self):
+        head, _, row = page.published([measured(None, [4], [2], others={"LMDB": [8]})]).splitlines()
+        self.assertEqual(head, "| work | Cairn | etcd | LMDB | ratio to etcd | spread (rounds) |")
+        self.assertIn("| 4.00/s | 2.00/s | 8.00/s | 2.00× | (1) |", row)
 
     def test_a_small_ratio_does_not_read_as_zero(self):
         self.assertIn("| 0.0049× |", page.published([measured(None, [9], [1840])]))
@@ -190,10 +223,11 @@ class Publishing(unittest.TestCase):
         tables = {"conditions", *(section.table for section in PUBLISHED.values())}
         self.old = "".join(f"<!-- bench-peers --readme writes {table} -->\n<!-- up to here -->\n"
                            for table in tables)
+        self.front = pathlib.Path(TOOL, "../../README.md").read_text()
         names = [*PUBLISHED, "mixes"]
-        self.found = Results(MACHINE, {name: Conditions(2, 10, 60, 0.01, True) for name in names},
-                             rows=[Row(name, f"row of {name}", "1/s", "etcd", ours=[2], theirs=[1])
-                                   for name in names])
+        self.found = Results(MACHINE, {name: Conditions(3, 10, 60, 0.01, True) for name in names},
+                             rows=[Row(name, f"row of {name}", "1/s", "etcd", ours=[2] * 3,
+                                       theirs=[1] * 3) for name in names])
 
     def write_page(self, *flags):
         """Returns the tool's exit status, its messages and the page."""
@@ -201,9 +235,11 @@ class Publishing(unittest.TestCase):
             readme = pathlib.Path(root, "benchmarks/README.md")
             readme.parent.mkdir()
             readme.write_text(self.old)
+            pathlib.Path(root, "README.md").write_text(self.front)
             pathlib.Path(root, "peers.json").write_text(json.dumps(self.found.as_json()))
             ran = subprocess.run([sys.executable, "-B", TOOL, "--readme", "--out", ".", *flags],
                                  cwd=root, capture_output=True, text=True)
+            self.front = pathlib.Path(root, "README.md").read_text()
             return ran.returncode, ran.stderr, readme.read_text()
 
     def test_the_page_gets_the_published_rows_and_their_conditions_once(self):
@@ -215,12 +251,26 @@ class Publishing(unittest.TestCase):
         self.assertEqual(text.count("at most 1.0%"), 1)
 
     def test_busy_short_and_missing_sections_are_named_and_leave_the_page_alone(self):
-        self.found.sections["latency"].busy = 0.06
-        self.found.sections["batches"].seconds = 9
+        self.found.sections["failover"].busy = 0.06
+        self.found.sections["batches"].seconds = 4
         del self.found.sections["https"]
         status, said, text = self.write_page()
         self.assertEqual((status, text), (2, self.old))
-        self.assertIn("--add --only latency,batches,https\n", said)
+        self.assertIn("--add --only failover,batches,https\n", said)
+
+    def test_two_rounds_and_another_version_leave_both_pages_alone(self):
+        front = self.front
+        self.found.rows[0].cairn = "older"
+        self.found.rows[1].ours.pop()
+        status, said, text = self.write_page()
+        self.assertEqual((status, text, self.front), (2, self.old, front))
+        self.assertRegex(said, "etcd-api: it measured Cairn older.*\n.*failover.* 2 of the 3 rounds")
+
+    def test_the_front_page_gets_its_rows_in_two_digits_and_keeps_no_older_one(self):
+        self.found.rows.append(Row("embedded-reads", "gets", "1/s", "LevelDB",
+                                   ours=[346_000] * 3, theirs=[234_000] * 3))
+        self.write_page()
+        self.assertIn("--- |\n| embedded: gets | 350,000/s | 230,000/s, LevelDB |\n<!--", self.front)
 
     def test_the_real_page_has_a_place_for_each_table_and_none_is_empty(self):
         text = pathlib.Path(TOOL, "../README.md").read_text()
