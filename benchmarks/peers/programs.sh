@@ -58,5 +58,5 @@ provide_etcd_client() (
   export GO111MODULE=off GOPATH=$PWD/packages/usr/share/gocode:/usr/share/gocode
   # The client had another path before etcd 3.5.
   go list go.etcd.io/etcd/client/v3 >/dev/null 2>&1 || sed -i 's,client/v3,clientv3,' main.go
-  go build -o "$directory/etcd_client_load" main.go && cp "$source" "$directory"
+  go vet main.go && go build -o "$directory/etcd_client_load" main.go && cp "$source" "$directory"
 )

@@ -35,7 +35,8 @@ class Row:
 
     def ratios(self):
         """A ratio for each round: both sides were measured one right after the other."""
-        return [ours / theirs for ours, theirs in zip(self.ours, self.theirs) if theirs]
+        return [rounded(ours) / rounded(theirs)
+                for ours, theirs in zip(self.ours, self.theirs) if theirs]
 
     @property
     def ratio(self):

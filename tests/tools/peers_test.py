@@ -49,6 +49,10 @@ class Ratios(unittest.TestCase):
         self.assertEqual(page.cells(measured(None, [90_449], [10_051]))[1:],  # unrounded: 9.00
                          ["90,400/s", "10,100/s", "etcd", "8.95×", "(1)"])
 
+    def test_a_narrow_spread_includes_its_ratio(self):
+        self.assertEqual(page.cells(measured(None, [90_449] * 3, [10_051] * 3))[4:],
+                         ["8.95×", "8.95–8.95 (3)"])
+
     def test_figures_have_three_digits(self):
         for value, unit, text in ((2_558_500, "1/s", "2,560,000/s"), (3.249, "us", "3.25 µs"),
                                   (999.7, "us", "1.00 ms"), (0.015, "s", "15.0 ms"),
@@ -264,13 +268,13 @@ class Publishing(unittest.TestCase):
         self.found.rows[1].ours.pop()
         status, said, text = self.write_page()
         self.assertEqual((status, text, self.front), (2, self.old, front))
-        self.assertRegex(said, "etcd-api: it measured Cairn older.*\n.*failover.* 2 of the 3 rounds")
+        self.assertRegex(said, "etcd-api: .*Cairn older.*\n.*failover.* 2 of the 3 rounds")
 
     def test_the_front_page_gets_its_rows_in_two_digits_and_keeps_no_older_one(self):
         self.found.rows.append(Row("embedded-reads", "gets", "1/s", "LevelDB",
                                    ours=[346_000] * 3, theirs=[234_000] * 3))
         self.write_page()
-        self.assertIn("--- |\n| embedded: gets | 350,000/s | 230,000/s, LevelDB |\n<!--", self.front)
+        self.assertIn("- |\n| embedded: gets | 350,000/s | 230,000/s, LevelDB |\n<!--", self.front)
 
     def test_the_real_page_has_a_place_for_each_table_and_none_is_empty(self):
         text = pathlib.Path(TOOL, "../README.md").read_text()

@@ -35,6 +35,7 @@ UNBUILT = re.compile(r"(tools/(examples|lab/assignments|dev)|tests/embed|\w+/por
                      r"|.*_missing\.cc|tests/docs/manual_example\.h")
 # This compiles only in the copy of the tree that tests/hacking/toy_request.py has edited.
 EXEMPT = {"tests/hacking/toy_test.cc"}
+EXEMPT.add("benchmarks/peers/etcd_client_load.go")  # tools/bench-peers has its imports and vets it.
 JAVASCRIPT = (".js", ".mjs", ".cjs", ".ts", ".mts", ".cts")
 CODE = (*JAVASCRIPT, ".jsx", ".tsx", ".c", ".cc", ".cpp", ".cxx", ".h", ".hh", ".hpp", ".go",
         ".java", ".lua", ".pl", ".rb", ".rs")
@@ -186,7 +187,7 @@ def scripts_by_linter(files: list[str]) -> dict[str, list[str]]:
     return {"flake8": python, "mypy": [name for name in python if not name.startswith("tests/")],
             "shellcheck": list(filter(is_shell, files)),
             "eslint": [name for name in files if name.endswith(JAVASCRIPT)],
-            "go": [name for name in files if name.endswith(".go")],
+            "go": [name for name in files if name.endswith(".go") and name not in EXEMPT],
             "javac": [name for name in files if name.endswith(".java")]}
 
 
