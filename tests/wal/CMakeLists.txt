@@ -10,6 +10,7 @@ cairn_test(wal_test
     log_crash_test.cc
     log_model.cc
     log_growth_test.cc
+    log_lost_files_test.cc
     log_salvage_test.cc
     log_segments_test.cc
     port_test.cc
