@@ -94,6 +94,7 @@ cairn_library(kv_engine
   newest.cc
   leases/moving_records.cc
   core/timeline.cc
+  storage/failed_flush.cc
 )
 
 # The replicated tables, in the order in which a command passes them. NAME_table.cc defines
