@@ -22,22 +22,24 @@ constexpr const char* kLogBeingBuilt = "/wal.new";
 constexpr const char* kLogBeingReplaced = "/wal.old";
 
 /// Returns no voters for a group that the identity does not know.
-raft::Configuration first_configuration(const Identity& identity, raft::GroupId group) {
-  const ClusterRecord first = first_cluster_record(identity.founding());
+raft::Configuration first_configuration(const Identity::Remains& identity, raft::GroupId group) {
+  ClusterRecord first = identity.record.epoch == 1 ? identity.record : ClusterRecord();
+  if (identity.founding.cluster_id != 0) first = first_cluster_record(identity.founding);
   raft::Configuration config;
   if (group < first.groups.size())
     config.voters = first.groups[group].voters;
-  else if (group < identity.cluster().groups.size())
-    if (const auto* founders = identity.cluster().founders_of(group)) config.voters = *founders;
+  else if (group < identity.record.groups.size())
+    if (const auto* founders = identity.record.founders_of(group)) config.voters = *founders;
   std::ranges::sort(config.voters);
   return config;
 }
 
 Result<void> fill_new_log(Survivor& node, const std::string& old_log) {
   wal::Wal& log = *node.log;
-  const ClusterRecord& record = node.identity->cluster();
+  const Identity::Remains identity = Identity::remains(*node.files, node.dir);
+  const ClusterRecord& record = identity.record;
   const std::size_t nodes =
-      record.epoch != 0 ? record.nodes.size() : node.identity->founding().founders.size();
+      record.epoch != 0 ? record.nodes.size() : identity.founding.founders.size();
   wal::LogSalvage wanted{.node_id = node.owner.node, .has_peers = nodes != 1};
   std::map<raft::GroupId, wal::LogHardState> hard_states;
   for (const EngineGroup& state : node.engine->groups()) {
@@ -50,7 +52,7 @@ Result<void> fill_new_log(Survivor& node, const std::string& old_log) {
   Result<void> written;
   wanted.take = [&](raft::GroupId group, wal::LogEntry&& entry) {
     if (entry.index == 1) {
-      const raft::Configuration config = first_configuration(*node.identity, group);
+      const raft::Configuration config = first_configuration(identity, group);
       if (config.voters.empty()) return false;
       log.set_config(group, raft::encode_configuration(config));
     }
@@ -102,8 +104,8 @@ Result<void> put_replaced_log_away(const Survivor& node) {
 }
 
 bool has_damaged_log(const Survivor& node) {
-  if (!node.identity) return false;
-  const Result<void> there = look_for_log(*node.files, node.dir, node.identity->has_log());
+  const Result<void> there =
+      look_for_log(*node.files, node.dir, !node.identity || node.identity->has_log());
   if (!there) return there.error().code == Errc::kCorrupt;
   OverlayFileSystem unchanged(*node.files);
   wal::ReadRetries disk(unchanged, node.dir);
@@ -113,6 +115,16 @@ bool has_damaged_log(const Survivor& node) {
   options.takes_over = true;
   const auto groups = wal::Wal::look(disk, node.dir + kLogInUse, options, nullptr);
   return !groups && groups.error() == wal::WalError::kCorrupt;
+}
+
+bool has_short_log(const Survivor& node) {
+  std::map<raft::GroupId, raft::Index> last;
+  for (const wal::RecoveredGroup& log : node.log->recovered()) last[log.group] = log.last_index;
+  // A snapshot is installed before the log is reset to it.
+  return std::ranges::any_of(node.engine->groups(), [&last](const EngineGroup& state) {
+    return state.group <= kPartitionsMax && state.applied > last[state.group] &&
+           state.installed_index != state.applied;
+  });
 }
 
 Result<void> open_with_rebuilt_log(Survivor& node) {

@@ -7,6 +7,8 @@
 namespace cairn::kv {
 
 [[nodiscard]] bool has_damaged_log(const Survivor& node);
+/// Says whether the open log has lost its end without a trace, so that the database is ahead of it.
+[[nodiscard]] bool has_short_log(const Survivor& node);
 
 /// Opens the database, and a log that begins where the database ends. Each group gets the entries
 /// that can still be read, up to the first gap.

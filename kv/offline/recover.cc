@@ -252,10 +252,6 @@ class Recoverer {
     }
     Result<GroupHomes> homes = apply_tails(true);
     if (!homes) return homes.error();
-    if (homes->empty() && repair_.outdated.empty())
-      return Error(Errc::kConfiguration,
-                   "no partition has a replica in these directories: name another survivor too, or "
-                   "restore a backup");
     Ownerships states;
     for (const auto& [group, home] : *homes) states[group] = home->engine->ownership(group);
     const std::optional<net::FoundingRecord>& founding = tails_.at(kMetadataGroup).founding;

@@ -85,7 +85,6 @@ Result<SurvivingLogs> find_surviving_logs(const std::vector<std::unique_ptr<Surv
                             state.applied <= log.last_index &&
                             s->log->term_at(group, state.applied) != state.applied_term;
       if (state.applied > log.last_index || replaced) {
-        if (!installed) return Error(Errc::kCorrupt, s->dir + ": the database is ahead of the log");
         // An installed snapshot has replaced the log. Complete the log's interrupted reset.
         log.last_index = state.applied;
         log.last_term = state.applied_term;

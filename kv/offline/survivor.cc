@@ -22,9 +22,14 @@ bool names(const ClusterRecord& record, const Identity& who) {
 }  // namespace
 
 Survivor::~Survivor() {
+  release_data();
+}
+
+void Survivor::release_data() {
   log.reset();
   disk.drop_all();
   home.drop_all();
+  engine.reset();
 }
 
 Result<std::unique_ptr<Survivor>> Survivor::open(wal::FileSystem& files, const std::string& dir,
@@ -41,11 +46,16 @@ Result<std::unique_ptr<Survivor>> Survivor::open(wal::FileSystem& files, const s
   if (!change) survivor->overlay = std::make_unique<OverlayFileSystem>(files);
   survivor->files = change ? &files : survivor->overlay.get();
   if (auto looked = survivor->look(); !looked) return looked.error();
-  const bool is_damaged = has_damaged_log(*survivor);
+  bool is_damaged = has_damaged_log(*survivor);
+  if (!is_damaged) {
+    if (auto opened = survivor->open_data(survivor->owner.cluster); !opened) return opened.error();
+    is_damaged = has_short_log(*survivor);
+  }
   survivor->has_rebuilt_log = is_damaged || has_replaced_log(*survivor);
-  const Result<void> opened =
-      is_damaged ? open_with_rebuilt_log(*survivor) : survivor->open_data(survivor->owner.cluster);
-  if (!opened) return opened.error();
+  if (is_damaged) {
+    survivor->release_data();
+    if (auto rebuilt = open_with_rebuilt_log(*survivor); !rebuilt) return rebuilt.error();
+  }
   for (const EngineGroup& state : survivor->engine->groups()) survivor->states[state.group] = state;
   return survivor;
 }
@@ -147,10 +157,7 @@ Result<void> Survivor::close_log() {
 
 Result<void> Survivor::close() {
   if (auto closed = close_log(); !closed) return closed;
-  log.reset();
-  disk.drop_all();
-  home.drop_all();
-  engine.reset();
+  release_data();
   if (auto opened = open_data(identity->founding().cluster_id); !opened) return opened;
   if (auto closed = close_log(); !closed) return closed;
   const Result<void> flushed = flush_engine();

@@ -55,6 +55,7 @@ struct Survivor {
  private:
   [[nodiscard]] Result<void> look();
   [[nodiscard]] Result<void> open_data(std::uint64_t cluster);
+  void release_data();
   [[nodiscard]] Result<void> await_log(void (wal::Wal::*step)(wal::Wal::Done));
   [[nodiscard]] std::uint64_t segment_bytes() const;
 };

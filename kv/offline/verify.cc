@@ -25,16 +25,19 @@ namespace {
 
 constexpr std::size_t kVerifiedBytes = 1u << 20;
 constexpr const char* kReseed =
-    "in a cluster: set this directory aside and let the node come back as a new one; alone: "
-    "restore a backup, or save the keys that are intact with kvctl export '' --data-dir DIR or "
-    "read_directory()";
+    "keep this directory, which may hold the last copy; only if the other nodes are sound and "
+    "serve "
+    "without it, start the node with an empty one; otherwise, if only logs are damaged, run kvctl "
+    "recover --survivor with all directories; or else restore a backup, or save the keys that are "
+    "intact with kvctl export '' --data-dir DIR or read_directory()";
 constexpr const char* kNewIdentity =
-    "in a larger cluster: start the node, and it comes back from its peers; alone: kvctl recover "
-    "--survivor DIR rebuilds it";
+    "if the other nodes serve without it, start the node, and it comes back from them; otherwise "
+    "kvctl recover --survivor with all directories rebuilds the file";
 constexpr const char* kUpgrade = "start it with the version that wrote it, or a later one";
 
 constexpr const char* kDropReturnedKeys =
-    "in a cluster: set this directory aside and let the node come back as a new one; alone: save "
+    "if the other nodes are sound and serve without it, start the node with an empty directory; "
+    "otherwise save "
     "the keys with kvctl export '' --data-dir DIR or read_directory(), import them into a new "
     "store, and delete there those that have come back";
 

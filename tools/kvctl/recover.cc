@@ -105,6 +105,9 @@ std::string losses_text(const kv::Recovery& recovery) {
               (p.number == 0 ? ", the cluster's settings" : "") + " and quotas on its {tags} are " +
               (has_backup ? "as in the backup\n" : "gone\n");
   }
+  if (recovery.parts.size() == 1)  // only the metadata
+    text += std::string("no partition is left, so users, roles and tokens are ") +
+            (has_backup ? "as in the backup\n" : "gone: set access control up again\n");
   if (const std::uint64_t count = recovery.losses.transactions)
     text += "transactions that a lost partition was to decide, and that may survive in part: " +
             std::to_string(count) + "\n";

@@ -42,6 +42,13 @@ class Mishaps(unittest.TestCase):
             self.assertEqual(len(read_all(node, "&prefix=order")), len(ORDERS))
             self.assertEqual(files(node, "quarantine"), [])
 
+    def recover(self, cluster: Cluster, *flags: str) -> str:
+        survivors = ",".join(node.data_dir for node in cluster.nodes)
+        command = [Path(BIN, "kvctl"), "recover", "--survivor", survivors, "--yes", *flags]
+        done = subprocess.run(command, text=True, capture_output=True, timeout=30 * PATIENCE)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return done.stdout
+
     def test_a_lone_node_whose_log_is_deleted_saves_its_writes(self) -> None:
         with Cluster(1) as cluster:
             node = cluster.nodes[0]
@@ -64,11 +71,19 @@ class Mishaps(unittest.TestCase):
             for node in cluster.nodes:
                 node.stop()
                 shutil.rmtree(Path(node.data_dir, "wal"))
-            survivors = ",".join(node.data_dir for node in cluster.nodes)
-            done = subprocess.run([Path(BIN, "kvctl"), "recover", "--survivor", survivors, "--yes"],
-                                  text=True, capture_output=True, timeout=30 * PATIENCE)
-            self.assertEqual(done.returncode, 0, done.stderr)
-            self.assertIn("node 2: its log is damaged", done.stdout)
+            self.assertIn("node 2: its log is damaged", self.recover(cluster))
+            self.has_orders_after_a_kill(cluster)
+
+    def test_recover_fills_a_store_that_has_no_partition_left_from_a_backup(self) -> None:
+        with Cluster(1) as cluster:
+            node = cluster.nodes[0]
+            write_orders(node)
+            backup = Path(node.data_dir, "orders.backup")
+            backup.write_bytes(node.ask("GET", "/v1/backup").body)
+            node.kill()
+            for folder in ("wal", "engine"):
+                shutil.rmtree(Path(node.data_dir, folder))
+            self.assertIn("no partition is left", self.recover(cluster, "--fill-from", str(backup)))
             self.has_orders_after_a_kill(cluster)
 
     def test_a_lone_node_outlives_damage_to_an_older_segment(self) -> None:
