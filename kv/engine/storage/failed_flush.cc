@@ -1,10 +1,13 @@
 #include "kv/engine/storage/failed_flush.h"
 
+#include <algorithm>
+#include <cerrno>
 #include <memory>
 #include <string_view>
 #include <vector>
 
 #include "kv/engine/storage/database.h"
+#include "kv/engine/storage/leveldb/manifest.h"
 #include "wal/shortage.h"
 
 namespace cairn::kv {
@@ -21,6 +24,9 @@ class SharedDirectory final : public wal::FileSystem {
   SharedDirectory(wal::FileSystem& below, const std::set<std::string>& kept_paths)
       : below_(below), kept_paths_(kept_paths) {}
 
+  /// Ends the compactions, which would only take room, since their inputs are kept.
+  void refuse_new_files() { refuses_ = true; }
+
   wal::Result<void> remove(const std::string& path) noexcept override {
     return kept_paths_.contains(path) ? wal::Result<void>() : below_.remove(path);
   }
@@ -30,6 +36,7 @@ class SharedDirectory final : public wal::FileSystem {
 
   wal::Result<std::unique_ptr<wal::File>> open(const std::string& path,
                                                wal::OpenMode mode) noexcept override {
+    if (refuses_ && mode != wal::OpenMode::kRead) return wal::system_error(EROFS);
     return below_.open(path, mode);
   }
   wal::Result<void> rename(const std::string& from, const std::string& to,
@@ -58,6 +65,7 @@ class SharedDirectory final : public wal::FileSystem {
  private:
   wal::FileSystem& below_;
   const std::set<std::string>& kept_paths_;
+  bool refuses_ = false;
 };
 
 /// Returns the changes that make `stored` equal to `wanted`. They are what the flushes that did not
@@ -90,32 +98,62 @@ EngineResult<RecordBatch> changes_between(const Database& stored, const Database
   }
 }
 
+FailedFlush::Outcome outcome_after(const boost::system::error_code& error) {
+  using enum FailedFlush::Outcome;
+  return wal::is_shortage(error) ? kLacksRoom : kFailed;
+}
+
+FailedFlush::Outcome flush_second_instance(SharedDirectory& files, const std::string& directory,
+                                           const Database& failed, TableCompression compression) {
+  using enum FailedFlush::Outcome;
+  std::string detail;
+  // With these options it neither writes nor collects value files.
+  const EngineOptions options{
+      .open_files_max = kRetryOpenFilesMax, .compression = compression, .salvages = true};
+  const auto opened = Database::open(files, directory, options, nullptr, &detail);
+  if (!opened) return outcome_after(opened.error());
+  Database& second = **opened;
+  if (second.starved()) return kLacksRoom;
+  const auto changes = changes_between(second, failed);
+  // The first instance cannot tell any more whether it has only lacked a descriptor.
+  if (const auto probe = files.list(directory); !probe) return outcome_after(probe.error());
+  bool is_saved = false;
+  if (changes && second.write(*changes, {}))
+    second.flush([&](const auto& flushed) {
+      is_saved = flushed.has_value();
+      if (is_saved) files.refuse_new_files();
+    });
+  if (is_saved) return kSaved;
+  return second.starved() ? kLacksRoom : kFailed;
+}
+
+/// Gives back the room of the tables that are newer than any that the manifest names.
+void remove_unfinished_tables(wal::FileSystem& files, const std::string& directory) {
+  const auto in_use = files_in_use(files, directory);
+  auto names = files.list(directory);
+  if (!in_use || !names) return;
+  std::ranges::stable_sort(*names, {}, [](const std::string& name) { return name.size(); });
+  for (auto name = names->rbegin(); name != names->rend(); ++name) {
+    if (!is_table(*name)) continue;
+    if (in_use->contains(*name)) return;
+    (void)files.remove(directory + '/' + *name);
+  }
+}
+
 }  // namespace
 
 FailedFlush::Outcome FailedFlush::retry(const Database& failed, TableCompression compression) {
   // Only a recorded failure keeps the first instance from changing the files.
   if (!failed.starved() || failed.disk_failure().empty()) return Outcome::kFailed;
-  const auto outcome_of = [](const boost::system::error_code& error) {
-    return wal::is_shortage(error) ? Outcome::kLacksRoom : Outcome::kFailed;
-  };
   if (kept_paths_.empty()) {
     const auto names = files_.list(directory_);
-    if (!names) return outcome_of(names.error());
+    if (!names) return outcome_after(names.error());
     for (const std::string& name : *names) kept_paths_.insert(directory_ + '/' + name);
   }
   SharedDirectory shared(files_, kept_paths_);
-  std::string detail;
-  // With these options it neither writes nor collects value files.
-  const EngineOptions options{
-      .open_files_max = kRetryOpenFilesMax, .compression = compression, .salvages = true};
-  const auto opened = Database::open(shared, directory_, options, nullptr, &detail);
-  if (!opened) return outcome_of(opened.error());
-  Database& second = **opened;
-  bool is_saved = false;
-  if (const auto changes = changes_between(second, failed); changes && second.write(*changes, {}))
-    second.flush([&is_saved](const auto& flushed) { is_saved = flushed.has_value(); });
-  if (is_saved) return Outcome::kSaved;
-  return second.starved() ? Outcome::kLacksRoom : Outcome::kFailed;
+  const Outcome outcome = flush_second_instance(shared, directory_, failed, compression);
+  if (outcome == Outcome::kLacksRoom) remove_unfinished_tables(shared, directory_);
+  return outcome;
 }
 
 }  // namespace cairn::kv

@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <map>
 #include <memory>
@@ -102,6 +103,20 @@ TEST(FailedFlushes, WhereverTheFlushAndItsRetriesLackRoom_AllStaysReadable_AndIs
       ASSERT_EQ(s.records_after_power_cut(kth), s.written);
     }
   }
+}
+
+TEST(FailedFlushes, ARetryThatLacksRoom_LeavesNoTableBehind) {
+  UnflushedDatabase s(2);
+  s.disk.fail_changes(1, ENOSPC, false);
+  ASSERT_FALSE(s.flush());
+  const auto tables = [&s] { return std::ranges::count_if(s.disk.list("d").value(), is_table); };
+  const auto before = tables();
+  for (std::uint64_t kth = 1;; ++kth) {
+    s.disk.fail(wal::MemoryFileSystem::Call::kWrite, kth, ENOSPC, true);
+    if (s.retry() != kLacksRoom) break;
+    ASSERT_EQ(tables(), before) << kth;
+  }
+  EXPECT_EQ(s.records_after_power_cut(1), s.written);
 }
 
 TEST(FailedFlushes, APowerCutDuringTheRetry_LeavesAllChangesOrNone) {
