@@ -22,5 +22,6 @@ cairn_library(raft
   term_map.cc
   transfer.cc
   validate.cc
+  slow_disks.cc
   slow_links.cc
 )

@@ -6,6 +6,7 @@
 namespace cairn::raft {
 
 void Core::Impl::tick_election() {
+  if (awaits_slow_election()) return;
   ++election_elapsed_;
   if (election_elapsed_ < election_timeout_) return;
   if (options_.priority != 0 && promotable()) return want_campaign(/*transfer=*/false);
@@ -64,7 +65,7 @@ void Core::Impl::check_quorum_contact() {
 /// lead, if there is one whose disk has got further. On a disk that all share nobody's has.
 void Core::Impl::check_disk() {
   if (token_confirmed_ == token_) return;
-  if (now_ - disk_since_ <= static_cast<std::uint64_t>(options_.election_ticks_max)) return;
+  if (now_ - disk_since_ <= write_ticks_max()) return;
   const Progress* heir = progress_of(best_successor());
   if (heir == nullptr || heir->match <= log_.durable()) return;
   hand_over();
@@ -111,12 +112,16 @@ void Core::Impl::count_own_vote() {
   count_votes();
 }
 
-void Core::Impl::count_votes() {
-  VoteResult result = quorum_vote(config_, [&](NodeId id) {
-    auto it = votes_.find(id);
-    if (it == votes_.end()) return Ballot::kMissing;
+VoteResult Core::Impl::tally(const std::map<NodeId, bool>& votes) const {
+  return quorum_vote(config_, [&](NodeId id) {
+    auto it = votes.find(id);
+    if (it == votes.end()) return Ballot::kMissing;
     return it->second ? Ballot::kYes : Ballot::kNo;
   });
+}
+
+void Core::Impl::count_votes() {
+  const VoteResult result = tally(votes_);
   if (result == VoteResult::kLost) {
     become_follower(term_, kNobody);
   } else if (result == VoteResult::kWon) {
@@ -141,6 +146,7 @@ void Core::Impl::on_vote_request(const Message& message, const VoteRequest& requ
       request.last_term > log_.last_term() ||
       (request.last_term == log_.last_term() && request.last_index >= log_.last());
   if (request.pre_vote) {
+    if (awaits_slow_election()) return;
     if (message.term > term_ && up_to_date) {
       send_as(message.from, message.term, VoteReply{true, true});
       // Both asking at once: one gives way, before two votes are cast. On a long link that happens
@@ -163,6 +169,7 @@ void Core::Impl::on_vote_request(const Message& message, const VoteRequest& requ
     stand_if_needed(request);
     return;
   }
+  if (vote_ == kNobody) voted_at_ = now_;
   vote_ = message.from;
   wanted_ = Wanted::kNone;
   hurried_ = 0;  // it shall have its time
@@ -185,7 +192,10 @@ void Core::Impl::on_vote_reply(const Message& message, const VoteReply& reply) {
   const bool awaited =
       reply.pre_vote ? role_ == Role::kPreCandidate && (!reply.granted || message.term == term_ + 1)
                      : role_ == Role::kCandidate && message.term == term_;
-  if (!awaited) return;
+  if (!awaited) {
+    if (!reply.pre_vote && reply.granted && message.term == term_) count_late_vote(message.from);
+    return;
+  }
   votes_.emplace(message.from, reply.granted);
   count_votes();
 }
@@ -221,6 +231,7 @@ void Core::Impl::resign(bool forever) {
     become_follower(term_, kNobody);
   }
   wanted_ = Wanted::kNone;
+  late_votes_.reset();
   if (!forever) return;
   fail_reads();
   stopped_ = true;

@@ -65,6 +65,7 @@ struct Core::Impl {
   void become_candidate();
   void become_leader();
   void set_leader(NodeId leader);
+  void end_election();
   void restart_election_timer();
   int reluctance() const;
   bool promotable() const;
@@ -78,6 +79,7 @@ struct Core::Impl {
   void start_wanted_campaign();
   void request_votes(bool pre_vote, bool transfer);
   void count_own_vote();
+  VoteResult tally(const std::map<NodeId, bool>& votes) const;
   void count_votes();
   bool hears_leader() const;
   void on_vote_request(const Message& message, const VoteRequest& request);
@@ -87,6 +89,13 @@ struct Core::Impl {
   void resign(bool forever);
   void step_down();
   NodeId best_successor() const;
+
+  // --- slow_disks.cc
+  void begin_timing(const Persist& persist);
+  void end_timing();
+  bool awaits_slow_election() const;
+  void count_late_vote(NodeId voter);
+  std::uint64_t write_ticks_max() const;
 
   // --- slow_links.cc
   std::uint64_t bulk_ticks_max() const;
@@ -262,6 +271,18 @@ struct Core::Impl {
   std::uint64_t excused_ = 0;     // ticks of the leader's silence that bulk data has excused
   std::uint64_t phase_ = 0;       // as now_, but never stops: heartbeats of all groups in step
   std::uint64_t disk_since_ = 0;  // when the disk last got on, while something is being written
+
+  // Slow disks.
+  struct TimedWrite {
+    PersistToken token;
+    std::uint64_t began;
+  };
+  std::optional<TimedWrite> timed_write_;
+  std::uint64_t last_write_ticks_ = 0;
+  std::uint64_t slow_write_ticks_ = 0;     // what a write takes; 0 unless that endangers elections
+  std::uint64_t voters_ticks_ = 0;         // leader: from its own durable vote to the deciding one
+  std::optional<std::uint64_t> voted_at_;  // in this term, which has had no leader yet
+  std::optional<std::map<NodeId, bool>> late_votes_;  // of its candidacy in such a term
 
   // The leader that was abandoned, until another is known.
   NodeId abandoned_ = kNobody;

@@ -31,6 +31,7 @@ void Core::Impl::check_state() const {
   require(leads || (lease_rounds_.empty() && !lease_from_), "a lease without leadership");
   require(!quiet_ || nothing_to_do(), "quiet with something to do");
   require(role_ != Role::kCandidate || vote_ == id_, "candidate without its own vote");
+  require(!late_votes_ || (vote_ == id_ && leader_ == kNobody), "late votes of no open election");
   require(!leads || vote_ == id_, "leader without its own vote");
   if (leads) {
     require(log_.last_term() == term_, "leader without an entry of its term");

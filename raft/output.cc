@@ -31,6 +31,7 @@ void Core::Impl::persisted(PersistToken token) {
   if (stopped_ || token <= token_confirmed_) return;
   token_confirmed_ = token;
   disk_since_ = now_;
+  end_timing();
   log_.persisted(token);
   while (!hard_writes_.empty() && hard_writes_.front().token <= token) {
     durable_hard_ = hard_writes_.front().state;
@@ -112,6 +113,7 @@ void Core::Impl::take_persist(Ready& ready) {
     handed_hard_ = now;
     hard_writes_.push_back(HardWrite{token_, now});
   }
+  begin_timing(persist);
 }
 
 void Core::Impl::take_committed(Ready& ready) {

@@ -32,9 +32,15 @@ int Core::Impl::reluctance() const {
   return (100 - options_.priority) * range / 100;
 }
 
+void Core::Impl::end_election() {
+  voted_at_.reset();
+  late_votes_.reset();
+}
+
 void Core::Impl::set_leader(NodeId leader) {
   if (leader_ == leader) return;
   leader_ = leader;
+  if (leader != kNobody) end_election();
   if (leader != kNobody) hurried_ = 0;
   if (leader != kNobody && leader != abandoned_) abandoned_ = kNobody;
   event(Event::Kind::kLeaderChanged, leader);
@@ -49,6 +55,7 @@ void Core::Impl::become_follower(Term term, NodeId leader) {
     vote_ = kNobody;
     verified_ = 0;
     wanted_ = Wanted::kNone;
+    end_election();
   }
   role_ = passive_role();
   needed_ = false;
@@ -73,6 +80,7 @@ void Core::Impl::become_follower(Term term, NodeId leader) {
 
 void Core::Impl::become_pre_candidate() {
   require(promotable() && role_ != Role::kLeader, "pre-candidacy of a leader or non-voter");
+  if (role_ == Role::kCandidate) late_votes_ = votes_;
   role_ = Role::kPreCandidate;
   quiet_ = false;
   wanted_ = Wanted::kNone;
@@ -94,6 +102,8 @@ void Core::Impl::become_candidate() {
   wanted_ = Wanted::kNone;
   ++term_;
   vote_ = id_;
+  voted_at_ = now_;
+  late_votes_.reset();
   verified_ = 0;
   fail_reads();
   set_leader(kNobody);
@@ -104,8 +114,9 @@ void Core::Impl::become_candidate() {
 }
 
 void Core::Impl::become_leader() {
-  require(role_ == Role::kCandidate, "leadership without candidacy");
+  require(role_ == Role::kCandidate || late_votes_, "leadership without candidacy");
   role_ = Role::kLeader;
+  voters_ticks_ = now_ - disk_since_;
   needed_ = false;
   votes_.clear();
   round_ = 0;

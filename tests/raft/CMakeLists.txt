@@ -19,6 +19,7 @@ cairn_test(raft_test
     reads_test.cc
     snapshot_test.cc
     transfer_test.cc
+    slow_disks_test.cc
     slow_links_test.cc
 )
 

@@ -1,8 +1,7 @@
 #include "tests/stress/slow_client.h"
 
-#include <algorithm>
-#include <future>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "cairn/kv/client.h"
@@ -24,10 +23,6 @@ void create_and_count(kv::KeyValue kv, const std::string& key, const std::string
           key + " is not what a slow put has written");
 }
 
-bool lacks_a_leader(const kv::Store& store) {
-  return std::ranges::count(store.cluster().partitions, 0u, &kv::PartitionView::leader) > 0;
-}
-
 }  // namespace
 
 void call_through_slow_client(const Site& site, Nodes& nodes, Dice& dice) {
@@ -45,17 +40,13 @@ void call_through_slow_client(const Site& site, Nodes& nodes, Dice& dice) {
       must(kv::Client::connect(endpoints, {.timeout = kWaitMax, .connect_timeout = kWaitMax}),
            "connecting");
 
-  const auto delay = kv::ClientOptions().stall_timeout + milliseconds{dice.between(100, 500)};
-  nodes.disk().delay_log_syncs(delay);
-  std::vector<std::future<void>> callers(kClientThreads);
-  for (std::size_t i = 0; i < callers.size(); ++i)
-    callers[i] = std::async(std::launch::async, create_and_count, kv::KeyValue(client),
-                            kClientPrefix + std::to_string(i),
-                            dice.noise(dice.of_any_size(1, 100'000)), counter);
-  // No leader is elected while the sync of a vote outlasts the election timeout.
-  for (const std::future<void>& caller : callers)
-    while (caller.wait_for(milliseconds{100}) == std::future_status::timeout)
-      nodes.disk().delay_log_syncs(lacks_a_leader(*nodes.at(0)) ? milliseconds{} : delay);
+  nodes.disk().delay_log_syncs(kv::ClientOptions().stall_timeout +
+                               milliseconds{dice.between(100, 500)});
+  std::vector<std::jthread> threads;
+  for (int i = 0; i < kClientThreads; ++i)
+    threads.emplace_back(create_and_count, kv::KeyValue(client), kClientPrefix + std::to_string(i),
+                         dice.noise(dice.of_any_size(1, 100'000)), counter);
+  threads.clear();
   nodes.disk().delay_log_syncs({});
 
   const auto count = must(client.get(counter), "a get");

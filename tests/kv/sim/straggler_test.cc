@@ -42,6 +42,30 @@ TEST(SimStraggler, SlowSyncAtAFollower_FailsNoListAcrossPartitions) {
   }
 }
 
+TEST(SimStraggler, SyncsLongerThanTheElectionTimeout_StillLetEachPartitionElectALeader) {
+  for (const std::uint64_t seed : seeds(3)) {
+    Story s(Story::newest(seed, 3, [](Options& o) {
+      o.partitions = 4;
+      o.timeout = seconds{25};
+    }));
+    ASSERT_TRUE(s.up() && s.at_level());
+    s.world.run_for(seconds{15});
+    s.world.crash(s.leader_up(), CrashKind::kProcess);
+    const auto pass_one_sync = [&s] {
+      for (const NodeId id : s.world.running()) s.world.hang_disk(id, milliseconds{1'300});
+      s.world.run_for(milliseconds{1'300});
+    };
+    pass_one_sync();
+    const NodeId at = *s.world.running().begin();
+    for (int key = 0; key < 12; ++key) {
+      const auto put = s.world.put(at, "k" + std::to_string(key), "v");
+      while (!put->done()) pass_one_sync();
+      const auto answer = s.finish(put);
+      ASSERT_TRUE(answer) << key << ": " << answer.error().message();
+    }
+  }
+}
+
 TEST(SimStraggler, FormerLeaderFarBehind_StopsNoWrite_AndLeadsOnceItHasCaughtUp) {
   for (const bool is_preferred : {false, true}) {
     Story s(Story::newest(1, 3, [is_preferred](Options& o) {
