@@ -51,7 +51,12 @@ States::Quarantined NodeParts::on_quarantine() {
 
 Damage::LogHooks NodeParts::log_hooks() {
   return {[this](const std::string& what) { log_rescue.log_damaged(what); },
-          [this] { return log_rescue.lets_close(); }};
+          [this] { return log_rescue.lets_close(); },
+          [this] {
+            return std::ranges::all_of(replicas.all(), [this](const auto& r) {
+              return r.second->has_state() && storage.wal().start(r.first) == 0;
+            });
+          }};
 }
 
 }  // namespace cairn::kv

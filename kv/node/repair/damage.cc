@@ -28,6 +28,9 @@ constexpr const char* kIdentityRemedy =
 /// first one has gone.
 constexpr Micros kTurn = std::chrono::seconds{2};
 
+/// Nodes without a database pass a leadership back and forth so often within a second or two.
+constexpr raft::Term kTermsOfDamagedPeers = 200;
+
 bool anybody(raft::NodeId /*voter*/) {
   return true;
 }
@@ -124,7 +127,7 @@ Result<void> Damage::found_at_start(const Error& error) {
 
 /// Nobody can say any more who this directory was, or whom it had met: it never speaks as that
 /// again, whatever its log holds, nor founds a cluster.
-Result<void> Damage::identity_at_start(const Error& error) {
+Result<bool> Damage::identity_at_start(const Error& error) {
   const std::string& dir = options_.data_dir;
   const std::string what = dir + "/" + error.detail;
   const std::uint64_t wall_ms = seams_.clock->wall_ms();
@@ -134,17 +137,13 @@ Result<void> Damage::identity_at_start(const Error& error) {
                  "the node starts as a new one, because it never had data: " + what);
     if (auto aside = set_identity_aside(*seams_.files, dir, what, wall_ms); !aside)
       return aside.error();
-    return {};
+    return false;
   }
   if (!seams_.reopen || options_.peer.empty() || !others_seem_to_suffice(left, options_, self_))
     return Error(Errc::kCorrupt, what + kIdentityRemedy);
   runtime_.log(LogLine::Level::kError, "its identity is damaged: " + what);
   show(Distrust::kSetsAside, what);
-  if (auto marked =
-          mark_for_setting_aside(*seams_.files, dir, {left.founding, left.record, what, wall_ms});
-      !marked)
-    return marked;
-  return Error(Errc::kCorrupt, what);
+  return true;
 }
 
 /// A read error may yet pass, so it does not take the place of other damage.
@@ -223,6 +222,7 @@ void Damage::database_failed() {
   if (leaving_ || !life_.works()) return;
   if (!std::exchange(no_database_, true)) {
     found_at_ = runtime_.now();
+    for (const auto& [group, r] : replicas_.all()) terms_at_failure_[group] = r->core().term();
     runtime_.log(LogLine::Level::kError, "its database is damaged, and shows nothing any more");
   }
   const BadPlaces::Verdict read = bad_places_.judge(options_.data_dir + "/engine/");
@@ -240,9 +240,28 @@ void Damage::database_failed() {
   }
   if (!others_suffice(Others::kHere)) found_at_ = runtime_.now();
   const bool waits = runtime_.now() < found_at_ + turn() || !others_suffice(Others::kHere);
-  if (waits && others_suffice(Others::kAll)) return lead_nothing();
+  if (waits && others_suffice(Others::kAll))
+    return nobody_keeps_leadership() ? wait_among_damaged_peers() : lead_nothing();
   if (!log_.lets_close()) return lead_nothing();
   found(read.what.empty() ? "a table of its database" : read.what, !read.what.empty());
+}
+
+bool Damage::nobody_keeps_leadership() const {
+  return std::ranges::any_of(replicas_.all(), [this](const auto& r) {
+    const auto first = terms_at_failure_.find(r.first);
+    return first != terms_at_failure_.end() &&
+           r.second->core().term() > first->second + kTermsOfDamagedPeers;
+  });
+}
+
+/// No peer will give the state back soon, so only this node's own log can.
+void Damage::wait_among_damaged_peers() {
+  if (runtime_.now() < next_transfer_) return;
+  next_transfer_ = runtime_.now() + kTurn;
+  if (!may_look() || !log_.has_all() || !log_.lets_close()) return lead_nothing();
+  const std::string why = "its database is damaged, and no peer takes over";
+  life_.withdraw(why);
+  doubt(why);
 }
 
 void Damage::disowned(Distrust what, const std::string& why) {

@@ -8,6 +8,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -35,6 +36,8 @@ class Damage {
     std::function<void(const std::string& what)> rescue;
     /// Returns false while the node's memory or open files hold what its directory lacks.
     std::function<bool()> lets_close;
+    /// Says whether the log could rebuild the database.
+    std::function<bool()> has_all;
   };
 
   Damage(Runtime& runtime, PeerCalls& peers, const LocalReplicas& replicas, LocalData& data,
@@ -44,9 +47,9 @@ class Damage {
   /// Judges damage that was found while the directory was opened. On success the others could give
   /// the data back, and the node must be suspended until they are seen to have a majority.
   [[nodiscard]] Result<void> found_at_start(const Error& error);
-  /// The same of what says who this directory is, or whom it met. Success: it never had data, and
-  /// is empty now.
-  [[nodiscard]] Result<void> identity_at_start(const Error& error);
+  /// Does the same for the identity files, and returns whether the node must be suspended. If not,
+  /// the directory never had data, and is empty now.
+  [[nodiscard]] Result<bool> identity_at_start(const Error& error);
   /// What the last life doubted was looked through, and no damage found.
   void found_none() { looked_ = true; }
   /// Found while it runs. `what` names the file, or the database is looked through for it.
@@ -88,6 +91,8 @@ class Damage {
   /// Delay before this node sets its data aside, so that nodes do so one at a time.
   [[nodiscard]] Micros turn() const;
   void lead_nothing();
+  [[nodiscard]] bool nobody_keeps_leadership() const;
+  void wait_among_damaged_peers();
 
   [[nodiscard]] Scrubber::Hooks scrub_hooks(States& states);
   void scrub_found(const std::string& what, const std::string& path);
@@ -112,6 +117,8 @@ class Damage {
   std::string find_path_;  // its file or directory
   std::string log_find_;   // waits for the verdict on a read error
   Micros found_at_{0};     // or when the node last had to wait; its turn counts from there
+  std::map<raft::GroupId, raft::Term> terms_at_failure_;  // of the database
+  Micros next_transfer_{0};
   bool no_database_ = false;
   bool looked_ = false;
   bool leaving_ = false;  // the host was asked to open this node anew

@@ -98,7 +98,9 @@ Result<void> open_directory(Services& parts) {
   parts.access.token_date.recall();
   auto identified = parts.directory.open_identity();
   if (!identified && identified.error().code == Errc::kCorrupt) {
-    if (auto cleared = parts.damage.identity_at_start(identified.error()); !cleared) return cleared;
+    const Result<bool> suspends = parts.damage.identity_at_start(identified.error());
+    if (!suspends) return suspends.error();
+    if (*suspends) return parts.suspension.identity_damaged(identified.error().detail);
     identified = parts.directory.open_identity();
   }
   if (!identified) return identified;

@@ -8,7 +8,6 @@
 #include <stdexcept>
 #include <utility>
 
-#include "kv/cluster/identity/quarantine.h"
 #include "kv/sim/world/life.h"
 
 namespace cairn::kv::sim {
@@ -197,17 +196,6 @@ Result<void> World::open_node(Member& member, const Options& options) {
   const Acting acting(acting_, options.node_id);
   try {
     auto opened = Node::open(seams, options);
-    if (!opened && opened.error().code == Errc::kCorrupt) {
-      const auto marked = is_marked_for_setting_aside(member.disk, options.data_dir);
-      if (marked && *marked) {  // the host's manners: what was posted is over, then again
-        Life& life = *member.life;
-        queue_.drop(life.id);
-        for (SimExecutor* e : {&life.home, &life.log, &life.apply, &life.read})
-          while (e->activity().has_work) e->count_task();
-        member.disk.kill_process();
-        opened = Node::open(seams, options);
-      }
-    }
     if (!opened) return opened.error();
     member.life->node = std::move(*opened);
     return member.life->node->start();

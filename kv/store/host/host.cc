@@ -4,12 +4,10 @@
 
 #include <algorithm>
 #include <chrono>
-#include <future>
 #include <system_error>
 #include <thread>
 #include <utility>
 
-#include "kv/cluster/identity/quarantine.h"
 #include "kv/store/host/lack_of_resources.h"
 #include "kv/store/host/process.h"
 #include "kv/store/host/snapshot_age.h"
@@ -26,13 +24,6 @@ using Priority = wal::ThreadExecutor::Priority;
 constexpr milliseconds kSpaceRetry{1'000};
 constexpr milliseconds kMemoryRetry{10};
 constexpr std::size_t kFilesToBegin = 32;  // log, a few tables, peers
-
-/// Waits until the thread has run what was posted to it before.
-void run_out(wal::ThreadExecutor& executor) {
-  std::promise<void> done;
-  executor.post([&done] { done.set_value(); });
-  done.get_future().wait();
-}
 
 /// The program's on_failure at most once, whoever of us notices first.
 std::function<void(const Error&)> once(std::function<void(const Error&)> callback) {
@@ -178,11 +169,6 @@ Result<void> Host::start() {
       return opened;
     if (!options_.peer.empty()) make_transport();
     auto node = open_node();
-    if (!node && may_open_again(node.error())) {
-      run_out(log_);
-      run_out(scrub_);
-      node = open_node();
-    }
     if (!node) return node.error();
     node_ = std::move(*node);
     if (auto listening = open_door(); !listening) return listening.error();
@@ -373,22 +359,11 @@ void Host::reopen() {
   });
 }
 
-/// Its data are damaged and go aside when it is opened again.
-bool Host::may_open_again(const Error& error) {
-  if (error.code != Errc::kCorrupt) return false;
-  const auto marked = is_marked_for_setting_aside(*files_, options_.data_dir);
-  return marked && *marked;
-}
-
 void Host::open_anew() {
   if (stopped_) return;
   node_->release();
   make_transport();
   auto node = open_node();
-  if (!node && may_open_again(node.error())) {
-    log_.post([this] { scrub_.post([this] { loop_.post([this] { open_anew(); }); }); });
-    return;
-  }
   Result<void> started = node ? (*node)->start() : Result<void>(node.error());
   if (started) {
     node_ = std::move(*node);

@@ -196,7 +196,6 @@ class Host : public std::enable_shared_from_this<Host> {
                   const std::function<bool(std::chrono::milliseconds)>& wait);
   /// The node asks to begin anew over the same directory: loop thread.
   void reopen();
-  [[nodiscard]] bool may_open_again(const Error& error);
   void open_anew();
   void wait_for_space(const Error& full);
   void tear_down();

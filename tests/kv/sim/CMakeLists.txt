@@ -8,7 +8,7 @@ cairn_test(kv_sim_parts_test LIBS cairn::sim LABELS unit simulated
   SOURCES history_test.cc network_test.cc parts_test.cc report_test.cc)
 cairn_test(kv_sim_test LIBS cairn::sim TIMEOUT 900 LABELS unit simulated
   SOURCES cluster_test.cc branches.cc crash_test.cc damage_test.cc founding_test.cc
-    drain_test.cc full_disk_test.cc identity_test.cc lease_test.cc member_test.cc operator_test.cc
+    drain_test.cc full_disk_test.cc lease_test.cc member_test.cc operator_test.cc
     partition_test.cc power_sweep_test.cc quiet_test.cc replay_test.cc retired_replica_test.cc
     snapshot_test.cc states_test.cc)
 cairn_test(kv_sim_half_broken_test LIBS cairn::sim LABELS unit simulated
@@ -29,7 +29,7 @@ cairn_test(kv_sim_steady_load_test LIBS cairn::sim TIMEOUT 600 LABELS unit simul
   SOURCES steady_load_test.cc)
 cairn_test(kv_sim_copies_test LIBS cairn::sim LABELS unit simulated SOURCES copies_test.cc)
 cairn_test(kv_sim_mishaps_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated
-  SOURCES lost_log_test.cc straggler_test.cc)
+  SOURCES identity_test.cc lost_log_test.cc straggler_test.cc)
 cairn_test(kv_sim_space_test LIBS cairn::sim LABELS unit simulated SOURCES space_test.cc)
 cairn_test(kv_sim_upgrade_test LIBS cairn::sim LABELS unit simulated SOURCES upgrade_test.cc)
 cairn_test(kv_sim_workloads_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated

@@ -2,6 +2,7 @@
 // says so; one that cannot read them never speaks as who it was.
 #include <cerrno>
 
+#include "kv/sim/operators/offline.h"
 #include "tests/kv/sim/damage_story.h"
 
 namespace cairn::kv::sim {
@@ -65,26 +66,52 @@ TEST(SimIdentity, LostBesideItsLog_IsDamageToo) {
   story.back_with_all(2, 10);
 }
 
-TEST(SimIdentity, DamagedAtAllOfThem_NobodyServes_AndNothingIsFoundedAnew) {
-  for (const std::uint64_t seed : seeds(3)) {
-    DamageStory story(seed);
+TEST(SimIdentity, DamagedAtAllOfThem_NobodyServesOrMovesItsData_AndRecoverHelps) {
+  for (const std::string names :
+       {"identity", "peers", "cluster", "identity cluster", "identity wal"}) {
+    SCOPED_TRACE(names);
+    DamageStory story(1);
     ASSERT_TRUE(story.up());
     story.put_many(1, 0, 10);
-    for (NodeId id = 1; id <= 3; ++id) ASSERT_TRUE(story.world.stop(id));
-    for (NodeId id = 1; id <= 3; ++id) story.world.disk(id).flip_bit("node/identity", 40, 0);
+    story.world.run_for(seconds{2});  // The metadata group records the founding.
+    for (NodeId id = 1; id <= 3; ++id) {
+      ASSERT_TRUE(story.world.stop(id));
+      for (const std::string file : {"identity", "peers", "cluster"})
+        if (names.find(file) != std::string::npos)
+          story.world.disk(id).flip_bit("node/" + file, 40, 0);
+      if (names.ends_with("wal")) story.flip_log(id);
+    }
     for (int start = 0; start < 2; ++start) {
       for (NodeId id = 1; id <= 3; ++id) ASSERT_TRUE(story.world.start(id));
-      story.world.run_for(seconds{20});
+      story.world.run_for(seconds{10});
       EXPECT_EQ(story.world.leader(), 0u);
+      for (const std::string& words : {"node/" + names.substr(0, 5), std::string("kvctl recover")})
+        EXPECT_NE(story.reasons().find(words), std::string::npos) << story.reasons();
       for (NodeId id = 1; id <= 3; ++id) {
-        const auto reasons = story.world.node(id).not_ready_reasons();
-        ASSERT_FALSE(reasons.empty());
-        EXPECT_NE(reasons.front().find("node/identity"), std::string::npos) << reasons.front();
-        EXPECT_NE(reasons.front().find("quarantine/1"), std::string::npos) << reasons.front();
-        EXPECT_FALSE(story.files(id, "quarantine/1/wal/").empty()) << "nothing is lost";
+        ASSERT_FALSE(story.set_aside(id));
         story.world.crash(id, CrashKind::kPower);
       }
     }
+    const Result<void> recovered = recover_nodes(story.world, {1, 2, 3});
+    ASSERT_TRUE(recovered) << recovered.error().message();
+    ASSERT_TRUE(story.up());
+    story.expect_all(2, 10);
+  }
+}
+
+TEST(SimIdentity, AllFilesLostWhileANodeIsDown_TheDataStay_UntilThatIsBack) {
+  for (const NodeId hit : {1, 3}) {
+    DamageStory story(1);
+    ASSERT_TRUE(story.up());
+    story.put_many(1, 0, 10);
+    ASSERT_TRUE(story.world.stop(2) && story.world.stop(hit));
+    for (const char* path : {"node/identity", "node/peers", "node/cluster"})
+      ASSERT_TRUE(story.world.disk(hit).remove(path));
+    ASSERT_TRUE(story.world.start(hit));
+    story.world.run_for(seconds{10});
+    EXPECT_FALSE(story.set_aside(hit));
+    ASSERT_TRUE(story.world.start(2));
+    story.back_with_all(hit, 10);
   }
 }
 

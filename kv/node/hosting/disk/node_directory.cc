@@ -12,6 +12,7 @@
 #include "kv/cluster/placement/hash.h"
 #include "kv/node/replica/member/roles.h"
 #include "kv/node/replica/member/seams.h"
+#include "wal/memory_file_system.h"
 #include "wal/segment.h"
 
 namespace cairn::kv {
@@ -92,6 +93,15 @@ Result<void> NodeDirectory::open_identity() {
   const bool has_peers = !runtime_.options().peer.empty() || !identity_->peers().empty();
   is_boot_announced_ = !has_peers || identity_->boot() == 1;
   if (!is_boot_announced_) identity_->mark_unannounced();
+  return {};
+}
+
+Result<void> NodeDirectory::open_stand_in() {
+  stand_in_files_ = std::make_unique<wal::MemoryFileSystem>();
+  auto made =
+      Identity::open(*stand_in_files_, "stand-in", runtime_.self(), runtime_.seams().random);
+  if (!made) return made.error();
+  identity_ = std::make_shared<Identity>(std::move(*made));
   return {};
 }
 

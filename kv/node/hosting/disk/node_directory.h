@@ -38,6 +38,8 @@ class NodeDirectory {
 
   /// Reads the identity, and durably records this boot in it.
   [[nodiscard]] Result<void> open_identity();
+  /// Makes up an identity in memory, for a node that is suspended because its own is damaged.
+  [[nodiscard]] Result<void> open_stand_in();
   [[nodiscard]] const Identity& identity() const { return *identity_; }
   /// Removes Marker::kUnannouncedBoot, so that no later start can replace this boot, and calls
   /// `then`. Only then may a handshake name the boot to a peer. If the disk fails or hangs, `then`
@@ -69,6 +71,7 @@ class NodeDirectory {
   NodeRuntime& runtime_;
 
   std::shared_ptr<const wal::FileLock> lock_;
+  std::unique_ptr<wal::FileSystem> stand_in_files_;
   std::shared_ptr<Identity> identity_;
   std::deque<QueuedChange> changes_;  // the first is running
   std::size_t quarantined_ = 0;

@@ -75,6 +75,7 @@ Result<void> Suspension::open() {
   const Options& options = runtime_.options();
   wal::FileSystem& files = *runtime_.seams().files;
   const Identity& identity = directory_.identity();
+  founding_ = identity.founding();
   if (identity.founded())
     record_ = identity.cluster().epoch != 0 ? identity.cluster()
                                             : first_cluster_record(identity.founding());
@@ -103,6 +104,16 @@ Result<void> Suspension::open() {
   return write_marker(files, options.data_dir, Marker::kAddress, options.peer);
 }
 
+Result<void> Suspension::identity_damaged(const std::string& what) {
+  const std::string& dir = runtime_.options().data_dir;
+  const Identity::Remains left = Identity::remains(*runtime_.seams().files, dir);
+  founding_ = left.founding;
+  record_ = left.record;
+  if (record_.epoch == 0 && founding_.cluster_id != 0) record_ = first_cluster_record(founding_);
+  damaged(dir + "/" + what);
+  return directory_.open_stand_in();
+}
+
 /// Says whether the node's address has changed. One that always differed from the record's, as
 /// behind NAT, has not. Older releases did not store the last address, so there --cluster decides.
 bool Suspension::has_moved(const std::optional<std::string>& last_address) const {
@@ -121,8 +132,14 @@ void Suspension::suspend(Cause cause, std::string why) {
 }
 
 void Suspension::add_peers() {
-  for (const ClusterNode& node : record_.nodes)
-    if (node.id != runtime_.self() && !node.peer.empty()) links_.add(node.id, node.peer);
+  links_.set_cluster_id(record_.cluster_id);
+  std::map<NodeNumber, std::string> peers;
+  for (const ClusterNode& node : record_.nodes) peers[node.id] = node.peer;
+  // Of a damaged identity, only the founders may be left, or nobody.
+  if (!directory_.identity().founded() && record_.epoch <= 1)
+    for (const Member& listed : runtime_.options().cluster) peers[listed.id] = listed.peer;
+  for (const auto& [id, address] : peers)
+    if (id != runtime_.self() && !address.empty()) links_.add(id, address);
 }
 
 void Suspension::rolled_back(const std::string& why) {
@@ -191,12 +208,19 @@ void Suspension::describe(net::Hello& hello, const ClusterRecord& record) const 
   hello.recovered_batches = recovered_batches_;
   hello.address_digest = address_digest(active() ? record_ : record, hello.node, hello.to);
   if (!active()) return;
+  hello.founding = founding_;
+  // Peers read only the cluster's id from this hello, but the record around it must be well-formed.
+  if (founding_.cluster_id == 0 && record_.epoch != 0) {
+    hello.founding = founding_after(record_);
+    hello.founding.cluster_id = record_.cluster_id;
+  }
   hello.suspended = cause_;
   hello.incarnation = 0;  // This makes older releases refuse the hello too.
 }
 
 void Suspension::heard(const net::Hello& hello) {
-  if (hello.founding.cluster_id != record_.cluster_id) return;
+  const std::uint64_t theirs = hello.founding.cluster_id;
+  if (theirs == 0 || (record_.epoch != 0 && theirs != record_.cluster_id)) return;
   const bool may_judge = hello.suspended == Cause::kNone && hello.record_epoch >= record_.epoch;
   heard_[hello.node] = {may_judge ? hello.receiver : View::kNeeded, runtime_.now()};
 }
@@ -223,7 +247,7 @@ void Suspension::tick() {
   if (std::ranges::none_of(heard_, confirms)) return;
   runtime_.log(LogLine::Level::kWarning,
                "the others have a majority, so it rejoins with an empty directory: " + why_);
-  const FormerLife life{directory_.identity().founding(), record_, why_, runtime_.date_ms()};
+  const FormerLife life{founding_, record_, why_, runtime_.date_ms()};
   reopen_after([files = runtime_.seams().files, dir = runtime_.options().data_dir,
                 life](Identity&) { return mark_for_setting_aside(*files, dir, life); });
 }
@@ -243,7 +267,7 @@ bool Suspension::a_peer_says(View view) const {
 bool Suspension::is_spare() const {
   if (a_peer_says(View::kConnected)) return false;
   if (a_peer_says(View::kSpare)) return true;
-  if (a_peer_says(View::kNeeded) || !a_peer_says(View::kUnsaid)) return false;
+  if (a_peer_says(View::kNeeded) || !a_peer_says(View::kUnsaid) || record_.epoch == 0) return false;
   const auto is_self = [this](raft::NodeId voter) { return node_of(voter) == runtime_.self(); };
   const auto answers = [this](raft::NodeId voter) {
     const auto peer = heard_.find(node_of(voter));

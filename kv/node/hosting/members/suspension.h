@@ -29,7 +29,7 @@ class Suspension {
   /// Decides whether the node starts suspended. It blocks, and runs before the data are opened.
   [[nodiscard]] Result<void> open();
   [[nodiscard]] bool active() const { return cause_ != Cause::kNone; }
-  /// Adds the members of the stored cluster record as peers.
+  /// Adds the members of the stored cluster record as peers, and names that record's cluster.
   void add_peers();
 
   /// Suspends a node that has failed to open its data. Nothing is recorded, so the node starts as
@@ -37,6 +37,8 @@ class Suspension {
   void damaged(const std::string& what) {
     suspend(Cause::kRolledBack, "its data are damaged: " + what);
   }
+  /// Does the same in place of open(), for a node that cannot read its identity files.
+  [[nodiscard]] Result<void> identity_damaged(const std::string& what);
   /// Stops a running node at once, durably records the rollback, and reopens the node.
   void rolled_back(const std::string& why);
 
@@ -83,6 +85,7 @@ class Suspension {
 
   Cause cause_ = Cause::kNone;
   std::string why_;
+  net::FoundingRecord founding_;  // Either may be unknown if the identity is damaged.
   ClusterRecord record_;
   std::map<NodeNumber, Heard> heard_;
   std::optional<Micros> spare_since_;
