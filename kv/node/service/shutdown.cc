@@ -14,6 +14,8 @@ constexpr Micros kFarewell = std::chrono::milliseconds{20};
 constexpr Micros kDrainMax = std::chrono::milliseconds{800};
 constexpr Micros kHandOverMax = std::chrono::milliseconds{300};
 constexpr Micros kFlushMax = std::chrono::milliseconds{900};
+/// The node must say what is lost before a supervisor kills it.
+constexpr Micros kRescueMax = std::chrono::seconds{30};
 constexpr Micros kCloseMax = std::chrono::milliseconds{300};
 constexpr Micros kRoomLook = std::chrono::milliseconds{1000};
 
@@ -76,6 +78,7 @@ void Shutdown::stop(std::function<void()> done) {
   step_ = Step::kDraining;
   deadline_ = parts_.runtime.now() + kDrainMax;
   flush_limit_ = parts_.runtime.now() + parts_.runtime.options().stop_flush_wait;
+  rescue_limit_ = parts_.runtime.now() + kRescueMax;
   parts_.direct_reads.refresh();
   parts_.ticker.wake_after(0);
   parts_.states.end_comparison(Error(Errc::kShuttingDown, "this node is stopping"));
@@ -125,7 +128,10 @@ void Shutdown::begin_flush() {
   table_progress_ = parts_.storage.table_progress();
   const bool rescues = !parts_.log_rescue.lets_close() && parts_.log_rescue.under_way();
   step_ = rescues ? Step::kRescuing : Step::kFlushing;
-  if (rescues) return;
+  if (rescues)
+    return parts_.runtime.log(LogLine::Level::kWarning,
+                              "the stop waits up to 30 s while the node saves its data: a kill "
+                              "may lose its last writes");
   if (parts_.life.withdrawn()) return finish();
   if (parts_.disk.exhausted())
     close_log();  // the next start replays what could not be flushed
@@ -133,14 +139,13 @@ void Shutdown::begin_flush() {
     parts_.storage.flush_engine([this](bool) { close_log(); });
 }
 
-/// Writes are at stake, so only a lack of room ends the wait before the stop's time is used up.
+/// Writes are at stake, so only a lack of room or a disk that hangs ends the wait early.
 void Shutdown::await_rescue() {
   if (!parts_.log_rescue.under_way()) return begin_flush();
   parts_.disk_monitor.look();
-  const Micros limit = parts_.life.lacks_room() && !parts_.disk.lets_flush()
-                           ? deadline_
-                           : std::max(deadline_ + kFlushMax, flush_limit_);
-  if (parts_.runtime.now() >= limit) return finish();
+  parts_.stalls.look();
+  const Micros limit = parts_.log_rescue.awaits_room() ? deadline_ : rescue_limit_;
+  if (parts_.runtime.now() >= limit || parts_.stalls.stalled()) return finish();
   if (const auto& tell = parts_.runtime.seams().stop_advances) tell();
 }
 

@@ -40,6 +40,7 @@ class Shutdown final : private Lifecycle::Observer {
   Step step_ = Step::kDraining;
   Micros deadline_{0};
   Micros flush_limit_{0};  // by Options::stop_flush_wait
+  Micros rescue_limit_{0};
   Micros advanced_at_{0};  // when `table_progress_` last rose during the flush
   std::uint64_t table_progress_ = 0;
   std::function<void()> stopped_;

@@ -10,7 +10,8 @@
 // - A write may be lost if the nodes were killed, and no disk had it either right after the mishap
 //   or at the kill.
 // - If bytes were destroyed on a full disk, that node may be faulted. A write then counts as saved
-//   once it is read from the node's memory, and the node is restarted.
+//   once it is read from the node's memory, and the node is restarted. A flush that has only
+//   lacked room is no such fault.
 #pragma once
 
 #include <cstdint>

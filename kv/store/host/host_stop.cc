@@ -45,7 +45,10 @@ bool Host::await_stop(milliseconds usual, const std::function<bool(milliseconds)
   auto seen = stop_advanced_at_.load();
   for (milliseconds left = usual; !wait(left);) {
     const auto advanced = stop_advanced_at_.load();
-    left = std::chrono::ceil<milliseconds>(std::min(advanced + usual, limit) - Steady::now());
+    // Only the rescue of a log still advances this late, and the node bounds that itself.
+    const bool rescues = advanced > limit - milliseconds{500};
+    const auto end = rescues ? advanced + usual : std::min(advanced + usual, limit);
+    left = std::chrono::ceil<milliseconds>(end - Steady::now());
     if (std::exchange(seen, advanced) == advanced || left.count() <= 0) return false;
   }
   return true;

@@ -4,6 +4,7 @@
 #include <cerrno>
 #include <string>
 
+#include "kv/offline/verify.h"
 #include "kv/sim/operators/offline.h"
 #include "tests/kv/sim/damage_story.h"
 
@@ -42,6 +43,13 @@ class LostLog : public DamageStory {
     const auto ballast = world.disk(1).open("ballast", wal::OpenMode::kCreate).value();
     EXPECT_TRUE(
         ballast->truncate(ballast->size().value() + kDiskBytes - world.disk(1).used_bytes()));
+  }
+  /// Node 1 has a quota, which the free space does not show, and nothing is left to copy.
+  void empty_log_and_fail_flush() {
+    for (const std::string& path : files(1, "wal/wal-")) world.disk(1).resize_file(path, 0);
+    world.disk(1).set_capacity(1);
+    world.run_for(seconds{5});
+    EXPECT_TRUE(logged("could not be flushed"));
   }
   bool logged(const char* words) { return world.recent_log().find(words) != std::string::npos; }
   void expect_whole_after_a_power_cut() {
@@ -106,6 +114,35 @@ TEST(SimLostLog, AllFilesOfStoppedNodes_NobodyVotesOrMovesItsData_AndRecoverHelp
   s.cut_all_power();
   const Result<void> recovered = recover_nodes(s.world, {1, 2, 3});
   ASSERT_TRUE(recovered) << recovered.error().message();
+  s.expect_whole_after_a_power_cut();
+}
+
+TEST(SimLostLog, EndOfEachLogGoneWithoutATrace_VerifyNamesRecover_AndThatHelps) {
+  LostLog s(3);
+  for (NodeId id = 1; id <= 3; ++id) {
+    ASSERT_TRUE(s.world.stop(id));
+    ASSERT_TRUE(s.world.disk(id).remove(s.files(id, "wal/wal-").back()));
+    s.remove_all(id, "wal/reached");
+  }
+  const Finding finding = verify_directory(s.world.disk(1), "node").value().findings.at(0);
+  EXPECT_NE(finding.what.find("ahead of the log"), std::string::npos) << finding.what;
+  EXPECT_NE(finding.advice.find("kvctl recover"), std::string::npos) << finding.advice;
+  const Result<void> recovered = recover_nodes(s.world, {1, 2, 3});
+  ASSERT_TRUE(recovered) << recovered.error().message();
+  s.expect_whole_after_a_power_cut();
+}
+
+TEST(SimLostLog, NoPartitionLeft_RecoverGoesOnOnceTheKeysAreGivenUp) {
+  LostLog s(3);
+  s.cut_all_power();
+  for (NodeId id = 1; id <= 3; ++id) ASSERT_TRUE(s.world.disk(id).remove(s.oldest(id)));
+  const Result<void> refused = recover_nodes(s.world, {1, 2, 3});
+  ASSERT_FALSE(refused);
+  EXPECT_NE(refused.error().detail.find("--give-up"), std::string::npos) << refused.error().detail;
+  const Result<void> recovered = recover_nodes(s.world, {1, 2, 3}, {.gives_up = true});
+  ASSERT_TRUE(recovered) << recovered.error().message();
+  ASSERT_TRUE(s.up() && s.at_level() && s.settled(1));
+  s.put_many(2, 0, LostLog::kKeys);
   s.expect_whole_after_a_power_cut();
 }
 
@@ -181,15 +218,27 @@ TEST(SimLostLog, AfterAFailedFlush_TheOpenFilesAreSaved_BeforeTheNodeReopens) {
   s.expect_whole_after_a_power_cut();
 }
 
-TEST(SimLostLog, AfterAFailedFlush_WithNothingToCopy_TheNodeServesItsMemory) {
+TEST(SimLostLog, AfterAFailedFlush_WithNothingToCopy_TheMemoryIsSavedOnceThereIsRoom) {
+  for (const std::size_t nodes : {1, 3}) {
+    LostLog s(nodes);
+    s.empty_log_and_fail_flush();
+    s.world.disk(1).set_capacity(0);
+    ASSERT_TRUE(s.put_until_ok(1, "more", "v"));
+    s.expect_whole_after_a_power_cut();
+  }
+}
+
+TEST(SimLostLog, AfterAFailedFlush_WhoseRetryMeetsABadDisk_RefusalsPromiseNothing) {
   LostLog s(1);
   s.world.allow_failure(1);
-  s.world.disk(1).resize_file(s.oldest(1), 0);
-  s.world.disk(1).set_capacity(1);
-  s.world.run_for(seconds{10});
+  s.empty_log_and_fail_flush();
+  s.world.disk(1).set_bad_sector("node/engine/CURRENT", 0);
   s.world.disk(1).set_capacity(0);
   s.world.run_for(seconds{10});
-  EXPECT_TRUE(s.logged("only in memory"));
+  const auto refused = s.finish(s.world.put(1, "more", "v"));
+  ASSERT_FALSE(refused);
+  EXPECT_EQ(refused.error().code, Errc::kFenced);
+  EXPECT_NE(refused.error().detail.find("only in memory"), std::string::npos);
   s.expect_all(1, LostLog::kKeys);
 }
 
@@ -216,6 +265,26 @@ TEST(SimLostLog, BesideADamagedTable_AWholeLogStaysWhole_AndRebuildsTheDatabase)
   s.expect_all(1, LostLog::kKeys);
 }
 
+TEST(SimLostLog, TablesDamagedOnEachNode_AMajorityKeepsItsLogs_WhichRebuildThemIfWhole) {
+  for (const bool is_trimmed : {false, true}) {
+    LostLog s(3);
+    s.flush_all();
+    if (is_trimmed)
+      for (NodeId id = 1; id <= 3; ++id) s.world.disk(id).resize_file(s.oldest(id), 0);
+    s.world.run_for(seconds{2});
+    for (NodeId id = 1; id <= 3; ++id) s.flip(id, "engine/0");
+    s.world.run_for(seconds{30});
+    EXPECT_LT(s.world.node(3).groups().at(0).term, 1'000u);
+    if (is_trimmed) {
+      EXPECT_NE(s.reasons().find("database is damaged"), std::string::npos) << s.reasons();
+      EXPECT_LE(s.set_aside(1) + s.set_aside(2) + s.set_aside(3), 1);
+    } else {
+      ASSERT_TRUE(s.ready());
+      s.expect_all(1, LostLog::kKeys);
+    }
+  }
+}
+
 TEST(SimLostLog, OldFileOfLogsThatFullDisksHaveFenced_IsTrimmedAtTheNextStart) {
   LostLog s(3);
   for (NodeId id = 1; id <= 3; ++id) s.world.disk(id).fail(DiskCall::kSync, 1, ENOSPC);
@@ -235,6 +304,17 @@ TEST(SimLostLog, AStop_SavesTheLog_OrSaysWhatIsLost) {
     EXPECT_EQ(s.logged("since its last flush are lost"), is_full);
     EXPECT_EQ(s.logged("stopped cleanly"), !is_full);
     if (!is_full) s.expect_whole_after_a_power_cut();
+  }
+}
+
+TEST(SimLostLog, AStop_WaitsForASlowRescue_ButNotForAStalledOne) {
+  for (const bool stalls : {false, true}) {
+    LostLog s(1);
+    s.remove_all(1, "wal/");
+    s.world.hang_disk(1, seconds{stalls ? 100 : 8});
+    ASSERT_TRUE(s.world.stop(1, seconds{15}));
+    ASSERT_EQ(s.logged("its log is incomplete"), stalls);
+    if (!stalls) s.expect_whole_after_a_power_cut();
   }
 }
 

@@ -4,6 +4,8 @@
 #include <chrono>
 #include <utility>
 
+#include "kv/engine/storage/failed_flush.h"
+
 namespace cairn::kv {
 namespace {
 
@@ -70,6 +72,7 @@ bool LogRescue::keeps_entries(bool is_database_corrupt) const {
 }
 
 void LogRescue::step() {
+  awaits_room_ = false;
   if (!may_write()) return strand();
   const EngineMetrics engine = storage_.engine().metrics();
   const bool needs_flush = !keeps_entries(engine.corrupt) && retention_.drop_abandoned();
@@ -93,7 +96,7 @@ void LogRescue::step() {
   }
   if (!disk_.lets_flush()) return await_room();
   if (flush_helps || ++failed_copies_ < kFailedCopiesMax) return step_after(kRescueRetryEvery);
-  if (needs_flush && !engine.corrupt) return strand();
+  if (needs_flush && !engine.corrupt) return retry_failed_flush();
   give_up();
 }
 
@@ -113,7 +116,40 @@ void LogRescue::flush() {
   storage_.on_engine([](Engine&) {}, [this] { storage_.flush_engine([this](bool) { step(); }); });
 }
 
+/// This reads the whole database, so it comes only after the copy of the log has failed.
+void LogRescue::retry_failed_flush() {
+  using Outcome = FailedFlush::Outcome;
+  const NodeSeams& seams = runtime_.seams();
+  const Options& options = runtime_.options();
+  if (!failed_flush_)
+    failed_flush_ = std::make_shared<FailedFlush>(*seams.files, options.data_dir + "/engine");
+  const bool compresses = seams.may_compress && options.compress &&
+                          storage_.engine().highest_level() >= kCompressionLevel;
+  FlushPoint point;
+  for (const auto& [group, replica] : replicas_)
+    point.applied.emplace_back(group, replica->core().status().applied);
+  const auto outcome = std::make_shared<Outcome>(Outcome::kFailed);
+  runtime_.run(
+      Worker::kScrub,
+      [outcome, compresses, failed = failed_flush_, engine = storage_.shared_engine(),
+       events = storage_.event_log()] {
+        events->make_durable();
+        *outcome = failed->retry(engine->database(),
+                                 compresses ? TableCompression::kOn : TableCompression::kOff);
+      },
+      [this, outcome, point, began = runtime_.now()] {
+        awaits_room_ = *outcome == Outcome::kLacksRoom;
+        // It rests for as long as it has read.
+        if (awaits_room_) return runtime_.after(runtime_.now() - began, [this] { await_room(); });
+        if (*outcome == Outcome::kFailed) return strand();
+        for (const auto& [group, index] : point.applied) storage_.set_flushed(group, index);
+        failed_copies_ = 1;  // The entries behind the trim get their own attempts.
+        step();
+      });
+}
+
 void LogRescue::await_room() {
+  awaits_room_ = true;
   life_.set_log_full(true);
   if (!std::exchange(lacks_room_, true))
     runtime_.log(LogLine::Level::kError, cause_ + kRescueNeedsRoom);

@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -21,6 +22,8 @@
 #include "kv/node/replica/member/lifecycle.h"
 
 namespace cairn::kv {
+
+class FailedFlush;
 
 class LogRescue {
  public:
@@ -43,6 +46,8 @@ class LogRescue {
   [[nodiscard]] bool lets_close();
 
   [[nodiscard]] bool under_way() const { return state_ == State::kUnderWay; }
+  /// Says whether the last step has found no room, and the next has not begun.
+  [[nodiscard]] bool awaits_room() const { return awaits_room_; }
   [[nodiscard]] std::uint64_t completed() const { return completed_; }
   void add_warnings(std::vector<NodeWarning>& out) const;
   /// Says what a stop would lose now. It is empty if the log is whole, or Damage has taken over.
@@ -62,6 +67,7 @@ class LogRescue {
   void step();
   void step_after(Micros delay);
   void flush();
+  void retry_failed_flush();
   void await_room();
   void finish();
   void give_up();
@@ -79,9 +85,11 @@ class LogRescue {
   State state_ = State::kIdle;
   std::string cause_;
   bool abandons_all_ = false;
-  bool lacks_room_ = false;
+  bool lacks_room_ = false;  // at any step so far
+  bool awaits_room_ = false;
   bool has_flushed_ = false;  // in the last step
   unsigned failed_copies_ = 0;
+  std::shared_ptr<FailedFlush> failed_flush_;
   std::uint64_t completed_ = 0;
 };
 

@@ -33,6 +33,11 @@ void Lifecycle::fail(const std::string& what) {
 }
 
 void Lifecycle::report(const Error& error) {
+  // Room alone does not end such a fault, so refusals must not say that it will.
+  if (fault_ == Fault::kAwaitingRoom) {
+    fault_ = Fault::kFaulted;
+    fault_reason_ = error.detail;
+  }
   if (!std::exchange(reported_, true) && observer_ != nullptr) observer_->on_report(error);
 }
 
