@@ -1,4 +1,5 @@
 // The space of real tables and value files comes back, and values lie where they take the least.
+#include <algorithm>
 #include <cstdint>
 #include <filesystem>
 #include <functional>
