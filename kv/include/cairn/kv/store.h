@@ -161,7 +161,7 @@ class Store : public KeyValue {
   /// Ctrl-C: theirs end at once, with kShuttingDown, with kNoLeader if they were waiting for one,
   /// or with kOutcomeUnknown for a write that may have taken effect; later calls with
   /// kShuttingDown. Destroy the store when they have returned. Options::stop_flush_wait raises the
-  /// three seconds to a second more than its value.
+  /// three seconds to a second more than its value. The rescue of a lost log file may take 30 s.
   void stop();
 
   struct Impl;
