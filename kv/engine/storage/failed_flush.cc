@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <charconv>
+#include <cstdint>
 #include <memory>
 #include <string_view>
 #include <vector>
@@ -26,6 +28,16 @@ class SharedDirectory final : public wal::FileSystem {
 
   /// Ends the compactions, which would only take room, since their inputs are kept.
   void refuse_new_files() { refuses_ = true; }
+  /// The first instance also reads the parts of a flush that the manifest has not recorded.
+  [[nodiscard]] std::uint64_t highest_kept_table() const {
+    std::uint64_t highest = 0;
+    for (const std::string& path : kept_paths_) {
+      std::uint64_t number = 0;
+      std::from_chars(path.data() + path.rfind('/') + 1, path.data() + path.size(), number);
+      if (is_table(path)) highest = std::max(highest, number);
+    }
+    return highest;
+  }
 
   wal::Result<void> remove(const std::string& path) noexcept override {
     return kept_paths_.contains(path) ? wal::Result<void>() : below_.remove(path);
@@ -108,8 +120,10 @@ FailedFlush::Outcome flush_second_instance(SharedDirectory& files, const std::st
   using enum FailedFlush::Outcome;
   std::string detail;
   // With these options it neither writes nor collects value files.
-  const EngineOptions options{
-      .open_files_max = kRetryOpenFilesMax, .compression = compression, .salvages = true};
+  const EngineOptions options{.open_files_max = kRetryOpenFilesMax,
+                              .compression = compression,
+                              .salvages = true,
+                              .taken_table_number = files.highest_kept_table()};
   const auto opened = Database::open(files, directory, options, nullptr, &detail);
   if (!opened) return outcome_after(opened.error());
   Database& second = **opened;
