@@ -44,6 +44,7 @@ cairn_add_part(cairn_kv schedule
   scheduled_backups/full_backup_job.cc
   scheduled_backups/full_backups.cc
   scheduled_backups/schedule.cc
+  scheduled_backups/shipped_files.cc
   backup_schedule.cc)
 cairn_compile_alone(backup_schedule.cc)
 target_include_directories(cairn_kv PUBLIC

@@ -6,6 +6,7 @@
 
 #include "kv/command/requests/health.h"
 #include "kv/command/util/hex.h"
+#include "kv/node/replica/time/revision_clock.h"
 #include "kv/node/service/settings/backup_ledger.h"
 #include "kv/offline/backup_file.h"
 #include "kv/offline/backup_histories.h"
@@ -42,6 +43,9 @@ std::set<std::string> outdated_backups(FullBackupNames names, const Pruning& job
       if (list.front() != good) outdated.insert(job.dir + '/' + list.front());
   };
   trim(names.regular, std::max(job.keep, 1U));
+  if (job.lacks_room && job.keep > 1 && names.regular.size() == job.keep &&
+      names.regular[1] <= full_backup_name(view.cluster, job.kept_from_ms))
+    trim(names.regular, job.keep - 1);
   trim(names.extra, 1);
   if (!names.extra.empty() && !names.regular.empty() && names.extra[0] < names.regular[0])
     trim(names.extra, 0);
@@ -68,8 +72,8 @@ Result<void> remove_backup_file(wal::FileSystem& files, const std::string& path)
   return backup_io_error("remove " + path, gone.error());
 }
 
-/// Removes the change files and the marks that no full backup needs.
-Result<void> prune_small_files(wal::FileSystem& files, const Pruning& job) {
+/// Removes the change files and the marks that no full backup needs. Changes above `upto` stay.
+Result<void> prune_small_files(wal::FileSystem& files, const Pruning& job, Revision upto) {
   const auto names = files.list(job.dir);
   if (!names) return {};
   const std::vector<ChangeHeader> changes = list_change_files(files, job.dir, job.view.cluster);
@@ -82,7 +86,7 @@ Result<void> prune_small_files(wal::FileSystem& files, const Pruning& job) {
     if (changes.empty() || !is_full_backup_name(name, job.view.cluster)) continue;
     const Result<FullBackup> backup = read_backup_head(files, job.dir + '/' + name);
     if (!backup) return backup.error();
-    unneeded = std::min(unneeded.value_or(job.unshipped_after), backup->revision);
+    unneeded = std::min(unneeded.value_or(upto), backup->revision);
   }
   for (const ChangeHeader& named : changes) {
     if (named.upto > unneeded.value_or(0)) continue;
@@ -217,7 +221,13 @@ Result<std::size_t> prune_backups(ScheduleSeams& seams, const Pruning& job) {
   if (!outdated.empty()) warn_of_ending_histories(seams, job.dir, outdated);
   for (const std::string& path : outdated)
     if (auto gone = remove_backup_file(seams.files(), path); !gone) return gone.error();
-  if (auto pruned = prune_small_files(seams.files(), job); !pruned) return pruned.error();
+  // An extra backup must not come back without its mark after a power cut.
+  if (!outdated.empty()) (void)seams.files().sync_directory(job.dir);
+  // The first files of a new writer precede its first backup, but continue another node's chain.
+  const Revision upto =
+      std::min(job.unshipped_after,
+               names->regular.size() < job.keep ? revision_at(job.kept_from_ms) : UINT64_MAX);
+  if (auto pruned = prune_small_files(seams.files(), job, upto); !pruned) return pruned.error();
   return outdated.size();
 }
 

@@ -71,6 +71,9 @@ struct Pruning {
   /// Later backups were abandoned. They stay, and push no others out.
   std::uint64_t settled_ms = 0;
   Revision unshipped_after = 0;
+  std::uint64_t kept_from_ms = 0;  // the date `keep` intervals ago
+  /// A backup has failed for lack of room. One more then goes, if the rest reach back to that date.
+  bool lacks_room = false;
 };
 /// Removes the oldest backups beyond `keep`, all extra ones but the newest, and the shipped change
 /// files that end before all that are left. The newest backup stays, and so does the last good one.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <utility>
 
 #include "kv/command/requests/health.h"
@@ -195,24 +196,40 @@ bool ChangeQueue::is_short_of_room() const {
   return BackupRoom(context_, dir_).for_changes() != BackupRoom::ForChanges::kAmple;
 }
 
-void ChangeQueue::remove_shipped_files() {
+bool ChangeQueue::remove_shipped_files() {
+  std::vector<ChangeHeader> copies;
+  std::set<Revision> other_ends;
   for (const ChangeHeader& named : list_change_files(files_, dir_, cluster_)) {
-    if (named.upto > context_.unshipped_after || !is_short_of_room()) return;
+    if (named.upto > context_.unshipped_after) continue;
+    if (shipped_files_.contains(change_file_name(named)))
+      copies.push_back(named);
+    else
+      other_ends.insert(named.upto);
+  }
+  for (const ChangeHeader& named : copies) {
+    // Only a file that overlaps another shows whether that one is of an abandoned past.
+    if (other_ends.upper_bound(named.after) != other_ends.upper_bound(named.upto)) continue;
+    if (!is_short_of_room()) break;
     (void)files_.remove(path_of(change_file_name(named)));
     log_backup_event(context_.seams, LogLine::Level::kWarning,
                      dir_ + " is short of space, so shipped change files are removed from it",
                      "backup_changes_removed");
   }
+  return !other_ends.empty();
 }
 
 void ChangeQueue::remove_overtaken_files() {
   for (auto& paths = context_.overtaken; !paths.empty() && is_short_of_room(); paths.pop_front()) {
     if (!closed_.empty() && paths.front().ends_with(closed_.front().name)) {
-      if (shipping_.is_running()) return;
+      if (shipping_.is_running() || last_ship_) return;
       if (context_.view.changes.shipped_upto <= closed_.front().begin.after)
         report_backup_hole(context_, closed_.front().begin.quiet, "an unshipped file gave way");
       context_.requests.make(FullBackupRequests::Kind::kBase);
       closed_.pop_front();
+    } else if (plan_.ship) {
+      // A file with digests that the queue has not adopted may be all that is left of another past.
+      const Result<ChangeHeader> head = read_change_header(files_, paths.front());
+      if (!head || head->began != 0) continue;
     }
     if (files_.remove(paths.front()))
       log_backup_event(context_.seams, LogLine::Level::kWarning,
@@ -228,10 +245,11 @@ Result<void> ChangeQueue::make_room() {
       oldest_ms() != 0 ? shipped().after : context_.view.changes.shipped_upto;
   context_.is_short_of_room = is_short_of_room();
   if (context_.is_short_of_room) {
-    if (plan_.ship) remove_shipped_files();
+    const bool has_others = plan_.ship && remove_shipped_files();
     remove_overtaken_files();
-    // While shipping works, the files that are left will soon be shipped copies.
-    context_.is_short_of_room = is_short_of_room() && (!plan_.ship || is_stuck());
+    // While shipping works, the files of the queue will soon be shipped copies.
+    context_.is_short_of_room =
+        is_short_of_room() && (!plan_.ship || is_stuck() || (has_others && closed_.empty()));
     if (const BackupRoom room(context_, dir_); room.for_changes() == BackupRoom::ForChanges::kNone)
       return room.refusal();
   }
@@ -249,6 +267,7 @@ const Result<void>& ChangeQueue::ship() {
   if (std::optional<Result<void>> outcome = shipping_.take()) {
     last_ship_ = std::move(*outcome);
     if (last_ship_) {
+      shipped_files_.add(closed_.front().name);
       closed_.pop_front();
       hangs_ = 0;
     } else if (const auto there = files_.exists(path_of(closed_.front().name)); there && !*there) {

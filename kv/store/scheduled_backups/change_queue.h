@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "kv/store/scheduled_backups/backup_files.h"
+#include "kv/store/scheduled_backups/shipped_files.h"
 
 namespace cairn::kv {
 
@@ -77,7 +78,8 @@ class ChangeQueue {
   [[nodiscard]] std::vector<ChangeHeader> own_unshipped_files(
       const ChangeBackupStatus& status) const;
   [[nodiscard]] bool is_short_of_room() const;
-  void remove_shipped_files();
+  /// Says whether it has met a file that is not known as shipped, and never will be.
+  [[nodiscard]] bool remove_shipped_files();
   void remove_overtaken_files();
   void enqueue(const ChangeHeader& header, std::uint64_t bytes, std::uint64_t oldest_ms);
 
@@ -86,6 +88,7 @@ class ChangeQueue {
   wal::FileSystem& files_ = context_.seams.files();
   const std::uint64_t cluster_ = context_.view.cluster;
   const std::string dir_, part_;
+  ShippedFiles shipped_files_{context_, dir_};
   ChainPosition next_;  // the beginning of the open file, or of the next one
   std::optional<Open> open_;
   bool catches_up_ = false;  // for the header of the next file that is closed

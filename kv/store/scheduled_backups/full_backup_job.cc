@@ -30,8 +30,6 @@ std::optional<Result<BackupStatus>> FullBackupJob::step() {
 
 Result<void> FullBackupJob::advance() {
   if (terms_.offered.empty() && attempts_ == 0) return begin_file();
-  if (const auto removed = making_room_.take())
-    return *removed && **removed > 0 ? begin_file() : BackupRoom(context_, dir_).refusal();
   if (const auto begun = beginning_.take()) {
     if (!*begun) return begun->error();
     handle_ = (*begun)->handle;
@@ -79,14 +77,7 @@ Result<void> FullBackupJob::write(const Result<BackupPiece>& piece) {
     if (const auto written = out_->append(*bytes); !written)
       return backup_io_error("write " + part_, written.error());
   } else {
-    // The oldest backup would go after a regular one anyway, and its room may be enough. But the
-    // backup of a flush may soon be abandoned.
-    if (terms_.is_extra || context_.is_flushing || std::exchange(has_made_room_, true))
-      return room.refusal();
-    drop_file();
-    Pruning job = terms_.pruning;
-    --job.keep;
-    making_room_.work(seams_, [&seams = seams_, job] { return prune_backups(seams, job); });
+    return room.refusal();
   }
   return {};
 }

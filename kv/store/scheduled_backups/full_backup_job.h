@@ -16,7 +16,7 @@ namespace cairn::kv {
 class FullBackupJob {
  public:
   struct Terms {
-    Pruning pruning;              // of its directory
+    std::string dir;
     std::string offered{};        // the name of an unshipped file that is to be offered again
     std::string replaced{};       // or of one that the new file replaces
     bool needs_new_file = false;  // It is written only once the offered one has been shipped.
@@ -44,12 +44,11 @@ class FullBackupJob {
   ScheduleSeams& seams_ = context_.seams;
   const BackupPlan plan_ = context_.plan;
   const Terms terms_;
-  const std::string& dir_ = terms_.pruning.dir;
+  const std::string& dir_ = terms_.dir;
   const std::string part_ = backup_part_path(dir_, context_.view, ".part");
   std::stop_source stop_;
 
   // One of these runs at a time, in this order.
-  Awaited<std::size_t> making_room_;
   Awaited<BackupHandle> beginning_;
   Awaited<BackupPiece> reading_;
   Awaited<BackupSummary> verifying_;
@@ -59,7 +58,7 @@ class FullBackupJob {
   std::shared_ptr<wal::FileAppender> out_;
   BackupStatus file_;
   int attempts_ = 0;
-  bool is_new_ = false, has_made_room_ = false, is_done_ = false;
+  bool is_new_ = false, is_done_ = false;
 };
 
 }  // namespace cairn::kv

@@ -32,11 +32,15 @@ bool is_recent_date(std::uint64_t date_ms, const BackupView& view,
   return age < within && age >= -kBackupClockSlack;
 }
 
+std::uint64_t date_intervals_ago(const ScheduleContext& context, std::uint64_t intervals) {
+  const auto every_ms = static_cast<std::uint64_t>(context.plan.every.count());
+  const std::uint64_t date_ms = context.view.date_ms;
+  return intervals > date_ms / every_ms ? 0 : date_ms - intervals * every_ms;
+}
+
 /// Returns the name that a backup would have if it were just due for a successor.
 std::string name_at_due_age(const ScheduleContext& context) {
-  const auto every_ms = static_cast<std::uint64_t>(context.plan.every.count());
-  const BackupView& view = context.view;
-  return full_backup_name(view.cluster, view.date_ms - std::min(view.date_ms, every_ms));
+  return full_backup_name(context.view.cluster, date_intervals_ago(context, 1));
 }
 
 }  // namespace
@@ -179,7 +183,7 @@ void FullBackups::answer_orders(const Result<BackupStatus>& made) {
 void FullBackups::begin_job() {
   state_ = State::kWorking;
   begun_ = context_.now;
-  FullBackupJob::Terms terms{.pruning = pruning(), .frees_room = reasons_.room};
+  FullBackupJob::Terms terms{.dir = pruning().dir, .frees_room = reasons_.room};
   terms.needs_new_file = reasons_.order != 0 || reasons_.rights ||
                          (reasons_.request != 0 && reasons_.request != written_for_request_);
   // A directory without a recent regular backup gets one, so that its pruning goes on.
@@ -298,6 +302,9 @@ Pruning FullBackups::pruning() const {
   Pruning job{context_.seams.resolve(context_.plan.dir), view_, context_.plan.keep,
               std::max(settled_ms_, status_.taken_ms), context_.unshipped_after};
   job.view.full = status_;
+  job.kept_from_ms = date_intervals_ago(context_, job.keep);
+  job.lacks_room =
+      !failure_.empty() && last_setback_.code == Errc::kDiskFull && !context_.is_flushing;
   return job;
 }
 

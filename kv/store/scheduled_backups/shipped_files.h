@@ -1,0 +1,31 @@
+// Remembers which change files of a directory this node has shipped. The status cannot tell: below
+// its revision there may also be files of an abandoned past, or files that no writer has adopted.
+#pragma once
+
+#include <cstdint>
+#include <set>
+#include <string>
+
+#include "kv/store/scheduled_backups/backup_files.h"
+
+namespace cairn::kv {
+
+/// Its list on disk is never synced, and errors are ignored: a lost entry only keeps a file longer.
+class ShippedFiles {
+ public:
+  ShippedFiles(ScheduleContext& context, std::string dir);
+
+  [[nodiscard]] bool contains(const std::string& name) const;
+  void add(const std::string& name);
+
+ private:
+  /// Returns the entries of the files that are still there, and forgets the others.
+  [[nodiscard]] std::string compact();
+
+  wal::FileSystem& files_;
+  const std::string dir_, path_;
+  std::set<std::uint64_t> hashes_;  // of the names
+  std::size_t compacts_at_ = 0;
+};
+
+}  // namespace cairn::kv
