@@ -76,8 +76,11 @@ std::optional<std::uint64_t> BackupEvidence::sum_of(const ChangeFile& file, Revi
 Kinship BackupEvidence::compare(const ChangeFile& earlier, const ChangeFile& later) {
   const ChangeHeader &old = earlier.header, &next = later.header;
   const bool have_digests = old.began != 0 && next.began != 0;
-  // No file of its own history reaches into a hole, or precedes a cluster's first chain.
-  if (next.began != 0 && next.began != old.began && old.upto > next.broke &&
+  // No file of its own history reaches into a hole, or precedes a cluster's first chain. But a hole
+  // begins where the status ended, so the part of a file that the status lacked may lie within it.
+  const bool may_end_in_hole = have_digests && next.broke != 0 && old.upto < next.began;
+  if (next.began != 0 && next.began != old.began &&
+      (may_end_in_hole ? old.recorded : old.upto) > next.broke &&
       (have_digests || (next.broke == 0 && old.after < next.began)))
     return Kinship::kForeign;
   if (old.upto < next.after)

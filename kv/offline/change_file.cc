@@ -84,11 +84,12 @@ class ChangeReader {
     if (auto got = read(kChangeHistoryBytes); !got) return got.error();
     ByteReader in(bytes_);
     for (std::uint64_t* field : {&header.began, &header.broke, &header.digest_after,
-                                 &header.digest_upto, &header.backup_ms})
+                                 &header.digest_upto, &header.backup_ms, &header.recorded})
       *field = in.le<std::uint64_t>();
     if (in.le<std::uint64_t>() != hash64(bytes_.substr(0, kChangeHistoryBytes - 8), seed))
       return damage("the header is damaged");
-    if (header.began == 0 || header.broke > header.began || header.began > header.after)
+    if (header.began == 0 || header.broke > header.began || header.began > header.after ||
+        header.recorded > header.upto)
       return damage("the header is malformed");
     return header;
   }
@@ -181,7 +182,7 @@ wal::Result<void> ChangeFileWriter::finish(const ChangeHeader& header) {
   if (names_history_) {
     std::string more;
     append_le(more, header.began, header.broke, header.digest_after, header.digest_upto,
-              header.backup_ms);
+              header.backup_ms, header.recorded);
     append_le(more, hash64(more, hash64(bytes)));
     bytes += more;
   }

@@ -19,7 +19,7 @@ namespace cairn::kv {
 inline constexpr std::string_view kChangeFileSuffix = ".changes";
 inline constexpr std::size_t kChangeHeaderBytes = 64;
 /// From version 2 on, so many more bytes of the header tie the file to its history.
-inline constexpr std::size_t kChangeHistoryBytes = 48;
+inline constexpr std::size_t kChangeHistoryBytes = 56;
 
 struct ChangeHeader {
   std::uint64_t cluster = 0;
@@ -35,6 +35,9 @@ struct ChangeHeader {
   std::uint64_t digest_after = 0, digest_upto = 0;
   std::uint64_t backup_ms = 0;  // the date of the history's last scheduled full backup
   bool catches_up = false;      // It covers time from before its writer's turn.
+  /// The replicated status had the changes up to here when the file was closed. It is below `upto`
+  /// if the writer lacked its turn, a majority or disk space.
+  Revision recorded = 0;
 };
 
 /// Digests are added up, because two writers may order the changes of one revision differently.

@@ -26,7 +26,8 @@ void seal(std::string& bytes) {
   kv::store_le(chain, &bytes[48]);
   kv::store_le(kv::hash64(all.substr(0, 56)), &bytes[56]);
   if (more != 0)
-    kv::store_le(kv::hash64(all.substr(64, 40), kv::hash64(all.substr(0, 64))), &bytes[104]);
+    kv::store_le(kv::hash64(all.substr(64, more - 8), kv::hash64(all.substr(0, 64))),
+                 &bytes[56 + more]);
 }
 
 }  // namespace

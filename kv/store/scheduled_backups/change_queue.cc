@@ -178,6 +178,7 @@ Result<void> ChangeQueue::close() {
   file.header.backup_ms = std::max({context_.written_ms, full.written_ms, full.taken_ms});
   // A backup that is still being written cannot be named yet, and must not fall under suspicion.
   file.header.catches_up = catches_up_ && full.writer == 0;
+  file.header.recorded = std::min(recorded_, file.header.upto);
   Result<void> done;
   if (const auto written = file.writer.finish(file.header); !written)
     done = backup_io_error("write " + part_, written.error());

@@ -42,6 +42,10 @@ class ChangeQueue {
   /// Goes on where the status says, unless the queue is ahead of that. It takes over the files of
   /// this history that an earlier process has left unshipped.
   void resume(const ChangeBackupStatus& status);
+  /// Takes note of how far the status has this chain.
+  void follow(const ChangeBackupStatus& status) {
+    if (status.began == next_.began) recorded_ = status.seen.revision;
+  }
   /// Closes the open file, and goes on at a later point of the same chain, which needs a full
   /// backup.
   void skip_to(HistoryMark mark);
@@ -90,6 +94,7 @@ class ChangeQueue {
   const std::string dir_, part_;
   ShippedFiles shipped_files_{context_, dir_};
   ChainPosition next_;  // the beginning of the open file, or of the next one
+  Revision recorded_ = 0;
   std::optional<Open> open_;
   bool catches_up_ = false;  // for the header of the next file that is closed
   std::deque<Closed> closed_;

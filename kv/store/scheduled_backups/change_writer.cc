@@ -118,6 +118,7 @@ void ChangeWriter::follow_status() {
   };
   if (stored && *stored) learn(claimed_);
   learn(view_.changes);
+  queue_.follow(status_);
   if (stored && state_ == State::kClaiming) {
     const Errc code = *stored ? Errc::kInternal : stored->error().code;
     // A node that still has the turn need not write, which a full disk would refuse.
