@@ -152,4 +152,27 @@ std::uint64_t BackupEvidence::digest_at(const BackupHistory& history, Revision r
          sum_of(*file, header.after, revision).value_or(0);
 }
 
+Revision BackupEvidence::fork_of(const BackupHistory& one, const BackupHistory& other,
+                                 Revision from) {
+  if (digest_at(one, from) != digest_at(other, from)) return from;
+  while (const ChangeFile* const own = one.file_after(from)) {
+    const ChangeFile* const rival = other.file_after(from);
+    const auto agree_upto = [&](Revision upto) {
+      const auto sum = sum_of(*own, from, upto);
+      return sum && sum == (rival != nullptr ? sum_of(*rival, from, upto) : 0);
+    };
+    Revision end = std::min(own->header.upto, rival != nullptr ? rival->header.upto : UINT64_MAX);
+    if (agree_upto(end)) {
+      from = end;
+      continue;
+    }
+    while (from + 1 < end) {
+      const Revision middle = from + (end - from) / 2;
+      (agree_upto(middle) ? from : end) = middle;
+    }
+    return end;
+  }
+  return from;
+}
+
 }  // namespace cairn::kv

@@ -29,6 +29,10 @@ class BackupEvidence {
                                 const FullBackup& backup);
   /// Returns a number that is equal for two histories whose files agree up to the revision.
   [[nodiscard]] std::uint64_t digest_at(const BackupHistory& history, Revision revision);
+  /// Returns the revision of the first change above `from` that only one of the histories has, or
+  /// `from` if they are not known to agree up to there.
+  [[nodiscard]] Revision fork_of(const BackupHistory& one, const BackupHistory& other,
+                                 Revision from);
 
  private:
   struct Items;

@@ -42,7 +42,7 @@ struct BackupHistory {
   Revision highest = 0;  // of the files whose headers can be read
   std::string name{};
   std::string example{};  // the name of a file that no other history shares
-  RevisionSpan own{};     // of all such files
+  RevisionSpan own{};     // from where it parts from the others to the end of such files
 
   /// Returns a file with the changes that follow the revision, or null.
   [[nodiscard]] const ChangeFile* file_after(Revision revision) const;

@@ -176,7 +176,17 @@ class HistorySorter {
       history.cluster = all_.cluster;
       history.unreadable = all_.unreadable;
       history.notes = notes_;
+      if (unnamed_ == UnnamedBackups::kCompare) date_fork(history);
     }
+  }
+
+  /// A file begins where the one before it ends, which may be long before the first difference.
+  void date_fork(BackupHistory& history) {
+    Revision fork = history.backups.empty() ? 0 : history.backups.front().revision;
+    for (const BackupHistory& other : histories_)
+      if (&other != &history)
+        fork = std::max(fork, evidence_.fork_of(history, other, history.own.from));
+    history.own.from = std::clamp(fork, history.own.from, history.own.to);
   }
 
   BackupEvidence evidence_;
@@ -207,12 +217,35 @@ Result<BackupHistory> choose_history(std::vector<BackupHistory> histories,
   std::string list;
   for (BackupHistory& history : histories) {
     if (name.empty() ? histories.size() == 1 : history.name == name) return std::move(history);
-    list += "; " + history.example + " is of " + history.name + ", from " +
-            revision_time_text(history.own.from) + " to " + revision_time_text(history.own.to);
+    list += "; " + history.example + " is of " + history.name + ", ";
+    if (!history.backups.empty() && history.backups.front().revision < history.own.from)
+      list +=
+          "which begins at " + revision_time_text(history.backups.front().revision) + " and is ";
+    list += "on its own from " + revision_time_text(history.own.from) + " to " +
+            revision_time_text(history.own.to);
   }
   if (!name.empty())
     return Error(Errc::kConfiguration, "--history names none of the folder's histories" + list);
   return Error(Errc::kForeign, "the folder has several histories: name one with --history" + list);
+}
+
+std::string history_before_fork(wal::FileSystem& files, const std::vector<BackupHistory>& histories,
+                                Revision at) {
+  BackupEvidence evidence(files);
+  std::optional<std::pair<std::string, std::uint64_t>> shared;
+  std::string name;
+  for (const BackupHistory& history : histories) {
+    const auto later = std::ranges::upper_bound(history.backups, at, {}, &FullBackup::revision);
+    if (later == history.backups.begin()) {
+      if (history.changes.empty() || at < history.own.from) continue;
+      return {};
+    }
+    const std::pair state(std::prev(later)->path, evidence.digest_at(history, at));
+    if (shared.value_or(state) != state) return {};
+    shared = state;
+    if (name.empty() || history.file_after(at - 1) != nullptr) name = history.name;
+  }
+  return name;
 }
 
 Result<std::vector<BackupFolderReport>> verify_backup_histories(wal::FileSystem& files,

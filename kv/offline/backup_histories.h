@@ -23,6 +23,12 @@ enum class UnnamedBackups { kCompare, kGuess };
 [[nodiscard]] Result<BackupHistory> choose_history(std::vector<BackupHistory> histories,
                                                    const std::string& name);
 
+/// Returns the name of a history that can stand for all at this revision, because those that have
+/// begun by then have the same full backup and the same changes. It is empty if they have parted.
+[[nodiscard]] std::string history_before_fork(wal::FileSystem& files,
+                                              const std::vector<BackupHistory>& histories,
+                                              Revision at);
+
 /// Reads all files of all histories.
 [[nodiscard]] Result<std::vector<BackupFolderReport>> verify_backup_histories(
     wal::FileSystem& files, const std::string& dir, const Progress& progress);

@@ -243,7 +243,10 @@ Result<Restored> restore_folder(wal::FileSystem& files, const RestoreOptions& op
   // Clients may have seen the revisions of the other histories too.
   RestoreOptions above_all = options;
   above_all.revisions_past = std::max(options.revisions_past, histories->back().highest);
-  Result<BackupHistory> history = choose_history(std::move(*histories), options.history);
+  const bool may_precede_fork = options.history.empty() && options.at != 0 && histories->size() > 1;
+  const std::string name =
+      may_precede_fork ? history_before_fork(files, *histories, options.at) : options.history;
+  Result<BackupHistory> history = choose_history(std::move(*histories), name);
   if (!history) return history.error();
   if (history->backups.empty())
     return Error(Errc::kIo, "no full backup is known to be of that history: see kvctl verify");

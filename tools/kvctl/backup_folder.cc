@@ -45,7 +45,9 @@ boost::json::object backup_folder_json(const std::string& dir,
 std::string backup_folder_text(const std::string& dir, const kv::BackupFolderReport& report) {
   TextTable spans({"CAN BE RESTORED FROM", "TO"});
   for (const auto& [from, to] : report.spans)
-    spans.add({kv::dated_revision_text(from), kv::dated_revision_text(to)});
+    spans.add({kv::dated_revision_text(from),
+               from == to ? "only that moment: no changes follow this full backup"
+                          : kv::dated_revision_text(to)});
   std::string text = dir + ": cluster " + format_id(report.cluster_id) + ", " +
                      kv::count_text(report.backups, "full backup") + ", " +
                      kv::count_text(report.change_files, "change file") + "\n" + spans.text();

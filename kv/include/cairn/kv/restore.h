@@ -121,7 +121,7 @@ struct BackupFolderReport {
   std::vector<Error> damaged{};                 // one for each file that cannot be read
   std::vector<std::string> notes{};
   std::string history{};  // the name for RestoreOptions::history
-  RevisionSpan own{};     // from the first to the last file that no other history shares
+  RevisionSpan own{};     // from where it parts from the other histories to its end
 };
 
 /// Reads all files of such a folder. It fails if they are of several histories (kForeign), or if
