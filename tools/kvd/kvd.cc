@@ -232,7 +232,12 @@ int run(KvdOptions options, const OpenStore& open, Log& log, LiveSettings& live)
   if (auto wrong = leads_nowhere(options.store.data_dir)) return fail(kCannotGoOn, *wrong);
   Events events;
   options.store.data_dir = whole_path(options.store.data_dir);
-  options.store.log = [&log](const kv::LogLine& line) { log.write(line); };
+  const auto is_stopping = std::make_shared<std::atomic<bool>>(false);
+  options.store.log = [&log, is_stopping](const kv::LogLine& line) {
+    // Peers that go while this node ships its last backups are most likely being stopped with it.
+    if (!*is_stopping || (line.event != "peer_down" && line.event != "quorum_lost"))
+      log.write(line);
+  };
   options.store.on_failure = [&events](const kv::Error& error) { events.store_failed(error); };
   options.store.name_kvd_flags = true;
   options.store.stop_flush_wait = kStopFlushWait;
@@ -269,6 +274,7 @@ int run(KvdOptions options, const OpenStore& open, Log& log, LiveSettings& live)
     store->drain(true);  // and /readyz says so, while all is served as before
     (void)events.wait(static_cast<int>(options.drain_time.count()));
   }
+  *is_stopping = true;
   etcd->reset();
   server->stop();
   backups.reset();  // It ships what the last requests have written.

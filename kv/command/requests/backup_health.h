@@ -2,6 +2,7 @@
 #pragma once
 
 #include <algorithm>
+#include <chrono>
 #include <cstdint>
 #include <set>
 #include <span>
@@ -10,6 +11,9 @@
 #include "cairn/kv/status.h"
 
 namespace cairn::kv::health {
+
+/// The lag of a node that knows of no unshipped write, but cannot yet rule one out.
+inline constexpr std::chrono::milliseconds kUnconfirmedLag{1};
 
 /// Says whether NodeStatus::backup_lag covers every acknowledged write. A partition's leader
 /// answers for it. If that saves no changes, the writer does, so all members must have answered.

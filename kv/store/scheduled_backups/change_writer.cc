@@ -247,9 +247,18 @@ void ChangeWriter::leave() {
   queue_.stop_shipping();
 }
 
+void ChangeWriter::leave_after_writer() {
+  leave();
+  awaits_writer_ = true;
+}
+
 void ChangeWriter::hand_over() {
   const bool has_time = context_.now < leaves_by_ && view_.works;
   if (has_time && record_.is_running()) return;
+  const bool is_writer_busy = status_.seen.revision > status_.quiet_upto;
+  if (has_time && awaits_writer_ && is_turn_of_another() &&
+      (is_writer_busy || context_.now + kHandOverMax / 2 < leaves_by_))
+    return;
   if (has_time && state_ == State::kLeaving && status_.writer == view_.node) {
     ChangeBackupStatus next = context_.has_turn ? progress() : status_;
     if (view_.has_peers) next.writer = 0;

@@ -36,6 +36,9 @@ class ChangeWriter {
   }
   /// Stops the work, and hands the turn over within a second.
   void leave();
+  /// Leaves while another node has the turn. That one may be stopping too, and then needs this node
+  /// for its majority, so this one stays for up to that second.
+  void leave_after_writer();
 
   [[nodiscard]] State state() const { return state_; }
   [[nodiscard]] std::uint64_t cluster() const { return queue_.cluster(); }
@@ -83,6 +86,7 @@ class ChangeWriter {
   ChangeQueue queue_{context_};
   ChangeFeed feed_{context_.seams};
   Micros rests_until_{0}, leaves_by_{0};
+  bool awaits_writer_ = false;
 
   // The turn.
   ChangeBackupStatus status_;  // the newest that this writer has seen

@@ -129,8 +129,10 @@ std::optional<Result<void>> Schedule::advance_flush(Flush& flush) {
   const bool is_idle = backups_.state() == FullBackups::State::kIdle;
   const bool is_known = context_.view.cluster != 0;
   if (is_stop && is_idle &&
-      (!is_known || (writer_ ? writer_->is_turn_of_another() : backups_.is_turn_of_another())))
+      (!is_known || (writer_ ? writer_->is_turn_of_another() : backups_.is_turn_of_another()))) {
+    if (writer_) writer_->leave_after_writer();
     return Result<void>();
+  }
   if (writer_)
     if (auto outcome = flush_changes(flush, *writer_, waited)) return outcome;
   const bool is_shipped = is_known && !next_plan_ && has_shipped_changes(flush);
@@ -148,7 +150,7 @@ std::optional<Result<void>> Schedule::advance_flush(Flush& flush) {
       return backups_.last_setback();
     if (!backups_.is_due() && cannot_save) return writer_->outcome();
     if (!backups_.is_due() && is_shipped &&
-        (!writer_ || !writer_->is_recording() || waited >= flush.timeout))
+        (!writer_ || !writer_->is_recording() || waited >= flush.timeout / (is_stop ? 2 : 1)))
       return Result<void>();
   }
   if (waited >= flush.timeout) return what_is_left(flush);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kv/command/codec/config_records.h"
+#include "kv/command/requests/backup_health.h"
 #include "kv/engine/core/undecided.h"
 #include "kv/node/replica/rpc/errors.h"
 
@@ -179,6 +180,10 @@ std::chrono::milliseconds BackupLedger::change_lag() const {
   const milliseconds own = changes_.oldest_ms != 0 ? age_of(changes_.oldest_ms) : milliseconds{0};
   const milliseconds shared = age_of(status.complete_ms);
   const bool is_late = shared > 3 * changes_.every + std::chrono::seconds{3};
+  // The time for which a cluster was stopped is no lag, while a writer takes its turn up again.
+  if (runtime_.now() - changes_since_ < kBackupTakeoverMax && changes_.problem.empty() &&
+      !status.needs_full_backup && !has_unshipped_changes())
+    return std::min(is_late ? shared : own, health::kUnconfirmedLag);
   if (is_late || status.needs_full_backup) return std::max(own, shared);
   if (!has_unshipped_changes()) return own;
   return std::max(own, std::min(shared, age_of(all_shipped_ms_)));
