@@ -1,9 +1,10 @@
 // What commands and answers carry for the tables: two-phase commit, leases, history, quotas,
-// rights.
+// rights, settings and the status of backups.
 #include <optional>
 #include <string_view>
 
 #include "kv/command/codec/commit_command.h"
+#include "kv/command/codec/config_records.h"
 #include "kv/command/codec/footprint.h"
 #include "kv/command/codec/history_command.h"
 #include "kv/command/codec/lease_command.h"
@@ -44,6 +45,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   read_commit_records(bytes);
   read_and_write(bytes, kv::decode_lease_details, kv::encode_lease_details);
   read_and_write(bytes, kv::decode_quota_records, kv::encode_quota_records);
+  for (const auto key : {kv::kPresentConfigKey, kv::kBackupStatusKey, kv::kChangeBackupKey})
+    fuzz::require(kv::level_of_config_record(key, bytes) <= kv::kNewestLevel);
   (void)kv::decode_lease_command(bytes);
   (void)kv::decode_quota_command(bytes);
   (void)kv::decode_policy_change(bytes);
