@@ -40,7 +40,7 @@ cairn_second_tier(
   docs_examples_test "fuzz_.*" errno_sweep "alloc_sweep.*" assignments_test lessons_on_real_nodes
   "kvsim_(seeds|membership|resharding|healing|regressions|same_hash|links)"
   "process_(bench|catch_up|continuous_backup|corruption|faults|rolling|rot|soak|trust)" demo_chaos
-  process_backup_promises
+  process_backup_promises kv_sim_backups_test
   "process_(audit|backup|coordination|hostile|limits|manners|openapi|tls|traces)_threads"
   "embed_(simulated|examples|linking|optimised)")
 

@@ -12,6 +12,7 @@
 #include "kv/offline/backup_folder.h"
 #include "kv/sim/operators/backup_host.h"
 #include "kv/sim/oracles/backup_pasts.h"
+#include "kv/sim/oracles/kept_backups.h"
 
 namespace cairn::kv::sim {
 namespace {
@@ -37,7 +38,9 @@ class BackupOperator {
                                                 {"lost-events", &BackupOperator::lose_events},
                                                 {"flushes", &BackupOperator::flush},
                                                 {"orders", &BackupOperator::order_backup}}};
+    world_.start_all();
     await_all_shipped();
+    began_at_level_9_ = world_.options_of(1).feature_level == kNinthLevel;
     for (std::uint64_t left = chance_.between(4, 9); left > 0 && goes_on(); --left) {
       write_for(any_time(1500));
       if (chance(chance_, 400)) pass(any_time(1500));
@@ -92,6 +95,12 @@ class BackupOperator {
             .total_inodes = inodes_};
   }
 
+  void note_step(Node& node) {
+    pasts_.note_reports(node);
+    const BackupView view = node.backup_ledger().view();
+    if (view.cluster != 0) kept_.look(view, pasts_.present().may_get_hole);
+  }
+
   void attach_schedules() {
     std::erase_if(hosts_, [](const auto& one) { return !one.second->lives(); });
     for (const NodeId id : world_.running()) {
@@ -100,8 +109,7 @@ class BackupOperator {
       if (ships_)
         plan.ship = [this, id](const std::string& path, const auto&) { return ship(id, path); };
       hosts_[id] = std::make_shared<BackupHost>(
-          world_, id, [this, id] { return space_at(id); },
-          [this](Node& node) { pasts_.note_reports(node); });
+          world_, id, [this, id] { return space_at(id); }, [this](Node& node) { note_step(node); });
       hosts_[id]->schedule().set_plan(std::move(plan));
     }
   }
@@ -192,8 +200,18 @@ class BackupOperator {
 
   void toggle_shipping() { ship_fails_ = !ship_fails_; }
 
+  void upgrade() {
+    for (const NodeId id : world_.running()) {
+      stop(id);
+      world_.offer_level(id, kNewestLevel);
+      world_.start_all();
+      write_for(any_time(2000));
+    }
+  }
+
   /// All nodes go back to a copy of one moment, with their backup directories or without.
   void roll_back() {
+    if (began_at_level_9_) return upgrade();  // Its files do not show every rollback.
     if (chance(chance_, 500))
       for (const NodeId id : world_.running()) stop(id);
     world_.run_until([this] { return pasts_.knows_all(); }, std::chrono::seconds{1});
@@ -204,7 +222,7 @@ class BackupOperator {
     write_for(any_time(5000));
     for (const NodeId id : world_.running()) chance(chance_, 500) ? stop(id) : kill(id);
     world_.run_for(std::chrono::seconds{1});
-    note_pruning();
+    kept_.note_rollback();
     const bool keeps_backups = chance(chance_, 500);
     const auto is_backup = [this](const auto& file) { return file.first.starts_with(plan_.dir); };
     for (auto& [id, copy] : copies) {
@@ -326,15 +344,8 @@ class BackupOperator {
     return revisions;
   }
 
-  /// Each directory keeps the changes since its own oldest full backup. A bucket keeps all.
-  void note_pruning() {
-    for (NodeId id = 1; id <= world_.nodes() && !ships_; ++id)
-      if (const auto backups = backups_at(id); !backups.empty())
-        kept_from_ = std::max(kept_from_, std::ranges::min(backups));
-  }
-
   void judge() {
-    note_pruning();
+    if (!ships_) kept_from_ = std::max(kept_from_, kept_.kept_from());  // A bucket keeps all.
     pasts_.expect_real_states(destination());
     pasts_.expect_real_states(folder_of(any_node()));
     pasts_.expect_no_false_history(all_folders());
@@ -346,8 +357,9 @@ class BackupOperator {
   raft::Random chance_ = world_.random("continuous-backup");
   BackupPasts pasts_{world_};
   BackupPlan plan_{.dir = "backups"};
+  KeptBackups kept_{world_, plan_};
   const bool ships_ = chance(chance_, 650);
-  bool ship_fails_ = false;
+  bool ship_fails_ = false, began_at_level_9_ = false;
   BackupFiles bucket_;
   NodeId short_disk_ = 0;
   std::uint64_t inodes_ = 0, writes_ = 0;

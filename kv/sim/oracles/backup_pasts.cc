@@ -137,9 +137,8 @@ void BackupPasts::expect_real_states(const BackupFiles& folder) {
 }
 
 void BackupPasts::expect_no_false_history(const BackupFiles& folder) {
-  // After a hole, a file that the status never learned of looks like an abandoned past.
-  if (pasts_.size() == 1 && holes_.empty() && offers_of(*disk_with(folder)).size() > 1)
-    world_.fail("BACKUP-STATE: one unbroken past is listed as several histories");
+  if (pasts_.size() == 1 && offers_of(*disk_with(folder)).size() > 1)
+    world_.fail("BACKUP-STATE: one past is listed as several histories");
 }
 
 void BackupPasts::expect_shipped(const BackupFiles& folder, Revision acknowledged,

@@ -50,7 +50,7 @@ class BackupPasts final : public Observer {
   void note_reports(Node& node);
 
   void expect_real_states(const BackupFiles& folder);
-  /// Without a rollback or a hole, the folder must have one history.
+  /// Without a rollback, the folder must have one history.
   void expect_no_false_history(const BackupFiles& folder);
   void expect_shipped(const BackupFiles& folder, Revision acknowledged, const char* says);
   void expect_holes_reported(const BackupFiles& all_folders, Revision kept_from);

@@ -5,6 +5,7 @@ import os
 import pathlib
 import re
 import shutil
+import signal
 import subprocess
 import unittest
 
@@ -23,6 +24,7 @@ class Story(Shipped):
             answer = cluster.nodes[0].put(key, value)
         self.await_shipped(answer.json()["revision"])
         self.await_no_lag(cluster)
+        return answer.json()["revision"]
 
     def keys_in(self, data_dir):
         ran = subprocess.run([os.path.join(BIN, "kvctl"), "export", "", "--data-dir", data_dir],
@@ -75,14 +77,20 @@ class Histories(Story):
                     self.await_no_lag(cluster)
                     self.write(cluster, ann="100", bob="100")
                     self.copy(cluster)
-                    self.write(cluster, bob="150")
+                    before = moment()
+                    fork = self.write(cluster, bob="150")
                     cluster.nodes[0].ask("DELETE", "/v1/kv/ann")
                     must(cluster, "backup", str(self.dir / "abandoned.cairn"))
                     self.put_back(cluster)
                     self.write(cluster, cy="1")
                 for name in self.expect_histories({"bob": "150"},
                                                   {"ann": "100", "bob": "100", "cy": "1"}):
-                    self.assertEqual(kvctl("verify", self.dir, "--history", name).returncode, 0)
+                    verified = kvctl("verify", self.dir, "--history", name)
+                    self.assertEqual(verified.returncode, 0)
+                    self.assertEqual(json.loads(verified.stdout)["own"]["from"], fork)
+                for at in (before, fork - 1):
+                    self.assertEqual(self.keys_restored("--at", at), {"ann": "100", "bob": "100"})
+                self.expect_refusal("which begins at", "--at", fork)
 
     def test_a_rollback_shows_before_the_next_write(self):
         with Scheduled(1, self.flags("--partitions", "4")) as cluster:
@@ -110,8 +118,11 @@ class Histories(Story):
             must(cluster, "backup", str(self.dir / "last.cairn"))
         self.expect_histories({"a": "good", "b": "later"}, {"a": "bad"})
 
-    def test_a_clone_ships_to_the_same_folder(self):
-        with Scheduled(1, self.flags()) as cluster:
+    def test_a_clone_of_level_9_ships_to_the_same_folder(self):
+        self.test_a_clone_ships_to_the_same_folder("--feature-level", "9")
+
+    def test_a_clone_ships_to_the_same_folder(self, *flags):
+        with Scheduled(1, self.flags(*flags)) as cluster:
             self.await_no_lag(cluster)
             self.copy(cluster)
             clone = Scheduled(1, cluster.flags)
@@ -140,7 +151,10 @@ class Histories(Story):
             first, = self.dir.glob("cairn-*.cairn")
             must(cluster, "backup", str(self.dir / "later.cairn"))
         self.expect_histories({"b": "1"}, dict.fromkeys("abc", "1"))
-        (self.dir / "later.cairn").unlink()
+        later = self.dir / "later.cairn"
+        later.write_bytes(later.read_bytes()[:-1])  # The one before it must not stand in.
+        self.expect_refusal("name one with --history", "--up-to-hole")
+        later.unlink()
         first.unlink()  # Now nothing shows which past it is of.
         self.expect_refusal("no full backup is known")
 
@@ -148,7 +162,7 @@ class Histories(Story):
         with Scheduled(1, self.flags()) as cluster:
             node = cluster.nodes[0]
             self.await_no_lag(cluster)
-            self.write(cluster, a="old")
+            old = self.write(cluster, a="old")
             node.kill()
             shutil.rmtree(node.data_dir)
             kvctl("restore", self.dir, "--data-dir", node.data_dir, "--id", 1)
@@ -156,6 +170,7 @@ class Histories(Story):
             self.await_no_lag(cluster)
             self.write(cluster, b="new")
         self.expect_histories({"a": "old"}, {"a": "old", "b": "new"})
+        self.assertEqual(self.keys_restored("--at", old), {"a": "old"})
 
     def test_files_of_level_9_are_continued(self):
         with Scheduled(1, self.flags("--feature-level", "9")) as cluster:
@@ -210,6 +225,17 @@ class Stops(Story):
             self.assertEqual(writer.stop(), 0)
             self.assertEqual(self.keys_restored(), {"a": "1"})
             self.assertIn("stops with work left", writer.log_text())
+
+    def test_stopping_all_nodes_brings_no_advice_to_recover(self):
+        with Scheduled(3, self.flags()) as cluster:
+            writer, _ = self.writer_of(cluster)
+            writer.write("a", "1")
+            (self.dir / ".down").touch()  # So the writer outlives the others.
+            known = len(writer.log_text())
+            for node in cluster.nodes:
+                node.kill(signal.SIGTERM)
+            self.assertEqual(writer.process.wait(30 * PATIENCE), 0)
+            self.assertNotIn("lost for good", writer.log_text()[known:])
 
     def test_the_status_knows_of_a_write_that_a_dead_writer_lacks(self):
         with Scheduled(3, self.flags()) as cluster:
@@ -374,6 +400,9 @@ class Extras(Story):
                 name = pathlib.Path(made["file"]).name
                 self.assertEqual(self.keys_restored(folder=self.dir / name), {"a": str(node.id)})
             wait_until(lambda: writer.files() == [regular, writer.backups / name], 10, "pruning")
+            self.await_no_lag(cluster)
+            must(cluster, "backup", "--now")
+            self.assertIn("only that moment", cluster.kvctl("verify", str(self.dir))[1])
             (self.dir / ".down").touch()
             self.assertIn("ended with status 1", cluster.kvctl("backup", "--now")[2])
             self.assertEqual(cluster.kvctl("backup", "--now", "file")[0], 2)

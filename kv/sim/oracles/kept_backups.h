@@ -1,0 +1,48 @@
+// Follows the nodes' backup directories, and works out from the plan what they must keep.
+//
+// BACKUP-KEPT: a good regular backup goes only if `keep` others stay, and not long before it is
+// `keep` intervals old. It may go sooner if the changes have needed a new base since it was made.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+
+#include "cairn/kv/backup_schedule.h"
+#include "kv/node/service/settings/change_backup.h"
+#include "kv/sim/world/world.h"
+
+namespace cairn::kv::sim {
+
+class KeptBackups {
+ public:
+  KeptBackups(World& world, const BackupPlan& plan) : world_(world), plan_(plan) {}
+
+  /// Call it at each step of a node's schedule.
+  void look(const BackupView& view, bool may_get_hole);
+  /// The directories have gone back, or hold the backups of another past.
+  void note_rollback() {
+    good_.clear();
+    rolled_back_ = true;
+  }
+  /// Returns the revision above which no directory was allowed to prune a change.
+  [[nodiscard]] Revision kept_from() const { return kept_from_; }
+
+ private:
+  struct Good {
+    NodeId node = 0;
+    std::uint64_t date_ms = 0;
+    std::uint64_t since_version = 0;  // of the ChangeBackupStatus
+    bool may_go_early = false;
+    bool follows_hole = false;  // In a series of holes, each base replaces the one before.
+  };
+
+  World& world_;
+  const BackupPlan& plan_;
+  std::map<std::string, Good> good_;  // by name
+  std::map<std::string, Revision> revisions_;
+  Revision kept_from_ = 0;
+  bool rolled_back_ = false;
+};
+
+}  // namespace cairn::kv::sim
