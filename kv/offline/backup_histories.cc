@@ -176,13 +176,23 @@ class HistorySorter {
       history.cluster = all_.cluster;
       history.unreadable = all_.unreadable;
       history.notes = notes_;
+      const auto ends_in_hole = [](const ChangeFile& one, const ChangeFile& next) {
+        return one.header.began != 0 && one.header.began != next.header.began &&
+               one.header.upto > next.header.broke;
+      };
+      if (const auto file = std::ranges::adjacent_find(history.changes, ends_in_hole);
+          file != history.changes.end())
+        history.notes.push_back("the cluster never confirmed " + file->path +
+                                ": if it was rolled back then, that file is of the abandoned past");
       if (unnamed_ == UnnamedBackups::kCompare) date_fork(history);
     }
   }
 
   /// A file begins where the one before it ends, which may be long before the first difference.
   void date_fork(BackupHistory& history) {
-    Revision fork = history.backups.empty() ? 0 : history.backups.front().revision;
+    // The first file of a new store begins at revision 1, which is no date.
+    Revision fork =
+        history.own.from > 1 || history.backups.empty() ? 0 : history.backups.front().revision;
     for (const BackupHistory& other : histories_)
       if (&other != &history)
         fork = std::max(fork, evidence_.fork_of(history, other, history.own.from));
@@ -237,9 +247,15 @@ std::string history_before_fork(wal::FileSystem& files, const std::vector<Backup
   for (const BackupHistory& history : histories) {
     const auto later = std::ranges::upper_bound(history.backups, at, {}, &FullBackup::revision);
     if (later == history.backups.begin()) {
-      if (history.changes.empty() || at < history.own.from) continue;
+      // Only a later cluster is known to have had no state of its own by then.
+      if (std::ranges::count(histories, history.cluster, &BackupHistory::cluster) == 1 &&
+          at < history.own.from)
+        continue;
       return {};
     }
+    if (const ChangeFile* file = history.file_after(at);
+        file != nullptr && !read_change_file(files, file->path))
+      return {};
     const std::pair state(std::prev(later)->path, evidence.digest_at(history, at));
     if (shared.value_or(state) != state) return {};
     shared = state;

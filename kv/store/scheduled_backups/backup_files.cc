@@ -222,7 +222,9 @@ Result<std::size_t> prune_backups(ScheduleSeams& seams, const Pruning& job) {
   for (const std::string& path : outdated)
     if (auto gone = remove_backup_file(seams.files(), path); !gone) return gone.error();
   // An extra backup must not come back without its mark after a power cut.
-  if (!outdated.empty()) (void)seams.files().sync_directory(job.dir);
+  if (!outdated.empty())
+    if (const auto synced = seams.files().sync_directory(job.dir); !synced)
+      return backup_io_error("sync " + job.dir, synced.error());
   // The first files of a new writer precede its first backup, but continue another node's chain.
   const Revision upto =
       std::min(job.unshipped_after,

@@ -229,8 +229,9 @@ void ChangeQueue::remove_overtaken_files() {
       closed_.pop_front();
     } else if (plan_.ship) {
       // A file with digests that the queue has not adopted may be all that is left of another past.
+      // One from before this node began to ship is treated as it was then.
       const Result<ChangeHeader> head = read_change_header(files_, paths.front());
-      if (!head || head->began != 0) continue;
+      if (!head || (head->began != 0 && head->upto > shipped_files_.since())) continue;
     }
     if (files_.remove(paths.front()))
       log_backup_event(context_.seams, LogLine::Level::kWarning,
@@ -268,7 +269,7 @@ const Result<void>& ChangeQueue::ship() {
   if (std::optional<Result<void>> outcome = shipping_.take()) {
     last_ship_ = std::move(*outcome);
     if (last_ship_) {
-      shipped_files_.add(closed_.front().name);
+      shipped_files_.add(closed_.front().name, closed_.front().begin.after);
       closed_.pop_front();
       hangs_ = 0;
     } else if (const auto there = files_.exists(path_of(closed_.front().name)); there && !*there) {

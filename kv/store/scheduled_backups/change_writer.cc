@@ -255,8 +255,8 @@ void ChangeWriter::leave_after_writer() {
 void ChangeWriter::hand_over() {
   const bool has_time = context_.now < leaves_by_ && view_.works;
   if (has_time && record_.is_running()) return;
-  const bool is_writer_busy = status_.seen.revision > status_.quiet_upto;
-  if (has_time && awaits_writer_ && is_turn_of_another() &&
+  const bool is_writer_busy = is_turn_of_another() && status_.seen.revision > status_.quiet_upto;
+  if (has_time && awaits_writer_ &&
       (is_writer_busy || context_.now + kHandOverMax / 2 < leaves_by_))
     return;
   if (has_time && state_ == State::kLeaving && status_.writer == view_.node) {

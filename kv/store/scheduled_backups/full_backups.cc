@@ -303,8 +303,7 @@ Pruning FullBackups::pruning() const {
               std::max(settled_ms_, status_.taken_ms), context_.unshipped_after};
   job.view.full = status_;
   job.kept_from_ms = date_intervals_ago(context_, job.keep);
-  job.lacks_room =
-      !failure_.empty() && last_setback_.code == Errc::kDiskFull && !context_.is_flushing;
+  job.lacks_room = !failure_.empty() && last_setback_.code == Errc::kDiskFull;
   return job;
 }
 

@@ -22,8 +22,9 @@ ShippedFiles::ShippedFiles(ScheduleContext& context, std::string dir)
   const auto size = file ? (*file)->size() : file.error();
   std::string bytes(size ? std::min(*size, kShippedListBytesMax) : 0, '\0');
   if (bytes.empty() || !(*file)->read_at(0, bytes)) return;
-  for (ByteReader in(bytes); in.rest().size() >= kShippedEntryBytes;)
-    hashes_.insert(in.le<std::uint64_t>());
+  ByteReader in(bytes);
+  since_ = in.le<std::uint64_t>();
+  while (in.rest().size() >= kShippedEntryBytes) hashes_.insert(in.le<std::uint64_t>());
 }
 
 bool ShippedFiles::contains(const std::string& name) const {
@@ -38,16 +39,18 @@ std::string ShippedFiles::compact() {
   }
   compacts_at_ = 2 * hashes_.size() + kShippedEntriesSlack;
   std::string entries;
+  append_le(entries, since_);
   for (const std::uint64_t hash : hashes_) append_le(entries, hash);
   return entries;
 }
 
-void ShippedFiles::add(const std::string& name) {
+void ShippedFiles::add(const std::string& name, Revision after) {
+  if (since_ == 0) since_ = after;
   if (!hashes_.insert(hash64(name)).second) return;
   std::string tail;
   append_le(tail, hash64(name));
   if (hashes_.size() >= compacts_at_) tail = compact();
-  const std::uint64_t end = hashes_.size() * kShippedEntryBytes;
+  const std::uint64_t end = (1 + hashes_.size()) * kShippedEntryBytes;
   const auto file = files_.open(path_, wal::OpenMode::kCreate);
   if (!file || !(*file)->write_at(end - tail.size(), tail) || !(*file)->truncate(end))
     compacts_at_ = 0;

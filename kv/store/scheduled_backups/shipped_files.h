@@ -16,14 +16,17 @@ class ShippedFiles {
   ShippedFiles(ScheduleContext& context, std::string dir);
 
   [[nodiscard]] bool contains(const std::string& name) const;
-  void add(const std::string& name);
+  /// Returns where the first file that this node has shipped begins, or 0 if there is none.
+  [[nodiscard]] Revision since() const { return since_; }
+  void add(const std::string& name, Revision after);
 
  private:
-  /// Returns the entries of the files that are still there, and forgets the others.
+  /// Forgets the files that are gone, and returns the bytes of the whole list.
   [[nodiscard]] std::string compact();
 
   wal::FileSystem& files_;
   const std::string dir_, path_;
+  Revision since_ = 0;
   std::set<std::uint64_t> hashes_;  // of the names
   std::size_t compacts_at_ = 0;
 };

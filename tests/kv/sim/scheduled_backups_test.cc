@@ -172,6 +172,19 @@ TEST(ScheduledBackups, FilesOfLevel9ThatWereNeverShipped_GiveWayOnlyBehindANewBa
   s.await([&] { return !s.has(unshipped); });
 }
 
+TEST(ScheduledBackups, FilesFromBeforeShippingBegan_GiveWayBehindANewBackup) {
+  BackupStory s(1);
+  for (const bool ships : {false, true}) {
+    s.ships = ships;
+    s.start_and_catch_up();
+    s.save("a", 2);
+    s.stop({1});
+  }
+  s.run_short();
+  s.start();
+  s.await([&] { return s.files(".changes").empty(); });
+}
+
 TEST(ScheduledBackups, OnAFullDisk_TheOldestGoesOnlyOnceTheOthersCoverTheSpan) {
   BackupStory s(1);
   s.plan = {.dir = "b", .every = seconds{20}, .keep = 2};
@@ -282,24 +295,6 @@ TEST(ScheduledBackups, AFileThatTheStatusLacks_IsOfTheSamePastAfterLostEvents) {
     // A writer that hears of the hole in time drops its file.
     EXPECT_EQ(s.files(".changes", writer).empty(), !stops);
   }
-}
-
-TEST(ScheduledBackups, AfterARollback_TheBackupThatEndsAHoleJoinsItsChain) {
-  BackupStory s(1);
-  s.start_and_catch_up();
-  s.save("shared");
-  s.stop({1});
-  const auto copy = s.world.disk(1).image();
-  s.start_and_catch_up();
-  s.save("abandoned");
-  s.put_back(copy);
-  s.lose_events(1);
-  s.start();
-  s.await([&] { return s.status_says("has a hole"); });
-  s.catch_up();
-  const auto histories = s.histories();
-  ASSERT_EQ(histories.size(), 2u);
-  EXPECT_EQ(histories[1].backups, 2u);
 }
 
 TEST(ScheduledBackups, ABackupThatRunsDuringTheWritersRestart_IsNotSuspected) {

@@ -91,6 +91,12 @@ class Histories(Story):
                 for at in (before, fork - 1):
                     self.assertEqual(self.keys_restored("--at", at), {"ann": "100", "bob": "100"})
                 self.expect_refusal("which begins at", "--at", fork)
+                if level == "9":
+                    continue  # Its damaged files show no history.
+                for file in self.change_files():
+                    if b"150" in file.read_bytes():
+                        file.write_bytes(file.read_bytes()[:-1])
+                self.expect_refusal("name one with --history", "--at", fork)
 
     def test_a_rollback_shows_before_the_next_write(self):
         with Scheduled(1, self.flags("--partitions", "4")) as cluster:
@@ -144,6 +150,8 @@ class Histories(Story):
             flags, cluster.flags = cluster.flags, []
             self.copy(cluster)
             cluster.nodes[0].ask("DELETE", "/v1/kv/a")
+            parted = moment()
+            change(cluster.nodes[0], backup_keep="9")  # The backup gets a later revision.
             must(cluster, "backup", str(self.dir / "abandoned.cairn"))
             cluster.flags = flags
             self.put_back(cluster)
@@ -151,6 +159,7 @@ class Histories(Story):
             first, = self.dir.glob("cairn-*.cairn")
             must(cluster, "backup", str(self.dir / "later.cairn"))
         self.expect_histories({"b": "1"}, dict.fromkeys("abc", "1"))
+        self.expect_refusal("name one with --history", "--at", parted)
         later = self.dir / "later.cairn"
         later.write_bytes(later.read_bytes()[:-1])  # The one before it must not stand in.
         self.expect_refusal("name one with --history", "--up-to-hole")
