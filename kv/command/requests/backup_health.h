@@ -6,9 +6,11 @@
 #include <cstdint>
 #include <set>
 #include <span>
+#include <string>
 
 #include "cairn/kv/members.h"
 #include "cairn/kv/status.h"
+#include "kv/command/requests/health.h"
 
 namespace cairn::kv::health {
 
@@ -31,6 +33,12 @@ inline constexpr std::chrono::milliseconds kUnconfirmedLag{1};
   return !known.empty() && std::ranges::all_of(cluster.partitions, [&](const PartitionView& one) {
     return known.contains(one.id);
   });
+}
+
+[[nodiscard]] inline std::string lag_text(std::int64_t ms, bool knows_all) {
+  if (ms > kUnconfirmedLag.count()) return "the oldest unshipped write is " + age_text(ms) + " old";
+  return ms == 0 && knows_all ? "all writes are shipped"
+                              : "it is not known whether the latest writes are saved";
 }
 
 }  // namespace cairn::kv::health

@@ -423,12 +423,7 @@ class Assessment {
     std::int64_t ms = -1;
     for (const NodeStatus& status : statuses_)
       if (status.saves_changes) ms = std::max<std::int64_t>(ms, status.backup_lag.count());
-    if (ms > kUnconfirmedLag.count())
-      note("continuous backup: the oldest unshipped write is " + age_text(ms) + " old");
-    else if (ms >= 0)
-      note(ms == 0 && knows_all_writes(cluster_, statuses_)
-               ? "continuous backup: all writes are shipped"
-               : "continuous backup: it is not known whether the latest writes are saved");
+    if (ms >= 0) note("continuous backup: " + lag_text(ms, knows_all_writes(cluster_, statuses_)));
   }
 
   void compare_versions() {
