@@ -375,7 +375,9 @@ void ChangeWriter::name_problem() {
                   : "changes are not saved: " + outcome_.error().message();
   else if (outcome_ && queue_.is_stuck())
     problem = "changes are not saved: shipping a file takes too long";
-  if (std::exchange(problem_, problem) != problem && !problem.empty())
+  // The sizes in a refusal for lack of room change at every step.
+  const bool is_repeat = !problem_.empty() && !outcome_ && outcome_.error().code == Errc::kDiskFull;
+  if (std::exchange(problem_, problem) != problem && !problem.empty() && !is_repeat)
     log_backup_event(context_.seams, LogLine::Level::kWarning, problem, "backup_changes_failed");
 }
 

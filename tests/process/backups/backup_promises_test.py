@@ -363,10 +363,14 @@ class Room(Story):
         node = cluster.nodes[0]
         value = self.write_each_saved(node, 30, 1_000_000)
         before = set(node.backups.glob("*.changes"))
-        left = int(1.4 * node.metric("cairn_disk_full_below_bytes"))
-        with open(disk / "ballast", "wb") as ballast:
-            os.posix_fallocate(ballast.fileno(), 0, shutil.disk_usage(disk).free - left)
-        wait_until(lambda: not min(before).exists(), 5, "the oldest files give way")
+
+        def gives_way():
+            # What the node needs falls with its next flush.
+            left = int(1.4 * node.metric("cairn_disk_full_below_bytes"))
+            with open(disk / "ballast", "ab") as ballast:
+                ballast.write(bytes(max(0, shutil.disk_usage(disk).free - left)))
+            return not min(before).exists()
+        wait_until(gives_way, 5, "the oldest files give way")
         self.assertEqual(node.stop(), 0)
         self.assertIn("change files from before its newest full backup", node.log_text())
         self.assertTrue(self.keys_restored(folder=node.backups) == {"hot": value})
