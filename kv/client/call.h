@@ -32,9 +32,7 @@ using Done = std::variant<Callback<PutResult>, Callback<RemoveResult>, Callback<
 
 /// What a call keeps of a kv::Request beside its bytes.
 struct GeneralRequest {
-  Request request;  // A transaction may have lost all members but its first.
-  std::stop_token stop;
-  std::optional<std::stop_callback<std::function<void()>>> on_stop;
+  Request request;         // A transaction may have lost all members but its first.
   std::uint64_t node = 0;  // the only one that can answer it; 0 if any can
   bool is_job = false;     // see job_timeout_of()
 };
@@ -61,6 +59,8 @@ struct Call
   std::chrono::milliseconds timeout{0};  // once it has begun; it includes `wait`
   std::size_t bytes = 0;                 // of keys and values, for the client's bound
   bool internal = false;                 // the client's own: no caller waits
+  std::stop_token stop;
+  std::optional<std::stop_callback<std::function<void()>>> on_stop;
 
   CallPtr self;  // until it has ended: whoever lets go of it, its caller is not forgotten
   Micros deadline{0};

@@ -104,8 +104,12 @@ struct Client::Impl final : Driver {
                                             std::move(environment))) {
     core->start();
   }
-  Impl(const Impl& other, const TraceParent& parent)
-      : core(other.core), stop_tasks(other.stop_tasks), turns(other.turns), trace(parent) {}
+  Impl(const Impl& other, const TraceParent& parent, std::stop_token token)
+      : core(other.core),
+        stop_tasks(other.stop_tasks),
+        turns(other.turns),
+        trace(parent),
+        cancellation(std::move(token)) {}
 
   /// Returns the Client that owns `impl`, once a first node has answered.
   static Result<Client> await_first_node(const std::shared_ptr<Impl>& impl) {
@@ -192,13 +196,17 @@ struct Client::Impl final : Driver {
   }
 
   std::shared_ptr<Driver> traced(const TraceParent& parent) override {
-    return std::make_shared<Impl>(*this, parent);
+    return std::make_shared<Impl>(*this, parent, cancellation);
+  }
+  std::shared_ptr<Driver> stoppable(const std::stop_token& token) override {
+    return token == cancellation ? nullptr : std::make_shared<Impl>(*this, trace, token);
   }
 
   template <class T>
   void submit(CallPtr call, Callback<T>& done) {
     call->done = std::move(done);
     call->request.trace = trace;
+    if (!call->stop.stop_possible()) call->stop = cancellation;
     core->submit(std::move(call));
   }
 
@@ -206,6 +214,7 @@ struct Client::Impl final : Driver {
   const std::shared_ptr<StopTasks> stop_tasks = std::make_shared<StopTasks>();
   const std::shared_ptr<RetryTurns> turns = std::make_shared<RetryTurns>();
   const TraceParent trace{};
+  const std::stop_token cancellation{};
   bool stopped_in_callback = false;  // the client's thread only
 };
 

@@ -116,9 +116,9 @@ void Core::begin(const CallPtr& call) {
     return end(call, Error(Errc::kUpgradePending, "min_revision on a write needs feature level 6"));
   const bool follows = call->is_write() && !call->internal && routes_.orders_writes();
   call->request.min_revision = std::max(call->min_revision, follows ? newest_ : 0);
-  if (call->general && call->general->stop.stop_possible()) {
-    if (call->general->stop.stop_requested()) return cancel(call);
-    call->general->on_stop.emplace(call->general->stop, [this, weak = std::weak_ptr(call)] {
+  if (call->stop.stop_possible()) {
+    if (call->stop.stop_requested()) return cancel(call);
+    call->on_stop.emplace(call->stop, [this, weak = std::weak_ptr(call)] {
       loop_.post([this, weak] {
         if (const CallPtr open = weak.lock()) cancel(open);
       });
@@ -137,6 +137,10 @@ void Core::route(const CallPtr& call) {
 
 bool Core::try_route(const CallPtr& call) {
   if (call->link != nullptr) return true;  // A late answer has queued it a second time.
+  if (call->cancelled || (call->internal && numbering_.has_only_cancelled(call->scope))) {
+    cancel(call);
+    return true;
+  }
   const Micros moment = now();
   // A job may run for long, but it gets no longer than any other call to find a node that takes it.
   // A piece of a backup is asked for only once, since a repeat would get the piece behind it.
@@ -218,6 +222,7 @@ void Core::again(const CallPtr& call, Micros pause) {
 void Core::open_session(SessionScope scope, std::uint64_t client, milliseconds timeout) {
   auto call = std::make_shared<Call>();
   call->internal = true;
+  call->scope = scope;
   call->asked = std::max(timeout, options_.timeout);
   call->request.body = door::OpenSession{scope.partition, client};
   call->done = [this, scope, client](const Result<door::Opened>& result) {
@@ -240,7 +245,7 @@ void Core::give(CallPtr call, const std::function<void(Done&)>& tell) {
   call->self = nullptr;
   Link::forget_earlier(*call);
   if (call->is_linked()) call->unlink();
-  if (call->general) call->general->on_stop.reset();
+  call->on_stop.reset();
   if (call->numbered) numbering_.release(*call);
   if (!call->internal) {
     bytes_.fetch_sub(call->bytes);
@@ -265,7 +270,11 @@ void Core::end(const CallPtr& call, Error error) {
 void Core::cancel(const CallPtr& call) {
   if (call->ended) return;
   call->cancelled = true;
-  if (call->link != nullptr) return call->link->cancel(*call);
+  if (call->general && stop_token_of(call->general->request) != nullptr) {
+    if (call->link != nullptr) return call->link->cancel(*call);
+  } else if (call->link != nullptr || (call->general && !call->earlier.empty())) {
+    return;  // A slow node may yet grant a lease, which must be given back.
+  }
   end(call, Error(Errc::kCancelled, "the call was cancelled",
                   call->maybe_done() ? Committed::kUnknown : Committed::kNo));
 }

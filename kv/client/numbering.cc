@@ -63,6 +63,10 @@ void Numbering::opened(SessionScope scope, std::uint64_t client,
     if (!call->ended) host_.refused(call, result.error());
 }
 
+bool Numbering::has_only_cancelled(SessionScope scope) {
+  return std::ranges::all_of(sessions_[scope].waiting, &Call::cancelled);
+}
+
 void Numbering::forget_replaced() {
   for (auto at = sessions_.begin(); at != sessions_.end();) {
     const auto next = std::next(at);

@@ -42,6 +42,8 @@ class Numbering {
   void release(Call& call);
   /// Drops the sessions that have a successor and no calls.
   void forget_replaced();
+  /// Says whether all writes that have waited for this session to open are cancelled.
+  [[nodiscard]] bool has_only_cancelled(SessionScope scope);
 
  private:
   struct Session {

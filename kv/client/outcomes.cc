@@ -135,6 +135,7 @@ void Core::session_over(const CallPtr& call) {
     return end(call, Error(Errc::kOutcomeUnknown, "the session expired before its answer came",
                            Committed::kUnknown));
   }
+  if (call->cancelled) return cancel(call);
   numbering_.submit(call, routes_.locate(*call));  // surely not carried out: under a new number
 }
 
@@ -236,7 +237,7 @@ void Core::unauthenticated(const Link& link, const CallPtr& call, Error error) {
   adopt_new_token();
   if (!link.retired() || error.committed != Committed::kNo)
     return final_failure(call, std::move(error));
-  call->cancelled ? cancel(call) : route(call);
+  route(call);
 }
 
 void Core::no_leader(Link& link, const CallPtr& call, const door::Failure& failure) {

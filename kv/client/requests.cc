@@ -80,7 +80,7 @@ CallPtr scan_call(ScanOptions options) {
 CallPtr request_call(Request request) {
   auto call = std::make_shared<Call>();
   call->general = std::make_unique<GeneralRequest>();
-  if (const std::stop_token* stop = stop_token_of(request)) call->general->stop = *stop;
+  if (const std::stop_token* stop = stop_token_of(request)) call->stop = *stop;
   // Give the request an idempotency key, so that a repeat keeps its place in the queue or learns of
   // its grant.
   if (auto* lock = std::get_if<LockRequest>(&request);

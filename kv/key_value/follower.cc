@@ -15,6 +15,7 @@
 
 #include "cairn/kv/driver.h"
 #include "cairn/kv/key_value.h"
+#include "cairn/kv/stoppable_calls.h"
 #include "kv/key_value/waiting.h"
 #include "wal/port/mutex.h"
 
@@ -23,7 +24,7 @@ namespace cairn::kv {
 class Follower::State : public std::enable_shared_from_this<State> {
  public:
   State(const KeyValue& kv, FollowOptions keys, FollowCallbacks callbacks)
-      : kv_(calls::inner_of(kv)),
+      : kv_(detail::stoppable(calls::inner_of(kv), requests_.get_token())),
         keys_{.key = std::move(keys.key),
               .prefix = std::move(keys.prefix),
               .start = std::move(keys.start),
@@ -34,7 +35,7 @@ class Follower::State : public std::enable_shared_from_this<State> {
   /// Sends the first poll, to check the options. With `plain`, `done` only wakes the caller, so it
   /// skips the program's executor. The load begins after `done`, which drops the follower if the
   /// call was cancelled.
-  void begin(Callback<Follower> done, bool plain) {
+  void begin(const KeyValue& caller, Callback<Follower> done, bool plain) {
     Callback<EventBatch> begun = [self = shared_from_this(),
                                   done = std::move(done)](Result<EventBatch> batch) {
       if (!batch) return done(batch.error());
@@ -54,7 +55,7 @@ class Follower::State : public std::enable_shared_from_this<State> {
     if (!callbacks_.reset || !callbacks_.apply)
       return answer_later(std::move(begun),
                           Error(Errc::kBadRequest, "follow needs both reset and apply"));
-    kv_.async_ask(next_poll(), std::move(begun));
+    calls::inner_of(caller).async_ask(next_poll(), std::move(begun));
   }
 
   /// Waits until the follower has reached `revision`, or by default the present revision.
@@ -204,6 +205,7 @@ class Follower::State : public std::enable_shared_from_this<State> {
     std::stop_source under_way = long_poll_;
     lock.unlock();
     under_way.request_stop();
+    requests_.request_stop();
     for (auto& [id, barrier] : waiting) answer_later(std::move(barrier.done), error);
   }
 
@@ -291,6 +293,7 @@ class Follower::State : public std::enable_shared_from_this<State> {
                       [done = std::move(done), revision](const Result<void>&) { done(revision); });
   }
 
+  std::stop_source requests_;  // stopped when the follower ends
   KeyValue kv_;
   const WatchOptions keys_;
   const FollowCallbacks callbacks_;
@@ -361,14 +364,14 @@ void Follower::cancel() {
 Result<Follower> KeyValue::follow(FollowOptions keys, FollowCallbacks callbacks) const {
   return calls::wait_for<Follower>(*driver_, [&](Callback<Follower>&& done) {
     std::make_shared<Follower::State>(*this, std::move(keys), std::move(callbacks))
-        ->begin(std::move(done), true);
+        ->begin(*this, std::move(done), true);
   });
 }
 
 void KeyValue::async_follow(FollowOptions keys, FollowCallbacks callbacks,
                             Callback<Follower> done) const {
   std::make_shared<Follower::State>(*this, std::move(keys), std::move(callbacks))
-      ->begin(calls::or_dropped(std::move(done)), false);
+      ->begin(*this, calls::or_dropped(std::move(done)), false);
 }
 
 }  // namespace cairn::kv

@@ -16,13 +16,15 @@ class HeldLease::State final : public calls::Renewer {
  public:
   State(const KeyValue& kv, const HeldLeaseOptions& options)
       : Renewer(kv, {"lease", Errc::kLeaseNotFound, options.ttl, options.timeout, options.on_lost}),
+        granting_(calls::inner_of(kv)),
+        grant_{.action = LeaseRequest::Action::kGrant, .ttl = options.ttl, .near = options.near},
         deadline_(driver().now() + timeout_) {}
 
   void begin(const HeldLeaseOptions& options, Callback<HeldLease> done) {
     if (options.timeout.over()) return done(calls::given_no_time());
     granted_ = std::move(done);
     watch_for_stop();
-    ask({.action = LeaseRequest::Action::kGrant, .ttl = options.ttl, .near = options.near});
+    ask(grant_);
   }
 
   [[nodiscard]] LeaseId id() const { return id_; }
@@ -41,14 +43,19 @@ class HeldLease::State final : public calls::Renewer {
 
   void ask(LeaseRequest request) {
     request.timeout = calls::time_until(driver(), deadline_);
-    kv_.async_ask(std::move(request),
-                  [self = shared(), sent = driver().now()](const Result<Lease>& lease) {
-                    self->answered(sent, lease);
-                  });
+    granting_.async_ask(std::move(request),
+                        [self = shared(), sent = driver().now()](const Result<Lease>& lease) {
+                          self->answered(sent, lease);
+                        });
   }
 
   void answered(calls::Micros sent, const Result<Lease>& lease) {
     std::unique_lock lock(mutex_);
+    if (!lease && lease.error() == Errc::kLeaseNotFound && id_ != 0 && !driver_stops_) {
+      id_ = 0;  // It has expired while its answer was on the way.
+      lock.unlock();
+      return ask(grant_);
+    }
     if (lease) id_ = lease->id;
     const bool goes_on = lease && !driver_stops_;
     // Renew at once after a slow answer, which leaves too little of the ttl for the holder.
@@ -67,6 +74,8 @@ class HeldLease::State final : public calls::Renewer {
     done(lease ? stopping() : lease.error());
   }
 
+  KeyValue granting_;  // Unlike renewals and the revocation, its requests end at a cancellation.
+  const LeaseRequest grant_;
   const calls::Micros deadline_;
   // These change only before the lease is handed out.
   Callback<HeldLease> granted_;

@@ -14,6 +14,7 @@
 
 #include "cairn/kv/driver.h"
 #include "cairn/kv/key_value.h"
+#include "cairn/kv/stoppable_calls.h"
 #include "kv/key_value/lost_claim.h"
 #include "kv/key_value/renewer.h"
 #include "kv/key_value/waiting.h"
@@ -108,12 +109,13 @@ class Lock::State final : public calls::Renewer {
 
   void confirm() {
     if (withdraw_.stop_requested()) return not_acquired(calls::cancelled());
-    kv_.async_ask(request(LockRequest::Action::kRenew, renewal_interval()),
-                  [self = shared(), sent = driver().now()](const Result<LockState>& state) {
-                    if (state) return self->hold(sent);
-                    if (state.error().code == Errc::kLockLost) return self->enter_queue();
-                    self->try_again(state.error(), &State::confirm);
-                  });
+    KeyValue confirming = detail::stoppable(kv_, withdraw_.get_token());
+    confirming.async_ask(request(LockRequest::Action::kRenew, renewal_interval()),
+                         [self = shared(), sent = driver().now()](const Result<LockState>& state) {
+                           if (state) return self->hold(sent);
+                           if (state.error().code == Errc::kLockLost) return self->enter_queue();
+                           self->try_again(state.error(), &State::confirm);
+                         });
   }
 
   void try_again(const Error& error, void (State::*step)()) {

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <utility>
 
+#include "cairn/kv/stoppable_calls.h"
 #include "kv/command/codec/txn_codec.h"
 #include "kv/key_value/attempt.h"
 #include "kv/key_value/waiting.h"
@@ -125,7 +126,7 @@ void pin_present(const KeyValue& kv, const ReadOptions& options, Callback<Pin> d
 }
 
 void release_pin(const KeyValue& kv, Pin pin) {
-  if (pin.last_page) kv.async_scan(std::move(*pin.last_page), nullptr);
+  if (pin.last_page) detail::stoppable(kv, {}).async_scan(std::move(*pin.last_page), nullptr);
 }
 
 void read_pinned(const KeyValue& kv, const std::vector<TxnOp>& reads, const ReadOptions& options,

@@ -5,6 +5,8 @@
 #include <exception>
 #include <utility>
 
+#include "cairn/kv/stoppable_calls.h"
+
 namespace cairn::kv::calls {
 namespace {
 
@@ -17,7 +19,7 @@ constexpr std::chrono::milliseconds kUnwindingWait{200};
 }  // namespace
 
 Renewer::Renewer(const KeyValue& kv, Terms terms)
-    : kv_(inner_of(kv)),
+    : kv_(detail::stoppable(inner_of(kv), {})),
       timeout_(terms.timeout.or_else(driver().timeout())),
       terms_(std::move(terms)) {}
 

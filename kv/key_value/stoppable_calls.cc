@@ -50,6 +50,11 @@ void sleep_in_steps(KeyValue& kv, calls::Micros end, const std::stop_token& stop
 
 }  // namespace
 
+KeyValue stoppable(const KeyValue& kv, const std::stop_token& stop) {
+  std::shared_ptr<Driver> driver = kv.driver()->stoppable(stop);
+  return driver ? KeyValue(std::move(driver)) : kv;
+}
+
 bool needs_its_answer(const Request& request) {
   if (const auto* lock = std::get_if<LockRequest>(&request))
     return lock->action == LockRequest::Action::kAcquire && lock->idempotency_key.empty();
@@ -87,7 +92,7 @@ void request_or_stop(KeyValue kv, Request request, const std::stop_token& stop, 
     if (const auto tell = call->claim()) return tell(std::move(reply));
     if (reply && gives_back) give_grant_back(kv, *reply);
   };
-  kv.async_request(std::move(request), std::move(answered));
+  stoppable(kv, stop).async_request(std::move(request), std::move(answered));
 }
 
 void sleep_or_stop(KeyValue kv, std::chrono::microseconds time, const std::stop_token& stop,

@@ -21,6 +21,7 @@
 
 #include "cairn/kv/driver.h"
 #include "cairn/kv/key_value.h"
+#include "cairn/kv/stoppable_calls.h"
 #include "kv/key_value/attempt.h"
 #include "kv/key_value/pinned_reads.h"
 #include "kv/key_value/retry_turns.h"
@@ -50,8 +51,8 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
 
   /// `read_back` names a key whose value a replayed commit must report.
   Run(const KeyValue& kv, TransactOptions options, std::string read_back = {})
-      : kv_(kv),
-        driver_(*kv.driver()),
+      : kv_(detail::stoppable(kv, options.stop)),
+        driver_(*kv_.driver()),
         options_(std::move(options)),
         deadline_(driver_.now() + options_.timeout.or_else(driver_.timeout())),
         last_retry_(deadline_ - (deadline_ - driver_.now()) / 10),

@@ -55,7 +55,7 @@ class ReplicaWait : public std::enable_shared_from_this<ReplicaWait> {
  public:
   ReplicaWait(const KeyValue& kv, std::uint32_t count, Timeout timeout, Callback<void> done,
               std::stop_token stop = {})
-      : kv_(kv),
+      : kv_(detail::stoppable(kv, stop)),
         count_(count),
         deadline_(kv.now() + timeout.or_else(kv.driver()->timeout())),
         done_(std::move(done)),

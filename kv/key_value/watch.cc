@@ -12,6 +12,7 @@
 
 #include "cairn/kv/driver.h"
 #include "cairn/kv/key_value.h"
+#include "cairn/kv/stoppable_calls.h"
 #include "kv/key_value/waiting.h"
 #include "wal/port/mutex.h"
 
@@ -33,11 +34,13 @@ bool has_news(const EventBatch& batch) {
 class Watch::State : public std::enable_shared_from_this<State> {
  public:
   State(const KeyValue& kv, WatchOptions options, Callback<EventBatch> on_batch)
-      : kv_(calls::inner_of(kv)), options_(std::move(options)), on_batch_(std::move(on_batch)) {}
+      : kv_(detail::stoppable(calls::inner_of(kv), {})),
+        options_(std::move(options)),
+        on_batch_(std::move(on_batch)) {}
 
   /// Sends the first request, which does not wait. It checks the options and fixes what "from now
   /// on" means. With `plain`, `done` only wakes the caller, so it skips the program's executor.
-  void begin(Callback<Watch> done, bool plain) {
+  void begin(const KeyValue& caller, Callback<Watch> done, bool plain) {
     Callback<EventBatch> begun = [self = shared_from_this(),
                                   done = std::move(done)](Result<EventBatch> batch) {
       if (!batch) return done(batch.error());
@@ -50,8 +53,8 @@ class Watch::State : public std::enable_shared_from_this<State> {
       done(Watch(self));
       if (self->on_batch_) self->follow();
     };
-    kv_.async_ask(EventsRequest{.watch = options_},
-                  plain ? std::move(begun) : for_program(std::move(begun)));
+    calls::inner_of(caller).async_ask(EventsRequest{.watch = options_},
+                                      plain ? std::move(begun) : for_program(std::move(begun)));
   }
 
   template <class T>
@@ -333,14 +336,14 @@ Result<Watch> KeyValue::watch(WatchOptions options) const {
 Result<Watch> KeyValue::watch(WatchOptions options, Callback<EventBatch> on_batch) const {
   return calls::wait_for<Watch>(*driver_, [&](Callback<Watch>&& done) {
     std::make_shared<Watch::State>(*this, std::move(options), std::move(on_batch))
-        ->begin(std::move(done), true);
+        ->begin(*this, std::move(done), true);
   });
 }
 
 void KeyValue::async_watch(WatchOptions options, Callback<EventBatch> on_batch,
                            Callback<Watch> done) const {
   std::make_shared<Watch::State>(*this, std::move(options), std::move(on_batch))
-      ->begin(calls::or_dropped(std::move(done)), false);
+      ->begin(*this, calls::or_dropped(std::move(done)), false);
 }
 
 }  // namespace cairn::kv

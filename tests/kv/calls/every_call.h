@@ -13,6 +13,9 @@
 
 namespace cairn::kv {
 
+/// <cairn/kv/async.h> says that a token does not cancel these.
+inline const std::set<std::string> kUncancellable{"release", "revoke", "sync"};
+
 struct CallRecord {
   std::atomic<int> ends{0};
   std::atomic<int> late_callbacks{0};  // runs of the caller's functions after a failure

@@ -18,8 +18,6 @@ using Names = std::set<std::string>;
 
 /// These have no deadline. They end ten seconds after their work has ceased to advance.
 const Names kJobs{"compact", "ask compact", "ask backup piece"};
-/// <cairn/kv/async.h> says that a token does not cancel these.
-const Names kUncancellable{"release", "revoke", "sync"};
 
 struct Setting {
   std::uint32_t partitions;

@@ -6,6 +6,7 @@
 #include <mutex>
 #include <thread>
 
+#include "cairn/kv/driver.h"
 #include "kv/command/requests/codec.h"
 #include "tests/kv/client/fake_node.h"
 #include "tests/kv/client/stepped_clock.h"
@@ -63,7 +64,10 @@ class SlowNodes : public testing::TestWithParam<NodeNumber> {
     if (std::holds_alternative<door::OpenSession>(request.body))
       return {request.id, door::Opened{}};
     if (std::holds_alternative<door::Get>(request.body)) return {request.id, ReadResult{}};
-    if (std::holds_alternative<door::Coded>(request.body))
+    const auto* const coded = std::get_if<door::Coded>(&request.body);
+    if (coded && std::holds_alternative<LeaseRequest>(request_from(coded->bytes).value()))
+      return {request.id, door::Coded{encode_tagged(Lease{.id = 1})}};
+    if (coded)
       return {request.id, door::Coded{encode_tagged(LockState{.granted = ++acquisitions > 1})}};
     ++writes;
     const std::string& key = std::get<Command>(request.body).operations.at(0).key;
@@ -149,6 +153,31 @@ TEST_P(SlowNodes, ACancelledWait_IsWithdrawnFromEveryNode) {
   finish();
   EXPECT_EQ(outcomes, (Outcomes{{"cancelled", 1}, {"ok", 1}}));
   EXPECT_EQ(withdrawals, acquisitions);
+}
+
+TEST_P(SlowNodes, CancelledCalls_AndTheirSession_GoToNoFurtherNode) {
+  std::stop_source stop;
+  KeyValue stoppable(client.driver()->stoppable(stop.get_token()));
+  stoppable.async_put("k", "v", {.timeout = 2min}, counted<PutResult>());
+  stoppable.async_get("k", {.timeout = 2min}, counted<ReadResult>());
+  pass(200ms);
+  stop.request_stop();
+  pass(10s);
+  finish();
+  EXPECT_EQ(client.stats().attempts, 2u);
+  EXPECT_EQ(writes, 0u);
+}
+
+TEST_P(SlowNodes, ACancelledGrant_IsStillHeard_SoThatItCanBeGivenBack) {
+  std::stop_source stop;
+  KeyValue stoppable(client.driver()->stoppable(stop.get_token()));
+  stoppable.async_ask(LeaseRequest{.action = LeaseRequest::Action::kGrant, .timeout = 2min},
+                      counted<Lease>());
+  pass(200ms);
+  stop.request_stop();
+  finish();
+  EXPECT_EQ(outcomes, (Outcomes{{"ok", 1}}));
+  EXPECT_EQ(client.stats().attempts, 1u);
 }
 
 TEST_P(SlowNodes, ManyCallsOfAllKinds_PassTheBreakers) {

@@ -78,8 +78,9 @@ auto initiate(const KeyValue& kv, bool writes, Token&& token, Call call, Argumen
   auto start = [handle = kv, writes, call, ... kept = std::move(arguments)](
                    PendingCall& pending, Callback<T> done) mutable {
     const Committed committed = writes ? Committed::kUnknown : Committed::kNo;
-    (handle.*call)(std::move(kept)...,
-                   handle.cancellable(pending.stop_token(), committed, std::move(done)));
+    const std::stop_token stop = pending.stop_token();
+    (stoppable(handle, stop).*call)(std::move(kept)...,
+                                    handle.cancellable(stop, committed, std::move(done)));
   };
   return initiate_stoppable<T>(writes, std::nullopt, std::move(start), std::forward<Token>(token));
 }
@@ -131,8 +132,9 @@ auto initiate_walk(const KeyValue& kv, Call call, ScanOptions options, Visit&& v
   return with_function<Stored>(std::forward<Visit>(visit), [&](Stored stored) {
     auto start = [handle = kv, call, options = std::move(options), stored = std::move(stored)](
                      PendingCall& pending, Callback<std::uint64_t> done) mutable {
-      (handle.*call)(std::move(options), pending.guard(std::move(stored)),
-                     handle.cancellable(pending.stop_token(), Committed::kNo, std::move(done)));
+      const std::stop_token stop = pending.stop_token();
+      (stoppable(handle, stop).*call)(std::move(options), pending.guard(std::move(stored)),
+                                      handle.cancellable(stop, Committed::kNo, std::move(done)));
     };
     return initiate_stoppable<std::uint64_t>(kReads, std::stop_token(), std::move(start),
                                              std::forward<Token>(token));
@@ -371,7 +373,8 @@ auto async_hold_lease(KeyValue& kv, Options options, Token&& token) {
     terms.on_lost = [stop, on_lost = std::move(terms.on_lost)](const Error& why) {
       if (on_lost && !stop.stop_requested()) on_lost(why);
     };
-    handle.async_hold_lease(terms, handle.cancellable(stop, Committed::kUnknown, std::move(done)));
+    detail::stoppable(handle, stop)
+        .async_hold_lease(terms, handle.cancellable(stop, Committed::kUnknown, std::move(done)));
   };
   return detail::initiate_stoppable<HeldLease>(detail::kWrites, std::stop_token(), std::move(start),
                                                std::forward<Token>(token));

@@ -8,6 +8,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <string_view>
 
@@ -92,6 +93,12 @@ class Driver {
   /// Returns the queues that order this driver's conflicting transactions. With null, each
   /// transaction backs off at random. A driver that wraps another should forward the call.
   [[nodiscard]] virtual std::shared_ptr<RetryTurns> retry_turns() { return nullptr; }
+
+  /// For a driver that retries. Returns the same driver for calls that are not sent again after a
+  /// stop of this token, which replaces any earlier one. Null means this driver.
+  [[nodiscard]] virtual std::shared_ptr<Driver> stoppable(const std::stop_token& /*stop*/) {
+    return nullptr;
+  }
 };
 
 }  // namespace cairn::kv

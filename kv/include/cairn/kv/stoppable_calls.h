@@ -10,6 +10,9 @@
 
 namespace cairn::kv::detail {
 
+/// Returns a handle whose requests are not sent again after a stop; see Driver::stoppable().
+[[nodiscard]] KeyValue stoppable(const KeyValue& kv, const std::stop_token& stop);
+
 /// Says whether the request may be granted something that only its answer can tell the caller of.
 [[nodiscard]] bool needs_its_answer(const Request& request);
 void give_grant_back(KeyValue& kv, const Reply& reply);
