@@ -1,6 +1,7 @@
 // What the door needs of a store, so that tests can stand in for one.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -55,6 +56,8 @@ class Backend {
   [[nodiscard]] virtual std::shared_ptr<Backend> on_terms(const kv::CallTerms& /*terms*/) {
     return nullptr;
   }
+  /// Gives the following calls this much time, if that is more than the store's own timeout.
+  virtual void allow_time(std::chrono::milliseconds /*time*/) {}
   /// Returns the id of the user whose rights this backend has, or 0 if it knows of none.
   [[nodiscard]] virtual std::uint64_t user() const { return 0; }
   /// These two ask for no rights. Without a key only the leader of a sole partition is named.

@@ -5,6 +5,7 @@
 
 #include "http/console/console.h"
 #include "http/routing/params.h"
+#include "http/text/times.h"
 
 namespace cairn::http {
 namespace {
@@ -97,6 +98,18 @@ kv::Result<void> pass_guard(const Backend& backend, const Call& call) {
   return kv::Error(kv::Errc::kForbidden, "no right covers this route");
 }
 
+/// Returns false if Cairn-Timeout is malformed. A node that knows no leader keeps to its own
+/// timeout, since the client is better off at another node.
+bool heed_timeout(Backend& backend, const Call& call) {
+  using std::chrono::milliseconds;
+  constexpr milliseconds kMost = std::chrono::minutes{10};
+  const auto asked = call.fields.timeout ? parse_duration(*call.fields.timeout) : milliseconds{0};
+  if (!asked) return false;
+  const bool waits = asked->count() > 0 && backend.leader_hint(call.key).node != 0;
+  backend.allow_time(waits ? std::min(*asked, kMost) : milliseconds{0});
+  return true;
+}
+
 }  // namespace
 
 Call make_call(Request&& request) {
@@ -173,6 +186,8 @@ void handle(HandlerContext& context, Call&& call, Responder respond) {
   if (call.route->body.kind == RouteBody::Kind::kRefused) params.no_body(call.body);
   if (auto complaint = params.complaint())
     return answer_bad_request(call, std::move(*complaint), respond);
+  if (!heed_timeout(context.backend, call))
+    return answer_bad_request(call, "Cairn-Timeout is not a duration, such as 30s", respond);
   call.route->handler(context, std::move(call), std::move(respond));
 }
 

@@ -141,7 +141,9 @@ std::string parameter_schema(const Parameter& parameter) {
   return R"({"type":"string","enum":[")" + words + "\"]}";
 }
 
-constexpr std::string_view kOpenApiTraceParent =
+constexpr std::string_view kOpenApiCommonHeaders =
+    R"(,"timeout":{"name":"Cairn-Timeout","in":"header","description":"How long the client )"
+    R"(waits, such as 30s. It lengthens the node's own timeout.","schema":{"type":"string"}})"
     R"(,"traceparent":{"name":"traceparent","in":"header","description":"The W3C trace context )"
     R"(of the request. A malformed one is counted and ignored.","schema":{"type":"string"}})";
 
@@ -197,7 +199,7 @@ class OpenApiWriter {
     return '{' + std::string(kOpenApiHead) + R"(,"tags":[)" + tags.substr(1) + R"(],"paths":{)" +
            paths + R"(}},"components":{)" + std::string(kOpenApiSecurity) + ',' +
            std::string(kOpenApiHeaders) + R"(,"parameters":{"explain":)" +
-           parameter_text(parameter::kExplain) + std::string(kOpenApiTraceParent) +
+           parameter_text(parameter::kExplain) + std::string(kOpenApiCommonHeaders) +
            R"(},"responses":)" + object_text(problems_) + R"(,"schemas":)" + object_text(schemas_) +
            "}}";
   }
@@ -208,6 +210,7 @@ class OpenApiWriter {
     for (const Parameter& parameter : route.parameters)
       if (parameter.type != Parameter::Type::kAnyTag) out += parameter_text(parameter) + ',';
     return out + R"({"$ref":"#/components/parameters/traceparent"},)" +
+           R"({"$ref":"#/components/parameters/timeout"},)" +
            R"({"$ref":"#/components/parameters/explain"}])";
   }
 

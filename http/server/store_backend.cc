@@ -1,5 +1,6 @@
 #include "http/server/store_backend.h"
 
+#include "cairn/kv/driver.h"
 #include "kv/command/requests/traits.h"
 #include "kv/store/host/io_thread.h"
 
@@ -64,6 +65,7 @@ class ThreadBackend final : public StoreBackend {
 
   void put(std::string key, std::string value, kv::WriteOptions options,
            kv::Callback<kv::PutResult> done) override {
+    lengthen(options.timeout);
     const std::size_t bytes = key.size() + value.size();
     call<kv::PutResult>(
         bytes, std::move(done), Answering::kAlways,
@@ -71,25 +73,30 @@ class ThreadBackend final : public StoreBackend {
   }
   void remove(std::string key, kv::WriteOptions options,
               kv::Callback<kv::RemoveResult> done) override {
+    lengthen(options.timeout);
     const std::size_t bytes = key.size();
     call<kv::RemoveResult>(bytes, std::move(done), Answering::kAlways,
                            with(&kv::Store::async_remove, std::move(key), std::move(options)));
   }
   void remove_prefix(std::string prefix, kv::RemovePrefixOptions options,
                      kv::Callback<kv::RemovePrefixResult> done) override {
+    lengthen(options.timeout);
     const std::size_t bytes = prefix.size();
     call<kv::RemovePrefixResult>(
         bytes, std::move(done), Answering::kAlways,
         with(&kv::Store::async_remove_prefix, std::move(prefix), std::move(options)));
   }
   void get(std::string key, kv::ReadOptions options, kv::Callback<kv::ReadResult> done) override {
+    lengthen(options.timeout);
     thread_.gets().get(caller_, std::move(key), std::move(options), std::move(done));
   }
   void scan(kv::ScanOptions options, kv::Callback<kv::ScanResult> done) override {
+    lengthen(options.read.timeout);
     call<kv::ScanResult>(0, std::move(done), Answering::kIfRoom,
                          with(&kv::Store::async_scan, std::move(options)));
   }
   void request(kv::Request request, kv::Callback<kv::Reply> done) override {
+    lengthen(request);
     const bool writes = kv::may_write(request);
     const bool is_txn =
         std::holds_alternative<kv::Txn>(request) || std::holds_alternative<kv::RangeTxn>(request);
@@ -129,6 +136,18 @@ class ThreadBackend final : public StoreBackend {
 };
 
 }  // namespace
+
+void StoreBackend::allow_time(std::chrono::milliseconds time) {
+  allowed_.reset();
+  if (time.count() > 0 && time > store_.driver()->timeout()) allowed_ = time;
+}
+
+void StoreBackend::lengthen(kv::Request& request) const {
+  if (!allowed_ || *allowed_ <= kv::job_timeout_of(request)) return;
+  kv::Timeout timeout = kv::timeout_of(request);
+  lengthen(timeout);
+  kv::set_timeout(request, timeout);
+}
 
 kv::Result<std::vector<std::shared_ptr<Backend>>> StoreBackend::on_io_threads(std::size_t count) {
   const auto threads = kv::io_threads_of(store_, count);

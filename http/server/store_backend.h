@@ -31,6 +31,7 @@ class StoreBackend : public Backend {
   std::shared_ptr<Backend> on_terms(const kv::CallTerms& terms) override {
     return with_handle(kv::on_terms(store_, terms));
   }
+  void allow_time(std::chrono::milliseconds time) override;
   std::uint64_t user() const override { return kv::user_of(store_); }
   kv::LeaderHint leader_hint(std::optional<std::string_view> key) const override {
     return kv::leader_hint(store_, key);
@@ -52,23 +53,29 @@ class StoreBackend : public Backend {
 
   void put(std::string key, std::string value, kv::WriteOptions options,
            kv::Callback<kv::PutResult> done) override {
+    lengthen(options.timeout);
     store_.async_put(std::move(key), std::move(value), std::move(options), std::move(done));
   }
   void remove(std::string key, kv::WriteOptions options,
               kv::Callback<kv::RemoveResult> done) override {
+    lengthen(options.timeout);
     store_.async_remove(std::move(key), std::move(options), std::move(done));
   }
   void remove_prefix(std::string prefix, kv::RemovePrefixOptions options,
                      kv::Callback<kv::RemovePrefixResult> done) override {
+    lengthen(options.timeout);
     store_.async_remove_prefix(std::move(prefix), std::move(options), std::move(done));
   }
   void get(std::string key, kv::ReadOptions options, kv::Callback<kv::ReadResult> done) override {
+    lengthen(options.timeout);
     store_.async_get(std::move(key), std::move(options), std::move(done));
   }
   void scan(kv::ScanOptions options, kv::Callback<kv::ScanResult> done) override {
+    lengthen(options.read.timeout);
     store_.async_scan(std::move(options), std::move(done));
   }
   void request(kv::Request request, kv::Callback<kv::Reply> done) override {
+    lengthen(request);
     store_.async_request(std::move(request), std::move(done));
   }
   std::size_t operations_max() const override { return store_.options().batch_operations_max; }
@@ -86,6 +93,13 @@ class StoreBackend : public Backend {
   void set_log_level(kv::LogLine::Level least) override { store_.set_log_level(least); }
   kv::LogLine::Level log_level() const override { return store_.log_level(); }
 
+ protected:
+  /// These apply allow_time() to a call that has no timeout of its own.
+  void lengthen(kv::Timeout& timeout) const {
+    if (allowed_ && !timeout.over()) timeout = timeout.or_else(*allowed_);
+  }
+  void lengthen(kv::Request& request) const;
+
  private:
   /// Returns a backend like this one for another handle of the store.
   [[nodiscard]] virtual std::shared_ptr<Backend> with_handle(kv::Store&& handle) const {
@@ -94,6 +108,7 @@ class StoreBackend : public Backend {
 
   std::optional<kv::Store> handle_;  // of a guest
   kv::Store& store_;
+  std::optional<std::chrono::milliseconds> allowed_;
 };
 
 /// `store` outlives the server that uses the result.

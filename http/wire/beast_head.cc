@@ -71,6 +71,8 @@ class HeadParser final : public beast_http::basic_parser<true> {
           take(request_.fields.idempotency_key, value, "Idempotency-Key stands twice");
         } else if (boost::beast::iequals(name_text, "Cairn-Min-Revision")) {
           take(request_.fields.min_revision, value, "Cairn-Min-Revision stands twice");
+        } else if (boost::beast::iequals(name_text, "Cairn-Timeout")) {
+          take(request_.fields.timeout, value, "Cairn-Timeout stands twice");
         } else if (boost::beast::iequals(name_text, "Last-Event-ID")) {
           take(request_.fields.last_event_id, value, "Last-Event-ID stands twice");
         } else if (boost::beast::iequals(name_text, "If-Fence")) {

@@ -30,8 +30,8 @@ constexpr std::string_view kMethodFields[] = {"X-HTTP-Method-Override", "X-HTTP-
 
 // What the head's check and the handlers act upon, besides what begins with "If-" or "Content-".
 constexpr std::string_view kHeadFields[] = {
-    "Authorization",   "Cairn-Min-Revision", "Connection", "Expect",           "Host",
-    "Idempotency-Key", "Last-Event-ID",      "Origin",     "Transfer-Encoding"};
+    "Authorization", "Cairn-Min-Revision", "Cairn-Timeout", "Connection", "Expect",
+    "Host",          "Idempotency-Key",    "Last-Event-ID", "Origin",     "Transfer-Encoding"};
 
 template <class List>
 bool has_name(const List& list, std::string_view name) {

@@ -19,14 +19,14 @@ enum class Method : std::uint8_t { kGet, kHead, kPut, kDelete, kPost, kOptions, 
 /// The header fields this server acts upon.
 struct Fields {
   std::optional<std::string> if_match, if_none_match, idempotency_key, min_revision, last_event_id,
-      if_fence;
+      if_fence, timeout;
   bool accepts_events = false;  // Accept names text/event-stream, as that of an EventSource does
   bool accepts_html = false;    // Accept names text/html, as it does when a browser opens a page
   std::optional<kv::TraceParent> trace{};  // It is empty if traceparent is malformed or repeated.
 
   [[nodiscard]] bool empty() const {
     return !if_match && !if_none_match && !idempotency_key && !min_revision && !last_event_id &&
-           !if_fence && !accepts_events && !accepts_html && !trace;
+           !if_fence && !timeout && !accepts_events && !accepts_html && !trace;
   }
 };
 

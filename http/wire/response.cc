@@ -104,7 +104,7 @@ void append_page_fields(std::string& out, const Response& r) {
   out +=
       "\r\nAccess-Control-Allow-Headers: "
       "Cairn-Min-Revision, Content-Type, Idempotency-Key, If-Match, If-None-Match, If-Fence, "
-      "Last-Event-ID, traceparent, tracestate, Authorization\r\n"
+      "Last-Event-ID, traceparent, tracestate, Cairn-Timeout, Authorization\r\n"
       "Access-Control-Max-Age: 600\r\n";
 }
 

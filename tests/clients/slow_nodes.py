@@ -2,7 +2,8 @@
 import json
 from types import SimpleNamespace
 
-from support import PATIENCE, ScriptedNode, SlowProxy, cairn, free_ports, url_of, wait_until
+from support import (PATIENCE, FaultyCluster, ScriptedNode, SlowProxy, cairn, free_ports, url_of,
+                     wait_until)
 
 ATTEMPT = 0.1 * PATIENCE
 NEVER = 3600
@@ -60,6 +61,16 @@ class SlowNodes:
             self.assertEqual(error.committed, "no")
         self.assertIsNone(client.get("absent"))
         self.assertEqual(self.client.get("n").value, b"2")
+
+    def test_ASlowDisk_GetsTheCallersTime_BeyondTheNodesTimeout(self):
+        with FaultyCluster(1, ["--timeout", "100ms"]) as cluster:
+            client = self.impatient(url_of(cluster.nodes[0]))
+            client.add("n")
+            cluster.nodes[0].fail("sync:1+:300ms@/wal/wal-")
+            self.assertEqual(client.add("n"), 2)
+            with client.lock("slow", ttl=600) as lock:
+                self.assertEqual(client.leader("slow").token, lock.token)
+            cluster.nodes[0].fail()
 
     def test_ASlowNode_GrantsLocks_AndOpensWatches(self):
         client = self.impatient(self.behind_delay(2.5 * ATTEMPT).url)

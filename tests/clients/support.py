@@ -21,8 +21,10 @@ import cairn  # noqa: E402
 import certificates  # noqa: E402
 import pages  # noqa: E402
 from cluster import PATIENCE, Answer, Cluster, Node, free_ports, wait_until  # noqa: E402
+from storage.faults_test import FaultyCluster  # noqa: E402
 
-__all__ = ["Cluster", "PATIENCE", "cairn", "certificates", "free_ports", "wait_until"]
+__all__ = ["Cluster", "FaultyCluster", "PATIENCE", "cairn", "certificates", "free_ports",
+           "wait_until"]
 
 
 def url_of(node):

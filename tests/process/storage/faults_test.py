@@ -52,6 +52,21 @@ class SlowLeader(unittest.TestCase):
             wait_until(handed_over, 15, "a node with a faster disk leads")
 
 
+class SlowSyncs(unittest.TestCase):
+    def test_a_caller_that_allows_more_time_than_the_node_is_answered(self):
+        for threads in ("0", "2"):
+            flags = ["--timeout", "100ms", "--io-threads", threads]
+            with self.subTest(threads), FaultyCluster(1, flags) as cluster:
+                node = cluster.nodes[0]
+                wait_until(lambda: cluster.kvctl("lease", "grant", "60s")[0] == 0, 10, "a lease")
+                node.fail("sync:1+:500ms" + LOG)
+                self.assertEqual(cluster.kvctl("put", "k", "v")[0], 0)
+                self.assertEqual(cluster.kvctl("lock", "l", "--", "true")[0], 0)
+                for time, status in (("30s", 200), ("soon", 400), ("1ms", 504)):
+                    self.assertEqual(node.put("k", b"v", **{"Cairn-Timeout": time}).status, status)
+                node.fail()
+
+
 class HungRead(unittest.TestCase):
     def test_it_freezes_its_node_whose_livez_fails_and_the_others_go_on(self):
         with FaultyCluster(flags=["--scrub-rate", "0"]) as cluster:

@@ -16,6 +16,7 @@ namespace {
 using Clock = std::chrono::steady_clock;
 
 constexpr std::chrono::milliseconds kPauseMin{50};
+constexpr std::chrono::milliseconds kAnswerOnItsWay{200};
 
 bool is_read(const HttpRequest& request) {
   return request.method == "GET" || request.method == "HEAD";
@@ -29,6 +30,13 @@ bool has_idempotency_key(const HttpRequest& request) {
 bool acquires_lock(const HttpRequest& request) {
   return request.method == "PUT" && request.target.starts_with("/v1/locks/") &&
          request.target.find("?ttl=") != std::string::npos;
+}
+
+/// Lets a slow node work on for nearly all of `left`, so that a refusal still comes in time.
+void allow_time(HttpRequest& request, Clock::duration left) {
+  const auto time = std::chrono::floor<std::chrono::milliseconds>(left) - kAnswerOnItsWay;
+  if (time.count() > 0)
+    request.fields.emplace_back("Cairn-Timeout", std::to_string(time.count()) + "ms");
 }
 
 // A proxy before the nodes, or whoever has this port, also speaks for itself: a page, a redirect,
@@ -201,13 +209,12 @@ Answer ClusterClient::send_within(const HttpRequest& request, std::chrono::milli
       const auto from = std::max(Clock::now(), waited);
       const auto share = (deadline - from) / static_cast<std::int64_t>(left);
       const auto rest = std::chrono::ceil<std::chrono::milliseconds>(waited - Clock::now());
-      if (rest.count() > 0) {
-        HttpRequest waiting = request;
-        waiting.target += "&wait=" + std::to_string(rest.count()) + "ms";
-        if (attempt(waiting, true, from + share, answer)) return answer;
-      } else if (attempt(request, false, from + share, answer)) {
-        return answer;
-      }
+      const bool waits = rest.count() > 0;
+      HttpRequest timed = request;
+      if (waits) timed.target += "&wait=" + std::to_string(rest.count()) + "ms";
+      // A wait gets more time only once it has needed it: a node that is cut off ends it by that.
+      if (!waits || answer.response.status == 504) allow_time(timed, deadline - from);
+      if (attempt(timed, waits, from + share, answer)) return answer;
       current_ = (current_ + 1) % clients_.size();
     }
     if (reached_) pause(answer, deadline);

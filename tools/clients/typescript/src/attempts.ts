@@ -39,9 +39,13 @@ export class Attempts<T> {
       return late;
     }
     if (state.settled) return attempt.reply;
-    if ([...this.#overdue].some(({ endpoint }) => endpoint === attempt.endpoint)) attempt.end();
+    if (this.isOverdueAt(attempt.endpoint)) attempt.end();
     else this.#keep(attempt);
     throw new NoAnswer();
+  }
+
+  isOverdueAt(endpoint: string): boolean {
+    return [...this.#overdue].some((attempt) => attempt.endpoint === endpoint);
   }
 
   /** Waits for an overdue reply that ends the call, while one can come. */

@@ -13,6 +13,8 @@ import { escape } from "./wire.js";
 const CALLS_MAX = 64;
 const REPLAYED_STATUSES = [404, 409, 412, 422];
 const UNREPLAYED_CODES = ["lock_held", "txn_conflict"];
+const TIMEOUT_CODES = ["timeout", "outcome_unknown"];
+const ANSWER_ON_ITS_WAY_MS = 200;
 const REVISION_REFUSALS = ["bad_request", "future_revision", "upgrade_pending"];
 
 export type Query = Record<string, Data | number | boolean | undefined>;
@@ -51,6 +53,8 @@ interface Call {
   refusedTls: Set<string>;
   /** What it names as Cairn-Min-Revision, or 0. */
   named: number;
+  /** The nodes whose own timeout has ended the last attempt there. */
+  timedOut: Set<string>;
   attempts: Attempts<Reply>;
   /** Replaces `attemptTimeoutMs` in waits, at the nodes that it was too short for. */
   probeTimeoutsMs: Map<string, number>;
@@ -129,6 +133,17 @@ function finalError(call: Call, error: CairnError): CairnError {
   }
   error.committed = "unknown";
   return error;
+}
+
+/**
+ * Returns the time that an attempt allows its node, or 0 for the node's own timeout. A wait allows
+ * more only once it has needed it, since a node that is cut off ends waits and watches by that
+ * time. So does a web page, where the header costs a preflight that older nodes refuse.
+ */
+function allowedMs(call: Call, endpoint: string, waits: boolean): number {
+  if (call.request.stream || call.attempts.isOverdueAt(endpoint)) return 0;
+  const needsMore = call.timedOut.delete(endpoint);
+  return needsMore || !(waits || "origin" in globalThis) ? call.deadline - now() : 0;
 }
 
 function endsCall({ endpoint, response: { status }, text }: Reply): boolean {
@@ -219,7 +234,7 @@ export class Cluster {
     const call: Call = {
       request, deadline: now() + timeoutMs, waitsUntil: now() + (request.waitMs ?? 0),
       uncertain: 0, refusedTls: new Set(), named: follows ? this.newestRevision : 0,
-      attempts: new Attempts(endsCall), probeTimeoutsMs: new Map(),
+      attempts: new Attempts(endsCall), probeTimeoutsMs: new Map(), timedOut: new Set(),
     };
     // Waits take no slot, and renewals need none.
     if (request.waitMs || request.stream || request.timeoutMs !== undefined) {
@@ -260,6 +275,7 @@ export class Cluster {
       const outcome = late ? this.#outcomeOf(late) : await this.#attempt(endpoint, call);
       late = undefined;
       if (!("error" in outcome)) return outcome;
+      if (TIMEOUT_CODES.includes(outcome.error.code)) call.timedOut.add(endpoint);
       if (this.#withdrawsRevision(call, outcome.error)) continue;
       if (!(outcome.error instanceof UnavailableError)) return this.#settle(call, outcome.error);
       this.avoid(endpoint);
@@ -310,13 +326,18 @@ export class Cluster {
     const target = targetOf(request.path, { ...request.query, wait: waitMs > 0 && `${waitMs}ms` });
     const headers = await this.#headers(request);
     if (call.named) headers["Cairn-Min-Revision"] = String(call.named);
+    const leftMs = allowedMs(call, endpoint, waitMs > 0);
+    if (leftMs > ANSWER_ON_ITS_WAY_MS) {
+      headers["Cairn-Timeout"] = `${Math.ceil(leftMs - ANSWER_ON_ITS_WAY_MS)}ms`;
+    }
     if (this.#refuses(request)) return { error: new ClosedError("the client is closed") };
     let reply: Reply;
     try {
       const attempt = this.#begin(endpoint, { ...request, path: target, headers });
       countUncertain(call, attempt);
       reply = await (waitMs
-        ? this.#waitFor(attempt, call, waitMs + limitMs) : call.attempts.run(attempt, limitMs));
+        ? this.#waitFor(attempt, call, waitMs + Math.max(limitMs, leftMs))
+        : call.attempts.run(attempt, limitMs));
     } catch (cause) {
       request.signal?.throwIfAborted();
       const { reason, tls } = diagnose(cause);

@@ -31,11 +31,14 @@ class Attempts(Generic[T]):
             return late
         if task.done():
             return task.result()
-        if endpoint in self._overdue.values():
+        if self.is_overdue_at(endpoint):
             self._drop(task)
         else:
             self._overdue[task] = endpoint
         raise TimeoutError
+
+    def is_overdue_at(self, endpoint: Endpoint) -> bool:
+        return endpoint in self._overdue.values()
 
     async def late_answer(self, limit: float, unless: asyncio.Task[T] | None = None) -> T | None:
         """Waits for an overdue answer that ends the call, while one can come."""

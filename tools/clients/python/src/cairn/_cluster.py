@@ -26,6 +26,8 @@ from ._wire import Json, checked_seconds, escape, seconds
 T = TypeVar("T")
 Tls = ssl.SSLContext | str | os.PathLike[str]
 _CALLS_MAX = 64
+_ANSWER_ON_ITS_WAY = 0.2  # seconds
+_TIMEOUT_CODES = ("timeout", "outcome_unknown")
 _REPLAYED_STATUSES = (404, 409, 412, 422)
 _UNREPLAYED_CODES = ("lock_held", "txn_conflict")
 _REVISION_REFUSALS = ("bad_request", "future_revision", "upgrade_pending")
@@ -144,6 +146,7 @@ class _Call:
     waits_until: float
     uncertain: int = 0  # how many attempts may have taken effect
     named: int = 0  # as Cairn-Min-Revision
+    timed_out: set[Endpoint] = field(default_factory=set)  # by their own timeout, when last asked
     # Replaces `attempt_timeout` in waits, at the nodes that it was too short for.
     probe_timeouts: dict[Endpoint, float] = field(default_factory=dict)
 
@@ -286,6 +289,8 @@ class Cluster:
                 if response.status in (200, 304):
                     return response
                 error = response.error()
+                if error.code in _TIMEOUT_CODES:
+                    call.timed_out.add(response.endpoint)
                 if self._withdraws_revision(call, error):
                     attempts.drop_overdue()
                     continue
@@ -347,14 +352,20 @@ class Cluster:
         limit = min(self.attempt_timeout, call.request.attempt_timeout or self.attempt_timeout,
                     call.deadline - monotonic())
         wait = max(0.0, call.waits_until - monotonic())
-        exchange = self._exchange(endpoint, call, wait)
+        # Only an attempt that stays open gets all the time. A wait gets it once it has needed it,
+        # since a node that is cut off ends waits and watches by that time.
+        patient = endpoint in call.timed_out if wait else not attempts.is_overdue_at(endpoint)
+        call.timed_out.discard(endpoint)
+        left = call.deadline - monotonic() if patient and not call.request.stream else 0
+        exchange = self._exchange(endpoint, call, wait, left - _ANSWER_ON_ITS_WAY)
         if not wait:
             return await attempts.run(endpoint, exchange, limit)
         # Waits must not overlap, because hanging up on one gives back the lock that another has
         # been granted. So a node that was too slow is left, and gets twice the time next turn.
         probe_timeout = call.probe_timeouts.get(endpoint, self.attempt_timeout)
         try:
-            return await self.while_alive(endpoint, exchange, wait + limit, probe_timeout)
+            return await self.while_alive(endpoint, exchange, wait + max(limit, left),
+                                          probe_timeout)
         except TimeoutError:
             call.probe_timeouts[endpoint] = min(2 * probe_timeout, self.timeout)
             raise
@@ -377,7 +388,8 @@ class Cluster:
             if not task.cancel() and not task.cancelled():
                 task.exception()  # Otherwise asyncio would log an error that nobody has seen.
 
-    async def _exchange(self, endpoint: Endpoint, call: _Call, wait: float) -> Response:
+    async def _exchange(self, endpoint: Endpoint, call: _Call, wait: float,
+                        allowed: float = 0) -> Response:
         request, pool = call.request, self.pool
         query = "&".join(f"{name}={_parameter(value)}"
                          for name, value in {**request.query, "wait": wait or None}.items()
@@ -386,6 +398,8 @@ class Cluster:
         headers = {"Host": endpoint.authority, **self._headers(request)}
         if call.named:
             headers["Cairn-Min-Revision"] = str(call.named)
+        if allowed > 0:
+            headers["Cairn-Timeout"] = f"{min(allowed, 600):.3f}"
         connection = await self._connect(endpoint)
         try:
             call.uncertain += 1
