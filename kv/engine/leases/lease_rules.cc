@@ -8,6 +8,7 @@
 #include "kv/command/codec/commit_command.h"
 #include "kv/command/codec/lease_id.h"
 #include "kv/command/codec/lifetime_word.h"
+#include "kv/command/types/invariant.h"
 #include "kv/engine/core/item_store.h"
 
 namespace cairn::kv {
@@ -32,6 +33,7 @@ constexpr std::uint64_t kCopiesPassedMax = 250'000;
 }  // namespace
 
 void LeaseRules::end_lease(LeaseRecord& lease, LeaseState how) const {
+  CAIRN_INVARIANT(!lease.ended(), "a lease ends once");
   lease.state = how;
   lease.walk_from.clear();
   if (records_.receiving()) lease.deadline_ms = records_.now_ms() + kEndRememberedMs;
@@ -109,6 +111,7 @@ EngineResult<Answer> LeaseRules::revoke(const LeaseCommand& command) {
 }
 
 EngineResult<Answer> LeaseRules::remove_keys(LeaseId id, LeaseRecord& lease) {
+  CAIRN_INVARIANT(lease.ended(), "a lease loses its keys only after it has ended");
   const std::string key = numbered_key(id);
   const bool only_copies = has_only_copies(key, lease) && !entry_.group.undecided.keeps_lease(id);
   if (auto done = step(key, lease); !done) return done.error();
@@ -312,6 +315,8 @@ EngineResult<void> LeaseRules::walk_keys(std::string_view id, LeaseRecord& lease
     if (entry_.group.owns(key) && (*known)->present() && (*known)->mod_revision == *attached) {
       if (!lease.ended() || must_postpone(key)) continue;
       work_ += (*known)->value_size / kValueBytesPerWork;
+      CAIRN_INVARIANT((*known)->mod_revision == *attached && !entry_.group.undecided.locks(key),
+                      "the end of a lease takes neither a newer put nor a locked key");
       entry_.items.remove(entry_.group, entry_.revision, key, **known,
                           lease.state == LeaseState::kExpired);
     }

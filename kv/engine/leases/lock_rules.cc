@@ -6,6 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include "kv/command/types/invariant.h"
+
 namespace cairn::kv {
 namespace {
 
@@ -169,6 +171,7 @@ void LockRules::grant(std::string_view name, LockRecord& lock, Claim claim) {
 }
 
 EngineResult<void> LockRules::hand_over(std::string_view name, LockRecord& lock) {
+  CAIRN_INVARIANT(lock.holder.has_value(), "only a lock that is held is handed over");
   while (!lock.queue.empty()) {
     const std::string key = numbered_key(lock.queue.front(), name);
     lock.queue.erase(lock.queue.begin());
@@ -178,6 +181,8 @@ EngineResult<void> LockRules::hand_over(std::string_view name, LockRecord& lock)
     const bool alive = waiter->deadline_ms > records_.now_ms();
     records_.remove(key, *waiter);
     if (!alive) continue;
+    CAIRN_INVARIANT(lock.token <= entry_.revision,
+                    "a lock's token does not fall from holder to holder");
     lock.owner = waiter->owner;
     grant(name, lock, std::move(waiter->claim));
     return {};

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kv/command/codec/limits.h"
+#include "kv/command/types/invariant.h"
 #include "kv/node/two_phase/shares.h"
 
 namespace cairn::kv {
@@ -93,6 +94,9 @@ std::vector<raft::GroupId> Coordinator::groups() const {
 Coordinator::Actions Coordinator::begin_attempt(Revision present) {
   const TxnId id{std::max(present, begun_above_ + 1), random_.next()};
   if (attempts_++ == 0) priority_ = id;
+  CAIRN_INVARIANT(attempts_ == 1 || (id.nonce != attempt_.decide.id.nonce &&
+                                     priority_.nonce == attempt_.decide.priority.nonce),
+                  "every attempt has an id of its own and the priority of the first");
   if (terms_.paged) timeout_ms_ = std::max(timeout_ms_, kFirstPagedTimeoutMs);
   attempt_ = {.decide = {.stamp = stamps_, .id = id, .priority = priority_, .terms = terms_},
               .next = shares_.begin()};
@@ -114,6 +118,7 @@ void Coordinator::ask_participants(Actions& actions) {
       continue;
     ++attempt_.asking;
   }
+  CAIRN_INVARIANT(attempt_.asking <= kAskingMax, "the Prepares and Gathers under way are bounded");
 }
 
 Coordinator::Send Coordinator::prepare_at(raft::GroupId group, Prepare prepare) const {
@@ -232,6 +237,9 @@ bool Coordinator::revise_terms(std::optional<Errc> refusal) {
 
 void Coordinator::send_decide(Actions& actions) {
   Decide& decide = attempt_.decide;
+  CAIRN_INVARIANT(
+      decide.refusal || decide.terms.claim || decide.participants.size() == shares_.size(),
+      "a transaction commits only if every participant has prepared it");
   Send send{decider_, command_, own_leases_};
   if (!decide.refusal) send.command.decide = encode_decide(decide);
   const std::size_t bytes = send.command.decide.size();
@@ -249,11 +257,13 @@ void Coordinator::send_decide(Actions& actions) {
     decide.gathered = {};
     send.command.decide = encode_decide(decide);
   }
+  attempt_.may_commit = true;
   actions.emplace_back(std::move(send));
 }
 
 /// Handles the Decide's result. Releases the locks only if this attempt can never have committed.
 void Coordinator::decided(Result<Answer>&& answer, Time now, Actions& actions) {
+  attempt_.may_commit = answer ? !answer->error : answer.error().committed != Committed::kNo;
   if (!answer) {
     if (answer.error().committed == Committed::kNo) release_all(actions);
     actions.emplace_back(End{std::move(answer)});
@@ -268,6 +278,7 @@ void Coordinator::decided(Result<Answer>&& answer, Time now, Actions& actions) {
   // Detect the replayed answer of an earlier request. Sessions do not mark a replay, but its
   // revision is too low for this attempt.
   const bool is_earlier = answer->replayed || answer->revision < attempt_.decide.stamp.at_least;
+  if (is_earlier) attempt_.may_commit = false;
   if (answer->error || is_earlier) release_all(actions);
   if (conflict) return try_again(*conflict, now, actions);
   // Retry after kQuotaExceeded. It is the only refusal of a Decide that is not stored for
@@ -279,6 +290,8 @@ void Coordinator::decided(Result<Answer>&& answer, Time now, Actions& actions) {
 }
 
 void Coordinator::release_all(Actions& actions) const {
+  CAIRN_INVARIANT(!attempt_.may_commit,
+                  "a coordinator releases locks only if its Decide cannot commit");
   for (const raft::GroupId group : attempt_.locked)
     actions.emplace_back(Release{group, {.outcomes = {{.nonce = attempt_.decide.id.nonce}}}});
 }

@@ -110,6 +110,7 @@ class Coordinator {
     std::size_t asking = 0;
     std::optional<PageInProgress> page{};  // set while a page is gathered from the participants
     bool staging = false;
+    bool may_commit = false;  // It has sent a Decide, and does not know that this has failed.
     std::size_t staged_bytes = 0;
     std::vector<raft::GroupId> locked{};  // the groups that may hold the attempt's locks or pages
     // If any of the next three fields is set, the attempt ends before its Decide.

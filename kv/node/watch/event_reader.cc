@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "kv/command/codec/lifetime_word.h"
+#include "kv/command/types/invariant.h"
 #include "kv/engine/engine.h"
 #include "kv/node/watch/change_record.h"
 #include "wal/shortage.h"
@@ -32,6 +33,8 @@ class EventGatherer {
     const Revision from = read_.upto;
     const std::optional<EventLog::Slice> slice = slice_behind(from);
     if (!slice) return false;
+    CAIRN_INVARIANT(slice->head.after <= from && from < slice->head.upto,
+                    "a read goes on in the block that covers its position, and passes no gap");
     looked_at_ += slice->bytes.size();
     if (spent()) return stop(End::kEffort);
     Revision upto = std::min(bounds.settled, slice->head.upto);
@@ -260,6 +263,8 @@ EventsRead read_events(EventLog& log, const EventFilter& filter, Revision positi
   EventGatherer gatherer(log, filter, position, effort);
   for (bool goes_on = true; goes_on && gatherer.upto() < bounds.settled;)
     goes_on = gatherer.read_next_slice(bounds);
+  CAIRN_INVARIANT(gatherer.upto() <= std::max(position, bounds.settled),
+                  "a read of events ends at the settled revision");
   return gatherer.finish();
 }
 

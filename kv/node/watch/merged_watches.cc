@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "kv/command/codec/moved.h"
+#include "kv/command/types/invariant.h"
 #include "kv/node/replica/read/read_routing.h"
 #include "kv/node/replica/rpc/errors.h"
 #include "kv/node/replica/rpc/fan_out.h"
@@ -206,6 +207,8 @@ void MergedWatches::merge(Feed& feed) {
     }
   }
   std::ranges::stable_sort(events, {}, revision_of_event);
+  CAIRN_INVARIANT(events.empty() || revision_of_event(events.front()) > feed.horizon,
+                  "a revision is merged whole, so no event follows for one that was passed");
   std::ranges::move(events, std::back_inserter(feed.merged));
   feed.horizon = horizon;
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "kv/command/types/invariant.h"
 #include "kv/engine/core/undecided.h"
 #include "kv/node/replica/rpc/errors.h"
 #include "kv/node/watch/ownership_interval.h"
@@ -368,6 +369,11 @@ std::size_t Watches::mark_revision(const Poll& poll, std::span<Event> events) co
 }
 
 EventBatch Watches::batch_of(const Poll& poll, std::vector<Event> events, Revision upto) const {
+  CAIRN_INVARIANT(
+      std::ranges::is_sorted(events, {}, [](const Event& e) { return e.item.mod_revision; }),
+      "events are in the order of their revisions");
+  CAIRN_INVARIANT(events.empty() || events.back().item.mod_revision <= upto,
+                  "a batch's position is behind its events");
   std::size_t told = 0;  // events already received; only the first revision can have any
   for (std::size_t first = 0, i = 0; i < events.size(); ++i) {
     if (i + 1 < events.size() && events[i + 1].item.mod_revision == events[i].item.mod_revision)
@@ -380,6 +386,10 @@ EventBatch Watches::batch_of(const Poll& poll, std::vector<Event> events, Revisi
 }
 
 void Watches::answer(const PollPtr& poll, std::vector<Event> events, bool more) {
+  CAIRN_INVARIANT(
+      !events.empty() || more || poll->confirmed || poll->hurried || poll->terms.ends_at_progress ||
+          poll->filter.group == kAllPartitions,
+      "a poll is told that nothing has happened only after a quorum has confirmed that");
   if (poll->is_lane)
     return end(poll,
                EventBatch{.events = std::move(events), .revision = *poll->position, .more = more});

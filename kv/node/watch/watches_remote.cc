@@ -137,6 +137,7 @@ void Watches::peer_answered(const PollPtr& poll, Result<EventBatch> batch) {
   const bool over = batch->more ? out_of_time(*poll) : needs_.runtime.now() >= poll->wait_until;
   if (batch->events.empty() && !over && !(progress && poll->terms.ends_at_progress))
     return advance(poll);
+  poll->confirmed = true;  // by the peer
   answer(poll, std::move(batch->events), batch->more);
 }
 

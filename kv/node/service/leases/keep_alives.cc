@@ -6,6 +6,7 @@
 #include <iterator>
 #include <utility>
 
+#include "kv/command/types/invariant.h"
 #include "kv/node/replica/rpc/errors.h"
 
 namespace cairn::kv {
@@ -52,6 +53,7 @@ void KeepAlives::begin_round() {
 
 void KeepAlives::send(raft::GroupId group) {
   Queue& queue = queues_[group];
+  CAIRN_INVARIANT(queue.sent.empty(), "a partition has one entry of keep-alives in flight");
   LeaseCommand command{.kind = LeaseCommand::Kind::kKeepAlive};
   queue.sent_deadline = Micros{0};
   queue.hurried = false;

@@ -7,6 +7,7 @@
 #include <variant>
 
 #include "kv/command/codec/moved.h"
+#include "kv/command/types/invariant.h"
 #include "kv/engine/storage/common/hash.h"
 #include "kv/node/replica/rpc/errors.h"
 
@@ -160,6 +161,8 @@ void LockService::inspected(CallId id, Result<LockState> state) {
 
 void LockService::acquire(CallId id) {
   Call& call = open_.at(id);
+  CAIRN_INVARIANT(!call.commands, "a waiter for a lock has one command in flight");
+  call.commands = true;
   call.group = routes_.group_of(call.request.name);
   const LeaseCommand command{.kind = LeaseCommand::Kind::kAcquire,
                              .flag = call.request.wait.count() > 0,
@@ -173,6 +176,7 @@ void LockService::acquire(CallId id) {
 void LockService::acquire_answered(CallId id, const Result<LeaseReport>& report) {
   Call* const call = find(id);
   if (call == nullptr) return;
+  call->commands = false;
   if (!report) {
     const Errc code = report.error().code;
     if (!call->queued || code == Errc::kIdempotencyMismatch || code == Errc::kForbidden)
@@ -230,7 +234,9 @@ void LockService::resume(CallId id) {
 }
 
 void LockService::leave(CallId id) {
-  const Call& call = open_.at(id);
+  Call& call = open_.at(id);
+  CAIRN_INVARIANT(!call.commands, "a waiter for a lock has one command in flight");
+  call.commands = true;
   const bool stopped = call.request.stop.stop_requested();
   const LeaseCommand command{.kind = LeaseCommand::Kind::kLeave,
                              .flag = stopped,
@@ -241,8 +247,9 @@ void LockService::leave(CallId id) {
     calls_.send(routes_.group_of(command.name), command, deadline, std::move(sent));
   };
   const auto left = [this, id, stopped](const Result<LeaseReport>& report) {
-    const Call* const leaver = find(id);
+    Call* const leaver = find(id);
     if (leaver == nullptr) return;
+    leaver->commands = false;
     const bool granted = report && is_granted(leaver->claim, *report);
     if (stopped)
       return finish(id, wait_cancelled(report && !granted ? Committed::kNo : Committed::kUnknown));

@@ -56,7 +56,8 @@ class LockService {
     Micros placed_at{0};  // when the partition last confirmed its place in the queue
     bool relayed = false;
     bool queued = false;
-    bool asleep = false;  // no command or read of the call is in flight
+    bool commands = false;  // Its command to acquire or to leave is in flight.
+    bool asleep = false;    // no command or read of the call is in flight
     std::optional<std::stop_callback<std::function<void()>>> on_stop;
   };
 
