@@ -55,6 +55,10 @@ cairn_library(sim
   workloads/cluster_model.cc
   workloads/consistency.cc
   workloads/leases.cc
+  workloads/library.cc
+  workloads/library_holders.cc
+  workloads/library_transactions.cc
+  workloads/library_watchers.cc
   workloads/lists.cc
   workloads/locks.cc
   workloads/order.cc

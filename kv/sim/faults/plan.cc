@@ -152,7 +152,9 @@ class Draw {
   void resharding() {
     raft::Random r = random("plan-resharding");
     const RunRequest& request = plan_.request;
-    const bool drawn = chance(r, 333) && request.profile == "swarm" && !request.levels;
+    const bool may =
+        request.profile == "library" || (request.profile == "swarm" && !request.levels);
+    const bool drawn = chance(r, 333) && may;
     if (request.keeps_partitions || !(drawn || profile_.reshards)) return;
     plan_.reshard_every = log_uniform(r, Time(300'000), Time(1'200'000));
     if (!profile_.reshards) plan_.reshard_every *= 2;  // Its runs are longer.
@@ -367,7 +369,26 @@ class Draw {
   Plan plan_;
 };
 
+/// Weighs a profile against the others of its half. A run of `hours` costs as much as many others.
+std::size_t weight_of(const Profile& p) {
+  if (p.info.name == "swarm") return 100;
+  return p.info.name == "hours" ? 1 : 5;
+}
+
 }  // namespace
+
+RunRequest with_profile_drawn(RunRequest request) {
+  if (request.profile != "all") return request;
+  raft::Random random = stream(request.seed, "profile");
+  const bool of_a_feature = chance(random, 500);
+  std::vector<std::string_view> names;
+  for (const ProfileInfo& info : profiles()) {
+    const Profile& p = *profile_named(info.name);
+    if (p.workloads.empty() != of_a_feature) names.insert(names.end(), weight_of(p), p.info.name);
+  }
+  request.profile = names[random.next() % names.size()];
+  return request;
+}
 
 std::optional<Plan> draw_plan(const RunRequest& asked) {
   const RunRequest request = with_profile_drawn(asked);

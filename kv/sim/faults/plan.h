@@ -44,6 +44,10 @@ enum class WorkloadKind {
   kSpanningLeases,
   kOrder,
   kBulk,
+  // These call through KeyValue (workloads/library.h).
+  kLibraryTransactions,
+  kLibraryHolders,
+  kLibraryWatchers,
 };
 
 /// What is asked for. Beyond seed and profile all is for shrinking and for the curious.

@@ -1,7 +1,5 @@
 #include "kv/sim/faults/profiles.h"
 
-#include "kv/sim/world/random.h"
-
 namespace cairn::kv::sim {
 
 namespace {
@@ -350,6 +348,17 @@ Profile resharding_profile() {
   return p;
 }
 
+Profile library_profile() {
+  using enum WorkloadKind;
+  Profile p = unhurried(Time(120'000), partitions_profile());
+  p.info = {"library", "what embedders call: transact, locks, watches, followers, cancellations"};
+  p.workloads = {kLibraryTransactions, kLibraryHolders, kLibraryWatchers};
+  p.partitioned = false;
+  p.fault_every_min = Time(2'000'000);
+  p.fault_every_max = Time(16'000'000);
+  return with_levels(Levels::kNewest, p);
+}
+
 Profile ranges_profile() {
   using enum Fault;
   Profile p = crowded("ranges", "what etcd's clients ask: nested transactions, pages, compactions",
@@ -441,6 +450,7 @@ std::vector<Profile> by_feature() {
       slow_merges_profile(),
       partitions_profile(),
       resharding_profile(),
+      library_profile(),
       unhurried(Time(350'000), crowded("features", "all of these at once, while members change",
                                        {kTransactions, kPast, kLists, kConsistency, kUsage,
                                         kWatches, kLeases, kLocks, kSpanningTransactions,
@@ -461,25 +471,7 @@ const std::vector<Profile>& table() {
   return kAll;
 }
 
-/// Weighs a profile against the others of its half. A run of `hours` costs as much as many others.
-std::size_t weight_of(const Profile& p) {
-  if (p.info.name == "swarm") return 100;
-  return p.info.name == "hours" ? 1 : 5;
-}
-
 }  // namespace
-
-RunRequest with_profile_drawn(RunRequest request) {
-  if (request.profile != "all") return request;
-  raft::Random random = stream(request.seed, "profile");
-  const bool of_a_feature = chance(random, 500);
-  std::vector<std::string_view> names;
-  for (const Profile& p : table()) {
-    if (p.workloads.empty() != of_a_feature) names.insert(names.end(), weight_of(p), p.info.name);
-  }
-  request.profile = names[random.next() % names.size()];
-  return request;
-}
 
 const Profile* profile_named(std::string_view name) {
   for (const Profile& p : table()) {

@@ -63,6 +63,15 @@ void SpanningWorkload::write_anywhere(Actor& actor) {
   await_puts(actor, "put", world().put(actor.at, key, value, options), {key});
 }
 
+void SpanningWorkload::span_all_partitions(Actor& actor) {
+  const Txn txn{.then = {TxnOp::list(area().prefix)}, .timeout = plan().timeout};
+  await(actor, "txn", area(), world().request(actor.at, txn),
+        [this, &actor](const Span&, const Result<TxnResult>& result) {
+          if (result) note_spanned();
+          rest(actor);
+        });
+}
+
 void SpanningWorkload::expect_of_cluster(const Span& span, ClusterCheck check) {
   cluster_checks_.emplace_back(span, std::move(check));
 }

@@ -37,6 +37,8 @@ class SpanningWorkload : public Workload {
   /// Says whether the cluster has served a request that needs all partitions at feature level 5.
   [[nodiscard]] bool has_spanned() const { return has_spanned_; }
   void note_spanned() { has_spanned_ = true; }
+  /// Makes such a request, and schedules the actor's next action.
+  void span_all_partitions(Actor& actor);
 
   /// Checks that `seen` is the state of the range at the revision.
   [[nodiscard]] static std::string check_state(const ClusterModel& model, const KeyRange& range,
@@ -57,9 +59,17 @@ class SpanningWorkload : public Workload {
   bool has_spanned_ = false;
 };
 
+/// Checks that `events` are exactly the changes of the range after `after` and up to `until`.
+[[nodiscard]] std::string check_merged_events(const ClusterModel& model, const WatchOptions& watch,
+                                              const KeyRange& range, Revision after, Revision until,
+                                              std::vector<kv::Event> events);
+
 std::unique_ptr<Workload> make_spanning_transaction_workload(Scene& scene);
 std::unique_ptr<Workload> make_spanning_read_workload(Scene& scene);
 std::unique_ptr<Workload> make_spanning_watch_workload(Scene& scene);
 std::unique_ptr<Workload> make_spanning_lease_workload(Scene& scene);
+std::unique_ptr<Workload> make_library_transaction_workload(Scene& scene);
+std::unique_ptr<Workload> make_library_holder_workload(Scene& scene);
+std::unique_ptr<Workload> make_library_watcher_workload(Scene& scene);
 
 }  // namespace cairn::kv::sim

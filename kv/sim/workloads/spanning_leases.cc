@@ -55,15 +55,6 @@ class SpanningLeaseWorkload final : public SpanningWorkload {
     ask(actor, life, Action::kKeepAlive);
   }
 
-  void span_all_partitions(Actor& actor) {
-    const Txn txn{.then = {TxnOp::list(area().prefix)}, .timeout = plan().timeout};
-    await(actor, "txn", area(), world().request(actor.at, txn),
-          [this, &actor](const Span&, const Result<TxnResult>& result) {
-            if (result) note_spanned();
-            rest(actor);
-          });
-  }
-
   LifePtr new_life(Actor& actor) {
     const auto ttl = std::chrono::floor<std::chrono::milliseconds>(
         chance(actor.random, 500) ? Time(kTtlMin) : between(actor.random, kTtlMin, kLongest));

@@ -30,29 +30,6 @@ std::string check_order_and_cursors(const WatchOptions& watch, const WatchEvents
   return {};
 }
 
-std::string check_merged_events(const ClusterModel& model, const WatchOptions& watch,
-                                const KeyRange& range, Revision after, Revision until,
-                                WatchEvents events) {
-  std::vector<const ClusterModel::Change*> owed;
-  for (const ClusterModel::Change& change : model.between(after, until))
-    if (range.contains(change.key)) owed.push_back(&change);
-  std::ranges::stable_sort(owed, {}, [](const auto* c) { return std::tie(c->revision, c->key); });
-  std::ranges::stable_sort(events, {}, [](const kv::Event& event) {
-    return std::tie(event.item.mod_revision, event.item.key);
-  });
-  const std::string batch =
-      "between " + std::to_string(after) + " and " + std::to_string(until) + " it ";
-  for (std::size_t i = 0; i < owed.size(); ++i) {
-    if (i == events.size()) return batch + "misses " + owed[i]->text();
-    if (const std::string wrong = check_event(watch, events[i], *owed[i]); !wrong.empty())
-      return batch + wrong + "; it owes " + owed[i]->text();
-  }
-  if (events.size() == owed.size()) return {};
-  const kv::Event& extra = events[owed.size()];
-  return batch + "has a further event of " + extra.item.key + " at " +
-         std::to_string(revision_of_event(extra));
-}
-
 class SpanningWatchWorkload final : public SpanningWorkload {
  public:
   explicit SpanningWatchWorkload(Scene& scene)
@@ -243,6 +220,29 @@ class SpanningWatchWorkload final : public SpanningWorkload {
 };
 
 }  // namespace
+
+std::string check_merged_events(const ClusterModel& model, const WatchOptions& watch,
+                                const KeyRange& range, Revision after, Revision until,
+                                WatchEvents events) {
+  std::vector<const ClusterModel::Change*> owed;
+  for (const ClusterModel::Change& change : model.between(after, until))
+    if (range.contains(change.key)) owed.push_back(&change);
+  std::ranges::stable_sort(owed, {}, [](const auto* c) { return std::tie(c->revision, c->key); });
+  std::ranges::stable_sort(events, {}, [](const kv::Event& event) {
+    return std::tie(event.item.mod_revision, event.item.key);
+  });
+  const std::string batch =
+      "between " + std::to_string(after) + " and " + std::to_string(until) + " it ";
+  for (std::size_t i = 0; i < owed.size(); ++i) {
+    if (i == events.size()) return batch + "misses " + owed[i]->text();
+    if (const std::string wrong = check_event(watch, events[i], *owed[i]); !wrong.empty())
+      return batch + wrong + "; it owes " + owed[i]->text();
+  }
+  if (events.size() == owed.size()) return {};
+  const kv::Event& extra = events[owed.size()];
+  return batch + "has a further event of " + extra.item.key + " at " +
+         std::to_string(revision_of_event(extra));
+}
 
 std::unique_ptr<Workload> make_spanning_watch_workload(Scene& scene) {
   return std::make_unique<SpanningWatchWorkload>(scene);

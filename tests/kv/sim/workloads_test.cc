@@ -66,6 +66,10 @@ TEST(SimWorkloads, Locks_ReachEveryPath) {
   expect_probes_reached("locks", {"lock-", "fence-"});
 }
 
+TEST(SimWorkloads, Library_ReachesEveryPath) {
+  expect_probes_reached("library", {"library-"});
+}
+
 // --- the model of transactions -------------------------------------------------------------------
 
 const Items kTwoItems{{"p/a", {"p/a", "5", 10, 20, 2}}, {"p/b", {"p/b", "text", 30, 30, 1}}};

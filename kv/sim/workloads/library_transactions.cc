@@ -1,0 +1,209 @@
+// Programs that call transact() and update() on the same few keys, and list them with a delimiter.
+// At most one run of a function commits, even if the call is repeated under its idempotency key,
+// and that run has read the state just below its revision. A call that says "not committed" has
+// written nothing. A page has the next keys and folders of the state at its revision.
+#include <algorithm>
+#include <set>
+
+#include "kv/sim/workloads/library.h"
+
+namespace cairn::kv::sim {
+namespace {
+
+class LibraryTransactionWorkload final : public LibraryWorkload {
+ public:
+  explicit LibraryTransactionWorkload(Scene& scene)
+      : LibraryWorkload(scene, "LIBRARY-TXN", "library-txn", 4,
+                        {"library-commits", "library-updates", "library-aborts",
+                         "library-conflicts", "library-replays", "library-folders"}) {}
+
+ private:
+  /// One run of a function up to its end.
+  struct FunctionRun {
+    std::string value;  // that it puts
+    std::vector<std::pair<KeyRange, std::vector<Item>>> reads{};
+
+    void saw(const std::string& key, const Item* item) {
+      reads.emplace_back(only_key(key), item ? std::vector{*item} : std::vector<Item>());
+    }
+  };
+  /// What a program wants done once.
+  struct Intent {
+    enum class Kind { kUpdate, kCopy, kMove, kAfterList, kAbort } kind = Kind::kUpdate;
+    std::string from, to, idempotency_key;
+    std::vector<FunctionRun> runs;
+  };
+  using IntentPtr = std::shared_ptr<Intent>;
+
+  void use_library(Actor& actor) override {
+    if (actor.number == 0) return write_anywhere(actor);
+    if (chance(actor.random, 200)) return list_folders(actor);
+    const IntentPtr intent = intents_.emplace_back(std::make_shared<Intent>());
+    intent->kind = static_cast<Intent::Kind>(actor.random.between(0, 4));
+    intent->from = pick_key(actor, area());
+    intent->to = pick_key(actor, area());
+    if (chance(actor.random, 500))
+      intent->idempotency_key = "intent-" + std::to_string(intents_.size());
+    carry_out(actor, intent);
+  }
+
+  void carry_out(Actor& actor, const IntentPtr& intent) {
+    const bool updates = intent->kind == Intent::Kind::kUpdate;
+    const OpenCallPtr call = open_call(actor, updates ? "update" : "transact");
+    const TransactOptions options{.idempotency_key = intent->idempotency_key,
+                                  .timeout = plan().timeout,
+                                  .stop = maybe_cancel(actor, call)};
+    const auto done =
+        ending<TransactResult>(call, [this, &actor, intent, first = intent->runs.size()](
+                                         const Span& span, const Result<TransactResult>& result) {
+          result ? concluded(span, intent, *result) : failed(span, *intent, first, result.error());
+          const bool repeats =
+              !intent->idempotency_key.empty() && chance(actor.random, result ? 100 : 600);
+          repeats ? carry_out(actor, intent) : rest(actor);
+        });
+    if (!updates) {
+      const auto function = [this, call, intent](Transaction& t) {
+        note_callback(*call);
+        intent->runs.push_back(run_function(*intent, t));
+      };
+      return store(actor).async_transact(function, options, done);
+    }
+    const auto function = [this, call, intent](const Item* was) {
+      note_callback(*call);
+      intent->runs.emplace_back(FunctionRun{new_value()}).saw(intent->to, was);
+      return intent->runs.back().value;
+    };
+    store(actor).async_update(intent->to, function, options, [done](const Result<UpdateResult>& r) {
+      if (!r) return done(r.error());
+      done(TransactResult{true, r->revision, r->attempts, r->replayed, r->value.value_or("")});
+    });
+  }
+
+  FunctionRun run_function(const Intent& intent, Transaction& t) {
+    using enum Intent::Kind;
+    FunctionRun seen{new_value()};
+    if (const std::string folder = area().prefix + "x/"; intent.kind >= kAfterList)
+      seen.reads.emplace_back(keys_below(folder), t.list(folder));
+    for (const std::string& key : {intent.from, intent.to}) {
+      const std::optional<Item> item = t.get(key);
+      seen.saw(key, item ? &*item : nullptr);
+    }
+    if (intent.kind == kMove) t.remove(intent.from);
+    t.put(intent.to, seen.value).result(seen.value);
+    if (intent.kind == kAbort) t.abort();
+    return seen;
+  }
+
+  void concluded(const Span& span, const IntentPtr& intent, const TransactResult& result) {
+    if (result.attempts > 1) reached("library-conflicts");
+    if (result.replayed) reached("library-replays");
+    if (result.committed == (intent->kind == Intent::Kind::kAbort))
+      fail(span, "is wrong about its abort");
+    if (!result.committed) {
+      reached("library-aborts");
+      return expect_of_cluster(span, [=, seen = intent->runs.back()](const ClusterModel& model) {
+        if (!model.writes_of(seen.value).empty()) return "has aborted, and put " + seen.value;
+        return check_reads(model, seen, result.revision) +
+               check_present(model, span, only_key(intent->to), result.revision);
+      });
+    }
+    reached(intent->kind == Intent::Kind::kUpdate ? "library-updates" : "library-commits");
+    worked(area());
+    area().answered.emplace_back(span.end, result.revision);
+    expect_of_cluster(span, [result](const ClusterModel& model) -> std::string {
+      if (model.writes_of(result.result) == std::vector{result.revision}) return {};
+      return "has not put \"" + result.result + "\" once, at " + std::to_string(result.revision);
+    });
+  }
+
+  void failed(const Span& span, const Intent& intent, std::size_t first_run, const Error& error) {
+    if (error.committed != Committed::kNo) return;
+    for (const FunctionRun& seen : std::span(intent.runs).subspan(first_run))
+      expect_of_cluster(span, [value = seen.value, error](const ClusterModel& model) {
+        return model.writes_of(value).empty() ? ""
+                                              : "has put " + value + " despite " + error.message();
+      });
+  }
+
+  static std::string check_reads(const ClusterModel& model, const FunctionRun& seen, Revision at) {
+    for (const auto& [range, items] : seen.reads)
+      if (std::string wrong = check_state(model, range, at, items); !wrong.empty()) return wrong;
+    return {};
+  }
+
+  void judge_cluster(const ClusterModel& model) override {
+    for (const IntentPtr& intent : intents_) {
+      int commits = 0;
+      for (const FunctionRun& seen : intent->runs) {
+        for (const Revision revision : model.writes_of(seen.value)) {
+          const std::string wrong =
+              ++commits > 1 ? "is the second to commit" : check_reads(model, seen, revision - 1);
+          if (!wrong.empty()) fail("the run that put " + seen.value + " " + wrong);
+        }
+      }
+    }
+  }
+
+  // --- lists with a delimiter
+
+  void list_folders(Actor& actor) {
+    ScanOptions options{
+        .prefix = area().prefix, .read = {.timeout = plan().timeout}, .delimiter = "/"};
+    if (chance(actor.random, 300)) options.prefix += "x/";
+    options.limit = static_cast<std::uint32_t>(actor.random.between(1, 6));
+    options.reverse = chance(actor.random, 300);
+    const OpenCallPtr call = open_call(actor, "list of folders");
+    const auto pages = std::make_shared<std::vector<ScanResult>>();
+    const auto visit = [this, call, pages](const ScanResult& page) {
+      if (!page.prefixes.empty()) reached("library-folders");
+      pages->push_back(page);
+      return !call->judged->done();
+    };
+    const auto then = [this, &actor, options, pages](const Span& span, const auto&) {
+      rest(actor);
+      expect_of_cluster(span, [=](const ClusterModel& model) {
+        std::string last, wrong;
+        if (pages->empty() || !(span.may_span || model.has_decided_before(span.begin)))
+          return wrong;
+        for (const ScanResult& page : *pages) wrong += check_page(model, options, page, last);
+        return wrong +
+               check_present(model, span, keys_below(options.prefix), pages->front().revision);
+      });
+    };
+    store(actor).async_for_each_page(options, visit,
+                                     cancellable<std::uint64_t>(actor, call, Committed::kNo, then));
+  }
+
+  /// `last` is the last key or folder of the pages so far.
+  static std::string check_page(const ClusterModel& model, const ScanOptions& options,
+                                const ScanResult& page, std::string& last) {
+    std::set<std::string> left;
+    for (const auto& [key, item] : model.at(KeyRanges{keys_below(options.prefix)}, page.revision)) {
+      const std::size_t slash = key.find('/', options.prefix.size());
+      const std::string name = slash == std::string::npos ? key : key.substr(0, slash + 1);
+      if (last.empty() || (options.reverse ? name < last : name > last)) left.insert(name);
+    }
+    const std::size_t size = page.items.size() + page.prefixes.size();
+    if (size > options.limit) return "has a page beyond its limit";
+    std::vector<Item> items;
+    std::vector<std::string> folders;
+    while (!left.empty() && (!page.next || items.size() + folders.size() < size)) {
+      last = left.extract(options.reverse ? std::prev(left.end()) : left.begin()).value();
+      const std::optional<Item> item = model.at(last, page.revision);
+      item ? items.push_back(*item) : folders.push_back(last);
+    }
+    if (folders != page.prefixes)
+      return "has other folders than revision " + std::to_string(page.revision);
+    return check_items(page.items, items);
+  }
+
+  std::vector<IntentPtr> intents_;
+};
+
+}  // namespace
+
+std::unique_ptr<Workload> make_library_transaction_workload(Scene& scene) {
+  return std::make_unique<LibraryTransactionWorkload>(scene);
+}
+
+}  // namespace cairn::kv::sim
