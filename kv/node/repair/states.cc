@@ -221,22 +221,16 @@ void States::counted(raft::GroupId group, const StateView& moment, const StateBu
 // --- comparing key by key -----------------------------------------------------------------------
 
 void States::compare(const StateComparison& wish, WireForm form, Callback<StateReport> done) {
+  const Micros deadline = runtime_.now() + wish.timeout.or_else(kCompareTimeout);
   if (wish.node == self_) {
-    const auto once = std::make_shared<Callback<StateReport>>(std::move(done));
-    const auto answer = [once](Result<StateReport> report) {
-      if (*once) std::exchange(*once, nullptr)(std::move(report));
-    };
-    runtime_.after(wish.timeout.or_else(kCompareTimeout), [answer] {
-      answer(Error(Errc::kTimeout, "the comparison did not end in time: compare again"));
-    });
-    return compare_here(wish, answer);
+    const auto id = callers_.add(deadline, {std::move(done)});
+    return compare_here(wish, [this, id](const auto& report) { callers_.answer(id, report); });
   }
   const Result<std::string> asked = AdminCodec<StateComparison>::encode(wish, form);
   if (!asked) return done(asked.error());
   const std::string who = "node " + std::to_string(wish.node);
-  const Micros within = wish.timeout.or_else(kCompareTimeout);
   const bool sent = peers_.try_request(
-      wish.node, net::Channel::kControl, RequestKind::kCompare, *asked, runtime_.now() + within,
+      wish.node, net::Channel::kControl, RequestKind::kCompare, *asked, deadline,
       [who, done](std::optional<RpcReply> reply) {
         if (const auto* refusal = reply ? std::get_if<Refusal>(&*reply) : nullptr)
           return done(refusal->error);

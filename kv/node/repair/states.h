@@ -80,6 +80,9 @@ class States {
   void compare_here(const StateComparison& wish, Callback<StateReport> done);
   void healed(raft::GroupId group, raft::Index index);
 
+  struct Comparison {
+    Callback<StateReport> done;
+  };
   struct Said {
     StateMark mark;
     NodeNumber leader = 0;
@@ -100,6 +103,11 @@ class States {
   StateWatch watch_;  // of groups led here
   StateViews views_;
   StateRepair repair_;
+  Waiters<Comparison> callers_{runtime_.waits(), WaitStage::kComparison, kNoWaitBound,
+                               AtStall::kWaits, [](const Comparison&) {
+                                 return Error(Errc::kTimeout,
+                                              "the comparison did not end in time: compare again");
+                               }};
   std::map<raft::GroupId, Said> said_;           // and found equal
   std::map<raft::GroupId, Differs> differs_;     // and nobody is known to be diverged
   std::map<raft::GroupId, raft::Index> healed_;  // at which: one count may be of before

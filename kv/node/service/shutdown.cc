@@ -50,7 +50,7 @@ void end_all_calls(Services& parts, const Error& error) {
 
   parts.outbox.stop();
   parts.inbox.stop();
-  parts.backups.stop();
+  parts.backups.stop(error);
   parts.backup_cuts.end_all(error);
   parts.states.stop_serving();
   parts.damage.stop();

@@ -285,8 +285,9 @@ void Backups::tick(bool disk_is_low, bool is_stalled) {
   }
 }
 
-void Backups::stop() {
-  jobs_.clear();
+void Backups::stop(const Error& error) {
+  for (const auto& [handle, job] : std::exchange(jobs_, {}))
+    if (const auto waiter = std::exchange(job->waiter, nullptr)) waiter(error);
   served_.clear();
 }
 

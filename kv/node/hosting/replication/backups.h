@@ -78,7 +78,7 @@ class Backups {
   /// Gives up what nobody asks for any more, what keeps the disk low, and what waits for a disk
   /// that hangs.
   void tick(bool disk_is_low, bool is_stalled);
-  void stop();
+  void stop(const Error& error);
   [[nodiscard]] std::size_t under_way() const { return jobs_.size(); }
 
  private:

@@ -28,6 +28,7 @@ enum class WaitStage {
   kPartitionRead,
   kClosedRevision,
   kNamedRevision,
+  kComparison,
   kCompaction,
   kPolicy,
   kPartitionMap,
