@@ -41,8 +41,7 @@ void end_all_calls(Services& parts, const Error& error) {
   parts.commits.end_all(error);
 
   parts.states.end_comparison(error);
-  waits.end_upto(WaitStage::kCompaction, error);
-  parts.transfers.end_all(error);
+  waits.end_upto(WaitStage::kLeaderTransfer, error);
   parts.admin.end_all(error);
 
   parts.requests.end_all(error);

@@ -38,8 +38,7 @@ bool is_unused(Services& parts) {
 /// Returns the components with lists of their own, whose waiting calls keep the node from sleeping,
 /// in tick order.
 auto parts_with_deadlines(Services& parts) {
-  return std::tie(parts.conflicts, parts.merges, parts.pacer, parts.transfers, parts.admin,
-                  parts.resharder);
+  return std::tie(parts.conflicts, parts.merges, parts.pacer, parts.admin, parts.resharder);
 }
 
 /// Ends or repeats the requests that have waited too long.

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "kv/node/hosting/members/leader_balance.h"
 #include "kv/node/replica/member/replica.h"
 #include "kv/node/replica/rpc/errors.h"
 
@@ -35,16 +36,16 @@ void LeaderTransfers::start_or_wait(Transfer transfer) {
   const auto peer = std::ranges::find(status.peers, to, &raft::PeerStatus::id);
   if (peer != status.peers.end() && !peer->learner && status.transferee == raft::kNobody &&
       !leading->could_take_over(*peer, election / 2 + links_.link_to(node_of(to)).round_trip)) {
-    if (runtime_.now() < transfer.start_by && waiting_.size() < kPartitionsMax)
-      return waiting_.push_back(std::move(transfer));
+    if (runtime_.now() < transfer.start_by && transfers_.size() < kPartitionsMax)
+      return void(transfers_.add(transfer.end_by, transfer));
     return done(Error(Errc::kNotCaughtUp,
                       who + " is too far behind to take over: try again once it has caught up"));
   }
   switch (leading->transfer(to)) {
     case raft::TransferOutcome::kStarted:
       transfer.term = status.term;
-      transfer.deadline = std::min(transfer.deadline, runtime_.now() + 4 * election);
-      return under_way_.push_back(std::move(transfer));
+      transfers_.add(std::min(transfer.end_by, runtime_.now() + 4 * election), transfer);
+      return;
     case raft::TransferOutcome::kAlready:
       return done(Error(Errc::kUnchanged, who + " leads the partition already"));
     case raft::TransferOutcome::kUnderWay:
@@ -59,32 +60,26 @@ void LeaderTransfers::start_or_wait(Transfer transfer) {
   }
 }
 
-void LeaderTransfers::tick() {
-  for (Transfer& transfer : std::exchange(waiting_, {})) start_or_wait(std::move(transfer));
-  for (auto it = under_way_.begin(); it != under_way_.end();) {
-    const Replica* here = replicas_.find(it->group);
-    const raft::NodeId leader = here == nullptr ? raft::kNobody : here->core().leader();
-    const bool still = here != nullptr && here->leads() && here->core().term() == it->term;
-    const bool given_up = still && here->core().status().transferee == raft::kNobody;
-    const bool elsewhere = !still && leader != raft::kNobody && leader != it->to;
-    if (leader != it->to && !given_up && !elsewhere && runtime_.now() < it->deadline) {
-      ++it;
-      continue;
-    }
-    const Transfer transfer = std::move(*it);
-    it = under_way_.erase(it);
-    if (leader == transfer.to) {
-      transfer.done(PartitionLeader{.leader = node_of(transfer.to)});
-    } else {
-      transfer.done(Error(Errc::kTimeout, "node " + std::to_string(node_of(transfer.to)) +
-                                              " did not take over in time: try again"));
-    }
-  }
+void LeaderTransfers::recheck() {
+  transfers_.take_each([](const Transfer& transfer) { return transfer.term == 0; },
+                       [this](Transfer& transfer) { start_or_wait(std::move(transfer)); });
+  const auto is_over = [this](const Transfer& transfer) {
+    const Replica* const here = replicas_.find(transfer.group);
+    if (here == nullptr || transfer.term == 0) return false;
+    const bool still = here->leads() && here->core().term() == transfer.term;
+    return still ? here->core().status().transferee == raft::kNobody
+                 : here->core().leader() != raft::kNobody;
+  };
+  transfers_.take_each(is_over, [this](const Transfer& transfer) {
+    if (replicas_.find(transfer.group)->core().leader() != transfer.to)
+      return transfer.done(not_taken_over(transfer));
+    transfer.done(PartitionLeader{.leader = node_of(transfer.to)});
+  });
 }
 
-void LeaderTransfers::end_all(const Error& error) {
-  under_way_.splice(under_way_.end(), waiting_);
-  for (Transfer& transfer : std::exchange(under_way_, {})) transfer.done(error);
+Error LeaderTransfers::not_taken_over(const Transfer& transfer) {
+  return {Errc::kTimeout,
+          "node " + std::to_string(node_of(transfer.to)) + " did not take over in time: try again"};
 }
 
 }  // namespace cairn::kv

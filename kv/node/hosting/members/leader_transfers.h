@@ -1,8 +1,6 @@
 // Transfers a partition's leadership to a requested node, and reports the outcome.
 #pragma once
 
-#include <list>
-
 #include "cairn/kv/members.h"
 #include "kv/cluster/membership.h"
 #include "kv/cluster/placement/partition_map.h"
@@ -27,21 +25,20 @@ class LeaderTransfers {
   /// Starts a transfer. This node must lead the partition. Since a transfer stops the writes, it
   /// first waits briefly for the target to catch up, and otherwise fails with kNotCaughtUp.
   void begin(const MoveLeaderRequest& request, Micros deadline, Callback<PartitionLeader> done);
-  void tick();
-  void end_all(const Error& error);
-  [[nodiscard]] bool waited_for() const { return !under_way_.empty() || !waiting_.empty(); }
 
  private:
   struct Transfer {
     raft::GroupId group = 0;
     raft::NodeId to = 0;
-    raft::Term term = 0;
-    Micros deadline{0};
+    raft::Term term = 0;  // in which it has started; 0 while its target catches up
+    Micros end_by{0};
     Callback<PartitionLeader> done;
     Micros start_by{0};
   };
 
   void start_or_wait(Transfer transfer);
+  void recheck();
+  [[nodiscard]] static Error not_taken_over(const Transfer& transfer);
 
   NodeRuntime& runtime_;
   const Membership& membership_;
@@ -50,8 +47,9 @@ class LeaderTransfers {
   const PeerLinks& links_;
   const States& states_;
 
-  std::list<Transfer> under_way_;
-  std::list<Transfer> waiting_;  // for their targets to catch up
+  Waiters<Transfer> transfers_{runtime_.waits(), WaitStage::kLeaderTransfer,
+                               kNoWaitBound,     AtStall::kWaits,
+                               not_taken_over,   [this] { recheck(); }};
 };
 
 }  // namespace cairn::kv

@@ -30,6 +30,7 @@ enum class WaitStage {
   kNamedRevision,
   kComparison,
   kCompaction,
+  kLeaderTransfer,
   kPolicy,
   kPartitionMap,
 };
