@@ -26,10 +26,9 @@ namespace {
 constexpr std::size_t kVerifiedBytes = 1u << 20;
 constexpr const char* kReseed =
     "keep this directory, which may hold the last copy; only if the other nodes are sound and "
-    "serve "
-    "without it, start the node with an empty one; otherwise, if only logs are damaged, run kvctl "
-    "recover --survivor with all directories; or else restore a backup, or save the keys that are "
-    "intact with kvctl export '' --data-dir DIR or read_directory()";
+    "serve without it, start the node with an empty one; otherwise, if only logs are damaged, run "
+    "kvctl recover --survivor with all directories; or else restore a backup, or save the keys "
+    "that are intact with kvctl export '' --data-dir DIR or read_directory()";
 constexpr const char* kNewIdentity =
     "if the other nodes serve without it, start the node, and it comes back from them; otherwise "
     "kvctl recover --survivor with all directories rebuilds the file";
@@ -37,9 +36,8 @@ constexpr const char* kUpgrade = "start it with the version that wrote it, or a 
 
 constexpr const char* kDropReturnedKeys =
     "if the other nodes are sound and serve without it, start the node with an empty directory; "
-    "otherwise save "
-    "the keys with kvctl export '' --data-dir DIR or read_directory(), import them into a new "
-    "store, and delete there those that have come back";
+    "otherwise save the keys with kvctl export '' --data-dir DIR or read_directory(), import them "
+    "into a new store, and delete there those that have come back";
 
 /// Returns the key in quotes, with the bytes that are not plain ASCII encoded as in a URL.
 std::string quoted_as_in_url(std::string_view key) {
