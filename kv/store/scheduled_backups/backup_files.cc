@@ -233,27 +233,4 @@ Result<std::size_t> prune_backups(ScheduleSeams& seams, const Pruning& job) {
   return outdated.size();
 }
 
-std::deque<std::string> files_overtaken_by(wal::FileSystem& files, const std::string& backup,
-                                           HistoryMark saved, const std::stop_token& stop) {
-  const Result<FullBackup> own = read_backup_head(files, backup);
-  if (!own || !verify_backup_file(files, backup, stop)) return {};
-  const auto histories =
-      read_histories(files, backup.substr(0, backup.rfind('/')), UnnamedBackups::kGuess);
-  if (!histories) return {};
-  std::deque<std::string> overtaken;
-  for (const BackupHistory& history : *histories) {
-    const auto is_saved = [&saved](const ChangeFile& file) {
-      return file.header.upto == saved.revision && file.header.digest_upto == saved.digest;
-    };
-    const bool is_alone =
-        std::ranges::count(*histories, own->cluster, &BackupHistory::cluster) == 1;
-    if (history.cluster != own->cluster ||
-        !(is_alone || std::ranges::any_of(history.changes, is_saved)))
-      continue;
-    for (const ChangeFile& file : history.changes)
-      if (file.header.upto <= own->revision) overtaken.push_back(file.path);
-  }
-  return overtaken;
-}
-
 }  // namespace cairn::kv

@@ -3,7 +3,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <stop_token>
 #include <string>
 #include <vector>
@@ -79,11 +78,5 @@ struct Pruning {
 /// files that end before all that are left. The newest backup stays, and so does the last good one.
 /// Returns how many backups it has removed.
 [[nodiscard]] Result<std::size_t> prune_backups(ScheduleSeams& seams, const Pruning& job);
-/// Verifies a backup, and returns the paths of the change files of its history that end before it.
-/// Among several histories, that is the one with the last `saved` file.
-[[nodiscard]] std::deque<std::string> files_overtaken_by(wal::FileSystem& files,
-                                                         const std::string& backup,
-                                                         HistoryMark saved,
-                                                         const std::stop_token& stop);
 
 }  // namespace cairn::kv

@@ -68,6 +68,7 @@ void ChangeQueue::enqueue(const ChangeHeader& header, std::uint64_t bytes,
   const std::string name = change_file_name(header);
   if (plan_.ship && std::ranges::count(closed_, name, &Closed::name) == 0)
     closed_.push_back({name, next_, bytes, oldest_ms});
+  context_.first_file_end = std::min(context_.first_file_end, header.upto);
   next_ = {header.upto, header.upto, header.digest_upto, header.began, header.broke};
 }
 

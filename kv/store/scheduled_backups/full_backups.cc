@@ -5,6 +5,7 @@
 
 #include "kv/node/service/settings/backup_ledger.h"
 #include "kv/offline/backup_folder.h"
+#include "kv/store/scheduled_backups/overtaken_files.h"
 
 namespace cairn::kv {
 namespace {
@@ -328,11 +329,12 @@ void FullBackups::tidy() {
   const std::uint64_t own_ms =
       std::max(context_.written_ms, status_.node == view_.node ? status_.taken_ms : 0);
   const std::string own = pruning().dir + '/' + full_backup_name(view_.cluster, own_ms);
+  // A node alone writes all files itself, so its directory shows every fork.
+  const PresentHistory present{view_.changes.saved, view_.has_peers ? context_.first_file_end : 0};
   if (std::exchange(surveyed_ms_, own_ms) != own_ms)
-    return survey_.work(seams,
-                        [&seams, own, saved = view_.changes.saved, stop = stop_.get_token()] {
-                          return files_overtaken_by(seams.files(), own, saved, stop);
-                        });
+    return survey_.work(seams, [&seams, own, present, stop = stop_.get_token()] {
+      return files_overtaken_by(seams.files(), own, present, stop);
+    });
   surveys_after_ = context_.now + kRoomSurveyedEvery;
   const Result<FullBackup> head = read_backup_head(seams.files(), own);
   frees_room_ = would_free_room(head ? head->revision : 0);

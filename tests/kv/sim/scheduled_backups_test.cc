@@ -9,6 +9,7 @@
 #include "kv/offline/restore_target.h"
 #include "kv/sim/operators/backup_host.h"
 #include "kv/sim/operators/continuous_backup.h"
+#include "kv/store/scheduled_backups/overtaken_files.h"
 #include "tests/kv/sim/story.h"
 
 namespace cairn::kv::sim {
@@ -153,6 +154,34 @@ TEST(ScheduledBackups, UnshippedFilesOfAnAbandonedPastStay_WhileShippedOnesGiveW
     EXPECT_FALSE(s.has(shipped));
     EXPECT_TRUE(s.has(unshipped));
   }
+}
+
+TEST(ScheduledBackups, AFormerWriterThatSeesNoFork_KeepsTheFilesOfAnAbandonedPast) {
+  BackupStory s(1);
+  s.start_and_catch_up();
+  s.save("shared", 2);
+  s.stop({1});
+  const auto copy = s.world.disk(1).image();
+  const std::string shared = "b/" + s.files(".changes").front();
+  s.start_and_catch_up();
+  s.save("abandoned");
+  const Names former = s.files(".changes");
+  s.put_back(copy);
+  s.start_and_catch_up();
+  s.save("later");
+  ASSERT_TRUE(s.finish(s.world.request(1, BeginBackupRequest{.by_schedule = true})));
+  // The bucket becomes the directory of a node that has not had the turn since the rollback.
+  for (const std::string& name : s.files(".changes"))
+    if (std::ranges::count(former, name) == 0) (void)s.bucket.remove("b/" + name);
+  const auto gives_way = [&](const std::string& path, Revision own_from) {
+    const PresentHistory present{s.view().changes.saved, own_from};
+    return std::ranges::count(
+               files_overtaken_by(s.bucket, "b/" + s.files(".cairn").back(), present, {}), path) !=
+           0;
+  };
+  ASSERT_TRUE(gives_way("b/" + former.back(), 0)) << "the directory shows the fork";
+  EXPECT_FALSE(gives_way("b/" + former.back(), UINT64_MAX));
+  EXPECT_TRUE(gives_way(shared, UINT64_MAX));
 }
 
 TEST(ScheduledBackups, FilesOfLevel9ThatWereNeverShipped_GiveWayOnlyBehindANewBackup) {

@@ -1,0 +1,98 @@
+#include "kv/store/scheduled_backups/overtaken_files.h"
+
+#include <algorithm>
+#include <functional>
+#include <map>
+#include <optional>
+#include <utility>
+
+#include "kv/engine/core/keyspace.h"
+#include "kv/offline/backup_file.h"
+#include "kv/offline/backup_histories.h"
+#include "kv/store/scheduled_backups/backup_files.h"
+
+namespace cairn::kv {
+namespace {
+
+/// For each change file, one write from its time that the items of a backup tell of.
+class WritesInBackup final : public BackupVisitor {
+ public:
+  WritesInBackup(wal::FileSystem& files, const std::string& backup, const BackupHistory& history,
+                 const std::stop_token& stop)
+      : files_(files), stop_(stop) {
+    for (const ChangeFile& file : history.changes)
+      by_end_[file.header.upto] = {file.header.after, ""};
+    const Result<BackupFile> opened = BackupFile::open(files, backup);
+    if (!opened || !opened->walk(*this)) by_end_.clear();
+  }
+
+  /// Says whether the file has that write. The backup's history then has all before the file.
+  [[nodiscard]] bool has_one_of(const ChangeFile& file) {
+    const std::pair<Revision, std::string>& write = by_end_[file.header.upto];
+    bool is_there = false;
+    const auto look = [&](const SavedChange& saved) {
+      is_there |= saved.change.revision == write.first && saved.change.key == write.second;
+    };
+    return !write.second.empty() && read_change_file(files_, file.path, look) && is_there;
+  }
+
+ private:
+  bool entry(std::uint32_t /*partition*/, std::string_view key, std::string_view value) override {
+    if (static_cast<Space>(key.front()) != Space::kCurrent) return true;
+    const std::optional<ItemMeta> item = parse_item_trailer(value);
+    if (!item) return false;
+    for (const Revision revision : {item->create_revision, item->mod_revision})
+      if (const auto file = by_end_.lower_bound(revision);
+          file != by_end_.end() && revision > file->second.first)
+        file->second = {revision, std::string(key.substr(1))};
+    return !stop_.stop_requested();
+  }
+
+  wal::FileSystem& files_;
+  const std::stop_token& stop_;
+  std::map<Revision, std::pair<Revision, std::string>> by_end_;
+};
+
+bool ends_at(HistoryMark mark, const ChangeFile& file) {
+  return file.header.upto == mark.revision && file.header.digest_upto == mark.digest;
+}
+
+bool leads_to(const ChangeHeader& earlier, const ChangeHeader& later) {
+  return earlier.upto >= later.after ||
+         (earlier.began != 0 && earlier.digest_upto == later.digest_after);
+}
+
+}  // namespace
+
+/// If another node has saved the changes since a rollback, this directory shows no fork. So a file
+/// counts only if it leads without a gap to one that is known to be of the present history.
+std::deque<std::string> files_overtaken_by(wal::FileSystem& files, const std::string& backup,
+                                           const PresentHistory& present,
+                                           const std::stop_token& stop) {
+  const Result<FullBackup> own = read_backup_head(files, backup);
+  if (!own || !verify_backup_file(files, backup, stop)) return {};
+  const auto histories =
+      read_histories(files, backup.substr(0, backup.rfind('/')), UnnamedBackups::kGuess);
+  if (!histories) return {};
+  const auto is_saved = std::bind_front(ends_at, present.saved);
+  const bool is_alone = std::ranges::count(*histories, own->cluster, &BackupHistory::cluster) == 1;
+  std::deque<std::string> overtaken;
+  for (const BackupHistory& history : *histories) {
+    if (history.cluster != own->cluster ||
+        !(is_alone || std::ranges::any_of(history.changes, is_saved)))
+      continue;
+    std::optional<WritesInBackup> writes;
+    const ChangeHeader* known = nullptr;  // It begins in the present history.
+    for (auto file = history.changes.rbegin(); file != history.changes.rend(); ++file) {
+      const ChangeHeader& header = file->header;
+      const bool is_own = header.upto >= present.own_from || is_saved(*file) ||
+                          (known != nullptr && leads_to(header, *known));
+      if (is_own && header.upto <= own->revision) overtaken.push_front(file->path);
+      if (!is_own && !writes) writes.emplace(files, backup, history, stop);
+      if (is_own || writes->has_one_of(*file)) known = &header;
+    }
+  }
+  return overtaken;
+}
+
+}  // namespace cairn::kv
