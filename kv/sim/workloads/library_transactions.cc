@@ -147,8 +147,10 @@ class LibraryTransactionWorkload final : public LibraryWorkload {
   // --- lists with a delimiter
 
   void list_folders(Actor& actor) {
-    ScanOptions options{
-        .prefix = area().prefix, .read = {.timeout = plan().timeout}, .delimiter = "/"};
+    ScanOptions options;
+    options.prefix = area().prefix;
+    options.delimiter = "/";
+    options.read.timeout = plan().timeout;
     if (chance(actor.random, 300)) options.prefix += "x/";
     options.limit = static_cast<std::uint32_t>(actor.random.between(1, 6));
     options.reverse = chance(actor.random, 300);
