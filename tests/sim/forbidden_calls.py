@@ -14,9 +14,9 @@ import unittest
 
 # Everything that a simulated node is made of, and the simulator.
 LIBRARIES = {"raft": "raft", "wal": "wal", "net": "net", "net_frame": "net",
-             "kv_command": "kv",
+             "kv_command": "kv/command",
              "kv_placement": "kv/cluster/placement", "kv_identity": "kv/cluster/identity",
-             "kv_backup": "kv/backup", "kv_engine": "kv", "kv_node": "kv",
+             "kv_backup": "kv/backup", "kv_engine": "kv/engine", "kv_node": "kv/node",
              "sim": "kv/sim"}
 
 C_FUNCTIONS = """

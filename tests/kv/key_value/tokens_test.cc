@@ -155,14 +155,21 @@ TEST_F(Tokens, EveryCall_CanBeAwaited_AndCancelled) {
   // Without a quorum nothing answers before the cancellation does.
   cluster_.stop(2);
   cluster_.stop(3);
+  bool is_unsent = false;
   for (KeyValue* kv : doors_) {
     const Error read = cancelled([&](auto t) { async_get(*kv, "k", t); });
-    const Error write = cancelled([&](auto t) { async_put(*kv, "k", "v", t); });
+    const char* const key = kv == &client_ ? "by a client" : "k";
+    const Error write = cancelled([&](auto t) { async_put(*kv, key, "v", t); });
     EXPECT_EQ(read.code, Errc::kCancelled);
     EXPECT_EQ(read.committed, Committed::kNo);
     EXPECT_EQ(write.code, Errc::kCancelled);
-    EXPECT_EQ(write.committed, Committed::kUnknown);
+    // A client may be cancelled before it has sent the put.
+    is_unsent = kv == &client_ && write.committed == Committed::kNo;
+    EXPECT_TRUE(is_unsent || write.committed == Committed::kUnknown);
   }
+  ASSERT_TRUE(cluster_.restart(2));
+  ASSERT_TRUE(client_.put("later", "v", {.timeout = 1min}));
+  EXPECT_FALSE(is_unsent && client_.get("by a client").value());
 }
 
 TEST_F(Tokens, CallThatIsRefusedAtOnce_CompletesOnlyAfterItHasReturned) {
