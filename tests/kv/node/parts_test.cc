@@ -164,7 +164,7 @@ TEST_F(Parts, AnAdminCallFindsTheLeaderAndItsTransferIsReported) {
   node(2).admin.tick();
   pass();
   EXPECT_EQ(moved.times, 0);
-  node(1).transfers.tick();
+  node(1).runtime.waits().tick(node(1).runtime.now());
   pass();
   EXPECT_TRUE(moved.result);
   EXPECT_TRUE(node(3).replicas.find(kData)->leads());
