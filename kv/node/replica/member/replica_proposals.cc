@@ -223,7 +223,6 @@ std::shared_ptr<const std::string> Replica::log_alone(std::string entry,
   return payload;
 }
 
-/// The core's next Ready hands the entry to the apply stage, which spares one Ready for each put.
 Revision Replica::commit_alone(raft::PersistToken stored, const std::string& entry,
                                std::uint64_t version) {
   core_.persisted(stored);
@@ -232,8 +231,9 @@ Revision Replica::commit_alone(raft::PersistToken stored, const std::string& ent
   const Revision revision = split_entry(entry)->stamp.revision;
   answered_.push_back({core_.last_index(), revision, entry.size(), version});
   answered_bytes_ += entry.size();
-  newest_revision_ = revision;
-  host_.newest_revision(revision);
+  std::vector<PersistUnderWay> none;
+  carry_out(core_.take_ready(), none);
+  CAIRN_INVARIANT(none.empty(), "a commit causes no write of the log");
   if (answered_.size() == 1) update_read_permit();
   return revision;
 }
