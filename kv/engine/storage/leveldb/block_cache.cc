@@ -1,11 +1,40 @@
 #include "kv/engine/storage/leveldb/block_cache.h"
 
+#include <functional>
+#include <new>
 #include <utility>
 
 #include "kv/command/util/bytes.h"
 #include "kv/engine/storage/leveldb/leveldb_slice.h"
 
 namespace cairn::kv {
+namespace {
+
+/// Nothing may be thrown through LevelDB, so a block for which there is no memory takes one of
+/// these. It is not cached, and comes back as soon as it has been read.
+template <class Block>
+class SpareBlocks {
+ public:
+  static Block* take() {
+    for (std::size_t i = 0; i < kCount; ++i)
+      if (!is_taken_[i].exchange(true)) return &blocks_[i];
+    return nullptr;
+  }
+  /// Returns false if the block is none of them.
+  static bool give_back(const Block* block) {
+    if (std::less<>()(block, &blocks_.front()) || std::less<>()(&blocks_.back(), block))
+      return false;
+    is_taken_[block - blocks_.data()] = false;
+    return true;
+  }
+
+ private:
+  static constexpr std::size_t kCount = 64;
+  static inline std::array<Block, kCount> blocks_;
+  static inline std::array<std::atomic<bool>, kCount> is_taken_{};
+};
+
+}  // namespace
 
 std::uint64_t BlockCache::open() {
   const std::uint64_t id = lru_->NewId();
@@ -14,13 +43,16 @@ std::uint64_t BlockCache::open() {
   return id;
 }
 
-std::uint64_t BlockCache::NewId() {
+std::uint64_t BlockCache::NewId() try {
+  OpenTable* const table = std::exchange(OpenTable::newest_, nullptr);
   const std::uint64_t id = open();
-  if (OpenTable* const table = std::exchange(OpenTable::newest_, nullptr)) {
+  if (table != nullptr) {
     table->cache_ = this;
     table->id_ = id;
   }
   return id;
+} catch (const std::bad_alloc&) {
+  return lru_->NewId();  // The table counts as closed, so its blocks stay only briefly.
 }
 
 void BlockCache::close(std::uint64_t id) noexcept {
@@ -39,11 +71,19 @@ void BlockCache::drop_closed() noexcept {
 
 BlockCache::Handle* BlockCache::Insert(const leveldb::Slice& key, void* value, std::size_t charge,
                                        Deleter deleter) {
-  auto* const block = new Block;
+  Block* block = nullptr;
+  bool is_cached = !block_reads.replaces_blocks;
+  try {
+    block = new Block;
+  } catch (const std::bad_alloc&) {
+    block = SpareBlocks<Block>::take();
+    if (block == nullptr) throw;
+    is_cached = false;
+  }
   block->value = value;
   block->deleter = deleter;
   view_of(key).copy(block->key.data(), kKeyBytes);
-  if (block_reads.replaces_blocks) return block;
+  if (!is_cached) return block;
   block->cache = this;
   block->bytes = charge;
   block->in_lru.store(lru_->Insert(key, block, charge, &destroy), std::memory_order_relaxed);
@@ -76,8 +116,10 @@ void BlockCache::Release(Handle* handle) {
 }
 
 void BlockCache::destroy(const leveldb::Slice& key, void* entry) {
-  const std::unique_ptr<Block> block(static_cast<Block*>(entry));
+  auto* const block = static_cast<Block*>(entry);
   block->deleter(key, block->value);
+  if (SpareBlocks<Block>::give_back(block)) return;
+  const std::unique_ptr<Block> owned(block);
   if (block->cache == nullptr) return;
   const std::lock_guard lock(block->cache->mutex_);
   block->cache->bytes_ -= block->bytes;
