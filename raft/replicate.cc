@@ -160,6 +160,8 @@ void Core::Impl::on_append_reply(const Message& message, const AppendReply& repl
   } else if (settled && peer.state == Progress::State::kSnapshot && peer.match >= log_.start()) {
     peer.become_replicate();
   }
+  // A follower that has returned and lacks nothing is not fed, but must lose its small window too.
+  if (peer.match >= log_.last()) peer.inflights.caught_up();
   if (news && peer.id == transferee_) urge_transferee();
   if (news) advance_commit();  // may end this leadership, and `peer` with it
   if (role_ != Role::kLeader) return;
