@@ -49,7 +49,9 @@ class LibraryTransactionWorkload final : public LibraryWorkload {
 
   void carry_out(Actor& actor, const IntentPtr& intent) {
     const bool updates = intent->kind == Intent::Kind::kUpdate;
-    const OpenCallPtr call = open_call(actor, updates ? "update" : "transact");
+    // The other actors keep writing the same few keys, so conflicts may last until the timeout.
+    const OpenCallPtr call =
+        open_call(actor, updates ? "update" : "transact", {Errc::kTxnConflict});
     const TransactOptions options{.idempotency_key = intent->idempotency_key,
                                   .timeout = plan().timeout,
                                   .stop = maybe_cancel(actor, call)};
