@@ -17,21 +17,20 @@ class SpareBlocks {
  public:
   static Block* take() {
     for (std::size_t i = 0; i < kCount; ++i)
-      if (!is_taken_[i].exchange(true)) return &blocks_[i];
+      if (!is_taken[i].exchange(true)) return &blocks[i];
     return nullptr;
   }
   /// Returns false if the block is none of them.
   static bool give_back(const Block* block) {
-    if (std::less<>()(block, &blocks_.front()) || std::less<>()(&blocks_.back(), block))
-      return false;
-    is_taken_[block - blocks_.data()] = false;
+    if (std::less<>()(block, &blocks.front()) || std::less<>()(&blocks.back(), block)) return false;
+    is_taken[block - blocks.data()] = false;
     return true;
   }
 
  private:
   static constexpr std::size_t kCount = 64;
-  static inline std::array<Block, kCount> blocks_;
-  static inline std::array<std::atomic<bool>, kCount> is_taken_{};
+  static inline std::array<Block, kCount> blocks;
+  static inline std::array<std::atomic<bool>, kCount> is_taken{};
 };
 
 }  // namespace
@@ -44,7 +43,7 @@ std::uint64_t BlockCache::open() {
 }
 
 std::uint64_t BlockCache::NewId() try {
-  OpenTable* const table = std::exchange(OpenTable::newest_, nullptr);
+  OpenTable* const table = std::exchange(OpenTable::newest, nullptr);
   const std::uint64_t id = open();
   if (table != nullptr) {
     table->cache_ = this;

@@ -36,7 +36,7 @@ class BlockCache final : public LevelDbBase<leveldb::Cache> {
   /// thread.
   class OpenTable {
    public:
-    OpenTable() { newest_ = this; }
+    OpenTable() { newest = this; }
     ~OpenTable() {
       if (cache_ != nullptr) cache_->close(id_);
     }
@@ -45,7 +45,7 @@ class BlockCache final : public LevelDbBase<leveldb::Cache> {
 
    private:
     friend BlockCache;
-    static inline thread_local OpenTable* newest_ = nullptr;
+    static inline thread_local OpenTable* newest = nullptr;
     BlockCache* cache_ = nullptr;
     std::uint64_t id_ = 0;
   };
