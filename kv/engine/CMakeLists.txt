@@ -9,6 +9,7 @@ cairn_library(kv_engine
   storage/database_values.cc
   storage/garbage/dead_ranges.cc
   storage/leveldb/deletion_guard.cc
+  storage/failed_flush.cc
   storage/common/file_fault.cc
   storage/buffer/flusher.cc
   storage/garbage/gap_hints.cc
@@ -18,6 +19,7 @@ cairn_library(kv_engine
   storage/lasting_moments.cc
   storage/leveldb/leveldb_base.cc
   storage/leveldb/leveldb_env.cc
+  storage/leveldb/leveldb_env_tasks.cc
   storage/leveldb/leveldb_files.cc
   storage/values/live_values.cc
   storage/leveldb/manifest.cc
@@ -94,7 +96,6 @@ cairn_library(kv_engine
   newest.cc
   leases/moving_records.cc
   core/timeline.cc
-  storage/failed_flush.cc
 )
 
 # The replicated tables, in the order in which a command passes them. NAME_table.cc defines
