@@ -122,7 +122,8 @@ bool fit_to_protocol(Call& call, std::uint16_t protocol) {
 Micros shorten_wait(Call& call, Micros passed) {
   const auto left = std::chrono::ceil<std::chrono::milliseconds>(call.wait - passed);
   if (call.wait.count() == 0 || left == call.wait) return call.wait;
-  const auto wait = std::max(left, std::chrono::milliseconds{0});
+  // Without a wait, a retry would leave the place of an earlier attempt in a lock's queue.
+  const auto wait = std::max(left, std::chrono::milliseconds{1});
   set_wait(call.general->request, wait);
   std::string& bytes = std::get<door::Coded>(call.request.body).bytes;
   const bool tagged = wire_form_of(bytes) == WireForm::kTagged;

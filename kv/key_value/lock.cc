@@ -87,6 +87,9 @@ class Lock::State final : public calls::Renewer {
     if (withdraw_.stop_requested()) return not_acquired(calls::cancelled());
     LockRequest asked = acquisition();
     asked.wait = calls::wait_until(driver(), wait_end_, kLockWaitMax);
+    // Only a request that waits takes over the place of a lost attempt, and leaves the queue.
+    if (maybe_granted_ && options_.wait != std::chrono::milliseconds{0})
+      asked.wait = std::max(asked.wait, std::chrono::milliseconds{1});
     asked.timeout = calls::timeout_within(driver(), give_up_at_, timeout_);
     asked.stop = withdraw_.get_token();
     kv_.async_ask(std::move(asked), [self = shared()](const Result<LockState>& state) {
@@ -95,7 +98,8 @@ class Lock::State final : public calls::Renewer {
   }
 
   void answered(const LockState& state) {
-    maybe_granted_ = state.granted;
+    // A refusal says nothing of an earlier attempt that may still arrive.
+    maybe_granted_ = maybe_granted_ || state.granted;
     if (state.granted) {
       token_ = state.token;
       // After a long wait the grant's age is unknown, so confirm it by a renewal.

@@ -43,7 +43,8 @@ class SlowNodes : public testing::TestWithParam<NodeNumber> {
   Outcomes outcomes;
   std::atomic<NodeNumber> writes{0};
   std::atomic<int> withdrawals{0};
-  std::atomic<int> acquisitions{0};  // All but the first are granted.
+  std::atomic<int> acquisitions{0};                       // All but the first are granted.
+  std::atomic<std::chrono::milliseconds> last_wait{0ms};  // for a lock
 
  private:
   struct Owed {
@@ -67,8 +68,13 @@ class SlowNodes : public testing::TestWithParam<NodeNumber> {
     const auto* const coded = std::get_if<door::Coded>(&request.body);
     if (coded && std::holds_alternative<LeaseRequest>(request_from(coded->bytes).value()))
       return {request.id, door::Coded{encode_tagged(Lease{.id = 1})}};
-    if (coded)
+    if (coded) {
+      const auto lock = std::get<LockRequest>(request_from(coded->bytes).value());
+      last_wait = lock.wait;
+      if (lock.name == "lost once" && acquisitions++ == 0)
+        return {request.id, door::Failure{Error(Errc::kOutcomeUnknown, "", Committed::kUnknown)}};
       return {request.id, door::Coded{encode_tagged(LockState{.granted = ++acquisitions > 1})}};
+    }
     ++writes;
     const std::string& key = std::get<Command>(request.body).operations.at(0).key;
     if (key == "taken") return {request.id, door::Failure{Error(Errc::kRevisionMismatch)}};
@@ -140,6 +146,17 @@ TEST_P(SlowNodes, ALateRefusalOfALock_HidesNoGrantOfANewerAttempt) {
                    });
   finish();
   EXPECT_EQ(is_granted, acquisitions > 1);
+}
+
+TEST_P(SlowNodes, ARetryAfterTheWaitForALock_StillTakesItsPlaceInTheQueueOver) {
+  client.async_ask(LockRequest{.action = LockRequest::Action::kAcquire,
+                               .name = "lost once",
+                               .wait = 100ms,
+                               .timeout = 2min},
+                   counted<LockState>());
+  finish();
+  EXPECT_EQ(outcomes, (Outcomes{{"ok", 1}}));
+  EXPECT_GT(last_wait.load(), 0ms);
 }
 
 TEST_P(SlowNodes, ACancelledWait_IsWithdrawnFromEveryNode) {

@@ -41,7 +41,7 @@ TEST(SimulatedCluster, ThatWasMovedFrom_RefusesCallsAndSaysWhy) {
 }
 // NOLINTEND(bugprone-use-after-move)
 
-/// Carries out everything, but loses the answers of the first commits.
+/// Carries out everything, but loses the answers of the first commits or waits for a lock.
 class LosingDriver final : public Driver {
  public:
   LosingDriver(const KeyValue& real, int lost) : real_(real.driver()), to_lose_(lost) {}
@@ -52,6 +52,13 @@ class LosingDriver final : public Driver {
       done = [done](const Result<Reply>&) {
         done(Error(Errc::kOutcomeUnknown, "the test lost it", Committed::kUnknown));
       };
+    }
+    if (auto* lock = std::get_if<LockRequest>(&request); lock && to_lose_-- > 0) {
+      // The claim stays in the queue, as if its node had died.
+      real_->after(std::exchange(lock->wait, 1min), [done](const Result<void>&) {
+        done(Error(Errc::kOutcomeUnknown, "the test lost it", Committed::kUnknown));
+      });
+      done = [](const Result<Reply>&) {};
     }
     real_->request(std::move(request), std::move(done));
   }
@@ -98,6 +105,17 @@ TEST(LostAnswer, OfACommit_NeverRunsTheFunctionAgain) {
   EXPECT_EQ(never_answered.error().committed, Committed::kUnknown);
   EXPECT_EQ(runs, 3);
   EXPECT_EQ(value_at(cluster.node(1), "n"), "3");
+}
+
+TEST(LostAnswer, OfAWaitForALock_LeavesNoClaimInTheQueue_AndIsAdmitted) {
+  sim::Cluster cluster = started(1);
+  KeyValue& kv = cluster.node(1);
+  const Lock held = kv.lock("job").value();
+  const auto refused = KeyValue(std::make_shared<LosingDriver>(kv, 1)).lock("job", {.wait = 200ms});
+  ASSERT_EQ(outcome_of(refused), "lock_held");
+  EXPECT_EQ(refused.error().committed, Committed::kUnknown);
+  const LockRequest inspect{.action = LockRequest::Action::kInspect, .name = "job"};
+  EXPECT_EQ(kv.ask(inspect).value().waiting, 0u);
 }
 
 TEST(Conflicts, UntilTheTimeIsOver_EndWithNothingWritten) {
