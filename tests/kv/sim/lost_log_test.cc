@@ -318,6 +318,17 @@ TEST(SimLostLog, AStop_WaitsForASlowRescue_ButNotForAStalledOne) {
   }
 }
 
+TEST(SimLostLog, AStop_WhileASlowRetryRests_UsesTheRoomThatWasFreed) {
+  LostLog s(1);
+  s.empty_log_and_fail_flush();
+  s.world.hang_disk(1, seconds{4}, World::Io::kAll);
+  s.world.run_for(milliseconds{4500});
+  s.world.disk(1).set_capacity(0);
+  ASSERT_TRUE(s.world.stop(1, seconds{15}));
+  ASSERT_FALSE(s.logged("since its last flush are lost"));
+  s.expect_whole_after_a_power_cut();
+}
+
 TEST(SimLostLog, AFailedSync_StillFaultsTheNode) {
   LostLog s(1);
   s.world.allow_failure(1);

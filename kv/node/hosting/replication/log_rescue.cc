@@ -119,6 +119,8 @@ void LogRescue::flush() {
 /// This reads the whole database, so it comes only after the copy of the log has failed.
 void LogRescue::retry_failed_flush() {
   using Outcome = FailedFlush::Outcome;
+  // A stop is the last chance, and somebody may have freed room just before it.
+  if (runtime_.now() < retries_flush_at_ && !life_.stop_requested()) return await_room();
   const NodeSeams& seams = runtime_.seams();
   const Options& options = runtime_.options();
   if (!failed_flush_)
@@ -138,9 +140,11 @@ void LogRescue::retry_failed_flush() {
                                  compresses ? TableCompression::kOn : TableCompression::kOff);
       },
       [this, outcome, point, began = runtime_.now()] {
-        awaits_room_ = *outcome == Outcome::kLacksRoom;
-        // It rests for as long as it has read.
-        if (awaits_room_) return runtime_.after(runtime_.now() - began, [this] { await_room(); });
+        if (*outcome == Outcome::kLacksRoom) {
+          // It rests for as long as it has read.
+          retries_flush_at_ = runtime_.now() + (runtime_.now() - began);
+          return await_room();
+        }
         if (*outcome == Outcome::kFailed) return strand();
         for (const auto& [group, index] : point.applied) storage_.set_flushed(group, index);
         failed_copies_ = 1;  // The entries behind the trim get their own attempts.

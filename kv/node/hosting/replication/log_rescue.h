@@ -90,6 +90,7 @@ class LogRescue {
   bool has_flushed_ = false;  // in the last step
   unsigned failed_copies_ = 0;
   std::shared_ptr<FailedFlush> failed_flush_;
+  Micros retries_flush_at_{0};
   std::uint64_t completed_ = 0;
 };
 
