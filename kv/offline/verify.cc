@@ -31,7 +31,7 @@ constexpr const char* kReseed =
     "that are intact with kvctl export '' --data-dir DIR or read_directory()";
 constexpr const char* kNewIdentity =
     "if the other nodes serve without it, start the node, and it comes back from them; otherwise "
-    "kvctl recover --survivor with all directories rebuilds the file";
+    "kvctl recover --survivor with all directories rebuilds the file, with a new cluster id";
 constexpr const char* kUpgrade = "start it with the version that wrote it, or a later one";
 
 constexpr const char* kDropReturnedKeys =

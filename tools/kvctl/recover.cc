@@ -176,9 +176,10 @@ std::string as_text(const kv::Recovery& recovery, bool done) {
   text += losses_text(recovery);
   text +=
       "survivors: " + joined(recovery.survivors) + "; given up: " + joined(recovery.dead) + "\n";
+  if (!recovery.dead.empty()) text += "Lost is whatever the others committed above LOG UP TO.\n";
   text +=
-      "Lost is whatever the others committed above LOG UP TO. What stands between KNOWN COMMITTED "
-      "and\nthere is kept, though it may never have been acknowledged.\n";
+      "What stands between KNOWN COMMITTED and LOG UP TO is kept, even if it was never "
+      "acknowledged.\n";
   const bool several_partitions = recovery.parts.size() > 2;  // One part is the metadata.
   if (several_partitions)
     text +=

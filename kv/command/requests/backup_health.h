@@ -17,6 +17,11 @@ namespace cairn::kv::health {
 /// The lag of a node that knows of no unshipped write, but cannot yet rule one out.
 inline constexpr std::chrono::milliseconds kUnconfirmedLag{1};
 
+/// A node without its data counts its lag from its start, which is not the age of any write.
+[[nodiscard]] inline std::chrono::milliseconds known_lag(const NodeStatus& status) {
+  return lacks_data(status) ? std::min(status.backup_lag, kUnconfirmedLag) : status.backup_lag;
+}
+
 /// Says whether NodeStatus::backup_lag covers every acknowledged write. A partition's leader
 /// answers for it. If that saves no changes, the writer does, so all members must have answered.
 [[nodiscard]] inline bool knows_all_writes(const ClusterView& cluster,

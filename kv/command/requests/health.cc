@@ -422,7 +422,7 @@ class Assessment {
   void note_backup_lag() {
     std::int64_t ms = -1;
     for (const NodeStatus& status : statuses_)
-      if (status.saves_changes) ms = std::max<std::int64_t>(ms, status.backup_lag.count());
+      if (status.saves_changes) ms = std::max<std::int64_t>(ms, known_lag(status).count());
     if (ms >= 0) note("continuous backup: " + lag_text(ms, knows_all_writes(cluster_, statuses_)));
   }
 

@@ -81,6 +81,12 @@ struct Report {
 [[nodiscard]] Report assess(const ClusterView& cluster, std::span<const NodeStatus> statuses,
                             const std::map<std::uint64_t, std::string>& errors = {});
 
+/// Says whether a node has not opened its data, so that its status has no figures of them.
+[[nodiscard]] inline bool lacks_data(const NodeStatus& status) {
+  return !status.not_ready.empty() && !status.disk.full && status.disk.free_bytes == 0 &&
+         status.disk.database_bytes == 0;
+}
+
 /// Returns how many zones may fail, whichever they are, before these voters lose their majority.
 /// `zones` has the nodes that can take a write.
 [[nodiscard]] std::uint64_t spare_zones(std::span<const std::uint64_t> voters,

@@ -74,6 +74,18 @@ class Mishaps(unittest.TestCase):
             self.assertIn("node 2: its log is damaged", self.recover(cluster))
             self.has_orders_after_a_kill(cluster)
 
+    def test_the_status_invents_no_figures_for_nodes_that_cannot_open_their_data(self) -> None:
+        with Cluster() as cluster:
+            write_orders(cluster.nodes[0])
+            cluster.flags = ["--backup-dir", f"{cluster.dir}/saved", "--backup-changes-every", "1s"]
+            for node in cluster.nodes:
+                node.stop()
+                shutil.rmtree(Path(node.data_dir, "wal"))
+            for node in cluster.nodes:
+                node.start()
+            wait_until(lambda: "1     not ready" in cluster.kvctl("status")[1], 20, "its status")
+            self.assertNotRegex(cluster.kvctl("status")[1], r" 0 B |unshipped write")
+
     def test_recover_fills_a_store_that_has_no_partition_left_from_a_backup(self) -> None:
         with Cluster(1) as cluster:
             node = cluster.nodes[0]

@@ -42,16 +42,19 @@ std::vector<std::string> row_of(const AskedNode& node, const std::string& lag) {
   }
   const kv::NodeStatus status = status_in(node.status);
   const char* const readiness = status.not_ready.empty() ? "ready" : "not ready";
+  const auto if_known = [&](const std::string& text) {
+    return kv::health::lacks_data(status) ? "-" : text;
+  };
   return {id,
           status.draining ? "drained" : readiness,
           std::to_string(std::ranges::count(status.leads, false, &kv::LedPartition::metadata)),
           lag,
-          status.disk.full ? "full" : size_text(status.disk.free_bytes),
-          size_text(status.disk.database_bytes),
+          status.disk.full ? "full" : if_known(size_text(status.disk.free_bytes)),
+          if_known(size_text(status.disk.database_bytes)),
           kv::health::clock_text(status.clock_offset.count()),
           age_text(status.running_for.count()),
           printable(status.version),
-          std::to_string(status.feature_level)};
+          if_known(std::to_string(status.feature_level))};
 }
 
 /// Lists the longest round trips, each as the quicker of its two ends has measured it.
