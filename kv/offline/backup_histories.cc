@@ -103,13 +103,13 @@ class HistorySorter {
     const Kinship kinship = evidence_.compare(history, backup);
     if (kinship != Kinship::kUnknown) return kinship;
     // A chain that has just gone on beyond a hole awaits its backup. No changes follow it yet.
-    // But if a later chain began before the backup, that one has asked for it.
+    // But if another history has gone on between its end and the backup, that one has taken it.
     const ChangeHeader& last = history.changes.back().header;
-    const auto began_later = [&](const BackupHistory& other) {
+    const auto has_gone_on = [&](const BackupHistory& other) {
       const ChangeFile* const next = other.file_after(backup.revision);
-      return next != nullptr && next->header.began > last.upto;
+      return next != nullptr && next->header.after > last.upto;
     };
-    if (std::ranges::none_of(histories_, began_later) && last.upto <= backup.revision &&
+    if (std::ranges::none_of(histories_, has_gone_on) && last.upto <= backup.revision &&
         last.began > last.broke && history.file_after(backup.revision) == nullptr &&
         (history.backups.empty() || history.backups.back().revision < last.began))
       return Kinship::kAgrees;

@@ -422,8 +422,10 @@ Result<void> HistoryCensus::covers(Revision revision, bool by_time) const {
     return Error(Errc::kConfiguration, "--at is after this backup, which was taken at " +
                                            revision_time_text(newest_) + ": use a later one");
   if (revision >= oldest()) return {};
-  return Error(Errc::kConfiguration, "--at is before this backup's history, which begins at " +
-                                         revision_time_text(oldest()) + ": use an earlier backup");
+  return Error(Errc::kConfiguration,
+               "--at is before this backup's history, which begins at " +
+                   revision_time_text(oldest()) +
+                   ": use an earlier backup, or a revision for the first minute after a restore");
 }
 
 Revision HistoryCensus::oldest() const {

@@ -68,7 +68,6 @@ void ChangeQueue::enqueue(const ChangeHeader& header, std::uint64_t bytes,
   const std::string name = change_file_name(header);
   if (plan_.ship && std::ranges::count(closed_, name, &Closed::name) == 0)
     closed_.push_back({name, next_, bytes, oldest_ms});
-  context_.first_file_end = std::min(context_.first_file_end, header.upto);
   next_ = {header.upto, header.upto, header.digest_upto, header.began, header.broke};
 }
 
@@ -187,7 +186,10 @@ Result<void> ChangeQueue::close() {
     done = whole.error();
   else
     done = name_backup_file(context_.seams, part_, dir_, change_file_name(file.header));
-  if (done) catches_up_ = false;
+  if (done) {
+    catches_up_ = false;
+    context_.first_file_end = std::min(context_.first_file_end, file.header.upto);
+  }
   done ? enqueue(file.header, file.writer.bytes(), file.oldest_ms) : drop_open();
   return done;
 }

@@ -164,7 +164,8 @@ void ChangeWriter::claim(std::optional<Revision> begins_at) {
   if (is_turn_of_another() || (begins_at && !is_first && is_outdated)) return stand_by({});
   next.writer = view_.node;
   next.is_stuck = false;
-  must_show_history_ = !is_first;
+  // Two restores or recoveries of the same data get one cluster id, and each begins a first chain.
+  must_show_history_ = !is_first || (view_.names_histories && begins_at > Revision{1});
   needs_base_ = begins_at || next.needs_full_backup || context_.plan.ship;
   next.needs_full_backup |= std::exchange(next.destination, destination_) != destination_;
   if (is_first) next.has_access_control = view_.has_access_control;

@@ -329,8 +329,9 @@ void FullBackups::tidy() {
   const std::uint64_t own_ms =
       std::max(context_.written_ms, status_.node == view_.node ? status_.taken_ms : 0);
   const std::string own = pruning().dir + '/' + full_backup_name(view_.cluster, own_ms);
-  // A node alone writes all files itself, so its directory shows every fork.
-  const PresentHistory present{view_.changes.saved, view_.has_peers ? context_.first_file_end : 0};
+  // A node alone writes all files itself, so its first file since the start shows any fork.
+  const bool shows_forks = !view_.has_peers && context_.first_file_end != UINT64_MAX;
+  const PresentHistory present{view_.changes.saved, shows_forks ? 0 : context_.first_file_end};
   if (std::exchange(surveyed_ms_, own_ms) != own_ms)
     return survey_.work(seams, [&seams, own, present, stop = stop_.get_token()] {
       return files_overtaken_by(seams.files(), own, present, stop);

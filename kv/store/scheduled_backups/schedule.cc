@@ -183,9 +183,13 @@ Error Schedule::what_is_left(const Flush& flush) const {
   if (has_shipped_changes(flush))
     return {Errc::kTimeout, "the full backup that is due is not shipped"};
   const Revision shipped = writer_ ? writer_->shipped_upto() : 0;
-  std::string text = shipped == 0
-                         ? "no changes are shipped"
-                         : "any changes after " + dated_revision_text(shipped) + " are not shipped";
+  // Revisions run ahead of the date after a restore.
+  const bool is_ahead =
+      time_of(shipped).time_since_epoch() > std::chrono::milliseconds(context_.view.date_ms);
+  const std::string last =
+      is_ahead ? "revision " + std::to_string(shipped) : dated_revision_text(shipped);
+  std::string text =
+      shipped == 0 ? "no changes are shipped" : "any changes after " + last + " are not shipped";
   if (!flush.target)
     text += ", because no majority answers";
   else if (writer_ && !writer_->outcome())

@@ -139,7 +139,7 @@ struct ScheduleContext {
   FullBackupRequests requests{};
   bool is_short_of_room = false;          // though all that may give way is gone
   Revision unshipped_after = UINT64_MAX;  // Change files above this may wait to be shipped.
-  Revision first_file_end = UINT64_MAX;   // of the files that this schedule has written or adopted
+  Revision first_file_end = UINT64_MAX;   // of the files that this schedule has written
 
   // And these go the other way.
 

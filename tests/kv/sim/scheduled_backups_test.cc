@@ -184,6 +184,27 @@ TEST(ScheduledBackups, AFormerWriterThatSeesNoFork_KeepsTheFilesOfAnAbandonedPas
   EXPECT_TRUE(gives_way(shared, UINT64_MAX));
 }
 
+TEST(ScheduledBackups, ALoneNodeWithNoRoomToShowItsFork_KeepsTheFilesOfAnAbandonedPast) {
+  BackupStory s(1);
+  s.ships = false;
+  s.start_and_catch_up();
+  s.save("shared", 2);
+  s.stop({1});
+  const auto copy = s.world.disk(1).image();
+  const std::string shared = s.files(".changes").front();
+  s.start_and_catch_up();
+  s.save("abandoned", 10);
+  const std::string abandoned = s.files(".changes").back();
+  s.put_back(copy);
+  s.space = {.free_inodes = 20, .total_inodes = 100};
+  s.start();
+  s.save("later");
+  ASSERT_TRUE(s.finish(s.world.request(1, BeginBackupRequest{.by_schedule = true})));
+  s.save("later", 2);
+  EXPECT_FALSE(s.has(shared));
+  EXPECT_TRUE(s.has(abandoned));
+}
+
 TEST(ScheduledBackups, FilesOfLevel9ThatWereNeverShipped_GiveWayOnlyBehindANewBackup) {
   BackupStory s(1, kNinthLevel);
   s.start_and_catch_up();

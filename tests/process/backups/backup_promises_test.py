@@ -108,6 +108,21 @@ class Histories(Story):
             self.await_no_lag(cluster)
         self.expect_histories({"a": "good"}, {"a": "bad"})
 
+    def test_a_rehearsed_recovery_shows_before_its_first_write(self):
+        with Scheduled(1, []) as cluster:
+            node = cluster.nodes[0]
+            node.write("a", "1")
+            self.assertEqual(node.stop(), 0)
+            self.assertEqual(kvctl("recover", "--survivor", node.data_dir, "--yes").returncode, 0)
+            shutil.copytree(node.data_dir, self.dir / ".copy")
+            cluster.flags = self.flags()
+            cluster.start()
+            self.await_no_lag(cluster)
+            self.write(cluster, b="2")
+            self.put_back(cluster)
+            self.await_no_lag(cluster)
+        self.expect_histories({"a": "1"}, {"a": "1", "b": "2"})
+
     def test_pasts_whose_files_do_not_overlap(self):
         with Scheduled(1, self.flags()) as cluster:
             self.await_no_lag(cluster)
