@@ -3,7 +3,7 @@ import os
 import pathlib
 import unittest
 
-from cluster import wait_until
+from cluster import read_all, wait_until
 from old_release import FIFTH, FIRST, FOURTH, SECOND, SEVENTH, SIXTH, THIRD, MixedCluster
 from releases.upgrade_test import refused_start
 
@@ -65,6 +65,22 @@ class StartedByMistake(unittest.TestCase):
 
     def test_held_at_level_9_the_seventh_release_serves(self):
         self.expect_to_serve(self.split_cluster("--feature-level", "9"), SEVENTH)
+
+    def test_the_seventh_release_reads_what_was_flushed_in_parts(self):
+        cluster = MixedCluster(None, ["--feature-level", "9", "--memory", "32MiB"], size=1)
+        node = cluster.nodes[0]
+        node.old = False
+        self.enterContext(cluster)
+        node.write("key", b"value")
+        written = 0
+        while node.metric("cairn_engine_flushes_in_parts_total") < 2:
+            self.assertLess(written, 100_000)
+            for _ in range(500):
+                written += 1
+                node.write(f"load/{written:06}", b"v" * 900)
+        node.kill()
+        self.expect_to_serve(cluster, SEVENTH)
+        self.assertEqual(len(read_all(node, "&prefix=load/")), written)
 
     def test_what_the_second_release_has_quarantined_comes_back_as_the_status_says(self):
         cluster = self.split_cluster("--feature-level", "5")
