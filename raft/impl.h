@@ -94,6 +94,7 @@ struct Core::Impl {
   void begin_timing(const Persist& persist);
   void end_timing();
   bool awaits_slow_election() const;
+  bool probes_disk() const;
   void count_late_vote(NodeId voter);
   std::uint64_t write_ticks_max() const;
 
@@ -279,6 +280,7 @@ struct Core::Impl {
   };
   std::optional<TimedWrite> timed_write_;
   std::uint64_t last_write_ticks_ = 0;
+  std::uint64_t vote_durable_at_ = 0;
   std::uint64_t slow_write_ticks_ = 0;     // what a write takes; 0 unless that endangers elections
   std::uint64_t voters_ticks_ = 0;         // leader: from its own durable vote to the deciding one
   std::optional<std::uint64_t> voted_at_;  // in this term, which has had no leader yet

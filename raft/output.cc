@@ -32,6 +32,7 @@ void Core::Impl::persisted(PersistToken token) {
   token_confirmed_ = token;
   disk_since_ = now_;
   end_timing();
+  if (!vote_durable()) vote_durable_at_ = now_;
   log_.persisted(token);
   while (!hard_writes_.empty() && hard_writes_.front().token <= token) {
     durable_hard_ = hard_writes_.front().state;
@@ -77,7 +78,7 @@ bool Core::Impl::can_hand_to_apply() const {
 bool Core::Impl::wants_persist() const {
   if (stopped_) return false;
   return log_.has_unhanded() || !after_.empty() || term_ != handed_hard_.term ||
-         vote_ != handed_hard_.vote;
+         vote_ != handed_hard_.vote || probes_disk();
 }
 
 bool Core::Impl::has_ready() const {
@@ -108,7 +109,7 @@ void Core::Impl::take_persist(Ready& ready) {
   // committed.
   const HardState now{term_, vote_, appliable()};
   const bool must = now.term != handed_hard_.term || now.vote != handed_hard_.vote;
-  if (must || (!persist.entries.empty() && now != handed_hard_)) {
+  if (must || probes_disk() || (!persist.entries.empty() && now != handed_hard_)) {
     persist.hard_state = now;
     handed_hard_ = now;
     hard_writes_.push_back(HardWrite{token_, now});

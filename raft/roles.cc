@@ -116,7 +116,7 @@ void Core::Impl::become_candidate() {
 void Core::Impl::become_leader() {
   require(role_ == Role::kCandidate || late_votes_, "leadership without candidacy");
   role_ = Role::kLeader;
-  voters_ticks_ = now_ - disk_since_;
+  voters_ticks_ = vote_durable() ? now_ - vote_durable_at_ : 0;
   needed_ = false;
   votes_.clear();
   round_ = 0;

@@ -35,6 +35,12 @@ bool Core::Impl::awaits_slow_election() const {
   return voted_at_ && now_ - *voted_at_ < kWritesPerElection * slow_write_ticks_;
 }
 
+/// A member that waits has nothing to write, and so would not notice that its disk has recovered.
+/// It writes its vote again, and the first quick write ends the wait.
+bool Core::Impl::probes_disk() const {
+  return !timed_write_ && awaits_slow_election();
+}
+
 /// The candidate's timer has run out, but its term has neither ended nor found a leader.
 void Core::Impl::count_late_vote(NodeId voter) {
   if (!late_votes_ || !promotable()) return;

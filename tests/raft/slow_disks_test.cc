@@ -108,6 +108,18 @@ TEST(RaftSlowDisks, QuickMembers_FailOverAsEver_BesideASlowOne_AndAfterASlowTime
   }
 }
 
+TEST(RaftSlowDisks, ADiskThatRecoversDuringAnElection_DelaysItNoLonger) {
+  for (int slow_for = 300; slow_for < 900; slow_for += 100) {
+    SCOPED_TRACE(slow_for);
+    SyncingCluster world({1, 100, kDown}, 1);
+    world.pass(slow_for);
+    world.crash(1);  // It forgets its candidacy, so no late vote elects it.
+    world.restart(1);
+    world.sync_ticks[1] = 1;
+    EXPECT_TRUE(world.commits_within(120 + 6 * kTimeoutTicks));
+  }
+}
+
 TEST(RaftSlowDisks, ALateVote_ElectsACandidate_ButNotASecondTimeInItsTerm) {
   Cluster world(3);
   world.crash(3);
