@@ -44,7 +44,9 @@ class BackupOperator {
     for (std::uint64_t left = chance_.between(4, 9); left > 0 && goes_on(); --left) {
       write_for(any_time(1500));
       if (chance(chance_, 400)) pass(any_time(1500));
-      if (says_all_shipped()) pasts_.present().may_get_hole = false;
+      // Only a later change shows that a writer has got past the time of removed events.
+      if (says_all_shipped() && last_change() > events_lost_upto_)
+        pasts_.present().may_get_hole = false;
       const auto& [name, act] = kActs.at(chance_.next() % kActs.size());
       ++probes_[std::string("backup-") + name];
       (this->*act)();
@@ -64,6 +66,10 @@ class BackupOperator {
   [[nodiscard]] bool goes_on() const { return world_.failures().empty(); }
   Time any_time(std::uint64_t ms_max) {
     return std::chrono::milliseconds(chance_.between(1, ms_max));
+  }
+  Revision last_change() {
+    const auto& changes = pasts_.present().changes;
+    return changes.empty() ? 0 : changes.rbegin()->first.first;
   }
   NodeId any_node() { return chance_.between(1, world_.nodes()); }
   NodeId likely_writer() {
@@ -274,6 +280,7 @@ class BackupOperator {
       if (const auto names = world_.disk(id).list(dir))
         for (const std::string& name : *names) (void)world_.disk(id).remove(dir + '/' + name);
     }
+    events_lost_upto_ = last_change();
     world_.start_all();
   }
 
@@ -365,7 +372,7 @@ class BackupOperator {
   std::uint64_t inodes_ = 0, writes_ = 0;
   std::vector<CallPtr<TxnResult>> calls_;
   std::optional<Revision> judged_;
-  Revision kept_from_ = 0;
+  Revision kept_from_ = 0, events_lost_upto_ = 0;
   std::map<std::string, std::uint64_t> probes_;
   std::map<NodeId, std::shared_ptr<BackupHost>> hosts_;
 };
