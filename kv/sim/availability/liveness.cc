@@ -245,7 +245,11 @@ NodeId Liveness::may_be_deaf(NodeId leader) const {
 /// own will is not unseated: an operator's wish may have been under way on a link until now.
 void Liveness::stays_led() {
   raft::Random random = world_.random("half-deaf");
-  if (!chance(random, 600) || !core_leads_all()) return;
+  if (!chance(random, 600)) return;
+  // A hang outlasts the healing, and its node rightly gives up leading once it counts as stalled.
+  while (std::ranges::any_of(core_, [this](NodeId id) { return world_.hangs(id); }) && go_on())
+    world_.run_for(kStaysLedFor);
+  if (!core_leads_all()) return;
   NodeId leader = 0;
   NodeId deaf = 0;
   if (!core_only_) {
