@@ -6,6 +6,25 @@
 #include "kv/command/types/invariant.h"
 
 namespace cairn::kv {
+namespace {
+
+constexpr std::size_t kFinishedLockBytesMax = 2u << 10;
+
+/// Returns what is kept of a finished transaction. A large one counts as having written all keys,
+/// which bounds the memory, and only makes a reader of the older state read again.
+std::shared_ptr<const PreparedTxn> remains_of(std::shared_ptr<const PreparedTxn> txn) {
+  std::size_t bytes = 0;
+  for (const KeySet* keys : {&txn->locks.all, &txn->locks.written})
+    for (const KeyRange& range : keys->ranges())
+      bytes += sizeof range + range.start.size() + range.end.size();
+  if (bytes <= kFinishedLockBytesMax) return txn;
+  return std::make_shared<const PreparedTxn>(
+      PreparedTxn{.prepared = txn->prepared,
+                  .decider = txn->decider,
+                  .locks = {.written = KeySet(std::vector{KeyRange()})}});
+}
+
+}  // namespace
 
 std::optional<PendingWriter> UndecidedTxns::find_writer(const KeyRange& range, Revision at) const {
   const std::lock_guard lock(mutex_);
@@ -83,7 +102,8 @@ void UndecidedTxns::add(std::shared_ptr<const PreparedTxn> txn) {
 void UndecidedTxns::finish(Revision prepared, Revision at) {
   const std::lock_guard lock(mutex_);
   CAIRN_INVARIANT(prepared_.contains(prepared), "a prepared transaction is finished once");
-  finished_.push_back({std::move(prepared_.extract(prepared).mapped()), at});
+  finished_.push_back({remains_of(prepared_.at(prepared)), at});
+  prepared_.erase(prepared);
   if (finished_.size() > kFinishedKept) {
     known_from_ = finished_.front().at;
     finished_.pop_front();

@@ -36,5 +36,6 @@ cairn_test(kv_engine_test
     stream.cc
     table_test.cc
     threads_test.cc
+    undecided_test.cc
     view_test.cc
 )
