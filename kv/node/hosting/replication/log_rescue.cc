@@ -139,11 +139,11 @@ void LogRescue::retry_failed_flush() {
         *outcome = failed->retry(engine->database(),
                                  compresses ? TableCompression::kOn : TableCompression::kOff);
       },
-      [this, outcome, point, began = runtime_.now()] {
+      [this, outcome, point, began = runtime_.now(), was_stopping = life_.stop_requested()] {
         if (*outcome == Outcome::kLacksRoom) {
           // It rests for as long as it has read.
           retries_flush_at_ = runtime_.now() + (runtime_.now() - began);
-          return await_room();
+          return life_.stop_requested() && !was_stopping ? step() : await_room();
         }
         if (*outcome == Outcome::kFailed) return strand();
         for (const auto& [group, index] : point.applied) storage_.set_flushed(group, index);
