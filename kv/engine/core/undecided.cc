@@ -8,20 +8,12 @@
 namespace cairn::kv {
 namespace {
 
-constexpr std::size_t kFinishedLockBytesMax = 2u << 10;
-
-/// Returns what is kept of a finished transaction. A large one counts as having written all keys,
-/// which bounds the memory, and only makes a reader of the older state read again.
-std::shared_ptr<const PreparedTxn> remains_of(std::shared_ptr<const PreparedTxn> txn) {
+std::size_t bytes_of_locks(const PreparedTxn& txn) {
   std::size_t bytes = 0;
-  for (const KeySet* keys : {&txn->locks.all, &txn->locks.written})
+  for (const KeySet* keys : {&txn.locks.all, &txn.locks.written})
     for (const KeyRange& range : keys->ranges())
       bytes += sizeof range + range.start.size() + range.end.size();
-  if (bytes <= kFinishedLockBytesMax) return txn;
-  return std::make_shared<const PreparedTxn>(
-      PreparedTxn{.prepared = txn->prepared,
-                  .decider = txn->decider,
-                  .locks = {.written = KeySet(std::vector{KeyRange()})}});
+  return bytes;
 }
 
 }  // namespace
@@ -86,6 +78,7 @@ void UndecidedTxns::load(Prepared prepared, Decisions decisions, Revision at) {
   prepared_ = std::move(prepared);
   decisions_ = std::move(decisions);
   finished_.clear();
+  finished_bytes_ = 0;
   any_ = !prepared_.empty() || !decisions_.empty();
 }
 
@@ -99,12 +92,14 @@ void UndecidedTxns::add(std::shared_ptr<const PreparedTxn> txn) {
   any_ = true;
 }
 
-void UndecidedTxns::finish(Revision prepared, Revision at) {
+void UndecidedTxns::finish(Revision prepared, Revision at, Revision published) {
   const std::lock_guard lock(mutex_);
   CAIRN_INVARIANT(prepared_.contains(prepared), "a prepared transaction is finished once");
-  finished_.push_back({remains_of(prepared_.at(prepared)), at});
-  prepared_.erase(prepared);
-  if (finished_.size() > kFinishedKept) {
+  finished_.push_back({std::move(prepared_.extract(prepared).mapped()), at});
+  finished_bytes_ += bytes_of_locks(*finished_.back().txn);
+  while (finished_.size() > kFinishedKept ||
+         (finished_bytes_ > kFinishedBytesKept && finished_.front().at <= published)) {
+    finished_bytes_ -= bytes_of_locks(*finished_.front().txn);
     known_from_ = finished_.front().at;
     finished_.pop_front();
   }

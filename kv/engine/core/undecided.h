@@ -85,7 +85,8 @@ class UndecidedTxns {
   /// Replaces all contents, at a start or after a snapshot.
   void load(Prepared prepared, Decisions decisions, Revision at);
   void add(std::shared_ptr<const PreparedTxn> txn);
-  void finish(Revision prepared, Revision at);
+  /// `published` is the revision that readers see now. Its locks stay known however large they are.
+  void finish(Revision prepared, Revision at, Revision published);
   void add(std::shared_ptr<const Decision> decision);
   void forget(Revision decided);
   /// Notes that the entries up to this revision are applied. Call it before anybody can read them.
@@ -96,7 +97,7 @@ class UndecidedTxns {
     std::shared_ptr<const PreparedTxn> txn;
     Revision at = 0;
   };
-  static constexpr std::size_t kFinishedKept = 1024;
+  static constexpr std::size_t kFinishedKept = 1024, kFinishedBytesKept = 2u << 20;
   static constexpr Revision kNever = UINT64_MAX;
 
   [[nodiscard]] bool is_quiet(Revision at) const { return at <= known_upto_ && quiet_since_ <= at; }
@@ -111,6 +112,7 @@ class UndecidedTxns {
   Decisions decisions_ CAIRN_GUARDED_BY(mutex_);
   /// The latest, for readers of a slightly older state.
   std::deque<Finished> finished_ CAIRN_GUARDED_BY(mutex_);
+  std::size_t finished_bytes_ CAIRN_GUARDED_BY(mutex_) = 0;
   Revision known_from_ CAIRN_GUARDED_BY(mutex_) = 0;
 };
 

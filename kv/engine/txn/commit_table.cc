@@ -227,7 +227,7 @@ EngineResult<Answer> CommitTable::carry_out(Applying& entry, const Finish& finis
     if (auto done = write_outcome(entry, outcome); !done) return done.error();
     prepared_by_nonce_.erase(known);
     erase(Space::kPrepared, revision_key(prepared), entry.changes);
-    undecided_.finish(prepared, entry.revision);
+    undecided_.finish(prepared, entry.revision, entry.group.published.revision);
   }
   for (const Revision revision : finish.forget) {
     const auto known = undecided_.decisions().find(revision);

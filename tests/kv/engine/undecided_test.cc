@@ -10,19 +10,26 @@
 namespace cairn::kv::test {
 namespace {
 
-TEST(UndecidedTxns, ALargeOneIsFreedWhenItFinishes_AndOlderReadersStillWaitForIt) {
-  const std::string key(4000, 'k');
+TEST(UndecidedTxns, LargeOnesAreFreed_OnceReadersHaveANewerState) {
+  const std::string key(1u << 20, 'k');  // It stands for many keys.
   const KeySet keys(std::vector{range_of_key(key)});
-  const auto txn =
-      std::make_shared<const PreparedTxn>(PreparedTxn{.prepared = 10, .locks = {keys, keys}});
   UndecidedTxns undecided;
-  undecided.add(txn);
-  undecided.finish(10, 20);
-  undecided.reached(20);
-  EXPECT_EQ(txn.use_count(), 1);
-  EXPECT_EQ(undecided.writer_of(key, 15).value_or(PendingWriter()).prepared, 10u);
-  EXPECT_FALSE(undecided.writer_of(key, 9));
-  EXPECT_FALSE(undecided.writer_of(key, 20));
+  const auto commit = [&](Revision prepared, Revision published) {
+    const auto txn = std::make_shared<const PreparedTxn>(
+        PreparedTxn{.prepared = prepared, .locks = {keys, keys}});
+    undecided.add(txn);
+    undecided.finish(prepared, prepared + 5, published);
+    undecided.reached(prepared + 5);
+    return std::weak_ptr(txn);
+  };
+  const auto first = commit(10, 12);
+  commit(20, 12);
+  EXPECT_EQ(undecided.writer_of(key, 12).value().prepared, 10u);
+  EXPECT_FALSE(undecided.writer_of("another key", 12));
+  commit(30, 25);
+  EXPECT_TRUE(first.expired());
+  EXPECT_EQ(undecided.writer_of(key, 12).value().prepared, PendingWriter::kUnknown);
+  EXPECT_FALSE(undecided.writer_of(key, 25));
 }
 
 }  // namespace
