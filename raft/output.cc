@@ -100,6 +100,7 @@ Ready Core::Impl::take_ready() {
 
 void Core::Impl::take_persist(Ready& ready) {
   Persist& persist = ready.persist.emplace();
+  const bool probes = probes_disk();
   if (token_ == token_confirmed_) disk_since_ = now_;
   persist.token = ++token_;
   persist.entries = log_.hand_out(token_);
@@ -109,7 +110,7 @@ void Core::Impl::take_persist(Ready& ready) {
   // committed.
   const HardState now{term_, vote_, appliable()};
   const bool must = now.term != handed_hard_.term || now.vote != handed_hard_.vote;
-  if (must || probes_disk() || (!persist.entries.empty() && now != handed_hard_)) {
+  if (must || probes || (!persist.entries.empty() && now != handed_hard_)) {
     persist.hard_state = now;
     handed_hard_ = now;
     hard_writes_.push_back(HardWrite{token_, now});

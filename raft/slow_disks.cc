@@ -11,6 +11,9 @@ namespace {
 
 /// Each of the two syncs may have to wait for one that has begun before.
 constexpr std::uint64_t kWritesPerElection = 4;
+/// The election's own writes would queue behind a probe, so the disk must have been idle for this
+/// many maximum election timeouts.
+constexpr std::uint64_t kTimeoutsBeforeProbe = 5;
 
 }  // namespace
 
@@ -38,7 +41,9 @@ bool Core::Impl::awaits_slow_election() const {
 /// A member that waits has nothing to write, and so would not notice that its disk has recovered.
 /// It writes its vote again, and the first quick write ends the wait.
 bool Core::Impl::probes_disk() const {
-  return !timed_write_ && awaits_slow_election();
+  return !timed_write_ && awaits_slow_election() &&
+         now_ - disk_since_ >=
+             kTimeoutsBeforeProbe * static_cast<std::uint64_t>(options_.election_ticks_max);
 }
 
 /// The candidate's timer has run out, but its term has neither ended nor found a leader.
