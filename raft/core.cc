@@ -93,6 +93,7 @@ std::uint64_t Core::Impl::idle_ticks() const {
   constexpr auto kForever = ~std::uint64_t{0};
   if (stopped_ || quiet_) return kForever;
   if (has_ready() || reads_pending_ > 0 || apply_read_ || term_read_) return 0;
+  if (awaits_slow_election()) return 0;  // A probe of the disk may become due.
   if (role_ == Role::kLeader) return idle_ticks_of_leader();
   if (leader_ == kNobody && (options_.priority == 0 || !promotable())) return kForever;
   return static_cast<std::uint64_t>(std::max(0, election_timeout_ - election_elapsed_ - 1));
