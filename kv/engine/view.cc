@@ -287,6 +287,10 @@ boost::system::result<Page> SnapshotView::scan(raft::GroupId group, const Range&
   if (!shown) return shown.error();
   if (const Shown& keys = *shown; keys && keys->ranges.empty()) return Page();
   if (range.revision != 0) {
+    // Each group's window ends by its own clock, so only a group that had the keys may refuse.
+    if (const Shown& keys = *shown; keys && !keys->contains_any({range.start, range.end}) &&
+                                    check_gaps(group, *record, range.revision))
+      return Page();
     if (auto kept = check_kept(group, *record, range.revision); !kept) return kept.error();
     if (range.revision < record->last_change) return scan_past(group, *record, range, *shown);
   }
