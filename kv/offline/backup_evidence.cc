@@ -101,6 +101,7 @@ const BackupEvidence::ItemSummary& BackupEvidence::items_of(const FullBackup& ba
   Items items;
   const Result<BackupFile> file = BackupFile::open(files_, backup.path);
   if (!file || !file->walk(items)) return known->second;
+  items.summary.is_sound = true;
   if (backup.is_one_revision && !items.has_prepared && !items.map.has_foreign_items())
     items.summary.sum = items.sum;
   return known->second = items.summary;
@@ -139,6 +140,16 @@ Kinship BackupEvidence::compare(const BackupHistory& history, const FullBackup& 
   }
   if (sum == *items.sum && items.newest <= reached) return Kinship::kAgrees;
   return reached >= backup.revision ? Kinship::kForeign : Kinship::kUnknown;
+}
+
+bool BackupEvidence::reaches(const BackupHistory& history, Revision revision) {
+  if (history.backups.empty() || !items_of(history.backups.back()).is_sound) return false;
+  const std::vector<ChangeFile> chain = history.chain(history.backups.back(), revision);
+  const auto is_sound = [this](const ChangeFile& file) {
+    return read_change_file(files_, file.path).has_value();
+  };
+  return !chain.empty() && chain.back().header.upto >= revision &&
+         std::ranges::all_of(chain, is_sound);
 }
 
 std::uint64_t BackupEvidence::digest_at(const BackupHistory& history, Revision revision) {

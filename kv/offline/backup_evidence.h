@@ -27,6 +27,8 @@ class BackupEvidence {
   /// Says whether the history's changes lead from the items of one backup to those of a later one.
   [[nodiscard]] Kinship compare(const BackupHistory& history, const FullBackup& previous,
                                 const FullBackup& backup);
+  /// Says whether the history's last full backup and its changes up to the revision are all sound.
+  [[nodiscard]] bool reaches(const BackupHistory& history, Revision revision);
   /// Returns a number that is equal for two histories whose files agree up to the revision.
   [[nodiscard]] std::uint64_t digest_at(const BackupHistory& history, Revision revision);
   /// Returns the revision of the first change above `from` that only one of the histories has, or
@@ -38,6 +40,7 @@ class BackupEvidence {
   struct Items;
   struct ItemSummary {
     std::optional<std::uint64_t> sum;  // unset while transactions or handovers are in progress
+    bool is_sound = false;
     Revision newest = 0;
     std::uint64_t newest_digest = 0;  // of the change that has made the newest item
   };

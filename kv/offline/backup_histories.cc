@@ -119,14 +119,33 @@ class HistorySorter {
     return kinship;
   }
 
+  struct Claimant {
+    BackupHistory* history = nullptr;
+    std::pair<Kinship, bool> strength;  // The second says that a file goes on from the backup.
+    std::uint64_t digest = 0;
+  };
+
+  /// Changes are applied to an unproven backup only if the history needs it and has no rival,
+  /// because a clone may have taken it. Files of level 9 name no backup, so they are trusted.
+  bool risks_mixing(const FullBackup& backup, const Claimant& best,
+                    const std::vector<Claimant>& claims) {
+    if (unnamed_ == UnnamedBackups::kGuess || best.strength != std::pair(Kinship::kUnknown, true) ||
+        best.history->file_after(backup.revision)->header.began == 0)
+      return false;
+    const auto is_rival = [&](const Claimant& claim) { return claim.digest != best.digest; };
+    return std::ranges::any_of(claims, is_rival) ||
+           evidence_.reaches(*best.history, backup.revision);
+  }
+
+  bool leave_out(const FullBackup& backup) {
+    notes_.push_back("not used: " + backup.path +
+                     " may be of another history; restore it by its name");
+    return true;
+  }
+
   /// Gives the backup to the history with the best claim, and to those that had not parted from
   /// that one yet. If different pasts have equal claims, none gets it.
   bool place(const FullBackup& backup) {
-    struct Claimant {
-      BackupHistory* history = nullptr;
-      std::pair<Kinship, bool> strength;  // The second says that a file goes on from the backup.
-      std::uint64_t digest = 0;
-    };
     std::vector<Claimant> claims;
     bool is_in_doubt = false;
     for (BackupHistory& history : histories_) {
@@ -141,13 +160,11 @@ class HistorySorter {
              {kinship, next != nullptr},
              histories_.size() > 1 ? evidence_.digest_at(history, backup.revision) : 0});
     }
-    if (claims.empty() && is_in_doubt)
-      notes_.push_back("not used: " + backup.path +
-                       " may be of another history; restore it by its name");
-    if (claims.empty()) return is_in_doubt;
+    if (claims.empty()) return is_in_doubt && leave_out(backup);
     const Claimant best = std::ranges::max(claims, {}, &Claimant::strength);
     for (const Claimant& claim : claims)
       if (claim.strength == best.strength && claim.digest != best.digest) return false;
+    if (risks_mixing(backup, best, claims)) return leave_out(backup);
     for (const Claimant& claim : claims)
       if (claim.digest == best.digest && (best.strength.second || claim.strength == best.strength ||
                                           claim.strength.first > Kinship::kUnknown))

@@ -363,6 +363,33 @@ TEST(ScheduledBackups, ABackupThatRunsDuringTheWritersRestart_IsNotSuspected) {
   EXPECT_EQ(s.histories().at(0).backups, 1u);
 }
 
+/// Amid a handover the items of a backup cannot be summed up, so a removal leaves no trace.
+TEST(ScheduledBackups, AClonesBackupAmidAHandover_GetsNoChangesOfTheOriginal) {
+  std::size_t left_out = 0;
+  for (milliseconds pause{0}; pause < milliseconds{400}; pause += milliseconds{20}) {
+    BackupStory original(1), clone(1);  // One seed gives them one past.
+    for (BackupStory* const s : {&original, &clone}) {
+      s->start_and_catch_up();
+      for (const char* const key : {"a", "b", "c", "d"}) s->save(key);
+    }
+    original.save("e", 2);
+    ASSERT_TRUE(clone.finish(clone.world.remove(1, "a")));
+    ASSERT_TRUE(clone.finish(clone.world.request(1, ReshardRequest{.count = 8})));
+    clone.world.run_for(pause);
+    ASSERT_TRUE(clone.finish(clone.world.request(1, BeginBackupRequest{.by_schedule = true})));
+    clone.await([&] { return clone.files(".cairn").size() == 2; });
+    const std::string bytes = clone.world.disk(1).read_file("b/" + clone.files(".cairn").back());
+    original.bucket.open("b/clone.cairn", wal::OpenMode::kCreate)
+        .value()
+        ->write_at(0, bytes)
+        .value();
+    const BackupFolderReport report = original.histories().back();
+    EXPECT_EQ(report.backups, 1u) << pause.count();
+    left_out += report.notes.size();
+  }
+  EXPECT_GT(left_out, 0u);
+}
+
 TEST(ScheduledBackups, PruningReadsNoWholeBackup_SoItCannotHoldAStopUp) {
   BackupStory s(1, kNinthLevel);
   s.start_and_catch_up();
