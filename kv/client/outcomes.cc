@@ -35,6 +35,10 @@ std::optional<T> result_of(const Call& call, door::Reply& reply, std::optional<E
     if (!result && result.error().code == Errc::kUpgradePending) too_new = result.error();
     if (!result || result->index() != call.general->request.index()) return std::nullopt;
     if (reply.timing) std::visit([&](auto& typed) { typed.timing = reply.timing; }, *result);
+    if (auto* const lock = std::get_if<LockState>(&*result))
+      lock->in_doubt =
+          !lock->granted && call.maybe_done() &&
+          std::get<LockRequest>(call.general->request).action == LockRequest::Action::kAcquire;
     return std::move(*result);
   } else if constexpr (std::is_constructible_v<decltype(reply.body), T>) {
     T* result = std::get_if<T>(&reply.body);

@@ -99,7 +99,7 @@ class Lock::State final : public calls::Renewer {
 
   void answered(const LockState& state) {
     // A refusal says nothing of an earlier attempt that may still arrive.
-    maybe_granted_ = maybe_granted_ || state.granted;
+    maybe_granted_ = maybe_granted_ || state.granted || state.in_doubt;
     if (state.granted) {
       token_ = state.token;
       // After a long wait the grant's age is unknown, so confirm it by a renewal.

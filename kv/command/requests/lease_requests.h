@@ -119,6 +119,7 @@ struct FieldList<ListedWaiter> : FieldListOf<ListedWaiter> {
 template <>
 struct FieldList<LockState> : FieldListOf<LockState, 11> {
   static constexpr std::string_view kName = "Lock";
+  static constexpr std::size_t kLocalMembers = 1;  // in_doubt
   static void list(auto& f, auto& x) {
     f(1, "name", x.name, style::kBytes);
     f(2, "held", x.held);

@@ -73,7 +73,8 @@ class SlowNodes : public testing::TestWithParam<NodeNumber> {
       last_wait = lock.wait;
       if (lock.name == "lost once" && acquisitions++ == 0)
         return {request.id, door::Failure{Error(Errc::kOutcomeUnknown, "", Committed::kUnknown)}};
-      return {request.id, door::Coded{encode_tagged(LockState{.granted = ++acquisitions > 1})}};
+      const bool granted = ++acquisitions > 1 && lock.value != "refused";
+      return {request.id, door::Coded{encode_tagged(LockState{.granted = granted})}};
     }
     ++writes;
     const std::string& key = std::get<Command>(request.body).operations.at(0).key;
@@ -157,6 +158,20 @@ TEST_P(SlowNodes, ARetryAfterTheWaitForALock_StillTakesItsPlaceInTheQueueOver) {
   finish();
   EXPECT_EQ(outcomes, (Outcomes{{"ok", 1}}));
   EXPECT_GT(last_wait.load(), 0ms);
+}
+
+TEST_P(SlowNodes, ARefusedLock_SaysWhetherALostAttemptMayStillGetIt) {
+  std::vector<Committed> said;
+  for (const char* const name : {"lost once", "never lost"}) {
+    client.async_lock(name, {.wait = 0ms, .value = "refused", .timeout = 2min},
+                      [&, done = counted<Lock>()](Result<Lock> lock) {
+                        if (!lock) said.push_back(lock.error().committed);
+                        done(std::move(lock));
+                      });
+    finish();
+  }
+  EXPECT_EQ(outcomes, (Outcomes{{"lock_held", 2}}));
+  EXPECT_EQ(said, (std::vector{Committed::kUnknown, Committed::kNo}));
 }
 
 TEST_P(SlowNodes, ACancelledWait_IsWithdrawnFromEveryNode) {

@@ -68,6 +68,8 @@ struct LockState {
   bool replayed = false;  // an earlier request with this idempotency key got or released the lock
   /// The first 8 waiters, the next holder first. Filled only in a LockList.
   std::vector<ListedWaiter> waiters{};
+  /// kAcquire was not granted, but an earlier attempt of a Client went unanswered and may still be.
+  bool in_doubt = false;
 };
 
 /// kAcquire answers with `granted` false, and the holder, when `wait` is over. kRenew and kRelease
