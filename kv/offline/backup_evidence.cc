@@ -143,13 +143,13 @@ Kinship BackupEvidence::compare(const BackupHistory& history, const FullBackup& 
 }
 
 bool BackupEvidence::reaches(const BackupHistory& history, Revision revision) {
-  if (history.backups.empty() || !items_of(history.backups.back()).is_sound) return false;
+  if (history.backups.empty() || !is_sound(history.backups.back())) return false;
   const std::vector<ChangeFile> chain = history.chain(history.backups.back(), revision);
-  const auto is_sound = [this](const ChangeFile& file) {
+  const auto can_be_read = [this](const ChangeFile& file) {
     return read_change_file(files_, file.path).has_value();
   };
   return !chain.empty() && chain.back().header.upto >= revision &&
-         std::ranges::all_of(chain, is_sound);
+         std::ranges::all_of(chain, can_be_read);
 }
 
 std::uint64_t BackupEvidence::digest_at(const BackupHistory& history, Revision revision) {

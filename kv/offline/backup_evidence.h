@@ -27,6 +27,7 @@ class BackupEvidence {
   /// Says whether the history's changes lead from the items of one backup to those of a later one.
   [[nodiscard]] Kinship compare(const BackupHistory& history, const FullBackup& previous,
                                 const FullBackup& backup);
+  [[nodiscard]] bool is_sound(const FullBackup& backup) { return items_of(backup).is_sound; }
   /// Says whether the history's last full backup and its changes up to the revision are all sound.
   [[nodiscard]] bool reaches(const BackupHistory& history, Revision revision);
   /// Returns a number that is equal for two histories whose files agree up to the revision.

@@ -126,20 +126,18 @@ class HistorySorter {
   };
 
   /// Changes are applied to an unproven backup only if the history needs it and has no rival,
-  /// because a clone may have taken it. Files of level 9 name no backup, so they are trusted.
-  bool risks_mixing(const FullBackup& backup, const Claimant& best,
-                    const std::vector<Claimant>& claims) {
+  /// because a clone may have taken it. Files of level 9 name no backup, so they are trusted. A
+  /// damaged backup stays in the history, whose check reports it.
+  bool risks_mixing(const FullBackup& backup, const Claimant& best, bool has_rival) {
     if (unnamed_ == UnnamedBackups::kGuess || best.strength != std::pair(Kinship::kUnknown, true) ||
-        best.history->file_after(backup.revision)->header.began == 0)
+        best.history->file_after(backup.revision)->header.began == 0 || !evidence_.is_sound(backup))
       return false;
-    const auto is_rival = [&](const Claimant& claim) { return claim.digest != best.digest; };
-    return std::ranges::any_of(claims, is_rival) ||
-           evidence_.reaches(*best.history, backup.revision);
+    return has_rival || evidence_.reaches(*best.history, backup.revision);
   }
 
-  bool leave_out(const FullBackup& backup) {
+  bool leave_out(const FullBackup& backup, const char* alternative = "") {
     notes_.push_back("not used: " + backup.path +
-                     " may be of another history; restore it by its name");
+                     " may be of another history; restore it by its name" + alternative);
     return true;
   }
 
@@ -164,7 +162,9 @@ class HistorySorter {
     const Claimant best = std::ranges::max(claims, {}, &Claimant::strength);
     for (const Claimant& claim : claims)
       if (claim.strength == best.strength && claim.digest != best.digest) return false;
-    if (risks_mixing(backup, best, claims)) return leave_out(backup);
+    const auto is_rival = [&](const Claimant& claim) { return claim.digest != best.digest; };
+    if (risks_mixing(backup, best, is_in_doubt || std::ranges::any_of(claims, is_rival)))
+      return leave_out(backup, ", or from a folder with only it and its own change files");
     for (const Claimant& claim : claims)
       if (claim.digest == best.digest && (best.strength.second || claim.strength == best.strength ||
                                           claim.strength.first > Kinship::kUnknown))

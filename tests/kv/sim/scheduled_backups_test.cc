@@ -386,6 +386,11 @@ TEST(ScheduledBackups, AClonesBackupAmidAHandover_GetsNoChangesOfTheOriginal) {
     const BackupFolderReport report = original.histories().back();
     EXPECT_EQ(report.backups, 1u) << pause.count();
     left_out += report.notes.size();
+    original.bucket.open("b/clone.cairn", wal::OpenMode::kReadWrite)
+        .value()
+        ->truncate(bytes.size() - 1)
+        .value();
+    EXPECT_EQ(original.histories().back().damaged.size(), 1u);
   }
   EXPECT_GT(left_out, 0u);
 }
