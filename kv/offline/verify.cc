@@ -1,5 +1,6 @@
 #include "kv/offline/verify.h"
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <set>
@@ -114,7 +115,10 @@ class DirectoryCheck {
     for (const std::string& name : *names) {
       if (!is_table(name) && !is_manifest(name)) continue;
       const std::string path = engine + '/' + name;
-      if (in_use && !in_use->contains(name)) {
+      // LevelDB writes its first manifest before the file that names it.
+      const bool is_unfinished =
+          name == "MANIFEST-000001" && std::ranges::count(*names, "CURRENT") == 0;
+      if (is_unfinished || (in_use && !in_use->contains(name))) {
         note_leftover(path);
         continue;
       }
@@ -191,6 +195,10 @@ class DirectoryCheck {
       if (!node) {
         finding(dir_, node.error());
       } else if (Engine* engine = (*node)->engine()) {
+        // A first start that was cut off has no database yet, and so no hashes.
+        const auto is_new = [](const Node::GroupStatus& group) { return group.last == 0; };
+        if (!hashed_groups_ && std::ranges::all_of((*node)->groups(), is_new))
+          hashed_groups_.emplace();
         for (const EngineGroup& group : engine->groups()) check_group(*engine, group);
         for (const Node::GroupStatus& status : (*node)->groups()) {
           for (VerifiedGroup& group : report_.groups) {

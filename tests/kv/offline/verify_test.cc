@@ -52,6 +52,31 @@ TEST(Verify, SoundDirectory_IsFoundSoundAndLeftAsItWas) {
   }
 }
 
+TEST(Verify, AFirstStartThatIsCutOffAnywhere_LeavesNoDamage) {
+  for (std::uint64_t change = 1;; ++change) {
+    Story story(31, 1);
+    story.world.crash_at_change(1, change, CrashKind::kProcess);
+    if (story.world.start(1)) story.world.run_for(seconds{1});
+    if (story.world.running(1)) {
+      EXPECT_GT(change, 10u);
+      return;
+    }
+    if (!story.world.disk(1).exists("node/identity").value()) continue;
+    const DirectoryReport report = verify_directory(story.world.disk(1), "node").value();
+    for (const Finding& f : report.findings) ADD_FAILURE() << change << ": " << f.what;
+  }
+}
+
+TEST(Verify, ANodeThatHasLostItsDatabaseAndItsLog_IsNotTakenForANewOne) {
+  Image image = lived_in(CrashKind::kProcess);
+  std::erase_if(image.files, [](const auto& file) {
+    return file.first.starts_with("node/engine/") || file.first.starts_with("node/wal/");
+  });
+  wal::MemoryFileSystem disk;
+  disk.load(image);
+  EXPECT_FALSE(verify_directory(disk, "node").value().findings.empty());
+}
+
 /// Changes the records of a stopped node behind its back, as a merge that loses a deletion does.
 class TamperedDirectory {
  public:
