@@ -253,9 +253,26 @@ const std::set<NodeId>& Availability::serving() {
   if (plan_.merge_bytes_per_second != 0)
     for (const auto& [leader, groups] : leaders())
       if (groups != std::vector{kMetadataGroup}) led_partition_at_[leader] = world_.now();
+  if (plan_.merge_bytes_per_second != 0) look_at_snapshots(nodes);
   changed_at_ = std::max(changed_at_, all_.changed_at);
   if (world_.failures().empty()) judge_leaders();
   return all_.nodes;
+}
+
+/// A plan with slow compactions also limits the rate of snapshots, so that one takes seconds.
+void Availability::look_at_snapshots(const std::set<NodeId>& sound) {
+  for (const NodeId node : sound) {
+    world_.node(node).glance(groups_);
+    for (const Node::GroupGlance& group : groups_) {
+      std::set<NodeId> following = sound;
+      const raft::Status status = group.core->status();
+      for (const raft::PeerStatus& peer : status.peers)
+        if (peer.state == raft::PeerStatus::State::kSnapshot) following.erase(node_of(peer.id));
+      if (following == sound || are_majority(following, {group.group})) continue;
+      snapshot_held_writes_at_[group.group] = world_.now();
+      if (!status.own_term_committed) snapshot_held_reads_at_[group.group] = world_.now();
+    }
+  }
 }
 
 void Availability::on_node(const NodeEvent& event) {
@@ -427,6 +444,8 @@ void Availability::judge(const JudgedCall& call, const ClientEvent& end, const S
       (met_limit(call) || world_.now() < owing->since + kAvailableWithin))
     return;
   if (error.committed != Committed::kNo && may_have_lost_write(call)) return;
+  const bool reads = call.uses.access == KeyAccess::kReads;
+  if (happened_during(call, reads ? snapshot_held_reads_at_ : snapshot_held_writes_at_)) return;
   // A write that spends its timeout waiting for merges may end while a new leader is elected.
   if (code == Errc::kNoLeader &&
       changed_at_ >= std::max(call.at, world_.now() - kAvailableWithin) &&

@@ -89,6 +89,7 @@ class Availability final : public Observer {
   [[nodiscard]] static bool happened_during(const JudgedCall& call, const TimeByGroup& times);
   [[nodiscard]] bool met_limit(const JudgedCall& call) const;
   [[nodiscard]] bool may_have_lost_write(const JudgedCall& call) const;
+  void look_at_snapshots(const std::set<NodeId>& sound);
   [[nodiscard]] bool may_have_waited_for_merges(const JudgedCall& call) const;
   /// Fails the run if the call's error is unjustified. `owing` is null if no node had to serve it.
   void judge(const JudgedCall& call, const ClientEvent& end, const Servers* owing);
@@ -112,6 +113,8 @@ class Availability final : public Observer {
   std::map<NodeId, TimeByGroup> deposed_at_;
   std::map<NodeId, Time> led_partition_at_;  // when each node was last seen to lead a partition
   TimeByGroup reconfigured_at_;
+  /// When a group's majority last needed a member that was receiving a snapshot.
+  TimeByGroup snapshot_held_writes_at_, snapshot_held_reads_at_;
   TimeByGroup table_full_at_;  // when an entry was last refused for want of room in a table
   Time quota_full_at_{0};
   TimeByGroup session_missed_at_;              // when a write last found its session expired

@@ -53,6 +53,10 @@ bool LibraryWorkload::end_call(OpenCall& call, Result<bool> outcome) {
     return false;
   }
   const bool is_cancelled = refused_with(outcome, Errc::kCancelled);
+  if (call.tight_deadline && world().now() >= *call.tight_deadline &&
+      (refused_with(outcome, Errc::kTimeout) || refused_with(outcome, Errc::kNoLeader) ||
+       refused_with(outcome, Errc::kOutcomeUnknown)))
+    outcome = Error(Errc::kTxnConflict, outcome.error().detail, outcome.error().committed);
   call.judged->answer.emplace(std::move(outcome));
   call.judged->then(*call.judged);
   if (is_cancelled) reached("library-cancelled");

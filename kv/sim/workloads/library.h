@@ -31,6 +31,8 @@ class LibraryWorkload : public SpanningWorkload {
     Span span{};                                            // set when it ends
     std::stop_source stop{};
     std::optional<Time> cancelled_at{};
+    /// The deadline of a transaction whose conflicts have left it little time for its last attempt.
+    std::optional<Time> tight_deadline{};
   };
   using OpenCallPtr = std::shared_ptr<OpenCall>;
 

@@ -10,6 +10,9 @@
 namespace cairn::kv::sim {
 namespace {
 
+/// Across partitions and on slow links, an attempt waits for the locks of several others.
+constexpr Time kAttemptMayTake = std::chrono::seconds{2};
+
 class LibraryTransactionWorkload final : public LibraryWorkload {
  public:
   explicit LibraryTransactionWorkload(Scene& scene)
@@ -63,15 +66,21 @@ class LibraryTransactionWorkload final : public LibraryWorkload {
               !intent->idempotency_key.empty() && chance(actor.random, result ? 100 : 600);
           repeats ? carry_out(actor, intent) : rest(actor);
         });
+    const auto note_run = [this, call, intent, first = intent->runs.size(),
+                           deadline = world().now() + plan().timeout] {
+      note_callback(*call);
+      if (intent->runs.size() > first && world().now() + kAttemptMayTake > deadline)
+        call->tight_deadline = deadline;
+    };
     if (!updates) {
-      const auto function = [this, call, intent](Transaction& t) {
-        note_callback(*call);
+      const auto function = [this, note_run, intent](Transaction& t) {
+        note_run();
         intent->runs.push_back(run_function(*intent, t));
       };
       return store(actor).async_transact(function, options, done);
     }
-    const auto function = [this, call, intent](const Item* was) {
-      note_callback(*call);
+    const auto function = [this, note_run, intent](const Item* was) {
+      note_run();
       intent->runs.emplace_back(FunctionRun{new_value()}).saw(intent->to, was);
       return intent->runs.back().value;
     };
