@@ -197,8 +197,11 @@ class DirectoryCheck {
       } else if (Engine* engine = (*node)->engine()) {
         // A first start that was cut off has no database yet, and so no hashes.
         const auto is_new = [](const Node::GroupStatus& group) { return group.last == 0; };
-        if (!hashed_groups_ && std::ranges::all_of((*node)->groups(), is_new))
+        if (!hashed_groups_ && std::ranges::all_of((*node)->groups(), is_new)) {
           hashed_groups_.emplace();
+          report_.notes.push_back(
+              "there is no database and the log is empty: the node starts empty");
+        }
         for (const EngineGroup& group : engine->groups()) check_group(*engine, group);
         for (const Node::GroupStatus& status : (*node)->groups()) {
           for (VerifiedGroup& group : report_.groups) {
