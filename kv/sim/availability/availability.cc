@@ -422,6 +422,12 @@ bool Availability::may_have_waited_for_merges(const JudgedCall& call) const {
   return any_voter_was_busy && !are_majority(keeping_up, call.scope);
 }
 
+bool Availability::may_have_waited_for_snapshot(JudgedCall call) const {
+  call.at = std::max(call.at, world_.now() - kAvailableWithin);
+  const bool reads = call.uses.access == KeyAccess::kReads;
+  return happened_during(call, reads ? snapshot_held_reads_at_ : snapshot_held_writes_at_);
+}
+
 void Availability::judge(const JudgedCall& call, const ClientEvent& end, const Servers* owing) {
   const Error& error = *end.error;
   const auto fail = [&](const std::string& though) {
@@ -444,8 +450,9 @@ void Availability::judge(const JudgedCall& call, const ClientEvent& end, const S
       (met_limit(call) || world_.now() < owing->since + kAvailableWithin))
     return;
   if (error.committed != Committed::kNo && may_have_lost_write(call)) return;
-  const bool reads = call.uses.access == KeyAccess::kReads;
-  if (happened_during(call, reads ? snapshot_held_reads_at_ : snapshot_held_writes_at_)) return;
+  if ((code == Errc::kTimeout || code == Errc::kNoLeader || code == Errc::kOutcomeUnknown) &&
+      may_have_waited_for_snapshot(call))
+    return;
   // A write that spends its timeout waiting for merges may end while a new leader is elected.
   if (code == Errc::kNoLeader &&
       changed_at_ >= std::max(call.at, world_.now() - kAvailableWithin) &&

@@ -90,6 +90,7 @@ class Availability final : public Observer {
   [[nodiscard]] bool met_limit(const JudgedCall& call) const;
   [[nodiscard]] bool may_have_lost_write(const JudgedCall& call) const;
   void look_at_snapshots(const std::set<NodeId>& sound);
+  [[nodiscard]] bool may_have_waited_for_snapshot(JudgedCall call) const;
   [[nodiscard]] bool may_have_waited_for_merges(const JudgedCall& call) const;
   /// Fails the run if the call's error is unjustified. `owing` is null if no node had to serve it.
   void judge(const JudgedCall& call, const ClientEvent& end, const Servers* owing);

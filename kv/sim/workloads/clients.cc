@@ -268,8 +268,9 @@ void Clients::tell(const Seen& seen, std::uint64_t call, NodeId at, bool begin,
                                                              : EventKind::kRefused;
   ClientEvent event{kind, world_.now(), call, at, word(seen.kind)};
   if (seen.kind != Kind::kScan && seen.kind != Kind::kRemovePrefix) event.key = seen.key;
-  if (begin && !event.key.empty())
-    event.uses = {{seen.key}, seen.kind == Kind::kGet ? KeyAccess::kReads : KeyAccess::kWrites};
+  if (begin && !event.key.empty()) event.uses.keys = {seen.key};
+  if (seen.kind == Kind::kGet || seen.kind == Kind::kEventualGet || seen.kind == Kind::kScan)
+    event.uses.access = KeyAccess::kReads;
   if (error) event.detail = name(error->code);
   event.error = error ? &*error : nullptr;
   event.timeout = plan_.timeout;

@@ -69,7 +69,7 @@ class LibraryTransactionWorkload final : public LibraryWorkload {
     const auto note_run = [this, call, intent, first = intent->runs.size(),
                            deadline = world().now() + plan().timeout] {
       note_callback(*call);
-      if (intent->runs.size() > first && world().now() + kAttemptMayTake > deadline)
+      if (plan().calm && intent->runs.size() > first && world().now() + kAttemptMayTake > deadline)
         call->tight_deadline = deadline;
     };
     if (!updates) {
