@@ -162,7 +162,12 @@ class HistorySorter {
     const Claimant best = std::ranges::max(claims, {}, &Claimant::strength);
     for (const Claimant& claim : claims)
       if (claim.strength == best.strength && claim.digest != best.digest) return false;
-    const auto is_rival = [&](const Claimant& claim) { return claim.digest != best.digest; };
+    // A history is no rival if the best one has gone on between its end and the backup.
+    const ChangeFile* const next = best.history->file_after(backup.revision);
+    const auto is_rival = [&](const Claimant& claim) {
+      return next != nullptr && claim.digest != best.digest &&
+             claim.history->changes.back().header.upto >= next->header.after;
+    };
     if (risks_mixing(backup, best, is_in_doubt || std::ranges::any_of(claims, is_rival)))
       return leave_out(backup, ", or from a folder with only it and its own change files");
     for (const Claimant& claim : claims)
