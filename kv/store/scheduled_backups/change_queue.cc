@@ -178,6 +178,11 @@ Result<void> ChangeQueue::close() {
   file.header.backup_ms = std::max({context_.written_ms, full.written_ms, full.taken_ms});
   // A backup that is still being written cannot be named yet, and must not fall under suspicion.
   file.header.catches_up = catches_up_ && full.writer == 0;
+  // Such a file casts doubt on unnamed backups. So it names the one that the folder surely has, if
+  // the chain goes on from that. A newer one may never be shipped, and the next file names it.
+  if (file.header.catches_up &&
+      full.taken_ms >= date_of_change(file.header.began, context_.view.date_ms))
+    file.header.backup_ms = full.taken_ms;
   file.header.recorded = std::min(recorded_, file.header.upto);
   Result<void> done;
   if (const auto written = file.writer.finish(file.header); !written)
