@@ -33,7 +33,7 @@ struct ChangeHeader {
   Revision began = 0, broke = 0;  // as in ChangeBackupStatus
   /// The history's digest at `after` and at `upto`. Each change adds its own.
   std::uint64_t digest_after = 0, digest_upto = 0;
-  std::uint64_t backup_ms = 0;  // the date of the history's last scheduled full backup
+  std::uint64_t backup_ms = 0;  // the date of the history's last written or last shipped backup
   bool catches_up = false;      // It covers time from before its writer's turn.
   /// The replicated status had the changes up to here when the file was closed. It is below `upto`
   /// if the writer lacked its turn, a majority or disk space.
