@@ -227,16 +227,19 @@ class WatchWorkload final : public Workload {
     const Time reconnected_since = span.begin - std::chrono::seconds{2};
     const bool all_can_answer = scene().healed_at.value_or(Time::max()) < reconnected_since;
     return all_can_answer && scene().struck_disks.empty()
-               ? former_holder(span.group, *watcher.position)
+               ? healed_holder(span.group, *watcher.position)
                : 0;
   }
 
-  /// Returns a former replica's node that has the events from `position` up to those that a current
-  /// replica keeps, or 0.
-  NodeId former_holder(raft::GroupId group, Revision position) {
+  /// Returns a healed node that has the events from `position` on, or 0. A former replica needs
+  /// them only up to those that a current one keeps. Nodes that are not healed may stay cut off for
+  /// good.
+  NodeId healed_holder(raft::GroupId group, Revision position) {
     Revision kept_from = UINT64_MAX;
     std::vector<NodeId> others;
-    for (const NodeId id : world().running()) {
+    for (const NodeId id : scene().nodes) {
+      if (!world().running(id)) continue;
+      if (holds_events(id, group, position)) return id;
       Node& node = world().node(id);
       if (node.event_log() == nullptr || node.record().node(id) == nullptr) continue;
       const auto replicas = node.groups();
@@ -245,6 +248,7 @@ class WatchWorkload final : public Workload {
       else if (const Revision head = node.engine()->revision(group); head > position)
         kept_from = std::min(kept_from, node.event_log()->oldest(group, head));
     }
+    if (kept_from <= position) return 0;  // Only a replica that is being removed has them.
     for (const NodeId id : others)
       if (world().node(id).event_log()->oldest(group, kept_from) <= position) return id;
     return 0;
