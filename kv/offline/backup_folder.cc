@@ -209,6 +209,8 @@ BackupFolderReport verify_history(wal::FileSystem& files, const BackupHistory& a
     sound.notes.emplace_back(
         "between some spans the store was idle, or no changes were saved, or all their files are "
         "missing");
+  for (const FullBackup& backup : sound.backups)
+    if (!backup.warning.empty()) sound.notes.push_back(backup.warning);
   std::vector<Error> damaged;
   damaged.reserve(sound.unreadable.size());
   for (const UnreadableFile& file : sound.unreadable) damaged.push_back(file.why);

@@ -90,7 +90,11 @@ class HistorySorter {
   }
 
   static bool names(const BackupHistory& history, const FullBackup& backup) {
-    const auto names_it = [&](const auto& file) { return file.header.backup_ms == backup.date_ms; };
+    const auto names_it = [&](const auto& file) {
+      return file.header.backup_ms == backup.date_ms ||
+             (file.header.shipped_backup_ms == backup.date_ms &&
+              file.header.began <= backup.revision);
+    };
     const std::vector<ChangeFile> chain = history.chain(backup, UINT64_MAX);
     return std::ranges::any_of(chain.empty() ? history.changes : chain, names_it);
   }
@@ -125,14 +129,28 @@ class HistorySorter {
     std::uint64_t digest = 0;
   };
 
-  /// Changes are applied to an unproven backup only if the history needs it and has no rival,
-  /// because a clone may have taken it. Files of level 9 name no backup, so they are trusted. A
-  /// damaged backup stays in the history, whose check reports it.
-  bool risks_mixing(const FullBackup& backup, const Claimant& best, bool has_rival) {
-    if (unnamed_ == UnnamedBackups::kGuess || best.strength != std::pair(Kinship::kUnknown, true) ||
-        best.history->file_after(backup.revision)->header.began == 0 || !evidence_.is_sound(backup))
-      return false;
-    return has_rival || evidence_.reaches(*best.history, backup.revision);
+  /// Says whether changes would be applied to a backup that a clone may have taken. Files of level
+  /// 9 name no backup, so they are trusted. A damaged backup stays in the history, whose check
+  /// reports it.
+  bool is_unproven(const FullBackup& backup, const Claimant& best) {
+    return unnamed_ == UnnamedBackups::kCompare &&
+           best.strength == std::pair(Kinship::kUnknown, true) &&
+           best.history->file_after(backup.revision)->header.began != 0 &&
+           evidence_.is_sound(backup);
+  }
+
+  /// Says whether there are signs that another history has taken the backup. The file that follows
+  /// an own scheduled backup names it, unless it was still running or a newer one had followed.
+  bool has_rival(const FullBackup& backup, const Claimant& best,
+                 const std::vector<Claimant>& claims) const {
+    const ChangeHeader& next = best.history->file_after(backup.revision)->header;
+    const bool is_expected = next.backup_runs || next.backup_ms > backup.date_ms;
+    if (!is_expected && backup.path.ends_with('/' + full_backup_name(all_.cluster, backup.date_ms)))
+      return true;
+    return std::ranges::any_of(claims, [&](const Claimant& claim) {
+      const bool has_ended = claim.history->changes.back().header.upto < next.after;
+      return claim.digest != best.digest && (!is_expected || !has_ended);
+    });
   }
 
   bool leave_out(const FullBackup& backup, const char* alternative = "") {
@@ -143,7 +161,7 @@ class HistorySorter {
 
   /// Gives the backup to the history with the best claim, and to those that had not parted from
   /// that one yet. If different pasts have equal claims, none gets it.
-  bool place(const FullBackup& backup) {
+  bool place(FullBackup backup) {
     std::vector<Claimant> claims;
     bool is_in_doubt = false;
     for (BackupHistory& history : histories_) {
@@ -162,14 +180,15 @@ class HistorySorter {
     const Claimant best = std::ranges::max(claims, {}, &Claimant::strength);
     for (const Claimant& claim : claims)
       if (claim.strength == best.strength && claim.digest != best.digest) return false;
-    // A history is no rival if the best one has gone on between its end and the backup.
-    const ChangeFile* const next = best.history->file_after(backup.revision);
-    const auto is_rival = [&](const Claimant& claim) {
-      return next != nullptr && claim.digest != best.digest &&
-             claim.history->changes.back().header.upto >= next->header.after;
-    };
-    if (risks_mixing(backup, best, is_in_doubt || std::ranges::any_of(claims, is_rival)))
-      return leave_out(backup, ", or from a folder with only it and its own change files");
+    if (is_unproven(backup, best)) {
+      if (is_in_doubt || has_rival(backup, best, claims) ||
+          evidence_.reaches(*best.history, backup.revision))
+        return leave_out(backup,
+                         ", or, if no clone or abandoned past took it, as base.cairn in a folder "
+                         "with only its own change files");
+      backup.warning = "nothing proves that the changes after " + backup.path +
+                       " are of its history: if a clone may have taken it, restore it by its name";
+    }
     for (const Claimant& claim : claims)
       if (claim.digest == best.digest && (best.strength.second || claim.strength == best.strength ||
                                           claim.strength.first > Kinship::kUnknown))

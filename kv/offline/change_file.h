@@ -19,7 +19,7 @@ namespace cairn::kv {
 inline constexpr std::string_view kChangeFileSuffix = ".changes";
 inline constexpr std::size_t kChangeHeaderBytes = 64;
 /// From version 2 on, so many more bytes of the header tie the file to its history.
-inline constexpr std::size_t kChangeHistoryBytes = 56;
+inline constexpr std::size_t kChangeHistoryBytes = 64;
 
 struct ChangeHeader {
   std::uint64_t cluster = 0;
@@ -33,11 +33,14 @@ struct ChangeHeader {
   Revision began = 0, broke = 0;  // as in ChangeBackupStatus
   /// The history's digest at `after` and at `upto`. Each change adds its own.
   std::uint64_t digest_after = 0, digest_upto = 0;
-  std::uint64_t backup_ms = 0;  // the date of the history's last written or last shipped backup
+  std::uint64_t backup_ms = 0;  // the date of the history's last scheduled full backup
   bool catches_up = false;      // It covers time from before its writer's turn.
   /// The replicated status had the changes up to here when the file was closed. It is below `upto`
   /// if the writer lacked its turn, a majority or disk space.
   Revision recorded = 0;
+  /// The date of the last shipped backup. A folder may have only this one, or only the newer one.
+  std::uint64_t shipped_backup_ms = 0;
+  bool backup_runs = false;  // A full backup had begun that the file could not name yet.
 };
 
 /// Digests are added up, because two writers may order the changes of one revision differently.

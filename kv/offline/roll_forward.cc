@@ -15,6 +15,12 @@
 namespace cairn::kv {
 namespace {
 
+/// The notes name the backups that were left out, one of which may be what the restore lacks.
+Error with_notes(Error error, const BackupHistory& history) {
+  for (const std::string& note : history.notes) error.detail += "; " + note;
+  return error;
+}
+
 class FolderRestore {
  public:
   FolderRestore(wal::FileSystem& files, BackupHistory history, const RestoreOptions& options,
@@ -48,7 +54,8 @@ class FolderRestore {
                    "cluster's clock was wrong: give --at a revision");
     if (const std::optional<Error> lack = shortfall()) {
       if (has_later && is_in_history(*later)) return restore_from_history(*later);
-      if (!options_.up_to_hole || lack->code == Errc::kConfiguration) return *lack;
+      if (!options_.up_to_hole || lack->code == Errc::kConfiguration)
+        return with_notes(*lack, history_);
       history_.notes.push_back("the restore ends at a hole, and the folder's files go on to " +
                                dated_revision_text(history_.highest));
     }
@@ -205,6 +212,7 @@ class FolderRestore {
     restored->reached = reached_;
     restored->changes = found_.changes;
     restored->notes = history_.notes;
+    if (found_.changes != 0 && !base_.warning.empty()) restored->notes.push_back(base_.warning);
     for (const UnreadableFile& damaged : history_.unreadable)
       restored->notes.push_back("not used: " + damaged.why.detail);
     return restored;
@@ -249,7 +257,8 @@ Result<Restored> restore_folder(wal::FileSystem& files, const RestoreOptions& op
   Result<BackupHistory> history = choose_history(std::move(*histories), name);
   if (!history) return history.error();
   if (history->backups.empty())
-    return Error(Errc::kIo, "no full backup is known to be of that history: see kvctl verify");
+    return with_notes(
+        {Errc::kIo, "no full backup is known to be of that history: see kvctl verify"}, *history);
   return FolderRestore(files, std::move(*history), above_all, random, progress).run();
 }
 

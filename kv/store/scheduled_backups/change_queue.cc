@@ -176,13 +176,10 @@ Result<void> ChangeQueue::close() {
   Open file = *std::exchange(open_, std::nullopt);
   const BackupStatus& full = context_.view.full;
   file.header.backup_ms = std::max({context_.written_ms, full.written_ms, full.taken_ms});
+  file.header.shipped_backup_ms = full.taken_ms;
   // A backup that is still being written cannot be named yet, and must not fall under suspicion.
-  file.header.catches_up = catches_up_ && full.writer == 0;
-  // Such a file casts doubt on unnamed backups. So it names the one that the folder surely has, if
-  // the chain goes on from that. A newer one may never be shipped, and the next file names it.
-  if (file.header.catches_up &&
-      full.taken_ms >= date_of_change(file.header.began, context_.view.date_ms))
-    file.header.backup_ms = full.taken_ms;
+  file.header.backup_runs = full.writer != 0 && full.version != context_.lapsed_claim;
+  file.header.catches_up = catches_up_ && !file.header.backup_runs;
   file.header.recorded = std::min(recorded_, file.header.upto);
   Result<void> done;
   if (const auto written = file.writer.finish(file.header); !written)

@@ -51,6 +51,8 @@ void FullBackups::step(bool has_due_age, bool may_begin) {
   has_due_age_ = has_due_age && view_.full.taken_ms == status_.taken_ms;
   if (job_) work(*job_);
   if (state_ == State::kEnding) end_turn();
+  const bool has_lapsed = state_ == State::kIdle && context_.now >= renewal_seen_ + kClaimLife;
+  context_.lapsed_claim = has_lapsed ? std::optional(status_.version) : std::nullopt;
   if (state_ != State::kIdle || stop_.stop_requested()) return;
   tidy();
   if (view_.auth_revision <= status_.auth_revision) rights_saved_at_ = context_.now;

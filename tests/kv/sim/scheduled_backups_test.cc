@@ -1,136 +1,13 @@
 // The schedule of backups in virtual time: what it keeps and ships when things go wrong.
 #include <algorithm>
-#include <map>
-#include <memory>
 
-#include "kv/command/requests/health.h"
-#include "kv/node/service/settings/backup_ledger.h"
-#include "kv/offline/backup_histories.h"
 #include "kv/offline/restore_target.h"
-#include "kv/sim/operators/backup_host.h"
 #include "kv/sim/operators/continuous_backup.h"
 #include "kv/store/scheduled_backups/overtaken_files.h"
-#include "tests/kv/sim/story.h"
+#include "tests/kv/sim/backup_story.h"
 
 namespace cairn::kv::sim {
 namespace {
-
-using Names = std::vector<std::string>;
-
-WorldOptions world_of_level(FeatureLevel level, std::size_t nodes,
-                            std::uint64_t seed = seeds(1)[0]) {
-  WorldOptions options = Story::options(seed, nodes);
-  options.level = level;
-  options.wall_offset_ms_max = 0;
-  return options;
-}
-
-struct BackupStory : Story {
-  explicit BackupStory(std::size_t nodes, FeatureLevel level = kNewestLevel)
-      : Story(world_of_level(level, nodes)) {
-    bucket.create_directories("b").value();
-  }
-
-  void start() {
-    world.start_all();
-    std::erase_if(hosts, [](const auto& one) { return !one.second->lives(); });
-    for (const NodeId id : world.running()) {
-      if (hosts.contains(id)) continue;
-      BackupPlan own = plan;
-      if (ships)
-        own.ship = [this, id](const std::string& path, const auto&) { return ship(id, path); };
-      hosts[id] = std::make_shared<BackupHost>(
-          world, id, [this] { return space; }, [](Node&) {});
-      hosts[id]->schedule().set_plan(own);
-    }
-  }
-  void start_and_catch_up() {
-    start();
-    catch_up();
-  }
-  Result<void> ship(NodeId id, const std::string& path) {
-    if (ship_fails) return Error(Errc::kIo, "the bucket is away");
-    bucket.open(path, wal::OpenMode::kCreate)
-        .value()
-        ->write_at(0, world.disk(id).read_file(path))
-        .value();
-    return {};
-  }
-  void await(const std::function<bool()>& holds, Time step = milliseconds{20}) {
-    const Time deadline = world.now() + seconds{120};
-    while (!holds() && world.now() < deadline) world.run_for(step);
-    ASSERT_TRUE(holds());
-  }
-  void catch_up() {
-    await([this] { return status_says("all writes are shipped"); });
-  }
-  void save(const std::string& key, int times = 1) {
-    for (; times > 0; --times) {
-      await([&] { return finish(world.put(1, key, "1")).has_value(); });
-      world.run_for(seconds{2});
-    }
-  }
-  /// Each node stops as soon as its schedule has.
-  void stop(const std::vector<NodeId>& ids) {
-    for (const NodeId id : ids) hosts.at(id)->schedule().stop();
-    await(
-        [&] {
-          std::erase_if(hosts, [this](const auto& one) {
-            if (one.second->state() != Schedule::State::kStopped) return false;
-            world.stop_later(one.first, seconds{5}, [](bool) {});
-            return true;
-          });
-          return std::ranges::none_of(ids, [this](NodeId id) { return world.running(id); });
-        },
-        milliseconds{1});
-  }
-  void lose_events(NodeId id) {
-    if (world.running(id)) world.stop(id);
-    const std::string dir = world.options_of(id).data_dir + "/events";
-    const Names names = world.disk(id).list(dir).value();
-    for (const std::string& name : names) world.disk(id).remove(dir + '/' + name).value();
-  }
-  /// Node 1 goes back to a copy, but for its backup directory.
-  void put_back(wal::MemoryFileSystem::Image copy) {
-    world.crash(1, CrashKind::kProcess);
-    for (const auto& [path, bytes] : world.disk(1).image().files)
-      if (path.starts_with("b/")) copy.files[path] = bytes;
-    world.disk(1).load(std::move(copy));
-    world.forget_leaders();
-  }
-  /// Files must give way, but saving goes on.
-  void run_short() { space = {.free_inodes = 60, .total_inodes = 100}; }
-
-  BackupView view(NodeId id = 1) { return world.node(id).backup_ledger().view(); }
-  bool status_says(const char* words) {
-    std::vector<NodeStatus> all;
-    for (const NodeId id : world.running()) all.push_back(world.node(id).status());
-    return std::ranges::any_of(
-        health::assess(world.node(all[0].node).cluster(), all, {}).findings,
-        [&](const auto& one) { return one.text.find(words) != std::string::npos; });
-  }
-  bool has_logged(const char* words) const {
-    return world.recent_log().find(words) != std::string::npos;
-  }
-  Names files(const char* suffix, NodeId id = 1) {
-    const auto all = world.disk(id).list("b");
-    Names names = all ? *all : Names();
-    std::erase_if(names, [&](const std::string& name) { return !name.ends_with(suffix); });
-    return names;
-  }
-  bool has(const std::string& name, NodeId id = 1) {
-    return world.disk(id).exists("b/" + name).value();
-  }
-  std::vector<BackupFolderReport> histories() {
-    return verify_backup_histories(bucket, "b", {}).value();
-  }
-
-  BackupPlan plan{.dir = "b", .keep = 2, .changes_every = milliseconds{100}};
-  bool ships = true, ship_fails = false;
-  BackupSpace space;
-  wal::MemoryFileSystem bucket;
-  std::map<NodeId, std::shared_ptr<BackupHost>> hosts;
-};
 
 TEST(ScheduledBackups, UnshippedFilesOfAnAbandonedPastStay_WhileShippedOnesGiveWay) {
   for (const FeatureLevel level : {kNinthLevel, kNewestLevel}) {
@@ -345,54 +222,6 @@ TEST(ScheduledBackups, AFileThatTheStatusLacks_IsOfTheSamePastAfterLostEvents) {
     // A writer that hears of the hole in time drops its file.
     EXPECT_EQ(s.files(".changes", writer).empty(), !stops);
   }
-}
-
-TEST(ScheduledBackups, ABackupThatRunsDuringTheWritersRestart_IsNotSuspected) {
-  BackupStory s(3);
-  s.plan.changes_every = seconds{500};
-  s.start_and_catch_up();
-  const NodeId writer = s.view().changes.writer, other = writer % 3 + 1;
-  s.bucket.remove("b/" + s.files(".cairn", writer).at(0)).value();
-  s.save("a");
-  s.world.request(other, BeginBackupRequest{.by_schedule = true});
-  ASSERT_TRUE(s.world.run_until([&] { return !s.files(".cairn", other).empty(); }, seconds{30}));
-  s.world.pause(other, seconds{8});
-  s.world.crash(writer, CrashKind::kProcess);
-  s.start();
-  s.world.run_for(seconds{12});
-  EXPECT_EQ(s.histories().at(0).backups, 1u);
-}
-
-/// Amid a handover the items of a backup cannot be summed up, so a removal leaves no trace.
-TEST(ScheduledBackups, AClonesBackupAmidAHandover_GetsNoChangesOfTheOriginal) {
-  std::size_t left_out = 0;
-  for (milliseconds pause{0}; pause < milliseconds{400}; pause += milliseconds{20}) {
-    BackupStory original(1), clone(1);  // One seed gives them one past.
-    for (BackupStory* const s : {&original, &clone}) {
-      s->start_and_catch_up();
-      for (const char* const key : {"a", "b", "c", "d"}) s->save(key);
-    }
-    original.save("e", 2);
-    ASSERT_TRUE(clone.finish(clone.world.remove(1, "a")));
-    ASSERT_TRUE(clone.finish(clone.world.request(1, ReshardRequest{.count = 8})));
-    clone.world.run_for(pause);
-    ASSERT_TRUE(clone.finish(clone.world.request(1, BeginBackupRequest{.by_schedule = true})));
-    clone.await([&] { return clone.files(".cairn").size() == 2; });
-    const std::string bytes = clone.world.disk(1).read_file("b/" + clone.files(".cairn").back());
-    original.bucket.open("b/clone.cairn", wal::OpenMode::kCreate)
-        .value()
-        ->write_at(0, bytes)
-        .value();
-    const BackupFolderReport report = original.histories().back();
-    EXPECT_EQ(report.backups, 1u) << pause.count();
-    left_out += report.notes.size();
-    original.bucket.open("b/clone.cairn", wal::OpenMode::kReadWrite)
-        .value()
-        ->truncate(bytes.size() - 1)
-        .value();
-    EXPECT_EQ(original.histories().back().damaged.size(), 1u);
-  }
-  EXPECT_GT(left_out, 0u);
 }
 
 TEST(ScheduledBackups, PruningReadsNoWholeBackup_SoItCannotHoldAStopUp) {
