@@ -106,7 +106,7 @@ class PkiNode(Node):
             write(name.replace("_", "."), text)
         seen = len(self.log_text())
         self.kill(signal.SIGHUP)
-        verdict = r"(?s)SIGHUP.*(read again|(?<!feature level \d is )in force)"
+        verdict = r"(?s)SIGHUP.*(read again|stay in force)"
         wait_until(lambda: re.search(verdict, self.log_text()[seen:]),
                    10, "the node says what it has read")
         return self.log_text()[seen:]
