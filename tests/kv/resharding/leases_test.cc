@@ -232,6 +232,34 @@ TEST(MovingLeasesTest, NodeWithAnOldMap_DeniesNeitherANewLeaseNorANewToken) {
   }
 }
 
+/// With one partition in its map, a node asks partition 0 about every lease.
+TEST(MovingLeasesTest, NodeWithAnOldMap_DoesNotTakeABranchForTheLease) {
+  for (const auto action : {LeaseRequest::Action::kInspect, LeaseRequest::Action::kKeepAlive}) {
+    for (NodeId behind = 2; behind <= 5; ++behind) {
+      TimedStory s(6, 1, 5);
+      s.world.isolate(behind);
+      s.world.run_for(seconds{3});
+      ASSERT_TRUE(s.request_partitions(2));
+      s.world.run_for(seconds{5});
+      const LeaseId id = s.lease_both(seconds{60}, s.moving);
+      ASSERT_EQ(home_of(id), 1u);
+      s.world.run_for(seconds{20});
+      const auto call = s.world.request(behind, LeaseRequest{.action = action, .id = id});
+      s.world.run_for(milliseconds{10});
+      s.world.rejoin(behind);
+      Result<Lease> told = s.finish(call);
+      if (!told) {
+        ASSERT_EQ(told.error().code, Errc::kNoLeader);
+        s.world.run_for(seconds{3});
+        told = s.ask(behind, LeaseRequest{.action = action, .id = id}).value();
+      }
+      const Lease truth = s.ask(1, LeaseRequest{.id = id}).value();
+      EXPECT_LT(abs(told->remaining - truth.remaining).count(), 2000) << "node " << behind;
+      EXPECT_EQ(truth.remaining > seconds{50}, action == LeaseRequest::Action::kKeepAlive);
+    }
+  }
+}
+
 TEST(MovingLeasesTest, ChosenId_HoldsTheChangeUp_AndIsRefusedOnceItHasBegun) {
   TimedStory s(7);
   const LeaseRequest chosen{

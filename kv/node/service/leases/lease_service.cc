@@ -93,6 +93,18 @@ void finish_revocation_once(LeaseCalls& calls, const Lease& begun, Micros deadli
   begun.replayed ? ask_home(begun, true, finish) : finish();
 }
 
+/// Says whether partition 0 has only a branch of the lease. A node asks that partition about every
+/// lease while its map has no other, so it needs a newer map to find the lease's home.
+bool is_branch_in_first(raft::GroupId group, const LeaseStatus& lease) {
+  return group == partition_group(0) && home_of(lease.id) != 0 && lease.branch != 0;
+}
+
+/// An unconfirmed branch may outlive its lease and the lease's partition, so it counts as no
+/// record.
+Error refusal_at_branch(const LeaseStatus& branch) {
+  return branch.state == LeaseState::kPrepared ? lease_not_found() : keys_moved();
+}
+
 Error chosen_id_refused() {
   return {Errc::kBadRequest,
           "with several partitions a grant takes no id: use the one that it answers with"};
@@ -171,9 +183,11 @@ void LeaseService::grant(LeaseRequest&& request, AuthStamp auth_stamp, Micros de
 
 void LeaseService::keep_alive(LeaseId id, Micros deadline, Callback<Lease>&& done) {
   using Renewed = KeepAlives::Renewed;
-  auto at_home = [this, deadline, done = std::move(done)](const Result<Renewed>& home) {
+  const raft::GroupId group = home_group(id);
+  auto at_home = [this, group, deadline, done = std::move(done)](const Result<Renewed>& home) {
     if (!home) return done(home.error());
     const LeaseStatus& lease = home->lease;
+    if (is_branch_in_first(group, lease)) return done(refusal_at_branch(lease));
     if (lease.state != LeaseState::kElsewhere) return done(lease_of(lease, home->revision));
     keep_alives_.renew(partition_group(lease.partition), {lease.id, lease.branch, lease.ttl_ms},
                        deadline, [done](const Result<Renewed>& branch) {
@@ -182,7 +196,7 @@ void LeaseService::keep_alive(LeaseId id, Micros deadline, Callback<Lease>&& don
                          done(error.code == Errc::kLeaseNotFound ? error : cut_short(error));
                        });
   };
-  keep_alives_.renew(home_group(id), {.id = id}, deadline, std::move(at_home));
+  keep_alives_.renew(group, {.id = id}, deadline, std::move(at_home));
 }
 
 void LeaseService::keep_alive_for(LeaseId id, std::chrono::milliseconds ttl, Micros deadline,
@@ -206,12 +220,15 @@ void LeaseService::inspect(raft::GroupId group, LeaseId id, Micros deadline, Cal
 
 void LeaseService::inspect_here(raft::GroupId group, LeaseId id, Micros deadline,
                                 Callback<Lease> done) {
-  auto was_read = [this, id, deadline, epoch = routes_.epoch(),
+  auto was_read = [this, group, id, deadline, epoch = routes_.epoch(),
                    done = std::move(done)](Result<LeaseReport> report) {
     if (!report) return done(std::move(report).error());
     const LeaseStatus home = report->leases.front();
     if (home.ended()) return done(lease_not_found());
     if (report->epoch > epoch) return done(keys_moved());
+    // Before any handover, no map is outdated, and a branch is asked for on purpose.
+    if (report->epoch > PartitionMap::kFoundingEpoch && is_branch_in_first(group, home))
+      return done(refusal_at_branch(home));
     if (home.state != LeaseState::kElsewhere && home.branches.empty())
       return done(lease_of(std::move(*report)));
     if (branches_.in_use() || !home.branches.empty()) {
