@@ -387,7 +387,11 @@ ChangeBackupReport ChangeWriter::report() const {
                                                    context_.requests.open() != 0
                                              : !is_turn_of_another();
   const std::uint64_t since_ms = state_ == State::kSaving ? complete_ms() : status_.complete_ms;
-  return {context_.plan.changes_every, lags ? since_ms : 0, problem_};
+  return {context_.plan.changes_every,
+          !lags           ? 0
+          : since_ms != 0 ? since_ms
+                          : kUnknownDateMs,
+          problem_};
 }
 
 }  // namespace cairn::kv

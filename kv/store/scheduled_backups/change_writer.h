@@ -11,6 +11,10 @@
 
 namespace cairn::kv {
 
+/// A ChangeBackupReport::oldest_ms for a node that does not know yet what is shipped. It lies in
+/// the future, so it gives the smallest lag.
+inline constexpr std::uint64_t kUnknownDateMs = UINT64_MAX;
+
 class ChangeWriter {
  public:
   enum class State {

@@ -90,14 +90,14 @@ void Schedule::report() {
   const BackupPlan& plan = context_.plan;
   const bool is_on = !plan.dir.empty() && state_ != State::kStopped;
   const std::chrono::milliseconds never{0};
-  context_.seams.post(
-      [every = is_on ? plan.every : never, failures = backups_.failures(),
-       failure = backups_.failure(),
-       changes = writer_ ? writer_->report()
-                         : ChangeBackupReport{is_on ? plan.changes_every : never}](Node& node) {
-        node.backup_ledger().set_schedule(every, failures, failure);
-        node.backup_ledger().report_changes(changes);
-      });
+  context_.seams.post([every = is_on ? plan.every : never, failures = backups_.failures(),
+                       failure = backups_.failure(),
+                       changes = writer_ ? writer_->report()
+                                         : ChangeBackupReport{is_on ? plan.changes_every : never,
+                                                              kUnknownDateMs}](Node& node) {
+    node.backup_ledger().set_schedule(every, failures, failure);
+    node.backup_ledger().report_changes(changes);
+  });
 }
 
 // --- flushing and stopping ---------------------------------------------------------------------
