@@ -88,6 +88,7 @@ Result<FullBackup> read_backup_head(wal::FileSystem& files, const std::string& p
   const Result<BackupSummary> walked = file->walk(read);
   if (!read.record) return walked.error();
   FullBackup backup{path, file->size(), read.head.cluster, read.head.wall_ms, read.head.moment};
+  backup.id = read.head.id;
   if (backup.revision != 0) return backup;
   backup.is_one_revision = read.head.partitions == 1;
   backup.revision =

@@ -16,7 +16,8 @@ struct FullBackup {
   std::uint64_t bytes = 0, cluster = 0, date_ms = 0;
   Revision revision = 0;
   bool is_one_revision = true;  // False if each partition was read at a revision of its own.
-  std::string warning{};        // for whoever applies changes to it
+  std::uint64_t id = 0;
+  std::string warning{};  // for whoever applies changes to it
 };
 /// Reads only the beginning of the file.
 [[nodiscard]] Result<FullBackup> read_backup_head(wal::FileSystem& files, const std::string& path);

@@ -14,6 +14,8 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::size_t kHistoriesMax = 256;
+/// By this name, the user vouches for a full backup that the files neither prove nor refute.
+constexpr const char* kTrustedName = "trusted.cairn";
 
 /// Splits the files of one cluster.
 class HistorySorter {
@@ -91,9 +93,10 @@ class HistorySorter {
 
   static bool names(const BackupHistory& history, const FullBackup& backup) {
     const auto names_it = [&](const auto& file) {
-      return file.header.backup_ms == backup.date_ms ||
-             (file.header.shipped_backup_ms == backup.date_ms &&
-              file.header.began <= backup.revision);
+      const ChangeHeader& header = file.header;
+      if (header.backup_ms == backup.date_ms) return true;
+      return header.began != 0 && header.began <= backup.revision &&
+             (header.shipped_backup_ms == backup.date_ms || header.begun_backup_id == backup.id);
     };
     const std::vector<ChangeFile> chain = history.chain(backup, UINT64_MAX);
     return std::ranges::any_of(chain.empty() ? history.changes : chain, names_it);
@@ -139,23 +142,15 @@ class HistorySorter {
            evidence_.is_sound(backup);
   }
 
-  /// Says whether there are signs that another history has taken the backup. The file that follows
-  /// an own scheduled backup names it, unless it was still running or a newer one had followed.
-  bool has_rival(const FullBackup& backup, const Claimant& best,
-                 const std::vector<Claimant>& claims) const {
-    const ChangeHeader& next = best.history->file_after(backup.revision)->header;
-    const bool is_expected = next.backup_runs || next.backup_ms > backup.date_ms;
-    if (!is_expected && backup.path.ends_with('/' + full_backup_name(all_.cluster, backup.date_ms)))
-      return true;
-    return std::ranges::any_of(claims, [&](const Claimant& claim) {
-      const bool has_ended = claim.history->changes.back().header.upto < next.after;
-      return claim.digest != best.digest && (!is_expected || !has_ended);
-    });
+  /// A clone ships its scheduled backups unasked. Any other is here because the user has added it.
+  [[nodiscard]] bool is_scheduled(const FullBackup& backup) const {
+    return backup.path.ends_with(full_backup_name(all_.cluster, backup.date_ms));
   }
 
-  bool leave_out(const FullBackup& backup, const char* alternative = "") {
+  bool leave_out(const FullBackup& backup) {
     notes_.push_back("not used: " + backup.path +
-                     " may be of another history; restore it by its name" + alternative);
+                     " may be of another history; restore it by its name, or as " + kTrustedName +
+                     " in a folder with only the change files of the store that took it");
     return true;
   }
 
@@ -163,12 +158,13 @@ class HistorySorter {
   /// that one yet. If different pasts have equal claims, none gets it.
   bool place(FullBackup backup) {
     std::vector<Claimant> claims;
+    const bool is_trusted = backup.path.ends_with(std::string("/") + kTrustedName);
     bool is_in_doubt = false;
     for (BackupHistory& history : histories_) {
       const Kinship kinship = kinship_of(history, backup);
       const ChangeFile* const next = history.file_after(backup.revision);
       // An abandoned past lies in the time that a new writer has caught up on.
-      if (kinship == Kinship::kUnknown && next != nullptr && next->header.catches_up)
+      if (kinship == Kinship::kUnknown && next != nullptr && next->header.catches_up && !is_trusted)
         is_in_doubt = true;
       else if (kinship != Kinship::kForeign)
         claims.push_back(
@@ -181,11 +177,10 @@ class HistorySorter {
     for (const Claimant& claim : claims)
       if (claim.strength == best.strength && claim.digest != best.digest) return false;
     if (is_unproven(backup, best)) {
-      if (is_in_doubt || has_rival(backup, best, claims) ||
-          evidence_.reaches(*best.history, backup.revision))
-        return leave_out(backup,
-                         ", or, if no clone or abandoned past took it, as base.cairn in a folder "
-                         "with only its own change files");
+      const auto is_rival = [&best](const Claimant& one) { return one.digest != best.digest; };
+      if (is_in_doubt || is_scheduled(backup) || std::ranges::any_of(claims, is_rival) ||
+          (!is_trusted && evidence_.reaches(*best.history, backup.revision)))
+        return leave_out(backup);
       backup.warning = "nothing proves that the changes after " + backup.path +
                        " are of its history: if a clone may have taken it, restore it by its name";
     }

@@ -40,9 +40,7 @@ class ChangeReader {
     ByteReader in(bytes_);
     if (in.take(kChangeMagic.size()) != kChangeMagic) return damage("this is no change file");
     const auto version = in.le<std::uint32_t>(), flags = in.le<std::uint32_t>();
-    ChangeHeader header{.has_access_control = (flags & 1U) != 0,
-                        .catches_up = (flags & 2U) != 0,
-                        .backup_runs = (flags & 4U) != 0};
+    ChangeHeader header{.has_access_control = (flags & 1U) != 0, .catches_up = (flags & 2U) != 0};
     for (std::uint64_t* field :
          {&header.cluster, &header.after, &header.upto, &header.date_ms, &header.chain})
       *field = in.le<std::uint64_t>();
@@ -50,7 +48,7 @@ class ChangeReader {
       return damage("the header is damaged");
     if (version > kChangeFileVersion)
       return Error(Errc::kNewerFormat, path_ + " was made by a newer version: use that one");
-    if (version == 0 || flags > (version == 1 ? 1U : 7U) || header.after >= header.upto ||
+    if (version == 0 || flags > (version == 1 ? 1U : 3U) || header.after >= header.upto ||
         header.upto >= kRevisionLimit)
       return damage("the header is malformed");
     return version == 1 ? header : read_history(header);
@@ -87,7 +85,7 @@ class ChangeReader {
     ByteReader in(bytes_);
     for (std::uint64_t* field :
          {&header.began, &header.broke, &header.digest_after, &header.digest_upto,
-          &header.backup_ms, &header.recorded, &header.shipped_backup_ms})
+          &header.backup_ms, &header.recorded, &header.shipped_backup_ms, &header.begun_backup_id})
       *field = in.le<std::uint64_t>();
     if (in.le<std::uint64_t>() != hash64(bytes_.substr(0, kChangeHistoryBytes - 8), seed))
       return damage("the header is damaged");
@@ -176,9 +174,8 @@ wal::Result<void> ChangeFileWriter::write_block() {
 
 wal::Result<void> ChangeFileWriter::finish(const ChangeHeader& header) {
   wal::Result<void> done = write_block();
-  const std::uint32_t flags = (header.has_access_control ? 1U : 0U) |
-                              (names_history_ && header.catches_up ? 2U : 0U) |
-                              (names_history_ && header.backup_runs ? 4U : 0U);
+  const std::uint32_t flags =
+      (header.has_access_control ? 1U : 0U) | (names_history_ && header.catches_up ? 2U : 0U);
   std::string bytes(kChangeMagic);
   append_le(bytes, names_history_ ? kChangeFileVersion : 1U, flags, header.cluster, header.after,
             header.upto, header.date_ms, chain_);
@@ -186,7 +183,7 @@ wal::Result<void> ChangeFileWriter::finish(const ChangeHeader& header) {
   if (names_history_) {
     std::string more;
     append_le(more, header.began, header.broke, header.digest_after, header.digest_upto,
-              header.backup_ms, header.recorded, header.shipped_backup_ms);
+              header.backup_ms, header.recorded, header.shipped_backup_ms, header.begun_backup_id);
     append_le(more, hash64(more, hash64(bytes)));
     bytes += more;
   }

@@ -19,7 +19,7 @@ namespace cairn::kv {
 inline constexpr std::string_view kChangeFileSuffix = ".changes";
 inline constexpr std::size_t kChangeHeaderBytes = 64;
 /// From version 2 on, so many more bytes of the header tie the file to its history.
-inline constexpr std::size_t kChangeHistoryBytes = 64;
+inline constexpr std::size_t kChangeHistoryBytes = 72;
 
 struct ChangeHeader {
   std::uint64_t cluster = 0;
@@ -40,7 +40,8 @@ struct ChangeHeader {
   Revision recorded = 0;
   /// The date of the last shipped backup. A folder may have only this one, or only the newer one.
   std::uint64_t shipped_backup_ms = 0;
-  bool backup_runs = false;  // A full backup had begun that the file could not name yet.
+  /// The id of the last backup that the writer's node had begun. It may still have been running.
+  std::uint64_t begun_backup_id = 0;
 };
 
 /// Digests are added up, because two writers may order the changes of one revision differently.

@@ -177,9 +177,8 @@ Result<void> ChangeQueue::close() {
   const BackupStatus& full = context_.view.full;
   file.header.backup_ms = std::max({context_.written_ms, full.written_ms, full.taken_ms});
   file.header.shipped_backup_ms = full.taken_ms;
-  // A backup that is still being written cannot be named yet, and must not fall under suspicion.
-  file.header.backup_runs = full.writer != 0 && full.version != context_.lapsed_claim;
-  file.header.catches_up = catches_up_ && !file.header.backup_runs;
+  file.header.begun_backup_id = context_.begun_id;
+  file.header.catches_up = catches_up_;
   file.header.recorded = std::min(recorded_, file.header.upto);
   Result<void> done;
   if (const auto written = file.writer.finish(file.header); !written)

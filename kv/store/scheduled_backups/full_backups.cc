@@ -51,8 +51,6 @@ void FullBackups::step(bool has_due_age, bool may_begin) {
   has_due_age_ = has_due_age && view_.full.taken_ms == status_.taken_ms;
   if (job_) work(*job_);
   if (state_ == State::kEnding) end_turn();
-  const bool has_lapsed = state_ == State::kIdle && context_.now >= renewal_seen_ + kClaimLife;
-  context_.lapsed_claim = has_lapsed ? std::optional(status_.version) : std::nullopt;
   if (state_ != State::kIdle || stop_.stop_requested()) return;
   tidy();
   if (view_.auth_revision <= status_.auth_revision) rights_saved_at_ = context_.now;
@@ -242,7 +240,6 @@ void FullBackups::conclude(const Result<BackupStatus>& made) {
   made_ = made;
   if (!made) return;
   failure_.clear();
-  context_.requests.serve(reasons_.request);
   if (reasons_.base || reasons_.schedule) space_bases(reasons_.base ? made->file : "");
   log_backup_event(
       context_.seams, LogLine::Level::kInfo,
@@ -274,6 +271,8 @@ void FullBackups::end_turn() {
   state_ = State::kIdle;
   const std::optional<Result<BackupStatus>> made = std::exchange(made_, std::nullopt);
   if (!made) return;
+  // Only from the status does the next process learn which backup its change files must name.
+  if (*made && status_.taken_ms == (*made)->taken_ms) context_.requests.serve(reasons_.request);
   if (*made) return answer_orders(*made);
   ++failures_;
   failure_ = made->error().detail;

@@ -144,7 +144,7 @@ struct ScheduleContext {
   // And these go the other way.
 
   std::uint64_t written_ms = 0;  // the date of the last full backup that this schedule has verified
-  std::optional<std::uint64_t> lapsed_claim{};  // a version of their status that nobody renews
+  std::uint64_t begun_id = 0;    // of the last one that it has begun, set before any key is read
   /// The change files that a verified backup of their history has overtaken, oldest first.
   std::deque<std::string> overtaken{};
 };

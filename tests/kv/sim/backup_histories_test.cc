@@ -5,12 +5,66 @@
 namespace cairn::kv::sim {
 namespace {
 
-TEST(ScheduledBackups, ABackupThatRunsDuringTheWritersRestart_IsNotSuspected) {
+Result<Restored> restore_bucket(BackupStory& s) {
+  RestoreOptions options;
+  options.backup = "b";
+  options.data_dir = "restored";
+  return restore_folder(s.bucket, options, [n = 0U]() mutable { return ++n; }, {});
+}
+
+/// Returns the path of the copy.
+std::string ship_newest(BackupStory& from, BackupStory& to, const char* suffix) {
+  std::string path = "b/" + from.files(suffix).back();
+  const auto file = to.bucket.open(path, wal::OpenMode::kCreate).value();
+  file->write_at(0, from.world.disk(1).read_file(path)).value();
+  return path;
+}
+
+void expect_backups(BackupStory& s, std::size_t count, const std::string& note = "") {
+  const BackupFolderReport report = s.histories().back();
+  EXPECT_EQ(report.backups, count);
+  ASSERT_EQ(report.notes.size(), note.empty() ? 0u : 1u) << testing::PrintToString(report.notes);
+  for (const std::string& said : report.notes)
+    EXPECT_NE(said.find(note), std::string::npos) << said;
+}
+
+TEST(ScheduledBackups, AfterAStart_NothingIsCalledShippedUntilAFileShowsTheHistory) {
+  BackupStory s(1);
+  s.start_and_catch_up();
+  s.save("a");
+  s.stop({1});
+  s.ship_fails = true;
+  s.world.start_all();
+  s.world.run_for(seconds{1});
+  s.start();
+  EXPECT_FALSE(
+      s.world.run_until([&] { return s.status_says("all writes are shipped"); }, seconds{2}));
+}
+
+TEST(ScheduledBackups, ABackupThatRanWhileTheLastFileWasClosed_RestoresAlone) {
+  BackupStory s(1);
+  s.plan.changes_every = milliseconds{1};
+  s.start_and_catch_up();
+  int overlaps = 0;
+  for (int i = 0; i < 40; ++i) {
+    s.bucket.remove("b/" + s.files(".cairn").back()).value();
+    const auto backup = s.world.request(1, BeginBackupRequest{.by_schedule = true});
+    ASSERT_TRUE(s.world.run_until([&] { return !s.files(".part").empty(); }, seconds{30}));
+    s.world.run_for(milliseconds{5});
+    s.save("a");
+    ASSERT_TRUE(s.finish(backup));
+    const auto last = read_change_header(s.bucket, "b/" + s.files(".changes").back());
+    overlaps += last.value().backup_ms != s.view().full.taken_ms ? 1 : 0;
+    expect_backups(s, 1);
+  }
+  EXPECT_GT(overlaps, 0);
+}
+
+TEST(ScheduledBackups, AnUnnamedBackupFromDuringTheWritersRestart_IsUsedOnceTheUserTrustsIt) {
   BackupStory s(3);
   s.plan.changes_every = seconds{500};
   s.start_and_catch_up();
   const NodeId writer = s.view().changes.writer, other = writer % 3 + 1;
-  s.bucket.remove("b/" + s.files(".cairn", writer).at(0)).value();
   s.save("a");
   s.world.request(other, BeginBackupRequest{.by_schedule = true});
   ASSERT_TRUE(s.world.run_until([&] { return !s.files(".cairn", other).empty(); }, seconds{30}));
@@ -18,19 +72,14 @@ TEST(ScheduledBackups, ABackupThatRunsDuringTheWritersRestart_IsNotSuspected) {
   s.world.crash(writer, CrashKind::kProcess);
   s.start();
   s.world.run_for(seconds{12});
-  EXPECT_EQ(s.histories().at(0).backups, 1u);
-}
+  expect_backups(s, 2);  // The older backup and the changes lead to its items.
 
-TEST(ScheduledBackups, ABackupThatWasKilled_DoesNotCountAsRunningForEver) {
-  BackupStory s(1);
-  s.start_and_catch_up();
-  s.world.request(1, BeginBackupRequest{.by_schedule = true});
-  ASSERT_TRUE(s.world.run_until([&] { return !s.files(".part").empty(); }, seconds{30}));
-  s.world.crash(1, CrashKind::kProcess);
-  s.start_and_catch_up();
-  s.save("a", 8);
-  ASSERT_EQ(s.view().full.writer, 1u);
-  EXPECT_FALSE(read_change_header(s.bucket, "b/" + s.files(".changes").back()).value().backup_runs);
+  s.bucket.remove("b/" + s.files(".cairn", writer).at(0)).value();
+  expect_backups(s, 0, "trusted.cairn");
+  s.bucket
+      .rename("b/" + s.files(".cairn", other).at(0), "b/trusted.cairn", wal::RenameMode::kReplace)
+      .value();
+  expect_backups(s, 1, "nothing proves");
 }
 
 /// Amid a handover the items of a backup cannot be summed up, so a removal leaves no trace.
@@ -92,39 +141,32 @@ TEST(ScheduledBackups, AHistoryWithoutABase_DoesNotTakeThatOfAClone) {
     s->start_and_catch_up();
     for (const char* const key : {"a", "b"}) s->save(key);
   }
-  original.bucket.remove("b/" + original.files(".cairn").at(0)).value();
-  original.save("c", 6);
   // A removal does not change which item is the newest.
   ASSERT_TRUE(clone.finish(clone.world.remove(1, "a")));
-  clone.world.run_for(seconds{7});
-  ASSERT_TRUE(clone.finish(clone.world.request(1, BeginBackupRequest{.by_schedule = true})));
-  const auto copy_newest = [&](const char* suffix) {
-    std::string path = "b/" + clone.files(suffix).back();
-    const auto file = original.bucket.open(path, wal::OpenMode::kCreate).value();
-    file->write_at(0, clone.world.disk(1).read_file(path)).value();
-    return path;
-  };
-  const auto expect = [&](std::size_t backups, const char* note) {
-    const BackupFolderReport report = original.histories().back();
-    EXPECT_EQ(report.backups, backups);
-    ASSERT_EQ(report.notes.size(), 1u);
-    EXPECT_NE(report.notes[0].find(note), std::string::npos) << report.notes[0];
-  };
-  const std::string backup = copy_newest(".cairn");
-  expect(0, "may be of another history");
-  RestoreOptions options;
-  options.backup = "b";
-  options.data_dir = "restored";
-  const auto restored = restore_folder(original.bucket, options, {}, {});
+  // The same seed would also give their next backups the same random id.
+  ASSERT_TRUE(clone.finish(clone.world.request(1, BeginBackupRequest{})));
+  // A clone has the original's schedule, so they take their backups at about the same time.
+  original.world.run_for(seconds{2});
+  for (BackupStory* const s : {&original, &clone})
+    ASSERT_TRUE(s->finish(s->world.request(1, BeginBackupRequest{.by_schedule = true})));
+  original.save("c");
+  clone.catch_up();
+  for (const std::string& name : original.files(".cairn"))
+    original.bucket.remove("b/" + name).value();
+
+  const std::string backup = ship_newest(clone, original, ".cairn");
+  expect_backups(original, 0, "may be of another history");
+  const auto restored = restore_bucket(original);
   ASSERT_FALSE(restored);
   EXPECT_NE(restored.error().detail.find("not used: " + backup), std::string::npos);
 
-  // Under another name, it looks like a backup that somebody has taken by hand.
+  // Under another name, it counts as a backup that the user has added to the folder.
   original.bucket.rename(backup, "b/base.cairn", wal::RenameMode::kReplace).value();
-  expect(1, "nothing proves");
+  expect_backups(original, 1, "nothing proves");
+  EXPECT_TRUE(restore_bucket(original).value().notes.at(0).starts_with("nothing proves"));
 
-  copy_newest(".changes");
-  expect(0, "may be of another history");
+  ship_newest(clone, original, ".changes");
+  EXPECT_EQ(original.histories().back().backups, 0u);
 }
 
 }  // namespace
