@@ -252,7 +252,8 @@ Time Workload::committed_at(raft::GroupId group, raft::Index index) const {
 
 /// Expiry may be late by 2 s and 0.1 % of the ttl, plus the time without a leader and 1 s for each
 /// change of leader. A new leader counts only once it has applied its log, since nobody can renew a
-/// lease before. During faults, a long gap between commits counts as time without a leader.
+/// lease before. During faults, a long gap between commits counts as time without a leader. So
+/// does the time in which a hung disk keeps the leader from applying, which may outlast the faults.
 Time Workload::latest_end(raft::GroupId group, Time from, Time ttl, Time until) const {
   Time latest = from + ttl + ttl / 1000 + std::chrono::seconds{2};
   // A key that moves may depend on the leaders of any group, one after the other.
@@ -271,7 +272,8 @@ Time Workload::delay_by_leaders(raft::GroupId group, Time from, Time until) cons
     const bool troubled = !plan().calm && log[i - 1].at < scene_.healed_at.value_or(Time::max());
     if (log[i].entry.term != log[i - 1].entry.term) {
       delay += silence + std::chrono::seconds{1};
-    } else if (troubled && silence > kSilence) {
+    } else if ((troubled && silence > kSilence) ||
+               scene_.stuck_leaders.contains({group, log[i].at})) {
       delay += silence;
     } else if (const auto takeover = scene_.takeovers.find({group, log[i].entry.term});
                takeover != scene_.takeovers.end()) {
@@ -294,9 +296,11 @@ bool Workload::events_may_be_gone(std::optional<raft::GroupId> group, Revision p
 }
 
 /// Returns false after a disk fault, since the event log may not notice a gap until it is read.
+/// Nor does a node count whose work waits for I/O that hangs, since it leaves its reads to others.
 bool Workload::holds_events(NodeId node, raft::GroupId group, Revision position) {
   if (scene_.struck_disks.contains(node) || node > world().nodes() || !world().running(node))
     return false;
+  if (world().stuck_for(node) > Time(0)) return false;
   Node& holder = world().node(node);
   const auto is_it = [group, &holder](const Node::GroupStatus& replica) {
     return replica.group == group && holder.record().wants(group, replica.member);

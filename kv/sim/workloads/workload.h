@@ -40,6 +40,8 @@ struct Scene {
     std::optional<Time> applied_at{};
   };
   std::map<std::pair<raft::GroupId, raft::Term>, Takeover> takeovers{};
+  /// The moments at which a group's leader had unapplied entries and waited for I/O that hung.
+  std::set<std::pair<raft::GroupId, Time>> stuck_leaders{};
 };
 
 /// A prefix with a {tag}, so that all keys below it are in one partition. Only the area of a

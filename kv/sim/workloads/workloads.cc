@@ -70,6 +70,8 @@ void Workloads::on_group(const GroupEvent& event) {
       scene_.takeovers.try_emplace({event.group, now.term}, Scene::Takeover{now.last})
           .first->second;
   if (!takeover.applied_at && now.applied >= takeover.last) takeover.applied_at = event.at;
+  if (now.applied + 1 < now.commit && scene_.world.stuck_for(event.node) > Time(0))
+    scene_.stuck_leaders.emplace(event.group, event.at);
 }
 
 void Workloads::on_installed(const SnapshotInstalled& event) {
