@@ -41,8 +41,9 @@ mark_as_advanced(CAIRN_XXHASH_INCLUDE_DIR)
 find_package(leveldb REQUIRED)
 if(NOT leveldb_VERSION MATCHES "^1\\.23(\\.0)?$")
   message(WARNING "Cairn is tested with LevelDB 1.23, and this is version '${leveldb_VERSION}'. "
-                  "Cairn relies on LevelDB's file names, manifest, statistics and order of merges. "
-                  "To check these, configure with -DCAIRN_TESTS=ON, and build and run kv_engine_test.")
+                  "Cairn relies on LevelDB's file names, manifest, statistics and order of "
+                  "compactions. To check these, configure with -DCAIRN_TESTS=ON, and build and run "
+                  "kv_engine_test.")
 endif()
 get_target_property(cairn_leveldb_kind leveldb::leveldb TYPE)
 if(cairn_leveldb_kind STREQUAL "SHARED_LIBRARY")

@@ -362,7 +362,7 @@ tests:
           - exp_labels: {severity: ticket, job: cairn, instance: n1}
             exp_annotations: {summary: "Keys or leases at n1 expire 9 s late"}
 
-  - name: a short load waits for merges; then a long one does
+  - name: a short load waits for compactions; then a long one does
     interval: 1m
     input_series:
       - {series: 'cairn_merge_writes_delayed_total{job="cairn",instance="n1"}', values: '0+600x5 3000x24 3000+600x30'}
@@ -372,4 +372,4 @@ tests:
         eval_time: 55m
         exp_alerts:
           - exp_labels: {severity: ticket, job: cairn, instance: n1}
-            exp_annotations: {summary: "Writes at n1 wait for merges: kvctl status names the node"}
+            exp_annotations: {summary: "Writes at n1 wait for compactions: kvctl status names the node"}

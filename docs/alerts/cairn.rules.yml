@@ -161,7 +161,7 @@ groups:
         for: 15m
         labels: {severity: ticket}
         annotations:
-          summary: "Writes at {{ $labels.instance }} wait for merges: kvctl status names the node"
+          summary: "Writes at {{ $labels.instance }} wait for compactions: kvctl status names the node"
       - alert: CairnExpiryLate
         expr: cairn_lease_expiry_lag_seconds > 2
         for: 5m

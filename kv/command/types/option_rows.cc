@@ -87,7 +87,7 @@ OptionRows storage_rows(Options& o) {
     {"compress", NegatedField{&o.compress}, {}, "no-compress",
      "write tables and the event log without Snappy; both kinds are always read"},
     {"value_file_threshold", &o.value_file_threshold, kValueFileThreshold, "value-file-threshold",
-     "values of at least this size are kept in value files, where merges do not rewrite them",
+     "values of at least this size are kept in value files, which compactions do not rewrite",
      {.argument = "SIZE|off", .zero_means = "off"}},
     {"scrub_bytes_per_second", &o.scrub_bytes_per_second, kScrubBytesPerSecond, "scrub-rate",
      "bytes a second that are read again to find corruption; 0: none"},

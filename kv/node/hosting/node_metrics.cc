@@ -112,7 +112,7 @@ void add_disk_metrics(const NodeParts& parts, Samples& out) {
     add_engine_metrics(engine, out);
     add_value_file_metrics(engine.value_files, out);
   }
-  out.gauge("cairn_merge_backlog_bytes", "what the overdue merges of tables have yet to write",
+  out.gauge("cairn_merge_backlog_bytes", "what the overdue compactions have yet to write",
             double(parts.merges.backlog_bytes()));
   out.gauge("cairn_quarantines", "folders of damaged or outdated data that were set aside",
             double(parts.directory.quarantined()));

@@ -408,7 +408,7 @@ Profile bulk_profile() {
 
 Profile slow_merges_profile() {
   Profile p =
-      crowded("slow-merges", "writers that outrun the merges, beside reads, leases and locks",
+      crowded("slow-merges", "writers that outrun compactions, beside reads, leases and locks",
               {WorkloadKind::kLeases, WorkloadKind::kLocks}, {});
   p.slow_merges = true;
   p.sometimes_calm = false;

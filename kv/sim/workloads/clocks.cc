@@ -149,7 +149,7 @@ class ClockWorkload final : public Workload {
           {Errc::kCompacted, Errc::kBadRequest});
   }
 
-  /// Does what tools/kvd/backup_schedule.cc does for a backup every five minutes.
+  /// Does what a BackupSchedule does for a backup every five minutes.
   void claim_backup(Actor& actor, KeyArea& area) {
     const auto claim = [](Node& node, Callback<bool> done) {
       BackupLedger& ledger = node.backup_ledger();

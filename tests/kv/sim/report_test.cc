@@ -1,5 +1,5 @@
 // What a report remembers of a run, and that its page is whole. How it looks in a browser is
-// tests/sim/report_test.py's matter.
+// tests/report/kvsim_report_test.py's matter.
 #include "kv/sim/report/report.h"
 
 #include <gmock/gmock.h>

@@ -1,4 +1,4 @@
-// Writers that are faster than the merges of tables are slowed down, and everything else goes on.
+// Writers that are faster than compactions are slowed down, and everything else goes on.
 #include <algorithm>
 #include <string>
 #include <vector>
@@ -161,7 +161,7 @@ TEST(SlowMergesTest, SlowFollowerThatTheMajorityNeeds_SlowsTheWriters_UntilItIsL
     story.start_writers(story.leader);
     story.expect_service(story.leader, seconds{10});
     EXPECT_EQ(story.world.merges(slow).blocks(), 0u);
-    EXPECT_NE(story.warnings(story.leader).find("node " + std::to_string(slow) + " cannot merge"),
+    EXPECT_NE(story.warnings(story.leader).find("node " + std::to_string(slow) + " cannot compact"),
               std::string::npos);
 
     ASSERT_TRUE(story.world.start(spare));

@@ -73,7 +73,7 @@ class StallStory : public MemberStory {
 
 TEST(SimStall, ALeaderOfWhichAnythingHangs_GivesWay_AndIsReadyAgainAfterwards) {
   for (const auto& [io, words] : {std::pair{Io::kLog, "writes to its log"},
-                                  {Io::kTables, "merges of its tables"},
+                                  {Io::kTables, "compactions of its tables"},
                                   {Io::kApply, "writes to its database"},
                                   {Io::kReads, "reads of its database"}}) {
     SCOPED_TRACE(words);

@@ -45,7 +45,7 @@ class Stalls(unittest.TestCase):
             wait_until(lambda: not stores(other, "large", os.urandom(500_000))
                        or not hung.ready(), 15, "its write buffers are full")
             wait_until(lambda: not hung.ready(), 8, "it is not ready")
-            self.assertIn("merges of its tables do not advance", hung.reasons()[0])
+            self.assertIn("compactions of its tables do not advance", hung.reasons()[0])
             self.assertEqual(hung.metric('cairn_stalled{part="tables"}'), 1)
             wait_until(lambda: cluster.leader() is not hung, 3, "another node leads")
             other.write("after", b"v")

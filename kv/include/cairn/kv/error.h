@@ -108,7 +108,7 @@ enum class ErrorReason : std::uint8_t {
   kPinGone,         // kTimeout: the state that a list was reading is no longer kept
   kUndecided,       // kNoLeader: a transaction holds a key, and waits for another partition
   kCompressedFile,  // the file may be a backup, but must be uncompressed first
-  kMergeBacklog,    // kOverloaded: writes outrun the merges, the log or other background work
+  kMergeBacklog,    // kOverloaded: writes outrun compactions, the log or other background work
   kStopped,         // the store, client or snapshot that was called has ended, so no retry helps
 };
 

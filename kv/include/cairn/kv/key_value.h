@@ -173,7 +173,7 @@ class KeyValue {
   [[nodiscard]] Result<StateReport> compare_states(const StateComparison& request);
   /// Compacts a node's database, so that deleted and overwritten values give their disk space back
   /// now. That takes as long as rewriting the database; reads and writes go on meanwhile. What an
-  /// open Snapshot or backup still sees is kept. Errors: kDiskFull (no room to merge tables),
+  /// open Snapshot or backup still sees is kept. Errors: kDiskFull (no room to compact tables),
   /// kOverloaded, kNoLeader (no cluster yet), kFenced, kShuttingDown, kIo, and kTimeout if the node
   /// is stalled. A Client chooses the node with ask(CompactRequest{.node = id}).
   [[nodiscard]] Result<CompactResult> compact();

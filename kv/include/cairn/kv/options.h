@@ -225,7 +225,7 @@ struct Options {
   /// first zone; afterwards MemberChange::zones changes it.
   std::string zone{};
   /// With Storage::kMemory, the bytes of log, tables and events together; at least 16 MiB. While it
-  /// merges tables, the store briefly takes more. Writes get kDiskFull once keys and values take
+  /// compacts tables, the store briefly takes more. Writes get kDiskFull once keys and values take
   /// half of it, with 64 bytes for each key, or once history, idempotency keys and snapshots fill
   /// the rest. A member of a TestCluster has a disk of this size.
   std::uint64_t storage_bytes_max = 1ull << 30;
@@ -241,7 +241,7 @@ struct Options {
   /// If it is false and `data_dir` holds no store, open() fails with kConfiguration and creates
   /// nothing. So an unmounted volume or a misspelt path does not open as an empty store.
   bool create_if_missing = true;
-  /// Values of at least so many bytes are kept in value files, where merges do not rewrite them.
+  /// Values of at least so many bytes are kept in value files, which compactions do not rewrite.
   /// 0 keeps all values in the tables. It may differ between nodes and between starts, and
   /// compact() applies it to existing values. Similar values below 4 KiB stay in the tables, where
   /// they compress better, unless the threshold is below 1 KiB.
@@ -256,8 +256,8 @@ struct Options {
   /// Storage::kDurable, and neither `peer` nor `client`.
   bool caller_syncs = false;
   /// Lets stop() wait up to this long for its flush while tables are being written, as during a
-  /// merge; at most a minute. Without the flush, the next start replays the log. A disk that hangs
-  /// is not waited for.
+  /// compaction; at most a minute. Without the flush, the next start replays the log. A disk that
+  /// hangs is not waited for.
   std::chrono::milliseconds stop_flush_wait{0};
 };
 

@@ -47,7 +47,7 @@ class StallMonitor {
 
   /// The monitored workers. Each may wait for an earlier one, so the first stalled is the cause.
   std::array<Part, 4> parts_{{{"log", "the writes to its log"},
-                              {"tables", "the flushes and merges of its tables"},
+                              {"tables", "the flushes and compactions of its tables"},
                               {"apply", "the writes to its database"},
                               {"reads", "the reads of its database"}}};
   const Part* stalled_ = nullptr;

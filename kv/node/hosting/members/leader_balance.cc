@@ -41,7 +41,7 @@ Preference preference_in_settings(const Options& options, const ClusterNode* nod
 }
 
 std::string reason_to_give_way(const LeaderRank& own, const LeaderRank& better) {
-  if (own == better) return "it cannot merge its tables as fast as they are written";
+  if (own == better) return "it cannot compact its tables as fast as they are written";
   if (own.handicap == Handicap::kStalled) return "it is stalled";
   if (own.handicap != better.handicap) return "other nodes' disks have more free space";
   return own.broken_links != better.broken_links ? "other nodes have fewer broken links"

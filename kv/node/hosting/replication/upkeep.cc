@@ -99,7 +99,7 @@ Compaction::Needs Upkeep::compaction_needs() {
   needs.refusal = [this]() -> std::optional<Error> {
     if (auto refused = refuse_changes(life_, membership_)) return refused;
     if (!disk_.low() || disk_.lets_merge()) return std::nullopt;
-    return Error(Errc::kDiskFull, "the disk is too full to merge tables: free some space first");
+    return Error(Errc::kDiskFull, "the disk is too full to compact tables: free some space first");
   };
   // Add what the flush frees to `bytes_before`, since the flush already removes dead value files.
   const auto collected_before = std::make_shared<std::uint64_t>();

@@ -116,7 +116,7 @@ Micros left_for_commit(const LogWindow& log) {
 
 std::string merges_are_behind(NodeNumber node) {
   return (node != 0 ? "node " + std::to_string(node) : "a node") +
-         " cannot merge its tables as fast as they are written";
+         " cannot compact its tables as fast as they are written";
 }
 
 Error write_more_slowly(const std::string& why) {
@@ -232,8 +232,8 @@ void WritePacer::hold(raft::GroupId group, WriteCost cost, Wait wait, Micros dea
     ++refused_;
     refused_at_ = now;
     last_obstacle_ = queue.obstacle;
-    return resume(write_more_slowly(for_rate ? "too many writes wait for the merges of tables"
-                                             : queue.obstacle));
+    return resume(
+        write_more_slowly(for_rate ? "too many writes wait for compactions" : queue.obstacle));
   }
   Micros until = deadline - std::min(kLeftForCommit, (deadline - now) / 2);
   if (wait == Wait::kBrief) until = std::min(until, now + kBriefWaitMax);
@@ -360,7 +360,8 @@ void WritePacer::log_changes(Micros now) {
 void WritePacer::add_warnings(std::vector<NodeWarning>& warnings) const {
   constexpr const char* kAdvice = ": write less, or give that node a faster disk or more memory";
   const auto backlog = [this] {
-    return " (the merge backlog here is " + std::to_string(merges_.backlog_bytes() >> 20) + " MiB)";
+    return " (the compaction backlog here is " + std::to_string(merges_.backlog_bytes() >> 20) +
+           " MiB)";
   };
   const bool refuses = is_recent(refused_at_);
   const bool slows = refuses || (slowed_.value() && is_recent(waited_at_));
@@ -382,8 +383,8 @@ void WritePacer::add_warnings(std::vector<NodeWarning>& warnings) const {
 void WritePacer::add_metrics(Samples& out) const {
   out.gauge("cairn_merge_writes_waiting", "throttled writes that wait here",
             static_cast<double>(size_));
-  out.counter("cairn_merge_writes_delayed_total",
-              "writes that had to wait for the merges of tables", delayed_);
+  out.counter("cairn_merge_writes_delayed_total", "writes that had to wait for compactions",
+              delayed_);
   out.counter("cairn_paced_writes_total",
               "writes that had to wait for the log, for expiry or for a handover", paced_);
 }
