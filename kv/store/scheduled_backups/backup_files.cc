@@ -96,6 +96,16 @@ Result<void> prune_small_files(wal::FileSystem& files, const Pruning& job, Revis
   return {};
 }
 
+/// Without `ship`, files give way only behind a backup. Once they take enough room to make one due,
+/// they must leave room for it, although the store has grown since the last. The database's size
+/// counts garbage too, so the size of the changes is a second bound on that growth.
+std::uint64_t growth_to_spare(const ScheduleContext& context) {
+  const std::uint64_t last = context.view.full.bytes, database = context.view.database_bytes;
+  const std::uint64_t changes = context.saved_bytes - context.backed_up_bytes;
+  if (context.plan.ship || changes < last || database < last) return 0;
+  return std::min(database - last, changes);
+}
+
 }  // namespace
 
 void log_backup_event(ScheduleSeams& seams, LogLine::Level level, std::string text,
@@ -114,8 +124,9 @@ BackupRoom::BackupRoom(const ScheduleContext& context, std::string dir)
       space_(context.seams.space(dir_)),
       // Half as much again is left for what clients write until the next backup.
       reserve_(space_.holds_data ? context.view.disk_full_below / 2 * 3 : 0),
-      last_backup_bytes_(context.view.full.bytes),
-      next_backup_bytes_(std::max(last_backup_bytes_, context.view.database_bytes)),
+      spared_backup_bytes_(context.view.full.bytes + growth_to_spare(context)),
+      next_backup_bytes_(std::max(context.view.full.bytes, context.view.database_bytes)),
+      growth_room_(std::min(space_.total_bytes / 10, kGrowthRoomMax)),
       spared_inodes_(space_.total_inodes == 0 ? 0
                                               : std::clamp(space_.total_inodes / 10,
                                                            kSparedInodesMin, kSparedInodesMax)) {}
@@ -125,12 +136,21 @@ bool BackupRoom::takes(std::uint64_t bytes, bool frees_room) const {
          space_.free_bytes >= (frees_room ? reserve_ / 10 * 7 : reserve_) + bytes;
 }
 
+std::uint64_t BackupRoom::spare_bytes() const {
+  if (space_.total_bytes == 0) return UINT64_MAX;
+  return space_.free_bytes - std::min(space_.free_bytes, reserve_);
+}
+
+bool BackupRoom::stays_ample_after_backup() const {
+  return takes(2 * next_backup_bytes_ + growth_room_);
+}
+
 BackupRoom::ForChanges BackupRoom::for_changes() const {
-  const std::uint64_t growth = std::min(space_.total_bytes / 10, kGrowthRoomMax);
-  if (!takes(last_backup_bytes_ + growth / 2) || space_.free_inodes < spared_inodes_ / 4 * 3)
+  if (!takes(spared_backup_bytes_ + growth_room_ / 2) ||
+      space_.free_inodes < spared_inodes_ / 4 * 3)
     return ForChanges::kNone;
-  return takes(next_backup_bytes_ + growth) && !is_short_of_inodes() ? ForChanges::kAmple
-                                                                     : ForChanges::kShort;
+  return takes(next_backup_bytes_ + growth_room_) && !is_short_of_inodes() ? ForChanges::kAmple
+                                                                           : ForChanges::kShort;
 }
 
 Error BackupRoom::refusal() const {

@@ -25,13 +25,17 @@ class BackupRoom {
   [[nodiscard]] bool takes(std::uint64_t bytes, bool frees_room = false) const;
   /// Old change files give way while room is short, and no more are saved once there is none.
   [[nodiscard]] ForChanges for_changes() const;
+  [[nodiscard]] bool stays_ample_after_backup() const;
+  /// Returns the free bytes that the node does not need, or the maximum if no limit is known.
+  [[nodiscard]] std::uint64_t spare_bytes() const;
   [[nodiscard]] bool is_short_of_inodes() const { return space_.free_inodes < spared_inodes_; }
   [[nodiscard]] Error refusal() const;
 
  private:
   const std::string dir_;
   const BackupSpace space_;
-  const std::uint64_t reserve_, last_backup_bytes_, next_backup_bytes_, spared_inodes_;
+  const std::uint64_t reserve_, spared_backup_bytes_, next_backup_bytes_, growth_room_;
+  const std::uint64_t spared_inodes_;
 };
 
 /// Makes the directory durably, or a power cut could take it with all its files.

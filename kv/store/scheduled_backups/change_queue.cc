@@ -190,6 +190,7 @@ Result<void> ChangeQueue::close() {
   if (done) {
     catches_up_ = false;
     context_.first_file_end = std::min(context_.first_file_end, file.header.upto);
+    context_.saved_bytes += wal::round_up_to_page(file.writer.bytes());
   }
   done ? enqueue(file.header, file.writer.bytes(), file.oldest_ms) : drop_open();
   return done;

@@ -26,6 +26,8 @@ constexpr std::chrono::hours kRightsBackupEvery{1};
 constexpr std::chrono::milliseconds kRoomSurveyedEvery{500};
 /// No backup is taken for room unless it frees this much, or so many inodes.
 constexpr std::uint64_t kFreedBytesMin = 64u << 10, kFreedFilesMin = 8;
+/// The change files are measured again once they have gained on the spare room by this share of it.
+constexpr std::uint64_t kMeasuredEveryNth = 8;
 
 bool is_recent_date(std::uint64_t date_ms, const BackupView& view,
                     std::chrono::milliseconds within) {
@@ -70,6 +72,8 @@ void FullBackups::follow_new_plan() {
   not_due_at_ = context_.now;
   written_for_request_ = surveyed_ms_ = 0;
   must_prune_ = true;
+  is_crowded_ = false;
+  measured_excess_.reset();
   survey_.forget();
   context_.overtaken.clear();
 }
@@ -105,6 +109,7 @@ FullBackups::Reasons FullBackups::reasons() const {
       !why.any() && view_.names_histories && view_.auth_revision > status_.auth_revision &&
       !is_recent_date(status_.auth_ms, view_, kRightsBackupEvery + head_start) &&
       (context_.is_flushing || context_.now - rights_saved_at_ >= kRightsGatherTime + head_start);
+  why.crowding = !why.any() && is_crowded_ && !context_.is_flushing;
   return why;
 }
 
@@ -123,7 +128,7 @@ bool FullBackups::may_claim(const Reasons& why) const {
   if (is_turn_of_another() || now < claims_after_) return false;
   if (why.order != 0 || (why.request != 0 && now >= bases_after_)) return true;
   if (why.room) return failure_.empty() || now >= failed_at_ + kClaimRenewal;
-  if (now < retries_at_ || !(why.schedule || why.rights)) return false;
+  if (now < retries_at_ || !(why.schedule || why.rights || why.crowding)) return false;
   // The writer of the changes goes first, so that its directory can be restored and pruned.
   const bool has_writer = context_.plan.changes_every.count() != 0 &&
                           !(context_.is_flushing && view_.changes.version == 0);
@@ -184,6 +189,7 @@ void FullBackups::answer_orders(const Result<BackupStatus>& made) {
 void FullBackups::begin_job() {
   state_ = State::kWorking;
   begun_ = context_.now;
+  begun_at_bytes_ = context_.saved_bytes;
   FullBackupJob::Terms terms{.dir = pruning().dir, .frees_room = reasons_.room};
   terms.needs_new_file = reasons_.order != 0 || reasons_.rights ||
                          (reasons_.request != 0 && reasons_.request != written_for_request_);
@@ -205,7 +211,7 @@ void FullBackups::begin_job() {
     terms.offered = newest;
     terms.needs_new_file |= context_.plan.changes_every.count() != 0;
   }
-  if (reasons_.room) terms.offered.clear();
+  if (reasons_.room || reasons_.crowding) terms.offered.clear();
   job_.emplace(context_, std::move(terms));
 }
 
@@ -213,6 +219,7 @@ void FullBackups::work(FullBackupJob& job) {
   const std::optional<Result<BackupStatus>> made = job.step();
   if (job.written_ms() != 0) {
     context_.written_ms = job.written_ms();
+    context_.backed_up_bytes = begun_at_bytes_;
     written_for_request_ = reasons_.request;
     written_auth_revision_ = claimed_auth_revision_;
   }
@@ -235,7 +242,8 @@ void FullBackups::conclude(const Result<BackupStatus>& made) {
   ends_by_ = context_.now + kClaimLife;
   settled_ms_ = context_.written_ms;
   must_prune_ = true;
-  frees_room_ = false;
+  frees_room_ = is_crowded_ = false;
+  measured_excess_.reset();
   surveys_after_ = {};
   made_ = made;
   if (!made) return;
@@ -325,35 +333,70 @@ void FullBackups::tidy() {
     last_regular_ = keeps_pace ? names->regular.back() : "";
     return pruning_.work(seams, [&seams, job = pruning()] { return prune_backups(seams, job); });
   }
-  if (!context_.is_short_of_room || !context_.overtaken.empty() || context_.now < surveys_after_)
-    return;
-  const std::uint64_t own_ms =
-      std::max(context_.written_ms, status_.node == view_.node ? status_.taken_ms : 0);
-  const std::string own = pruning().dir + '/' + full_backup_name(view_.cluster, own_ms);
+  if (context_.is_short_of_room)
+    free_room();
+  else if (!context_.plan.ship && context_.plan.changes_every.count() != 0)
+    notice_crowding();
+}
+
+std::uint64_t FullBackups::own_backup_ms() const {
+  return std::max(context_.written_ms, status_.node == view_.node ? status_.taken_ms : 0);
+}
+
+std::string FullBackups::own_backup_path() const {
+  return pruning().dir + '/' + full_backup_name(view_.cluster, own_backup_ms());
+}
+
+/// Finds the files that the last backup has overtaken. Once they are gone, a new one may be due.
+void FullBackups::free_room() {
+  if (!context_.overtaken.empty() || context_.now < surveys_after_) return;
+  ScheduleSeams& seams = context_.seams;
   // A node alone writes all files itself, so its first file since the start shows any fork.
   const bool shows_forks = !view_.has_peers && context_.first_file_end != UINT64_MAX;
   const PresentHistory present{view_.changes.saved, shows_forks ? 0 : context_.first_file_end};
-  if (std::exchange(surveyed_ms_, own_ms) != own_ms)
-    return survey_.work(seams, [&seams, own, present, stop = stop_.get_token()] {
-      return files_overtaken_by(seams.files(), own, present, stop);
-    });
+  if (std::exchange(surveyed_ms_, own_backup_ms()) != own_backup_ms())
+    return survey_.work(seams,
+                        [&seams, own = own_backup_path(), present, stop = stop_.get_token()] {
+                          return files_overtaken_by(seams.files(), own, present, stop);
+                        });
   surveys_after_ = context_.now + kRoomSurveyedEvery;
-  const Result<FullBackup> head = read_backup_head(seams.files(), own);
-  frees_room_ = would_free_room(head ? head->revision : 0);
+  frees_room_ = would_free_room(0, 0);
 }
 
-/// Says whether the change files above a revision take more room than a backup in their place.
-bool FullBackups::would_free_room(Revision after) const {
+/// A backup is due once the change files since the last one take more room than is left. If it
+/// began only when room is short, the store could take that room first, and no backup would fit.
+void FullBackups::notice_crowding() {
+  const BackupRoom room(context_, context_.plan.dir);
+  const std::uint64_t spare = room.spare_bytes();
+  // A precaution must not be what makes the first files give way.
+  const bool has_been_short = surveyed_ms_ != 0;
+  if (spare == UINT64_MAX || !(has_been_short || room.stays_ample_after_backup())) return;
+  const auto excess = static_cast<std::int64_t>(context_.saved_bytes - spare);
+  if (measured_excess_ && std::cmp_less(excess - *measured_excess_, spare / kMeasuredEveryNth))
+    return;
+  measured_excess_ = excess;
+  // The nodes may share a directory.
+  const Result<FullBackup> last =
+      read_backup_head(context_.seams.files(),
+                       context_.plan.dir + '/' + full_backup_name(view_.cluster, status_.taken_ms));
+  is_crowded_ = would_free_room(last ? last->revision : 0, spare);
+}
+
+/// Says whether the change files above a revision and above the last backup take more room than a
+/// backup in their place, and at least `bytes_min`.
+bool FullBackups::would_free_room(Revision after, std::uint64_t bytes_min) const {
   wal::FileSystem& files = context_.seams.files();
   const std::string& dir = context_.plan.dir;
   const BackupRoom room(context_, dir);
   if (!room.takes(status_.bytes, true)) return false;
+  if (const Result<FullBackup> own = read_backup_head(files, own_backup_path()))
+    after = std::max(after, own->revision);
   std::uint64_t bytes = 0, count = 0;
   for (const ChangeHeader& named : list_change_files(files, dir, view_.cluster)) {
     if (named.upto <= after) continue;
     const auto size = files.file_size(dir + '/' + change_file_name(named));
     bytes += size ? wal::round_up_to_page(*size) : 0;
-    if (bytes >= std::max(status_.bytes, kFreedBytesMin) ||
+    if (bytes >= std::max({status_.bytes, kFreedBytesMin, bytes_min}) ||
         (++count >= kFreedFilesMin && room.is_short_of_inodes()))
       return true;
   }

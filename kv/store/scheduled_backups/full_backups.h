@@ -50,11 +50,11 @@ class FullBackups {
 
  private:
   struct Reasons {
-    bool schedule = false, rights = false, room = false, base = false;
+    bool schedule = false, rights = false, room = false, crowding = false, base = false;
     std::uint64_t request = 0, order = 0;
 
     [[nodiscard]] bool any() const {
-      return schedule || rights || room || request != 0 || order != 0;
+      return schedule || rights || room || crowding || request != 0 || order != 0;
     }
   };
 
@@ -72,7 +72,12 @@ class FullBackups {
   [[nodiscard]] BackupStatus ended_status() const;
   [[nodiscard]] Pruning pruning() const;
   void tidy();
-  [[nodiscard]] bool would_free_room(Revision after) const;
+  void free_room();
+  void notice_crowding();
+  /// These are about the last full backup that this node has written.
+  [[nodiscard]] std::uint64_t own_backup_ms() const;
+  [[nodiscard]] std::string own_backup_path() const;
+  [[nodiscard]] bool would_free_room(Revision after, std::uint64_t bytes_min) const;
 
   ScheduleContext& context_;
   const BackupView& view_ = context_.view;
@@ -83,12 +88,13 @@ class FullBackups {
   BackupStatus status_;
   Awaited<BackupStatus> record_;
   Micros renewal_seen_{0}, recorded_{0}, begun_{0}, ends_by_{0};
-  Reasons reasons_;  // of the present turn
+  Reasons reasons_;                   // of the present turn
+  std::uint64_t begun_at_bytes_ = 0;  // in terms of ScheduleContext::saved_bytes
   std::optional<FullBackupJob> job_;
   std::optional<Result<BackupStatus>> made_;
 
   // When a backup is due.
-  bool has_due_age_ = false, frees_room_ = false;
+  bool has_due_age_ = false, frees_room_ = false, is_crowded_ = false;
   Micros not_due_at_{0}, rights_saved_at_{0}, rests_until_{0}, retries_at_{0}, claims_after_{0};
   Micros bases_after_{0}, base_backoff_{0};
   std::string last_base_;
@@ -100,6 +106,8 @@ class FullBackups {
   bool must_prune_ = true;
   std::uint64_t settled_ms_ = 0, surveyed_ms_ = 0;
   Micros surveys_after_{0};
+  /// The saved bytes less the spare ones, when the change files were last measured.
+  std::optional<std::int64_t> measured_excess_;
   Awaited<std::size_t> pruning_;
   Awaited<std::deque<std::string>> survey_;
 

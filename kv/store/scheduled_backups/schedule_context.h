@@ -140,11 +140,13 @@ struct ScheduleContext {
   bool is_short_of_room = false;          // though all that may give way is gone
   Revision unshipped_after = UINT64_MAX;  // Change files above this may wait to be shipped.
   Revision first_file_end = UINT64_MAX;   // of the files that this schedule has written
+  std::uint64_t saved_bytes = 0;          // that all those files take on the disk
 
   // And these go the other way.
 
   std::uint64_t written_ms = 0;  // the date of the last full backup that this schedule has verified
   std::uint64_t begun_id = 0;    // of the last one that it has begun, set before any key is read
+  std::uint64_t backed_up_bytes = 0;  // `saved_bytes` when the last verified one began
   /// The change files that a verified backup of their history has overtaken, oldest first.
   std::deque<std::string> overtaken{};
 };

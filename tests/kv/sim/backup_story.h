@@ -38,7 +38,7 @@ struct BackupStory : Story {
       if (ships)
         own.ship = [this, id](const std::string& path, const auto&) { return ship(id, path); };
       hosts[id] = std::make_shared<BackupHost>(
-          world, id, [this] { return space; }, [](Node&) {});
+          world, id, [this, id] { return space_at(id); }, [](Node&) {});
       hosts[id]->schedule().set_plan(own);
     }
   }
@@ -98,6 +98,15 @@ struct BackupStory : Story {
   }
   /// Files must give way, but saving goes on.
   void run_short() { space = {.free_inodes = 60, .total_inodes = 100}; }
+
+  /// The bytes of the node's backup directory are taken from those that `space` has free.
+  BackupSpace space_at(NodeId id) {
+    BackupSpace left = space;
+    if (space.total_bytes == 0) return left;
+    for (const std::string& name : files("", id))
+      left.free_bytes -= std::min(left.free_bytes, world.disk(id).file_size("b/" + name).value());
+    return left;
+  }
 
   BackupView view(NodeId id = 1) { return world.node(id).backup_ledger().view(); }
   bool status_says(const char* words) {

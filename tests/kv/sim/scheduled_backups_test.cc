@@ -143,6 +143,102 @@ TEST(ScheduledBackups, BackupsForRoomPushNoRegularOneOut_WhileShippingFails) {
   EXPECT_EQ(list_full_backups(s.world.disk(1), "b", s.view().cluster).value().regular, regular);
 }
 
+constexpr std::uint64_t kMegabyte = 1'000'000;
+constexpr BackupSpace kSmallDisk{.free_bytes = 10 * kMegabyte, .total_bytes = 10 * kMegabyte};
+
+/// Makes change files of that size, while the store stays small.
+void overwrite_a_key(BackupStory& s, std::uint64_t bytes) {
+  raft::Random random = s.world.random("values");
+  std::string value(50'000, 'v');
+  for (std::uint64_t written = 0; written < bytes; written += value.size()) {
+    for (char& byte : value) byte = static_cast<char>(random.next());
+    ASSERT_TRUE(s.finish(s.world.put(1, "hot", value)));
+    s.world.run_for(milliseconds{200});
+  }
+}
+
+/// The store grows faster than a backup is written, and leaves no room for one.
+void expect_files_to_give_way_at_once(BackupStory& s) {
+  const std::uint64_t grown = s.space_at(1).free_bytes;
+  s.space.free_bytes -= grown;
+  s.await([&] { return s.space_at(1).free_bytes >= kMegabyte; });
+  s.space.free_bytes += grown;
+}
+
+TEST(ScheduledBackups, ABackupPrecedesTheLackOfRoom_SoFilesCanGiveWayAtOnce) {
+  BackupStory s(1);
+  s.ships = false;
+  s.space = kSmallDisk;
+  s.start_and_catch_up();
+  const Names regular = s.files(".cairn");
+  overwrite_a_key(s, 3 * kMegabyte);
+  EXPECT_EQ(s.files(".cairn"), regular);
+  for (int round = 0; round < 4; ++round) {
+    overwrite_a_key(s, 4 * kMegabyte);
+    EXPECT_EQ(s.has_logged("short of space"), round > 0);
+    expect_files_to_give_way_at_once(s);
+  }
+  EXPECT_EQ(list_full_backups(s.world.disk(1), "b", s.view().cluster).value().regular, regular);
+}
+
+TEST(ScheduledBackups, ABackupPrecedesTheLackOfRoom_AlsoIfOtherDataTakeItAfterARestart) {
+  BackupStory s(1);
+  s.ships = false;
+  s.space = {.free_bytes = 20 * kMegabyte, .total_bytes = 20 * kMegabyte};
+  s.start_and_catch_up();
+  overwrite_a_key(s, 7 * kMegabyte);
+  s.stop({1});
+  s.start_and_catch_up();
+  s.world.run_for(seconds{5});
+  EXPECT_EQ(s.files(".cairn").size(), 1u);
+  s.space.free_bytes = 12 * kMegabyte;
+  s.world.run_for(seconds{5});
+  expect_files_to_give_way_at_once(s);
+}
+
+TEST(ScheduledBackups, NoBackupPrecedesTheLackOfRoom_IfShippedCopiesCanGiveWay) {
+  BackupStory s(1);
+  s.space = kSmallDisk;
+  s.start_and_catch_up();
+  overwrite_a_key(s, 7 * kMegabyte);
+  EXPECT_EQ(s.files(".cairn").size(), 1u);
+}
+
+TEST(ScheduledBackups, NoBackupPrecedesTheLackOfRoom_IfItWouldCauseOne) {
+  BackupStory s(1);
+  s.ships = false;
+  s.start_and_catch_up();
+  overwrite_a_key(s, 7 * kMegabyte);
+  s.world.run_for(seconds{15});
+  const std::uint64_t backup = std::max(s.view().database_bytes, s.view().full.bytes);
+  s.space = kSmallDisk;
+  s.space.free_bytes -= s.space_at(1).free_bytes - (kMegabyte + backup * 3 / 2);
+  s.world.run_for(seconds{5});
+  EXPECT_EQ(s.files(".cairn").size(), 1u);
+}
+
+TEST(ScheduledBackups, WithoutShipping_SavingPausesWhileTheBackupThatFreesItsFilesStillFits) {
+  BackupStory s(1);
+  s.start_and_catch_up();
+  s.space = {.free_bytes = 5 * kMegabyte, .total_bytes = 10 * kMegabyte};
+  struct Megabytes {
+    std::uint64_t last_backup, changes, database;
+  };
+  const auto pauses = [&](Megabytes size, bool ships = false) {
+    ScheduleContext context{*s.hosts[1]};
+    if (ships) context.plan.ship = [](const auto&, const auto&) { return Result<void>(); };
+    context.view.full.bytes = size.last_backup * kMegabyte;
+    context.saved_bytes = size.changes * kMegabyte;
+    context.view.database_bytes = size.database * kMegabyte;
+    return BackupRoom(context, "b").for_changes() == BackupRoom::ForChanges::kNone;
+  };
+  EXPECT_TRUE(pauses({1, 4, 5}));
+  EXPECT_FALSE(pauses({1, 4, 5}, true)) << "shipped copies give way without a backup";
+  EXPECT_FALSE(pauses({1, 4, 1})) << "the changes have overwritten one another";
+  EXPECT_FALSE(pauses({1, 1, 5})) << "most of the database is garbage";
+  EXPECT_FALSE(pauses({3, 2, 5})) << "no backup is due that would end the pause";
+}
+
 TEST(ScheduledBackups, AProgramThatIsAlwaysCutOffWhileItShips_PilesNoBackupsUp) {
   BackupStory s(1);
   s.ship_fails = true;
