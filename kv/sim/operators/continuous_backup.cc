@@ -96,14 +96,14 @@ class BackupOperator {
   }
 
   /// No file has to give way, but a few dozen take more than is free, and so make a backup due.
-  BackupSpace crowded_space_at(NodeId id) {
+  BackupSpace small_space_at(NodeId id) {
     const BackupView view = world_.node(id).backup_ledger().view();
     return {.free_bytes = 2 * std::max(view.database_bytes, view.full.bytes) + 50'000,
             .total_bytes = 200'000};
   }
 
   BackupSpace space_at(NodeId id) {
-    if (id != short_disk_) return is_crowded_ ? crowded_space_at(id) : BackupSpace();
+    if (id != short_disk_) return has_small_disks_ ? small_space_at(id) : BackupSpace();
     return {.free_inodes = inodes_ - std::min<std::uint64_t>(inodes_, names_at(id).size()),
             .total_inodes = inodes_};
   }
@@ -373,7 +373,7 @@ class BackupOperator {
   BackupPlan plan_{.dir = "backups"};
   KeptBackups kept_{world_, plan_};
   const bool ships_ = chance(chance_, 650);
-  const bool is_crowded_ = world_.random("backup-space").next() % 3 == 0;
+  const bool has_small_disks_ = world_.random("backup-space").next() % 3 == 0;
   bool ship_fails_ = false, began_at_level_9_ = false;
   BackupFiles bucket_;
   NodeId short_disk_ = 0;

@@ -72,7 +72,7 @@ void FullBackups::follow_new_plan() {
   not_due_at_ = context_.now;
   written_for_request_ = surveyed_ms_ = 0;
   must_prune_ = true;
-  is_crowded_ = false;
+  wants_early_backup_ = false;
   measured_excess_.reset();
   survey_.forget();
   context_.overtaken.clear();
@@ -109,7 +109,7 @@ FullBackups::Reasons FullBackups::reasons() const {
       !why.any() && view_.names_histories && view_.auth_revision > status_.auth_revision &&
       !is_recent_date(status_.auth_ms, view_, kRightsBackupEvery + head_start) &&
       (context_.is_flushing || context_.now - rights_saved_at_ >= kRightsGatherTime + head_start);
-  why.crowding = !why.any() && is_crowded_ && !context_.is_flushing;
+  why.early = !why.any() && wants_early_backup_ && !context_.is_flushing;
   return why;
 }
 
@@ -128,7 +128,7 @@ bool FullBackups::may_claim(const Reasons& why) const {
   if (is_turn_of_another() || now < claims_after_) return false;
   if (why.order != 0 || (why.request != 0 && now >= bases_after_)) return true;
   if (why.room) return failure_.empty() || now >= failed_at_ + kClaimRenewal;
-  if (now < retries_at_ || !(why.schedule || why.rights || why.crowding)) return false;
+  if (now < retries_at_ || !(why.schedule || why.rights || why.early)) return false;
   // The writer of the changes goes first, so that its directory can be restored and pruned.
   const bool has_writer = context_.plan.changes_every.count() != 0 &&
                           !(context_.is_flushing && view_.changes.version == 0);
@@ -211,7 +211,7 @@ void FullBackups::begin_job() {
     terms.offered = newest;
     terms.needs_new_file |= context_.plan.changes_every.count() != 0;
   }
-  if (reasons_.room || reasons_.crowding) terms.offered.clear();
+  if (reasons_.room || reasons_.early) terms.offered.clear();
   job_.emplace(context_, std::move(terms));
 }
 
@@ -242,7 +242,7 @@ void FullBackups::conclude(const Result<BackupStatus>& made) {
   ends_by_ = context_.now + kClaimLife;
   settled_ms_ = context_.written_ms;
   must_prune_ = true;
-  frees_room_ = is_crowded_ = false;
+  frees_room_ = wants_early_backup_ = false;
   measured_excess_.reset();
   surveys_after_ = {};
   made_ = made;
@@ -336,7 +336,7 @@ void FullBackups::tidy() {
   if (context_.is_short_of_room)
     free_room();
   else if (!context_.plan.ship && context_.plan.changes_every.count() != 0)
-    notice_crowding();
+    measure_change_files();
 }
 
 std::uint64_t FullBackups::own_backup_ms() const {
@@ -365,7 +365,7 @@ void FullBackups::free_room() {
 
 /// A backup is due once the change files since the last one take more room than is left. If it
 /// began only when room is short, the store could take that room first, and no backup would fit.
-void FullBackups::notice_crowding() {
+void FullBackups::measure_change_files() {
   const BackupRoom room(context_, context_.plan.dir);
   const std::uint64_t spare = room.spare_bytes();
   // A precaution must not be what makes the first files give way.
@@ -379,7 +379,7 @@ void FullBackups::notice_crowding() {
   const Result<FullBackup> last =
       read_backup_head(context_.seams.files(),
                        context_.plan.dir + '/' + full_backup_name(view_.cluster, status_.taken_ms));
-  is_crowded_ = would_free_room(last ? last->revision : 0, spare);
+  wants_early_backup_ = would_free_room(last ? last->revision : 0, spare);
 }
 
 /// Says whether the change files above a revision and above the last backup take more room than a

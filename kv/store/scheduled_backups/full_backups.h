@@ -50,11 +50,11 @@ class FullBackups {
 
  private:
   struct Reasons {
-    bool schedule = false, rights = false, room = false, crowding = false, base = false;
+    bool schedule = false, rights = false, room = false, early = false, base = false;
     std::uint64_t request = 0, order = 0;
 
     [[nodiscard]] bool any() const {
-      return schedule || rights || room || crowding || request != 0 || order != 0;
+      return schedule || rights || room || early || request != 0 || order != 0;
     }
   };
 
@@ -73,7 +73,7 @@ class FullBackups {
   [[nodiscard]] Pruning pruning() const;
   void tidy();
   void free_room();
-  void notice_crowding();
+  void measure_change_files();
   /// These are about the last full backup that this node has written.
   [[nodiscard]] std::uint64_t own_backup_ms() const;
   [[nodiscard]] std::string own_backup_path() const;
@@ -94,7 +94,7 @@ class FullBackups {
   std::optional<Result<BackupStatus>> made_;
 
   // When a backup is due.
-  bool has_due_age_ = false, frees_room_ = false, is_crowded_ = false;
+  bool has_due_age_ = false, frees_room_ = false, wants_early_backup_ = false;
   Micros not_due_at_{0}, rights_saved_at_{0}, rests_until_{0}, retries_at_{0}, claims_after_{0};
   Micros bases_after_{0}, base_backoff_{0};
   std::string last_base_;
