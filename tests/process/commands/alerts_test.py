@@ -208,6 +208,7 @@ class Runbook(unittest.TestCase):
     def test_no_failure_tolerated(self):
         with Cluster() as cluster:
             cluster.nodes[2].kill()
+            wait_until(lambda: cluster.nodes[0].put("k", b"v").status == 200, 15, "two are enough")
             said = self.follow(cluster, "CairnNoFailureTolerated")
             self.assertIn("0 more nodes may fail", said)
             self.assertRegex(said, r"3 +\S+ +down")
