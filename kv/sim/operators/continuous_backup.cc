@@ -57,6 +57,7 @@ class BackupOperator {
     if (goes_on()) judge();
     probes_["oracle-backup-restores"] = pasts_.restores();
     probes_["backup-holes-reported"] = pasts_.holes();
+    probes_["backup-orders-unproven"] = pasts_.unproven_orders();
     return probes_;
   }
 
@@ -307,11 +308,24 @@ class BackupOperator {
 
   void order_backup() {
     const Revision acknowledged = pasts_.present().acknowledged;
-    const auto call =
-        world_.request(likely_writer(),
-                       BeginBackupRequest{.timeout = std::chrono::seconds{3}, .by_schedule = true});
+    const NodeId id = likely_writer();
+    const auto call = world_.request(
+        id, BeginBackupRequest{.timeout = std::chrono::seconds{3}, .by_schedule = true});
     while (goes_on() && !call->done()) write_for(kBeat);
-    if (call->ok()) pasts_.expect_shipped(destination(), acknowledged, "an ordered backup");
+    if (!call->ok()) return;
+    const std::string& path = call->answer->value().file;
+    pasts_.expect_shipped(destination(), acknowledged, "an ordered backup",
+                          may_be_unproven(id) ? path.substr(path.rfind('/') + 1) : "");
+  }
+
+  /// Says whether the changes wait for a full backup after a hole, and this node is not their
+  /// writer. No older backup then leads up to the node's own, and the writer may fail to name it.
+  bool may_be_unproven(NodeId id) {
+    ChangeBackupStatus newest;
+    for (const NodeId node : world_.running())
+      newest = std::ranges::max(newest, world_.node(node).backup_ledger().view().changes, {},
+                                &ChangeBackupStatus::version);
+    return pasts_.present().may_get_hole && newest.needs_full_backup && newest.writer != id;
   }
 
   // --- the judgements

@@ -6,6 +6,7 @@
 
 #include "kv/node/service/settings/backup_ledger.h"
 #include "kv/offline/backup_histories.h"
+#include "kv/offline/restore.h"
 #include "kv/offline/roll_forward.h"
 #include "kv/offline/salvage.h"
 
@@ -103,12 +104,14 @@ std::string BackupPasts::state_of(const Past& past, Revision revision) {
 }
 
 std::string BackupPasts::restored(wal::FileSystem& files, const std::string& history,
-                                  Revision revision) {
-  const RestoreOptions options{.backup = kCopiedFolder,
+                                  Revision revision, const std::string& file) {
+  const RestoreOptions options{.backup = file.empty() ? kCopiedFolder : file,
                                .data_dir = "restored" + std::to_string(++restores_),
                                .at = revision,
                                .history = history};
-  const auto made = restore_folder(files, options, [this] { return chance_.next(); }, {});
+  const Random64 random = [this] { return chance_.next(); };
+  const auto made = file.empty() ? restore_folder(files, options, random, {})
+                                 : restore_backup(files, options, random, {});
   if (!made) return " " + made.error().message();
   StateText state;
   const auto read = salvage(files, options.data_dir, kBackedUpPrefix, [&state](const Item& item) {
@@ -141,8 +144,19 @@ void BackupPasts::expect_no_false_history(const BackupFiles& folder) {
     world_.fail("BACKUP-STATE: one past is listed as several histories");
 }
 
-void BackupPasts::expect_shipped(const BackupFiles& folder, Revision acknowledged,
-                                 const char* says) {
+bool BackupPasts::restores_by_name(wal::FileSystem& files, const std::string& path,
+                                   Revision needed) {
+  const auto refusal_names_it = [&](const BackupFolderReport& offer) {
+    return restored(files, offer.history, 0).find(path + " may be of another") != std::string::npos;
+  };
+  const Result<FullBackup> backup = read_backup_head(files, path);
+  return backup && backup->revision >= needed &&
+         std::ranges::any_of(offers_of(files), refusal_names_it) &&
+         restored(files, "", 0, path) == state_of(present(), backup->revision);
+}
+
+void BackupPasts::expect_shipped(const BackupFiles& folder, Revision acknowledged, const char* says,
+                                 const std::string& unproven) {
   // A write that has changed nothing needs no file.
   const auto beyond = present().changes.lower_bound({acknowledged + 1, ""});
   const Revision needed = beyond == present().changes.begin() ? 0 : std::prev(beyond)->first.first;
@@ -153,6 +167,10 @@ void BackupPasts::expect_shipped(const BackupFiles& folder, Revision acknowledge
       const Revision at = std::max(from, needed);
       if (at <= to && restored(*disk, offers.back().history, at) == state_of(present(), at)) return;
     }
+  }
+  if (!unproven.empty() && restores_by_name(*disk, kCopiedFolder + ('/' + unproven), needed)) {
+    ++unproven_orders_;
+    return;
   }
   std::string names;
   for (const auto& [name, bytes] : folder) names += "\n" + name;
