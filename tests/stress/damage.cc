@@ -65,7 +65,7 @@ void damage_a_dead_value(kv::Store& store, const std::string& directory, Dice& d
     const auto found = must(insist([&] { return store.get(item.first); }), "a get");
     require(found && found->value == item.second, "a value beside a damaged one is lost");
   }
-  must(insist([&] { return store.remove_prefix(prefix); }), "a prefix delete");
+  remove_all(store, prefix);
   reach("dead value damaged");
 }
 

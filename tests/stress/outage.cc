@@ -136,7 +136,7 @@ class MemberOutage {
     await_all();
     require(eventually([this] { return !has_archive(); }), "the log's archive outlasts an outage");
     nodes_.set_out(SIZE_MAX);
-    must(insist([this] { return other()->remove_prefix(kFillerPrefix); }), "a prefix delete");
+    remove_all(*other(), kFillerPrefix);
   }
 
  private:

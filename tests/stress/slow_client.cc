@@ -7,6 +7,7 @@
 #include "cairn/kv/client.h"
 #include "tests/stress/failure.h"
 #include "tests/stress/reach.h"
+#include "tests/stress/space.h"
 
 namespace cairn::stress {
 namespace {
@@ -52,7 +53,7 @@ void call_through_slow_client(const Site& site, Nodes& nodes, Dice& dice) {
   const auto count = must(client.get(counter), "a get");
   require(count && count->value == std::to_string(kClientThreads),
           "slow transactions have not each taken effect once");
-  must(insist([&] { return nodes.at(0)->remove_prefix(kClientPrefix); }), "a prefix delete");
+  remove_all(*nodes.at(0), kClientPrefix);
   reach("slow calls of a client");
 }
 

@@ -54,6 +54,14 @@ std::uint64_t sum_of(const kv::Store& store, std::initializer_list<std::string_v
   return static_cast<std::uint64_t>(sum);
 }
 
+void remove_all(kv::Store& store, const std::string& prefix) {
+  kv::RemovePrefixOptions options;
+  const auto remove_page = [&] { return store.remove_prefix(prefix, options); };
+  do {
+    options.cursor = must(insist(remove_page), "a prefix delete").next.value_or("");
+  } while (!options.cursor.empty());
+}
+
 /// The fixed parts cover the history and the kept answers, and then the log and the events.
 void check_space(const std::string& directory, std::uint64_t live_bytes) {
   await_size(directory + "/engine", live_bytes, 3 * live_bytes + (24u << 20));
@@ -114,7 +122,7 @@ void check_scrub_under_overwrites(kv::Store& store, const std::string& directory
     // This pause sets the load's rate to about 3 MB/s; it waits for no event.
     if (batches >= kBatchesToFillHistory) std::this_thread::sleep_for(milliseconds{300});
   }
-  must(insist([&] { return store.remove_prefix(prefix); }), "a prefix delete");
+  remove_all(store, prefix);
 }
 
 /// The store's threshold depends on the free space that it sees, so the size is found in steps.

@@ -20,6 +20,8 @@ struct FileList {
 FileList files_named(const std::string& directory, const char* part);
 /// Adds up the store's metrics of these names.
 std::uint64_t sum_of(const kv::Store& store, std::initializer_list<std::string_view> names);
+/// Deletes keys that no model has, page by page. Any that stayed would count as wasted space.
+void remove_all(kv::Store& store, const std::string& prefix);
 
 /// Waits until the directory has come down to its bound, or fails.
 void check_space(const std::string& directory, std::uint64_t live_bytes);
