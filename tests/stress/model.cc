@@ -80,6 +80,7 @@ Model::Model(const RunShape& run, std::size_t writer, const std::string& directo
         first + (index < run.keys - kMortalKeys ? "" : "z") + kv::padded_hex(index).substr(11);
     const std::size_t filler = dice.below(run.key_bytes_max - head.size() + 1);
     keys_.push_back(head + kv::encode_hex(bytes_of(dice.next(), filler / 2)));
+    keys_.back().shrink_to_fit();  // Spare capacity would count against the bound on the heap.
   }
   keys_.push_back(first + '~');
   const std::string path = directory + "/model-" + first;
