@@ -34,4 +34,5 @@ cairn_test(kv_node_test
     debouncer_test.cc
     storage_test.cc
     ticks_test.cc
+    write_pause_test.cc
 )

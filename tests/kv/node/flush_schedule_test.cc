@@ -5,7 +5,6 @@
 namespace cairn::kv {
 namespace {
 
-using namespace std::chrono_literals;
 using Amount = FlushSchedule::Amount;
 
 constexpr Amount kMost{1000, 10'000, 100};
@@ -13,12 +12,12 @@ constexpr Amount kMost{1000, 10'000, 100};
 class FlushScheduleTest : public testing::Test {
  protected:
   /// The first flush is over: the schedule are at their full length.
-  void SetUp() override { ASSERT_TRUE(schedule_.due(kMost, 0s)); }
+  void SetUp() override { ASSERT_TRUE(schedule_.due(kMost, false)); }
   /// Since that one.
-  bool due(Amount now, std::chrono::seconds time = 1s) {
+  bool due(Amount now, bool is_idle = false) {
     now.written_bytes += kMost.written_bytes;
     now.entries += kMost.entries;
-    return schedule_.due(now, time);
+    return schedule_.due(now, is_idle);
   }
 
   FlushSchedule schedule_{kMost, 1};
@@ -41,15 +40,13 @@ TEST_F(FlushScheduleTest, NobodyWritesForAWhile_DueOnce) {
   const FlushSchedule::Amount most{1u << 30, 1u << 30, 1'000'000};
   FlushSchedule schedule(most, 1);
   const Amount some{2u << 20, 2u << 20, 100};
-  EXPECT_FALSE(schedule.due(some, 5s));
-  EXPECT_FALSE(schedule.due(some, 14s));
-  EXPECT_TRUE(schedule.due(some, 15s));
-  EXPECT_FALSE(schedule.due(some, 60s));
+  EXPECT_FALSE(schedule.due(some, false));
+  EXPECT_TRUE(schedule.due(some, true));
+  EXPECT_FALSE(schedule.due(some, true));
 }
 
 TEST_F(FlushScheduleTest, NobodyWritesForAWhile_NotForAHandful) {
-  EXPECT_FALSE(due({1, 1, 1}, 1s));
-  EXPECT_FALSE(due({1, 1, 1}, 100s));
+  EXPECT_FALSE(due({1, 1, 1}, true));
 }
 
 TEST(FlushScheduleOfMembersTest, SameWritesEverywhere_NoTwoFlushTogether) {
@@ -57,7 +54,7 @@ TEST(FlushScheduleOfMembersTest, SameWritesEverywhere_NoTwoFlushTogether) {
   int flushes = 0;
   for (std::uint64_t entries = 1; entries <= 1'000; ++entries) {
     int now = 0;
-    for (FlushSchedule& member : members) now += member.due({0, entries, entries}, 0s) ? 1 : 0;
+    for (FlushSchedule& member : members) now += member.due({0, entries, entries}, false) ? 1 : 0;
     EXPECT_LE(now, 1) << entries;
     flushes += now;
   }

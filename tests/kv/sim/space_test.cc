@@ -9,6 +9,12 @@
 namespace cairn::kv::sim {
 namespace {
 
+std::uint64_t metric_of(Story& story, NodeId at, const std::string& name) {
+  const std::vector<Sample> samples = story.world.node(at).metrics();
+  const auto found = std::ranges::find(samples, name, &Sample::name);
+  return found != samples.end() ? static_cast<std::uint64_t>(found->value) : 0;
+}
+
 /// Each node has 6 MB in value files of about 400 kB.
 class FiledValues : public Story {
  public:
@@ -25,11 +31,7 @@ class FiledValues : public Story {
   }
 
   static std::string key_of(int number) { return std::to_string(1000 + number); }
-  std::uint64_t metric(NodeId at, const std::string& name) {
-    const std::vector<Sample> samples = world.node(at).metrics();
-    const auto found = std::ranges::find(samples, name, &Sample::name);
-    return found != samples.end() ? static_cast<std::uint64_t>(found->value) : 0;
-  }
+  std::uint64_t metric(NodeId at, const std::string& name) { return metric_of(*this, at, name); }
   /// Shrinks the disks as another program would, until `lack` bytes are missing for a write.
   void fill_disks(std::uint64_t lack) {
     for (int round = 0; round < 5; ++round, world.run_for(seconds{9}))
@@ -93,6 +95,35 @@ TEST(Space, DeletesWhoseLogTakesTheLastByte_GetThatSpaceBack) {
     EXPECT_LT(story.metric(1, "cairn_wal_file_bytes"), 1u << 20);
     EXPECT_TRUE(story.finish(story.world.remove(1, FiledValues::key_of(0))));
   }
+}
+
+// While a key may expire, its leader logs the time more than once a second.
+TEST(Space, KeyThatExpiresInAnHour_KeepsNoGarbageAndNoDeadLog) {
+  for (const std::uint64_t seed : seeds(2)) {
+    FiledValues story(seed, seed % 2 == 0 ? 3 : 1);
+    story.world.set_disk_size(1, 16 * FiledValues::kDiskBytes);
+    ASSERT_TRUE(story.finish(story.world.put(1, "session", "1", {.ttl = std::chrono::hours{1}})));
+    for (int i = 0; i < FiledValues::kKeys; ++i)
+      if (i % 5 < 2)
+        story.put(1, FiledValues::key_of(i), std::string(FiledValues::kValueBytes, 'w'));
+    story.world.run_for(seconds{40});
+    EXPECT_LT(story.metric(1, "cairn_value_file_bytes"), FiledValues::kBytes * 5 / 4);
+    EXPECT_LT(story.metric(1, "cairn_wal_file_bytes"), 1u << 20);
+  }
+}
+
+TEST(Space, LargeWritesWithoutEffect_DoNotCountAsAPause) {
+  Story story(
+      Story::newest(seeds(1).front(), 1, [](Options& o) { o.unflushed_entries_max = 100'000; }));
+  ASSERT_TRUE(story.up() && story.at_level());
+  const std::string value(200'000, 'v');
+  for (int i = 0; i < 6; ++i) story.put(1, std::to_string(i), value);
+  const std::uint64_t flushes = metric_of(story, 1, "cairn_engine_flushes_total");
+  for (int second = 0; second < 15; ++second, story.world.run_for(seconds{1}))
+    ASSERT_FALSE(story.finish(story.world.put(1, "0", value, {.if_absent = true})));
+  EXPECT_EQ(metric_of(story, 1, "cairn_engine_flushes_total"), flushes);
+  story.world.run_for(seconds{20});
+  EXPECT_GT(metric_of(story, 1, "cairn_engine_flushes_total"), flushes);
 }
 
 TEST(Space, LargeValuesThatSmallOnesReplace_AreCountedAndCollected) {

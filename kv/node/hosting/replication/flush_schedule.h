@@ -5,9 +5,7 @@
 #pragma once
 
 #include <algorithm>
-#include <chrono>
 #include <cstdint>
-#include <utility>
 
 #include "kv/cluster/placement/member.h"
 
@@ -15,7 +13,6 @@ namespace cairn::kv {
 
 class FlushSchedule {
  public:
-  using Micros = std::chrono::microseconds;
   struct Amount {
     std::uint64_t buffered_bytes = 0;  // of memory, in what fills just now
     std::uint64_t written_bytes = 0;   // as this one and the next, since the database was opened
@@ -26,23 +23,19 @@ class FlushSchedule {
   FlushSchedule(const Amount& most, NodeNumber self)
       : most_(most), next_(static_cast<double>(1 + self % kPhases) / kPhases) {}
 
-  /// While none is under way. True: one begins.
-  [[nodiscard]] bool due(const Amount& now, Micros time) {
-    if (std::exchange(seen_, now.written_bytes) != now.written_bytes) calm_since_ = time;
-    const bool calm = is_calm(time) && now.written_bytes - last_.written_bytes >= kWorthWhileCalm;
-    if (!calm && fullness(now) < next_) return false;
+  /// Says whether a flush begins; ask only while none is under way. An idle node flushes early, so
+  /// that a restart has little to apply again.
+  [[nodiscard]] bool due(const Amount& now, bool is_idle) {
+    const bool is_early = is_idle && now.written_bytes - last_.written_bytes >= kIdleBytesMin;
+    if (!is_early && fullness(now) < next_) return false;
     last_ = now;
     next_ = 1;
     return true;
   }
-  /// Says whether due() has seen no write for a while.
-  [[nodiscard]] bool is_calm(Micros time) const { return time - calm_since_ >= kCalm; }
 
  private:
   static constexpr unsigned kPhases = 3;
-  /// Nobody has written for so long: a restart from now on has nothing to apply again.
-  static constexpr Micros kCalm = std::chrono::seconds{10};
-  static constexpr std::uint64_t kWorthWhileCalm = 1u << 20;
+  static constexpr std::uint64_t kIdleBytesMin = 1u << 20;
 
   /// 1: a flush is due.
   [[nodiscard]] double fullness(const Amount& now) const {
@@ -55,10 +48,8 @@ class FlushSchedule {
   }
 
   const Amount most_;
-  Amount last_;             // when the last one began
-  double next_;             // how full it may be then; the first one's tells members apart
-  std::uint64_t seen_ = 0;  // written
-  Micros calm_since_{0};
+  Amount last_;  // when the last one began
+  double next_;  // how full it may be then; the first one's tells members apart
 };
 
 }  // namespace cairn::kv

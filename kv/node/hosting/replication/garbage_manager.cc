@@ -25,7 +25,7 @@ constexpr std::uint64_t kSweepBytesMin = 1u << 20, kSweepChangedShare = 16;
 }  // namespace
 
 bool GarbageManager::is_calm() const {
-  return runtime_.now() - written_at_ >= kGarbageCalmAfter;
+  return pause_.length(runtime_.now()) >= kGarbageCalmAfter;
 }
 
 bool GarbageManager::is_quiet() const {
@@ -34,8 +34,6 @@ bool GarbageManager::is_quiet() const {
 
 void GarbageManager::maintain(const EngineMetrics& metrics) {
   const Micros now = runtime_.now();
-  if (std::exchange(written_bytes_, metrics.written_bytes) != metrics.written_bytes)
-    written_at_ = now;
   const std::uint64_t unflushed = metrics.garbage.unflushed_bytes;
   if (std::exchange(flushes_, metrics.flushes) != metrics.flushes || unflushed == 0)
     flushed_at_ = now;

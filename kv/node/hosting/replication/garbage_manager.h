@@ -15,6 +15,7 @@
 #include "kv/engine/storage/values/value_placement.h"
 #include "kv/node/hosting/disk/disk_guard.h"
 #include "kv/node/hosting/disk/node_storage.h"
+#include "kv/node/hosting/replication/write_pause.h"
 #include "kv/node/hosting/runtime/node_runtime.h"
 #include "kv/node/replica/member/lifecycle.h"
 
@@ -23,8 +24,8 @@ namespace cairn::kv {
 class GarbageManager {
  public:
   GarbageManager(const Lifecycle& life, NodeRuntime& runtime, const DiskGuard& disk,
-                 NodeStorage& storage)
-      : life_(life), runtime_(runtime), disk_(disk), storage_(storage) {}
+                 NodeStorage& storage, const WritePause& pause)
+      : life_(life), runtime_(runtime), disk_(disk), storage_(storage), pause_(pause) {}
 
   /// Runs a few times a second while the storage is sound.
   void maintain(const EngineMetrics& metrics);
@@ -42,8 +43,9 @@ class GarbageManager {
   NodeRuntime& runtime_;
   const DiskGuard& disk_;
   NodeStorage& storage_;
-  std::uint64_t written_bytes_ = 0, flushes_ = 0;
-  Micros written_at_{0}, flushed_at_{0};
+  const WritePause& pause_;
+  std::uint64_t flushes_ = 0;
+  Micros flushed_at_{0};
   bool busy_ = false;  // a step is running, or the pause after it
 
   std::optional<Micros> started_at_;

@@ -128,7 +128,7 @@ std::uint64_t LogRetention::entries_to_keep(const KeptLog& log) const {
   const std::uint64_t bytes_kept = disk_.low() ? std::min(share, kLogBytesKeptWhenLow) : share;
   if (log.bytes > bytes_kept) keep = std::min(keep, bytes_kept / (log.entry_bytes + 1));
   const bool alone = runtime_.seams().transport == nullptr;
-  if (alone && log.bytes > kIdleLogBytesMax && flush_schedule_.is_calm(runtime_.now()))
+  if (alone && log.bytes > kIdleLogBytesMax && pause_.is_long(runtime_.now()))
     keep = std::min<std::uint64_t>(keep, 1);
   return keep;
 }

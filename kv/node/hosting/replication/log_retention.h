@@ -11,9 +11,9 @@
 #include "kv/node/hosting/disk/node_storage.h"
 #include "kv/node/hosting/peers/replica_set.h"
 #include "kv/node/hosting/replication/catch_up.h"
-#include "kv/node/hosting/replication/flush_schedule.h"
 #include "kv/node/hosting/replication/log_archive.h"
 #include "kv/node/hosting/replication/member_positions.h"
+#include "kv/node/hosting/replication/write_pause.h"
 #include "kv/node/hosting/runtime/node_runtime.h"
 #include "kv/node/replica/member/replica.h"
 #include "kv/node/replica/snapshot/snapshot_streams.h"
@@ -24,7 +24,7 @@ class LogRetention {
  public:
   LogRetention(NodeRuntime& runtime, DiskGuard& disk, NodeStorage& storage,
                DiskMonitor& disk_monitor, const ReplicaSet& replicas, const SnapshotOutbox& outbox,
-               LogArchive& archive, MemberPositions& positions, const FlushSchedule& flush_schedule)
+               LogArchive& archive, MemberPositions& positions, const WritePause& pause)
       : runtime_(runtime),
         disk_(disk),
         storage_(storage),
@@ -33,7 +33,7 @@ class LogRetention {
         outbox_(outbox),
         archive_(archive),
         positions_(positions),
-        flush_schedule_(flush_schedule) {}
+        pause_(pause) {}
 
   void trim_all();
   /// Trims all flushed entries from the log after the database has failed on a full disk. The node
@@ -109,7 +109,7 @@ class LogRetention {
   const SnapshotOutbox& outbox_;
   LogArchive& archive_;
   MemberPositions& positions_;
-  const FlushSchedule& flush_schedule_;
+  const WritePause& pause_;
 
   std::map<raft::GroupId, GroupState> groups_;
 };

@@ -49,11 +49,11 @@ Upkeep::Upkeep(const Lifecycle& life, NodeRuntime& runtime, const Membership& me
       disk_(disk),
       storage_(storage),
       disk_monitor_(disk_monitor),
+      replicas_(replicas),
       outbox_(outbox),
       merges_(merges),
       flush_schedule_(most_unflushed(runtime.options()), runtime.self()),
-      log_(runtime, disk, storage, disk_monitor, replicas, outbox, archive, positions,
-           flush_schedule_) {}
+      log_(runtime, disk, storage, disk_monitor, replicas, outbox, archive, positions, pause_) {}
 
 bool Upkeep::storage_is_sound() {
   if (!storage_.has_engine() || life_.withdrawn() || storage_.engine_damaged()) return false;
@@ -63,14 +63,22 @@ bool Upkeep::storage_is_sound() {
   return false;
 }
 
+void Upkeep::observe_writes(const EngineMetrics& metrics) {
+  if (std::exchange(applied_entries_, metrics.applied_entries) != metrics.applied_entries)
+    applied_at_ = runtime_.now();
+  std::uint64_t changes = 0;
+  for (const auto& [group, replica] : replicas_) changes += storage_.engine().last_change(group);
+  // Count the log too, because entries without effect fill only the log.
+  pause_.observe(changes, metrics.written_bytes + storage_.wal().metrics().bytes, runtime_.now());
+}
+
 bool Upkeep::is_written_to() const {
   return runtime_.now() - applied_at_ < kUnwrittenAfter;
 }
 
 void Upkeep::trim_and_flush() {
   const EngineMetrics metrics = storage_.engine().metrics();
-  if (std::exchange(applied_entries_, metrics.applied_entries) != metrics.applied_entries)
-    applied_at_ = runtime_.now();
+  observe_writes(metrics);
   // Lift the default rate limit on snapshots while there are no writes for it to protect.
   const std::uint64_t rate = runtime_.options().snapshot_bytes_per_second;
   outbox_.set_rate(!is_written_to() && rate == Options().snapshot_bytes_per_second ? 0 : rate);
@@ -81,7 +89,7 @@ void Upkeep::trim_and_flush() {
   }
   garbage_.maintain(metrics);
   const bool has_room = disk_monitor_.space() && DiskGuard::ample(*disk_monitor_.space());
-  const bool busy = !flush_schedule_.is_calm(runtime_.now());
+  const bool busy = !pause_.is_long(runtime_.now());
   if (!busy) storage_.engine().database().free_spare_memory();
   storage_.wal().keep_extra_spares(has_room && busy ? kExtraSpares : 0);
   if (disk_.low()) storage_.wal().release_dead_segments();
@@ -173,7 +181,8 @@ bool Upkeep::flush_is_due(const EngineMetrics& metrics) {
       storage_.wal().metrics().bytes - logged_at_flush_ >
       (is_tight ? write_buffer_bytes(runtime_.options()) : 2 * kUnflushedBytesMax);
   return flush_schedule_.due(
-             {metrics.buffered_bytes, metrics.written_bytes, metrics.applied_entries}, now) ||
+             {metrics.buffered_bytes, metrics.written_bytes, metrics.applied_entries},
+             pause_.is_long(now)) ||
          log_waits || disk_.wants_flush() ||
          (disk_.low() && disk_.deletes_wait(metrics.deletes, now));
 }

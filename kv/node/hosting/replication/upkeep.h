@@ -18,6 +18,7 @@
 #include "kv/node/hosting/replication/log_retention.h"
 #include "kv/node/hosting/replication/member_positions.h"
 #include "kv/node/hosting/replication/merge_monitor.h"
+#include "kv/node/hosting/replication/write_pause.h"
 #include "kv/node/hosting/runtime/node_runtime.h"
 #include "kv/node/replica/member/lifecycle.h"
 #include "kv/node/replica/snapshot/snapshot_streams.h"
@@ -42,6 +43,7 @@ class Upkeep {
   void remove_old_states();
 
  private:
+  void observe_writes(const EngineMetrics& metrics);
   [[nodiscard]] bool is_written_to() const;
   /// Returns the pause before the next step of a removal, or nothing to leave it to the next tick.
   [[nodiscard]] std::optional<Micros> rest_after_removal(Micros took);
@@ -53,15 +55,17 @@ class Upkeep {
   DiskGuard& disk_;
   NodeStorage& storage_;
   DiskMonitor& disk_monitor_;
+  const ReplicaSet& replicas_;
   SnapshotOutbox& outbox_;
   MergeMonitor& merges_;
 
+  WritePause pause_;
   FlushSchedule flush_schedule_;
   std::uint64_t logged_at_flush_ = 0;  // the bytes written to the log when a flush was last due
   LogRetention log_;
   std::uint64_t applied_entries_ = 0;
   Micros applied_at_{0};  // when `applied_entries_` last changed
-  GarbageManager garbage_{life_, runtime_, disk_, storage_};
+  GarbageManager garbage_{life_, runtime_, disk_, storage_, pause_};
   bool maintenance_under_way_ = false;
   /// When the engine last had nothing to remove, and how much it had written and flushed by then.
   Micros tidy_at_{0};
