@@ -3,6 +3,7 @@
 #include <filesystem>
 #include <fstream>
 #include <map>
+#include <optional>
 #include <sstream>
 #include <vector>
 
@@ -19,15 +20,22 @@ void flip_bit(std::fstream& file, std::uint64_t offset, Dice& dice) {
   file.seekp(at).put(static_cast<char>(byte ^ 1 << dice.below(8))).flush();
 }
 
+/// Returns the offset of one of the key's bytes, if the file has the key.
+std::optional<std::uint64_t> find_byte_of(std::fstream& file, const std::string& key, Dice& dice) {
+  std::ostringstream bytes;
+  bytes << file.rdbuf();
+  const std::size_t offset = bytes.str().find(key);
+  if (offset == std::string::npos) return std::nullopt;
+  return offset + dice.below(key.size());
+}
+
 /// Returns the path of the value file that had the key, or nothing.
 std::string flip_bit_of_key(const std::string& directory, const std::string& key, Dice& dice) {
   for (const std::string& path : files_named(directory + "/engine", ".val").paths) {
     std::fstream file(path);
-    std::ostringstream bytes;
-    bytes << file.rdbuf();
-    const std::size_t offset = bytes.str().find(key);
-    if (offset == std::string::npos) continue;
-    flip_bit(file, offset + dice.below(key.size()), dice);
+    const auto offset = find_byte_of(file, key, dice);
+    if (!offset) continue;
+    flip_bit(file, *offset, dice);
     return path;
   }
   return "";
@@ -36,14 +44,17 @@ std::string flip_bit_of_key(const std::string& directory, const std::string& key
 }  // namespace
 
 /// The files are opened first, so that none of them belongs to the node's next copy of the data.
-void flip_bits(const std::string& directory, const char* extension, Dice& dice) {
+void flip_bits(const std::string& directory, const char* extension, const std::string& key,
+               Dice& dice) {
   std::vector<std::fstream> files;
   for (const std::string& path : files_named(directory + "/engine", extension).paths)
     files.emplace_back(path);
   if (std::filesystem::exists(directory + "/quarantine")) return;
-  for (std::fstream& file : files)
+  for (std::fstream& file : files) {
+    const auto in_key = key.empty() ? std::nullopt : find_byte_of(file, key, dice);
     if (const std::streamoff size = file.seekg(0, std::ios::end).tellg(); size > 0)
-      flip_bit(file, dice.below(static_cast<std::uint64_t>(size)), dice);
+      flip_bit(file, in_key.value_or(dice.below(static_cast<std::uint64_t>(size))), dice);
+  }
 }
 
 void damage_a_dead_value(kv::Store& store, const std::string& directory, Dice& dice) {

@@ -115,19 +115,24 @@ class MemberOutage {
   }
 
   /// A bit may hit what nobody needs, so this goes on until the member notices. Each round leaves a
-  /// live and a dead value in a file, which the next compaction must read.
+  /// live and a dead value in a file, which the next compaction must read. On a busy machine there
+  /// are few rounds and nearly all values die in between, so later rounds aim at a live one.
   void damage_database() {
     has_harmed_a_disk = has_flipped_bits = true;
     const char* const extension =
         options_.value_file_threshold != 0 && dice_.one_in(2) ? ".val" : ".ldb";
     std::uint64_t round = 0;
+    const auto aims_from = std::chrono::steady_clock::now() + std::chrono::seconds{20};
     const auto has_noticed = [&] {
       put(std::to_string(++round % 100), dice_.noise(10'000));
       put("small", dice_.noise(5'000));
-      if (nodes_.at(node_)->compact()) flip_bits(directory_, extension, dice_);
+      if (!nodes_.at(node_)->compact()) return has_quarantine();
+      const bool aims = std::chrono::steady_clock::now() >= aims_from;
+      flip_bits(directory_, extension, aims ? kFillerPrefix + std::string("1") : "", dice_);
       return has_quarantine();
     };
-    require(eventually(has_noticed), directory_ + " does not notice flipped bits");
+    require(eventually(has_noticed) || eventually([this] { return has_quarantine(); }),
+            directory_ + " does not notice flipped bits");
     reach("flipped bit found");
     await_new_copy();
   }
