@@ -113,9 +113,10 @@ bool SegmentStore::has_large_batches() const {
   return batch_bytes_ >= kLargeBatchBytes;
 }
 
-void SegmentStore::holds(std::uint64_t live_bytes) {
+void SegmentStore::holds(std::uint64_t live_bytes, std::uint64_t appended_bytes) {
   const std::uint64_t now = segment_bytes_;
-  if (outgrows(now, live_bytes) || (has_large_batches() && live_bytes >= now))
+  const bool is_bulk_load = has_large_batches() && appended_bytes >= kLargeBatchBytes;
+  if (outgrows(now, live_bytes) || (is_bulk_load && live_bytes >= now))
     spare_bytes_ = std::min(2 * now, largest_bytes_);
 }
 

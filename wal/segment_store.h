@@ -45,8 +45,10 @@ class SegmentStore : public std::enable_shared_from_this<SegmentStore> {
   /// Of the next ordinary segment. It grows when a spare of the next size is there: so whoever
   /// writes much does not wait for zeros, and on a full disk the spare fits.
   [[nodiscard]] std::uint64_t segment_bytes() const { return segment_bytes_; }
-  /// The log holds `live_bytes`: where that is much, the next spare has twice the size.
-  void holds(std::uint64_t live_bytes);
+  /// The log holds `live_bytes`: where that is much, the next spare has twice the size. Large
+  /// batches lower that mark only if `appended_bytes` show that they are a writer's, because the
+  /// copies of a shrink would otherwise undo it.
+  void holds(std::uint64_t live_bytes, std::uint64_t appended_bytes);
   /// Before tidy(): the newest segment has this size.
   void goes_on_from(std::uint64_t file_bytes);
 

@@ -249,6 +249,7 @@ void WalImpl::shrink() {
 
 void WalImpl::begin_smaller_segment() {
   if (fenced_ || closed_ || !queue_.empty()) return;
+  appended_since_copy_ = 0;  // Earlier writes are no reason to grow again.
   leave_tail_segment();
   shrunk_segment_ = tail_.segment;
 }
@@ -298,7 +299,7 @@ Evacuation WalImpl::evacuate() {
 
 void WalImpl::want_spare() {
   if (preparing_spare_ || fenced_ || closed_ || options_.spare_segments == 0) return;
-  store_->holds(all_live_bytes());
+  store_->holds(all_live_bytes(), appended_since_copy_);
   preparing_spare_ = true;
   chores_.post([store = store_, home = &home_, alive = Weak(alive_)] {
     if (store->abandoned()) return;

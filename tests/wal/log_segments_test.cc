@@ -145,6 +145,14 @@ class LogThatGrows : public LogSegments {
     ASSERT_FALSE(commit_and_run());
   }
   std::uint64_t newest_bytes() { return *files.file_size(segments().back()); }
+  /// Returns how often the files have been changed so far.
+  std::uint64_t shrink_some_times() {
+    for (int i = 0; i < 3; ++i) {
+      wal->shrink();
+      run();
+    }
+    return files.changes();
+  }
 };
 
 TEST_F(LogThatGrows, Segments_FollowWhatTheLogHolds) {
@@ -187,15 +195,29 @@ TEST_F(LogThatGrows, Shrink_WithOneEntryLargerThanItsSegments_ComesToAnEnd) {
   options.segments_to_double = 8;
   survive_power_cut();
   add(5 * kFirst);
-  const auto shrink_some_times = [this] {
-    for (int i = 0; i < 3; ++i) {
-      wal->shrink();
-      run();
-    }
-    return files.changes();
-  };
   const std::uint64_t changes = shrink_some_times();
   EXPECT_EQ(shrink_some_times(), changes);
+}
+
+TEST_F(LogThatGrows, Shrink_WhoseCopiesAreLargeBatches_ComesToAnEnd) {
+  add(100);
+  options.segment_bytes = 8 * kLargest;
+  options.first_segment_share = 128;
+  options.segments_to_double = 8;
+  options.batch_bytes_max = WalOptions().batch_bytes_max;
+  survive_power_cut();
+  std::uint64_t last = 1;  // The model is left out, because it copies the log at each append.
+  for (std::uint64_t kept = 100; kept <= 400; kept += 50) {
+    for (const std::uint64_t first = last; last - first < 2000;) {
+      for (int i = 0; i < 20; ++i) wal->append(1, ++last, 1, 1, block('g', 10'000));
+      ASSERT_FALSE(commit_and_run());
+    }
+    wal->trim(1, last - kept, 1);
+    run();
+    const std::uint64_t changes = shrink_some_times();
+    EXPECT_EQ(shrink_some_times(), changes) << "with " << kept << " entries";
+    EXPECT_LT(newest_bytes(), options.segment_bytes) << "with " << kept << " entries";
+  }
 }
 
 TEST_F(LogThatGrows, Shrink_PowerCutAtEachOfItsSteps_LosesNothing) {
