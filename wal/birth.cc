@@ -24,13 +24,18 @@ std::uint64_t file_bytes_for(std::uint64_t birth_end, std::uint64_t need,
 
 }  // namespace
 
+std::uint64_t birth_bytes(const GroupMap& groups) {
+  std::uint64_t bytes = kSegmentHeaderBytes + record_bytes(0);
+  for (const auto& [id, group] : groups) {
+    bytes += record_bytes(kCheckpointFixedBytes + group.config.size());
+  }
+  return bytes;
+}
+
 BirthWriter::BirthWriter(SegmentHeader header, const GroupMap& groups, std::uint64_t copied_bytes,
                          std::uint64_t need, std::uint64_t segment_bytes)
     : header_(header) {
-  std::uint64_t end = kSegmentHeaderBytes + copied_bytes + record_bytes(0);
-  for (const auto& [id, group] : groups) {
-    end += record_bytes(kCheckpointFixedBytes + group.config.size());
-  }
+  const std::uint64_t end = birth_bytes(groups) + copied_bytes;
   header_.birth_end = end;
   header_.file_bytes = file_bytes_for(end, need, segment_bytes);
   bytes_.resize(kSegmentHeaderBytes);

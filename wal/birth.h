@@ -9,6 +9,9 @@
 
 namespace cairn::wal {
 
+/// Returns the size of a segment's header and birth, without copied entries.
+std::uint64_t birth_bytes(const GroupMap& groups);
+
 /// Encodes a birth. The sizes come first, because the header says them and seeds every check.
 class BirthWriter {
  public:

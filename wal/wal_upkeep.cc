@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "wal/birth.h"
 #include "wal/wal_impl.h"
 
 namespace cairn::wal {
@@ -15,11 +16,12 @@ constexpr std::uint64_t kCopyStepBytesMin = 1ull << 20, kCopyStepBytesMax = 16ul
 constexpr std::uint64_t kShrinkFactorMin = 4;
 constexpr std::uint64_t kFirstRecordRoom = 1024;
 
-bool is_mostly_dead(const SegmentMap& segments, std::uint32_t tail) {
+/// Births do not count as dead, because the segments that take the copies have them too.
+bool is_mostly_dead(const SegmentMap& segments, std::uint32_t tail, std::uint64_t birth) {
   std::uint64_t live_bytes = 0, older_bytes = 0;
   for (const auto& [sequence, info] : segments) {
     live_bytes += info.live_bytes;
-    if (sequence != tail) older_bytes += info.file_bytes;
+    if (sequence != tail) older_bytes += info.file_bytes - std::min(birth, info.file_bytes);
   }
   return segments.size() > 2 && live_bytes <= older_bytes / kShrinkFactorMin;
 }
@@ -211,7 +213,7 @@ std::uint64_t WalImpl::all_live_bytes() const {
 /// A few entries of an idle group in the oldest segment keep all later ones, however dead. The
 /// copies must fit the tail, because a segment that cannot be made would stall the log.
 void WalImpl::release_dead_segments() {
-  if (!is_mostly_dead(segments_, tail_.segment)) return;
+  if (!is_mostly_dead(segments_, tail_.segment, birth_bytes(groups_))) return;
   std::uint64_t end = tail_.offset + kFirstRecordRoom;
   for (const auto& [sequence, info] : segments_) {
     shrunk_segment_ = std::max(shrunk_segment_, sequence);
@@ -229,8 +231,10 @@ void WalImpl::shrink() {
   const auto tail = segments_.find(tail_.segment);
   const bool is_tail_needed =
       tail != segments_.end() && tail->second.live_bytes > tail_.file_bytes / 2;
-  if (is_tail_needed || bytes > tail_.file_bytes / kShrinkFactorMin) {
-    if (!is_mostly_dead(segments_, tail_.segment)) return;
+  // Every segment has room for a birth, which is large if there are many groups.
+  const std::uint64_t birth = birth_bytes(groups_);
+  if (is_tail_needed || std::max(bytes, birth) > tail_.file_bytes / kShrinkFactorMin) {
+    if (!is_mostly_dead(segments_, tail_.segment, birth)) return;
     shrunk_segment_ = tail_.segment;
     return upkeep();
   }

@@ -220,6 +220,19 @@ TEST_F(LogThatGrows, Shrink_WhoseCopiesAreLargeBatches_ComesToAnEnd) {
   }
 }
 
+TEST_F(LogThatGrows, Shrink_WithCheckpointsLargerThanItsSegments_ComesToAnEnd) {
+  add(100);
+  options.segments_to_double = 8;
+  survive_power_cut();
+  for (GroupId group = 2; group <= 4096; ++group) wal->append(group, 1, 1, 1, "x");
+  for (std::uint64_t last = 2; last <= 8; ++last) {
+    wal->append(1, last, 1, 1, block('g', 20'000));
+    ASSERT_FALSE(commit_and_run());
+    const std::uint64_t changes = shrink_some_times();
+    EXPECT_EQ(shrink_some_times(), changes) << "with " << last << " entries";
+  }
+}
+
 TEST_F(LogThatGrows, Shrink_PowerCutAtEachOfItsSteps_LosesNothing) {
   for (std::uint64_t steps = 1; steps < 30; ++steps) {
     while (newest_bytes() < 4 * kFirst) add(30'000);
