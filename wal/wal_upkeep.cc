@@ -16,7 +16,8 @@ constexpr std::uint64_t kCopyStepBytesMin = 1ull << 20, kCopyStepBytesMax = 16ul
 constexpr std::uint64_t kShrinkFactorMin = 4;
 constexpr std::uint64_t kFirstRecordRoom = 1024;
 
-/// Births do not count as dead, because the segments that take the copies have them too.
+/// `birth` bytes of each segment do not count as dead. They stand for the births of the new
+/// segments that the copies would need.
 bool is_mostly_dead(const SegmentMap& segments, std::uint32_t tail, std::uint64_t birth) {
   std::uint64_t live_bytes = 0, older_bytes = 0;
   for (const auto& [sequence, info] : segments) {
@@ -213,7 +214,7 @@ std::uint64_t WalImpl::all_live_bytes() const {
 /// A few entries of an idle group in the oldest segment keep all later ones, however dead. The
 /// copies must fit the tail, because a segment that cannot be made would stall the log.
 void WalImpl::release_dead_segments() {
-  if (!is_mostly_dead(segments_, tail_.segment, birth_bytes(groups_))) return;
+  if (!is_mostly_dead(segments_, tail_.segment, /*birth=*/0)) return;
   std::uint64_t end = tail_.offset + kFirstRecordRoom;
   for (const auto& [sequence, info] : segments_) {
     shrunk_segment_ = std::max(shrunk_segment_, sequence);

@@ -233,6 +233,23 @@ TEST_F(LogThatGrows, Shrink_WithCheckpointsLargerThanItsSegments_ComesToAnEnd) {
   }
 }
 
+TEST_F(LogThatGrows, ReleaseDeadSegments_ThatAreMostlyCheckpoints_GivesTheirRoomBack) {
+  add(100);
+  options.segments_to_double = 8;
+  survive_power_cut();
+  for (GroupId group = 2; group <= 4096; ++group) wal->set_hard_state(group, {});
+  wal->append(2, 1, 1, 1, "of a quiet group");
+  for (std::uint64_t last = 2; last <= 40; ++last) {
+    wal->append(1, last, 1, 1, block('g', 20'000));
+    if (last <= 25) wal->trim(1, last - 1, 1);
+    ASSERT_FALSE(commit_and_run());
+  }
+  const std::size_t before = segments().size();
+  wal->release_dead_segments();
+  run();
+  EXPECT_LE(segments().size(), before / 2);
+}
+
 TEST_F(LogThatGrows, Shrink_PowerCutAtEachOfItsSteps_LosesNothing) {
   for (std::uint64_t steps = 1; steps < 30; ++steps) {
     while (newest_bytes() < 4 * kFirst) add(30'000);
