@@ -1,7 +1,9 @@
 // Opening a store: where its files are, and what must not be opened.
 #include <algorithm>
 #include <chrono>
+#include <cstdint>
 #include <filesystem>
+#include <limits>
 #include <memory>
 #include <optional>
 #include <string>
@@ -19,8 +21,11 @@
 namespace cairn::kv {
 namespace {
 
-// The startup timeout of a single-node store, which normally elects itself at once.
+/// A store without peers normally elects itself at once. After this time its replay is watched.
 constexpr std::chrono::milliseconds kAloneReady{30'000};
+/// The open fails if the replay does not advance for this long. That allows for a slow disk, since
+/// progress shows only after a whole batch of entries.
+constexpr std::chrono::minutes kReplayPatience{2};
 
 /// Makes the paths absolute, since the program may change its working directory later. The audit
 /// log resolves its own path.
@@ -95,17 +100,31 @@ void name_options_in_callbacks(Options& options) {
     };
 }
 
+std::uint64_t unapplied_entries(const ClusterView& view) {
+  std::uint64_t entries = 0;
+  for (const auto* partitions : {&view.partitions, &view.emptied})
+    for (const PartitionView& partition : *partitions)
+      entries += partition.commit - std::min(partition.applied, partition.commit);
+  return entries;
+}
+
 /// Waits until the node is ready, or at least has started. A lasting problem, such as a full disk
 /// or a failing audit log, does not block the open: the store serves what it can and reports it.
 Result<void> await_start(Store& store) {
   constexpr std::chrono::milliseconds kStep{50};
+  // Progress is a backlog that shrinks, because a lease makes a partition apply entries for ever.
+  std::uint64_t backlog = std::numeric_limits<std::uint64_t>::max();
   for (auto left = kAloneReady;; left -= kStep) {
     Result<void> ready = store.wait_ready(kStep);
     if (ready || ready.error().code != Errc::kTimeout) return ready;
     const auto started = StoreAccess::impl(store).wait<bool>(
         Committed::kNo, [](Node& node, const Callback<bool>& done) { done(node.has_started()); });
     if (started && *started) return {};
-    if (!started || left <= kStep) return ready;
+    if (!started) return ready;
+    if (left > kStep) continue;
+    const std::uint64_t before = std::exchange(backlog, unapplied_entries(store.cluster()));
+    if (backlog >= before) return ready;
+    left += kReplayPatience;
   }
 }
 

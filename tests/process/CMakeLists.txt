@@ -66,6 +66,7 @@ process_test(mishaps storage/mishaps_test.py LABELS process)
 # A node is stalled only after ten seconds, and a link counts as broken only after several.
 process_test(status_causes storage/stalls_test.py Status LABELS process TIMEOUT 900)
 process_test(stalls storage/stalls_test.py Stalls Absences LABELS full TIMEOUT 900)
+process_test(slow_start storage/slow_start_test.py LABELS full TIMEOUT 900)
 process_test(broken_links clusters/broken_links_test.py LABELS full TIMEOUT 900)
 # Slow name servers and vanished clients take their real time.
 process_test(names clusters/names_test.py SlowNames Addresses LABELS foreign)

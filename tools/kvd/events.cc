@@ -47,6 +47,7 @@ void Events::take_signals() {
     const std::lock_guard lock(mutex_);
     if (closing_) return;
     if (exit_status_ && number != SIGHUP) ::_exit(*exit_status_);
+    if (second_exit_status_ && signalled_ && number != SIGHUP) ::_exit(*second_exit_status_);
     if (!exit_status_) (number == SIGHUP ? reload_wanted_ : signalled_) = true;
     changed_.notify_one();
   }
@@ -73,6 +74,11 @@ Events::Kind Events::wait(int timeout_ms) {
 std::string Events::failure() {
   const std::lock_guard lock(mutex_);
   return failure_.value_or("");
+}
+
+void Events::second_signal_ends_at_once(std::optional<int> status) {
+  const std::lock_guard lock(mutex_);
+  second_exit_status_ = status;
 }
 
 void Events::next_signal_ends_at_once(int status) {

@@ -28,6 +28,9 @@ class Events {
   void store_failed(const kv::Error& error);
   [[nodiscard]] Kind wait(int timeout_ms);
   [[nodiscard]] std::string failure();
+  /// While a status is set, a second SIGINT or SIGTERM ends the process with it. This is for
+  /// times at which nobody calls wait().
+  void second_signal_ends_at_once(std::optional<int> status);
   /// From now on SIGINT and SIGTERM end the process with this status, and SIGHUP does nothing.
   void next_signal_ends_at_once(int status);
 
@@ -38,6 +41,7 @@ class Events {
   std::condition_variable changed_;
   std::optional<std::string> failure_ CAIRN_GUARDED_BY(mutex_);
   std::optional<int> exit_status_ CAIRN_GUARDED_BY(mutex_);
+  std::optional<int> second_exit_status_ CAIRN_GUARDED_BY(mutex_);
   bool signalled_ CAIRN_GUARDED_BY(mutex_) = false;
   bool reload_wanted_ CAIRN_GUARDED_BY(mutex_) = false;
   bool closing_ CAIRN_GUARDED_BY(mutex_) = false;

@@ -250,7 +250,9 @@ int run(KvdOptions options, const OpenStore& open, Log& log, LiveSettings& live)
   if (auto wrong = traces.start(options)) return fail(kCannotGoOn, *wrong);
 
   const bool member = !options.store.peer.empty();
+  events.second_signal_ends_at_once(kCannotGoOn);  // The replay of the log may take long.
   auto store = open(std::move(options.store));
+  events.second_signal_ends_at_once(std::nullopt);
   if (store.has_error()) return fail_to_start(with_flag_names(store.error()), live.options().store);
   log.hand_over_level(*store);
   auto etcd = start_etcd(*store, options.http);
