@@ -12,6 +12,7 @@ cairn_test(wal_test
     log_growth_test.cc
     log_lost_files_test.cc
     log_salvage_test.cc
+    log_segment_size_test.cc
     log_segments_test.cc
     port_test.cc
     segment_store_test.cc

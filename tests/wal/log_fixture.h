@@ -172,6 +172,11 @@ class LogTest : public ::testing::Test, private DiskHolder, public LogRig {
     vanish();
     files.crash(mode, seed);
   }
+  void survive_power_cut() {
+    power_cut();
+    ASSERT_FALSE(open()) << detail;
+    ASSERT_TRUE(consistent());
+  }
   /// The process is killed; the page cache stays.
   void kill() {
     vanish();
