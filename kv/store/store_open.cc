@@ -25,7 +25,7 @@ namespace {
 constexpr std::chrono::milliseconds kAloneReady{30'000};
 /// The open fails if the replay does not advance for this long. That allows for a slow disk, since
 /// progress shows only after a whole batch of entries.
-constexpr std::chrono::minutes kReplayPatience{2};
+constexpr std::chrono::minutes kReplayTimeout{2};
 
 /// Makes the paths absolute, since the program may change its working directory later. The audit
 /// log resolves its own path.
@@ -124,7 +124,7 @@ Result<void> await_start(Store& store) {
     if (left > kStep) continue;
     const std::uint64_t before = std::exchange(backlog, unapplied_entries(store.cluster()));
     if (backlog >= before) return ready;
-    left += kReplayPatience;
+    left += kReplayTimeout;
   }
 }
 
