@@ -35,6 +35,7 @@ class SpaceTest : public StoreFixture {
     Options wanted = options(name_);
     wanted.value_file_threshold = threshold;
     wanted.compress = compress;
+    wanted.batch_operations_max = kKeys;
     wanted.scrub_bytes_per_second = 0;
     open(wanted);
     ASSERT_TRUE(eventually(store(), [this] { return store().status().feature_level >= 7; }));
@@ -46,12 +47,12 @@ class SpaceTest : public StoreFixture {
       if (i % 200 == 199) store().write(std::exchange(batch, {})).value();
     }
   }
+  /// Uses one batch. A collection between several would leave too little garbage for the next.
   void delete_nine_in_ten() {
     WriteBatch batch;
-    for (std::size_t i = 0; i < kKeys; ++i) {
+    for (std::size_t i = 0; i < kKeys; ++i)
       if (i % 10 != 0) batch.remove(key_of(i));
-      if (i % 1000 == 999) store().write(std::exchange(batch, {})).value();
-    }
+    store().write(std::move(batch)).value();
   }
   void expect_all(const std::function<std::string(std::size_t)>& value_of) {
     for (std::size_t i = 0; i < kKeys; ++i) ASSERT_TRUE(get(key_of(i)) == value_of(i)) << i;
