@@ -52,7 +52,7 @@ class SpaceTest : public StoreFixture {
     WriteBatch batch;
     for (std::size_t i = 0; i < kKeys; ++i)
       if (i % 10 != 0) batch.remove(key_of(i));
-    store().write(std::move(batch)).value();
+    store().write(batch).value();
   }
   void expect_all(const std::function<std::string(std::size_t)>& value_of) {
     for (std::size_t i = 0; i < kKeys; ++i) ASSERT_TRUE(get(key_of(i)) == value_of(i)) << i;
