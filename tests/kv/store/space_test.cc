@@ -1,5 +1,6 @@
 // The space of real tables and value files comes back, and values lie where they take the least.
 #include <algorithm>
+#include <chrono>
 #include <cstdint>
 #include <filesystem>
 #include <functional>
@@ -37,6 +38,7 @@ class SpaceTest : public StoreFixture {
     wanted.compress = compress;
     wanted.batch_operations_max = kKeys;
     wanted.scrub_bytes_per_second = 0;
+    wanted.stop_flush_wait = std::chrono::minutes{1};
     open(wanted);
     ASSERT_TRUE(eventually(store(), [this] { return store().status().feature_level >= 7; }));
   }
@@ -157,13 +159,19 @@ TEST_F(SpaceTest, ScatteredDeletesBeforeARestart_LeaveTheTables) {
   EXPECT_TRUE(tables_shrink_to(kBytes / 4));
 }
 
+// The background search for deleted keys may still pin the old file at the close. The next open
+// then removes that file, and has nothing left to copy.
 TEST_F(SpaceTest, ProgramThatClosesAtOnce_StillCollectsItsValueFiles) {
   start();
   fill(unique_value);
+  store().compact().value();
   start();
+  ASSERT_GT(bytes_of(".val"), kBytes);
   delete_nine_in_ten();
   close();
+  start();
   EXPECT_LT(bytes_of(".val"), kBytes / 4);
+  EXPECT_EQ(metric_of(store(), "cairn_value_file_written_bytes_total"), 0);
 }
 
 }  // namespace
