@@ -12,13 +12,14 @@ packages_of() {
     default-jdk-headless golang-go liblua5.3-0 libopentracing-c-wrapper0
     python3-pip python3-setuptools python3-wheel python3-venv gunicorn
   )
+  local tidy=(clang clang-tidy libclang-14-dev llvm-14-dev)  # The headers are for tidy_scope.cc.
   have npm || foreign+=(npm)  # A Node.js from elsewhere brings its own, which Debian's would replace.
   case $1 in
-    style) echo clang clang-format ;;
+    style) echo clang-format "${tidy[@]}" ;;
     package) echo dpkg-dev file iproute2 python3-yaml ;;
     foreign | slow-foreign | asan-process | tsan-process) echo git "${foreign[@]}" ;;
     lint | lint-all)
-      echo git clang clang-tidy libclang-14-dev llvm-14-dev flake8 mypy shellcheck
+      echo git "${tidy[@]}" flake8 mypy shellcheck
       echo libbenchmark-dev liblmdb-dev nodejs default-jdk-headless golang-go
       have npm || echo npm
       ;;
