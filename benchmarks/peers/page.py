@@ -101,12 +101,14 @@ def cells_by_store(row: Row) -> list[str]:
     return [work, ours, theirs, *others, *ratio]
 
 
-def headlines(rates: dict[str, Row]) -> str:
+def headlines(rows: dict[str, Row]) -> str:
     """Returns the short table of the front page, with the keys as the names of its rows."""
+    def rough(rounds: list[float], unit: str) -> str:
+        return significant(median(rounds), 2) + ("/s" if unit == "1/s" else f" {unit}")
     head = ("| work | Cairn | compared with |", "| --- | --: | --- |")
-    return table_of(head, ([title, f"{significant(median(row.ours), 2)}/s",
-                            f"{significant(median(row.theirs), 2)}/s, {row.peer}"]
-                           for title, row in rates.items())) if rates else NOT_MEASURED
+    return table_of(head, ([title, rough(row.ours, row.unit),
+                            f"{rough(row.theirs, row.unit)}, {row.peer}"]
+                           for title, row in rows.items())) if rows else NOT_MEASURED
 
 
 def table_of(head: Iterable[str], rows: Iterable[list[str]]) -> str:

@@ -7,17 +7,13 @@ from result import Results
 from sections import PUBLISHED
 
 SECONDS_MIN, ROUNDS_MIN = 5, 3
-# The rows that the front page repeats, and their names there.
+# The rows that the front page repeats, and their names there. Cairn's worst row must be among them.
 HEADLINES = {
     "puts, etcd's Go client": "cluster: durable puts, etcd's Go client",
-    "linearizable gets, etcd's Go client": "cluster: linearizable gets, etcd's Go client",
     "gets": "embedded: gets",
     "durable puts": "embedded: durable puts",
-    "puts that are synced later": "embedded: puts without a sync",
     "items of a first scan": "embedded: items of a first scan",
-    "items of a repeated scan": "embedded: items of a repeated scan",
-    "shuffled batches": "embedded: durable batches, shuffled keys",
-    "long ordered load": "embedded: long ordered load",
+    "disk space": "embedded: disk space",
 }
 
 
@@ -52,8 +48,8 @@ def of_other_versions(results: Results, names: list[str]) -> dict[str, str]:
 def with_headlines(document: str, results: Results, names: list[str]) -> str:
     """Fills the front page's table from results that with_results() has accepted."""
     rows = {row.work: row for row in results.measured() if row.section in names}
-    rates = {title: rows[work] for work, title in HEADLINES.items() if work in rows}
-    return page.replaced(document, page.headlines(rates), "headlines")
+    shown = {title: rows[work] for work, title in HEADLINES.items() if work in rows}
+    return page.replaced(document, page.headlines(shown), "headlines")
 
 
 def with_results(document: str, results: Results, names: list[str]) -> str:

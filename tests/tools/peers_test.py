@@ -157,11 +157,13 @@ class Rounds(unittest.TestCase):
             beside_leveldb.disk_space(self.bench)
 
     def test_each_headline_is_a_row_that_a_section_makes(self):
-        stores = defaultdict(lambda: [1])
-        mock.patch("beside_leveldb.measure", return_value=defaultdict(lambda: stores)).start()
+        found = defaultdict(lambda: defaultdict(lambda: [1]), event_bytes=defaultdict(lambda: [0]))
+        stores = ("cairn", "cairn-short-window", "leveldb", *beside_leveldb.OTHERS)
+        found["directory_bytes"] = dict.fromkeys(stores, [1])
+        mock.patch("beside_leveldb.measure", return_value=found).start()
         mock.patch("etcd_api.loaded_pair").start()
         mock.patch.object(self.bench, "each_round").start()
-        for name in ("etcd-api", "embedded-reads", "embedded-puts", "batches", "long-batches"):
+        for name in ("etcd-api", "embedded-reads", "embedded-puts", "disk-space"):
             PUBLISHED[name].run(self.bench)
         self.assertLessEqual(set(publish.HEADLINES), {row.work for row in self.bench.results.rows})
 
@@ -275,6 +277,12 @@ class Publishing(unittest.TestCase):
                                    ours=[346_000] * 3, theirs=[234_000] * 3))
         self.write_page()
         self.assertIn("- |\n| embedded: gets | 350,000/s | 230,000/s, LevelDB |\n<!--", self.front)
+
+    def test_the_front_page_gives_a_size_in_its_own_unit(self):
+        self.found.rows.append(Row("disk-space", "disk space", "MB", "LevelDB",
+                                   ours=[51.8] * 3, theirs=[21.0] * 3))
+        self.write_page()
+        self.assertIn("| embedded: disk space | 52 MB | 21 MB, LevelDB |\n", self.front)
 
     def test_the_real_page_has_a_place_for_each_table_and_none_is_empty(self):
         text = pathlib.Path(TOOL, "../README.md").read_text()
