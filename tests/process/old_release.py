@@ -24,7 +24,7 @@ import tempfile
 from cluster import HERE, Cluster, Node, free_ports, wait_until
 
 FIRST, SECOND, THIRD, FOURTH, FIFTH = "6c6af68", "3cf798d", "7eaad2bf", "63f4cf4a", "4f4d1fe0"
-SIXTH, SEVENTH = "fa13db68", "02a2d591"
+SIXTH, SEVENTH, EIGHTH = "fa13db68", "02a2d591", "b518b176"
 ROOT = os.path.normpath(os.path.join(HERE, "..", ".."))
 
 
@@ -203,7 +203,9 @@ def write_changes(release, directory):
     os.makedirs(directory)
     os.chdir(directory)
     data, folder = "node", "backups"
-    cluster = MixedCluster(release, ["--partitions", "2", "--segment-bytes", "64KiB",
+    # From 0.8.0 on, a node that ships keeps a list of what it has shipped.
+    ship = [] if release == SEVENTH else ["--backup-ship", "true"]
+    cluster = MixedCluster(release, ["--partitions", "2", "--segment-bytes", "64KiB", *ship,
                                      "--backup-dir", folder, "--backup-changes-every", "1s"], 1)
     node = cluster.nodes[0]
     node.data_dir = data

@@ -1,7 +1,8 @@
 # What was written for a released version goes on working: a program, and the flags, routes and
 # metrics of the tools.
 set(recorded_headers headers_3cf798d.cc headers_7eaad2bf.cc headers_63f4cf4a.cc
-                     headers_4f4d1fe0.cc headers_fa13db68.cc headers_02a2d591.cc)
+                     headers_4f4d1fe0.cc headers_fa13db68.cc headers_02a2d591.cc
+                     headers_b518b176.cc)
 add_executable(released_program_test program.cc ${recorded_headers})
 cairn_compile_alone(${recorded_headers})
 cairn_compile_settings(released_program_test)

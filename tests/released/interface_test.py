@@ -168,6 +168,12 @@ SEVENTH_REQUESTS = (
     ("PUT /v1/kv/tree/folder/key", "1"),
     ("GET /v1/kv?prefix=tree/&delimiter=/", None),
 )
+# From b518b176 on.
+EIGHTH_REQUESTS = (
+    ("PUT /v1/kv/slow Cairn-Timeout:30s", "1"),
+    ("GET /v1/kv/slow Cairn-Timeout:soon", None),
+    ("POST /v1/node/backup", None),  # This node has no schedule; scheduled_backup() has one.
+)
 
 
 def help_of(command: str) -> str:
@@ -183,6 +189,12 @@ def flags() -> Topics:
     for command in ("kvd", "kvbench", "kvsim", "kvctl", *(f"kvctl {verb}" for verb in verbs)):
         listed = re.findall(r"^  (--[\w-]+)(?:( [A-Z])|  )", help_of(command), re.M)
         yield command, {"exists", *(flag + ("=" if value else "") for flag, value in listed)}
+
+
+def versions() -> Topics:
+    for program in ("kvd", "kvctl", "kvbench", "kvsim"):
+        ran = subprocess.run([pathlib.Path(BIN, program), "--version"], capture_output=True)
+        yield f"{program} --version", {f"exits:{ran.returncode}"}
 
 
 def json_fields(value: object, path: str = "") -> Iterator[str]:
@@ -211,7 +223,7 @@ def remember(members: dict[str, object], answer: dict) -> None:
 def routes(node: Node) -> Topics:
     members: dict[str, object] = {}
     for request, body in (*REQUESTS, *LATER_REQUESTS, *THIRD_REQUESTS, *FOURTH_REQUESTS,
-                          *FIFTH_REQUESTS, *SIXTH_REQUESTS, *SEVENTH_REQUESTS):
+                          *FIFTH_REQUESTS, *SIXTH_REQUESTS, *SEVENTH_REQUESTS, *EIGHTH_REQUESTS):
         method, target, *fields = (re.sub(r"\$(\w+)", lambda name: str(members[name[1]]), word)
                                    for word in request.split())
         answer = node.ask(method, target, body, dict(field.split(":") for field in fields))
@@ -262,6 +274,19 @@ def replaced_node() -> Topics:
             yield f"replaced {request}", {field for answer in answers
                                           for field in json_fields(answer)
                                           if re.match(rf"\.({members})", field)}
+
+
+def scheduled_backup() -> Topics:
+    """What a node with a backup schedule says when it is asked for a backup now."""
+    cluster = Cluster(size=1)
+    cluster.flags = ["--backup-dir", cluster.dir + "/backups", "--backup-changes-every", "1s"]
+    with cluster:
+        node = cluster.nodes[0]
+        wait_until(lambda: "cairn_backup_lag_seconds" in dict(metrics(node)), 10,
+                   "the continuous backup has begun")
+        answer = node.ask("POST", "/v1/node/backup")
+        yield "scheduled POST /v1/node/backup", {str(answer.status), *json_fields(answer.json())}
+        yield from (topic for topic in metrics(node) if topic[0].startswith("cairn_backup_"))
 
 
 def parameters(node: Node) -> Topics:
@@ -372,11 +397,11 @@ def observe() -> dict[str, set[str]]:
         assert three.nodes[0].put("key", b"value").status == 200
         wait_until(lambda: "cairn_disk_free_bytes" in dict(metrics(node)), 10,
                    "the node has looked at its disk, and shows cairn_disk_free_bytes")
-        wait_until(lambda: all(each.metric("cairn_feature_level") >= 9
+        wait_until(lambda: all(each.metric("cairn_feature_level") >= 10
                                for each in (node, *three.nodes)), 10, "the last release's level")
         return dict([*flags(), *routes(node), *parameters(node), *events(node), *python_client(),
                      *follower_answers(three), *replaced_node(), *guarded_metrics(),
-                     *metrics(node, *three.nodes)])
+                     *scheduled_backup(), *versions(), *metrics(node, *three.nodes)])
 
 
 def main() -> int:

@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <fstream>
 #include <iterator>
+#include <set>
 
 #include "kv/engine/storage/common/hash.h"
 #include "kv/offline/restore.h"
@@ -374,7 +375,7 @@ TEST(Golden, BackupOfTheFifthRelease_IsRestoredWithItsLargeValues_AtItsLevelOrTh
 }
 
 void expect_every_table_and_a_long_lease(const std::string& release, FeatureLevel its_level) {
-  for (const FeatureLevel level : {its_level, kNewestLevel}) {
+  for (const FeatureLevel level : std::set{its_level, kNewestLevel}) {
     for (const bool restores : {false, true}) {
       Story story(level, 3);
       for (NodeId id = 1; id <= 3; ++id) story.world.offer_level(id, level);
@@ -398,6 +399,10 @@ TEST(Golden, ClusterAndBackupOfTheSixthRelease_KeepEveryTable_AndALeaseOfAYear) 
 
 TEST(Golden, ClusterAndBackupOfTheSeventhRelease_KeepEveryTable_AndALeaseOfAYear) {
   expect_every_table_and_a_long_lease("02a2d591", kNinthLevel);
+}
+
+TEST(Golden, ClusterAndBackupOfTheEighthRelease_KeepEveryTable_AndALeaseOfAYear) {
+  expect_every_table_and_a_long_lease("b518b176", kTenthLevel);
 }
 
 TEST(Golden, LogOfVersion1_IsDumped) {

@@ -4,7 +4,7 @@ import pathlib
 import unittest
 
 from cluster import read_all, wait_until
-from old_release import FIFTH, FIRST, FOURTH, SECOND, SEVENTH, SIXTH, THIRD, MixedCluster
+from old_release import EIGHTH, FIFTH, FIRST, FOURTH, SECOND, SEVENTH, SIXTH, THIRD, MixedCluster
 from releases.upgrade_test import refused_start
 
 
@@ -37,7 +37,7 @@ class StartedByMistake(unittest.TestCase):
         cluster.wait_ready()
         self.assertEqual(cluster.nodes[0].get("key", "?raw").body, b"value")
 
-    def test_at_the_newest_level_every_release_stops_before_it_changes_anything(self):
+    def test_at_the_newest_level_every_release_below_it_stops_before_it_changes_anything(self):
         cluster = self.split_cluster()
         node = cluster.nodes[0]
 
@@ -65,6 +65,9 @@ class StartedByMistake(unittest.TestCase):
 
     def test_held_at_level_9_the_seventh_release_serves(self):
         self.expect_to_serve(self.split_cluster("--feature-level", "9"), SEVENTH)
+
+    def test_at_level_10_the_eighth_release_serves(self):
+        self.expect_to_serve(self.split_cluster(), EIGHTH)
 
     def test_the_seventh_release_reads_what_was_flushed_in_parts(self):
         cluster = MixedCluster(None, ["--feature-level", "9", "--memory", "32MiB"], size=1)

@@ -9,7 +9,7 @@ import unittest
 
 from cluster import BIN, PATIENCE, Cluster, Writer, check_history, wait_until
 from events import Watch
-from old_release import (FIFTH, FIRST, FOURTH, SECOND, SEVENTH, SIXTH, THIRD, MixedCluster,
+from old_release import (EIGHTH, FIFTH, FIRST, FOURTH, SECOND, SEVENTH, SIXTH, THIRD, MixedCluster,
                          fill_tables, old_kvd)
 
 HOLD = ("--feature-level", "1")
@@ -444,6 +444,11 @@ class FromSixthRelease(Upgrade, unittest.TestCase):
 
 class FromSeventhRelease(Upgrade, unittest.TestCase):
     release, level, refusal = SEVENTH, 9, "feature level"
+    newer_write = None
+
+
+class FromEighthRelease(Upgrade, unittest.TestCase):
+    release, level, refusal = EIGHTH, 10, "feature level"
     newer_write = None
 
 
