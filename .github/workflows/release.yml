@@ -1,4 +1,4 @@
-# A tag such as v0.8.0 makes a draft of a release, which the owner then publishes.
+# A tag such as v0.9.0 makes a draft of a release, which the owner then publishes.
 name: release
 on:
   push:
