@@ -56,7 +56,7 @@ class DeletionGuard::GuardedIterator final : public LevelDbBase<leveldb::Iterato
 };
 
 /// Wraps LevelDB so that the guard tracks its snapshots. An iterator must not outlive its snapshot.
-class DeletionGuard::GuardedDb final : public LevelDbBase<leveldb::DB> {
+class DeletionGuard::GuardedDb final : public DbWrapper {
  public:
   GuardedDb(DeletionGuard& guard, std::unique_ptr<leveldb::DB> db)
       : guard_(guard), db_(std::move(db)) {}

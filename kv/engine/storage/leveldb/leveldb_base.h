@@ -35,4 +35,12 @@ extern template class LevelDbBase<leveldb::SequentialFile>;
 extern template class LevelDbBase<leveldb::Snapshot>;
 extern template class LevelDbBase<leveldb::WritableFile>;
 
+/// The base of our wrappers of leveldb::DB. Fedora's LevelDB adds two pure virtual methods to that
+/// interface, which Cairn never calls. They have no `override`, since other systems lack them.
+class DbWrapper : public LevelDbBase<leveldb::DB> {
+ public:
+  void SuspendCompactions() {}
+  void ResumeCompactions() {}
+};
+
 }  // namespace cairn::kv

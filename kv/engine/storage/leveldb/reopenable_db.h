@@ -21,7 +21,7 @@
 
 namespace cairn::kv {
 
-class ReopenableDb final : public LevelDbBase<leveldb::DB> {
+class ReopenableDb final : public DbWrapper {
  public:
   using Opener = std::function<leveldb::Status(leveldb::DB**)>;
 
