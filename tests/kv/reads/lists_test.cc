@@ -200,6 +200,31 @@ TEST(Lists, PinsKeepAQuarterOfTheMemoryAtMost) {
   EXPECT_EQ(values_of(story.page(1, continued)), "111");
 }
 
+/// The partitions of a node that catches up become readable one after another, so the list's pins
+/// keep many different write buffers alive.
+TEST(Lists, TheOnlyListOfARestartedNodeKeepsItsSnapshotInAllPartitions) {
+  static constexpr std::size_t kMemory = 2u << 20;
+  for (const std::uint64_t seed : seeds(4)) {
+    WorldOptions small = Story::newest(seed, 3, [](Options& options) {
+      options.memory_bytes = kMemory;
+      options.partitions = 6;
+    });
+    small.unchecked_options = true;
+    ListStory story(small);
+    ASSERT_TRUE(story.begin());
+    story.fill(1, "1");
+    story.world.crash(3, CrashKind::kProcess);
+    for (int i = 0; i < 120; ++i)
+      story.write(1, "large" + std::to_string(i), std::string(20'000, 'x'));
+    ASSERT_TRUE(story.world.start(3));
+    const ScanResult first = story.page(3);
+    story.fill(1, "2");
+    story.world.run_for(seconds{1});
+    EXPECT_LE(story.metric(3, "cairn_memory_bytes", "part=\"list_pins\""), kMemory);
+    EXPECT_EQ(values_of(story.page(3, first.next.value())), "111");
+  }
+}
+
 TEST(Lists, ASnapshotReleasesThePinsOfItsPartition) {
   ListStory story(10, 3, [](Options& options) { options.log_entries_kept = 100; });
   ASSERT_TRUE(story.begin());

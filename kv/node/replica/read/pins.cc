@@ -14,6 +14,8 @@ constexpr Micros kMaintainPinsEvery = std::chrono::milliseconds{100};
 /// A finished scan's pins expire after this long if the disk has kPinnedGarbageBytes of garbage.
 constexpr Micros kFinishedPinLife = std::chrono::seconds{10};
 constexpr std::uint64_t kPinnedGarbageBytes = 4u << 20;
+/// One scan may take this many times the budget of all pins.
+constexpr std::size_t kBudgetsOfOneScan = 4;
 
 /// Sums the memory of the write buffers that only pinned views keep alive.
 class BufferBudget {
@@ -22,15 +24,21 @@ class BufferBudget {
     for (const EngineView::Buffer& buffer : present.buffers()) paid_.insert(buffer.id);
   }
 
-  /// Charges the view's buffers to the budget, or returns false if they do not fit. The first
-  /// charge always succeeds, so that one scan keeps its snapshot under any load.
-  bool take(const EngineView& view) {
+  /// Charges the view's buffers to the budget, or returns false if they do not fit.
+  ///
+  /// One scan must keep its snapshot under any load, so the first charge always succeeds. That scan
+  /// needs a pin in each partition. On a node that is catching up, the partitions become readable
+  /// at different times, so those pins keep different buffers alive. They may exceed the budget
+  /// too.
+  bool take(std::uint64_t list, const EngineView& view) {
     const auto buffers = view.buffers();
     std::size_t more = 0;
     for (const EngineView::Buffer& buffer : buffers)
       if (!paid_.contains(buffer.id)) more += buffer.bytes;
     if (more == 0) return true;
-    if (spent_ > 0 && spent_ + more > most_) return false;
+    if (spent_ == 0) first_list_ = list;
+    const std::size_t most = list == first_list_ ? kBudgetsOfOneScan * most_ : most_;
+    if (spent_ > 0 && spent_ + more > most) return false;
     spent_ += more;
     for (const EngineView::Buffer& buffer : buffers) paid_.insert(buffer.id);
     return true;
@@ -40,6 +48,7 @@ class BufferBudget {
  private:
   const std::size_t most_;
   std::size_t spent_ = 0;
+  std::uint64_t first_list_ = 0;
   std::set<const void*> paid_;
 };
 
@@ -143,7 +152,8 @@ void Pins::maintain() {
       const bool is_long_finished =
           pin->continued && !pin->active && now - pin->used >= kFinishedPinLife;
       const bool is_usable = usable(*pin, now) && !(keeps_garbage && is_long_finished);
-      const bool stays = is_usable && (!pin->moment.view || budget.take(*pin->moment.view));
+      const bool stays =
+          is_usable && (!pin->moment.view || budget.take(pin->key.first, *pin->moment.view));
       if (is_usable && !stays) ++evicted_;
       pin = stays ? std::next(pin) : drop(pin);
     }
