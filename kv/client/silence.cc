@@ -35,6 +35,16 @@ bool is_unrecorded_refusal(const Call& call, const door::Reply& reply) {
   return state != nullptr && !state->granted;
 }
 
+/// Says whether the request may still be on its way to a node that counts as silent from
+/// `silent_at` on. The node sends nothing until it has all of it, and a copy for another node would
+/// share the client's link, so that both might arrive too late. The call keeps a fifth of its time
+/// for another node, in case this one is dead.
+bool may_be_uploading(const Call& call, Micros silent_at, Micros now) {
+  constexpr std::size_t kSlowLinkBytesPerMs = 128;  // about 1 Mbit/s
+  const std::chrono::milliseconds upload(call.sent_bytes / kSlowLinkBytesPerMs);
+  return now < std::min<Micros>(silent_at + upload, call.deadline - call.timeout / 5);
+}
+
 }  // namespace
 
 void Core::look_at_links(Micros moment) {
@@ -53,7 +63,12 @@ void Core::look_at_links(Micros moment) {
 
 void Core::handle_silence(Link& link, Micros moment) {
   const bool is_dead = link.owes_ping();
-  const std::vector<CallPtr> calls = link.repeatable();
+  std::vector<CallPtr> calls = link.repeatable();
+  const bool has_upload =
+      std::erase_if(calls, [&](const CallPtr& call) {
+        return !is_dead &&
+               may_be_uploading(*call, link.heard_at() + options_.stall_timeout, moment);
+      }) > 0;
   if (is_dead || routes_.find_alternative(link, moment)) {
     routes_.avoid(link, moment + options_.stall_timeout);
     link.set_suspect(true);
@@ -64,6 +79,8 @@ void Core::handle_silence(Link& link, Micros moment) {
       fate_unknown(call, "the node says nothing");
     }
   }
+  // A ping would wait behind the upload, and a node that leaves it unanswered counts as dead.
+  if (has_upload) return;
   // Only sending reveals a connection whose other end is gone, as after a reboot.
   const bool has_stayed = std::ranges::count(calls, &link, &Call::link) > 0;
   if (has_stayed && moment >= link.heard_at() + 2 * options_.stall_timeout && link.protocol() > 1)

@@ -41,7 +41,7 @@ class SlowNodes : public testing::TestWithParam<NodeNumber> {
 
   using Outcomes = std::map<std::string, int>;
   Outcomes outcomes;
-  std::atomic<NodeNumber> writes{0};
+  std::atomic<NodeNumber> writes{0}, large_writes{0};
   std::atomic<int> withdrawals{0};
   std::atomic<int> acquisitions{0};                       // All but the first are granted.
   std::atomic<std::chrono::milliseconds> last_wait{0ms};  // for a lock
@@ -78,6 +78,7 @@ class SlowNodes : public testing::TestWithParam<NodeNumber> {
     }
     ++writes;
     const std::string& key = std::get<Command>(request.body).operations.at(0).key;
+    if (key == "large") ++large_writes;
     if (key == "taken") return {request.id, door::Failure{Error(Errc::kRevisionMismatch)}};
     return {request.id, door::Written{}};
   }
@@ -128,6 +129,30 @@ TEST_P(SlowNodes, APut_OutlastsTheDefaultTimeout_AndGoesToNoNodeTwice) {
   finish();
   EXPECT_EQ(outcomes, (Outcomes{{"ok", 1}}));
   EXPECT_LE(writes, GetParam());
+}
+
+TEST_P(SlowNodes, ALargePut_GetsTimeForItsUpload_WhileASmallOneMovesOn) {
+  client.async_put("session", "v", {.timeout = 2min}, counted<PutResult>());
+  finish();
+  writes = 0;
+  client.async_put("large", std::string(1'000'000, 'v'), {.timeout = 2min}, counted<PutResult>());
+  client.async_put("small", "v", {.timeout = 2min}, counted<PutResult>());
+  pass(1500ms);
+  EXPECT_EQ(writes - large_writes, std::min<NodeNumber>(GetParam(), 2));
+  finish();
+  EXPECT_EQ(large_writes, 1);
+  EXPECT_EQ(outcomes, (Outcomes{{"ok", 3}}));
+}
+
+TEST_P(SlowNodes, ALargePut_TriesAnotherNodeBeforeItsTimeout) {
+  client.async_put("session", "v", {.timeout = 2min}, counted<PutResult>());
+  finish();
+  client.async_put("large", std::string(1'000'000, 'v'), {.timeout = 5s}, counted<PutResult>());
+  pass(3500ms);
+  EXPECT_EQ(large_writes, 1);
+  pass(1s);
+  EXPECT_EQ(large_writes, std::min<NodeNumber>(GetParam(), 2));
+  finish();
 }
 
 TEST_P(SlowNodes, ALateRefusal_IsTheAnswer) {

@@ -87,7 +87,8 @@ struct ClientOptions {
   /// For a connection to be made, hello included, 1 ms .. 10 min.
   std::chrono::milliseconds dial_timeout{1000};
   /// A node that has said nothing for so long while it owes answers is asked no more for now; what
-  /// may be repeated goes to another too, and the first answer counts, 10 ms .. 10 min.
+  /// may be repeated goes to another too, and the first answer counts, 10 ms .. 10 min. A large
+  /// request gets a further second for each 128 KiB, within four fifths of its timeout.
   std::chrono::milliseconds stall_timeout{1000};
   /// Connections to each node, 1 .. 64.
   std::size_t connections_per_node = 1;
