@@ -95,7 +95,7 @@ class Backend {
 
   virtual void backup(kv::Callback<std::shared_ptr<kv::BackupStream>> done) = 0;
   [[nodiscard]] virtual std::vector<std::string> not_ready_reasons() const = 0;
-  /// See kv::takes_requests().
+  /// See Store::takes_requests().
   [[nodiscard]] virtual bool takes_requests() const { return not_ready_reasons().empty(); }
   [[nodiscard]] virtual kv::ClusterView cluster() const = 0;
   [[nodiscard]] virtual kv::RingView ring(std::string_view key) const = 0;

@@ -37,7 +37,7 @@ class StoreBackend : public Backend {
     return kv::leader_hint(store_, key);
   }
   bool leads_a_partition() const override { return kv::leads_a_partition(store_); }
-  bool takes_requests() const override { return kv::takes_requests(store_); }
+  bool takes_requests() const override { return store_.takes_requests(); }
   bool orders_writes() const override { return kv::orders_writes(store_); }
   std::uint64_t date_ms() const override { return kv::date_ms_of(store_); }
   kv::PartitionSummary summary() const override { return kv::summary_of(store_); }

@@ -178,6 +178,8 @@ struct Client::Impl final : Driver {
   std::uint64_t random() override { return core->random(); }
   std::shared_ptr<RetryTurns> retry_turns() override { return turns; }
   milliseconds timeout() const override { return core->options().timeout; }
+  /// A client is not told the window. It needs no key either: its session lets it repeat a commit.
+  std::optional<milliseconds> idempotency_window() const override { return std::nullopt; }
 
   Result<void> wait(const std::function<void(Wake)>& begin) override {
     if (core->left_behind()) return forked_away();

@@ -3,14 +3,17 @@ cairn_library(kv_key_value
   attempt.cc
   backup.cc
   follower.cc
+  get_many.cc
   held_lease.cc
   key_value.cc
   lock.cc
   lost_claim.cc
   pinned_reads.cc
+  remove_all.cc
   renewer.cc
   stoppable_calls.cc
   transact.cc
+  transaction_commit.cc
   wait_for_replicas.cc
   watch.cc)
 target_link_libraries(cairn_kv_key_value PUBLIC cairn::kv_command Threads::Threads)

@@ -60,16 +60,21 @@ std::multimap<std::string_view, Item*> items_with_ttl(std::vector<TxnOpResult>& 
   return found;
 }
 
+/// Copies the remaining ttl of each unchanged item from `present`, because a read at a past
+/// revision returns the full ttl.
+void count_down_ttls(std::vector<TxnOpResult>& past, std::vector<TxnOpResult>& present) {
+  const auto newest = items_with_ttl(present);
+  for (const auto& [key, item] : items_with_ttl(past))
+    if (const auto at = newest.find(key);
+        at != newest.end() && at->second->mod_revision == item->mod_revision)
+      item->ttl = at->second->ttl;
+}
+
 /// Collects the results of reads that are made at the same time.
-class PinnedResults : public std::enable_shared_from_this<PinnedResults> {
+class PinnedResults {
  public:
-  PinnedResults(const KeyValue& kv, const std::vector<TxnOp>& reads, Timeout timeout,
-                Callback<std::vector<TxnOpResult>> done)
-      : kv_(kv),
-        present_{.then = reads, .timeout = timeout},
-        results_(reads.size()),
-        missing_(reads.size()),
-        done_(std::move(done)) {}
+  PinnedResults(std::size_t reads, Callback<std::vector<TxnOpResult>> done)
+      : results_(reads), missing_(reads), done_(std::move(done)) {}
 
   /// Records one read's result. With a callback executor, several threads may call this at once.
   void take(std::size_t index, Result<TxnOpResult> result) {
@@ -82,27 +87,10 @@ class PinnedResults : public std::enable_shared_from_this<PinnedResults> {
     const std::optional<Error> failure = std::move(failure_);
     lock.unlock();
     if (failure) return done_(*failure);
-    if (items_with_ttl(results_).empty()) return done_(std::move(results_));
-    kv_.async_txn(std::move(present_), [self = shared_from_this()](Result<TxnResult> present) {
-      if (!present) return self->done_(present.error());
-      self->count_down_ttls(present->results);
-      self->done_(std::move(self->results_));
-    });
+    done_(std::move(results_));
   }
 
  private:
-  /// Copies the remaining ttl of each unchanged item from `present`, because a read at a past
-  /// revision returns the full ttl.
-  void count_down_ttls(std::vector<TxnOpResult>& present) {
-    const auto newest = items_with_ttl(present);
-    for (const auto& [key, item] : items_with_ttl(results_))
-      if (const auto at = newest.find(key);
-          at != newest.end() && at->second->mod_revision == item->mod_revision)
-        item->ttl = at->second->ttl;
-  }
-
-  KeyValue kv_;
-  Txn present_;
   port::Mutex mutex_;
   std::vector<TxnOpResult> results_;  // Each read fills its own element; the last one takes all.
   std::size_t missing_ CAIRN_GUARDED_BY(mutex_);
@@ -129,13 +117,28 @@ void release_pin(const KeyValue& kv, Pin pin) {
   if (pin.last_page) detail::stoppable(kv, {}).async_scan(std::move(*pin.last_page), nullptr);
 }
 
-void read_pinned(const KeyValue& kv, const std::vector<TxnOp>& reads, const ReadOptions& options,
-                 Callback<std::vector<TxnOpResult>> done) {
-  const auto all = std::make_shared<PinnedResults>(kv, reads, options.timeout, std::move(done));
+void read_past(const KeyValue& kv, const std::vector<TxnOp>& reads, const ReadOptions& options,
+               Callback<std::vector<TxnOpResult>> done) {
+  const auto all = std::make_shared<PinnedResults>(reads.size(), std::move(done));
   // Read the size only once: the last callback may change `reads` before this loop has ended.
   for (std::size_t i = 0, count = reads.size(); i < count; ++i)
     read_one_pinned(kv, reads[i], options,
                     [all, i](Result<TxnOpResult> result) { all->take(i, std::move(result)); });
+}
+
+void read_pinned(const KeyValue& kv, const std::vector<TxnOp>& reads, const ReadOptions& options,
+                 Callback<std::vector<TxnOpResult>> done) {
+  auto was_read = [kv = kv, again = Txn{.then = reads, .timeout = options.timeout},
+                   done = std::move(done)](Result<std::vector<TxnOpResult>> past) mutable {
+    if (!past || items_with_ttl(*past).empty()) return done(std::move(past));
+    kv.async_txn(std::move(again), [past = std::move(*past),
+                                    done = std::move(done)](Result<TxnResult> present) mutable {
+      if (!present) return done(present.error());
+      count_down_ttls(past, present->results);
+      done(std::move(past));
+    });
+  };
+  read_past(kv, reads, options, std::move(was_read));
 }
 
 void read_unchanged(const KeyValue& kv, const std::vector<TxnOp>& reads, const ReadOptions& options,

@@ -19,8 +19,12 @@ void pin_present(const KeyValue& kv, const ReadOptions& options, Callback<Pin> d
 /// Unpins the revision by finishing its scan, so it does not evict the snapshots of running scans.
 void release_pin(const KeyValue& kv, Pin pin);
 
-/// Answers one or more gets and lists as a transaction would have at `options.revision`. It fails
-/// with kCompacted if the pin is gone, or if rights hide a part of a list.
+/// Answers one or more gets and lists at `options.revision`, all at the same time. It fails with
+/// kCompacted if that revision is no longer kept, or if rights hide a part of a list.
+void read_past(const KeyValue& kv, const std::vector<TxnOp>& reads, const ReadOptions& options,
+               Callback<std::vector<TxnOpResult>> done);
+
+/// Like read_past(), but an unchanged item shows what is left of its ttl, as in a transaction.
 void read_pinned(const KeyValue& kv, const std::vector<TxnOp>& reads, const ReadOptions& options,
                  Callback<std::vector<TxnOpResult>> done);
 

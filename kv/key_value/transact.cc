@@ -1,4 +1,4 @@
-// transact() and update(), and what their functions call.
+// transact(), try_transact() and update(), and what their functions call.
 #include <array>
 #include <charconv>
 #include <cmath>
@@ -45,6 +45,7 @@ struct Updater {
 
 using calls::Concluded;
 using calls::Updater;
+using detail::TransactKind;
 
 // --- what the function calls -------------------------------------------------------------------
 
@@ -149,34 +150,47 @@ Result<TransactResult> transact_result(const Result<Concluded>& concluded) {
 
 }  // namespace
 
-Result<TransactResult> KeyValue::transact(const TransactFunction& function,
-                                          TransactOptions options) {
+Result<TransactResult> KeyValue::run_transaction(TransactKind kind,
+                                                 const TransactFunction& function,
+                                                 TransactOptions options) {
   return transact_result(
-      std::make_shared<Transaction::Run>(calls::inner_of(*this), std::move(options))
+      std::make_shared<Transaction::Run>(calls::inner_of(*this), kind, std::move(options))
           ->run(function));
 }
 
-void KeyValue::async_transact(TransactFunction function, TransactOptions options,
-                              Callback<TransactResult> done) {
-  std::make_shared<Transaction::Run>(*this, std::move(options))
+void KeyValue::start_transaction(TransactKind kind, TransactFunction function,
+                                 TransactOptions options, Callback<TransactResult> done) {
+  std::make_shared<Transaction::Run>(*this, kind, std::move(options))
       ->start(std::move(function),
               [done = calls::or_dropped(std::move(done))](const Result<Concluded>& concluded) {
                 done(transact_result(concluded));
               });
 }
 
+Result<TransactResult> KeyValue::transact(const TransactFunction& function,
+                                          TransactOptions options) {
+  return run_transaction(TransactKind::kTransact, function, std::move(options));
+}
+
+void KeyValue::async_transact(TransactFunction function, TransactOptions options,
+                              Callback<TransactResult> done) {
+  start_transaction(TransactKind::kTransact, std::move(function), std::move(options),
+                    std::move(done));
+}
+
 Result<UpdateResult> KeyValue::update(StringViewArg key, const UpdateFunction& function,
                                       TransactOptions options) {
   const auto updater = std::make_shared<Updater>(Updater{std::string(key), function});
-  const auto run =
-      std::make_shared<Transaction::Run>(calls::inner_of(*this), std::move(options), updater->key);
+  const auto run = std::make_shared<Transaction::Run>(
+      calls::inner_of(*this), TransactKind::kTransact, std::move(options), updater->key);
   return updater->result_of(run->run(Updater::function_of(updater)));
 }
 
 void KeyValue::async_update(StringArg key, UpdateFunction function, TransactOptions options,
                             Callback<UpdateResult> done) {
   const auto updater = std::make_shared<Updater>(Updater{std::move(key), std::move(function)});
-  std::make_shared<Transaction::Run>(*this, std::move(options), updater->key)
+  std::make_shared<Transaction::Run>(*this, TransactKind::kTransact, std::move(options),
+                                     updater->key)
       ->start(Updater::function_of(updater),
               [updater, done = calls::or_dropped(std::move(done))](Result<Concluded> concluded) {
                 done(updater->result_of(std::move(concluded)));

@@ -41,18 +41,20 @@ using Verdict = std::optional<Concluded>;
 
 }  // namespace calls
 
-/// One call of transact(). Its steps follow each other, so it needs no lock, although the function
-/// of a blocking call runs on another thread than the callbacks.
+/// One call of transact(), try_transact() or update(). Its steps follow each other, so it needs no
+/// lock, although the function of a blocking call runs on another thread than the callbacks.
 class Transaction::Run : public std::enable_shared_from_this<Run> {
  public:
   using Concluded = calls::Concluded;
   using Verdict = calls::Verdict;
+  using Kind = detail::TransactKind;
   using Results = std::vector<TxnOpResult>;
 
   /// `read_back` names a key whose value a replayed commit must report.
-  Run(const KeyValue& kv, TransactOptions options, std::string read_back = {})
+  Run(const KeyValue& kv, Kind kind, TransactOptions options, std::string read_back = {})
       : kv_(detail::stoppable(kv, options.stop)),
         driver_(*kv_.driver()),
+        kind_(kind),
         options_(std::move(options)),
         deadline_(driver_.now() + options_.timeout.or_else(driver_.timeout())),
         last_retry_(deadline_ - (deadline_ - driver_.now()) / 10),
@@ -115,6 +117,8 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
 
   void set_result(std::string_view bytes) {
     if (interrupted()) throw LeaveFunction();
+    if (kind_ != Kind::kTransact)
+      fail(Error(Errc::kBadRequest, "try_transact takes no result(): return the value instead"));
     if (bytes.size() > kTxnResultBytesMax)
       fail(Error(Errc::kTooLarge, "the result has more than 1 MiB: return the name of a key"));
     result_ = bytes;
@@ -144,6 +148,10 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   [[nodiscard]] std::optional<Error> refuse(const TransactFunction& function) const {
     if (!function) return Error(Errc::kBadRequest, "a transaction needs a function");
     if (options_.attempts_max == 0) return Error(Errc::kBadRequest, "attempts_max must not be 0");
+    if (kind_ == Kind::kTryWithValue && keyed())
+      return Error(Errc::kBadRequest,
+                   "an idempotency key cannot keep the function's value: return Result<void>, or "
+                   "use transact() with Transaction::result()");
     if (options_.timeout.over()) return calls::given_no_time();
     return std::nullopt;
   }
@@ -183,9 +191,9 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
     });
   }
 
-  void send(Txn txn, Committed if_cancelled, Callback<TxnResult> done) {
+  void send(Txn txn, calls::Micros deadline, Committed if_cancelled, Callback<TxnResult> done) {
     if (options_.stop.stop_requested()) return done(calls::cancelled());
-    txn.timeout = calls::time_until(driver_, deadline_);
+    txn.timeout = calls::time_until(driver_, deadline);
     kv_.async_txn(std::move(txn), kv_.cancellable(options_.stop, if_cancelled, std::move(done)));
   }
 
@@ -205,7 +213,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
 
   void fetch_present(const Callback<void>& done) {
     unpin();
-    send({.conditions = attempt_.guards(), .then = wanted_, .fence = options_.fence},
+    send({.conditions = attempt_.guards(), .then = wanted_, .fence = options_.fence}, deadline_,
          Committed::kNo, [self = shared_from_this(), done](Result<TxnResult> result) {
            self->fetched(std::exchange(self->wanted_, {}), std::move(result));
            done({});
@@ -214,9 +222,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
 
   void fetched(const std::vector<TxnOp>& reads, Result<TxnResult> result) {
     if (!result) {
-      Error& error = failure_.emplace(result.error());
-      if (error.code == Errc::kOutcomeUnknown) error.code = Errc::kTimeout;
-      error.committed = Committed::kNo;
+      failure_ = calls::as_read_error(result.error());
     } else if (!result->succeeded) {
       conflict_ = true;
     } else if (result->results.size() != reads.size()) {
@@ -279,74 +285,17 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
 
   void unpin() { calls::release_pin(kv_, std::exchange(pin_, {})); }
 
-  /// Returns the key for the commit's first condition. A transaction is routed to that key's
-  /// partition, which stores the idempotency key.
-  [[nodiscard]] const std::string& home_key() const {
-    return first_key_.empty() ? options_.idempotency_key : first_key_;
-  }
-  [[nodiscard]] Compare always_true() const {
-    return {.key = home_key(), .relation = Compare::Relation::kGreaterOrEqual};
-  }
-  /// Says whether the transaction stores writes or a result if it succeeds.
-  [[nodiscard]] static bool has_effect(const Txn& txn) {
-    return !txn.then.empty() || !txn.result.empty();
-  }
-
+  // These are in transaction_commit.cc.
   /// Commits, retries or ends the attempt, once the function has ended.
-  void conclude(Callback<Verdict> done) {
-    if (conflict_) return retry(std::move(done));
-    // With an idempotency key, check for an earlier commit before reporting a failure that values
-    // caused: a retry can fail on the very values that the first call wrote.
-    const bool by_values = failure_ && (thrown_ || failure_->code == Errc::kNotANumber ||
-                                        failure_->code == Errc::kOutOfRange);
-    if (failure_ && !(by_values && keyed())) return done(last_word(*failure_));
-    Txn txn{.idempotency_key = options_.idempotency_key, .attempt = keyed()};
-    if (!failure_ && !aborted_) txn.then = attempt_.writes();
-    if (!failure_ && !aborted_ && keyed()) txn.result = result_;
-    if (has_effect(txn)) {
-      if (others_are_first()) return retry(std::move(done));
-      txn.conditions = attempt_.guards();
-      txn.fence = options_.fence;
-      const bool begins_at_home =
-          txn.conditions.empty() ? !txn.then.empty() : txn.conditions.front().key == home_key();
-      if (keyed() && !begins_at_home) txn.conditions.insert(txn.conditions.begin(), always_true());
-      if (keyed() && !read_back_.empty()) txn.then.push_back(TxnOp::get(read_back_));
-    } else if (keyed()) {
-      // These conditions never hold, so the Txn only asks whether the key has committed before.
-      txn.conditions = {Compare::exists(home_key()), Compare::absent(home_key())};
-    } else {
-      return done(without_writes());
-    }
-    commit(std::make_shared<const Txn>(std::move(txn)), 0, std::move(done));
-  }
-
-  void commit(const std::shared_ptr<const Txn>& txn, unsigned failures, Callback<Verdict> done) {
-    const bool writes = has_effect(*txn);
-    send(*txn, writes ? Committed::kUnknown : Committed::kNo,
-         [=, self = shared_from_this(), done = std::move(done)](Result<TxnResult> result) mutable {
-           if (!result) return self->commit_failed(txn, failures, result.error(), std::move(done));
-           self->unsettled_ = false;
-           if (result->succeeded) return done(self->committed(*result));
-           if (!writes) return done(self->without_writes());
-           self->retry(std::move(done));
-         });
-  }
-
-  /// Handles a failed commit. The function never runs again while the commit's outcome is unknown
-  /// (hazard C1). With an idempotency key, the same commit is sent again to find out.
+  void conclude(Callback<Verdict> done);
+  [[nodiscard]] const std::string& home_key() const;
+  void make_repeatable(Txn& commit);
+  void commit(const std::shared_ptr<const Txn>& txn, unsigned failures, Callback<Verdict> done);
   void commit_failed(const std::shared_ptr<const Txn>& txn, unsigned failures, const Error& error,
-                     Callback<Verdict> done) {
-    if (error.committed == Committed::kUnknown && has_effect(*txn)) {
-      unsettled_ = true;
-      may_still_commit_ = may_still_commit_ || attempt_.guards_can_recover();
-    }
-    const calls::Micros pause = calls::pause_after(driver_, failures);
-    if (!keyed() || !calls::is_transient(error) || driver_.now() + pause >= deadline_)
-      return done(last_word(error));
-    after(pause, std::move(done), [this, txn, failures](Callback<Verdict> go_on) {
-      commit(txn, failures + 1, std::move(go_on));
-    });
-  }
+                     Callback<Verdict> done);
+  [[nodiscard]] Verdict committed(TxnResult& answer) const;
+  [[nodiscard]] Result<Verdict> without_writes() const;
+  [[nodiscard]] Error last_word(Error error) const;
 
   void retry(Callback<Verdict> done) {
     const calls::Micros pause =
@@ -425,32 +374,9 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
                                      }));
   }
 
-  [[nodiscard]] Verdict committed(TxnResult& answer) const {
-    Concluded concluded{{true, answer.revision, conflicts_ + 1, answer.replayed}, {}};
-    concluded.result.result = keyed() ? std::move(answer.result) : std::string(result_);
-    if (!answer.results.empty()) concluded.read_back = std::move(answer.results.back().item);
-    return concluded;
-  }
-
-  [[nodiscard]] Result<Verdict> without_writes() const {
-    if (failure_) return last_word(*failure_);
-    if (may_still_commit_) return last_word(Error(Errc::kOutcomeUnknown, "the function gave up"));
-    return Verdict(Concluded{{!aborted_, moment_, conflicts_ + 1, false, result_}, {}});
-  }
-
-  /// Marks the final error as Committed::kUnknown if a commit may still arrive, because "not
-  /// committed" is a promise (hazard C2).
-  [[nodiscard]] Error last_word(Error error) const {
-    if (!unsettled_ && !may_still_commit_) return error;
-    if (error.code != Errc::kCancelled && error.committed != Committed::kUnknown)
-      error =
-          Error(Errc::kOutcomeUnknown, "a commit has an unknown fate (" + error.message() + ")");
-    error.committed = Committed::kUnknown;
-    return error;
-  }
-
   KeyValue kv_;
   Driver& driver_;
+  const Kind kind_;
   const TransactOptions options_;
   const calls::Micros deadline_;
   /// No attempt begins after this time: with so little left, its outcome might stay unknown.
@@ -486,6 +412,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   /// The first key or prefix that was read, or else the first key that was written.
   std::string first_key_;
   std::uint32_t conflicts_ = 0;
+  calls::Micros commit_deadline_{0};  // The present commit is sent again only until this time.
   bool unsettled_ = false;  // a commit got no answer, and no repeat of it has got one since
   /// Set if a commit got no answer, and a delayed copy of it could find its conditions true again.
   /// The idempotency key lets only one commit through, so the function may run again all the same.

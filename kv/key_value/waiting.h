@@ -123,6 +123,14 @@ template <class T>
   return Error(Errc::kCancelled, "the call was cancelled", committed);
 }
 
+/// Returns the error of a transaction that only reads. Such a transaction may go through the log
+/// and lose its answer there, but it has no outcome that could be unknown.
+[[nodiscard]] inline Error as_read_error(Error error) {
+  if (error.code == Errc::kOutcomeUnknown) error.code = Errc::kTimeout;
+  error.committed = Committed::kNo;
+  return error;
+}
+
 /// Runs a program's function and turns its exceptions into errors, because inside a callback nobody
 /// else could catch them.
 template <class Function>

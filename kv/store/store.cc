@@ -1,6 +1,7 @@
 #include "cairn/kv/store.h"
 
 #include <algorithm>
+#include <functional>
 #include <string>
 #include <thread>
 #include <type_traits>
@@ -339,6 +340,10 @@ std::vector<std::string> Store::not_ready_reasons() const {
   return impl_->look<std::vector<std::string>>({"the store has stopped"}, [this](const Node& node) {
     return lines_for_program(*impl_->host, node.not_ready_reasons(impl_->who));
   });
+}
+
+bool Store::takes_requests() const {
+  return !impl_->host->stopped() && impl_->look(false, std::mem_fn(&Node::takes_requests));
 }
 
 ClusterView Store::cluster() const {

@@ -116,8 +116,8 @@ _BRACED = re.compile(r"[(,]\s*(?:[\w:]+(?:<[^<>]*>)?)?\s*\{")
 _NAMED_BRACES = re.compile(r"[(,]\s*[\w:]+(?:<[^<>]*>)?\s*\{")
 # Where braces alone make what has no destructor (cairn/kv/async.h).
 _TAKES_BRACES = re.compile(
-    r"\basync_(?:put|remove(?:_prefix)?|write|get|scan|for_each(?:_page)?|transact|update|watch"
-    r"|next|lock|hold_lease|follow|list_leases)\("
+    r"\basync_(?:put|remove(?:_prefix|_all)?|write|get|scan|for_each(?:_page)?|update|watch"
+    r"|(?:try_)?transact|next|lock|hold_lease|follow|list_leases)\("
 )
 
 

@@ -8,6 +8,7 @@ namespace cairn::kv {
 template <>
 struct FieldList<PeerStatus> : FieldListOf<PeerStatus> {
   static constexpr std::string_view kName = "PeerStatus";
+  static constexpr std::size_t kLocalMembers = 1;  // foreign
   static void list(auto& f, auto& x) {
     f(1, "node", x.node);
     f(2, "address", x.address);

@@ -1,7 +1,8 @@
-// Programs that call transact() and update() on the same few keys, and list them with a delimiter.
-// At most one run of a function commits, even if the call is repeated under its idempotency key,
-// and that run has read the state just below its revision. A call that says "not committed" has
-// written nothing. A page has the next keys and folders of the state at its revision.
+// Programs that call transact(), try_transact() and update() on the same few keys. They also read
+// them with get_many(), list them with a delimiter, and delete them with remove_all(). At most one
+// run of a function commits, even if the call is repeated under its idempotency key, and that run
+// has read the state just below its revision. A call that says "not committed" has written nothing.
+// A page has the next keys and folders of the state at its revision.
 #include <algorithm>
 #include <set>
 
@@ -18,7 +19,8 @@ class LibraryTransactionWorkload final : public LibraryWorkload {
   explicit LibraryTransactionWorkload(Scene& scene)
       : LibraryWorkload(scene, "LIBRARY-TXN", "library-txn", 4,
                         {"library-commits", "library-updates", "library-aborts",
-                         "library-conflicts", "library-replays", "library-folders"}) {}
+                         "library-conflicts", "library-replays", "library-folders", "library-tries",
+                         "library-many-gets", "library-removals"}) {}
 
  private:
   /// One run of a function up to its end.
@@ -41,10 +43,14 @@ class LibraryTransactionWorkload final : public LibraryWorkload {
   void use_library(Actor& actor) override {
     if (actor.number == 0) return write_anywhere(actor);
     if (chance(actor.random, 200)) return list_folders(actor);
+    if (chance(actor.random, 100)) return get_many(actor);
+    if (chance(actor.random, 50)) return remove_all(actor);
     const IntentPtr intent = intents_.emplace_back(std::make_shared<Intent>());
     intent->kind = static_cast<Intent::Kind>(actor.random.between(0, 4));
     intent->from = pick_key(actor, area());
     intent->to = pick_key(actor, area());
+    if (intent->kind != Intent::Kind::kUpdate && chance(actor.random, 300))
+      return try_transact(actor, intent);
     if (chance(actor.random, 500))
       intent->idempotency_key = "intent-" + std::to_string(intents_.size());
     carry_out(actor, intent);
@@ -66,16 +72,12 @@ class LibraryTransactionWorkload final : public LibraryWorkload {
               !intent->idempotency_key.empty() && chance(actor.random, result ? 100 : 600);
           repeats ? carry_out(actor, intent) : rest(actor);
         });
-    const auto note_run = [this, call, intent, first = intent->runs.size(),
-                           deadline = world().now() + plan().timeout] {
-      note_callback(*call);
-      if (plan().calm && intent->runs.size() > first && world().now() + kAttemptMayTake > deadline)
-        call->tight_deadline = deadline;
-    };
+    const std::function<void()> note_run = run_observer(call, intent);
     if (!updates) {
       const auto function = [this, note_run, intent](Transaction& t) {
         note_run();
-        intent->runs.push_back(run_function(*intent, t));
+        t.result(intent->runs.emplace_back(run_function(*intent, t)).value);
+        if (intent->kind == Intent::Kind::kAbort) t.abort();
       };
       return store(actor).async_transact(function, options, done);
     }
@@ -90,6 +92,41 @@ class LibraryTransactionWorkload final : public LibraryWorkload {
     });
   }
 
+  /// Returns what a call's function must call at the start of each run.
+  std::function<void()> run_observer(const OpenCallPtr& call, const IntentPtr& intent) {
+    return [this, call, intent, first = intent->runs.size(),
+            deadline = world().now() + plan().timeout] {
+      note_callback(*call);
+      if (plan().calm && intent->runs.size() > first && world().now() + kAttemptMayTake > deadline)
+        call->tight_deadline = deadline;
+    };
+  }
+
+  void try_transact(Actor& actor, const IntentPtr& intent) {
+    const OpenCallPtr call =
+        open_call(actor, "try_transact", {Errc::kTxnConflict, Errc::kOutOfRange});
+    const auto function = [this, intent, note_run = run_observer(call, intent)](
+                              Transaction& t) -> Result<std::string> {
+      note_run();
+      intent->runs.push_back(run_function(*intent, t));
+      // The next run begins with another key, and so often in another partition.
+      std::swap(intent->from, intent->to);
+      if (intent->kind == Intent::Kind::kAbort) return Error(Errc::kOutOfRange);
+      return intent->runs.back().value;
+    };
+    const auto then = [this, &actor, intent](const Span& span, const Result<std::string>& value) {
+      rest(actor);
+      if (!value) return failed(span, *intent, 0, value.error());
+      reached("library-tries");
+      expect_of_cluster(span, [value = *value](const ClusterModel& model) {
+        return model.writes_of(value).size() == 1 ? "" : "has not put \"" + value + "\" once";
+      });
+    };
+    store(actor).async_try_transact(function,
+                                    {.timeout = plan().timeout, .stop = maybe_cancel(actor, call)},
+                                    ending<std::string>(call, then));
+  }
+
   FunctionRun run_function(const Intent& intent, Transaction& t) {
     using enum Intent::Kind;
     FunctionRun seen{new_value()};
@@ -100,8 +137,7 @@ class LibraryTransactionWorkload final : public LibraryWorkload {
       seen.saw(key, item ? &*item : nullptr);
     }
     if (intent.kind == kMove) t.remove(intent.from);
-    t.put(intent.to, seen.value).result(seen.value);
-    if (intent.kind == kAbort) t.abort();
+    t.put(intent.to, seen.value);
     return seen;
   }
 
@@ -153,6 +189,64 @@ class LibraryTransactionWorkload final : public LibraryWorkload {
         }
       }
     }
+  }
+
+  // --- calls on many keys
+
+  void get_many(Actor& actor) {
+    using Items = std::vector<std::optional<Item>>;
+    std::vector<std::string> keys(3);
+    for (std::string& key : keys) key = pick_key(actor, area());
+    const auto then = [this, &actor, keys](const Span& span, const Result<Items>& items) {
+      rest(actor);
+      if (!items) return;
+      reached("library-many-gets");
+      FunctionRun seen;
+      for (std::size_t i = 0; i < keys.size(); ++i)
+        seen.saw(keys[i], items->at(i) ? &*items->at(i) : nullptr);
+      expect_of_cluster(span, std::bind_front(check_snapshot, seen, span.begin));
+    };
+    store(actor).async_get_many(
+        keys, {.timeout = plan().timeout},
+        cancellable<Items>(actor, open_call(actor, "get_many"), Committed::kNo, then));
+  }
+
+  /// Checks that the reads show one state, which has all writes that were answered before `time`.
+  static std::string check_snapshot(const FunctionRun& seen, Time time, const ClusterModel& model) {
+    KeyRanges keys;
+    for (const auto& [range, items] : seen.reads) keys.push_back(range);
+    const ClusterModel::Change* const answered = model.newest_answered(keys, time);
+    const Revision oldest = answered != nullptr ? answered->revision : 0;
+    const std::string wrong = check_reads(model, seen, oldest);
+    if (wrong.empty()) return {};
+    for (const ClusterModel::Change& change : model.between(oldest, UINT64_MAX))
+      if (check_reads(model, seen, change.revision).empty()) return {};
+    return "shows no single state, and " + wrong;
+  }
+
+  void remove_all(Actor& actor) {
+    const std::string folder = area().prefix + "x/";
+    const OpenCallPtr call = open_call(actor, "remove_all");
+    const auto then = [this, &actor, folder](const Span& span, const auto& removed) {
+      rest(actor);
+      if (!removed) return;
+      if (removed->deleted > 0) reached("library-removals");
+      expect_of_cluster(span, [folder, span](const ClusterModel& model) -> std::string {
+        for (const auto& [key, versions] : model.keys()) {
+          const ClusterModel::Change* const old =
+              model.newest_answered({only_key(key)}, span.begin);
+          if (!key.starts_with(folder) || old == nullptr || !old->after) continue;
+          const auto next =
+              std::ranges::upper_bound(versions, old->revision, {}, &Model::Change::revision);
+          if (next == versions.end() || next->decided_at > span.end)
+            return "has left " + old->text();
+        }
+        return {};
+      });
+    };
+    store(actor).async_remove_all(folder,
+                                  {.timeout = plan().timeout, .stop = maybe_cancel(actor, call)},
+                                  ending<RemoveAllResult>(call, then));
   }
 
   // --- lists with a delimiter

@@ -111,6 +111,10 @@ class NodeDriver final : public kv::Driver {
   std::chrono::milliseconds timeout() const override {
     return exists() ? stage_->world->options_of(id_).timeout : kv::Options().timeout;
   }
+  std::optional<std::chrono::milliseconds> idempotency_window() const override {
+    if (!exists()) return Driver::idempotency_window();
+    return stage_->world->options_of(id_).idempotency_window;
+  }
 
   kv::Result<void> wait(const std::function<void(Wake)>& begin) override {
     if (stage_->world == nullptr) return cluster_is_gone();

@@ -56,6 +56,9 @@ struct Store::Impl final : Driver {
   std::chrono::microseconds now() const override { return host->loop().monotonic(); }
   std::uint64_t random() override { return port::system_random(); }
   std::chrono::milliseconds timeout() const override { return host->timeout(); }
+  std::optional<std::chrono::milliseconds> idempotency_window() const override {
+    return host->idempotency_window();
+  }
   Result<void> wait(const std::function<void(Wake)>& begin) override;
   std::shared_ptr<void> before_stop(const std::function<void()>& task) override {
     return host->left_behind() ? nullptr : stop_tasks->add(task);

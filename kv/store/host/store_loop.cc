@@ -60,11 +60,6 @@ bool leads_a_partition(const Store& store) {
          StoreAccess::impl(store).look(false, std::mem_fn(&Node::leads_a_partition));
 }
 
-bool takes_requests(const Store& store) {
-  return loop_runs(store) &&
-         StoreAccess::impl(store).look(false, std::mem_fn(&Node::takes_requests));
-}
-
 bool orders_writes(const Store& store) {
   return loop_runs(store) && StoreAccess::host(store).node().orders_writes();
 }

@@ -32,16 +32,13 @@ void note_refusal(const Store& store, RefusedAt limit, std::size_t most);
 /// See IoThreads::start(). The threads live as long as the store.
 [[nodiscard]] Result<std::vector<IoThread*>> io_threads_of(const Store& store, std::size_t count);
 
-// Called from any thread but the loop's, these five functions wait for the loop.
+// Called from any thread but the loop's, these four functions wait for the loop.
 
 /// Runs a callback of the program, unless the store has stopped.
 void run_on_loop(const Store& store, const std::function<void()>& callback);
 /// Returns the id of the user for whom a handle from Store::as() acts, or 0 if there is none.
 [[nodiscard]] std::uint64_t user_of(const Store& store);
 [[nodiscard]] bool leads_a_partition(const Store& store);
-/// Says whether the node is ready, or lacks only disk space while no other node is better off. Such
-/// a node still serves reads and deletes.
-[[nodiscard]] bool takes_requests(const Store& store);
 [[nodiscard]] std::uint64_t date_ms_of(const Store& store);
 
 // The next three functions are cheap enough for every request. Loop thread only.

@@ -88,7 +88,9 @@ class EveryCall {
     async_remove(kv_, "remove", as("remove"));
     async_write(kv_, WriteBatch().put("write", "v").put("a", "v").put("b", "v"), as("write"));
     async_remove_prefix(kv_, "remove_prefix", as("remove_prefix"));
+    async_remove_all(kv_, "remove_all", as("remove_all"));
     async_get(kv_, "old", as("get"));
+    async_get_many(kv_, {"old", "a"}, as("get_many"));
     async_scan(kv_, {}, as("scan"));
     async_for_each(kv_, {}, function("for_each", true), as("for_each"));
     async_for_each_page(kv_, {}, function("for_each_page", true), as("for_each_page"));
@@ -98,6 +100,12 @@ class EveryCall {
       t.put("transact", t.number("transact") + 1);
     };
     async_transact(kv_, count, as("transact"));
+    const auto try_count = [note = function("try_transact")](Transaction& t) -> Result<int> {
+      note();
+      t.put("try_transact", t.number("try_transact") + 1);
+      return 1;
+    };
+    async_try_transact(kv_, try_count, as("try_transact"));
     async_update(kv_, "update", function("update", std::string("v")), as("update"));
     async_history(kv_, HistoryRequest(), as("history"));
     async_usage(kv_, UsageRequest(), as("usage"));

@@ -13,6 +13,7 @@
 #include <string_view>
 
 #include "cairn/kv/item.h"
+#include "cairn/kv/options.h"
 #include "cairn/kv/request.h"
 #include "cairn/kv/tracing.h"
 
@@ -98,6 +99,14 @@ class Driver {
   /// stop of this token, which replaces any earlier one. Null means this driver.
   [[nodiscard]] virtual std::shared_ptr<Driver> stoppable(const std::stop_token& /*stop*/) {
     return nullptr;
+  }
+
+  /// Returns how long the cluster keeps the answer to an idempotency key. try_transact() gives each
+  /// commit such a key, and sends it again for half of this time at most. With nullopt it uses no
+  /// key, and leaves lost answers to the driver. A driver that wraps another should forward the
+  /// call.
+  [[nodiscard]] virtual std::optional<std::chrono::milliseconds> idempotency_window() const {
+    return Options().idempotency_window;
   }
 };
 

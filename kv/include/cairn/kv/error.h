@@ -97,7 +97,7 @@ enum class Committed {
   kNo,
   kYes,
   kUnknown,
-  kPartial,  // of a series (remove_prefix): earlier steps yes, the last one unknown
+  kPartial,  // of remove_prefix and remove_all: earlier steps yes, the last one unknown
 };
 
 /// Tells apart errors of one code that call for different handling. Nodes tell it to each other,

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -308,6 +309,24 @@ struct RemovePrefixResult {
   /// also get further than the first request did, but repeats none of its deletes.
   bool replayed = false;
   TimingPtr timing{};
+};
+
+struct RemoveAllOptions {
+  /// Narrow the prefix to a range, as in KeyBounds.
+  std::string start{};
+  std::string end{};
+  /// Allows an empty prefix without bounds, which deletes every key.
+  bool all_keys = false;
+  /// The timeout of each step. The whole call takes as long as its keys need.
+  Timeout timeout{};
+  std::optional<Fence> fence{};  // as in RemovePrefixOptions
+  /// A stop request ends the call with kCancelled, and no further step begins.
+  std::stop_token stop{};
+};
+
+struct RemoveAllResult {
+  std::uint64_t deleted = 0;
+  Revision revision = 0;  // the highest of all steps
 };
 
 }  // namespace cairn::kv

@@ -18,6 +18,8 @@ struct PeerStatus {
   bool up = false;
   std::string trouble{};  // why the peer is down: "connection refused"; empty if up or unknown
   std::chrono::microseconds round_trip{0};  // the shortest of the last half minute; 0: not known
+  /// The peer is down because it belongs to another cluster. A Client is not told this.
+  bool foreign = false;
 };
 
 /// A replica as its partition's leader sees it.

@@ -119,13 +119,24 @@ class Store : public KeyValue {
   /// what was committed when it asked. kTimeout says in its detail what is missing.
   ///
   /// A ready store may have a single copy of its data. A directory that was used alone stays a
-  /// cluster of one, whatever Options::cluster lists, until change_members() adds the others. Use
-  /// wait_for_replicas() to be sure that the data are replicated.
+  /// cluster of one, whatever Options::cluster lists, until add_listed_members() adds the others.
+  /// Use wait_for_replicas() to be sure that the data are replicated.
   [[nodiscard]] Result<void> wait_ready(std::chrono::milliseconds timeout);
   /// Like wait_ready(), with the result given to `done`.
   void async_wait_ready(std::chrono::milliseconds timeout, Callback<void> done);
   /// Empty: ready. Otherwise why not, a short line each.
   [[nodiscard]] std::vector<std::string> not_ready_reasons() const;
+  /// Says whether work should be sent to this node, as the route /readyz does. That is so if it is
+  /// ready, or if it lacks only disk space and no other member has more; it then still serves reads
+  /// and deletes. It asks no peer.
+  [[nodiscard]] bool takes_requests() const;
+
+  /// If this store is a cluster of one, adds the other members that Options::cluster lists. They
+  /// need empty directories, may start later, and copy the data in the background. Call it at every
+  /// start: it does nothing once another member votes. It waits up to three seconds for the listed
+  /// nodes to answer, and fails with kForeign if one belongs to another cluster, whose directory it
+  /// leaves alone. The other errors are those of change_members().
+  [[nodiscard]] Result<void> add_listed_members();
 
   /// As this node knows it: of a partition without a replica here, who leads it and little more.
   [[nodiscard]] ClusterView cluster() const;

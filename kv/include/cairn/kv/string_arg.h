@@ -2,7 +2,8 @@
 // do not name them.
 //
 // The standard string types take the number 0 as a null pointer, so `put("n", 0)` would compile and
-// crash. These take everything else that the standard types take, and refuse a number.
+// crash. These take everything else that the standard types take, and refuse a number. They also
+// take a span, a vector or a std::array of bytes: `put("photo", std::vector<std::byte>(...))`.
 #pragma once
 
 #include <concepts>
@@ -19,6 +20,19 @@ template <class T>
 concept NumberOrNull =
     std::integral<std::remove_cvref_t<T>> || std::same_as<std::remove_cvref_t<T>, std::nullptr_t>;
 
+template <class T>
+concept Byte = std::same_as<T, std::byte> || std::same_as<T, unsigned char> ||
+    std::same_as<T, signed char> || std::same_as<T, char>;
+
+/// Contiguous bytes that are no string. A built-in array does not count, because it is unclear
+/// whether its last byte ends a text or belongs to the value.
+template <class T>
+concept ByteSequence = !std::convertible_to<const T&, std::string_view> &&
+                       !std::convertible_to<const T&, std::string> && requires(const T& bytes) {
+  requires Byte<std::remove_cvref_t<decltype(*bytes.data())>>;
+  { bytes.size() } -> std::convertible_to<std::size_t>;
+};
+
 template <class String>
 class CheckedString : public String {
  public:
@@ -27,6 +41,9 @@ class CheckedString : public String {
   template <std::convertible_to<String> Text>
   requires(!NumberOrNull<Text>) CheckedString(Text&& text)  // NOLINT: converts
       : String(converted(std::forward<Text>(text))) {}
+  template <ByteSequence Bytes>
+  CheckedString(const Bytes& bytes)  // NOLINT: converts
+      : String(std::string_view(reinterpret_cast<const char*>(bytes.data()), bytes.size())) {}
   template <NumberOrNull Number>
   CheckedString(Number /*number*/) {  // NOLINT: converts
     static_assert(!NumberOrNull<Number>,
@@ -40,9 +57,9 @@ class CheckedString : public String {
 
 }  // namespace detail
 
-/// A std::string_view that cannot be made from a number or from `nullptr`.
+/// A std::string_view that can also be made from bytes, but not from a number or from `nullptr`.
 using StringViewArg = detail::CheckedString<std::string_view>;
-/// A std::string that cannot be made from a number or from `nullptr`.
+/// A std::string that can also be made from bytes, but not from a number or from `nullptr`.
 using StringArg = detail::CheckedString<std::string>;
 
 }  // namespace cairn::kv

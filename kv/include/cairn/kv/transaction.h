@@ -1,15 +1,17 @@
-// A transaction written as a function. KeyValue::transact() runs it, and runs it again if another
-// write changed what it had read.
+// A transaction written as a function. KeyValue::try_transact() runs it, and runs it again if
+// another write changed what it had read. If the function returns an error, nothing is written.
 //
-//   store.transact([&](Transaction& t) {
+//   auto left = store.try_transact([](Transaction& t) -> Result<std::int64_t> {
 //     const auto a = t.number("alice"), b = t.number("bob");
-//     if (a < 10) return t.abort();
+//     if (a < 10) return Error(Errc::kOutOfRange, "not enough money");
 //     t.put("alice", a - 10).put("bob", b + 10);
-//   }).value();
+//     return a - 10;
+//   });
 //
-// Return what the caller needs through result(), and not through a captured variable. A repeat
-// under an idempotency key runs the function on the present keys, but commits nothing, so captured
-// variables mean nothing once TransactResult::replayed is set.
+// If a repeated call, such as one after a restart, must get the first call's value, use
+// KeyValue::transact() with an idempotency key. Return the value through result(), and not through
+// a captured variable. The repeat runs the function on the present keys, but commits nothing, so
+// captured variables mean nothing once TransactResult::replayed is set.
 //
 //   auto taken = store.transact([](Transaction& t) {
 //     const auto head = t.list("queue/", 1);
@@ -27,6 +29,7 @@
 #include <stop_token>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -122,9 +125,11 @@ class Transaction {
     return add(key, exactly(static_cast<long double>(number)), lifetime);
   }
   /// Sets TransactResult::result, to at most 1 MiB (kTooLarge). An idempotency key keeps the bytes
-  /// with the commit, even if the run writes nothing.
+  /// with the commit, even if the run writes nothing. try_transact() has no TransactResult, so this
+  /// ends it with kBadRequest.
   Transaction& result(StringViewArg bytes);
-  /// Drops all writes of this run, later ones too. The call succeeds with `committed` false.
+  /// Drops all writes of this run, later ones too. transact() then succeeds with `committed`
+  /// false, and try_transact() returns what the function returns.
   void abort();
 
   class Run;
@@ -139,7 +144,8 @@ class Transaction {
   Run& run_;
 };
 
-/// A transaction's body. It may run several times, so it should have no other side effects.
+/// A transaction's body. Any value that it returns is ignored, also an error. It may run several
+/// times, so it should have no other side effects.
 using TransactFunction = std::function<void(Transaction&)>;
 
 struct TransactOptions {
@@ -169,6 +175,49 @@ struct TransactResult {
   /// key.
   std::string result{};
 };
+
+/// The Result that a function of KeyValue::try_transact() returns.
+template <class Function>
+using ResultOf = std::invoke_result_t<Function&, Transaction&>;
+
+namespace detail {
+
+/// Which call runs a transaction's function.
+enum class TransactKind { kTransact, kTry, kTryWithValue };
+
+template <class Returned>
+class LatestRun {
+  static_assert(!std::same_as<Returned, Returned>,
+                "the function of try_transact must return a Result: give it `-> Result<void>`");
+};
+
+/// Keeps what a function of try_transact() returned in its latest run, which is the one that
+/// counts.
+template <class T>
+class LatestRun<Result<T>> {
+ public:
+  static constexpr auto kKind =
+      std::is_void_v<T> ? TransactKind::kTry : TransactKind::kTryWithValue;
+
+  template <class Function>
+  void run(Function& function, Transaction& t) {
+    if (returned_.emplace(function(t)).has_error()) t.abort();
+  }
+
+  Result<T> result_of_call(const Result<TransactResult>& ended) {
+    if (!ended) return ended.error();
+    // An earlier call with the caller's idempotency key may have committed. The latest run then saw
+    // that call's writes, so its error means nothing.
+    if constexpr (std::is_void_v<T>)
+      if (ended->committed) return {};
+    return std::move(*returned_);
+  }
+
+ private:
+  std::optional<Result<T>> returned_;
+};
+
+}  // namespace detail
 
 /// Returns the next value of a key from its item, which is null if the key does not exist. It
 /// returns nothing to leave the key as it is. It may run several times.

@@ -203,14 +203,15 @@ std::vector<PeerStatus> PeerLinks::statuses() const {
     if (departed_.count(node) != 0) continue;
     PeerStatus peer{node, facts.address, answers(node), {}};
     if (peer.up) peer.round_trip = facts.round_trip;
+    peer.foreign = !up(node) && facts.foreign_cluster != 0 &&
+                   std::strcmp(set_->trouble(node), "not_admitted") == 0;
     if (!peer.up && up(node))
       peer.trouble = "it is connected, but silent: it is frozen, or the network drops its packets";
     else if (!peer.up && facts.too_old)
       peer.trouble =
           "refused: it does not offer the cluster's feature level; upgrade it, or lift its "
           "--feature-level";
-    else if (!peer.up && facts.foreign_cluster != 0 &&
-             std::strcmp(set_->trouble(node), "not_admitted") == 0)
+    else if (peer.foreign)
       peer.trouble = "refused: it belongs to another cluster, " +
                      cluster_text(facts.foreign_cluster) +
                      ", as a node does that was first started without --cluster; start it with its "

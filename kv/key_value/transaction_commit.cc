@@ -1,0 +1,132 @@
+// The end of a transaction's run: its commit, and what the caller is told if the answer is lost.
+#include <algorithm>
+#include <chrono>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "kv/key_value/transaction_run.h"
+
+namespace cairn::kv {
+namespace {
+
+Compare always_true(const std::string& key) {
+  return {.key = key, .relation = Compare::Relation::kGreaterOrEqual};
+}
+
+/// Says whether the transaction stores writes or a result if it succeeds.
+bool has_effect(const Txn& txn) {
+  return !txn.then.empty() || !txn.result.empty();
+}
+
+}  // namespace
+
+/// Returns the key for the commit's first condition. A transaction is routed to that key's
+/// partition, which stores the idempotency key.
+const std::string& Transaction::Run::home_key() const {
+  return first_key_.empty() ? options_.idempotency_key : first_key_;
+}
+
+void Transaction::Run::conclude(Callback<Verdict> done) {
+  if (conflict_) return retry(std::move(done));
+  // With an idempotency key, check for an earlier commit before reporting a failure that values
+  // caused: a retry can fail on the very values that the first call wrote.
+  const bool by_values = failure_ && (thrown_ || failure_->code == Errc::kNotANumber ||
+                                      failure_->code == Errc::kOutOfRange);
+  if (failure_ && !(by_values && keyed())) return done(last_word(*failure_));
+  Txn txn{.idempotency_key = options_.idempotency_key, .attempt = keyed()};
+  if (!failure_ && !aborted_) txn.then = attempt_.writes();
+  if (!failure_ && !aborted_ && keyed()) txn.result = result_;
+  if (has_effect(txn)) {
+    if (others_are_first()) return retry(std::move(done));
+    txn.conditions = attempt_.guards();
+    txn.fence = options_.fence;
+    const bool begins_at_home =
+        txn.conditions.empty() ? !txn.then.empty() : txn.conditions.front().key == home_key();
+    if (keyed() && !begins_at_home)
+      txn.conditions.insert(txn.conditions.begin(), always_true(home_key()));
+    if (keyed() && !read_back_.empty()) txn.then.push_back(TxnOp::get(read_back_));
+  } else if (keyed()) {
+    // These conditions never hold, so the Txn only asks whether the key has committed before.
+    txn.conditions = {Compare::exists(home_key()), Compare::absent(home_key())};
+  } else {
+    return done(without_writes());
+  }
+  commit_deadline_ = deadline_;
+  if (kind_ != Kind::kTransact) make_repeatable(txn);
+  commit(std::make_shared<const Txn>(std::move(txn)), 0, std::move(done));
+}
+
+/// Lets try_transact() send this commit again, to learn its outcome after a lost answer.
+///
+/// One idempotency key for the whole call would not do. A partition stores the key, and the next
+/// run may begin with a key of another partition, where it would commit a second time. So each
+/// commit gets a key of its own, under which the cluster also keeps the answer that the
+/// conditions did not hold. After any answer, a delayed copy of the commit therefore does
+/// nothing.
+///
+/// A copy that arrives once the cluster has forgotten the key would count as a new commit, so
+/// copies are sent only for half of the time that keys are kept.
+void Transaction::Run::make_repeatable(Txn& commit) {
+  const std::optional<std::chrono::milliseconds> window = driver_.idempotency_window();
+  if (!window) return;
+  commit_deadline_ = std::min(deadline_, driver_.now() + calls::Micros(*window) / 2);
+  if (keyed()) return;
+  for (int i = 0; i < 2; ++i) commit.idempotency_key += '.' + std::to_string(driver_.random());
+}
+
+void Transaction::Run::commit(const std::shared_ptr<const Txn>& txn, unsigned failures,
+                              Callback<Verdict> done) {
+  const bool writes = has_effect(*txn);
+  send(*txn, commit_deadline_, writes ? Committed::kUnknown : Committed::kNo,
+       [=, self = shared_from_this(), done = std::move(done)](Result<TxnResult> result) mutable {
+         if (!result) return self->commit_failed(txn, failures, result.error(), std::move(done));
+         self->unsettled_ = false;
+         if (result->succeeded) return done(self->committed(*result));
+         if (!writes) return done(self->without_writes());
+         self->retry(std::move(done));
+       });
+}
+
+/// Handles a failed commit. The function never runs again while the commit's outcome is unknown
+/// (hazard C1). With an idempotency key, the same commit is sent again to find out.
+void Transaction::Run::commit_failed(const std::shared_ptr<const Txn>& txn, unsigned failures,
+                                     const Error& error, Callback<Verdict> done) {
+  if (error.committed == Committed::kUnknown && has_effect(*txn)) {
+    unsettled_ = true;
+    may_still_commit_ = may_still_commit_ || (keyed() && attempt_.guards_can_recover());
+  }
+  const bool asks_again = keyed() || (unsettled_ && !txn->idempotency_key.empty());
+  const calls::Micros pause = calls::pause_after(driver_, failures);
+  if (!asks_again || !calls::is_transient(error) || driver_.now() + pause >= commit_deadline_)
+    return done(last_word(error));
+  after(pause, std::move(done), [this, txn, failures](Callback<Verdict> go_on) {
+    commit(txn, failures + 1, std::move(go_on));
+  });
+}
+
+calls::Verdict Transaction::Run::committed(TxnResult& answer) const {
+  Concluded concluded{{true, answer.revision, conflicts_ + 1, answer.replayed}, {}};
+  concluded.result.result = keyed() ? std::move(answer.result) : std::string(result_);
+  if (!answer.results.empty()) concluded.read_back = std::move(answer.results.back().item);
+  return concluded;
+}
+
+Result<calls::Verdict> Transaction::Run::without_writes() const {
+  if (failure_) return last_word(*failure_);
+  if (may_still_commit_) return last_word(Error(Errc::kOutcomeUnknown, "the function gave up"));
+  return Verdict(Concluded{{!aborted_, moment_, conflicts_ + 1, false, result_}, {}});
+}
+
+/// Marks the final error as Committed::kUnknown if a commit may still arrive, because "not
+/// committed" is a promise (hazard C2).
+Error Transaction::Run::last_word(Error error) const {
+  if (!unsettled_ && !may_still_commit_) return error;
+  if (error.code != Errc::kCancelled && error.committed != Committed::kUnknown)
+    error = Error(Errc::kOutcomeUnknown, "a commit has an unknown fate (" + error.message() + ")");
+  error.committed = Committed::kUnknown;
+  return error;
+}
+
+}  // namespace cairn::kv

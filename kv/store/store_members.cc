@@ -1,0 +1,67 @@
+// Store::add_listed_members(), by which a store that was used alone gets its replicas.
+#include <algorithm>
+#include <chrono>
+#include <string>
+#include <vector>
+
+#include "cairn/kv/store.h"
+
+namespace cairn::kv {
+namespace {
+
+/// Says whether no other node votes, so that this one may have the only copy of the data.
+bool is_only_voter(const ClusterView& cluster) {
+  bool votes = false;
+  for (const PartitionView& partition : cluster.partitions) {
+    for (const ReplicaView& replica : partition.replicas) {
+      if (replica.role == "learner") continue;
+      if (replica.node != cluster.node) return false;
+      votes = true;
+    }
+  }
+  return votes;
+}
+
+/// Returns the change that the list asks for. A member that has never joined cannot tell the
+/// cluster its address, so the list also corrects a mistyped one.
+MemberChange change_to(const std::vector<Member>& listed, const ClusterView& cluster) {
+  MemberChange change;
+  for (const Member& member : listed) {
+    if (member.id == cluster.node) continue;
+    const auto known = std::ranges::find(cluster.nodes, member.id, &NodeView::id);
+    if (cluster.nodes.size() == 1) change.add.push_back({member.id, member.peer});
+    if (known != cluster.nodes.end() && known->peer != member.peer) change.update.push_back(member);
+  }
+  return change;
+}
+
+/// Two directories that were both used alone are two clusters, each of which would take writes. A
+/// node learns a peer's cluster only by dialling it, so this waits for the peers' first answers.
+Result<void> refuse_other_clusters(Store& store) {
+  constexpr std::chrono::milliseconds kPeersAnswerWithin{3000}, kLookAgainAfter{20};
+  for (const auto deadline = store.now() + kPeersAnswerWithin;;) {
+    const std::vector<PeerStatus> peers = store.status().peers;
+    if (const auto other = std::ranges::find_if(peers, &PeerStatus::foreign); other != peers.end())
+      return Error(Errc::kForeign, "node " + std::to_string(other->node) + " at " + other->address +
+                                       " belongs to another cluster: keep the one directory that "
+                                       "has your data, and give the other nodes empty ones");
+    if (std::ranges::all_of(peers, &PeerStatus::up) || store.now() >= deadline) return {};
+    if (auto slept = store.sleep(kLookAgainAfter); !slept) return slept;
+  }
+}
+
+}  // namespace
+
+Result<void> Store::add_listed_members() {
+  if (options().peer.empty() || !is_only_voter(cluster())) return {};
+  // The change needs a leader, and this node's own address in the cluster record. If the node is
+  // not ready for another reason, the change may still succeed, and otherwise it says why not.
+  (void)wait_ready(options().timeout);
+  if (const MemberChange change = change_to(options().cluster, cluster());
+      !change.add.empty() || !change.update.empty()) {
+    if (const auto recorded = change_members(change); !recorded) return recorded.error();
+  }
+  return refuse_other_clusters(*this);
+}
+
+}  // namespace cairn::kv
