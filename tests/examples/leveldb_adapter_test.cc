@@ -5,12 +5,14 @@
 #include <leveldb/write_batch.h>
 
 #include <atomic>
+#include <condition_variable>
 #include <cstdlib>
 #include <deque>
 #include <filesystem>
 #include <future>
 #include <iostream>
 #include <memory>
+#include <mutex>
 #include <random>
 #include <vector>
 
@@ -100,6 +102,38 @@ class RandomUser {
   std::unique_ptr<leveldb::Iterator> at_{db_.NewIterator({})};
 };
 
+/// Keeps what a callback of the adapter is told.
+class Reports {
+ public:
+  void add(const std::string& text) {
+    const std::lock_guard lock(mutex_);
+    latest_ = text;
+    added_.notify_all();
+  }
+  /// Waits until the latest report contains `part`.
+  testing::AssertionResult tell(const std::string& part) {
+    std::unique_lock lock(mutex_);
+    if (added_.wait_for(lock, 1min, [&] { return latest_.find(part) != std::string::npos; }))
+      return testing::AssertionSuccess();
+    return testing::AssertionFailure() << "the latest report is: " << latest_;
+  }
+
+ private:
+  std::mutex mutex_;
+  std::condition_variable added_;
+  std::string latest_;
+};
+
+/// Puts values that cannot be compressed until one fails, and returns that error.
+leveldb::Status fill(leveldb::DB& db) {
+  std::mt19937 random(1);  // NOLINT(cert-msc32-c,cert-msc51-cpp)
+  std::string value(200'000, ' ');
+  for (char& byte : value) byte = static_cast<char>(random());
+  leveldb::Status status;
+  for (int i = 0; i < 300 && status.ok(); ++i) status = db.Put({}, std::to_string(i), value);
+  return status;
+}
+
 class LeveldbAdapter : public testing::Test {
  protected:
   LeveldbAdapter() {
@@ -114,6 +148,15 @@ class LeveldbAdapter : public testing::Test {
       node.storage = kv::Storage::kMemory;
       node.timeout = 500ms;
       node.idempotency_window = idempotency_window;
+    };
+    return kv::TestCluster::start(3, adjust).value();
+  }
+
+  /// The nodes up to `last_small` have a disk that fill() fills.
+  static kv::TestCluster small_disks_up_to(std::uint64_t last_small) {
+    const auto adjust = [=](kv::Options& node) {
+      node.storage = kv::Storage::kMemory;
+      if (node.node_id <= last_small) node.storage_bytes_max = 32u << 20;
     };
     return kv::TestCluster::start(3, adjust).value();
   }
@@ -257,6 +300,72 @@ TEST_F(LeveldbAdapter, AWriteThatStaysUnresolved_CountsAsALostLock) {
   EXPECT_TRUE(db->Put({}, "key", "value").IsIOError());
   EXPECT_EQ(losses_, 1);
   EXPECT_EQ(value_of(*db, "key"), "error");
+}
+
+TEST_F(LeveldbAdapter, ACopyWhoseDiskAloneIsFull_HandsOverToAStandby) {
+  kv::TestCluster cluster = small_disks_up_to(1);
+  adapter_.lock_ttl = 3s;
+  const Db first = open_at(cluster.node(1));
+  EXPECT_TRUE(cluster.node(1).takes_requests());
+  // The disk may have room again by the time that the adapter looks, and then a write only fails.
+  std::string failure;
+  for (int round = 0; round < 100 && losses_ == 0; ++round) failure = fill(*first).ToString();
+  EXPECT_NE(failure.find("restart the program: disk_full"), std::string::npos) << failure;
+  ASSERT_EQ(losses_, 1);
+  EXPECT_TRUE(open_at(cluster.node(2))->Put({}, "key", "value").ok());
+}
+
+TEST_F(LeveldbAdapter, WithAllDisksFull_OrAtAQuota_WritesOnlyFail) {
+  kv::TestCluster cluster = small_disks_up_to(3);
+  const Db db = open_at(cluster.node(1));
+  kv::QuotaRequest quota{
+      .action = kv::QuotaRequest::Action::kSet, .prefix = "{db}/", .keys_max = 3};
+  ASSERT_TRUE(cluster.node(1).quotas(quota));
+  cluster.node(1).drain(true);  // It takes no requests, but a standby would meet the same quota.
+  EXPECT_NE(fill(*db).ToString().find("quota_exceeded"), std::string::npos);
+  cluster.node(1).drain(false);
+  ASSERT_TRUE(
+      cluster.node(1).quotas({.action = kv::QuotaRequest::Action::kRemove, .prefix = "{db}/"}));
+  EXPECT_NE(fill(*db).ToString().find("disk_full"), std::string::npos);
+  EXPECT_TRUE(db->Delete({}, "0").ok());
+  EXPECT_EQ(losses_, 0);
+}
+
+TEST_F(LeveldbAdapter, AStandby_IsToldWhatItWaitsFor_AndCanBeStopped) {
+  kv::TestCluster cluster = three_nodes();
+  const Db first = open_at(cluster.node(2));
+  Reports reports;
+  std::stop_source stop;
+  adapter_.stop = stop.get_token();
+  adapter_.on_waiting = [&](const std::string& reason) { reports.add(reason); };
+  auto standby = std::async(std::launch::async, [&] { return open_at(cluster.node(2)); });
+  EXPECT_TRUE(reports.tell("the lock {db}, which node 2 holds"));
+  cluster.stop(3);
+  cluster.stop(1);
+  EXPECT_TRUE(reports.tell("has no leader"));
+  stop.request_stop();
+  EXPECT_FALSE(standby.get());
+}
+
+TEST_F(LeveldbAdapter, InAProgramsOwnStore_ReplicasThatGoAndReturn_AreReported) {
+  kv::TestCluster cluster = three_nodes();
+  Reports reports;
+  adapter_.on_replicas = [&](const leveldb::Status& replicas) { reports.add(replicas.ToString()); };
+  cluster.stop(3);
+  const Db db = open_at(cluster.node(1));
+  ASSERT_TRUE(db) << status_.ToString();
+  EXPECT_TRUE(reports.tell("node 3 is not connected"));
+  ASSERT_TRUE(cluster.restart(3));
+  EXPECT_TRUE(reports.tell("OK"));
+}
+
+TEST_F(LeveldbAdapter, SeveralDatabases_ShareOneStore) {
+  kv::TestCluster cluster = three_nodes();
+  const Db first = open_at(cluster.node(1));
+  adapter_.name = "index";
+  const Db second = open_at(cluster.node(1));
+  ASSERT_TRUE(first->Put({}, "key", "first").ok());
+  EXPECT_EQ(value_of(*second, "key"), "absent");
 }
 
 }  // namespace

@@ -4,6 +4,8 @@ cairn_python_test(style_rules check.py rules ${PROJECT_SOURCE_DIR} LABELS style)
 cairn_python_test(style_self_test self_test.py LABELS style)
 cairn_python_test(style_alone alone_test.py LABELS style)
 cairn_python_test(style_headers headers_test.py ${CMAKE_CXX_COMPILER} LABELS style)
+cairn_python_test(style_fedora fedora_test.py ${CMAKE_CXX_COMPILER}
+                  "$<JOIN:$<TARGET_PROPERTY:cairn_kv_engine,INCLUDE_DIRECTORIES>,:>:" LABELS style)
 if(NOT CAIRN_SANITIZE)  # Such a build lacks some tests.
   cairn_python_test(style_tiers tiers_test.py ${CMAKE_CTEST_COMMAND} ${PROJECT_BINARY_DIR} LABELS style)
 endif()

@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <condition_variable>
 #include <cstdint>
 #include <memory>
 #include <mutex>
@@ -17,6 +18,7 @@
 namespace cairn::leveldb_adapter {
 namespace {
 
+using namespace std::chrono_literals;
 using kv::Errc;
 using leveldb::Slice;
 using leveldb::Status;
@@ -42,6 +44,37 @@ Status status_of(const kv::Result<T>& result) {
   return result ? Status::OK() : status_of(result.error());
 }
 
+/// Returns a thread that calls `look` once a second, and gives `tell` each text that is new.
+std::jthread report_changes(std::function<std::string()> look,
+                            std::function<void(const std::string&)> tell) {
+  return std::jthread([look = std::move(look),
+                       tell = std::move(tell)](const std::stop_token& stop) {
+    std::mutex mutex;
+    std::unique_lock lock(mutex);
+    std::condition_variable_any woken;
+    for (std::string told; !woken.wait_for(lock, stop, 1s, [&] { return stop.stop_requested(); });)
+      if (std::string text = look(); text != told && !stop.stop_requested()) tell(told = text);
+  });
+}
+
+std::string reason_to_wait(kv::Store& store, const std::string& name) {
+  std::string reasons;
+  for (const std::string& one : store.not_ready_reasons()) reasons += "; " + one;
+  const auto lock = store.ask(kv::LockRequest{.name = name, .timeout = 1s});
+  const std::string holder = lock && lock->held ? ", which " + lock->value + " holds" : "";
+  return "the lock " + name + holder + reasons;
+}
+
+/// Returns what is missing, or nothing. A directory that was used alone is a cluster of one
+/// whatever its list says, so the list counts too.
+std::string missing_replicas(const kv::Store& store) {
+  const kv::ClusterView cluster = store.cluster();
+  const std::size_t nodes = std::max(store.options().cluster.size(), cluster.nodes.size());
+  const auto wanted = static_cast<std::uint32_t>(std::min<std::size_t>(nodes, cluster.replicas));
+  const auto enough = store.wait_for_replicas(wanted, 1ms);
+  return enough ? "" : enough.error().detail;
+}
+
 /// Makes this program the only writer, and repeats its calls for as long as it is.
 class Writer {
  public:
@@ -50,6 +83,7 @@ class Writer {
   /// The tag puts the lock and all keys into one partition. So that partition refuses the former
   /// holder's writes from the grant on, and the token is a revision after all that it has accepted.
   [[nodiscard]] std::string tag() const { return '{' + options_.name + '}'; }
+  [[nodiscard]] const Options& options() const { return options_; }
 
   Status lock() {
     auto lock = store_.lock(tag(), {.ttl = options_.lock_ttl,
@@ -128,15 +162,23 @@ class Writer {
     return error.retryable() && error != Errc::kFenced && error.committed == kv::Committed::kNo;
   }
 
+  /// Says whether a standby could do what this node has failed at, as when only its disk is full.
+  /// If all disks are full, the node still takes requests; else the copies would end one by one.
+  [[nodiscard]] bool is_fault_of_this_node(const kv::Error& error) const {
+    return lock_ && error != Errc::kQuotaExceeded && !is_too_large(error) &&
+           !store_.takes_requests();
+  }
+
   /// LevelDB has no timeouts. But a write must not be repeated once the store may have forgotten
   /// it.
   template <class Call>
   auto repeat(bool writes, const Call& call) -> decltype(call({})) {
-    using namespace std::chrono_literals;
     const Clock::duration allowed = store_.options().idempotency_window / 2;
     const auto deadline = Clock::now() + allowed;
     Clock::duration timeout = lock_ ? store_.options().timeout : allowed;
     bool may_be_applied = false;
+    auto hand_over_at =
+        Clock::time_point::max();  // set while this node keeps the call from working
     for (Clock::duration left = allowed;;) {
       if (auto held = check(); !held) return held.error();
       auto result = call(std::min(timeout, left));
@@ -144,8 +186,13 @@ class Writer {
       const kv::Error& error = result.error();
       may_be_applied = may_be_applied || error.committed != kv::Committed::kNo;
       const bool lacks_room = writes && (error == Errc::kDiskFull || error == Errc::kQuotaExceeded);
-      if (!may_be_applied && (is_too_large(error) || lacks_room)) return result;
-      if (!may_repeat(error)) return give_up(error);
+      if (is_fault_of_this_node(error)) {
+        hand_over_at = std::min(hand_over_at, Clock::now() + options_.lock_ttl);
+      } else {
+        hand_over_at = Clock::time_point::max();
+        if (!may_be_applied && (is_too_large(error) || lacks_room)) return result;
+      }
+      if (!may_repeat(error) || Clock::now() >= hand_over_at) return give_up(error);
       if (error == Errc::kOutcomeUnknown)
         timeout = std::min(2 * timeout, allowed);  // A disk may be slow.
       std::this_thread::sleep_for(std::clamp(error.retry_after_ms * 1ms, 20ms, 1000ms));
@@ -238,7 +285,7 @@ class Database final : public leveldb::DB {
         !tried && tried.error() == Errc::kBadRequest)
       return status_of(tried);
     if (!owned_ || !store_.options().peer.empty())
-      if (Status locked = writer_.lock(); !locked.ok()) return locked;
+      if (Status first = become_only_writer(); !first.ok()) return first;
     const std::string tag = writer_.tag();
     const auto snapshot = freeze();
     const auto marker = snapshot ? snapshot->get(tag) : snapshot.error();
@@ -326,8 +373,25 @@ class Database final : public leveldb::DB {
   void CompactRange(const Slice* begin, const Slice* end) override {
     if (begin == nullptr && end == nullptr) (void)store_.compact();
   }
+  /// Only Fedora's LevelDB has these two, so they lack `override`. They have no effect.
+  void SuspendCompactions() {}
+  void ResumeCompactions() {}
 
  private:
+  Status become_only_writer() {
+    std::jthread reports_wait;
+    if (const auto& tell = writer_.options().on_waiting)
+      reports_wait = report_changes([this] { return reason_to_wait(store_, writer_.tag()); }, tell);
+    if (const auto& tell = writer_.options().on_replicas) {
+      const auto tell_status = [&tell](const std::string& missing) {
+        tell(missing.empty() ? Status::OK() : Status::IOError("replicas are missing", missing));
+      };
+      reports_replicas_ = report_changes([this] { return missing_replicas(store_); }, tell_status);
+    }
+    const Status locked = writer_.lock();
+    return locked.ok() && owned_ ? status_of(store_.add_listed_members()) : locked;
+  }
+
   [[nodiscard]] std::string stored(const Slice& key) const { return prefix_ + key.ToString(); }
 
   /// The key that is only the tag holds one of these.
@@ -353,6 +417,7 @@ class Database final : public leveldb::DB {
   kv::Store& store_;
   Writer writer_;
   const std::string prefix_ = writer_.tag() + '/';  // It also admits the empty key.
+  std::jthread reports_replicas_;                   // It uses the other members, so it ends first.
 };
 
 Status check_options(const leveldb::Options& options, const Options& adapter) {

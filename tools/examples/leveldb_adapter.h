@@ -22,17 +22,26 @@ struct Options {
   std::function<void(const leveldb::Status& why)> on_lost{};
   /// The keys are stored below "{NAME}/", and the lock is "{NAME}".
   std::string name = "db";
-  /// A standby takes over about this long after the working program has died.
+  /// A standby takes over about this long after the working program has died. A program whose own
+  /// disk has held a call up for this long loses the lock, if another node could work.
   std::chrono::milliseconds lock_ttl = std::chrono::seconds{10};
   /// How long open() waits for the lock. Empty: without a limit.
   std::optional<std::chrono::milliseconds> wait{};
-  /// A stop request ends that wait.
+  /// A stop request ends that wait. A program that handles SIGTERM needs it to end a standby.
   std::stop_token stop{};
+  /// It is told what open() waits for, such as a majority or the lock's holder, after a second and
+  /// at each change. It runs on a thread of the adapter, and not after open() has returned.
+  std::function<void(const std::string& reason)> on_waiting{};
+  /// It gets an error when fewer replicas work than the cluster should have, so that a standby may
+  /// be unable to take over, and OK once they are back. It runs on a thread of the adapter, from a
+  /// second after open() began, and must not delete the database.
+  std::function<void(const leveldb::Status& replicas)> on_replicas{};
 };
 
 /// Like leveldb::DB::Open. The database owns a store with the options `node`, in which default
 /// limits of values and batches are raised as far as they go. A store without a `peer` needs no
-/// lock but that of its directory, and like LevelDB waits for the disk only with `sync`.
+/// lock but that of its directory, and like LevelDB waits for the disk only with `sync`. If such a
+/// directory is later opened with a `cluster`, this adds the other copies, which must be empty.
 leveldb::Status open(const leveldb::Options& options, kv::Options node, Options adapter,
                      leveldb::DB** db);
 
