@@ -41,22 +41,23 @@ struct Job {
 };
 
 asio::awaitable<void> submit(KeyValue& kv, const Job& job) {
-  const auto append = [&job](Transaction& t) {
+  const auto append = [&job](Transaction& t) -> Result<void> {
     const std::int64_t number = t.number("submitted") + 1;
     t.put("submitted", number).put(OrderedKey("queue/job/").add(number), job.encode());
+    return {};
   };
-  (co_await async_transact(kv, append, use_awaitable)).value();
+  (co_await async_try_transact(kv, append, use_awaitable)).value();
 }
 
-/// Claims the oldest free job. The transaction's result is the job's key.
-void claim_job(Transaction& t, LeaseId lease) {
+/// Claims the oldest free job, if there is one, and returns its key.
+Result<std::optional<std::string>> claim_job(Transaction& t, LeaseId lease) {
   for (KeyBounds rest;;) {
     const std::vector<Item> jobs = t.list("queue/job/", 1, rest);
-    if (jobs.empty()) return t.abort();
+    if (jobs.empty()) return std::nullopt;
     const std::string& key = jobs.front().key;
     if (!t.get("queue/claim/" + key)) {
-      t.put("queue/claim/" + key, "", {.lease = lease}).result(key);
-      return;
+      t.put("queue/claim/" + key, "", {.lease = lease});
+      return key;
     }
     rest.start = key + '\0';
   }
@@ -70,26 +71,26 @@ asio::awaitable<void> do_job(KeyValue& kv, LeaseId lease, const std::string& key
   asio::steady_timer slow_work(co_await asio::this_coro::executor, 20ms);
   co_await slow_work.async_wait(use_awaitable);
 
-  const auto book = [&](Transaction& t) {
+  const auto book = [&](Transaction& t) -> Result<std::optional<std::int64_t>> {
     const auto claim = t.get("queue/claim/" + key);
-    if (!claim || claim->lease != lease) return t.abort();  // The job is no longer ours.
+    if (!claim || claim->lease != lease) return std::nullopt;  // The job is no longer ours.
     const std::int64_t total = t.number("billed/" + job.customer) + job.cents;
     t.put("billed/" + job.customer, total).remove(key).remove(claim->key);
-    t.result(std::to_string(total));
+    return total;
   };
-  const TransactResult booked = (co_await async_transact(kv, book, use_awaitable)).value();
-  if (booked.committed) std::cout << job.customer << " owes " << booked.result << std::endl;
+  const auto owed = (co_await async_try_transact(kv, book, use_awaitable)).value();
+  if (owed) std::cout << job.customer << " owes " << *owed << std::endl;
 }
 
 /// Does one job after another. After a stop it finishes the job that it has begun.
 asio::awaitable<void> work(KeyValue& kv, LeaseId lease, const std::stop_token& stop) {
-  const auto claim = [lease](Transaction& t) { claim_job(t, lease); };
+  const auto claim = [lease](Transaction& t) { return claim_job(t, lease); };
   while (!stop.stop_requested()) {
     // The watch begins before the look at the queue, so that no change falls between the two.
     Watch changes = (co_await async_watch(kv, {.prefix = "queue/"}, use_awaitable)).value();
-    const TransactResult claimed = (co_await async_transact(kv, claim, use_awaitable)).value();
-    if (claimed.committed) {
-      co_await do_job(kv, lease, claimed.result);
+    const auto claimed = (co_await async_try_transact(kv, claim, use_awaitable)).value();
+    if (claimed) {
+      co_await do_job(kv, lease, *claimed);
       continue;
     }
     const auto changed = co_await async_next(changes, {.stop = stop}, use_awaitable);

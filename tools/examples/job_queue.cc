@@ -31,28 +31,28 @@ std::optional<std::string> first_free(Transaction& t, KeyBounds bounds) {
 
 /// Waits for a job that nobody has claimed, claims it, and returns its key.
 std::string take(KeyValue& kv, LeaseId lease, const std::string& place) {
-  const auto claim = [&](Transaction& t) {
+  const auto claim = [&](Transaction& t) -> Result<std::optional<std::string>> {
     auto job = first_free(t, {.start = kJobs + place});
     if (!job) job = first_free(t, {.end = kJobs + place});
-    if (!job) return t.abort();
-    t.put(claim_of(*job), "", {.lease = lease}).result(*job);
+    if (job) t.put(claim_of(*job), "", {.lease = lease});
+    return job;
   };
   Watch changes = kv.watch({.prefix = "{queue}"}).value();
   for (;;) {
-    const TransactResult taken = kv.transact(claim).value();
-    if (taken.committed) return taken.result;
+    if (const auto job = kv.try_transact(claim).value()) return *job;
     changes.next().value();
   }
 }
 
 /// Removes the job, unless the claim has ended meanwhile.
 bool finish(KeyValue& kv, LeaseId lease, const std::string& job) {
-  const auto remove_if_mine = [&](Transaction& t) {
+  const auto remove_if_mine = [&](Transaction& t) -> Result<bool> {
     const auto claim = t.get(claim_of(job));
-    if (!claim || claim->lease != lease) return t.abort();
+    if (!claim || claim->lease != lease) return false;
     t.remove(job).remove(claim->key);
+    return true;
   };
-  return kv.transact(remove_if_mine).value().committed;
+  return kv.try_transact(remove_if_mine).value();
 }
 
 int main() {

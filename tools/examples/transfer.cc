@@ -7,16 +7,16 @@
 
 using namespace cairn::kv;
 
-/// Says whether the money was moved. After any error it is safe to repeat the same order.
-Result<bool> transfer(KeyValue& kv, const std::string& order, const std::string& from,
+/// Fails with kOutOfRange if the money is lacking. After any error it is safe to repeat the order.
+Result<void> transfer(KeyValue& kv, const std::string& order, const std::string& from,
                       const std::string& to, std::int64_t amount) {
-  const auto move_money = [&](Transaction& t) {
-    if (t.number("bank/" + from) < amount) return t.abort();
+  const auto move_money = [&](Transaction& t) -> Result<void> {
     t.add("bank/" + from, -amount).add("bank/" + to, amount);
+    // An error undoes the two writes.
+    if (t.number("bank/" + from) < 0) return Error(Errc::kOutOfRange, "not enough money");
+    return {};
   };
-  const auto result = kv.transact(move_money, {.idempotency_key = order});
-  if (!result) return result.error();
-  return result->committed;
+  return kv.try_transact(move_money, {.idempotency_key = order});
 }
 
 int main() {
@@ -24,9 +24,10 @@ int main() {
   KeyValue& kv = cluster.node(1);
   kv.put("bank/alice", "100").value();
 
-  const bool paid = transfer(kv, "order-1", "alice", "bob", 70).value();
-  const bool repeated = transfer(kv, "order-1", "alice", "bob", 70).value();
-  const bool overdrawn = transfer(kv, "order-2", "alice", "bob", 70).value();
+  transfer(kv, "order-1", "alice", "bob", 70).value();
+  transfer(kv, "order-1", "alice", "bob", 70).value();  // The repeat succeeds, and moves nothing.
+  const Result<void> overdrawn = transfer(kv, "order-2", "alice", "bob", 70);
+  const bool is_refused = !overdrawn && overdrawn.error() == Errc::kOutOfRange;
 
   std::string balances;
   const auto note = [&](const Item& account) {
@@ -35,5 +36,5 @@ int main() {
   };
   kv.for_each({.prefix = "bank/"}, note).value();
   std::cout << balances;
-  return paid && repeated && !overdrawn && balances == "bank/alice 30\nbank/bob 70\n" ? 0 : 1;
+  return is_refused && balances == "bank/alice 30\nbank/bob 70\n" ? 0 : 1;
 }
