@@ -106,15 +106,6 @@ bool Applier::applies_from_memory(raft::GroupId id, const Command& command) {
   });
 }
 
-std::optional<std::uint64_t> Applier::version_in_memory(raft::GroupId id, std::string_view key) {
-  const Group* const group = groups_.find(id);
-  items_.expect({}, {});
-  if (group == nullptr || database_.failed() || !items_.changes_from_memory(*group, key))
-    return std::nullopt;
-  const MetadataTable::Entry* const entry = items_.peek(*group, key);
-  return entry != nullptr && entry->present() ? entry->version : 0;
-}
-
 /// The buffers of small commands serve again; what is large is given back.
 void Applier::release_large(std::size_t used) {
   for (Decoded& decoded : std::span(decoded_).first(std::min(used, decoded_.size()))) {

@@ -40,8 +40,6 @@ class Applier {
   /// ones of their group.
   EngineResult<std::vector<ApplyResult>> apply(std::span<const ApplyItem> items);
   [[nodiscard]] bool applies_from_memory(raft::GroupId id, const Command& command);
-  [[nodiscard]] std::optional<std::uint64_t> version_in_memory(raft::GroupId id,
-                                                               std::string_view key);
   [[nodiscard]] DeletedKeySample& deleted_keys() { return items_.deleted_keys(); }
   /// The metadata table is loaded there after a start.
   void set_reader(wal::Executor* reader) { reader_ = reader; }

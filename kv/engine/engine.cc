@@ -133,11 +133,6 @@ class EngineImpl final : public Engine {
     return !applier_broken_ && applier_.applies_from_memory(group, command);
   }
 
-  std::optional<std::uint64_t> version_in_memory(raft::GroupId group,
-                                                 std::string_view key) override {
-    return applier_broken_ ? std::nullopt : applier_.version_in_memory(group, key);
-  }
-
   void report_changes(bool on) override { applier_.report_changes(on); }
 
   bool takes_plain_batches(raft::GroupId group) const override {

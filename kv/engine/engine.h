@@ -341,10 +341,6 @@ class Engine {
   /// Says whether this command reads no table if it is the group's next entry. In doubt it says no.
   /// Apply.
   [[nodiscard]] virtual bool applies_from_memory(raft::GroupId group, const Command& command) = 0;
-  /// Returns the key's applied version, which is 0 if it is absent. Returns nothing if a put of it
-  /// would have to read its item from a table. Apply.
-  [[nodiscard]] virtual std::optional<std::uint64_t> version_in_memory(raft::GroupId group,
-                                                                       std::string_view key) = 0;
   /// Turns ApplyResult::changes on or off from the next entry on. It is off at first, since it
   /// copies keys and values. A snapshot or a repair replaces items without such a report.
   virtual void report_changes(bool on) = 0;

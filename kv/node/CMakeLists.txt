@@ -64,7 +64,6 @@ cairn_library(kv_node
   service/txn/transactions.cc
   service/write/conflict_queue.cc
   service/write/catch_up_pacer.cc
-  service/write/early_puts.cc
   service/write/write_pacer.cc
   service/write/log_window.cc
   service/write/writes.cc

@@ -254,12 +254,8 @@ void call_node(const Store::Impl& store, CallMetrics::Call call, Committed if_dr
 
 void Store::Impl::put(std::string&& key, std::string&& value, WriteOptions&& options,
                       Callback<PutResult>&& done) {
-  const CallMetrics::Call call = begin_call(CallMetrics::Kind::kPut);
-  if (PlainCallScope::active() && owns_host() && who.trace.empty() && who.terms.min_revision == 0 &&
-      only_wakes(done) && is_plain_put(key, value, options) &&
-      host->try_put(key, value, options.timeout, call, done))
-    return;
-  call_node<&Node::put>(*this, call, Committed::kUnknown, done, key, value, options);
+  call_node<&Node::put>(*this, begin_call(CallMetrics::Kind::kPut), Committed::kUnknown, done, key,
+                        value, options);
 }
 
 void Store::Impl::remove(std::string&& key, WriteOptions&& options, Callback<RemoveResult>&& done) {

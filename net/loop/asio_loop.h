@@ -52,14 +52,6 @@ class AsioLoop final : public wal::Executor, public Clock {
 
   void post(wal::Task task) override;
   void dispatch(wal::Task task) override;
-  /// Runs `work` in a borrowed turn, and returns false if the loop is not idle or cannot be
-  /// borrowed.
-  [[nodiscard]] bool try_turn(const wal::Task& work);
-  /// Within try_turn(): `task` runs once before anything else does on the loop, except the work of
-  /// further calls of try_turn(). It replaces an earlier one.
-  void run_first(wal::Task task);
-  /// Runs that task now, and no other, if the loop is idle. Any thread may call it.
-  void try_run_first();
   /// Says whether the loop has work just now. It is only a hint.
   [[nodiscard]] bool is_busy() const;
   /// While the result lives, no turn is borrowed for what is posted after this call.

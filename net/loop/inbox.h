@@ -81,17 +81,6 @@ class Inbox {
     return Borrowed::kAllDone;
   }
 
-  /// Takes the turn of an idle loop, and the duty with it. The caller must then call borrow().
-  template <class Predicate>
-  [[nodiscard]] bool borrow_if_idle(Predicate may_borrow) {
-    const std::lock_guard lock(mutex_);
-    if (closed_ || !tasks_.empty() || own_turn_.load(std::memory_order_acquire) || !may_borrow() ||
-        !get_duty())
-      return false;
-    borrowed_ = true;
-    return true;
-  }
-
   [[nodiscard]] bool is_busy() const {
     return duty_taken_.load(std::memory_order_relaxed) || own_turn_.load(std::memory_order_relaxed);
   }

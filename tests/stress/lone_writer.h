@@ -1,6 +1,5 @@
 // The lives of a run in which one thread has a lone store to itself. Only then does the store take
-// its fast paths: flushes in parts, cached pages, and puts that are answered before they are
-// applied.
+// its fast paths: flushes in parts, cached pages, and puts that run on their caller's thread.
 #pragma once
 
 #include "tests/stress/nodes.h"

@@ -31,7 +31,6 @@ constexpr auto kRarePaths = std::to_array<RarePath>({
     {"data set aside", "cairn_quarantines"},
     {"flush in parts", "cairn_engine_flushes_in_parts_total"},
     {"scan of cached pages", "cairn_engine_scan_page_hits_total"},
-    {"put answered early", "cairn_puts_answered_early_total"},
     {"log archived"},
     {"manifest compacted"},
     {"link cut"},

@@ -58,15 +58,6 @@ void give_result(const Callback<BatchResult>& done, const Answer& a) {
   done(BatchResult{a.revision, a.deleted, a.replayed});
 }
 
-template <class T>
-Callback<Answer> giving_result(Callback<T>&& done) {
-  return [done = std::move(done)](Result<Answer>&& answer) {
-    if (!answer) return done(answer.error());
-    if (answer->error) return done(refusal_of(*answer));
-    give_result(done, *answer);
-  };
-}
-
 /// Runs a synchronous request past the observers and the gate. Returns the refusal, if any.
 std::optional<Error> pass_at_once(Services& parts, const Intent& what, const Caller& who) {
   if (who.is_outsider()) parts.access.copy.look();
@@ -163,8 +154,13 @@ void Node::write_command(Command&& command, const WriteOptions& options, Callbac
                          Caller who) {
   const raft::GroupId group = group_for(command, 0, parts_->routes);
   const auto traced = time_and_trace(*parts_, {"write", options.explain, group}, who, done);
+  auto answered = [done = std::move(done)](Result<Answer>&& answer) {
+    if (!answer) return done(answer.error());
+    if (answer->error) return done(refusal_of(*answer));
+    give_result(done, *answer);
+  };
   name_revision(who, options.min_revision);
-  submit(std::move(command), 0, options.timeout, giving_result(std::move(done)), std::move(who));
+  submit(std::move(command), 0, options.timeout, std::move(answered), std::move(who));
 }
 
 void Node::run_straight(const std::function<void()>& submit) {
@@ -175,17 +171,6 @@ void Node::put(std::string key, std::string value, WriteOptions options, Callbac
                Caller who) {
   write_command<PutResult>(put_command(std::move(key), std::move(value), options), options,
                            std::move(done), std::move(who));
-}
-
-std::optional<PutResult> Node::try_put(std::string_view key, std::string_view value,
-                                       Timeout timeout,
-                                       const std::function<Callback<PutResult>()>& take_over) {
-  return parts_->early_puts.try_put(key, value, timeout,
-                                    [&] { return giving_result(take_over()); });
-}
-
-void Node::apply_answered_puts() {
-  parts_->early_puts.apply();
 }
 
 void Node::remove(std::string key, WriteOptions options, Callback<RemoveResult> done, Caller who) {

@@ -28,7 +28,6 @@
 #include "kv/node/replica/member/seams.h"
 #include "kv/node/replica/read/partitions_view.h"
 #include "kv/node/service/partition_summary.h"
-#include "kv/node/service/write/plain_put.h"
 #include "net/clock.h"
 #include "net/peer/transport.h"
 #include "raft/core.h"
@@ -72,14 +71,6 @@ class Node {
   /// applies and answers that write as far as it can without waiting for another thread. Must not
   /// be called from within the node's own code or callbacks.
   void run_straight(const std::function<void()>& submit);
-  /// Tries to log and answer a plain put of the program within this call (write/early_puts.h). If
-  /// it has to wait or fails, it calls `take_over` for the put's callback. If it neither does that
-  /// nor returns a result, nothing has happened. The rule of run_straight() applies here and below.
-  [[nodiscard]] std::optional<PutResult> try_put(
-      std::string_view key, std::string_view value, Timeout timeout,
-      const std::function<Callback<PutResult>()>& take_over);
-  /// Applies what try_put() has answered, so that no later request has to wait for that.
-  void apply_answered_puts();
   void remove_prefix(std::string prefix, RemovePrefixOptions options,
                      Callback<RemovePrefixResult> done, Caller who = {});
   void get(std::string key, ReadOptions options, Callback<ReadResult> done, Caller who = {});

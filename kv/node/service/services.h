@@ -36,7 +36,6 @@
 #include "kv/node/service/txn/resolver.h"
 #include "kv/node/service/txn/transactions.h"
 #include "kv/node/service/write/catch_up_pacer.h"
-#include "kv/node/service/write/early_puts.h"
 #include "kv/node/service/write/write_router.h"
 #include "kv/node/service/write/writes.h"
 #include "kv/node/watch/watches.h"
@@ -72,8 +71,6 @@ struct Services : NodeParts {
   Watches watches{watches_needs()};
   ReadPublisher direct_reads{{life, runtime, routes, disk, storage, replicas, levels, gate,
                               access.copy, reads.pins(), timings}};
-  EarlyPuts early_puts{{life, runtime, ticker, timings, routes, storage, replicas, driver, gate,
-                        pacer, writes, watches}};
 
   // Limits, quotas and settings.
   Limiter limiter{runtime.options().limits, *runtime.seams().clock};

@@ -1,7 +1,6 @@
 // Clients write large batches of puts, which a single-node cluster acknowledges before applying. An
 // acknowledged batch must be in the log with its revision and all its keys, and later reads must
-// see it. The same holds for runs of single puts, and for their versions. Meanwhile a quota that
-// refuses the batches is repeatedly set and removed.
+// see it. Meanwhile a quota that refuses the batches is repeatedly set and removed.
 #include <cstddef>
 #include <string>
 
@@ -17,7 +16,7 @@ class BulkWorkload final : public Workload {
   explicit BulkWorkload(Scene& scene)
       : Workload(scene, "BULK", "bulk", 3,
                  {"bulk-batches", "bulk-answered-before-apply", "bulk-read-before-apply",
-                  "bulk-refused-by-quota", "bulk-put-before-apply"}) {}
+                  "bulk-refused-by-quota"}) {}
 
  private:
   static constexpr int kKeysOfBatch = 64;
@@ -26,9 +25,7 @@ class BulkWorkload final : public Workload {
   [[nodiscard]] bool needs_former_owners() const override { return false; }
 
   void act(Actor& actor) override {
-    if (actor.number != 0)
-      return chance(actor.random, 300) ? put(actor, pick_area(actor), new_value(), 1)
-                                       : load(actor, pick_area(actor));
+    if (actor.number != 0) return load(actor, pick_area(actor));
     KeyArea& area = areas().front();
     QuotaRequest quota{
         .action = QuotaRequest::Action::kRemove, .prefix = area.prefix, .timeout = plan().timeout};
@@ -66,24 +63,6 @@ class BulkWorkload final : public Workload {
           {Errc::kQuotaExceeded});
   }
 
-  /// Puts one new key again and again.
-  void put(Actor& actor, KeyArea& area, const std::string& name, std::uint64_t version) {
-    const std::string key = area.prefix + name;
-    const auto then = [=, this, &actor, &area](const Span& span, const Result<PutResult>& done) {
-      if (!done) return rest(actor);
-      if (is_unapplied(span, done->revision)) reached("bulk-put-before-apply");
-      if (done->version != version) fail(span, "was answered with a wrong version");
-      expect(span, [revision = done->revision](const Model& model) -> std::string {
-        return model.index_of(revision) != 0 ? ""
-                                             : "was answered with a revision that the log lacks";
-      });
-      if (chance(actor.random, 800) && !stopped()) return put(actor, area, name, version + 1);
-      chance(actor.random, 200) ? read_back(actor, area, span, key, done->revision) : rest(actor);
-    };
-    await(actor, "put", area, world().put(actor.at, key, new_value(), {.timeout = plan().timeout}),
-          then, {Errc::kQuotaExceeded});
-  }
-
   /// Reads a written key. A lone node must show its answered writes even to an eventual read,
   /// unless it has failed.
   void read_back(Actor& actor, KeyArea& area, const Span& written, const std::string& key,
@@ -98,7 +77,7 @@ class BulkWorkload final : public Workload {
             rest(actor);
             if (!read || (eventual && !world().all_ready())) return;
             if (!read->item || read->item->mod_revision != revision)
-              fail(span, "misses a write that was answered before it began");
+              fail(span, "misses a batch that was answered before it began");
           });
   }
 

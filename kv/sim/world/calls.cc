@@ -65,9 +65,8 @@ CallPtr<T> World::call(NodeId at, std::function<void(Node&, Callback<T>)> begin)
     const auto submit = [&] {
       begin(*node, [guard](Result<T> answer) { guard->pending->finish(std::move(answer)); });
     };
-    constexpr bool kIsWrite = std::is_same_v<T, RemoveResult> || std::is_same_v<T, BatchResult>;
-    // A host does this before every other task, but the node must be right without it.
-    if (!std::is_same_v<T, PutResult> && pending->number % 3 == 0) node->apply_answered_puts();
+    constexpr bool kIsWrite = std::is_same_v<T, PutResult> || std::is_same_v<T, RemoveResult> ||
+                              std::is_same_v<T, BatchResult>;
     kIsWrite && pending->number % 4 != 0 ? node->run_straight(submit) : submit();
   });
   return call;
@@ -84,17 +83,8 @@ template CallPtr<std::uint64_t> World::call(NodeId,
 
 CallPtr<PutResult> World::put(NodeId at, std::string key, std::string value, WriteOptions options,
                               Caller who) {
-  const bool is_blocking = (last_call_ + 1) % 4 != 0;
   return call<PutResult>(at, [=](Node& node, Callback<PutResult> done) {
-    if (is_blocking && !who.is_outsider() && who.terms.min_revision == 0 &&
-        is_plain_put(key, value, options)) {
-      const auto take_over = [&done] { return std::exchange(done, nullptr); };
-      if (auto result = node.try_put(key, value, options.timeout, take_over))
-        return done(std::move(*result));
-      if (!done) return;
-    }
-    const auto submit = [&] { node.put(key, value, options, std::move(done), who); };
-    is_blocking ? node.run_straight(submit) : submit();
+    node.put(key, value, options, std::move(done), who);
   });
 }
 

@@ -105,10 +105,6 @@ class Host : public std::enable_shared_from_this<Host> {
   }
   /// Runs a plain write's task. In a store without sockets the caller may borrow the loop's turn.
   void run_plain_write(wal::Task task);
-  /// Makes a blocking, plain put by Node::try_put(). Returns false, and leaves `done` alone, if the
-  /// put must take the usual way. `done` must only wake its caller.
-  [[nodiscard]] bool try_put(std::string_view key, std::string_view value, Timeout timeout,
-                             CallMetrics::Call call, Callback<PutResult>& done);
   /// Does what run() does, but a keep-alive of another thread may wait while the node gathers them.
   void run_keep_alive(wal::Task task) {
     loop_.on_loop_thread() ? run(std::move(task)) : keep_alives_.post(std::move(task));
@@ -146,7 +142,6 @@ class Host : public std::enable_shared_from_this<Host> {
   [[nodiscard]] auto read_directly(Read&& read) -> decltype(read()) {
     if (stopped_ || loop_.on_loop_thread()) return {};
     try {
-      if (!left_behind()) loop_.try_run_first();  // It applies the puts of try_put().
       return read();
     } catch (const std::exception&) {  // an executor's edge, as in run()
       broken(std::current_exception());

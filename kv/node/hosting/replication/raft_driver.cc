@@ -78,22 +78,6 @@ void RaftDriver::commit_and_apply(Replica& replica) {
   storage_.apply().apply_now();
 }
 
-RaftDriver::Logged RaftDriver::log_alone(Replica& replica, std::string entry,
-                                         std::uint64_t version) {
-  Logged logged{replica.log_alone(std::move(entry), written_)};
-  if (written_.size() != 1 || !storage_.commit_now()) return logged;
-  logged.committed_at = replica.commit_alone(written_.front().token, *logged.entry, version);
-  written_.clear();
-  return logged;
-}
-
-void RaftDriver::apply_answered(Replica& replica) {
-  pump_scheduled_ = true;  // process_ready() follows below
-  replica.pump(written_);
-  storage_.apply().apply_from_memory();
-  if (pump_scheduled_) process_ready();
-}
-
 void RaftDriver::release_writes(Micros interval) {
   const bool paced = interval.count() != 0 && proposal_batcher_.gathers();
   const bool due = paced && write_pace_.is_due(runtime_.now(), interval);

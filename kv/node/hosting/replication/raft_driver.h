@@ -5,8 +5,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <memory>
-#include <string>
 #include <utility>
 #include <vector>
 
@@ -57,18 +55,6 @@ class RaftDriver final : public ReplicaHost {
   void schedule_ready();
   /// Runs `submit`, then logs and applies its write inline if possible (Node::run_straight()).
   void run_straight(const std::function<void()>& submit);
-  /// Says whether no replica has work, and no write of the log waits for its commit.
-  [[nodiscard]] bool is_idle() const { return !pump_scheduled_ && written_.empty(); }
-  struct Logged {
-    std::shared_ptr<const std::string> entry;  // null if it was refused
-    Revision committed_at = 0;  // 0 if it has to wait; Replica::await_alone() must follow then
-  };
-  /// Logs a put, and commits it if the log takes it at once. It needs is_idle() and
-  /// Replica::may_answer_early().
-  [[nodiscard]] Logged log_alone(Replica& replica, std::string entry, std::uint64_t version);
-  /// Applies such puts within this call. No other committed entry of the replica may be unapplied.
-  void apply_answered(Replica& replica);
-  void round_took(Micros duration) override;
   /// Syncs the replicas' pending log writes, and then notifies the replicas.
   void commit_written();
   /// Notes that a peer's entries will be written in the next turn of the loop, so that other writes
@@ -109,6 +95,7 @@ class RaftDriver final : public ReplicaHost {
   Micros leader_lease_now() override { return leader_lease_clock_.now(); }
   TraceContext* trace() override { return &runtime_.trace(); }
   std::uint64_t ticks() override { return ticker_.ticks(); }
+  void round_took(Micros duration) override;
   void hold_for_share(BlockedWrite&& write) override { hold_(std::move(write)); }
   void hold_for_lock(BlockedWrite&& write) override { hold_for_lock_(std::move(write)); }
   bool takes_plain_batches(raft::GroupId group) const override {

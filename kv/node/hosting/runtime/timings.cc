@@ -87,13 +87,6 @@ void Timings::note_slow_read(const Timed& what, ReadPath path, Micros took) {
   keep({what, runtime_.date_ms(), std::nullopt, spans, took});
 }
 
-void Timings::note_logged_write(raft::GroupId group, Micros took) {
-  if (slow_after_.count() == 0 || took <= slow_after_) return;
-  PhaseSpans spans;
-  spans.add({.kind = PhaseSpan::Kind::kLog, .took = took});
-  keep({{"write", false, group}, runtime_.date_ms(), std::nullopt, spans, took});
-}
-
 void Timings::keep(const Slow& request) {
   ++slow_total_;
   if (slow_.size() == kSlowKept) slow_.pop_front();

@@ -67,8 +67,6 @@ class Timings {
 
   /// Records a slow read that another thread has just served.
   void note_slow_read(const Timed& what, ReadPath path, Micros took);
-  /// Records a write whose only step was the log, if it was slow.
-  void note_logged_write(raft::GroupId group, Micros took);
 
   void set_slow_after(Micros time) { slow_after_ = time; }
   /// Returns the slow requests, oldest first.

@@ -135,21 +135,6 @@ void ApplyStage::apply_now() {
   const auto begun = on_home_->clock.monotonic();
   auto results = engine_->apply(pending_);
   note_cost(begun);
-  applied_here(std::move(results));
-}
-
-bool ApplyStage::is_home_the_writer() const {
-  return !stopped_ && batches_under_way_ == 0 && held_.empty() &&
-         elsewhere_->load(std::memory_order_acquire) == 0 && !*failure_;
-}
-
-void ApplyStage::apply_from_memory() {
-  if (pending_.empty() || !is_home_the_writer()) return;
-  ++batches_under_way_;
-  applied_here(engine_->apply(pending_));
-}
-
-void ApplyStage::applied_here(boost::system::result<std::vector<ApplyResult>> results) {
   if (!results) *failure_ = results.error();
   pending_.clear();
   pending_bytes_ = 0;

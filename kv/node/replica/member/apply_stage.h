@@ -51,10 +51,6 @@ class ApplyStage : public std::enable_shared_from_this<ApplyStage> {
   void kick(bool hurried);
   /// Applies what is queued, and reports it within this call, if home may apply it.
   void apply_now();
-  /// Says whether no other thread writes the engine, or can begin to, and no entries are held.
-  [[nodiscard]] bool is_home_the_writer() const;
-  /// Is apply_now() for entries that are known to apply from memory, however many there are.
-  void apply_from_memory();
   /// What is added of this group from here on waits until it is raised past it or released; the
   /// last index added before, 0: none was.
   [[nodiscard]] raft::Index hold(raft::GroupId group);
@@ -90,7 +86,6 @@ class ApplyStage : public std::enable_shared_from_this<ApplyStage> {
   };
   void let_go(Held& held);
   void push_pending();
-  void applied_here(boost::system::result<std::vector<ApplyResult>> results);
   void start_batch(Batch batch, std::size_t bytes);
   [[nodiscard]] bool applies_here(const Batch& batch, std::size_t bytes);
   [[nodiscard]] bool is_brief(const ApplyItem& item);

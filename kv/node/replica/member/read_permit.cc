@@ -64,11 +64,7 @@ std::chrono::milliseconds ReadPermit::time_since(Micros monotonic, std::uint64_t
 std::optional<ReadPermit::Grant> ReadPermit::grant(const Freshness& fresh) const {
   constexpr std::chrono::milliseconds kNoAge{0};
   const std::uint64_t state = state_;
-  if (state % kOneChange != 0 || fresh.revision != 0) return std::nullopt;
-  if (lacks_answered_) {
-    delayed_a_read_ = true;
-    return std::nullopt;
-  }
+  if (state % kOneChange != 0 || fresh.revision != 0 || lacks_answered_) return std::nullopt;
   if (fresh.lease && lease_holds()) return Grant{state, {ReadPath::kLease, kNoAge}};
   const bool may_be_old = fresh.eventual || fresh.max_age.count() > 0;
   if (sole_voter_)

@@ -43,10 +43,6 @@ class ReadPermit {
   [[nodiscard]] bool alone() const { return alone_; }
   [[nodiscard]] const Facts& facts() const { return facts_; }
   void update(const Facts& facts, const std::function<Micros()>& replica_clock);
-  /// Says whether a read was refused for Facts::lacks_answered since the last call.
-  [[nodiscard]] bool has_delayed_a_read() {
-    return delayed_a_read_ && delayed_a_read_.exchange(false);
-  }
 
   // --- called on any thread, after enable()
 
@@ -90,7 +86,6 @@ class ReadPermit {
   /// An unreadable replica counts as one outstanding call.
   std::atomic<std::uint64_t> state_{kOneBlock};
   std::atomic<bool> sole_voter_{false}, lacks_answered_{false};
-  mutable std::atomic<bool> delayed_a_read_{false};
   Instant lease_end_, confirmed_at_;
 };
 

@@ -63,7 +63,7 @@ void Replica::tick() {
 
 std::uint64_t Replica::idle_ticks() const {
   if (frozen_) return ~std::uint64_t{0};
-  return reads_gathered_.empty() && gathered_.empty() && !lacks_answered() ? core_.idle_ticks() : 0;
+  return reads_gathered_.empty() && gathered_.empty() ? core_.idle_ticks() : 0;
 }
 
 void Replica::step(raft::Message message) {

@@ -6,8 +6,7 @@
 // "unknown" when neither is known by its deadline.
 //
 // A group's only member answers a plain batch when it is committed, if nothing can refuse it, so
-// that it is applied while its client makes the next one. It does the same for an unsynced put. All
-// reads here wait for such entries.
+// that it is applied while its client makes the next one. All reads here wait for such entries.
 #pragma once
 
 #include <algorithm>
@@ -208,16 +207,6 @@ class Replica {
   }
   /// As encode_entry() or blank_entry() made it. `plain` is what is_plain_batch() says of it.
   void propose_entry(std::string entry, Micros deadline, ProposeDone done, bool plain = false);
-  /// Says whether a put may take the next three steps, which leave out the queues of proposals.
-  [[nodiscard]] bool may_answer_early(Micros now) const;
-  /// Proposes the entry alone, and adds it to the log. Returns null if the core refuses it.
-  [[nodiscard]] std::shared_ptr<const std::string> log_alone(
-      std::string entry, std::vector<PersistUnderWay>& persists);
-  /// Commits that entry once it is stored, and returns its revision. Its put must get `version`.
-  [[nodiscard]] Revision commit_alone(raft::PersistToken stored, const std::string& entry,
-                                      std::uint64_t version);
-  /// Makes that entry an ordinary proposal instead.
-  void await_alone(std::shared_ptr<const std::string> entry, Micros deadline, ProposeDone done);
   /// Makes this leader stamp whatever it proposes from now on with at least this revision.
   void stamp_from(Revision revision) {
     if (revision != 0) revisions_.start_from(revision - 1, 0);
@@ -310,7 +299,6 @@ class Replica {
     raft::Index index = 0;
     Revision revision = 0;
     std::size_t bytes = 0;
-    std::optional<std::uint64_t> version{};  // of a put
   };
   struct Waiter {
     Micros deadline{0};

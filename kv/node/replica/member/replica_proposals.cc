@@ -204,54 +204,11 @@ void Replica::give_early_answers() {
   }
 }
 
-bool Replica::may_answer_early(Micros now) const {
-  return serves() && alone() && !frozen_ && !resigned_ && !waited_for() &&
-         stamping_term_ == core_.term() && core_.last_index() == applied_ + answered_.size() &&
-         now >= answers_late_until_ && !host_.has_several_partitions() &&
-         host_.takes_plain_batches(group_);
-}
-
-std::shared_ptr<const std::string> Replica::log_alone(std::string entry,
-                                                      std::vector<PersistUnderWay>& persists) {
-  stamp_from(host_.newest_revision(newest_revision_) + 1);
-  Stamp stamp = revisions_.next(host_.date_ms());
-  stamp.lease_elapsed = host_.lease_time_ms(*this);
-  stamp_entry(stamp, entry);
-  auto payload = std::make_shared<const std::string>(std::move(entry));
-  if (awake().propose({payload}).outcome != raft::ProposeOutcome::kAccepted) return nullptr;
-  carry_out(core_.take_ready(), persists);
-  return payload;
-}
-
-Revision Replica::commit_alone(raft::PersistToken stored, const std::string& entry,
-                               std::uint64_t version) {
-  core_.persisted(stored);
-  CAIRN_INVARIANT(core_.commit() == core_.last_index(),
-                  "a put is answered early only once it is committed");
-  const Revision revision = split_entry(entry)->stamp.revision;
-  answered_.push_back({core_.last_index(), revision, entry.size(), version});
-  answered_bytes_ += entry.size();
-  std::vector<PersistUnderWay> none;
-  carry_out(core_.take_ready(), none);
-  CAIRN_INVARIANT(none.empty(), "a commit causes no write of the log");
-  if (answered_.size() == 1) update_read_permit();
-  return revision;
-}
-
-void Replica::await_alone(std::shared_ptr<const std::string> entry, Micros deadline,
-                          ProposeDone done) {
-  pending_.push_back(
-      {core_.last_index(), core_.term(), std::move(entry), host_.now(), deadline, std::move(done)});
-  tell_batcher();
-  host_.mark_dirty(*this);
-}
-
 void Replica::confirm_early_answer(const ApplyResult& result) {
   const Answered& told = answered_.front();
   if (result.index != told.index || !result.answer || result.answer->error ||
-      result.answer->revision != told.revision ||
-      (told.version && result.answer->version != *told.version))
-    throw std::logic_error("a write that was answered at its commit has not had that effect");
+      result.answer->revision != told.revision)
+    throw std::logic_error("a batch that was answered at its commit has not taken effect");
   answered_bytes_ -= told.bytes;
   answered_.pop_front();
 }

@@ -79,21 +79,18 @@ void Writes::propose(raft::GroupId group, Command&& command, Micros deadline,
     return;
   }
   if (auto refused = refusal_at_leader(group, command)) return done(std::move(*refused));
-  r->propose_entry(encode_entry(command), deadline, answering(group, deadline, std::move(done)),
-                   is_plain_batch(command));
-}
-
-Replica::ProposeDone Writes::answering(raft::GroupId group, Micros deadline,
-                                       Callback<Answer>&& done) {
-  return [this, group, deadline, done = std::move(done)](ProposeResult&& result) {
-    pacer_.answered();
-    if (result.kind != ProposeResult::Kind::kAnswer)
-      not_proposed(group, deadline, result, done);
-    else if (result.command.empty())
-      done(std::move(result.answer));
-    else
-      met_lock(group, deadline, std::move(result), done);
-  };
+  r->propose_entry(
+      encode_entry(command), deadline,
+      [this, group, deadline, done = std::move(done)](ProposeResult&& result) {
+        pacer_.answered();
+        if (result.kind != ProposeResult::Kind::kAnswer)
+          not_proposed(group, deadline, result, done);
+        else if (result.command.empty())
+          done(std::move(result.answer));
+        else
+          met_lock(group, deadline, std::move(result), done);
+      },
+      is_plain_batch(command));
 }
 
 std::optional<Result<Answer>> Writes::refusal_at_leader(raft::GroupId group,

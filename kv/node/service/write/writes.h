@@ -58,9 +58,6 @@ class Writes {
   /// Proposes a peer's write here or refuses it, and replies. It is never forwarded again.
   void serve_peer(NodeNumber from, std::uint64_t id, const WriteRequest& write,
                   const Command& command, Micros deadline);
-  /// Returns the callback for a proposal at this node, which answers `done` or tries elsewhere.
-  [[nodiscard]] Replica::ProposeDone answering(raft::GroupId group, Micros deadline,
-                                               Callback<Answer>&& done);
   [[nodiscard]] const Refused& refused() const { return refused_; }
   /// Counts the writes submitted at this node that timed out without a leader or a quorum.
   [[nodiscard]] std::uint64_t failed() const { return failed_ + forwarder_.failed(); }
