@@ -83,7 +83,13 @@ class Iterator::Impl {
     bounds_ = *range;
     lanes_.resize(view_->partitions());
     bounds_.bytes_max = std::clamp(kBytesOfAllPages / lanes_.size(), kPageBytesMin, kPageBytesMax);
-    go_forward_from({});
+  }
+
+  /// Returns this iterator, which stands at the first item unless it has been moved. A new iterator
+  /// reads nothing until it is used, because a seek would discard that first page.
+  Impl& positioned() {
+    if (!has_position_) go_forward_from({});
+    return *this;
   }
 
   [[nodiscard]] bool valid() const { return !heap_.empty(); }
@@ -143,6 +149,7 @@ class Iterator::Impl {
   };
 
   void load(const EngineView::Range& rest) {
+    has_position_ = true;
     if (!status_) return;
     reverse_ = rest.reverse;
     heap_.clear();
@@ -194,6 +201,7 @@ class Iterator::Impl {
   std::vector<Lane> lanes_;
   std::vector<Lane*> heap_;  // the lanes with items left; the last has the current item
   PackedItems::View current_;
+  bool has_position_ = false;
   bool reverse_ = false;
   Result<void> status_;
 };
@@ -209,11 +217,11 @@ Iterator::Iterator(Iterator&&) noexcept = default;
 Iterator& Iterator::operator=(Iterator&&) noexcept = default;
 
 bool Iterator::valid() const {
-  return impl_ && impl_->valid();
+  return impl_ && impl_->positioned().valid();
 }
 
 Result<void> Iterator::status() const {
-  if (impl_) return impl_->status();
+  if (impl_) return impl_->positioned().status();
   return Error(Errc::kBadRequest, "this Iterator was moved from: use the one that it was moved to");
 }
 
@@ -230,23 +238,23 @@ void Iterator::seek_last() {
 }
 
 void Iterator::next() {
-  if (impl_) impl_->step(false);
+  if (impl_) impl_->positioned().step(false);
 }
 
 void Iterator::prev() {
-  if (impl_) impl_->step(true);
+  if (impl_) impl_->positioned().step(true);
 }
 
 std::string_view Iterator::key() const {
-  return impl_ ? impl_->current().key : std::string_view();
+  return impl_ ? impl_->positioned().current().key : std::string_view();
 }
 
 std::string_view Iterator::value() const {
-  return impl_ ? impl_->current().value : std::string_view();
+  return impl_ ? impl_->positioned().current().value : std::string_view();
 }
 
 Item Iterator::item() const {
-  return valid() ? impl_->current().item() : Item();
+  return valid() ? impl_->positioned().current().item() : Item();
 }
 
 }  // namespace cairn::kv

@@ -36,6 +36,33 @@ TEST_P(IteratorTest, RangeFor_ShowsTheSnapshot_WhichItOutlives) {
   EXPECT_EQ(rest_of(std::move(it)), users);
 }
 
+TEST_P(IteratorTest, ANewOne_ReadsNothing_AndAnyCallFindsItAtTheFirstItem) {
+  ASSERT_TRUE(store().compact());
+  const auto reads = [this] {
+    double sum = 0;
+    for (const Sample& sample : store().metrics())
+      if (sample.name == "cairn_engine_scan_blocks_total" ||
+          sample.name == "cairn_engine_scan_page_hits_total")
+        sum += sample.value;
+    return sum;
+  };
+  const auto fresh = [this] { return store().snapshot().value().iterator({.prefix = "user/"}); };
+  const double before = reads();
+  (void)fresh();
+  EXPECT_EQ(reads(), before);
+
+  EXPECT_TRUE(fresh().valid());
+  EXPECT_GT(reads(), before);
+  EXPECT_EQ(fresh().key(), "user/0");
+  EXPECT_EQ(fresh().value(), "0");
+  EXPECT_EQ(fresh().item().key, "user/0");
+  Iterator forward = fresh(), backward = fresh();
+  forward.next();
+  EXPECT_EQ(forward.key(), "user/10");
+  backward.prev();
+  EXPECT_FALSE(backward.valid());
+}
+
 TEST_P(IteratorTest, RandomMoves_AgreeWithAMap) {
   const Snapshot snapshot = store().snapshot().value();
   Iterator it = snapshot.iterator({.prefix = "user/"});
