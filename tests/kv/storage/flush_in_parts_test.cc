@@ -53,6 +53,15 @@ TEST_F(FlushInParts, OverwritesAndSmallBuffers_StayInOneTable) {
   EXPECT_EQ(database_->flusher().flushes_in_parts(), 0u);
 }
 
+TEST_F(FlushInParts, ManyTinyItemsBesideALargeRecord_GetNoTableOfTheirOwn) {
+  open();
+  RecordBatch batch;
+  batch.put(above_, std::string(200'000, 'v'));
+  for (int i = 0; i < kRun; ++i) batch.put(prefix_ + name(i), "v");
+  ASSERT_TRUE(database_->write(batch, {}) && flush());
+  EXPECT_EQ(database_->flusher().flushes_in_parts(), 0u);
+}
+
 TEST_F(FlushInParts, KillPowerCutOrFullDiskAtAnyChange_LeavesAllOfTheFlushOrNothing) {
   using enum Disk::Crash;
   for (const Disk::Crash crash : {kKeepAll, kLoseUnsynced, kRandomTorn}) {
