@@ -40,12 +40,19 @@ MemberChange change_to(const std::vector<Member>& listed, const ClusterView& clu
 Result<void> refuse_other_clusters(Store& store) {
   constexpr std::chrono::milliseconds kPeersAnswerWithin{3000}, kLookAgainAfter{20};
   for (const auto deadline = store.now() + kPeersAnswerWithin;;) {
+    // The node lists its new peers only a little after their addition is recorded.
     const std::vector<PeerStatus> peers = store.status().peers;
+    const auto has_answered = [&](const Member& member) {
+      const auto peer = std::ranges::find(peers, member.id, &PeerStatus::node);
+      return member.id == store.node_id() || (peer != peers.end() && peer->up);
+    };
     if (const auto other = std::ranges::find_if(peers, &PeerStatus::foreign); other != peers.end())
-      return Error(Errc::kForeign, "node " + std::to_string(other->node) + " at " + other->address +
-                                       " belongs to another cluster: keep the one directory that "
-                                       "has your data, and give the other nodes empty ones");
-    if (std::ranges::all_of(peers, &PeerStatus::up) || store.now() >= deadline) return {};
+      return Error(Errc::kForeign,
+                   "node " + std::to_string(other->node) + " at " + other->address +
+                       " belongs to another cluster: check that address; if it is right, keep the "
+                       "one directory that has your data, and give the other nodes empty ones");
+    if (std::ranges::all_of(store.options().cluster, has_answered) || store.now() >= deadline)
+      return {};
     if (auto slept = store.sleep(kLookAgainAfter); !slept) return slept;
   }
 }

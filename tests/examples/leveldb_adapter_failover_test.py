@@ -101,6 +101,8 @@ class Standbys(unittest.TestCase):
         self.await_report("1", "replicas: OK")
 
     def test_a_second_directory_with_data_is_refused_and_keeps_them(self):
+        # A sync on a real disk leaves time between recording the members and dialling them.
+        self.home = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.move_in("1", 1000)
         self.move_in("2", 5_000_000)
         for working, refused in ("12", "21"):

@@ -133,9 +133,10 @@ class Store : public KeyValue {
 
   /// If this store is a cluster of one, adds the other members that Options::cluster lists. They
   /// need empty directories, may start later, and copy the data in the background. Call it at every
-  /// start: it does nothing once another member votes. It waits up to three seconds for the listed
-  /// nodes to answer, and fails with kForeign if one belongs to another cluster, whose directory it
-  /// leaves alone. The other errors are those of change_members().
+  /// start: it does nothing once another member votes. A cluster that was shrunk to one node
+  /// grows again, unless the removed nodes are also taken off the list. It waits up to three
+  /// seconds for the listed nodes to answer, and fails with kForeign if one belongs to another
+  /// cluster, whose directory it leaves alone. The other errors are those of change_members().
   [[nodiscard]] Result<void> add_listed_members();
 
   /// As this node knows it: of a partition without a replica here, who leads it and little more.
