@@ -9,7 +9,8 @@ if(NOT CAIRN_SANITIZE)
                               SKIP_PRECOMPILE_HEADERS ON SKIP_UNITY_BUILD_INCLUSION ON)
 endif()
 
-cairn_test(leveldb_adapter_test LIBS leveldb_adapter SOURCES leveldb_adapter_test.cc)
+cairn_test(leveldb_adapter_test LIBS leveldb_adapter cairn::kv_node cairn::wal
+  SOURCES leveldb_adapter_test.cc)
 cairn_test_program(leveldb_adapter_counter LIBS leveldb_adapter SOURCES leveldb_adapter_counter.cc)
 cairn_python_test(process_leveldb_adapter leveldb_adapter_failover_test.py LABELS process interfaces
                   ENVIRONMENT PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/process)

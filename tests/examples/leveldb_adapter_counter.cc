@@ -1,8 +1,7 @@
 // A LevelDB program that prints numbers, each of which it must hand out only once.
 //
 //   leveldb_adapter_counter ID DIRECTORY PEER...     without peers it tries a comparator
-//   leveldb_adapter_counter ID DIRECTORY --from N    moves in a LevelDB database that has counted
-//   to N
+//   leveldb_adapter_counter ID DIRECTORY --from N    moves in a LevelDB database whose count is N
 #include <leveldb/comparator.h>
 
 #include <cstdlib>

@@ -16,6 +16,9 @@
 #include <random>
 #include <vector>
 
+#include "kv/store/host/store_impl.h"
+#include "tests/kv/store/hanging_disk.h"
+
 namespace cairn::leveldb_adapter {
 namespace {
 
@@ -315,6 +318,24 @@ TEST_F(LeveldbAdapter, ACopyWhoseDiskAloneIsFull_HandsOverToAStandby) {
   EXPECT_TRUE(open_at(cluster.node(2))->Put({}, "key", "value").ok());
 }
 
+TEST_F(LeveldbAdapter, ACopyWhoseDiskHangs_HandsOverToAStandby) {
+  kv::TestCluster cluster = three_nodes();
+  kv::Options replaced = cluster.node(1).options();
+  replaced.storage = kv::Storage::kDurable;
+  cluster.stop(1);
+  const auto disk = std::make_shared<kv::HangingDisk>();
+  kv::Store store = kv::StoreAccess::open(replaced, disk).value();
+  ASSERT_TRUE(store.wait_ready(1min) && store.wait_for_replicas(3, 1min));
+  adapter_.lock_ttl = 3s;
+  const Db first = open_at(store);
+  ASSERT_TRUE(first) << status_.ToString();
+  disk->hang(true);
+  while (first->Put({}, "key", "value").ok() && value_of(*first, "key") == "value") continue;
+  EXPECT_EQ(losses_, 1);
+  EXPECT_TRUE(open_at(cluster.node(2))->Put({}, "key", "value").ok());
+  disk->hang(false);
+}
+
 TEST_F(LeveldbAdapter, WithAllDisksFull_OrAtAQuota_WritesOnlyFail) {
   kv::TestCluster cluster = small_disks_up_to(3);
   const Db db = open_at(cluster.node(1));
@@ -351,9 +372,10 @@ TEST_F(LeveldbAdapter, InAProgramsOwnStore_ReplicasThatGoAndReturn_AreReported) 
   kv::TestCluster cluster = three_nodes();
   Reports reports;
   adapter_.on_replicas = [&](const leveldb::Status& replicas) { reports.add(replicas.ToString()); };
-  cluster.stop(3);
   const Db db = open_at(cluster.node(1));
   ASSERT_TRUE(db) << status_.ToString();
+  EXPECT_TRUE(reports.tell("OK"));
+  cluster.stop(3);
   EXPECT_TRUE(reports.tell("node 3 is not connected"));
   ASSERT_TRUE(cluster.restart(3));
   EXPECT_TRUE(reports.tell("OK"));

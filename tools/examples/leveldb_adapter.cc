@@ -44,17 +44,20 @@ Status status_of(const kv::Result<T>& result) {
   return result ? Status::OK() : status_of(result.error());
 }
 
-/// Returns a thread that calls `look` once a second, and gives `tell` each text that is new.
+/// Returns a thread that calls `look` once a second, and gives `tell` the first text and each
+/// change.
 std::jthread report_changes(std::function<std::string()> look,
                             std::function<void(const std::string&)> tell) {
-  return std::jthread([look = std::move(look),
-                       tell = std::move(tell)](const std::stop_token& stop) {
-    std::mutex mutex;
-    std::unique_lock lock(mutex);
-    std::condition_variable_any woken;
-    for (std::string told; !woken.wait_for(lock, stop, 1s, [&] { return stop.stop_requested(); });)
-      if (std::string text = look(); text != told && !stop.stop_requested()) tell(told = text);
-  });
+  return std::jthread(
+      [look = std::move(look), tell = std::move(tell)](const std::stop_token& stop) {
+        std::mutex mutex;
+        std::unique_lock lock(mutex);
+        std::condition_variable_any woken;
+        std::optional<std::string> told;
+        while (!woken.wait_for(lock, stop, 1s, [&] { return stop.stop_requested(); }))
+          if (std::string text = look(); text != told && !stop.stop_requested())
+            tell(told.emplace(text));
+      });
 }
 
 std::string reason_to_wait(kv::Store& store, const std::string& name) {
@@ -163,7 +166,7 @@ class Writer {
   }
 
   /// Says whether a standby could do what this node has failed at, as when only its disk is full.
-  /// If all disks are full, the node still takes requests; else the copies would end one by one.
+  /// takes_requests() stays true when all disks are full, so that no copy gives up then.
   [[nodiscard]] bool is_fault_of_this_node(const kv::Error& error) const {
     return lock_ && error != Errc::kQuotaExceeded && !is_too_large(error) &&
            !store_.takes_requests();
@@ -192,11 +195,11 @@ class Writer {
         hand_over_at = Clock::time_point::max();
         if (!may_be_applied && (is_too_large(error) || lacks_room)) return result;
       }
-      if (!may_repeat(error) || Clock::now() >= hand_over_at) return give_up(error);
+      if (!may_repeat(error)) return give_up(error);
       if (error == Errc::kOutcomeUnknown)
         timeout = std::min(2 * timeout, allowed);  // A disk may be slow.
       std::this_thread::sleep_for(std::clamp(error.retry_after_ms * 1ms, 20ms, 1000ms));
-      left = deadline - Clock::now();
+      left = std::min(deadline, hand_over_at) - Clock::now();
       if (left <= 0s) return give_up(error);
     }
   }
@@ -389,6 +392,7 @@ class Database final : public leveldb::DB {
       reports_replicas_ = report_changes([this] { return missing_replicas(store_); }, tell_status);
     }
     const Status locked = writer_.lock();
+    reports_wait = {};
     return locked.ok() && owned_ ? status_of(store_.add_listed_members()) : locked;
   }
 

@@ -32,9 +32,9 @@ struct Options {
   /// It is told what open() waits for, such as a majority or the lock's holder, after a second and
   /// at each change. It runs on a thread of the adapter, and not after open() has returned.
   std::function<void(const std::string& reason)> on_waiting{};
-  /// It gets an error when fewer replicas work than the cluster should have, so that a standby may
-  /// be unable to take over, and OK once they are back. It runs on a thread of the adapter, from a
-  /// second after open() began, and must not delete the database.
+  /// It gets OK if all replicas work, and otherwise an error, since a standby may then be unable to
+  /// take over. It is called a second after open() began and at each change, on a thread of the
+  /// adapter, and must not delete the database. A store without a `peer` never calls it.
   std::function<void(const leveldb::Status& replicas)> on_replicas{};
 };
 
