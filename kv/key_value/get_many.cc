@@ -1,4 +1,5 @@
 // get_many(), which reads the present by a transaction of gets, and a past revision key by key.
+#include <cstddef>
 #include <optional>
 #include <string>
 #include <utility>
@@ -10,6 +11,9 @@
 
 namespace cairn::kv {
 namespace {
+
+/// The reads of a past revision are all sent at once.
+constexpr std::size_t kPastKeysMax = 1024;
 
 using FoundItems = std::vector<std::optional<Item>>;
 
@@ -45,6 +49,8 @@ void KeyValue::async_get_many(const std::vector<std::string>& keys, ReadOptions 
       answer(std::vector<TxnOpResult>());
     });
   }
+  if (options.revision != 0 && gets.size() > kPastKeysMax)
+    return answer(Error(Errc::kTooLarge, "read at most 1,024 keys of a past revision in one call"));
   if (options.revision != 0) return calls::read_past(kv, gets, options, std::move(answer));
   kv.async_txn(
       {.then = std::move(gets), .timeout = options.timeout, .fence = std::move(options.fence)},

@@ -70,9 +70,9 @@ void Transaction::Run::conclude(Callback<Verdict> done) {
 /// copies are sent only for half of the time that keys are kept.
 void Transaction::Run::make_repeatable(Txn& commit) {
   const std::optional<std::chrono::milliseconds> window = driver_.idempotency_window();
-  if (!window) return;
+  if (!window) return;  // The driver takes care of lost answers.
   commit_deadline_ = std::min(deadline_, driver_.now() + calls::Micros(*window) / 2);
-  if (keyed()) return;
+  if (keyed()) return;  // The caller's key must stay, so that a repeated call finds it.
   for (int i = 0; i < 2; ++i) commit.idempotency_key += '.' + std::to_string(driver_.random());
 }
 

@@ -74,6 +74,7 @@ class Host : public std::enable_shared_from_this<Host> {
   void announce_http(std::string address);
   /// Returns the default timeout of calls, with the last edit.
   [[nodiscard]] std::chrono::milliseconds timeout() const { return timeout_; }
+  /// Returns Driver::idempotency_window(), or 0 if commits should get no keys.
   [[nodiscard]] std::chrono::milliseconds idempotency_window() const { return idempotency_window_; }
   [[nodiscard]] LogLine::Level log_level() const { return *log_level_; }
 
@@ -173,6 +174,7 @@ class Host : public std::enable_shared_from_this<Host> {
 
  private:
   Host(Options options, std::shared_ptr<wal::FileSystem> files);
+  static std::chrono::milliseconds window_of(const Options& options);
 
   [[nodiscard]] Result<void> start();
   [[nodiscard]] Result<void> start_loop();
@@ -206,7 +208,7 @@ class Host : public std::enable_shared_from_this<Host> {
       std::make_shared<std::atomic<LogLine::Level>>(LogLine::Level::kInfo);
   Options options_;
   std::atomic<std::chrono::milliseconds> timeout_{options_.timeout};
-  std::atomic<std::chrono::milliseconds> idempotency_window_{options_.idempotency_window};
+  std::atomic<std::chrono::milliseconds> idempotency_window_{window_of(options_)};
   std::function<void(Options&)> edit_options_;  // loop thread
   std::string http_ = options_.http;            // as it is announced; loop thread
   const std::shared_ptr<wal::FileSystem> files_;

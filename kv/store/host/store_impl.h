@@ -57,7 +57,8 @@ struct Store::Impl final : Driver {
   std::uint64_t random() override { return port::system_random(); }
   std::chrono::milliseconds timeout() const override { return host->timeout(); }
   std::optional<std::chrono::milliseconds> idempotency_window() const override {
-    return host->idempotency_window();
+    const std::chrono::milliseconds window = host->idempotency_window();
+    return window.count() != 0 ? std::optional(window) : std::nullopt;
   }
   Result<void> wait(const std::function<void(Wake)>& begin) override;
   std::shared_ptr<void> before_stop(const std::function<void()>& task) override {

@@ -67,6 +67,14 @@ TEST_P(Contract, TryTransact_ThatThrowsAbortsOrSetsAResult_WritesNothing) {
   EXPECT_EQ(at("k"), "-");
 }
 
+TEST(TryTransact, InMemoryWithoutPeers_KeepsNoIdempotencyKeys) {
+  Store store = Store::open({.idempotency_keys_max = 1, .storage = Storage::kMemory}).value();
+  const auto count = [](Transaction& t) -> Result<std::int64_t> {
+    return t.add("n", 1).number("n");
+  };
+  for (int n = 1; n <= 3; ++n) EXPECT_EQ(store.try_transact(count).value(), n);
+}
+
 /// Loses the answers of the first commits, and keeps a copy of each commit.
 class LosesCommits final : public ForwardingDriver {
  public:

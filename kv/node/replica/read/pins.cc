@@ -14,8 +14,8 @@ constexpr Micros kMaintainPinsEvery = std::chrono::milliseconds{100};
 /// A finished scan's pins expire after this long if the disk has kPinnedGarbageBytes of garbage.
 constexpr Micros kFinishedPinLife = std::chrono::seconds{10};
 constexpr std::uint64_t kPinnedGarbageBytes = 4u << 20;
-/// One scan may take this many times the budget of all pins.
-constexpr std::size_t kBudgetsOfOneScan = 4;
+/// One list may take this many times the budget of all pins.
+constexpr std::size_t kBudgetsOfOneList = 4;
 
 /// Sums the memory of the write buffers that only pinned views keep alive.
 class BufferBudget {
@@ -26,10 +26,10 @@ class BufferBudget {
 
   /// Charges the view's buffers to the budget, or returns false if they do not fit.
   ///
-  /// One scan must keep its snapshot under any load, so the first charge always succeeds. That scan
+  /// One list must keep its snapshot under any load, so the first charge always succeeds. That list
   /// needs a pin in each partition. On a node that is catching up, the partitions become readable
-  /// at different times, so those pins keep different buffers alive. They may exceed the budget
-  /// too.
+  /// at different times, so those pins keep different buffers alive. They get kBudgetsOfOneList
+  /// budgets.
   bool take(std::uint64_t list, const EngineView& view) {
     const auto buffers = view.buffers();
     std::size_t more = 0;
@@ -37,7 +37,7 @@ class BufferBudget {
       if (!paid_.contains(buffer.id)) more += buffer.bytes;
     if (more == 0) return true;
     if (spent_ == 0) first_list_ = list;
-    const std::size_t most = list == first_list_ ? kBudgetsOfOneScan * most_ : most_;
+    const std::size_t most = list == first_list_ ? kBudgetsOfOneList * most_ : most_;
     if (spent_ > 0 && spent_ + more > most) return false;
     spent_ += more;
     for (const EngineView::Buffer& buffer : buffers) paid_.insert(buffer.id);
