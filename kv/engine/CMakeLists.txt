@@ -9,7 +9,6 @@ cairn_library(kv_engine
   storage/database_values.cc
   storage/garbage/dead_ranges.cc
   storage/leveldb/deletion_guard.cc
-  storage/failed_flush.cc
   storage/common/file_fault.cc
   storage/buffer/flusher.cc
   storage/garbage/gap_hints.cc

@@ -176,20 +176,14 @@ class LostFiles {
     return keys;
   }
 
-  /// A full disk can fail the test by which a node tells a bad sector from a bad disk.
+  /// A full disk can fail the test by which a node tells a bad sector from a bad disk, or the flush
+  /// that would replace an unreadable log. The operator then saves the keys by reading them.
   void read_out_faulted(const std::set<NodeId>& were_full) {
     for (const NodeId id : were_full) {
       if (!world_.running(id) || (!may_need_recovery_ && id != bad_table_at_)) continue;
       const auto is_fault = [](const std::string& why) { return why.starts_with("fenced"); };
       if (std::ranges::none_of(world_.node(id).not_ready_reasons(), is_fault)) continue;
-      // One that only lacked room must save its data, and come back by itself.
-      const auto is_stranded = [](const std::string& why) {
-        return why.find("only in memory") != std::string::npos;
-      };
-      if (world_.node(id).status().disk.full ||
-          (id != bad_table_at_ &&
-           std::ranges::any_of(world_.node(id).not_ready_reasons(), is_stranded)))
-        continue;
+      if (world_.node(id).status().disk.full) continue;
       ++probes_["mishaps-read-out-of-memory"];
       std::erase_if(*acknowledged_, [&, on_disks = exported_keys()](const std::string& key) {
         if (on_disks.contains(key)) return false;

@@ -7,7 +7,6 @@ cairn_test(kv_engine_test
     ../storage/env_test.cc
     ../storage/cache_test.cc
     ../storage/flush_in_parts_test.cc
-    ../storage/failed_flush_test.cc
     ../storage/garbage_test.cc
     ../storage/manifest_test.cc
     ../storage/read_ahead_test.cc

@@ -218,28 +218,29 @@ TEST(SimLostLog, AfterAFailedFlush_TheOpenFilesAreSaved_BeforeTheNodeReopens) {
   s.expect_whole_after_a_power_cut();
 }
 
-TEST(SimLostLog, AfterAFailedFlush_WithNothingToCopy_TheMemoryIsSavedOnceThereIsRoom) {
+TEST(SimLostLog, AfterAFailedFlush_WithNothingToCopy_TheNodeServesReads_AndSaysHowToSaveThem) {
   for (const std::size_t nodes : {1, 3}) {
     LostLog s(nodes);
+    s.world.allow_failure(1);
+    const LifeId life = s.world.life_of(1);
     s.empty_log_and_fail_flush();
     s.world.disk(1).set_capacity(0);
-    ASSERT_TRUE(s.put_until_ok(1, "more", "v"));
-    s.expect_whole_after_a_power_cut();
+    s.world.run_for(seconds{20});
+    ASSERT_EQ(s.world.life_of(1), life) << "reopening would drop the only copy";
+    const auto refused = s.finish(s.world.put(1, "more", "v"));
+    ASSERT_FALSE(refused);
+    EXPECT_EQ(refused.error().code, Errc::kFenced);
+    EXPECT_NE(refused.error().detail.find("save the keys"), std::string::npos);
+    const auto read = s.finish(s.world.get(1, "filler", {.consistency = Consistency::kEventual}));
+    EXPECT_TRUE(read && read->item);
+    if (nodes == 1) {
+      s.expect_all(1, LostLog::kKeys);
+    } else {
+      s.world.crash(1, CrashKind::kProcess);
+      s.world.start_all();
+      s.back_with_all(1, LostLog::kKeys);
+    }
   }
-}
-
-TEST(SimLostLog, AfterAFailedFlush_WhoseRetryMeetsABadDisk_RefusalsPromiseNothing) {
-  LostLog s(1);
-  s.world.allow_failure(1);
-  s.empty_log_and_fail_flush();
-  s.world.disk(1).set_bad_sector("node/engine/CURRENT", 0);
-  s.world.disk(1).set_capacity(0);
-  s.world.run_for(seconds{10});
-  const auto refused = s.finish(s.world.put(1, "more", "v"));
-  ASSERT_FALSE(refused);
-  EXPECT_EQ(refused.error().code, Errc::kFenced);
-  EXPECT_NE(refused.error().detail.find("only in memory"), std::string::npos);
-  s.expect_all(1, LostLog::kKeys);
 }
 
 TEST(SimLostLog, UntilItsLogIsWhole_AFollowerAcknowledgesNothing) {
@@ -316,17 +317,6 @@ TEST(SimLostLog, AStop_WaitsForASlowRescue_ButNotForAStalledOne) {
     ASSERT_EQ(s.logged("its log is incomplete"), stalls);
     if (!stalls) s.expect_whole_after_a_power_cut();
   }
-}
-
-TEST(SimLostLog, AStop_WhileASlowRetryRests_UsesTheRoomThatWasFreed) {
-  LostLog s(1);
-  s.empty_log_and_fail_flush();
-  s.world.hang_disk(1, seconds{4}, World::Io::kAll);
-  s.world.run_for(milliseconds{4500});
-  s.world.disk(1).set_capacity(0);
-  ASSERT_TRUE(s.world.stop(1, seconds{15}));
-  ASSERT_FALSE(s.logged("since its last flush are lost"));
-  s.expect_whole_after_a_power_cut();
 }
 
 TEST(SimLostLog, AFailedSync_StillFaultsTheNode) {

@@ -164,24 +164,6 @@ TEST_F(SplitKey, RepairedByAFlushInParts_StaysDeleted) {
   database_.reset();
 }
 
-TEST_F(SplitKey, RepairAtTheStart_TakesNoNumberOfAnUnrecordedTable) {
-  open();
-  ASSERT_TRUE(store(first_records()));
-  Moment before = database_->moment();
-  ASSERT_TRUE(store(change(std::nullopt)));
-  merge_the_changes();
-  before.reset();
-  database_.reset();
-  const auto tables = [this] {
-    return read_manifest(**disk_.open(manifest_in_use(disk_, "d"), wal::OpenMode::kRead)).tables;
-  };
-  const std::set<std::uint64_t> known = tables();
-  std::string detail;
-  database_ = Database::open(disk_, "d", {.taken_table_number = 100}, nullptr, &detail).value();
-  EXPECT_NE(tables(), known) << "nothing was repaired";
-  for (const std::uint64_t table : tables()) EXPECT_TRUE(known.contains(table) || table > 100);
-}
-
 TEST_F(SplitKey, FirstTableEndsWithAValueBehindTheDeletion_StaysDeleted) {
   open();
   ASSERT_TRUE(store(first_records(2)));

@@ -2,7 +2,6 @@
 #include <cerrno>
 #include <cstdint>
 
-#include "kv/engine/storage/failed_flush.h"
 #include "tests/kv/storage/items_on_disk.h"
 #include "wal/manual_executor.h"
 
@@ -79,24 +78,6 @@ TEST_F(FlushInParts, KillPowerCutOrFullDiskAtAnyChange_LeavesAllOfTheFlushOrNoth
       }
       EXPECT_GT(change, 12u) << "three tables and an edit take more changes";
     }
-  }
-}
-
-TEST_F(FlushInParts, RetriedAfterAFullDisk_LeavesTheUnrecordedPartsReadable) {
-  for (std::uint64_t change = 1;; ++change) {
-    SCOPED_TRACE("change " + std::to_string(change));
-    begin_with_runs();
-    ASSERT_TRUE(write_run(kRunsBefore, 'b'));
-    disk_->fail_changes(change, ENOSPC);
-    if (flush()) return;
-    disk_->clear_faults();
-    const auto before = disk_->image().files;
-    ASSERT_EQ(FailedFlush(*disk_, "d").retry(*database_, TableCompression::kOff),
-              FailedFlush::Outcome::kSaved);
-    for (const auto& [path, bytes] : before)
-      EXPECT_TRUE(!is_table(path) || disk_->read_file(path) == bytes) << path;
-    EXPECT_EQ(std::ssize(scan()), (kRunsBefore + 1) * kRun);
-    EXPECT_TRUE(has_last_run());
   }
 }
 

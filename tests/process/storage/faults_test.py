@@ -1,6 +1,7 @@
 """Disks that fail, fill up, crawl and hang below real nodes: kvd over a file system that is told
 what to do (fault_plan.h). Nothing acknowledged is lost, and the service goes on."""
 import os
+import pathlib
 import resource
 import time
 import unittest
@@ -92,6 +93,49 @@ class HungRead(unittest.TestCase):
                     self.assertEqual(other.get("cold", "?raw").body, VALUE)
             frozen.fail()
             wait_until(lambda: answers("/livez") and answers("/v1/kv/meanwhile"), 20, "it is back")
+
+
+class UnreadableLogOnAFullDisk(unittest.TestCase):
+    ORDERS = {f"order{i}": "paid" for i in range(20)}
+
+    def strand(self, cluster):
+        for key, value in self.ORDERS.items():
+            cluster.nodes[0].write(key, value.encode())
+        for node in cluster.nodes:
+            wait_until(lambda: node.get("order19").status == 200, 10, "it has the keys")
+        for node in cluster.nodes:
+            node.fail("write:1+:ENOSPC@/engine/")
+            for segment in pathlib.Path(node.data_dir).glob("wal/wal-*"):
+                os.truncate(segment, 0)
+        for node in cluster.nodes:
+            wait_until(lambda: node.lines("save the keys"), 30, "it says what to do")
+            node.fail()
+
+    def assert_imports(self, saved):
+        with Cluster(1) as new:
+            path = pathlib.Path(new.dir, "saved.json")
+            path.write_text(saved)
+            self.assertEqual(new.kvctl("import", str(path))[0], 0)
+            self.assertEqual(processes.read_all(new.nodes[0]), self.ORDERS)
+
+    def test_the_keys_of_a_lone_node_can_be_exported(self):
+        with FaultyCluster(1) as cluster:
+            self.strand(cluster)
+            self.assertIn("kvctl export", cluster.nodes[0].lines("save the keys")[0])
+            saved = cluster.kvctl("export", "")[1]
+            self.assertEqual(cluster.nodes[0].put("k", b"v").json()["code"], "fenced")
+            cluster.nodes[0].kill()
+        self.assert_imports(saved)
+
+    def test_the_keys_of_a_cluster_can_be_scanned_if_it_hits_all_nodes(self):
+        with FaultyCluster() as cluster:
+            self.strand(cluster)
+            command = "scan --consistency eventual --output json"
+            self.assertIn(f"kvctl {command}", cluster.nodes[0].lines("save the keys")[0])
+            saved = cluster.kvctl(*command.split())[1]
+            for node in cluster.nodes:
+                node.kill()
+        self.assert_imports(saved)
 
 
 class SlowTables(unittest.TestCase):

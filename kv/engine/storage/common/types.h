@@ -45,8 +45,6 @@ struct EngineOptions {
   bool salvages = false;
   /// Collects a half-dead value file even while all files together are mostly live.
   bool collects_eagerly = false;
-  /// New tables get higher numbers, even if the manifest knows nothing of this one.
-  std::uint64_t taken_table_number = 0;
 };
 
 /// Returns the size of the table files that LevelDB's compactions write.

@@ -129,10 +129,8 @@ leveldb::Status LevelDbEnv::NewSequentialFile(const std::string& path,
                                               leveldb::SequentialFile** result) noexcept {
   *result = nullptr;
   return guarded([&] {
-    if (const auto number = log_number(path)) {
-      const bool has_bytes = *number == newest_log();
-      *result = make_sequential_file(has_bytes ? std::exchange(replayed_log_, {}) : std::string(),
-                                     health_);
+    if (log_number(path)) {
+      *result = make_sequential_file(std::exchange(replayed_log_, {}), health_);
       return leveldb::Status::OK();
     }
     wal::Result<std::unique_ptr<wal::File>> opened = files_.open(path, wal::OpenMode::kRead);

@@ -1,7 +1,5 @@
 #include "kv/engine/storage/leveldb/split_keys.h"
 
-#include <algorithm>
-#include <cstdint>
 #include <memory>
 #include <vector>
 
@@ -67,9 +65,8 @@ leveldb::Status repair_split_keys(wal::FileSystem& files, const std::string& dir
   }
   if (tables.starved())
     env.health().not_opened(make_error_code(boost::system::errc::too_many_files_open));
-  // It comes last, so that its table is numbered above any log that the caller has added.
-  const std::uint64_t number = std::max(manifest.log_number, env.newest_log() + 1);
-  if (!absent.empty()) env.replay_log(number, log_of_deletions(absent, manifest.last_sequence + 1));
+  if (!absent.empty())
+    env.replay_log(manifest.log_number, log_of_deletions(absent, manifest.last_sequence + 1));
   return status;
 }
 

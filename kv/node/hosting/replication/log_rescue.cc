@@ -4,8 +4,6 @@
 #include <chrono>
 #include <utility>
 
-#include "kv/engine/storage/failed_flush.h"
-
 namespace cairn::kv {
 namespace {
 
@@ -94,9 +92,11 @@ void LogRescue::step() {
     case wal::Evacuation::kUnreadable:
       break;
   }
-  if (!disk_.lets_flush()) return await_room();
+  // LevelDB never writes again after a failed flush, so room would not help then.
+  const bool cannot_flush = needs_flush && engine.failed && !engine.corrupt;
+  if (!cannot_flush && !disk_.lets_flush()) return await_room();
   if (flush_helps || ++failed_copies_ < kFailedCopiesMax) return step_after(kRescueRetryEvery);
-  if (needs_flush && !engine.corrupt) return retry_failed_flush();
+  if (cannot_flush) return strand();
   give_up();
 }
 
@@ -114,42 +114,6 @@ void LogRescue::give_up() {
 void LogRescue::flush() {
   has_flushed_ = true;
   storage_.on_engine([](Engine&) {}, [this] { storage_.flush_engine([this](bool) { step(); }); });
-}
-
-/// This reads the whole database, so it comes only after the copy of the log has failed.
-void LogRescue::retry_failed_flush() {
-  using Outcome = FailedFlush::Outcome;
-  // A stop is the last chance, and somebody may have freed room just before it.
-  if (runtime_.now() < retries_flush_at_ && !life_.stop_requested()) return await_room();
-  const NodeSeams& seams = runtime_.seams();
-  const Options& options = runtime_.options();
-  if (!failed_flush_)
-    failed_flush_ = std::make_shared<FailedFlush>(*seams.files, options.data_dir + "/engine");
-  const bool compresses = seams.may_compress && options.compress &&
-                          storage_.engine().highest_level() >= kCompressionLevel;
-  FlushPoint point;
-  for (const auto& [group, replica] : replicas_)
-    point.applied.emplace_back(group, replica->core().status().applied);
-  const auto outcome = std::make_shared<Outcome>(Outcome::kFailed);
-  runtime_.run(
-      Worker::kScrub,
-      [outcome, compresses, failed = failed_flush_, engine = storage_.shared_engine(),
-       events = storage_.event_log()] {
-        events->make_durable();
-        *outcome = failed->retry(engine->database(),
-                                 compresses ? TableCompression::kOn : TableCompression::kOff);
-      },
-      [this, outcome, point, began = runtime_.now(), was_stopping = life_.stop_requested()] {
-        if (*outcome == Outcome::kLacksRoom) {
-          // It rests for as long as it has read.
-          retries_flush_at_ = runtime_.now() + (runtime_.now() - began);
-          return life_.stop_requested() && !was_stopping ? step() : await_room();
-        }
-        if (*outcome == Outcome::kFailed) return strand();
-        for (const auto& [group, index] : point.applied) storage_.set_flushed(group, index);
-        failed_copies_ = 1;  // The entries behind the trim get their own attempts.
-        step();
-      });
 }
 
 void LogRescue::await_room() {
@@ -177,8 +141,10 @@ void LogRescue::strand() {
   const std::string why =
       cause_ +
       ", and the database cannot be flushed, so this node has its last writes only in memory: "
-      "unless other nodes have them, save the keys before you restart it, with kvctl export or, in "
-      "a cluster, with eventual lists";
+      "unless other nodes have them, save the keys before you restart it, with kvctl export or a "
+      "scan in C++; in a cluster the scan must be eventual, as in kvctl scan --consistency "
+      "eventual "
+      "--output json";
   life_.withdraw(why);
   life_.report(Error(Errc::kFenced, why));
 }

@@ -8,7 +8,6 @@
 #pragma once
 
 #include <cstdint>
-#include <memory>
 #include <string>
 #include <vector>
 
@@ -22,8 +21,6 @@
 #include "kv/node/replica/member/lifecycle.h"
 
 namespace cairn::kv {
-
-class FailedFlush;
 
 class LogRescue {
  public:
@@ -67,7 +64,6 @@ class LogRescue {
   void step();
   void step_after(Micros delay);
   void flush();
-  void retry_failed_flush();
   void await_room();
   void finish();
   void give_up();
@@ -89,8 +85,6 @@ class LogRescue {
   bool awaits_room_ = false;
   bool has_flushed_ = false;  // in the last step
   unsigned failed_copies_ = 0;
-  std::shared_ptr<FailedFlush> failed_flush_;
-  Micros retries_flush_at_{0};
   std::uint64_t completed_ = 0;
 };
 
