@@ -65,6 +65,24 @@ TEST(ValueFiles, WrongCount_IsNoticedAndMended_AndLosesNothing) {
   EXPECT_EQ(record, item_record_of(std::string(500, 'a')));
 }
 
+TEST(ValueFiles, FileThatWasPinnedThroughTheLastFlush_IsRemovedByTheClose) {
+  wal::MemoryFileSystem disk;
+  auto database = open_with_value_files(disk, nullptr);
+  RecordBatch put, remove;
+  put.put(item_key_of(0), item_record_of(std::string(500, 'v')));
+  remove.remove(item_key_of(0));
+  ASSERT_TRUE(database->write(put, {}));
+  flush_unwatched(*database);
+  Moment pin = database->moment();
+  ASSERT_TRUE(database->write(remove, {}));
+  flush_unwatched(*database);
+  (void)database->collect_values(true);
+  pin.reset();
+  ASSERT_TRUE(disk.exists("d/" + value_file_name(1)).value());
+  database.reset();
+  EXPECT_FALSE(disk.exists("d/" + value_file_name(1)).value());
+}
+
 TEST(ValueFiles, OldPlace_IsNotTrusted_OnceItsFileIsCollected_OrForASecondVersion) {
   wal::MemoryFileSystem disk;
   const auto database = open_with_value_files(disk, nullptr);

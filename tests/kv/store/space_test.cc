@@ -49,7 +49,6 @@ class SpaceTest : public StoreFixture {
       if (i % 200 == 199) store().write(std::exchange(batch, {})).value();
     }
   }
-  /// Uses one batch. A collection between several would leave too little garbage for the next.
   void delete_nine_in_ten() {
     WriteBatch batch;
     for (std::size_t i = 0; i < kKeys; ++i)
@@ -159,19 +158,25 @@ TEST_F(SpaceTest, ScatteredDeletesBeforeARestart_LeaveTheTables) {
   EXPECT_TRUE(tables_shrink_to(kBytes / 4));
 }
 
-// The background search for deleted keys may still pin the old file at the close. The next open
-// then removes that file, and has nothing left to copy.
+// The deletes are one batch, because a collection between several would leave less garbage than a
+// close collects. They are enough to start the background search for deleted keys, which may pin
+// the old file through the last flush.
 TEST_F(SpaceTest, ProgramThatClosesAtOnce_StillCollectsItsValueFiles) {
-  start();
-  fill(unique_value);
+  constexpr std::size_t kLargeKeys = 1000;
+  open(options(name_));
+  ASSERT_TRUE(eventually(store(), [this] { return store().status().feature_level >= 7; }));
+  WriteBatch puts, deletes;
+  for (std::size_t i = 0; i < kLargeKeys; ++i) {
+    puts.put(key_of(i), noise(i, kBytes / kLargeKeys));
+    if (i % 50 == 49) store().write(std::exchange(puts, {})).value();
+    if (i % 10 != 0) deletes.remove(key_of(i));
+  }
   store().compact().value();
-  start();
+  open(options(name_));
   ASSERT_GT(bytes_of(".val"), kBytes);
-  delete_nine_in_ten();
+  store().write(deletes).value();
   close();
-  start();
   EXPECT_LT(bytes_of(".val"), kBytes / 4);
-  EXPECT_EQ(metric_of(store(), "cairn_value_file_written_bytes_total"), 0);
 }
 
 }  // namespace
