@@ -111,10 +111,15 @@ Result<std::vector<BackupHistory>> read_files_by_cluster(wal::FileSystem& files,
       unreadable.push_back({name, added.error(), bytes && *bytes == 0});
     }
   }
-  if (std::ranges::all_of(clusters, [](const auto& one) { return one.second.backups.empty(); }))
-    return unreadable.empty()
-               ? Error(Errc::kIo, dir + " has no full backup: add a file that ends in .cairn")
-               : unreadable.front().why;
+  if (std::ranges::all_of(clusters, [](const auto& one) { return one.second.backups.empty(); })) {
+    if (!unreadable.empty()) return unreadable.front().why;
+    std::string text = dir + " has no full backup: add a file that ends in .cairn";
+    if (!ignored.empty())
+      text +=
+          "; " + ignored.front() +
+          " is ignored, so unpack any compressed files, and move those of subfolders into this one";
+    return Error(Errc::kIo, text);
+  }
   std::vector<BackupHistory> found;
   for (auto& [cluster, all] : clusters) {
     all.cluster = cluster;

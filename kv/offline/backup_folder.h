@@ -11,6 +11,10 @@
 
 namespace cairn::kv {
 
+/// A node that restarts during an outage of shipping may never ship the files that it has saved.
+inline constexpr const char* kAdviceOnHoles =
+    "; the nodes may still have those files: copy each node's backup_dir into the folder";
+
 struct FullBackup {
   std::string path{};
   std::uint64_t bytes = 0, cluster = 0, date_ms = 0;

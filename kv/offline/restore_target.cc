@@ -25,6 +25,12 @@ bool holds_backups(wal::FileSystem& files, const std::string& path, int depth = 
          });
 }
 
+/// The data directory may be the home of the node's user, where programs such as rclone keep their
+/// settings.
+bool is_hidden_file_of_others(const std::string& name) {
+  return name.starts_with('.') && !name.starts_with(".cairn-");
+}
+
 /// A link is removed, and not followed.
 wal::Result<void> remove_leftover(wal::FileSystem& files, const std::string& path) {
   const wal::Result<void> removed = files.remove(path);
@@ -50,12 +56,14 @@ Result<void> check_restore_target(wal::FileSystem& files, const RestoreOptions& 
     const bool may_stay = std::ranges::count(kMadeByRestore, name) != 0
                               ? is_unfinished
                               : name == "LOCK" || name == "lost+found" || name == "backups" ||
-                                    name == kUnfinishedRestore || holds_backups(files, path) ||
+                                    name == kUnfinishedRestore || is_hidden_file_of_others(name) ||
+                                    holds_backups(files, path) ||
                                     (options.backup + '/').starts_with(path + '/');
     if (!may_stay)
       return Error(Errc::kConfiguration,
                    dir + " is not empty, for it has " + name +
-                       ": name another --data-dir, or move all but its backups aside");
+                       ": name another --data-dir, or move all but its backups aside; the hidden "
+                       "files of other programs may stay");
   }
   return {};
 }

@@ -166,7 +166,8 @@ class FolderRestore {
           "no change file covers that time: the store was idle, or files are missing" + advice);
     if (history_.highest > reached_)
       return Error(Errc::kCorrupt, "there is a hole: no file has the changes that follow " +
-                                       (chain_.empty() ? base_.path : chain_.back().path) + advice);
+                                       (chain_.empty() ? base_.path : chain_.back().path) +
+                                       kAdviceOnHoles + advice);
     if (options_.at == 0) return std::nullopt;
     return Error(Errc::kConfiguration, "--at is after the last file, which ends at " + there +
                                            ": leave it out to restore that state");

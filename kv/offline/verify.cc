@@ -68,7 +68,11 @@ class DirectoryCheck {
     if (!*there) return Error(Errc::kIo, dir_ + ": there is no such directory");
     const auto identity_there = files_.exists(dir_ + "/identity");
     if ((!identity_there || !*identity_there) && !owner_of_log(files_, dir_))
-      return Error(Errc::kForeign, dir_ + " is not a data directory: it has no file \"identity\"");
+      return Error(
+          Errc::kForeign,
+          dir_ +
+              " is not a data directory: it has no file \"identity\"; if it holds backups, unpack "
+              "any compressed files, and move those of subfolders into it");
     const auto lock = files_.lock(dir_ + "/LOCK");
     if (!lock) {
       if (lock.error() == boost::system::errc::resource_unavailable_try_again)

@@ -131,9 +131,9 @@ int verify_backup_folder(const Context& context, const std::string& dir) {
     for (const kv::Error& error : report.damaged) status = fail(kRefused, where + error.message());
     if (report.backups == 0) status = fail(kRefused, where + "there is no sound full backup");
     for (const auto& [from, to] : report.holes)
-      status =
-          fail(kRefused, where + "there is a hole: no file has the changes from " +
-                             kv::dated_revision_text(from) + " to " + kv::dated_revision_text(to));
+      status = fail(kRefused, where + "there is a hole: no file has the changes from " +
+                                  kv::dated_revision_text(from) + " to " +
+                                  kv::dated_revision_text(to) + kv::kAdviceOnHoles);
   }
   if (reports->size() > 1)
     return fail(kRefused, "the folder has several histories: name one with --history");

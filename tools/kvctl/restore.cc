@@ -103,6 +103,13 @@ void tell_of_locks(const kv::Restored& restored, bool ended) {
       names + ". To free them, restore every member again with --end-locks");
 }
 
+void tell_of_members() {
+  say("restore all members before you start any; if the others already run, start a late member "
+      "with no data instead");
+  say("every member must start once, or be removed: until then the cluster may refuse "
+      "transactions, ttls and locks, and ship no changes");
+}
+
 int print_restored(const Context& context, const std::string& dir, const kv::Restored& restored) {
   const std::string cluster = format_id(restored.cluster_id);
   const bool is_of_folder = !restored.full_backup.empty();
@@ -119,6 +126,7 @@ int print_restored(const Context& context, const std::string& dir, const kv::Res
   if (context.settings.given("partitions") &&
       context.settings.number("partitions") != restored.partitions)
     say("the keys move to the new partitions while the cluster serves; kvctl status shows how far");
+  if (context.settings.list("cluster").size() > 1) tell_of_members();
   if (context.settings.on("without-users"))
     say("users and tokens are left out; kvd --admin-token-to FILE makes a new administrator");
   if (context.output == Output::kTable) {
@@ -211,7 +219,8 @@ Verb restore_verb() {
       "  zcat monday.cairn.gz | kvctl restore - --data-dir new",
       1,
       1,
-      {path_flag("data-dir", "DIR", "the directory to make; it may hold nothing but backups"),
+      {path_flag("data-dir", "DIR",
+                 "the directory to make; it may hold only backups and hidden files"),
        {.name = "id",
         .kind = Setting::Kind::kNumber,
         .argument = "N",

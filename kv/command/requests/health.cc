@@ -451,7 +451,8 @@ class Assessment {
              std::ranges::count(statuses_, offered, &NodeStatus::feature_level_offered));
     if (reached < offered && !is_new)
       note("an upgrade is not finished: the cluster works at feature level " +
-           std::to_string(reached));
+           std::to_string(reached) +
+           " until every member has started once with this version, or is removed");
     for (const NodeStatus& status : statuses_)
       if (status.feature_level_offered < offered)
         note(node_name(status.node) + " offers feature level " +

@@ -210,6 +210,8 @@ class Local(Shipped):
             file.write_bytes(whole)
         middle.unlink()
         self.expect_refusal(f"hole: no file has the changes that follow {first}")
+        self.expect_refusal("copy each node's backup_dir")
+        self.assertIn("copy each node's backup_dir", kvctl("verify", self.dir).stderr)
         self.assertEqual(len(json.loads(kvctl("verify", self.dir).stdout)["holes"]), 1)
         self.expect_state(model, min(model.states), "--up-to-hole")
         for name, content in (("a", whole[:-1]), ("b", whole), ("c", whole)):

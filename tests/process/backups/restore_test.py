@@ -2,7 +2,9 @@
 import contextlib
 import json
 import os
+import pathlib
 import shutil
+import subprocess
 import sys
 import threading
 import unittest
@@ -159,6 +161,40 @@ class Restore(unittest.TestCase):
                 self.assertEqual(fenced_puts(node), {"stale_token"})
                 token = node.ask("PUT", "/v1/locks/job", b"eve").json()["token"]
                 self.assertEqual(fenced_puts(node), {None})
+
+    def test_the_settings_of_other_programs_outlast_emptying_and_restoring(self):
+        page = (pathlib.Path(__file__).parents[3] / "docs/disks.md").read_text()
+        empty, = (line for line in page.splitlines() if line.startswith("find /var/lib/cairn"))
+        with Cluster(1) as cluster:
+            node = cluster.nodes[0]
+            settings = pathlib.Path(node.data_dir, ".config/rclone/rclone.conf")
+            settings.parent.mkdir(parents=True)
+            settings.write_text("[vault]")
+            node.write("k", b"v")
+            file = self.back_up(cluster)
+            node.stop()
+            subprocess.run(empty.replace("/var/lib/cairn", node.data_dir), shell=True, check=True)
+            self.restore(cluster, node, file)
+            cluster.start()
+            self.assertEqual((node.get("k", "?raw").body, settings.read_text()), (b"v", "[vault]"))
+
+    def test_a_folder_of_compressed_files_says_to_unpack_them(self):
+        with Cluster(1) as cluster:
+            os.mkdir(folder := os.path.join(cluster.dir, "shipped"))
+            subprocess.run(["gzip", self.back_up(cluster, "shipped/a.cairn")], check=True)
+            for command in (["verify", folder], ["restore", folder, "--data-dir", folder + "2"]):
+                self.assertIn("unpack any compressed files", cluster.kvctl(*command)[2])
+
+    def test_a_majority_says_that_the_last_member_must_start_too(self):
+        with Cluster(1) as old, self.unstarted(3) as new:
+            file = self.back_up(old)
+            for node in new.nodes[:2]:
+                said = self.restore(new, node, file)[1]
+                self.assertIn("restore all members before you start any", said)
+                self.assertIn("every member must start once", said)
+                node.start()
+            wait_until(lambda: "until every member has started once" in new.kvctl("status")[1], 20,
+                       "the status says why the feature level is low")
 
     def run_empty_for_a_moment(self, running):
         """Node 3 asks for its place while so many restored members run, and is then restored."""

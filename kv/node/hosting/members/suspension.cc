@@ -163,8 +163,9 @@ void Suspension::superseded(NodeNumber by, std::uint64_t successor) {
   if (reopens_) return;
   // A moved node keeps its data: it may be a copy, which once emptied could replace its original.
   if (cause_ == Cause::kMoved) {
-    const std::string advice =
-        why + ": empty the directory, but for any backups, if this node is to join that cluster";
+    const std::string advice = why +
+                               ": empty the directory, but for any backups and hidden files, if "
+                               "this node is to join that cluster";
     if (why_ != advice) suspend(cause_, advice);
     return;
   }
