@@ -17,6 +17,7 @@ namespace {
 /// Change files leave a tenth of their disk to the store's growth, within these bounds.
 constexpr std::uint64_t kGrowthRoomMax = std::uint64_t{1} << 30;
 constexpr std::uint64_t kSparedInodesMin = 64, kSparedInodesMax = 10'000;
+constexpr std::uint64_t kSharedSpaceSlackMax = 64u << 20;
 constexpr std::string_view kExtraMarkSuffix = ".extra";
 
 struct StoppableCheck final : BackupVisitor {
@@ -117,6 +118,15 @@ void log_backup_event(ScheduleSeams& seams, LogLine::Level level, std::string te
 
 Error backup_io_error(const std::string& what, const boost::system::error_code& why) {
   return {Errc::kIo, "cannot " + what + ": " + why.message()};
+}
+
+bool share_their_space(const BackupSpace& one, const BackupSpace& other) {
+  // The node may write between the two measurements.
+  const std::uint64_t slack = std::min(one.total_bytes / 100, kSharedSpaceSlackMax);
+  const auto are_near = [slack](std::uint64_t a, std::uint64_t b) {
+    return std::max(a, b) - std::min(a, b) <= slack;
+  };
+  return are_near(one.total_bytes, other.total_bytes) && are_near(one.free_bytes, other.free_bytes);
 }
 
 BackupRoom::BackupRoom(const ScheduleContext& context, std::string dir)

@@ -15,6 +15,10 @@ namespace cairn::kv {
 
 [[nodiscard]] Error backup_io_error(const std::string& what, const boost::system::error_code& why);
 
+/// Says whether two file systems report nearly the same size and free space. The subvolumes of one
+/// btrfs disk do, although each has a device number of its own.
+[[nodiscard]] bool share_their_space(const BackupSpace& one, const BackupSpace& other);
+
 /// Keeps backups away from the space and the inodes that the node needs.
 class BackupRoom {
  public:

@@ -1,6 +1,7 @@
 """Nodes on real file systems of other kinds. Skipped where loop devices cannot be mounted."""
 import contextlib
 import os
+import shutil
 import subprocess
 import tempfile
 import unittest
@@ -56,6 +57,25 @@ class FileSystems(unittest.TestCase):
             self.prepare("btrfs", "filesystem", "sync", self.disk)
             wait_until(lambda: node.put("after", b"2").status == 200, 10, "writes succeed again")
             self.assertEqual(read_all(node), {"before": "1", "after": "2"})
+
+    def test_backups_on_another_subvolume_leave_the_space_that_the_node_needs(self):
+        self.prepare("truncate", "--size", "512M", self.image)
+        self.prepare("mkfs.btrfs", self.image)
+        self.mount("-o", "loop", self.image, self.disk)
+        backups = os.path.join(self.disk, "backups")
+        self.prepare("btrfs", "subvolume", "create", backups)
+        cluster = Cluster(1, ["--segment-bytes", "4MiB", "--backup-dir", backups])
+        node = cluster.nodes[0]
+        node.data_dir = os.path.join(self.disk, "data")
+        with cluster:
+            self.assertEqual(cluster.kvctl("backup", "--now")[0], 0)
+            left = int(node.metric("cairn_disk_full_below_bytes") * 1.3)
+            self.prepare("fallocate", "--length", str(shutil.disk_usage(self.disk).free - left),
+                         self.disk + "/ballast")
+            self.prepare("btrfs", "filesystem", "sync", self.disk)
+            self.assertEqual(cluster.kvctl("backup", "--now")[0], 1)
+            wait_until(lambda: "that the node needs" in node.log_text(), 10, "the log says why")
+            self.assertEqual(node.put("k", b"v").status, 200)
 
     def test_an_ancestor_of_the_data_directory_is_on_squashfs(self):
         volume = os.path.join(self.disk, "var", "volume")
