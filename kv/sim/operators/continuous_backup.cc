@@ -57,7 +57,6 @@ class BackupOperator {
     if (goes_on()) judge();
     probes_["oracle-backup-restores"] = pasts_.restores();
     probes_["backup-holes-reported"] = pasts_.holes();
-    probes_["backup-orders-unproven"] = pasts_.unproven_orders();
     return probes_;
   }
 
@@ -112,7 +111,7 @@ class BackupOperator {
   void note_step(Node& node) {
     pasts_.note_reports(node);
     const BackupView view = node.backup_ledger().view();
-    if (view.cluster != 0) kept_.look(view, pasts_.present().may_get_hole);
+    if (view.cluster != 0) kept_.look(view);
   }
 
   void attach_schedules() {
@@ -168,12 +167,14 @@ class BackupOperator {
     const auto writer = [&] { return world_.node(id).backup_ledger().view().changes.writer; };
     const bool had_turn = writer() == id;
     host->schedule().stop();
-    const auto has_ended = [&host] {
+    bool has_released = world_.nodes() == 1;
+    const auto has_ended = [&] {
+      has_released |= host->lives() && writer() == 0;
       return !host->lives() || host->state() == Schedule::State::kStopped;
     };
     if (!world_.run_until(has_ended, plan_.stop_timeout + std::chrono::milliseconds{1200}))
       world_.fail("BACKUP-STOP: the schedule of node " + std::to_string(id) + " outlasts its time");
-    if (had_turn && host->lives() && (writer() == 0 || world_.nodes() == 1) &&
+    if (had_turn && host->lives() && has_released &&
         world_.recent_log().find("stops with work left") == std::string::npos)
       pasts_.expect_shipped(destination(), pasts_.present().acknowledged, "a clean stop");
   }
@@ -312,20 +313,7 @@ class BackupOperator {
     const auto call = world_.request(
         id, BeginBackupRequest{.timeout = std::chrono::seconds{3}, .by_schedule = true});
     while (goes_on() && !call->done()) write_for(kBeat);
-    if (!call->ok()) return;
-    const std::string& path = call->answer->value().file;
-    pasts_.expect_shipped(destination(), acknowledged, "an ordered backup",
-                          may_be_unproven(id) ? path.substr(path.rfind('/') + 1) : "");
-  }
-
-  /// Says whether the changes wait for a full backup after a hole, and this node is not their
-  /// writer. No older backup then leads up to the node's own, and the writer may fail to name it.
-  bool may_be_unproven(NodeId id) {
-    ChangeBackupStatus newest;
-    for (const NodeId node : world_.running())
-      newest = std::ranges::max(newest, world_.node(node).backup_ledger().view().changes, {},
-                                &ChangeBackupStatus::version);
-    return pasts_.present().may_get_hole && newest.needs_full_backup && newest.writer != id;
+    if (call->ok()) pasts_.expect_shipped(destination(), acknowledged, "an ordered backup");
   }
 
   // --- the judgements

@@ -6,7 +6,6 @@
 
 #include "kv/node/service/settings/backup_ledger.h"
 #include "kv/offline/backup_histories.h"
-#include "kv/offline/restore.h"
 #include "kv/offline/roll_forward.h"
 #include "kv/offline/salvage.h"
 
@@ -25,11 +24,6 @@ std::unique_ptr<wal::MemoryFileSystem> disk_with(const BackupFiles& folder) {
         ->write_at(0, bytes)
         .value();
   return disk;
-}
-
-std::vector<BackupFolderReport> offers_of(wal::FileSystem& disk) {
-  auto reports = verify_backup_histories(disk, kCopiedFolder, {});
-  return reports ? std::move(*reports) : std::vector<BackupFolderReport>();
 }
 
 class StateText {
@@ -104,14 +98,13 @@ std::string BackupPasts::state_of(const Past& past, Revision revision) {
 }
 
 std::string BackupPasts::restored(wal::FileSystem& files, const std::string& history,
-                                  Revision revision, const std::string& file) {
-  const RestoreOptions options{.backup = file.empty() ? kCopiedFolder : file,
+                                  Revision revision) {
+  const RestoreOptions options{.backup = kCopiedFolder,
                                .data_dir = "restored" + std::to_string(++restores_),
                                .at = revision,
                                .history = history};
   const Random64 random = [this] { return chance_.next(); };
-  const auto made = file.empty() ? restore_folder(files, options, random, {})
-                                 : restore_backup(files, options, random, {});
+  const auto made = restore_folder(files, options, random, {});
   if (!made) return " " + made.error().message();
   StateText state;
   const auto read = salvage(files, options.data_dir, kBackedUpPrefix, [&state](const Item& item) {
@@ -119,6 +112,16 @@ std::string BackupPasts::restored(wal::FileSystem& files, const std::string& his
     return true;
   });
   return read ? state.text() : " " + read.error().message();
+}
+
+std::vector<BackupFolderReport> BackupPasts::offers_of(wal::FileSystem& disk) {
+  const std::vector<std::string> names = disk.list(kCopiedFolder).value();
+  if (std::ranges::none_of(names, [](const auto& name) { return name.ends_with(".cairn"); }))
+    return {};
+  auto reports = verify_backup_histories(disk, kCopiedFolder, {});
+  if (reports) return std::move(*reports);
+  world_.fail("BACKUP-STATE: verify fails: " + reports.error().message());
+  return {};
 }
 
 void BackupPasts::expect_real_states(const BackupFiles& folder) {
@@ -144,19 +147,8 @@ void BackupPasts::expect_no_false_history(const BackupFiles& folder) {
     world_.fail("BACKUP-STATE: one past is listed as several histories");
 }
 
-bool BackupPasts::restores_by_name(wal::FileSystem& files, const std::string& path,
-                                   Revision needed) {
-  const auto refusal_names_it = [&](const BackupFolderReport& offer) {
-    return restored(files, offer.history, 0).find(path + " may be of another") != std::string::npos;
-  };
-  const Result<FullBackup> backup = read_backup_head(files, path);
-  return backup && backup->revision >= needed &&
-         std::ranges::any_of(offers_of(files), refusal_names_it) &&
-         restored(files, "", 0, path) == state_of(present(), backup->revision);
-}
-
-void BackupPasts::expect_shipped(const BackupFiles& folder, Revision acknowledged, const char* says,
-                                 const std::string& unproven) {
+void BackupPasts::expect_shipped(const BackupFiles& folder, Revision acknowledged,
+                                 const char* says) {
   // A write that has changed nothing needs no file.
   const auto beyond = present().changes.lower_bound({acknowledged + 1, ""});
   const Revision needed = beyond == present().changes.begin() ? 0 : std::prev(beyond)->first.first;
@@ -167,10 +159,6 @@ void BackupPasts::expect_shipped(const BackupFiles& folder, Revision acknowledge
       const Revision at = std::max(from, needed);
       if (at <= to && restored(*disk, offers.back().history, at) == state_of(present(), at)) return;
     }
-  }
-  if (!unproven.empty() && restores_by_name(*disk, kCopiedFolder + ('/' + unproven), needed)) {
-    ++unproven_orders_;
-    return;
   }
   std::string names;
   for (const auto& [name, bytes] : folder) names += "\n" + name;

@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "cairn/kv/restore.h"
 #include "kv/sim/world/world.h"
 
 namespace cairn::kv::sim {
@@ -52,30 +53,25 @@ class BackupPasts final : public Observer {
   void expect_real_states(const BackupFiles& folder);
   /// Without a rollback, the folder must have one history.
   void expect_no_false_history(const BackupFiles& folder);
-  /// `unproven` names a backup that may lack proof. It is enough if that one restores alone.
-  void expect_shipped(const BackupFiles& folder, Revision acknowledged, const char* says,
-                      const std::string& unproven = "");
+  void expect_shipped(const BackupFiles& folder, Revision acknowledged, const char* says);
   void expect_holes_reported(const BackupFiles& all_folders, Revision kept_from);
 
   [[nodiscard]] std::uint64_t restores() const { return restores_; }
   [[nodiscard]] std::uint64_t holes() const { return holes_.size(); }
-  [[nodiscard]] std::uint64_t unproven_orders() const { return unproven_orders_; }
 
  private:
-  /// These describe the keys. A failed restore gives its error. With `file`, only that is restored.
+  /// These describe the keys. A failed restore gives its error.
   [[nodiscard]] static std::string state_of(const Past& past, Revision revision);
   [[nodiscard]] std::string restored(wal::FileSystem& files, const std::string& history,
-                                     Revision revision, const std::string& file = "");
-  /// Says whether the restore of some history is refused with that file's name, and the file holds
-  /// the present past up to `needed` at least.
-  [[nodiscard]] bool restores_by_name(wal::FileSystem& files, const std::string& path,
-                                      Revision needed);
+                                     Revision revision);
+  /// Returns what `verify` offers. Only a folder without any full backup may offer nothing.
+  [[nodiscard]] std::vector<BackupFolderReport> offers_of(wal::FileSystem& disk);
 
   World& world_;
   raft::Random chance_ = world_.random("backup-oracles");
   std::vector<Past> pasts_{1};
   std::map<std::pair<Revision, LifeId>, Time> holes_;  // where they begin, and who said so when
-  std::uint64_t restores_ = 0, unproven_orders_ = 0;
+  std::uint64_t restores_ = 0;
 };
 
 }  // namespace cairn::kv::sim

@@ -9,7 +9,7 @@
 
 namespace cairn::kv::sim {
 
-void KeptBackups::look(const BackupView& view, bool may_get_hole) {
+void KeptBackups::look(const BackupView& view) {
   // Attempts that fail or are cut off bring backups closer together than the plan does.
   constexpr std::uint64_t kSlackMs = 30'000;
   wal::FileSystem& disk = world_.disk(view.node);
@@ -18,24 +18,19 @@ void KeptBackups::look(const BackupView& view, bool may_get_hole) {
   const std::vector<std::string>& regular = names->regular;
   const std::uint64_t span_from_ms =
       view.date_ms - plan_.keep * static_cast<std::uint64_t>(plan_.every.count());
-  for (auto& [name, good] : good_)
-    good.may_go_early |= may_get_hole || (view.changes.needs_full_backup &&
-                                          view.changes.version > good.since_version);
+  latest_ms_ = std::max(latest_ms_, view.date_ms);
   std::erase_if(good_, [&](const auto& one) {
     const auto& [name, good] = one;
     if (good.node != view.node || std::ranges::binary_search(regular, name)) return false;
-    const bool is_replaced = good.follows_hole && !regular.empty() && regular.back() > name;
-    if (regular.size() < plan_.keep && !is_replaced)
+    if (regular.size() < plan_.keep)
       world_.fail("BACKUP-KEPT: " + name + " is pruned, and too few backups are left");
-    else if (good.date_ms > span_from_ms + kSlackMs && !good.may_go_early)
+    else if (good.date_ms > std::max(span_from_ms + kSlackMs, rolled_back_ms_))
       world_.fail("BACKUP-KEPT: " + name + " is pruned long before its time");
     return true;
   });
   if (regular.empty()) return;
-  if (!view.changes.needs_full_backup &&
-      regular.back() == full_backup_name(view.cluster, view.full.taken_ms))
-    good_.try_emplace(regular.back(), Good{view.node, view.full.taken_ms, view.changes.version,
-                                           may_get_hole || rolled_back_, may_get_hole});
+  if (regular.back() == full_backup_name(view.cluster, view.full.taken_ms))
+    good_.try_emplace(regular.back(), Good{view.node, view.full.taken_ms});
 
   const bool has_all = regular.size() >= plan_.keep;
   const std::string& oldest = regular[has_all ? regular.size() - plan_.keep : 0];

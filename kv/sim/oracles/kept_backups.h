@@ -1,7 +1,8 @@
 // Follows the nodes' backup directories, and works out from the plan what they must keep.
 //
 // BACKUP-KEPT: a good regular backup goes only if `keep` others stay, and not long before it is
-// `keep` intervals old. It may go sooner if the changes have needed a new base since it was made.
+// `keep` intervals old. One from before a rollback may go sooner, because the backups of the
+// abandoned past count too.
 #pragma once
 
 #include <cstdint>
@@ -19,11 +20,11 @@ class KeptBackups {
   KeptBackups(World& world, const BackupPlan& plan) : world_(world), plan_(plan) {}
 
   /// Call it at each step of a node's schedule.
-  void look(const BackupView& view, bool may_get_hole);
+  void look(const BackupView& view);
   /// The directories have gone back, or hold the backups of another past.
   void note_rollback() {
     good_.clear();
-    rolled_back_ = true;
+    rolled_back_ms_ = latest_ms_;
   }
   /// Returns the revision above which no directory was allowed to prune a change.
   [[nodiscard]] Revision kept_from() const { return kept_from_; }
@@ -32,9 +33,6 @@ class KeptBackups {
   struct Good {
     NodeId node = 0;
     std::uint64_t date_ms = 0;
-    std::uint64_t since_version = 0;  // of the ChangeBackupStatus
-    bool may_go_early = false;
-    bool follows_hole = false;  // In a series of holes, each base replaces the one before.
   };
 
   World& world_;
@@ -42,7 +40,8 @@ class KeptBackups {
   std::map<std::string, Good> good_;  // by name
   std::map<std::string, Revision> revisions_;
   Revision kept_from_ = 0;
-  bool rolled_back_ = false;
+  std::uint64_t latest_ms_ = 0,
+                rolled_back_ms_ = 0;  // dates of the last step and the last rollback
 };
 
 }  // namespace cairn::kv::sim

@@ -253,6 +253,11 @@ void ChangeWriter::leave_after_writer() {
   awaits_writer_ = true;
 }
 
+void ChangeWriter::leave_to_successor() {
+  leave();
+  awaits_successor_ = view_.has_peers;
+}
+
 void ChangeWriter::hand_over() {
   const bool has_time = context_.now < leaves_by_ && view_.works;
   if (has_time && record_.is_running()) return;
@@ -267,7 +272,28 @@ void ChangeWriter::hand_over() {
     return record(next);
   }
   (void)queue_.close();
+  if (has_time && awaits_successor_ && !is_turn_of_another() && knows_unshipped_changes()) return;
   state_ = State::kLeft;
+}
+
+bool ChangeWriter::knows_unshipped_changes() const {
+  bool knows = false;
+  context_.seams.look(
+      [&](Node& node) { knows = node.backup_ledger().has_changes_after(shipped_upto()); });
+  return knows;
+}
+
+bool ChangeWriter::leaves_changes_behind() const {
+  // A writer that has died keeps its turn for a while.
+  const auto is_live_writer = [this](const PeerStatus& peer) {
+    return peer.node == status_.writer && peer.up;
+  };
+  bool has_successor = false;
+  if (is_turn_of_another() && !status_.is_stuck)
+    context_.seams.look([&](Node& node) {
+      has_successor = std::ranges::any_of(node.status().peers, is_live_writer);
+    });
+  return !has_successor && knows_unshipped_changes();
 }
 
 // --- the chain ---------------------------------------------------------------------------------

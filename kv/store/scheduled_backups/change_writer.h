@@ -43,6 +43,11 @@ class ChangeWriter {
   /// Leaves while another node has the turn. That one may be stopping too, and then needs this node
   /// for its majority, so this one stays for up to that second.
   void leave_after_writer();
+  /// Leaves because the node stops. If changes are not shipped, it waits for up to that second
+  /// until another node has the turn, since only that shows that not all nodes are stopping.
+  void leave_to_successor();
+  /// Says whether this node knows of unshipped changes, and of no working node that will ship them.
+  [[nodiscard]] bool leaves_changes_behind() const;
 
   [[nodiscard]] State state() const { return state_; }
   [[nodiscard]] std::uint64_t cluster() const { return queue_.cluster(); }
@@ -71,6 +76,7 @@ class ChangeWriter {
   [[nodiscard]] ChangeBackupStatus progress() const;
   void renew(bool at_once);
   void hand_over();
+  [[nodiscard]] bool knows_unshipped_changes() const;
 
   void save(const Result<void>& room);
   void add(const ChangeFeed::Batch& batch);
@@ -90,7 +96,7 @@ class ChangeWriter {
   ChangeQueue queue_{context_};
   ChangeFeed feed_{context_.seams};
   Micros rests_until_{0}, leaves_by_{0};
-  bool awaits_writer_ = false;
+  bool awaits_writer_ = false, awaits_successor_ = false;
 
   // The turn.
   ChangeBackupStatus status_;  // the newest that this writer has seen
@@ -104,7 +110,7 @@ class ChangeWriter {
   /// A writer that goes on with a chain begins with a file, even an empty one. So the folder shows
   /// a rollback before the store writes again.
   bool must_show_history_ = true;
-  /// If the chain only moves to this node's directory, its backup pushes no regular one out.
+  /// False if the chain only moves to this node's directory. That backup delays no later one.
   bool needs_base_ = true;
   Awaited<Revision> advancing_;
   Revision claimed_at_ = 0, closes_at_ = 0, hole_after_ = 0;

@@ -17,7 +17,7 @@ constexpr std::chrono::milliseconds kRestAfterFailure{60'000};
 /// A file from further in the future was dated by a wrong clock.
 constexpr std::chrono::milliseconds kBackupClockSlack{60'000};
 /// The wait between backups that the changes need grows by this factor, so that a store whose
-/// events keep running out does not spend its time on backups, and push out all older ones.
+/// events keep running out does not spend its time on backups.
 constexpr int kBaseBackoff = 4;
 constexpr std::chrono::seconds kBaseBackoffMin{1};
 /// A user, a role and a token are usually made together, and one backup should have them all.
@@ -53,6 +53,7 @@ void FullBackups::step(bool has_due_age, bool may_begin) {
   has_due_age_ = has_due_age && view_.full.taken_ms == status_.taken_ms;
   if (job_) work(*job_);
   if (state_ == State::kEnding) end_turn();
+  if (held_) answer_once_restorable(*held_);
   if (state_ != State::kIdle || stop_.stop_requested()) return;
   tidy();
   if (view_.auth_revision <= status_.auth_revision) rights_saved_at_ = context_.now;
@@ -102,7 +103,7 @@ FullBackups::Reasons FullBackups::reasons() const {
       (has_due_age_ || (!last_regular_.empty() && last_regular_ <= name_at_due_age(context_)));
   why.request = context_.has_turn ? context_.requests.open() : 0;
   why.base = why.request != 0 && context_.requests.needs_base();
-  why.order = view_.order;
+  why.order = held_ && view_.order <= held_->order ? 0 : view_.order;
   why.room = frees_room_ && context_.is_short_of_room;
   const auto head_start = due_age(status_, view_.node) - context_.plan.every;
   why.rights =
@@ -152,6 +153,8 @@ void FullBackups::follow_status() {
   if (seen.taken_ms != status_.taken_ms) {
     must_prune_ = true;
     last_regular_.clear();
+    // If the store is idle, whoever ordered that backup waits for one of this node's.
+    if (seen.node != view_.node) bases_after_ = {};
     // Once others do the work, this node may never get the turn that would clear its failure.
     if (context_.now > failed_at_ + context_.plan.every) failure_.clear();
   }
@@ -173,14 +176,46 @@ void FullBackups::follow_status() {
 void FullBackups::refuse(const Error& error) {
   ++setbacks_;
   last_setback_ = error;
-  answer_orders(error);
+  answer_orders(reasons_.order, error);
 }
 
-void FullBackups::answer_orders(const Result<BackupStatus>& made) {
-  if (reasons_.order == 0) return;
-  context_.seams.look(
-      [&](Node& node) { node.backup_ledger().answer_orders(reasons_.order, made); });
-  if (view_.order == reasons_.order) context_.view.order = 0;
+void FullBackups::answer_orders(std::uint64_t upto, const Result<BackupStatus>& made) {
+  if (upto == 0) return;
+  context_.seams.look([&](Node& node) { node.backup_ledger().answer_orders(upto, made); });
+  if (view_.order == upto) context_.view.order = 0;
+}
+
+/// The node's copy of the status may be too old to know of a hole, so this reads it with a quorum.
+void FullBackups::ask_for_present(Node& node, const Callback<Present>& done) {
+  node.ask(ConfigRequest{}, [&node, done](const Result<ConfigState>& state) {
+    if (!state) return done(state.error());
+    node.ask(EventsRequest{}, [changes = state->changes, done](const Result<EventBatch>& head) {
+      if (!head) return done(head.error());
+      done(Present{changes, head->revision});
+    });
+  });
+}
+
+/// A restore uses a scheduled backup only if a change file names it, or if an older backup and the
+/// changes lead up to it. After a hole no older one does, until the writer of the changes has made
+/// its own. So the answer waits for that, or for a file that was closed after the status had this
+/// backup, and so names it. Such a file is no help if the backup may be from before the hole's end.
+void FullBackups::answer_once_restorable(HeldAnswer& held) {
+  if (auto present = held.asking.take(); present && *present) held.present = **present;
+  bool may_answer = view_.order == 0 || context_.plan.changes_every.count() == 0;
+  if (held.present) {
+    const ChangeBackupStatus changes =
+        std::ranges::max(view_.changes, held.present->changes, {}, &ChangeBackupStatus::version);
+    may_answer |= !changes.needs_full_backup || (changes.began == held.chain_began &&
+                                                 changes.shipped_upto > held.present->revision);
+  }
+  if (may_answer) {
+    answer_orders(held.order, held.made);
+    held_.reset();
+  } else if (!held.present && !held.asking.is_running() && context_.now >= held.asks_after) {
+    held.asks_after = context_.now + kClaimRetry;
+    held.asking.call(context_.seams, ask_for_present);
+  }
 }
 
 /// A file that could not be shipped is offered again, also after a restart. A new one for each
@@ -190,6 +225,7 @@ void FullBackups::begin_job() {
   state_ = State::kWorking;
   begun_ = context_.now;
   begun_at_bytes_ = context_.saved_bytes;
+  chain_began_ = view_.changes.began;
   FullBackupJob::Terms terms{.dir = pruning().dir, .frees_room = reasons_.room};
   terms.needs_new_file = reasons_.order != 0 || reasons_.rights ||
                          (reasons_.request != 0 && reasons_.request != written_for_request_);
@@ -197,14 +233,15 @@ void FullBackups::begin_job() {
   const auto names = list_full_backups(context_.seams.files(), context_.plan.dir, view_.cluster);
   const std::string newest = names && !names->regular.empty() ? names->regular.back() : "";
   const bool has_recent = newest > name_at_due_age(context_);
-  terms.is_extra = has_recent && (reasons_.room || !(reasons_.base || reasons_.schedule));
+  terms.is_extra = has_recent && (reasons_.room || !reasons_.schedule);
   const std::uint64_t unshipped_ms =
       context_.written_ms > status_.taken_ms ? context_.written_ms : status_.written_ms;
   if (unshipped_ms > status_.taken_ms && is_recent_date(unshipped_ms, view_, context_.plan.every)) {
     terms.offered = full_backup_name(view_.cluster, unshipped_ms);
     // A program that is always cut off while it ships must neither ship twice nor pile files up.
-    if (terms.needs_new_file && !terms.is_extra && failure_.empty())
+    if (terms.needs_new_file && (reasons_.base || !terms.is_extra) && failure_.empty())
       terms.offered.swap(terms.replaced);
+    if (terms.replaced == newest) terms.is_extra = false;  // It takes a regular one's place.
   } else if (!view_.names_histories && has_recent &&
              newest > full_backup_name(view_.cluster, status_.taken_ms) &&
              newest <= full_backup_name(view_.cluster, view_.date_ms)) {
@@ -248,25 +285,18 @@ void FullBackups::conclude(const Result<BackupStatus>& made) {
   made_ = made;
   if (!made) return;
   failure_.clear();
-  if (reasons_.base || reasons_.schedule) space_bases(reasons_.base ? made->file : "");
+  if (reasons_.base || reasons_.schedule) space_bases();
   log_backup_event(
       context_.seams, LogLine::Level::kInfo,
       "the backup " + made->file + " is written and verified" + (plan.ship ? ", and shipped" : ""),
       "backup_done");
 }
 
-/// `base` is the new backup if the changes have made it due, and otherwise empty. In a long series
-/// each replaces the one before, so that the scheduled backups of earlier days stay.
-void FullBackups::space_bases(const std::string& base) {
-  const std::string previous = std::exchange(last_base_, base);
-  const Micros every = context_.plan.every;
-  if (base.empty()) {
-    base_backoff_ = {};
-  } else {
-    if (base_backoff_ > kBaseBackoff * kBaseBackoffMin && base_backoff_ < every && previous != base)
-      (void)context_.seams.files().remove(previous);
-    base_backoff_ = std::clamp<Micros>(base_backoff_ * kBaseBackoff, kBaseBackoffMin, every);
-  }
+/// Backups that the changes need come ever further apart, until a scheduled one ends the series.
+void FullBackups::space_bases() {
+  const Micros longer =
+      std::clamp<Micros>(base_backoff_ * kBaseBackoff, kBaseBackoffMin, context_.plan.every);
+  base_backoff_ = reasons_.base ? longer : Micros{0};
   bases_after_ = context_.now + base_backoff_;
 }
 
@@ -281,7 +311,13 @@ void FullBackups::end_turn() {
   if (!made) return;
   // Only from the status does the next process learn which backup its change files must name.
   if (*made && status_.taken_ms == (*made)->taken_ms) context_.requests.serve(reasons_.request);
-  if (*made) return answer_orders(*made);
+  if (*made) {
+    // The writer's files name its own backups from their start, and files of level 9 need not.
+    if (reasons_.order == 0 || reasons_.request != 0 || !view_.names_histories)
+      return answer_orders(reasons_.order, *made);
+    held_ = HeldAnswer{reasons_.order, **made, chain_began_};
+    return;
+  }
   ++failures_;
   failure_ = made->error().detail;
   failed_at_ = context_.now;

@@ -58,16 +58,34 @@ class FullBackups {
     }
   };
 
+  /// The status of the changes, and a revision, both from after the status had a backup.
+  struct Present {
+    ChangeBackupStatus changes;
+    Revision revision = 0;
+  };
+  /// The answer to the callers of a shipped backup, until a restore of the folder would use it.
+  struct HeldAnswer {
+    std::uint64_t order = 0;
+    BackupStatus made;
+    Revision chain_began = 0;  // as known when the backup began
+    Awaited<Present> asking{};
+    Micros asks_after{0};
+    std::optional<Present> present{};
+  };
+
+  static void ask_for_present(Node& node, const Callback<Present>& done);
+
   void follow_status();
   void record(const BackupStatus& next);
   [[nodiscard]] Reasons reasons() const;
   [[nodiscard]] bool may_claim(const Reasons& why) const;
   void refuse(const Error& error);
-  void answer_orders(const Result<BackupStatus>& made);
+  void answer_orders(std::uint64_t upto, const Result<BackupStatus>& made);
+  void answer_once_restorable(HeldAnswer& held);
   void begin_job();
   void work(FullBackupJob& job);
   void conclude(const Result<BackupStatus>& made);
-  void space_bases(const std::string& base);
+  void space_bases();
   void end_turn();
   [[nodiscard]] BackupStatus ended_status() const;
   [[nodiscard]] Pruning pruning() const;
@@ -90,14 +108,15 @@ class FullBackups {
   Micros renewal_seen_{0}, recorded_{0}, begun_{0}, ends_by_{0};
   Reasons reasons_;                   // of the present turn
   std::uint64_t begun_at_bytes_ = 0;  // in terms of ScheduleContext::saved_bytes
+  Revision chain_began_ = 0;          // ChangeBackupStatus::began when the job began
   std::optional<FullBackupJob> job_;
   std::optional<Result<BackupStatus>> made_;
+  std::optional<HeldAnswer> held_;
 
   // When a backup is due.
   bool has_due_age_ = false, frees_room_ = false, wants_early_backup_ = false;
   Micros not_due_at_{0}, rights_saved_at_{0}, rests_until_{0}, retries_at_{0}, claims_after_{0};
   Micros bases_after_{0}, base_backoff_{0};
-  std::string last_base_;
   std::string last_regular_;  // its name, if this directory is to get the next regular one
   /// What the newest file of this schedule was written for.
   std::uint64_t written_for_request_ = 0, written_auth_revision_ = 0, claimed_auth_revision_ = 0;

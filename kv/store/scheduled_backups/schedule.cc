@@ -33,14 +33,19 @@ Micros Schedule::step(Micros now) {
   if (!writer_ && cluster != 0 && saves_changes(plan) && state_ < State::kHandingOver)
     writer_.emplace(context_);
   if (state_ == State::kHandingOver) {
-    if (writer_) writer_->leave();
+    if (writer_) writer_->leave_to_successor();
     backups_.abandon();
   }
   Micros pause = plan.dir.empty() ? kScheduleLookWithoutPlan
                                   : std::min<Micros>(plan.every / 10, kScheduleLookMax);
   const std::uint64_t request = context_.requests.open();
   if (writer_) pause = std::min(pause, writer_->step());
-  if (writer_ && writer_->state() == ChangeWriter::State::kLeft) writer_.reset();
+  if (writer_ && writer_->state() == ChangeWriter::State::kLeft) {
+    if (state_ == State::kHandingOver && writer_->leaves_changes_behind())
+      log_work_left(unshipped_changes_text() +
+                    ", and no other node is shipping them: that resumes once the nodes run again");
+    writer_.reset();
+  }
   backups_.step(has_due_age, !next_plan_ && state_ != State::kFlushingChanges &&
                                  !(writer_ && writer_->is_beginning()));
   report();
@@ -179,17 +184,20 @@ bool Schedule::has_shipped_changes(const Flush& flush) const {
          (writer_ && flush.target && writer_->has_shipped(*flush.target));
 }
 
-Error Schedule::what_is_left(const Flush& flush) const {
-  if (has_shipped_changes(flush))
-    return {Errc::kTimeout, "the full backup that is due is not shipped"};
+std::string Schedule::unshipped_changes_text() const {
   const Revision shipped = writer_ ? writer_->shipped_upto() : 0;
   // Revisions run ahead of the date after a restore.
   const bool is_ahead =
       time_of(shipped).time_since_epoch() > std::chrono::milliseconds(context_.view.date_ms);
   const std::string last =
       is_ahead ? "revision " + std::to_string(shipped) : dated_revision_text(shipped);
-  std::string text =
-      shipped == 0 ? "no changes are shipped" : "any changes after " + last + " are not shipped";
+  return shipped == 0 ? "no changes are shipped" : "any changes after " + last + " are not shipped";
+}
+
+Error Schedule::what_is_left(const Flush& flush) const {
+  if (has_shipped_changes(flush))
+    return {Errc::kTimeout, "the full backup that is due is not shipped"};
+  std::string text = unshipped_changes_text();
   if (!flush.target)
     text += ", because no majority answers";
   else if (writer_ && !writer_->outcome())
@@ -201,9 +209,14 @@ void Schedule::end_flush(const Result<void>& outcome) {
   const Callback<void> done = std::exchange(flush_, std::nullopt).value_or(Flush()).done;
   state_ = done ? State::kRunning : State::kHandingOver;
   if (done) return done(outcome);
-  if (!outcome)
-    log_backup_event(context_.seams, LogLine::Level::kWarning,
-                     "the backup stops with work left: " + outcome.error().detail, "backup_left");
+  if (!outcome) log_work_left(outcome.error().detail);
+}
+
+void Schedule::log_work_left(const std::string& text) {
+  if (has_logged_work_left_) return;
+  has_logged_work_left_ = true;
+  log_backup_event(context_.seams, LogLine::Level::kWarning,
+                   "the backup stops with work left: " + text, "backup_left");
 }
 
 }  // namespace cairn::kv

@@ -61,12 +61,15 @@ class Schedule {
                                                           Micros waited);
   [[nodiscard]] bool has_shipped_changes(const Flush& flush) const;
   [[nodiscard]] Error what_is_left(const Flush& flush) const;
+  [[nodiscard]] std::string unshipped_changes_text() const;
   void end_flush(const Result<void>& outcome);
+  /// Logs only the first text of a stop.
+  void log_work_left(const std::string& text);
 
   ScheduleContext context_;
   State state_ = State::kRunning;
   std::optional<BackupPlan> next_plan_;
-  bool has_plan_ = false;
+  bool has_plan_ = false, has_logged_work_left_ = false;
   std::optional<ChangeWriter> writer_;  // once the node knows its cluster
   FullBackups backups_{context_};
   std::optional<Flush> flush_;

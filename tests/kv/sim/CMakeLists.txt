@@ -31,7 +31,7 @@ cairn_test(kv_sim_copies_test LIBS cairn::sim LABELS unit simulated SOURCES copi
 cairn_test(kv_sim_mishaps_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated
   SOURCES identity_test.cc lost_log_test.cc straggler_test.cc)
 cairn_test(kv_sim_backups_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated
-  SOURCES backup_histories_test.cc scheduled_backups_test.cc)
+  SOURCES backup_histories_test.cc backup_holes_test.cc scheduled_backups_test.cc)
 cairn_test(kv_sim_space_test LIBS cairn::sim LABELS unit simulated SOURCES space_test.cc)
 cairn_test(kv_sim_upgrade_test LIBS cairn::sim LABELS unit simulated SOURCES upgrade_test.cc)
 cairn_test(kv_sim_workloads_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated

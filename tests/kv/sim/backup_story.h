@@ -47,7 +47,9 @@ struct BackupStory : Story {
     catch_up();
   }
   Result<void> ship(NodeId id, const std::string& path) {
-    if (ship_fails) return Error(Errc::kIo, "the bucket is away");
+    const bool is_writers_backup = path.ends_with(".cairn") && view(id).changes.writer == id;
+    if (ship_fails || (is_writers_backup && !writer_ships_backups))
+      return Error(Errc::kIo, "the bucket is away");
     bucket.open(path, wal::OpenMode::kCreate)
         .value()
         ->write_at(0, world.disk(id).read_file(path))
@@ -68,9 +70,12 @@ struct BackupStory : Story {
       world.run_for(seconds{2});
     }
   }
-  /// Each node stops as soon as its schedule has.
   void stop(const std::vector<NodeId>& ids) {
     for (const NodeId id : ids) hosts.at(id)->schedule().stop();
+    await_stops(ids);
+  }
+  /// Each node stops as soon as its schedule has.
+  void await_stops(const std::vector<NodeId>& ids) {
     await(
         [&] {
           std::erase_if(hosts, [this](const auto& one) {
@@ -133,7 +138,7 @@ struct BackupStory : Story {
   }
 
   BackupPlan plan{.dir = "b", .keep = 2, .changes_every = milliseconds{100}};
-  bool ships = true, ship_fails = false;
+  bool ships = true, ship_fails = false, writer_ships_backups = true;
   BackupSpace space;
   wal::MemoryFileSystem bucket;
   std::map<NodeId, std::shared_ptr<BackupHost>> hosts;

@@ -100,8 +100,11 @@ void BackupLedger::watch_orders() {
 
 BackupView BackupLedger::view() {
   if (!life_.running()) return {.works = life_.joining()};
-  // A short-lived program cannot wait for the next tick.
-  if (life_.works() && config_.backup_status().version == 0) config_.tick();
+  // A short-lived program cannot wait for the next tick. Nor can a change file after a hole, which
+  // must name the full backup that another node has just recorded.
+  if (life_.works() &&
+      (config_.backup_status().version == 0 || config_.change_status().needs_full_backup))
+    config_.tick();
   const Policy& policy = needs_.policy.policy();
   return {.full = status(),
           .changes = config_.change_status(),
@@ -144,19 +147,27 @@ std::string BackupLedger::setting_warning() const {
   return "watch_window is below " + std::to_string(needed.count()) + "s" + harm + ": raise it";
 }
 
-bool BackupLedger::has_unshipped_changes() const {
-  const ChangeBackupStatus& status = config_.change_status();
-  if (!needs_.storage.has_engine() || status.cluster != needs_.membership.record().cluster_id)
-    return true;
+bool BackupLedger::has_changes_after(Revision revision) const {
+  if (!needs_.storage.has_engine()) return true;
   const Engine& engine = needs_.storage.engine();
   return std::ranges::any_of(needs_.routes.map().groups(), [&](raft::GroupId group) {
     const Replica* const here = needs_.replicas.find(group);
     if (here == nullptr) return false;
-    if (here->leads() && !here->serves()) return true;  // It has yet to apply the earlier terms.
     // A transaction may be acknowledged before its participants have written.
-    return engine.last_change(group) > status.quiet_upto || here->lacks_answered() ||
+    return engine.last_change(group) > revision || here->lacks_answered() ||
            engine.undecided(group).writer_of(KeyRange(), engine.revision(group)).has_value();
   });
+}
+
+bool BackupLedger::has_unshipped_changes() const {
+  const ChangeBackupStatus& status = config_.change_status();
+  const auto has_yet_to_apply_earlier_terms = [this](raft::GroupId group) {
+    const Replica* const here = needs_.replicas.find(group);
+    return here != nullptr && here->leads() && !here->serves();
+  };
+  return status.cluster != needs_.membership.record().cluster_id ||
+         has_changes_after(status.quiet_upto) ||
+         std::ranges::any_of(needs_.routes.map().groups(), has_yet_to_apply_earlier_terms);
 }
 
 void BackupLedger::report_hole(std::string text) {

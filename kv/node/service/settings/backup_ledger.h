@@ -67,6 +67,8 @@ class BackupLedger {
   void replace_changes(ChangeBackupStatus next, Callback<void> done);
   void report_changes(ChangeBackupReport report);
   void report_hole(std::string text);
+  /// Says whether a replica here has a change above the revision, or may lack an acknowledged one.
+  [[nodiscard]] bool has_changes_after(Revision revision) const;
   void log(LogLine line) { runtime_.write(std::move(line)); }
 
   void add_status(NodeStatus& out) const;
