@@ -74,6 +74,7 @@ cairn_library(bench_load
   bench/report/environment.cc
   bench/workloads/fill.cc
   bench/workloads/generators.cc
+  bench/options/headers.cc
   bench/options/help.cc
   bench/drivers/http_driver.cc
   bench/drivers/http_loop.cc
@@ -87,6 +88,7 @@ cairn_library(bench_load
   bench/drivers/protocol_cairn.cc
   bench/drivers/protocol_etcd.cc
   bench/cluster/relay.cc
+  bench/options/repeated_flags.cc
   bench/report/report.cc
   bench/report/report_csv.cc
   bench/report/report_json.cc
@@ -103,7 +105,8 @@ cairn_library(bench_load
   bench/workloads/values.cc
   bench/report/warnings.cc
   bench/measure/watcher.cc
-  bench/workloads/work.cc)
+  bench/workloads/work.cc
+  bench/options/ycsb.cc)
 cairn_compile_alone(bench/cluster/cluster.cc bench/workloads/work.cc)
 target_link_libraries(cairn_bench_load PUBLIC cairn::tools cairn::net cairn::wal)
 target_compile_definitions(cairn_bench_load PRIVATE CAIRN_BUILD_TYPE="${CMAKE_BUILD_TYPE}")

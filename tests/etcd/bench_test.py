@@ -40,7 +40,7 @@ class Grpc(unittest.TestCase):
         self.assertEqual(self.writes(), 400)
         listed = self.measure("list", "--ops", 3, "--clients", 1, "--scan-length", 7, "--no-load")
         self.assertEqual(listed["items_scanned"], 150)
-        self.measure("ycsb-e", "--ops", 50, "--rate", 500, "--clients", 4)
+        self.measure("ycsb-e", "--ops", 50, "--rate", 500, "--clients", 4, "-H", "X-Tenant: a")
         self.measure("mixed", "--ops", 300, "--clients", 8, "--check", "linearizable", "--verify",
                      "--value-size", 70000)
         self.measure("txn", "--ops", 200, "--clients", 4, "--check", "serializable")

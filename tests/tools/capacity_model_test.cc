@@ -83,6 +83,7 @@ class Model {
     const auto run = [this](const Phase& phase, const std::string&, RunReport& result) {
       result = RunReport();
       result.offered = phase.rate;
+      fewest_offered_ = std::min(fewest_offered_, phase.rate * Seconds(phase.duration).count());
       offer(phase.rate, Seconds(phase.duration).count(), result.tally);
       return now_ < 3600 ? std::nullopt : std::optional(Trouble{});
     };
@@ -98,6 +99,7 @@ class Model {
   }
 
   [[nodiscard]] std::string log() const { return log_.str(); }
+  [[nodiscard]] double fewest_offered() const { return fewest_offered_; }
 
  private:
   using Seconds = Backlog::Seconds;
@@ -160,6 +162,7 @@ class Model {
   Random random_{1};
   std::size_t clients_ = 64;
   double now_ = 0, free_at_ = 0, paid_until_ = 0, next_pause_ = 0, sprint_until_ = 0;
+  double fewest_offered_ = HUGE_VAL;  // operations of a step
   std::ostringstream log_;
 };
 
@@ -198,6 +201,12 @@ TEST(CapacityModel, ALatencyThatRisesAndSettles_IsNoBacklog) {
 
 TEST(CapacityModel, TheBurstOfARateLimit_IsNoCapacity) {
   for (const double burst : {1, 4}) expect_close({.rate = 9000, .limit = 200, .burst = burst});
+}
+
+TEST(CapacityModel, AtALowRate_EachStepLastsUntilItHasEnoughAnswers) {
+  Model model({.rate = 30});
+  EXPECT_PRED1(is_close, model.search()) << model.log();
+  EXPECT_GE(model.fewest_offered(), 100);
 }
 
 TEST(CapacityModel, OfAHundredServers_NinetyFiveAreFoundWithinFifteenPercent) {

@@ -81,6 +81,14 @@ class Steps(Bench):
         out = self.bench("--capacity", "--slo", "p99<1us", "--duration", "100ms", status=1)
         self.assertIn("no capacity found: no rate has held", out)
 
+    def test_too_few_answers_make_no_capacity(self) -> None:
+        self.serve_at_most(40)
+        report = self.report("--no-load", "--capacity", "--slo", "p99<400ms", "--duration", "500ms",
+                             "--clients", "4", status=1)
+        self.assertGreater(report["knee"], 0)
+        self.assertIsNone(report["capacity"])
+        self.assertRegex(str(report["warnings"]), "too few answers for a capacity.*--duration")
+
     def test_a_knee_at_the_limit_of_the_clients_names_them(self) -> None:
         self.before_each_request(lambda _: self.door.stopped.wait(0.25))
         report = self.report("--no-load", "--clients", "2", "--ramp", "1:41:40/1s",

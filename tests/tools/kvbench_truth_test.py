@@ -141,6 +141,30 @@ class Verdicts(Bench):
             self.assertEqual(status, expected, out)
             self.assertRegex(out, row)
 
+    def test_compare_sees_in_three_runs_a_stall_that_their_seconds_hide(self):
+        def result(*p99s_ms, seconds=9, ops=300):
+            runs = [{"ops_per_second": ops, "latency_us": {"p99": 1000 * ms}} for ms in p99s_ms]
+            return 10, {"runs": runs, "series": [{"ops": ops, "p99_us": 20_000}] * seconds}
+        status, out = self.compare(result(19, 20, 21), result(500, 42, 510))
+        self.assertEqual(status, 1, out)
+        self.assertRegex(out, r"p99 \(runs\) +20.0 ms +500.0 ms .* worse")
+        self.assertIn("p99 of each run of B: 500.0 ms, 42.0 ms, 510.0 ms\n", out)
+        for b, expected in ((result(500, 41, 510), 0), (result(500, 510), 0), (result(1, 2, 3), 0),
+                            (result(*[500] * 5), 1), (result(500, 500, 500, seconds=2), 1)):
+            status, out = self.compare(result(19, 20, 21), b)
+            self.assertEqual(status, expected, out)
+            self.assertIn("too few runs", out)
+            self.assertNotIn("too few answers", out)
+        self.assertEqual(self.compare(result(1, 2, 3), result(1, 2, 3, seconds=2))[0], 2)
+        self.assertIn("too few answers", self.compare(result(1, ops=30), result(1, ops=30))[1])
+        self.assertNotIn("too few", self.compare((10, {}), (10, {}))[1])
+
+    def test_a_target_that_rests_on_too_few_answers_is_told_but_met(self):
+        out = self.bench("--ops", "150", "--slo", "p99<1m,p99.9<1m,error-rate<0.1%,errors=0")
+        self.assertEqual(re.findall("too few answers for a verdict on (.*?): it needs 1000", out),
+                         ["p99.9<1m", "error-rate<0.1%"])
+        self.assertEqual(out.count("too few"), 2)
+
     def test_compare_names_the_settings_that_differ(self):
         other = {"clients": 2, "offered_per_second": 5, "settings": {"value_size": 9, "keys": 5}}
         self.assertEqual(self.compare((10, {}), (10, other))[1].split("settings differ:\n")[-1],
@@ -212,7 +236,7 @@ class LongRuns(Bench):
             "second": 0, "memory_bytes": 1 << 20, "merge_backlog_bytes": 2048,
             "log_written_bytes": 3000})
         out = self.bench("--rate", "10", "--duration", "1500ms")
-        self.assertRegex(out, r"node 1 merge backlog( +2\.0 KiB){6}\n")
+        self.assertRegex(out, r"node 1 compaction backlog( +2\.0 KiB){6}\n")
         self.assertNotIn("database", out)
 
     def test_a_fill_writes_all_its_bytes_in_random_order_beside_a_reader(self):

@@ -16,6 +16,8 @@
 #include "tools/bench/options/completion.h"
 #include "tools/bench/options/help.h"
 #include "tools/bench/options/options.h"
+#include "tools/bench/options/repeated_flags.h"
+#include "tools/bench/options/ycsb.h"
 #include "tools/bench/session.h"
 #include "tools/bench/verdicts/compare.h"
 #include "tools/lib/output/console.h"
@@ -184,7 +186,7 @@ bool starts_own_store(const std::vector<std::string>& arguments) {
          (flags.given("cluster") || flags.text("endpoints").starts_with("embedded:"));
 }
 
-int kvbench_main(const std::vector<std::string>& arguments) {
+int kvbench_main(std::vector<std::string> arguments) {
   open_missing_streams();
   if (!arguments.empty() && arguments[0] == "compare") {
     return compare_main({arguments.begin() + 1, arguments.end()});
@@ -194,16 +196,23 @@ int kvbench_main(const std::vector<std::string>& arguments) {
     if (text.empty()) return fail(kUsage, "completion is for bash or zsh: kvbench completion bash");
     return printed(text);
   }
-  if (starts_own_store(arguments)) drop_deployment_variables();
   Settings settings(bench_settings());
+  RepeatedFlags repeated;
+  if (auto error = take_repeated_flags(settings, arguments, repeated)) return fail(kUsage, *error);
+  if (starts_own_store(arguments)) drop_deployment_variables();
   if (auto error = settings.load(arguments, Settings::process_environment()))
     return fail(kUsage, with_advice_on_words(*error, settings, arguments));
   if (settings.on("help")) return printed(help_text());
   if (settings.on("version")) return printed("kvbench " CAIRN_VERSION "\n");
   for (const std::string& warning : settings.warnings()) say("warning: " + warning);
-  if (auto wrong = settings.unexpected())
+  if (auto wrong = settings.unexpected()) {
+    // The word may be the rest of a header without quotes, and so a secret.
+    if (!repeated.headers.empty()) wrong = "unexpected argument: write --header 'Name: value'";
     return fail(kUsage, with_advice_on_words(*wrong, settings, arguments));
+  }
   Options options;
+  if (auto error = read_headers(repeated.headers, options.headers)) return fail(kUsage, *error);
+  if (auto error = read_ycsb_workload(repeated, settings, options)) return fail(kUsage, *error);
   if (auto error = read_bench_options(settings, options)) return fail(kUsage, *error);
   if (auto why = why_unwritable(options.report)) return fail(kFailed, *why);
   std::signal(SIGPIPE, SIG_IGN);

@@ -108,6 +108,7 @@ std::optional<Trouble> Session::open() {
     options_.endpoints = cluster_->endpoints();
     options_.data_dir = cluster_->directory();
   }
+  for (Endpoint& endpoint : options_.endpoints) add_headers(options_.headers, endpoint);
   if (!options_.embedded.empty()) options_.data_dir = options_.embedded;
   if (options_.stamps()) {
     audit_ = std::make_unique<Audit>(options_.check, options_.verify, nonce());
@@ -163,6 +164,7 @@ void Session::describe() {
   report_.clients = options_.concurrency.clients - work.readers;
   report_.open_loop = options_.phase.rate > 0 || options_.has_steps();
   report_.seeks_capacity = options_.capacity;
+  report_.clauses = options_.slo;
   report_.pipeline = options_.concurrency.pipeline;
   report_.threads = options_.concurrency.threads;
   report_.target = options_.grpc   ? "gRPC"

@@ -158,7 +158,13 @@ std::optional<Trouble> Steps::seek_capacity() {
     else if (step->is_long)
       load_.say("confirming " + fixed(step->rate, 0) + " a second");
     const Clock::duration brief = options_.phase.duration / kShortStepsInLong;
-    const Clock::duration length = step->is_long ? options_.phase.duration : brief;
+    // At a low rate, a short step goes on until it has enough answers to judge the targets.
+    const std::chrono::duration<double> enough(
+        static_cast<double>(answers_for_capacity(report_.targets)) / step->rate);
+    const Clock::duration length =
+        step->is_long || enough >= options_.phase.duration
+            ? options_.phase.duration
+            : std::max(brief, std::chrono::ceil<Clock::duration>(enough));
     if (auto trouble = step->is_long ? use_up_burst(step->rate, brief) : std::nullopt)
       return trouble;
     if (auto trouble = take(*step, length)) return trouble;

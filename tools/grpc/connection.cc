@@ -165,20 +165,21 @@ std::shared_ptr<Call> Connection::start(wire::Method method, std::string frames,
   auto call = std::make_shared<Call>();
   call->unsent_ = std::move(frames);
   call->sends_more_ = info.streaming == wire::Streaming::kBothWays;
-  std::array<nghttp2_nv, 8> fields{header_field(":method", "POST"),
-                                   header_field(":scheme", endpoint_.https ? "https" : "http"),
-                                   header_field(":path", info.grpc_path),
-                                   header_field(":authority", authority_),
-                                   header_field("content-type", "application/grpc"),
-                                   header_field("te", "trailers")};
-  std::size_t count = 6;
+  const std::string host = endpoint_.named_host();
+  std::vector<nghttp2_nv> fields{header_field(":method", "POST"),
+                                 header_field(":scheme", endpoint_.https ? "https" : "http"),
+                                 header_field(":path", info.grpc_path),
+                                 header_field(":authority", host),
+                                 header_field("content-type", "application/grpc"),
+                                 header_field("te", "trailers")};
   const std::string timeout_text = wire::format_grpc_timeout(timeout);
-  if (timeout.count() > 0) fields.at(count++) = header_field("grpc-timeout", timeout_text);
-  if (!endpoint_.token.empty()) fields.at(count++) = header_field("token", endpoint_.token);
+  if (timeout.count() > 0) fields.push_back(header_field("grpc-timeout", timeout_text));
+  if (!endpoint_.token.empty()) fields.push_back(header_field("token", endpoint_.token));
+  for (const auto& [name, value] : endpoint_.fields) fields.push_back(header_field(name, value));
   const nghttp2_data_provider body{{.ptr = call.get()}, SessionCallbacks::read_request};
   if (failure_.empty()) {
     call->stream_ =
-        nghttp2_submit_request(session_, nullptr, fields.data(), count, &body, call.get());
+        nghttp2_submit_request(session_, nullptr, fields.data(), fields.size(), &body, call.get());
     if (call->stream_ < 0) fail(nghttp2_strerror(call->stream_));
   }
   if (failure_.empty())

@@ -34,7 +34,7 @@ struct Resource {
 inline constexpr std::array<Resource, 4> kResources{
     {{"memory_bytes", "memory", "process_resident_memory_bytes", false},
      {"database_bytes", "database", "cairn_database_bytes", false},
-     {"merge_backlog_bytes", "merge backlog", "cairn_merge_backlog_bytes", false},
+     {"merge_backlog_bytes", "compaction backlog", "cairn_merge_backlog_bytes", false},
      {"log_written_bytes", "log written", "cairn_wal_bytes_total", true}}};
 
 /// The highest values since the sample before it, so that thinning loses no peak.

@@ -24,7 +24,7 @@ std::string bash() {
          choice("distribution", "uniform zipfian latest") +
          choice("consistency", "linearizable lease causal bounded eventual") +
          choice("check", "linearizable serializable") + choice("output", "table json csv") +
-         "    --report|compare) COMPREPLY=($(compgen -f -- \"$word\")); return ;;\n"
+         "    --report|--properties|-P|compare) COMPREPLY=($(compgen -f -- \"$word\")); return ;;\n"
          "    --data-dir) COMPREPLY=($(compgen -d -- \"$word\")); return ;;\n"
          "    completion) COMPREPLY=($(compgen -W 'bash zsh' -- \"$word\")); return ;;\n"
          "  esac\n"

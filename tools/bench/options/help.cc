@@ -66,8 +66,9 @@ Comparing:
 kvbench compare tests the rates and p99s of the runs if both files have 4 or more, and otherwise
 those of the seconds without the first and the last (Mann-Whitney U, two-sided, p < 0.05). The
 medians must also differ by the threshold, 2 % by default. The seconds of a run depend on each
-other, so --runs 5 is the better evidence. The shares of errors must differ with p < 0.01, and by
-a quarter or a percentage point.
+other, so --runs 5 is the better evidence. With 3 runs each, B is also worse if its lowest p99 is
+twice the highest of A. The shares of errors must differ with p < 0.01, and by a quarter or a
+percentage point.
 Of two searches it compares only the capacities, or the knees if B's is higher. One is lower if it
 has failed at a rate that the other has held, and differs by the threshold, here 10 % by default.
 It exits with 1 if B is slower, has a higher p99 or has more errors, and with 2 for a mistake.

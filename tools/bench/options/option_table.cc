@@ -46,6 +46,8 @@ std::vector<Setting> target_flags() {
                   "with cairn://: repeat a write whose answer is lost; it takes effect once"),
       text_flag("watch", "URL,...", "read the metrics at these HTTP endpoints, as cairn:// needs",
                 Setting::Kind::kList),
+      text_flag("header", "NAME:VALUE",
+                "add this header to each request to the HTTP endpoints; also -H, and repeatable"),
       path_flag("data-dir", "DIR", "time fdatasync in this directory, which the nodes use")};
   for (Setting& flag : tls_flags()) all.push_back(std::move(flag));
   for (Setting& flag : token_flags()) all.push_back(std::move(flag));
@@ -56,6 +58,8 @@ std::vector<Setting> data_flags() {
   return {
       word_flag("reads", "PERCENT", "",
                 "the share of reads, such as 90%; it implies --workload mixed"),
+      path_flag("properties", "FILE",
+                "take the workload from this file of YCSB; also -P, and -p NAME=VALUE sets one"),
       word_flag("keys", "N", "100000", "how many keys there are"),
       word_flag("value-size", "SIZE", "256", "the bytes of a value, such as 100 or 1k"),
       word_flag("key-size", "SIZE", "16", "the bytes of a key, without --prefix"),

@@ -141,12 +141,16 @@ Wrong read_target(const Settings& settings, Options& options) {
   if (auto wrong = read_link(settings, options)) return wrong;
   std::istringstream flags(settings.text("node-flags"));
   for (std::string word; flags >> word;) options.node_flags.push_back(word);
+  if (!options.headers.empty() && options.endpoints.empty() && options.nodes == 0)
+    return "--header needs HTTP endpoints";
   return read_credentials(settings, options);
 }
 
-Wrong read_mix(const Settings& settings, Work& work) {
+Wrong read_mix(const Settings& settings, Options& options) {
+  Work& work = options.work;
   work.mix = find_mix(
       settings.given("reads") && !settings.given("workload") ? "mixed" : settings.text("workload"));
+  if (options.own_mix) work.mix = options.own_mix.get();
   if (work.mix == nullptr) {
     std::string names;
     for (const Mix& mix : mixes()) (names += names.empty() ? "" : ", ") += mix.name;
@@ -284,7 +288,7 @@ Wrong read_prefix(const Settings& settings, Options& options) {
 
 Wrong read_work(const Settings& settings, Options& options) {
   Work& work = options.work;
-  if (auto error = read_mix(settings, work)) return error;
+  if (auto error = read_mix(settings, options)) return error;
   if (auto error = read_consistency(settings, options)) return error;
   if (auto error = read_sizes(settings, work)) return error;
   if (auto error = read_prefix(settings, options)) return error;

@@ -10,6 +10,7 @@
 #include "tools/bench/cluster/chaos_plan.h"
 #include "tools/bench/cluster/relay.h"
 #include "tools/bench/drivers/driver.h"
+#include "tools/bench/options/headers.h"
 #include "tools/bench/verdicts/slo.h"
 #include "tools/bench/workloads/work.h"
 #include "tools/lib/client/http_message.h"
@@ -26,6 +27,7 @@ struct Options {
   net::TlsFiles tls;                // With a CA the native door is spoken to by TLS.
   std::string token;                // for the native door; each HTTP endpoint has its own copy
   std::vector<Endpoint> watch;      // looked at by HTTP; empty: `endpoints`
+  Headers headers;                  // for `endpoints`
   std::string embedded;             // or a store in this directory
   std::size_t nodes = 0;            // or processes of kvd, started here
   std::vector<std::string> node_flags;
@@ -34,7 +36,7 @@ struct Options {
   bool etcd = false;      // etcd's API, by its JSON gateway unless `grpc` is set
   bool grpc = false;
   Work work;
-  std::shared_ptr<const Mix> own_mix;  // of --reads or --fill; `work` points to it
+  std::shared_ptr<const Mix> own_mix;  // of --reads, --fill or -P; `work` points to it
   Concurrency concurrency;
   Phase phase;
   std::optional<Ramp> ramp;

@@ -80,6 +80,7 @@ struct Report {
   std::optional<std::size_t> failed;  // the lowest that did not
   bool seeks_capacity = false;
   std::vector<Clause> targets;  // of each step
+  std::vector<Clause> clauses;  // of --slo
   std::optional<CheckResult> check;
   std::optional<SerializableResult> serializable;
   std::optional<VerifyResult> verify;
@@ -89,7 +90,12 @@ struct Report {
 
   /// A knee is found only if a step behind it has failed. Otherwise it may lie anywhere above.
   [[nodiscard]] bool found_knee() const { return knee && failed; }
-  [[nodiscard]] bool found_capacity() const { return found_knee() && ramp[*knee].confirms; }
+  [[nodiscard]] bool found_capacity() const {
+    return found_knee() && ramp[*knee].confirms && !has_too_few_for_capacity();
+  }
+  [[nodiscard]] bool has_too_few_for_capacity() const {
+    return seeks_capacity && knee && shown().tally.operations < answers_for_capacity(targets);
+  }
   /// Returns the run whose bottleneck is told: of a ramp that is the failed step.
   [[nodiscard]] const RunReport& diagnosed() const { return failed ? ramp[*failed].run : shown(); }
   [[nodiscard]] const std::string& bottleneck() const {

@@ -96,9 +96,10 @@ std::string capacity_text(const Report& report) {
     return rate_text(report.ramp[step].run.offered) + " a second";
   };
   std::string out = report.found_capacity() ? "capacity: " + at(*report.knee)
-                    : report.knee
-                        ? "no capacity found: " + at(*report.knee) + " held, but is not confirmed"
-                        : "no capacity found: no rate has held";
+                    : report.knee ? "no capacity found: " + at(*report.knee) + " held, but " +
+                                        (report.has_too_few_for_capacity() ? "for too few answers"
+                                                                           : "is not confirmed")
+                                  : "no capacity found: no rate has held";
   if (!report.failed) return out + "\n";
   return out + "\nlowest rate that failed: " + at(*report.failed) + ", " +
          report.ramp[*report.failed].outcome() + "\nlimited by: " + report.bottleneck() + "\n";

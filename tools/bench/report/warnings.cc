@@ -71,6 +71,23 @@ void add_other_runs(const Report& report, std::vector<std::string>& warnings) {
                        std::to_string(troubled - kNamedMax));
 }
 
+void add_too_few_answers(const Report& report, std::vector<std::string>& warnings) {
+  std::uint64_t fewest =
+      std::min(report.shown().tally.operations, report.diagnosed().tally.operations);
+  for (const RunReport& run : report.runs) fewest = std::min(fewest, run.tally.operations);
+  const auto warn = [&](const std::string& verdict, std::uint64_t answers, std::uint64_t needed) {
+    warnings.push_back("too few answers for " + verdict + ": it needs " + std::to_string(needed) +
+                       ", and has " + std::to_string(answers) + "; " +
+                       (report.seeks_capacity ? "raise --duration" : "measure for longer"));
+  };
+  if (report.has_too_few_for_capacity())
+    return warn("a capacity", report.shown().tally.operations,
+                answers_for_capacity(report.targets));
+  for (const Clause& clause : report.ramp.empty() ? report.clauses : report.targets)
+    if (fewest < answers_needed(clause))
+      warn("a verdict on " + clause.text, fewest, answers_needed(clause));
+}
+
 void add_missing_load(const Report& report, std::vector<std::string>& warnings) {
   const Tally& tally = report.shown().tally;
   const AppliedLoad& load = tally.applied;
@@ -142,6 +159,7 @@ std::vector<std::string> warnings_of(const Report& report) {
   const std::uint64_t one_in =
       std::max(report.check ? report.check->one_in : 1, report.verify ? report.verify->one_in : 1);
   if (one_in > 1) warnings.push_back("the checks cover only one key in " + std::to_string(one_in));
+  add_too_few_answers(report, warnings);
   add_missing_load(report, warnings);
   add_disturbances(report, warnings);
   return warnings;

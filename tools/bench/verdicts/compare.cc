@@ -21,6 +21,10 @@ namespace {
 constexpr double kLikely = 0.05;
 constexpr std::size_t kRunsMin = 4;  // fewer cannot differ with p < 0.05
 constexpr std::size_t kSecondsMin = 4;
+// Three runs each show a difference all the same, if their p99s lie this many times apart.
+constexpr std::size_t kRunsForClearGap = 3;
+constexpr double kClearGap = 2;
+constexpr double kAnswersForP99 = 100;
 // Errors come in bursts, so their shares must differ more surely, and by a quarter or by a point.
 constexpr double kErrorsLikely = 0.01;
 constexpr double kErrorsFactor = 1.25;
@@ -120,16 +124,64 @@ Row row_of(const Difference& d, std::string a, std::string b) {
           word(d.verdict)};
 }
 
+bool has_enough_runs(const Measured& a, const Measured& b) {
+  return std::min(a.runs.rates.size(), b.runs.rates.size()) >= kRunsMin;
+}
+
+/// The median of single seconds hides a stall that comes every few seconds, but a run's p99 has it.
+std::optional<Difference> gap_between_few_runs(const Measured& a, const Measured& b,
+                                               double threshold) {
+  using enum Difference::Verdict;
+  const std::vector<double>&of_a = a.runs.p99s, &of_b = b.runs.p99s;
+  if (has_enough_runs(a, b) || std::min(of_a.size(), of_b.size()) < kRunsForClearGap)
+    return std::nullopt;
+  const auto is_above = [threshold](const auto& high, const auto& low) {
+    return std::ranges::min(high) > 0 &&
+           std::ranges::min(high) >= std::max(kClearGap, 1 + threshold) * std::ranges::max(low);
+  };
+  Difference d = compare("p99 (runs)", of_a, of_b, false, threshold);
+  d.verdict = is_above(of_b, of_a) ? kWorse : is_above(of_a, of_b) ? kBetter : kSame;
+  return d;
+}
+
+/// Shows the runs' own p99s if they are too few for the test, and says what the verdicts lack.
+std::string notes_on_samples(const Measured& a, const Measured& b) {
+  std::string p99s, warnings;
+  for (const auto& [name, one] : {std::pair("A", &a), std::pair("B", &b)}) {
+    std::string list;
+    for (const double p99 : one->runs.p99s)
+      list += (list.empty() ? "" : ", ") + format_latency(1000 * p99);
+    if (!list.empty()) p99s += std::string("p99 of each run of ") + name + ": " + list + "\n";
+    const double answers = has_enough_runs(a, b) ? (one->due - one->failed) /
+                                                       static_cast<double>(one->runs.rates.size())
+                                                 : median_of(one->seconds.rates);
+    if (answers > 0 && answers < kAnswersForP99)
+      warnings += std::string("warning: too few answers for a verdict on the p99: ") + name +
+                  " has " + fixed(answers, 0) + " in a sample, and it needs " +
+                  fixed(kAnswersForP99, 0) + "\n";
+  }
+  if (has_enough_runs(a, b)) return warnings;
+  return p99s + warnings +
+         "warning: too few runs for a sure verdict, since single seconds can hide a stall: measure "
+         "with --runs 5\n";
+}
+
 int print_comparison(const Measured& a, const Measured& b, double threshold) {
   const Difference errors = error_difference(a, b);
   const bool fails_more = errors.verdict == Difference::Verdict::kWorse;
-  const auto found = differences(a, b, threshold);
-  const bool enough = std::min(found[0].samples_a, found[0].samples_b) >= kSecondsMin;
-  if (!enough && !fails_more)
+  // A p99 leaves out what has failed, so errors flatter that of A. They never raise a rate.
+  const bool is_flattered =
+      errors.verdict == Difference::Verdict::kBetter && errors.a >= errors.b + kErrorsPoints;
+  std::vector<Difference> found = differences(a, b, threshold);
+  const auto gap = gap_between_few_runs(a, b, threshold);
+  if (std::min(found[0].samples_a, found[0].samples_b) < kSecondsMin && !fails_more &&
+      !(gap && gap->verdict == Difference::Verdict::kWorse && !is_flattered))
     return refuse("too few samples: measure with --runs 5, or for some seconds more");
+  const std::size_t tested = found.size();
+  if (gap) found.push_back(*gap);
   std::vector<Row> rows{{printable(a.workload), "A", "B", "B/A", "p", "samples", ""}};
   bool worse = fails_more;
-  for (std::size_t i = 0; enough && i < found.size(); ++i) {
+  for (std::size_t i = 0; i < found.size(); ++i) {
     const Difference& d = found[i];
     const bool is_rate = i == 0;
     const auto shown = [is_rate](double figure, std::size_t samples) -> std::string {
@@ -138,10 +190,8 @@ int print_comparison(const Measured& a, const Measured& b, double threshold) {
     };
     rows.push_back(row_of(d, shown(d.a, d.samples_a), shown(d.b, d.samples_b)));
     const bool is_worse = d.verdict == Difference::Verdict::kWorse;
-    // A p99 leaves out what has failed, so errors flatter it. They never raise a rate.
-    const bool flatters_a = !is_rate && errors.verdict == Difference::Verdict::kBetter &&
-                            errors.a >= errors.b + kErrorsPoints;
-    if (std::min(d.samples_a, d.samples_b) < kSecondsMin) {
+    const bool flatters_a = !is_rate && is_flattered;
+    if (i < tested && std::min(d.samples_a, d.samples_b) < kSecondsMin) {
       rows.back().back() = "too few samples";
     } else if (is_worse ? flatters_a : fails_more && d.verdict == Difference::Verdict::kBetter) {
       rows.back().back() = "not comparable";
@@ -150,7 +200,8 @@ int print_comparison(const Measured& a, const Measured& b, double threshold) {
     }
   }
   rows.push_back(row_of(errors, fixed(errors.a, 3) + " %", fixed(errors.b, 3) + " %"));
-  if (!print(in_columns(rows) + notes_on(a, b))) return refuse("the output cannot be written");
+  if (!print(in_columns(rows) + notes_on_samples(a, b) + notes_on(a, b)))
+    return refuse("the output cannot be written");
   return worse ? 1 : 0;
 }
 
@@ -228,7 +279,7 @@ bool read_report(std::string_view json, Measured& measured) {
 }
 
 std::vector<Difference> differences(const Measured& a, const Measured& b, double threshold) {
-  const bool by_runs = a.runs.rates.size() >= kRunsMin && b.runs.rates.size() >= kRunsMin;
+  const bool by_runs = has_enough_runs(a, b);
   const Samples& of_a = by_runs ? a.runs : a.seconds;
   const Samples& of_b = by_runs ? b.runs : b.seconds;
   const char* rates = by_runs ? "ops a second (runs)" : "ops a second (seconds)";

@@ -196,6 +196,20 @@ ClauseVerdict judge(const Clause& clause, const Tally& tally, const Findings& fi
   return verdict;
 }
 
+std::uint64_t answers_needed(const Clause& clause) {
+  constexpr double kAnswersMin = 10, kAnswersMax = 1e15;
+  if (clause.what != ClauseKind::kQuantile && clause.what != ClauseKind::kErrorRate) return 0;
+  const double beyond = clause.what == ClauseKind::kErrorRate ? clause.bound : 1 - clause.share;
+  return static_cast<std::uint64_t>(
+      std::clamp(beyond > 0 ? std::round(1 / beyond) : 0, kAnswersMin, kAnswersMax));
+}
+
+std::uint64_t answers_for_capacity(const std::vector<Clause>& targets) {
+  std::uint64_t needed = 100;
+  for (const Clause& clause : targets) needed = std::max(needed, answers_needed(clause));
+  return needed;
+}
+
 bool asks_for(const std::vector<Clause>& clauses, Clause::What what) {
   return std::any_of(clauses.begin(), clauses.end(),
                      [what](const Clause& clause) { return clause.what == what; });

@@ -1,6 +1,7 @@
 // --slo: what a run must have met, as clauses: "p99<5ms,errors=0,linearizable".
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -43,6 +44,11 @@ struct ClauseVerdict {
 };
 [[nodiscard]] ClauseVerdict judge(const Clause& clause, const Tally& tally,
                                   const Findings& findings);
+/// Returns how many answers it takes to judge the clause. With fewer, a p99 is only the maximum,
+/// and one failure exceeds an error rate.
+[[nodiscard]] std::uint64_t answers_needed(const Clause& clause);
+/// Returns how many it takes to say that a rate meets all these targets.
+[[nodiscard]] std::uint64_t answers_for_capacity(const std::vector<Clause>& targets);
 [[nodiscard]] bool asks_for(const std::vector<Clause>& clauses, Clause::What what);
 
 /// "1500us", "5ms", "0.5s" in nanoseconds; a unit is needed.

@@ -55,9 +55,15 @@ std::string Endpoint::url() const {
   return (https ? "https://" : "http://") + authority() + path;
 }
 
+std::string Endpoint::named_host() const {
+  return host_field.empty() ? authority() : host_field;
+}
+
 std::string Endpoint::head_fields() const {
-  const std::string host_field = "Host: " + authority() + "\r\n";
-  return token.empty() ? host_field : host_field + "Authorization: Bearer " + token + "\r\n";
+  std::string lines = "Host: " + named_host() + "\r\n";
+  if (!token.empty()) lines += "Authorization: Bearer " + token + "\r\n";
+  for (const auto& [name, value] : fields) lines.append(name).append(": ").append(value) += "\r\n";
+  return lines;
 }
 
 std::optional<Endpoint> parse_endpoint(std::string_view text) {
@@ -108,8 +114,9 @@ std::string HttpRequest::bytes(const Endpoint& endpoint) const {
     if (value.size() > kFieldValueMax) throw std::length_error(name + " is too long");
     head.insert(name, value);
   };
-  add("Host", endpoint.authority());
+  add("Host", endpoint.named_host());
   if (!endpoint.token.empty()) add("Authorization", "Bearer " + endpoint.token);
+  for (const auto& [name, value] : endpoint.fields) add(name, value);
   for (const auto& [name, value] : fields) add(name, value);
   if (!body.empty() || method == "PUT" || method == "POST") head.content_length(body.size());
   const http::fields::writer writer(head, head.version(), head.method());

@@ -26,10 +26,14 @@ struct Endpoint {
   /// If it is set, it is asked after a 401 for the token that holds now. Empty: there is none.
   std::function<std::string()> reread_token{};
   std::string path{};  // A proxy serves the API below it. It has no slash at its end.
+  /// Further fields of every request, which may hold secrets.
+  std::vector<std::pair<std::string, std::string>> fields{};
+  std::string host_field{};  // if Host is to differ from the address
 
-  [[nodiscard]] std::string authority() const;  // host:port, as Host has it
+  [[nodiscard]] std::string authority() const;  // host:port
   [[nodiscard]] std::string url() const;
-  /// Returns the lines that every request to it has: Host, and Authorization if there is a token.
+  [[nodiscard]] std::string named_host() const;  // the value of Host
+  /// Returns the lines that every request to it has: Host, any token, and `fields`.
   [[nodiscard]] std::string head_fields() const;
 };
 

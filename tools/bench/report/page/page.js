@@ -226,7 +226,7 @@ function drawLatency() {
 }
 
 const RESOURCES = [["memory_bytes", "Memory"], ["database_bytes", "Database on disk"],
-                   ["merge_backlog_bytes", "Merge backlog"],
+                   ["merge_backlog_bytes", "Compaction backlog"],
                    ["log_written_bytes", "Written to the log"]];
 const COLOURS = ["main", "second", "third", "good", "bad", "mark", "ink"];
 
