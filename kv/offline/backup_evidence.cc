@@ -73,7 +73,7 @@ std::optional<std::uint64_t> BackupEvidence::sum_of(const ChangeFile& file, Revi
   return sum_upto(upto) - sum_upto(after);
 }
 
-Kinship BackupEvidence::compare(const ChangeFile& earlier, const ChangeFile& later) {
+HistoryMatch BackupEvidence::compare(const ChangeFile& earlier, const ChangeFile& later) {
   const ChangeHeader &old = earlier.header, &next = later.header;
   const bool have_digests = old.began != 0 && next.began != 0;
   // No file of its own history reaches into a hole, or precedes a cluster's first chain. But a hole
@@ -82,17 +82,17 @@ Kinship BackupEvidence::compare(const ChangeFile& earlier, const ChangeFile& lat
   if (next.began != 0 && next.began != old.began &&
       (may_end_in_hole ? old.recorded : old.upto) > next.broke &&
       (have_digests || (next.broke == 0 && old.after < next.began)))
-    return Kinship::kForeign;
+    return HistoryMatch::kForeign;
   if (old.upto < next.after)
-    return have_digests && old.digest_upto == next.digest_after ? Kinship::kFollows
-                                                                : Kinship::kUnknown;
+    return have_digests && old.digest_upto == next.digest_after ? HistoryMatch::kFollows
+                                                                : HistoryMatch::kUnknown;
   const Revision from = have_digests ? next.after : std::max(old.after, next.after);
   const auto has = sum_of(later, from, old.upto);
   const auto needs = have_digests ? std::optional(old.digest_upto - next.digest_after)
                                   : sum_of(earlier, from, old.upto);
-  if (!has || !needs) return Kinship::kAgrees;
-  if (*has != *needs) return Kinship::kForeign;
-  return have_digests || old.upto == next.after ? Kinship::kFollows : Kinship::kAgrees;
+  if (!has || !needs) return HistoryMatch::kAgrees;
+  if (*has != *needs) return HistoryMatch::kForeign;
+  return have_digests || old.upto == next.after ? HistoryMatch::kFollows : HistoryMatch::kAgrees;
 }
 
 const BackupEvidence::ItemSummary& BackupEvidence::items_of(const FullBackup& backup) {
@@ -117,17 +117,17 @@ bool BackupEvidence::lacks_newest(const BackupHistory& history, const ItemSummar
   return file != nullptr && read_change_file(files_, file->path, look) && !is_there;
 }
 
-Kinship BackupEvidence::compare(const BackupHistory& history, const FullBackup& backup) {
-  if (lacks_newest(history, items_of(backup))) return Kinship::kForeign;
-  return history.backups.empty() ? Kinship::kUnknown
+HistoryMatch BackupEvidence::compare(const BackupHistory& history, const FullBackup& backup) {
+  if (lacks_newest(history, items_of(backup))) return HistoryMatch::kForeign;
+  return history.backups.empty() ? HistoryMatch::kUnknown
                                  : compare(history, history.backups.back(), backup);
 }
 
-Kinship BackupEvidence::compare(const BackupHistory& history, const FullBackup& previous,
-                                const FullBackup& backup) {
+HistoryMatch BackupEvidence::compare(const BackupHistory& history, const FullBackup& previous,
+                                     const FullBackup& backup) {
   const ItemSummary& items = items_of(backup);
   const std::optional<std::uint64_t> before = items_of(previous).sum;
-  if (!before || !items.sum) return Kinship::kUnknown;
+  if (!before || !items.sum) return HistoryMatch::kUnknown;
   std::uint64_t sum = *before;
   Revision reached = previous.revision;
   const auto add = [&](const SavedChange& saved) {
@@ -135,11 +135,11 @@ Kinship BackupEvidence::compare(const BackupHistory& history, const FullBackup& 
       sum += item_difference(saved.change);
   };
   for (const ChangeFile& file : history.chain(previous, backup.revision)) {
-    if (!read_change_file(files_, file.path, add)) return Kinship::kUnknown;
+    if (!read_change_file(files_, file.path, add)) return HistoryMatch::kUnknown;
     reached = file.header.upto;
   }
-  if (sum == *items.sum && items.newest <= reached) return Kinship::kAgrees;
-  return reached >= backup.revision ? Kinship::kForeign : Kinship::kUnknown;
+  if (sum == *items.sum && items.newest <= reached) return HistoryMatch::kAgrees;
+  return reached >= backup.revision ? HistoryMatch::kForeign : HistoryMatch::kUnknown;
 }
 
 bool BackupEvidence::reaches(const BackupHistory& history, Revision revision) {

@@ -14,19 +14,19 @@
 namespace cairn::kv {
 
 /// What two files say about having the same past, from the worst to the best.
-enum class Kinship { kForeign, kUnknown, kAgrees, kFollows };
+enum class HistoryMatch { kForeign, kUnknown, kAgrees, kFollows };
 
 class BackupEvidence {
  public:
   explicit BackupEvidence(wal::FileSystem& files) : files_(files) {}
 
   /// `later` must not end before `earlier`.
-  [[nodiscard]] Kinship compare(const ChangeFile& earlier, const ChangeFile& later);
+  [[nodiscard]] HistoryMatch compare(const ChangeFile& earlier, const ChangeFile& later);
   /// Compares the backup's items with the history's changes and with its last full backup.
-  [[nodiscard]] Kinship compare(const BackupHistory& history, const FullBackup& backup);
+  [[nodiscard]] HistoryMatch compare(const BackupHistory& history, const FullBackup& backup);
   /// Says whether the history's changes lead from the items of one backup to those of a later one.
-  [[nodiscard]] Kinship compare(const BackupHistory& history, const FullBackup& previous,
-                                const FullBackup& backup);
+  [[nodiscard]] HistoryMatch compare(const BackupHistory& history, const FullBackup& previous,
+                                     const FullBackup& backup);
   [[nodiscard]] bool is_sound(const FullBackup& backup) { return items_of(backup).is_sound; }
   /// Says whether the history's last full backup and its changes up to the revision are all sound.
   [[nodiscard]] bool reaches(const BackupHistory& history, Revision revision);

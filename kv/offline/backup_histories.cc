@@ -45,7 +45,7 @@ class HistorySorter {
  private:
   /// How a file fits behind the first `kept` files of a history.
   struct Fit {
-    Kinship kinship = Kinship::kUnknown;
+    HistoryMatch match = HistoryMatch::kUnknown;
     std::size_t kept = 0;
   };
 
@@ -54,13 +54,13 @@ class HistorySorter {
   Fit fit_of(const BackupHistory& history, const ChangeFile& file, bool may_branch) {
     Fit fit{.kept = history.changes.size()};
     for (std::size_t i = fit.kept; i-- > 0;) {
-      const Kinship kinship = evidence_.compare(history.changes[i], file);
-      if (kinship == Kinship::kForeign) {
-        if (!may_branch) return {kinship};
+      const HistoryMatch match = evidence_.compare(history.changes[i], file);
+      if (match == HistoryMatch::kForeign) {
+        if (!may_branch) return {match};
         fit = {.kept = i};
         continue;
       }
-      fit.kinship = std::max(fit.kinship, kinship);
+      fit.match = std::max(fit.match, match);
       if (history.changes[i].header.upto < file.header.after) break;
     }
     return fit;
@@ -69,16 +69,16 @@ class HistorySorter {
   BackupHistory& history_for(const ChangeFile& file) {
     std::vector<BackupHistory*> possible;
     for (BackupHistory& history : histories_) {
-      const Kinship kinship = fit_of(history, file, false).kinship;
-      if (kinship == Kinship::kFollows) return history;
-      if (kinship != Kinship::kForeign) possible.push_back(&history);
+      const HistoryMatch match = fit_of(history, file, false).match;
+      if (match == HistoryMatch::kFollows) return history;
+      if (match != HistoryMatch::kForeign) possible.push_back(&history);
     }
     Fit best;
     BackupHistory* parent = nullptr;
     for (BackupHistory& history : histories_) {
       const Fit fit = fit_of(history, file, true);
-      if (fit.kinship == Kinship::kUnknown ||
-          std::pair(fit.kinship, fit.kept) <= std::pair(best.kinship, best.kept))
+      if (fit.match == HistoryMatch::kUnknown ||
+          std::pair(fit.match, fit.kept) <= std::pair(best.match, best.kept))
         continue;
       best = fit;
       parent = &history;
@@ -102,13 +102,13 @@ class HistorySorter {
     return std::ranges::any_of(chain.empty() ? history.changes : chain, names_it);
   }
 
-  Kinship kinship_of(const BackupHistory& history, const FullBackup& backup) {
-    if (names(history, backup)) return Kinship::kFollows;
+  HistoryMatch match_of(const BackupHistory& history, const FullBackup& backup) {
+    if (names(history, backup)) return HistoryMatch::kFollows;
     if (unnamed_ == UnnamedBackups::kGuess ||
         (histories_.size() == 1 && history.file_after(backup.revision) == nullptr))
-      return Kinship::kUnknown;
-    const Kinship kinship = evidence_.compare(history, backup);
-    if (kinship != Kinship::kUnknown) return kinship;
+      return HistoryMatch::kUnknown;
+    const HistoryMatch match = evidence_.compare(history, backup);
+    if (match != HistoryMatch::kUnknown) return match;
     // A chain that has just gone on beyond a hole awaits its backup. No changes follow it yet.
     // But if another history has gone on between its end and the backup, that one has taken it.
     const ChangeHeader& last = history.changes.back().header;
@@ -119,16 +119,16 @@ class HistorySorter {
     if (std::ranges::none_of(histories_, has_gone_on) && last.upto <= backup.revision &&
         last.began > last.broke && history.file_after(backup.revision) == nullptr &&
         (history.backups.empty() || history.backups.back().revision < last.began))
-      return Kinship::kAgrees;
+      return HistoryMatch::kAgrees;
     for (const FullBackup& later : all_.backups)
       if (later.revision >= backup.revision && names(history, later))
         return evidence_.compare(history, backup, later);
-    return kinship;
+    return match;
   }
 
   struct Claimant {
     BackupHistory* history = nullptr;
-    std::pair<Kinship, bool> strength;  // The second says that a file goes on from the backup.
+    std::pair<HistoryMatch, bool> strength;  // The second says that a file goes on from the backup.
     std::uint64_t digest = 0;
   };
 
@@ -137,7 +137,7 @@ class HistorySorter {
   /// reports it.
   bool is_unproven(const FullBackup& backup, const Claimant& best) {
     return unnamed_ == UnnamedBackups::kCompare &&
-           best.strength == std::pair(Kinship::kUnknown, true) &&
+           best.strength == std::pair(HistoryMatch::kUnknown, true) &&
            best.history->file_after(backup.revision)->header.began != 0 &&
            evidence_.is_sound(backup);
   }
@@ -161,15 +161,16 @@ class HistorySorter {
     const bool is_trusted = backup.path.ends_with(std::string("/") + kTrustedName);
     bool is_in_doubt = false;
     for (BackupHistory& history : histories_) {
-      const Kinship kinship = kinship_of(history, backup);
+      const HistoryMatch match = match_of(history, backup);
       const ChangeFile* const next = history.file_after(backup.revision);
       // An abandoned past lies in the time that a new writer has caught up on.
-      if (kinship == Kinship::kUnknown && next != nullptr && next->header.catches_up && !is_trusted)
+      if (match == HistoryMatch::kUnknown && next != nullptr && next->header.catches_up &&
+          !is_trusted)
         is_in_doubt = true;
-      else if (kinship != Kinship::kForeign)
+      else if (match != HistoryMatch::kForeign)
         claims.push_back(
             {&history,
-             {kinship, next != nullptr},
+             {match, next != nullptr},
              histories_.size() > 1 ? evidence_.digest_at(history, backup.revision) : 0});
     }
     if (claims.empty()) return is_in_doubt && leave_out(backup);
@@ -186,7 +187,7 @@ class HistorySorter {
     }
     for (const Claimant& claim : claims)
       if (claim.digest == best.digest && (best.strength.second || claim.strength == best.strength ||
-                                          claim.strength.first > Kinship::kUnknown))
+                                          claim.strength.first > HistoryMatch::kUnknown))
         claim.history->backups.push_back(backup);
     return true;
   }

@@ -378,7 +378,7 @@ EngineResult<void> rewind_group(const Rewind& job, raft::GroupId group,
 bool HistoryCensus::header(const BackupHeader& header) {
   date_ = revision_at(header.wall_ms);
   newest_ = std::max(header.moment, date_);
-  has_one_moment_ = header.moment != 0;
+  has_one_revision_ = header.moment != 0;
   return true;
 }
 
@@ -390,11 +390,11 @@ bool HistoryCensus::partition_begin(std::uint32_t partition, const StreamHead& h
   // does not say since when. If the backup is not one cluster-wide snapshot, check only the first
   // partition: the others were read later.
   const Revision late = date_ + kAheadOfBackupMax;
-  if ((has_one_moment_ || oldest_.empty()) && record->last_revision > late &&
+  if ((has_one_revision_ || oldest_.empty()) && record->last_revision > late &&
       (record->last_revision > noted.until || record->timeline.date() > late))
     misdated_.push_back({0, record->last_revision});
   oldest_[partition] = record->change_bound();
-  newest_ = std::max(newest_, has_one_moment_ || oldest_.size() > 1 ? 0 : record->last_revision);
+  newest_ = std::max(newest_, has_one_revision_ || oldest_.size() > 1 ? 0 : record->last_revision);
   return true;
 }
 

@@ -54,7 +54,7 @@ class HistoryCensus : public BackupVisitor {
   QuotaRecords quotas_;
   Revision newest_ = 0;
   Revision date_ = 0;  // when the backup was begun
-  bool has_one_moment_ = false;
+  bool has_one_revision_ = false;
   std::vector<Misdated> misdated_;
   std::map<std::uint32_t, Revision> oldest_;
   std::map<std::uint32_t, HistorySettings> settings_;

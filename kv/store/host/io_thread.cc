@@ -19,10 +19,10 @@ class IoThread::EventRelay : public std::enable_shared_from_this<EventRelay> {
  public:
   using Take = std::function<bool(const EventBatch&)>;
 
-  EventRelay(IoThread& home, Take take, Callback<Reply> done, const std::stop_token& callers_stop)
-      : home_(home),
-        take_(home, std::move(take)),
-        done_(home, std::move(done)),
+  EventRelay(IoThread& owner, Take take, Callback<Reply> done, const std::stop_token& callers_stop)
+      : owner_(owner),
+        take_(owner, std::move(take)),
+        done_(owner, std::move(done)),
         on_callers_stop_(callers_stop, [this] { stop_.request_stop(); }) {}
 
   [[nodiscard]] std::stop_token stop_token() const { return stop_.get_token(); }
@@ -32,11 +32,11 @@ class IoThread::EventRelay : public std::enable_shared_from_this<EventRelay> {
     if (travelling_ >= kTravellingMax) return false;
     Reply copy = batch;
     const std::size_t bytes = payload_bytes(copy);
-    if (!home_.travelling_.admit(bytes)) return false;
+    if (!owner_.travelling_.admit(bytes)) return false;
     ++travelling_;
-    home_.send_home([self = shared_from_this(), bytes, copy = std::move(copy)]() mutable {
+    owner_.post([self = shared_from_this(), bytes, copy = std::move(copy)]() mutable {
       --self->travelling_;
-      self->home_.travelling_.leave(bytes);
+      self->owner_.travelling_.leave(bytes);
       self->deliver(std::move(copy));
     });
     return true;
@@ -44,22 +44,22 @@ class IoThread::EventRelay : public std::enable_shared_from_this<EventRelay> {
 
   /// Completes the request, on the I/O thread. Answers after the first are dropped.
   void end(Result<Reply> answer) {
-    take_.at_home() = nullptr;
-    if (const auto done = std::exchange(done_.at_home(), nullptr)) done(std::move(answer));
+    take_.get() = nullptr;
+    if (const auto done = std::exchange(done_.get(), nullptr)) done(std::move(answer));
   }
 
  private:
   static constexpr unsigned kTravellingMax = 2;
 
   void deliver(Reply&& batch) {
-    if (!take_.at_home() || take_.at_home()(std::get<EventBatch>(batch))) return;
+    if (!take_.get() || take_.get()(std::get<EventBatch>(batch))) return;
     stop_.request_stop();
     end(std::move(batch));
   }
 
-  IoThread& home_;
-  HomeBound<Take> take_;
-  HomeBound<Callback<Reply>> done_;
+  IoThread& owner_;
+  ThreadBound<Take> take_;
+  ThreadBound<Callback<Reply>> done_;
   std::atomic<unsigned> travelling_{0};
   std::stop_source stop_;
   const std::stop_callback<std::function<void()>> on_callers_stop_;
@@ -158,7 +158,7 @@ Error IoThread::too_many_answers() {
   return overloaded("other large answers take this node's memory: try again, or ask for less");
 }
 
-void IoThread::send_home(wal::Task task) {
+void IoThread::post(wal::Task task) {
   if (host_.loop().on_loop_thread()) {
     answers_.push_back(std::move(task));
     return host_.loop().poller().ensure_turn();

@@ -73,7 +73,7 @@ class IoThread {
   [[nodiscard]] net::AsioLoop& loop() { return loop_; }
   [[nodiscard]] std::chrono::nanoseconds processor_time() const;
   /// Runs the task on this I/O thread. A task from the node's loop waits for end_nodes_turn().
-  void send_home(wal::Task task);
+  void post(wal::Task task);
   /// Ends the thread. Call this after the node's loop has stopped.
   void stop();
 
@@ -106,7 +106,7 @@ class IoThread {
 
  private:
   template <class Function>
-  class HomeBound;
+  class ThreadBound;
   template <class T>
   struct PendingTask;
   class EventRelay;
@@ -143,31 +143,31 @@ class IoThread {
 
 /// A function that only its I/O thread may call. It is destroyed on that thread, whoever drops it.
 template <class Function>
-class IoThread::HomeBound {
+class IoThread::ThreadBound {
  public:
-  HomeBound(IoThread& home, Function function) : home_(home), function_(std::move(function)) {}
-  ~HomeBound() {
-    if (!function_ || home_.loop_.on_loop_thread()) return;
+  ThreadBound(IoThread& owner, Function function) : owner_(owner), function_(std::move(function)) {}
+  ~ThreadBound() {
+    if (!function_ || owner_.loop_.on_loop_thread()) return;
     try {
-      home_.send_home([last = std::move(function_)] {});
+      owner_.post([last = std::move(function_)] {});
     } catch (const std::bad_alloc&) {  // A destructor must not throw.
     }
   }
-  HomeBound(const HomeBound&) = delete;
-  HomeBound& operator=(const HomeBound&) = delete;
+  ThreadBound(const ThreadBound&) = delete;
+  ThreadBound& operator=(const ThreadBound&) = delete;
 
-  [[nodiscard]] Function& at_home() { return function_; }
+  [[nodiscard]] Function& get() { return function_; }
 
  private:
-  IoThread& home_;
+  IoThread& owner_;
   Function function_;
 };
 
 template <class T>
 struct IoThread::PendingTask {
-  PendingTask(IoThread& home, Callback<T>&& callback) : done(home, std::move(callback)) {}
+  PendingTask(IoThread& owner, Callback<T>&& callback) : done(owner, std::move(callback)) {}
 
-  HomeBound<Callback<T>> done;
+  ThreadBound<Callback<T>> done;
   std::optional<Result<T>> result;
 };
 
@@ -181,9 +181,9 @@ Callback<T> IoThread::bring_back(Callback<T> done, Answering kind) {
       bytes = 0;
     }
     task->result.emplace(std::move(result));
-    send_home([this, bytes, task] {
+    post([this, bytes, task] {
       travelling_.leave(bytes);
-      std::exchange(task->done.at_home(), nullptr)(std::move(*task->result));
+      std::exchange(task->done.get(), nullptr)(std::move(*task->result));
     });
   };
 }

@@ -224,8 +224,8 @@ bool ChangeQueue::remove_shipped_files() {
   return !other_ends.empty();
 }
 
-void ChangeQueue::remove_overtaken_files() {
-  for (auto& paths = context_.overtaken; !paths.empty() && is_short_of_room(); paths.pop_front()) {
+void ChangeQueue::remove_superseded_files() {
+  for (auto& paths = context_.superseded; !paths.empty() && is_short_of_room(); paths.pop_front()) {
     if (!closed_.empty() && paths.front().ends_with(closed_.front().name)) {
       if (shipping_.is_running() || last_ship_) return;
       if (context_.view.changes.shipped_upto <= closed_.front().begin.after)
@@ -253,7 +253,7 @@ Result<void> ChangeQueue::make_room() {
   context_.is_short_of_room = is_short_of_room();
   if (context_.is_short_of_room) {
     const bool has_others = plan_.ship && remove_shipped_files();
-    remove_overtaken_files();
+    remove_superseded_files();
     // While shipping works, the files of the queue will soon be shipped copies.
     context_.is_short_of_room =
         is_short_of_room() && (!plan_.ship || is_stuck() || (has_others && closed_.empty()));

@@ -84,7 +84,7 @@ class ChangeQueue {
   [[nodiscard]] bool is_short_of_room() const;
   /// Says whether it has met a file that is not known as shipped, and never will be.
   [[nodiscard]] bool remove_shipped_files();
-  void remove_overtaken_files();
+  void remove_superseded_files();
   void enqueue(const ChangeHeader& header, std::uint64_t bytes, std::uint64_t oldest_ms);
 
   ScheduleContext& context_;

@@ -51,7 +51,7 @@ ChangeWriter::ChangeWriter(ScheduleContext& context)
                                      : hash64(context.plan.dir, view_.node)) {}
 
 ChangeWriter::~ChangeWriter() {
-  context_.has_turn = context_.is_short_of_room = false;
+  context_.holds_claim = context_.is_short_of_room = false;
   context_.unshipped_after = UINT64_MAX;
 }
 
@@ -63,19 +63,19 @@ Micros ChangeWriter::step() {
   }
   const Result<void> room = queue_.make_room();  // also for a former writer
   if (state_ == State::kStandby && context_.now >= rests_until_ && view_.works &&
-      !queue_.is_stuck() && !is_turn_of_another() && !record_.is_running())
+      !queue_.is_stuck() && !is_claimed_by_another() && !record_.is_running())
     status_.cluster == cluster() && status_.quiet_upto != 0 ? claim(std::nullopt) : locate();
   if (const auto present = present_.take())
     *present ? claim((*present)->revision) : stand_by(present->error());
   if (state_ == State::kSaving) save(room);
-  if (state_ == State::kStandby && is_turn_of_another()) saving_ = {};
+  if (state_ == State::kStandby && is_claimed_by_another()) saving_ = {};
   const Result<void>& shipped = queue_.ship();
   outcome_ = shipped ? saving_ : shipped;
-  context_.has_turn = state_ == State::kSaving;
-  if (context_.has_turn) renew(false);
+  context_.holds_claim = state_ == State::kSaving;
+  if (context_.holds_claim) renew(false);
   name_problem();
-  return context_.has_turn && (queue_.has_open_file() || !feed_.is_running()) ? kGatherTime
-                                                                              : kStandByPause;
+  return context_.holds_claim && (queue_.has_open_file() || !feed_.is_running()) ? kGatherTime
+                                                                                 : kStandByPause;
 }
 
 void ChangeWriter::hurry(Revision target) {
@@ -87,12 +87,12 @@ void ChangeWriter::hurry(Revision target) {
 bool ChangeWriter::has_shipped(Revision target) const {
   if (state_ == State::kSaving)
     return !must_show_history_ && queue_.shipped().quiet >= std::max(target, closes_at_);
-  return is_turn_of_another() && status_.quiet_upto >= target && !status_.needs_full_backup;
+  return is_claimed_by_another() && status_.quiet_upto >= target && !status_.needs_full_backup;
 }
 
 // --- the turn ----------------------------------------------------------------------------------
 
-bool ChangeWriter::is_turn_of_another() const {
+bool ChangeWriter::is_claimed_by_another() const {
   return status_.cluster == cluster() && status_.writer != 0 && status_.writer != view_.node &&
          context_.now - renewal_seen_ <= kRenewalsMissedMax * renewal_of(context_.plan);
 }
@@ -125,7 +125,7 @@ void ChangeWriter::follow_status() {
     claimed_.version = status_.version;
     claimed_.is_stuck = status_.is_stuck;
     if (*stored || (code == Errc::kDiskFull && claimed_ == status_))
-      take_turn();
+      begin_saving();
     else
       stand_by(code == Errc::kRevisionMismatch ? Result<void>() : *stored);
   }
@@ -161,7 +161,7 @@ void ChangeWriter::claim(std::optional<Revision> begins_at) {
   // Somebody else may have gone on while the present was being asked for.
   const bool is_outdated = position() == 0 || queue_.saved().began != next.began ||
                            std::max(next.seen.revision, next.quiet_upto) > position();
-  if (is_turn_of_another() || (begins_at && !is_first && is_outdated)) return stand_by({});
+  if (is_claimed_by_another() || (begins_at && !is_first && is_outdated)) return stand_by({});
   next.writer = view_.node;
   next.is_stuck = false;
   // Two restores or recoveries of the same data get one cluster id, and each begins a first chain.
@@ -190,7 +190,7 @@ void ChangeWriter::claim(std::optional<Revision> begins_at) {
   record(next);
 }
 
-void ChangeWriter::take_turn() {
+void ChangeWriter::begin_saving() {
   state_ = State::kSaving;
   saving_ = {};
   is_behind_ = true;
@@ -261,18 +261,19 @@ void ChangeWriter::leave_to_successor() {
 void ChangeWriter::hand_over() {
   const bool has_time = context_.now < leaves_by_ && view_.works;
   if (has_time && record_.is_running()) return;
-  const bool is_writer_busy = is_turn_of_another() && status_.seen.revision > status_.quiet_upto;
+  const bool is_writer_busy = is_claimed_by_another() && status_.seen.revision > status_.quiet_upto;
   if (has_time && awaits_writer_ &&
       (is_writer_busy || context_.now + kHandOverMax / 2 < leaves_by_))
     return;
   if (has_time && state_ == State::kLeaving && status_.writer == view_.node) {
-    ChangeBackupStatus next = context_.has_turn ? progress() : status_;
+    ChangeBackupStatus next = context_.holds_claim ? progress() : status_;
     if (view_.has_peers) next.writer = 0;
     state_ = State::kReleasing;
     return record(next);
   }
   (void)queue_.close();
-  if (has_time && awaits_successor_ && !is_turn_of_another() && knows_unshipped_changes()) return;
+  if (has_time && awaits_successor_ && !is_claimed_by_another() && knows_unshipped_changes())
+    return;
   state_ = State::kLeft;
 }
 
@@ -289,7 +290,7 @@ bool ChangeWriter::leaves_changes_behind() const {
     return peer.node == status_.writer && peer.up;
   };
   bool has_successor = false;
-  if (is_turn_of_another() && !status_.is_stuck)
+  if (is_claimed_by_another() && !status_.is_stuck)
     context_.seams.look([&](Node& node) {
       has_successor = std::ranges::any_of(node.status().peers, is_live_writer);
     });
@@ -411,7 +412,7 @@ void ChangeWriter::name_problem() {
 ChangeBackupReport ChangeWriter::report() const {
   const bool lags = state_ == State::kSaving ? is_behind_ || !saving_ || has_unshipped_files() ||
                                                    context_.requests.open() != 0
-                                             : !is_turn_of_another();
+                                             : !is_claimed_by_another();
   const std::uint64_t since_ms = state_ == State::kSaving ? complete_ms() : status_.complete_ms;
   return {context_.plan.changes_every,
           !lags           ? 0

@@ -51,7 +51,7 @@ class ChangeWriter {
 
   [[nodiscard]] State state() const { return state_; }
   [[nodiscard]] std::uint64_t cluster() const { return queue_.cluster(); }
-  [[nodiscard]] bool is_turn_of_another() const;
+  [[nodiscard]] bool is_claimed_by_another() const;
   /// Says whether its first file is about to be closed. A full backup follows that one.
   [[nodiscard]] bool is_beginning() const {
     return state_ == State::kSaving && must_show_history_ && saving_ && !queue_.has_open_file();
@@ -72,7 +72,7 @@ class ChangeWriter {
   void stand_by(Result<void> why);
   void locate();
   void claim(std::optional<Revision> begins_at);
-  void take_turn();
+  void begin_saving();
   [[nodiscard]] ChangeBackupStatus progress() const;
   void renew(bool at_once);
   void hand_over();

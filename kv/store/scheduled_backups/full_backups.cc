@@ -5,7 +5,7 @@
 
 #include "kv/node/service/settings/backup_ledger.h"
 #include "kv/offline/backup_folder.h"
-#include "kv/store/scheduled_backups/overtaken_files.h"
+#include "kv/store/scheduled_backups/superseded_files.h"
 
 namespace cairn::kv {
 namespace {
@@ -52,7 +52,7 @@ void FullBackups::step(bool has_due_age, bool may_begin) {
   follow_status();
   has_due_age_ = has_due_age && view_.full.taken_ms == status_.taken_ms;
   if (job_) work(*job_);
-  if (state_ == State::kEnding) end_turn();
+  if (state_ == State::kEnding) release_claim();
   if (held_) answer_once_restorable(*held_);
   if (state_ != State::kIdle || stop_.stop_requested()) return;
   tidy();
@@ -76,7 +76,7 @@ void FullBackups::follow_new_plan() {
   wants_early_backup_ = false;
   measured_excess_.reset();
   survey_.forget();
-  context_.overtaken.clear();
+  context_.superseded.clear();
 }
 
 void FullBackups::abandon() {
@@ -101,7 +101,7 @@ FullBackups::Reasons FullBackups::reasons() const {
   why.schedule =
       context_.now >= rests_until_ &&
       (has_due_age_ || (!last_regular_.empty() && last_regular_ <= name_at_due_age(context_)));
-  why.request = context_.has_turn ? context_.requests.open() : 0;
+  why.request = context_.holds_claim ? context_.requests.open() : 0;
   why.base = why.request != 0 && context_.requests.needs_base();
   why.order = held_ && view_.order <= held_->order ? 0 : view_.order;
   why.room = frees_room_ && context_.is_short_of_room;
@@ -116,7 +116,7 @@ FullBackups::Reasons FullBackups::reasons() const {
 
 // --- the turn ----------------------------------------------------------------------------------
 
-bool FullBackups::is_turn_of_another() const {
+bool FullBackups::is_claimed_by_another() const {
   if (state_ != State::kIdle || status_.writer == 0) return false;
   if (status_.writer != view_.node) return context_.now < renewal_seen_ + kClaimLife;
   // A member that has died in its turn may do so each time, so the others go first.
@@ -126,14 +126,14 @@ bool FullBackups::is_turn_of_another() const {
 
 bool FullBackups::may_claim(const Reasons& why) const {
   const Micros now = context_.now;
-  if (is_turn_of_another() || now < claims_after_) return false;
+  if (is_claimed_by_another() || now < claims_after_) return false;
   if (why.order != 0 || (why.request != 0 && now >= bases_after_)) return true;
   if (why.room) return failure_.empty() || now >= failed_at_ + kClaimRenewal;
   if (now < retries_at_ || !(why.schedule || why.rights || why.early)) return false;
   // The writer of the changes goes first, so that its directory can be restored and pruned.
   const bool has_writer = context_.plan.changes_every.count() != 0 &&
                           !(context_.is_flushing && view_.changes.version == 0);
-  return !has_writer || context_.has_turn || now >= not_due_at_ + kClaimLife;
+  return !has_writer || context_.holds_claim || now >= not_due_at_ + kClaimLife;
 }
 
 void FullBackups::record(const BackupStatus& next) {
@@ -301,7 +301,7 @@ void FullBackups::space_bases() {
 }
 
 /// If the outcome cannot be recorded, the claim runs out and the backup is made again.
-void FullBackups::end_turn() {
+void FullBackups::release_claim() {
   const bool has_time = context_.now < ends_by_ && view_.works;
   if (has_time && (record_.is_running() || context_.now < claims_after_)) return;
   if (has_time && status_.writer == view_.node) return record(ended_status());
@@ -358,14 +358,14 @@ void FullBackups::tidy() {
   ScheduleSeams& seams = context_.seams;
   if (const auto pruned = pruning_.take(); pruned && !*pruned)
     log_backup_event(seams, LogLine::Level::kWarning, pruned->error().detail, "backup_not_pruned");
-  if (auto found = survey_.take(); found && *found) context_.overtaken = std::move(**found);
+  if (auto found = survey_.take(); found && *found) context_.superseded = std::move(**found);
   if (context_.plan.dir.empty() || view_.cluster == 0 || is_pruning() || survey_.is_running())
     return;
   if (std::max(settled_ms_, status_.taken_ms) != 0 && std::exchange(must_prune_, false)) {
     const auto names = list_full_backups(seams.files(), context_.plan.dir, view_.cluster);
     const std::string good = full_backup_name(view_.cluster, status_.taken_ms);
     const bool keeps_pace = names && !names->regular.empty() &&
-                            (context_.has_turn || std::ranges::count(names->extra, good) != 0);
+                            (context_.holds_claim || std::ranges::count(names->extra, good) != 0);
     last_regular_ = keeps_pace ? names->regular.back() : "";
     return pruning_.work(seams, [&seams, job = pruning()] { return prune_backups(seams, job); });
   }
@@ -383,9 +383,9 @@ std::string FullBackups::own_backup_path() const {
   return pruning().dir + '/' + full_backup_name(view_.cluster, own_backup_ms());
 }
 
-/// Finds the files that the last backup has overtaken. Once they are gone, a new one may be due.
+/// Finds the files that the last backup has superseded. Once they are gone, a new one may be due.
 void FullBackups::free_room() {
-  if (!context_.overtaken.empty() || context_.now < surveys_after_) return;
+  if (!context_.superseded.empty() || context_.now < surveys_after_) return;
   ScheduleSeams& seams = context_.seams;
   // A node alone writes all files itself, so its first file since the start shows any fork.
   const bool shows_forks = !view_.has_peers && context_.first_file_end != UINT64_MAX;
@@ -393,7 +393,7 @@ void FullBackups::free_room() {
   if (std::exchange(surveyed_ms_, own_backup_ms()) != own_backup_ms())
     return survey_.work(seams,
                         [&seams, own = own_backup_path(), present, stop = stop_.get_token()] {
-                          return files_overtaken_by(seams.files(), own, present, stop);
+                          return files_superseded_by(seams.files(), own, present, stop);
                         });
   surveys_after_ = context_.now + kRoomSurveyedEvery;
   frees_room_ = would_free_room(0, 0);

@@ -41,7 +41,7 @@ class FullBackups {
   [[nodiscard]] State state() const { return state_; }
   [[nodiscard]] bool is_due() const { return reasons().any(); }
   [[nodiscard]] bool is_pruning() const { return pruning_.is_running(); }
-  [[nodiscard]] bool is_turn_of_another() const;
+  [[nodiscard]] bool is_claimed_by_another() const;
   /// Attempts that failed, and claims that were refused, are both setbacks.
   [[nodiscard]] std::uint64_t setbacks() const { return setbacks_; }
   [[nodiscard]] const Error& last_setback() const { return last_setback_; }
@@ -86,7 +86,7 @@ class FullBackups {
   void work(FullBackupJob& job);
   void conclude(const Result<BackupStatus>& made);
   void space_bases();
-  void end_turn();
+  void release_claim();
   [[nodiscard]] BackupStatus ended_status() const;
   [[nodiscard]] Pruning pruning() const;
   void tidy();

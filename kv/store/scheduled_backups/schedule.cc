@@ -134,7 +134,8 @@ std::optional<Result<void>> Schedule::advance_flush(Flush& flush) {
   const bool is_idle = backups_.state() == FullBackups::State::kIdle;
   const bool is_known = context_.view.cluster != 0;
   if (is_stop && is_idle &&
-      (!is_known || (writer_ ? writer_->is_turn_of_another() : backups_.is_turn_of_another()))) {
+      (!is_known ||
+       (writer_ ? writer_->is_claimed_by_another() : backups_.is_claimed_by_another()))) {
     if (writer_) writer_->leave_after_writer();
     return Result<void>();
   }

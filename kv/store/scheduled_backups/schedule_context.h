@@ -82,9 +82,9 @@ class Awaited {
     std::optional<Result<T>> outcome CAIRN_GUARDED_BY(mutex);
   };
   /// Gives an error if its callback is dropped, so that no state waits for ever.
-  struct Giver {
-    ~Giver() { give(Error(Errc::kCancelled)); }
-    void give(Result<T> outcome) {
+  struct Promise {
+    ~Promise() { fulfil(Error(Errc::kCancelled)); }
+    void fulfil(Result<T> outcome) {
       if (!slot) return;
       {
         const std::lock_guard lock(slot->mutex);
@@ -98,10 +98,10 @@ class Awaited {
   };
 
   Callback<T> begin(ScheduleSeams& seams) {
-    const auto giver = std::make_shared<Giver>();
-    giver->wake = seams.waker();
-    giver->slot = slot_ = std::make_shared<Slot>();
-    return [giver](Result<T> outcome) { giver->give(std::move(outcome)); };
+    const auto promise = std::make_shared<Promise>();
+    promise->wake = seams.waker();
+    promise->slot = slot_ = std::make_shared<Slot>();
+    return [promise](Result<T> outcome) { promise->fulfil(std::move(outcome)); };
   }
 
   std::shared_ptr<Slot> slot_;
@@ -135,7 +135,7 @@ struct ScheduleContext {
 
   // The writer of the changes tells these to the full backups.
 
-  bool has_turn = false;
+  bool holds_claim = false;
   FullBackupRequests requests{};
   bool is_short_of_room = false;          // though all that may give way is gone
   Revision unshipped_after = UINT64_MAX;  // Change files above this may wait to be shipped.
@@ -147,8 +147,8 @@ struct ScheduleContext {
   std::uint64_t written_ms = 0;  // the date of the last full backup that this schedule has verified
   std::uint64_t begun_id = 0;    // of the last one that it has begun, set before any key is read
   std::uint64_t backed_up_bytes = 0;  // `saved_bytes` when the last verified one began
-  /// The change files that a verified backup of their history has overtaken, oldest first.
-  std::deque<std::string> overtaken{};
+  /// The change files that a verified backup of their history has superseded, oldest first.
+  std::deque<std::string> superseded{};
 };
 
 void log_backup_event(ScheduleSeams& seams, LogLine::Level level, std::string text,

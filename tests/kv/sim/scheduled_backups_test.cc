@@ -3,7 +3,7 @@
 
 #include "kv/offline/restore_target.h"
 #include "kv/sim/operators/continuous_backup.h"
-#include "kv/store/scheduled_backups/overtaken_files.h"
+#include "kv/store/scheduled_backups/superseded_files.h"
 #include "tests/kv/sim/backup_story.h"
 
 namespace cairn::kv::sim {
@@ -53,7 +53,7 @@ TEST(ScheduledBackups, AFormerWriterThatSeesNoFork_KeepsTheFilesOfAnAbandonedPas
   const auto gives_way = [&](const std::string& path, Revision own_from) {
     const PresentHistory present{s.view().changes.saved, own_from};
     return std::ranges::count(
-               files_overtaken_by(s.bucket, "b/" + s.files(".cairn").back(), present, {}), path) !=
+               files_superseded_by(s.bucket, "b/" + s.files(".cairn").back(), present, {}), path) !=
            0;
   };
   ASSERT_TRUE(gives_way("b/" + former.back(), 0)) << "the directory shows the fork";

@@ -41,8 +41,8 @@ class BackupSchedule {
   /// With an invalid plan nothing is written, and the store's log and status say why.
   BackupSchedule(Store& store, BackupPlan plan);
   /// Flushes for BackupPlan::stop_timeout, logs what is left, and takes up to a second more to hand
-  /// the turn over. It does not flush after request_stop(), if the store has failed or stopped, or
-  /// while another node has the turn.
+  /// its work over. It does not flush after request_stop(), if the store has failed or stopped, or
+  /// while another node does the work.
   ~BackupSchedule();
   BackupSchedule(const BackupSchedule&) = delete;
   BackupSchedule& operator=(const BackupSchedule&) = delete;
@@ -51,7 +51,7 @@ class BackupSchedule {
   /// kConfiguration.
   [[nodiscard]] Result<void> set_plan(BackupPlan plan);
   /// Ships all changes that were acknowledged before the call, and then a full backup if one is
-  /// due. If another node has the turn, it waits for that node. Without `changes_every` only a due
+  /// due. If another node does the work, it waits for that node. Without `changes_every` only a due
   /// backup is shipped. Errors: kTimeout, which says what is left and lets the work go on,
   /// kShuttingDown, kConfiguration without a directory, and those of a failed backup. Do not call
   /// it from `ship` or from a callback of the store.

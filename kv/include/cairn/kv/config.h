@@ -44,7 +44,7 @@ struct HistoryMark {
 struct ChangeBackupStatus {
   std::uint64_t version = 0;  // rises every few seconds while the writer works; 0: never used
   std::uint64_t cluster = 0;
-  std::uint64_t writer = 0;       // the node that has the turn
+  std::uint64_t writer = 0;       // the node that saves the changes
   std::uint64_t destination = 0;  // tells the places apart where files end up
   Revision shipped_upto = 0;      // the end of the last shipped change file
   Revision quiet_upto = 0;        // No key has changed above `shipped_upto` and up to here.
@@ -59,7 +59,7 @@ struct ChangeBackupStatus {
   HistoryMark saved{};  // the end of the last change file, shipped or not
   HistoryMark seen{};   // the last change that a writer has read
   std::uint64_t shipped_digest = 0;  // at `shipped_upto`
-  bool is_stuck = false;             // This version does not renew the writer's turn.
+  bool is_stuck = false;             // This version does not renew the writer's claim.
   friend bool operator==(const ChangeBackupStatus&, const ChangeBackupStatus&) = default;
 };
 

@@ -19,9 +19,9 @@ struct PresentHistory {
 
 /// Verifies a backup, and returns the paths of the change files that end before it and are known to
 /// be of its history, oldest first.
-[[nodiscard]] std::deque<std::string> files_overtaken_by(wal::FileSystem& files,
-                                                         const std::string& backup,
-                                                         const PresentHistory& present,
-                                                         const std::stop_token& stop);
+[[nodiscard]] std::deque<std::string> files_superseded_by(wal::FileSystem& files,
+                                                          const std::string& backup,
+                                                          const PresentHistory& present,
+                                                          const std::stop_token& stop);
 
 }  // namespace cairn::kv

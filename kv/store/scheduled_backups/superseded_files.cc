@@ -1,4 +1,4 @@
-#include "kv/store/scheduled_backups/overtaken_files.h"
+#include "kv/store/scheduled_backups/superseded_files.h"
 
 #include <algorithm>
 #include <functional>
@@ -66,9 +66,9 @@ bool leads_to(const ChangeHeader& earlier, const ChangeHeader& later) {
 
 /// If another node has saved the changes since a rollback, this directory shows no fork. So a file
 /// counts only if it leads without a gap to one that is known to be of the present history.
-std::deque<std::string> files_overtaken_by(wal::FileSystem& files, const std::string& backup,
-                                           const PresentHistory& present,
-                                           const std::stop_token& stop) {
+std::deque<std::string> files_superseded_by(wal::FileSystem& files, const std::string& backup,
+                                            const PresentHistory& present,
+                                            const std::stop_token& stop) {
   const Result<FullBackup> own = read_backup_head(files, backup);
   if (!own || !verify_backup_file(files, backup, stop)) return {};
   const auto histories =
@@ -76,7 +76,7 @@ std::deque<std::string> files_overtaken_by(wal::FileSystem& files, const std::st
   if (!histories) return {};
   const auto is_saved = std::bind_front(ends_at, present.saved);
   const bool is_alone = std::ranges::count(*histories, own->cluster, &BackupHistory::cluster) == 1;
-  std::deque<std::string> overtaken;
+  std::deque<std::string> superseded;
   for (const BackupHistory& history : *histories) {
     if (history.cluster != own->cluster ||
         !(is_alone || std::ranges::any_of(history.changes, is_saved)))
@@ -87,12 +87,12 @@ std::deque<std::string> files_overtaken_by(wal::FileSystem& files, const std::st
       const ChangeHeader& header = file->header;
       const bool is_own = header.upto >= present.own_from || is_saved(*file) ||
                           (known != nullptr && leads_to(header, *known));
-      if (is_own && header.upto <= own->revision) overtaken.push_front(file->path);
+      if (is_own && header.upto <= own->revision) superseded.push_front(file->path);
       if (!is_own && !writes) writes.emplace(files, backup, history, stop);
       if (is_own || writes->has_one_of(*file)) known = &header;
     }
   }
-  return overtaken;
+  return superseded;
 }
 
 }  // namespace cairn::kv
