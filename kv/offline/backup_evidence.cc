@@ -179,7 +179,10 @@ Revision BackupEvidence::fork_of(const BackupHistory& one, const BackupHistory& 
     }
     while (from + 1 < end) {
       const Revision middle = from + (end - from) / 2;
-      (agree_upto(middle) ? from : end) = middle;
+      if (agree_upto(middle))
+        from = middle;
+      else
+        end = middle;
     }
     return end;
   }

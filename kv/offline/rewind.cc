@@ -66,8 +66,12 @@ class GroupRewind {
     if (const OwnershipPtr now = engine_.ownership(group_))
       own_again(*now, map.partitions()[partition].intervals, history.quotas());
     if (changes_ != nullptr)
-      for (const auto& [lease, where] : changes_->lease_partitions)
-        where == partition ? add_lease_branch(lease) : register_lease_branch(lease, where);
+      for (const auto& [lease, where] : changes_->lease_partitions) {
+        if (where == partition)
+          add_lease_branch(lease);
+        else
+          register_lease_branch(lease, where);
+      }
     // Count the items' timers in a first pass, because the snapshot's header holds their number.
     if (done) done = for_each_item(&GroupRewind::account_for);
     if (!done) return done;

@@ -31,7 +31,10 @@ std::optional<Error> AuditLog::refusal() {
 }
 
 void AuditLog::add_served(const AuditRecord& record) {
-  is_strict() ? append(record) : add_refused(record);
+  if (is_strict())
+    append(record);
+  else
+    add_refused(record);
 }
 
 void AuditLog::add_refused(const AuditRecord& record) {

@@ -66,7 +66,10 @@ void ThreadGets::get(const std::shared_ptr<ThreadCaller>& caller, std::string&& 
   if (!plan) return leave_to_loop(std::move(get));
   if (draws_sample(*caller)) return leave_to_loop(std::move(get), true);
   get.plan = *plan;
-  plan->needs_read_index ? gather(std::move(get)) : read(get);
+  if (plan->needs_read_index)
+    gather(std::move(get));
+  else
+    read(get);
 }
 
 /// Decides whether to trace a get. Only the loop makes spans, but it never sees the gets that this
@@ -98,7 +101,12 @@ void ThreadGets::ask_for_read_indexes() {
       waiting_ -= gets.size();
       const bool may_read = reached.has_value() && *reached;
       for (Get& get : gets)
-        host_.call_out([&] { may_read ? read(get) : leave_to_loop(std::move(get)); });
+        host_.call_out([&] {
+          if (may_read)
+            read(get);
+          else
+            leave_to_loop(std::move(get));
+        });
     };
     thread_.ask([first = std::move(first), group = batch.group, timeout = batch.timeout,
                  done = thread_.bring_back<bool>(std::move(read_all))]() mutable {
@@ -118,7 +126,10 @@ void ThreadGets::read(Get& get) {
   });
   // Cap each sample: one slow read may only mean that the thread lost the processor.
   cost_ += (std::min(std::chrono::steady_clock::now() - begun, 4 * kThreadGetMax) - cost_) / 8;
-  result ? std::exchange(get.done, nullptr)(std::move(*result)) : leave_to_loop(std::move(get));
+  if (result)
+    std::exchange(get.done, nullptr)(std::move(*result));
+  else
+    leave_to_loop(std::move(get));
 }
 
 void ThreadGets::leave_to_loop(Get&& get, bool sampled) {

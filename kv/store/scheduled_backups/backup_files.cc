@@ -239,7 +239,10 @@ Result<FullBackupNames> list_full_backups(wal::FileSystem& files, const std::str
   for (const std::string& name : *names) {
     if (!is_full_backup_name(name, cluster)) continue;
     const bool is_extra = std::ranges::binary_search(*names, extra_mark_name(name));
-    (is_extra ? found.extra : found.regular).push_back(name);
+    if (is_extra)
+      found.extra.push_back(name);
+    else
+      found.regular.push_back(name);
   }
   return found;
 }

@@ -192,7 +192,10 @@ Result<void> ChangeQueue::close() {
     context_.first_file_end = std::min(context_.first_file_end, file.header.upto);
     context_.saved_bytes += wal::round_up_to_page(file.writer.bytes());
   }
-  done ? enqueue(file.header, file.writer.bytes(), file.oldest_ms) : drop_open();
+  if (done)
+    enqueue(file.header, file.writer.bytes(), file.oldest_ms);
+  else
+    drop_open();
   return done;
 }
 

@@ -63,10 +63,18 @@ Micros ChangeWriter::step() {
   }
   const Result<void> room = queue_.make_room();  // also for a former writer
   if (state_ == State::kStandby && context_.now >= rests_until_ && view_.works &&
-      !queue_.is_stuck() && !is_claimed_by_another() && !record_.is_running())
-    status_.cluster == cluster() && status_.quiet_upto != 0 ? claim(std::nullopt) : locate();
-  if (const auto present = present_.take())
-    *present ? claim((*present)->revision) : stand_by(present->error());
+      !queue_.is_stuck() && !is_claimed_by_another() && !record_.is_running()) {
+    if (status_.cluster == cluster() && status_.quiet_upto != 0)
+      claim(std::nullopt);
+    else
+      locate();
+  }
+  if (const auto present = present_.take()) {
+    if (*present)
+      claim((*present)->revision);
+    else
+      stand_by(present->error());
+  }
   if (state_ == State::kSaving) save(room);
   if (state_ == State::kStandby && is_claimed_by_another()) saving_ = {};
   const Result<void>& shipped = queue_.ship();

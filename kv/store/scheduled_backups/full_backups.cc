@@ -141,7 +141,10 @@ void FullBackups::record(const BackupStatus& next) {
   // The ledger may keep the status in memory, under the same version, so it is asked again.
   record_.call(context_.seams, [next](Node& node, const Callback<BackupStatus>& done) {
     node.backup_ledger().replace(next, [&node, done](const Result<void>& stored) {
-      stored ? done(node.backup_ledger().status()) : done(stored.error());
+      if (stored)
+        done(node.backup_ledger().status());
+      else
+        done(stored.error());
     });
   });
 }

@@ -115,7 +115,10 @@ void Schedule::flush(std::chrono::milliseconds timeout, Callback<void> done) {
 
 void Schedule::stop() {
   const BackupPlan& plan = next_plan_ ? *next_plan_ : context_.plan;
-  plan.dir.empty() || plan.stop_timeout.count() == 0 ? abandon() : flush(plan.stop_timeout, {});
+  if (plan.dir.empty() || plan.stop_timeout.count() == 0)
+    abandon();
+  else
+    flush(plan.stop_timeout, {});
 }
 
 void Schedule::abandon() {
