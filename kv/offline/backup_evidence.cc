@@ -12,7 +12,9 @@ namespace {
 
 constexpr std::size_t kSummedFilesMax = 3;
 
-/// Covers only what a change also tells of the item that it replaces.
+/// Returns an item's term in a checksum over all items. To update that sum by a change, the term of
+/// the replaced item must be subtracted, and a change does not carry the old value. So the term
+/// covers only the key, the create revision and the version, which follow from the change.
 std::uint64_t item_term(std::string_view key, Revision created, std::uint64_t version) {
   return version == 0 ? 0 : hash64(key, hash64(key, created) + version);
 }
@@ -53,7 +55,8 @@ struct BackupEvidence::Items final : BackupVisitor {
 std::optional<std::uint64_t> BackupEvidence::sum_of(const ChangeFile& file, Revision after,
                                                     Revision upto) {
   if (upto <= after) return 0;
-  // The largest file stays, because it may overlap many small ones.
+  // The cache is full, so evict its smallest file. A large file may overlap many small ones, and
+  // would otherwise be read again for each of them.
   if (sums_.size() == kSummedFilesMax && !sums_.contains(file.path))
     sums_.erase(std::ranges::min_element(sums_, {}, [](auto& one) { return one.second.size(); }));
   const bool is_new = !sums_.contains(file.path);
@@ -76,8 +79,11 @@ std::optional<std::uint64_t> BackupEvidence::sum_of(const ChangeFile& file, Revi
 HistoryMatch BackupEvidence::compare(const ChangeFile& earlier, const ChangeFile& later) {
   const ChangeHeader &old = earlier.header, &next = later.header;
   const bool have_digests = old.began != 0 && next.began != 0;
-  // No file of its own history reaches into a hole, or precedes a cluster's first chain. But a hole
-  // begins where the status ended, so the part of a file that the status lacked may lie within it.
+  // The later file says that its timeline has no files between `broke` and `began`, which is a hole
+  // or the time before a cluster's first chain. An earlier file with changes from there is
+  // therefore of another timeline. There is one exception. A hole starts where the replicated
+  // status ended, and a writer without a majority may have saved more than that. So for a file that
+  // ends inside the hole, only the part that the status had recorded counts.
   const bool may_end_in_hole = have_digests && next.broke != 0 && old.upto < next.began;
   if (next.began != 0 && next.began != old.began &&
       (may_end_in_hole ? old.recorded : old.upto) > next.broke &&

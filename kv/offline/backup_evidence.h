@@ -1,5 +1,6 @@
-// Compares change files with each other and with full backups. A file that cannot be read proves
-// nothing here; whoever needs it finds the damage.
+// Tests whether two files of a backup folder are of the same timeline, by comparing their contents.
+// A file that cannot be read proves nothing here. Its damage is reported by the restore that needs
+// it.
 #pragma once
 
 #include <cstdint>
@@ -13,8 +14,13 @@
 
 namespace cairn::kv {
 
-/// What two files say about having the same past, from the worst to the best.
-enum class HistoryMatch { kForeign, kUnknown, kAgrees, kFollows };
+/// How well two files fit into one timeline, from the worst to the best.
+enum class HistoryMatch {
+  kForeign,  // They contradict each other.
+  kUnknown,  // They have nothing in common that could be compared.
+  kAgrees,   // They overlap or connect, and no difference was found.
+  kFollows,  // One continues or names the other.
+};
 
 class BackupEvidence {
  public:
@@ -22,17 +28,17 @@ class BackupEvidence {
 
   /// `later` must not end before `earlier`.
   [[nodiscard]] HistoryMatch compare(const ChangeFile& earlier, const ChangeFile& later);
-  /// Compares the backup's items with the history's changes and with its last full backup.
+  /// Compares the backup's items with the timeline's changes and with its last full backup.
   [[nodiscard]] HistoryMatch compare(const BackupHistory& history, const FullBackup& backup);
-  /// Says whether the history's changes lead from the items of one backup to those of a later one.
+  /// Says whether the timeline's changes lead from the items of one backup to those of a later one.
   [[nodiscard]] HistoryMatch compare(const BackupHistory& history, const FullBackup& previous,
                                      const FullBackup& backup);
   [[nodiscard]] bool is_sound(const FullBackup& backup) { return items_of(backup).is_sound; }
-  /// Says whether the history's last full backup and its changes up to the revision are all sound.
+  /// Says whether the timeline's last full backup and its changes up to the revision are all sound.
   [[nodiscard]] bool reaches(const BackupHistory& history, Revision revision);
-  /// Returns a number that is equal for two histories whose files agree up to the revision.
+  /// Returns a number that is equal for two timelines whose files agree up to the revision.
   [[nodiscard]] std::uint64_t digest_at(const BackupHistory& history, Revision revision);
-  /// Returns the revision of the first change above `from` that only one of the histories has, or
+  /// Returns the revision of the first change above `from` that only one of the timelines has, or
   /// `from` if they are not known to agree up to there.
   [[nodiscard]] Revision fork_of(const BackupHistory& one, const BackupHistory& other,
                                  Revision from);

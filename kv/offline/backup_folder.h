@@ -1,4 +1,5 @@
-// The full backups and change files in a folder, and the revisions that they can restore.
+// The catalogue of a folder of backups: it lists the full backups and change files by their
+// headers, and works out which revisions they can restore and where the holes are.
 #pragma once
 
 #include <cstdint>
@@ -38,16 +39,17 @@ struct UnreadableFile {
   bool is_empty = false;
 };
 
-/// Files that tell of one past (backup_histories.h).
+/// The files of one timeline. backup_histories.h sorts a folder's files into these.
 struct BackupHistory {
   std::uint64_t cluster = 0;
-  std::vector<FullBackup> backups{};         // by revision
-  std::vector<ChangeFile> changes{};         // by ChangeHeader::after
-  std::vector<UnreadableFile> unreadable{};  // These are in neither list, and may be of any past.
+  std::vector<FullBackup> backups{};  // by revision
+  std::vector<ChangeFile> changes{};  // by ChangeHeader::after
+  std::vector<UnreadableFile>
+      unreadable{};  // These are in neither list, and may be of any timeline.
   std::vector<std::string> notes{};
   Revision highest = 0;  // of the files whose headers can be read
   std::string name{};
-  std::string example{};  // the name of a file that no other history shares
+  std::string example{};  // the name of a file that no other timeline shares
   RevisionSpan own{};     // from where it parts from the others to the end of such files
 
   /// Returns a file with the changes that follow the revision, or null.
@@ -58,7 +60,7 @@ struct BackupHistory {
   void set_aside(const std::string& path, Error why);
 };
 
-/// Reads the headers, and does not yet tell the histories of one cluster apart. It fails if no file
+/// Reads the headers, and does not yet tell the timelines of one cluster apart. It fails if no file
 /// is a full backup.
 [[nodiscard]] Result<std::vector<BackupHistory>> read_files_by_cluster(wal::FileSystem& files,
                                                                        const std::string& dir);
@@ -73,7 +75,7 @@ struct BackupHistory {
 
 /// Tells a folder of backups from a node's data directory, and from a file.
 [[nodiscard]] bool is_backup_folder(wal::FileSystem& files, const std::string& path);
-/// Reads all files of the history.
+/// Reads all files of the timeline.
 [[nodiscard]] BackupFolderReport verify_history(wal::FileSystem& files, const BackupHistory& all,
                                                 const Progress& progress);
 

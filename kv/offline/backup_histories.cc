@@ -43,13 +43,13 @@ class HistorySorter {
   }
 
  private:
-  /// How a file fits behind the first `kept` files of a history.
+  /// How a file fits behind the first `kept` files of a timeline.
   struct Fit {
     HistoryMatch match = HistoryMatch::kUnknown;
     std::size_t kept = 0;
   };
 
-  /// Compares a file with all of the history that it touches. Unless it `may_branch`, one foreign
+  /// Compares a file with all of the timeline that it touches. Unless it `may_branch`, one foreign
   /// file settles the matter.
   Fit fit_of(const BackupHistory& history, const ChangeFile& file, bool may_branch) {
     Fit fit{.kept = history.changes.size()};
@@ -83,7 +83,9 @@ class HistorySorter {
       best = fit;
       parent = &history;
     }
-    // Files are missing before this one. Among several histories, it could be of any.
+    // The file connects to no timeline, so files are missing before it. If only one timeline does
+    // not contradict it, it joins that one. Otherwise a guess could mix timelines, so it starts its
+    // own.
     if (parent == nullptr) return possible.size() == 1 ? *possible[0] : histories_.emplace_back();
     if (best.kept == parent->changes.size()) return *parent;
     BackupHistory branch = *parent;
@@ -91,6 +93,7 @@ class HistorySorter {
     return histories_.emplace_back(std::move(branch));
   }
 
+  /// Says whether a change file's header names the backup, which proves that they share a timeline.
   static bool names(const BackupHistory& history, const FullBackup& backup) {
     const auto names_it = [&](const auto& file) {
       const ChangeHeader& header = file.header;
@@ -109,8 +112,10 @@ class HistorySorter {
       return HistoryMatch::kUnknown;
     const HistoryMatch match = evidence_.compare(history, backup);
     if (match != HistoryMatch::kUnknown) return match;
-    // A chain that has just gone on beyond a hole awaits its backup. No changes follow it yet.
-    // But if another history has gone on between its end and the backup, that one has taken it.
+    // After a hole, the writer ships a change file and then takes a full backup, which no file
+    // names until the store changes again. So a timeline that ends just after a hole, and has no
+    // backup since, gets this one. That does not hold if another timeline has continued in between,
+    // because that one may have taken it.
     const ChangeHeader& last = history.changes.back().header;
     const auto has_gone_on = [&](const BackupHistory& other) {
       const ChangeFile* const next = other.file_after(backup.revision);
@@ -132,9 +137,10 @@ class HistorySorter {
     std::uint64_t digest = 0;
   };
 
-  /// Says whether changes would be applied to a backup that a clone may have taken. Files of level
-  /// 9 name no backup, so they are trusted. A damaged backup stays in the history, whose check
-  /// reports it.
+  /// Says whether changes would be applied to a backup that nothing ties to their timeline, so that
+  /// a clone may have taken it. Files of feature level 9 name no backup, and could never be
+  /// restored under this rule, so they are exempt. So is a damaged backup: it must stay in the
+  /// timeline for its damage to be reported.
   bool is_unproven(const FullBackup& backup, const Claimant& best) {
     return unnamed_ == UnnamedBackups::kCompare &&
            best.strength == std::pair(HistoryMatch::kUnknown, true) &&
@@ -142,7 +148,9 @@ class HistorySorter {
            evidence_.is_sound(backup);
   }
 
-  /// A clone ships its scheduled backups unasked. Any other is here because the user has added it.
+  /// Says whether the file has the name that a schedule gives. A clone ships such files without
+  /// anybody noticing, so they need proof. A file with another name was added by the user on
+  /// purpose.
   [[nodiscard]] bool is_scheduled(const FullBackup& backup) const {
     return backup.path.ends_with(full_backup_name(all_.cluster, backup.date_ms));
   }
@@ -154,8 +162,9 @@ class HistorySorter {
     return true;
   }
 
-  /// Gives the backup to the history with the best claim, and to those that had not parted from
-  /// that one yet. If different pasts have equal claims, none gets it.
+  /// Adds the backup to the timeline that matches it best, and to those that fork from that one
+  /// only later. If timelines that already differ match equally well, none gets it. Returns false
+  /// if the backup is to be listed as a timeline of its own.
   bool place(FullBackup backup) {
     std::vector<Claimant> claims;
     const bool is_trusted = backup.path.ends_with(std::string("/") + kTrustedName);
@@ -163,7 +172,9 @@ class HistorySorter {
     for (BackupHistory& history : histories_) {
       const HistoryMatch match = match_of(history, backup);
       const ChangeFile* const next = history.file_after(backup.revision);
-      // An abandoned past lies in the time that a new writer has caught up on.
+      // A new writer's first file covers the time since the last shipped change. If the store was
+      // put back from a copy, the abandoned timeline lies in just that time. So a backup from then
+      // is not used without proof.
       if (match == HistoryMatch::kUnknown && next != nullptr && next->header.catches_up &&
           !is_trusted)
         is_in_doubt = true;
@@ -192,7 +203,7 @@ class HistorySorter {
     return true;
   }
 
-  /// A history is named after its first own file, so that its name stays while it grows.
+  /// A timeline is named after its first own file, so that its name stays while it grows.
   void describe() {
     std::map<std::string_view, std::size_t> holders;
     for (const BackupHistory& history : histories_) {
@@ -230,7 +241,9 @@ class HistorySorter {
     }
   }
 
-  /// A file begins where the one before it ends, which may be long before the first difference.
+  /// Moves the start of the timeline's own span to its first change that differs from the others.
+  /// Its first own file begins where the one before it ends, which in an idle store may be long
+  /// before the fork, and would mislead the user who has to choose.
   void date_fork(BackupHistory& history) {
     // The first file of a new store begins at revision 1, which is no date.
     Revision fork =

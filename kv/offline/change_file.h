@@ -1,4 +1,5 @@
-// A file of continuous backup: all changes of a range of revisions, in order (kv/FORMAT.md).
+// Writes and reads change files, of which a continuous backup consists. Each has all changes of a
+// range of revisions, in order. kv/FORMAT.md describes the bytes.
 #pragma once
 
 #include <chrono>
@@ -18,7 +19,7 @@ namespace cairn::kv {
 
 inline constexpr std::string_view kChangeFileSuffix = ".changes";
 inline constexpr std::size_t kChangeHeaderBytes = 64;
-/// From version 2 on, so many more bytes of the header tie the file to its history.
+/// From version 2 on, so many more bytes of the header tie the file to its timeline.
 inline constexpr std::size_t kChangeHistoryBytes = 72;
 
 struct ChangeHeader {
@@ -30,13 +31,14 @@ struct ChangeHeader {
 
   // The following fields are 0 in a file of version 1.
 
-  Revision began = 0, broke = 0;  // as in ChangeBackupStatus
-  /// The history's digest at `after` and at `upto`. Each change adds its own.
+  /// The chain of files has had no hole since `began`. Its last hole, if any, starts at `broke`.
+  Revision began = 0, broke = 0;
+  /// The timeline's digest at `after` and at `upto`. Each change adds its own.
   std::uint64_t digest_after = 0, digest_upto = 0;
-  std::uint64_t backup_ms = 0;  // the date of the history's last scheduled full backup
-  bool catches_up = false;      // It covers time from before its writer's turn.
+  std::uint64_t backup_ms = 0;  // the date of the timeline's last scheduled full backup
+  bool catches_up = false;      // It covers time from before its writer's claim.
   /// The replicated status had the changes up to here when the file was closed. It is below `upto`
-  /// if the writer lacked its turn, a majority or disk space.
+  /// if the writer lacked its claim, a majority or disk space.
   Revision recorded = 0;
   /// The date of the last shipped backup. A folder may have only this one, or only the newer one.
   std::uint64_t shipped_backup_ms = 0;
@@ -44,7 +46,8 @@ struct ChangeHeader {
   std::uint64_t begun_backup_id = 0;
 };
 
-/// Digests are added up, because two writers may order the changes of one revision differently.
+/// Returns the hash of one change. A timeline's digest is the sum of these, and not a chained hash,
+/// because two writers may order the changes of one revision differently.
 [[nodiscard]] std::uint64_t digest_of_change(const ChangeView& change);
 
 struct SavedChange {

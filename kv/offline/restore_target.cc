@@ -25,8 +25,8 @@ bool holds_backups(wal::FileSystem& files, const std::string& path, int depth = 
          });
 }
 
-/// The data directory may be the home of the node's user, where programs such as rclone keep their
-/// settings.
+/// The data directory may be the home directory of the node's user, where programs such as rclone
+/// keep their settings. A restore must neither refuse those files nor delete them.
 bool is_hidden_file_of_others(const std::string& name) {
   return name.starts_with('.') && !name.starts_with(".cairn-");
 }

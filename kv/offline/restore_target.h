@@ -1,5 +1,6 @@
-// The directory that a restore fills. It may hold backups, because the usual `backup_dir` lies
-// inside it, and those are never touched.
+// Checks and prepares the data directory that a restore fills. A marker file keeps a node from
+// starting there until the restore has finished. The directory may hold backups, because the usual
+// `backup_dir` lies inside it, and those are never touched.
 #pragma once
 
 #include <functional>

@@ -84,8 +84,8 @@ struct Rewind {
   RewindLosses& losses;
 };
 
-/// Rewinds all groups, which must have no prepared transactions. Their history begins anew with the
-/// same settings, and each owns what the map gives it.
+/// Rewinds all groups, which must have no prepared transactions. Their history starts empty, with
+/// the same settings, and each owns what the map gives it.
 [[nodiscard]] Result<void> rewind_groups(const Rewind& job);
 
 }  // namespace cairn::kv

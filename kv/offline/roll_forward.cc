@@ -30,7 +30,9 @@ class FolderRestore {
         options_(options),
         random_(random),
         progress_(progress) {
-    options_.end_locks = true;  // Locks make no events, so their holders are unknown.
+    // Change files do not record locks, so a lock may have changed hands since the full backup.
+    // Giving it back to that backup's holder could be wrong, so all locks are released.
+    options_.end_locks = true;
     for (const UnreadableFile& file : history_.unreadable)
       if (const auto named = parse_change_file_name(file.name);
           named && named->cluster == history_.cluster)
@@ -44,7 +46,8 @@ class FolderRestore {
     const bool has_later = later != history_.backups.end();
     if (later == history_.backups.begin()) return restore_from_history(*later);
     base_ = *std::prev(later);
-    // An earlier backup and a longer chain may stand in for a damaged one.
+    // If the backup is damaged, check_base() sets it aside, and the restore starts again from the
+    // one before it, with more change files.
     if (std::prev(later) != history_.backups.begin() && !check_base()) return run();
     while (!check_chain()) {
     }
@@ -105,7 +108,8 @@ class FolderRestore {
     return whole.has_value();
   }
 
-  /// Returns false after a damaged file, for which overlapping ones may stand in.
+  /// Chooses and checks the change files. Returns false if one is damaged. That file is then set
+  /// aside, and the caller tries again, since overlapping files may have the same changes.
   bool check_chain() {
     chain_ = history_.chain(base_, target_);
     found_ = {};
@@ -124,6 +128,8 @@ class FolderRestore {
     });
   }
 
+  /// Says whether the target was given as a time at which revisions ran ahead of the clock. A time
+  /// is turned into a revision by arithmetic, so the restore would then stop at the wrong change.
   bool is_misdated() const {
     const auto is_ahead_at_target = [this](const ChangeFile& file) {
       const Revision date = revision_at(file.header.date_ms);
@@ -141,13 +147,15 @@ class FolderRestore {
         static_cast<std::uint64_t>(time_of(date).time_since_epoch() / std::chrono::milliseconds{1});
     if (is_full_backup_name(file.name, history_.cluster))
       return file.name > full_backup_name(history_.cluster, date_ms);
-    // This cluster's schedule has not made it.
+    // The name is not one of this cluster's schedule, so it tells nothing about the content. An
+    // empty file holds no state, and a foreign full backup is ignored if change files are applied.
     return !file.is_empty && (chain_.empty() || file.name.ends_with(kChangeFileSuffix));
   }
 
   /// Says why the chain does not reach what was asked for.
   std::optional<Error> shortfall() const {
-    // A time stands for its whole millisecond, and a backup for the time in its name.
+    // The chain reaches a target that was given as a time if it ends within that millisecond. The
+    // backup of an idle store has an older revision than its date, and counts up to that date.
     const Revision end = std::max(reached_, revision_at(base_.date_ms));
     if (reached_ >= target_ ||
         (options_.by_time && end >> kRevisionCounterBits >= target_ >> kRevisionCounterBits))
@@ -193,7 +201,9 @@ class FolderRestore {
   }
 
   Result<Restored> restore_base(const LaterChanges* changes) {
-    // Members that were given different files must not take each other for peers.
+    // Each member is restored separately. Members that were given different files or options get
+    // different data, and must not form one cluster. The new cluster id is derived from the token,
+    // so add everything that decides the result to it.
     const auto leased_ms = options_.leased_ttl.value_or(std::chrono::milliseconds{-1}).count();
     for (const std::uint64_t fact :
          {reached_, options_.revisions_past, found_.digest, static_cast<std::uint64_t>(leased_ms),
@@ -249,7 +259,8 @@ Result<Restored> restore_folder(wal::FileSystem& files, const RestoreOptions& op
       return Error(Errc::kConfiguration, "--leased takes a ttl from 1s to 30d");
   auto histories = read_histories(files, options.backup);
   if (!histories) return histories.error();
-  // Clients may have seen the revisions of the other histories too.
+  // Clients may have seen revisions and fencing tokens of the other timelines too. New revisions
+  // must not repeat those, so they start above all files in the folder.
   RestoreOptions above_all = options;
   above_all.revisions_past = std::max(options.revisions_past, histories->back().highest);
   const bool may_precede_fork = options.history.empty() && options.at != 0 && histories->size() > 1;

@@ -1,4 +1,5 @@
-// Restores a folder of backups: a full backup, and over it the change files up to a revision.
+// Point-in-time restore from a folder. It chooses a timeline, restores its newest full backup at or
+// before the target revision, and applies the change files from there to the target.
 #pragma once
 
 #include "cairn/kv/restore.h"

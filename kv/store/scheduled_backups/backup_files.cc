@@ -38,7 +38,8 @@ std::set<std::string> outdated_backups(FullBackupNames names, const Pruning& job
   std::set<std::string> outdated;
   const auto trim = [&](std::vector<std::string>& list, std::size_t keep) {
     std::erase_if(list, [&](const std::string& name) { return settled < name && name <= now; });
-    // Files with dates of the future were made before a clock went back.
+    // A file with a future date was made before a clock went back. By its name it would be the
+    // newest, and outlive all real backups. So such files count as the oldest.
     std::rotate(list.begin(), std::ranges::upper_bound(list, now), list.end());
     for (; list.size() > keep; list.erase(list.begin()))
       if (list.front() != good) outdated.insert(job.dir + '/' + list.front());
@@ -97,9 +98,12 @@ Result<void> prune_small_files(wal::FileSystem& files, const Pruning& job, Revis
   return {};
 }
 
-/// Without `ship`, files give way only behind a backup. Once they take enough room to make one due,
-/// they must leave room for it, although the store has grown since the last. The database's size
-/// counts garbage too, so the size of the changes is a second bound on that growth.
+/// Returns the space to keep free for the store's growth since the last full backup.
+///
+/// Without `ship`, change files can be deleted only behind a newer backup. If they left room only
+/// for one of the old size, the next might not fit, and nothing could ever be deleted. This matters
+/// once the change files are as large as a backup. The growth is estimated from the database's
+/// size, which also counts garbage, so the size of the changes caps it.
 std::uint64_t growth_to_spare(const ScheduleContext& context) {
   const std::uint64_t last = context.view.full.bytes, database = context.view.database_bytes;
   const std::uint64_t changes = context.saved_bytes - context.backed_up_bytes;
@@ -132,7 +136,8 @@ bool share_their_space(const BackupSpace& one, const BackupSpace& other) {
 BackupRoom::BackupRoom(const ScheduleContext& context, std::string dir)
     : dir_(std::move(dir)),
       space_(context.seams.space(dir_)),
-      // Half as much again is left for what clients write until the next backup.
+      // The node refuses writes below `disk_full_below`. The reserve is half as much again, so that
+      // a backup leaves room for what clients write until the next one.
       reserve_(space_.holds_data ? context.view.disk_full_below / 2 * 3 : 0),
       spared_backup_bytes_(context.view.full.bytes + growth_to_spare(context)),
       next_backup_bytes_(std::max(context.view.full.bytes, context.view.database_bytes)),
@@ -176,7 +181,8 @@ Error BackupRoom::refusal() const {
 Result<void> make_backup_directory(wal::FileSystem& files, const std::string& dir) {
   if (const auto made = files.create_directories(dir); !made)
     return backup_io_error("create " + dir, made.error());
-  // A parent that cannot be opened was not made here.
+  // Sync every parent, since any of them may have got a new entry. Errors are ignored: a parent
+  // that cannot be opened was not created here.
   if (!dir.starts_with('/')) (void)files.sync_directory(".");
   for (std::size_t at = dir.find('/'); at != std::string::npos; at = dir.find('/', at + 1))
     (void)files.sync_directory(dir.substr(0, at + 1));
@@ -254,11 +260,14 @@ Result<std::size_t> prune_backups(ScheduleSeams& seams, const Pruning& job) {
   if (!outdated.empty()) warn_of_ending_histories(seams, job.dir, outdated);
   for (const std::string& path : outdated)
     if (auto gone = remove_backup_file(seams.files(), path); !gone) return gone.error();
-  // An extra backup must not come back without its mark after a power cut.
+  // The marks of deleted extra backups are removed below. If a power cut undid only the deletion of
+  // the backup, that would come back as a regular one and push another out. So sync first.
   if (!outdated.empty())
     if (const auto synced = seams.files().sync_directory(job.dir); !synced)
       return backup_io_error("sync " + job.dir, synced.error());
-  // The first files of a new writer precede its first backup, but continue another node's chain.
+  // After a takeover, the new writer's first change files are older than any backup in its
+  // directory, but they continue the files on the former writer's node. Deleting them would leave a
+  // hole. So until this directory has `keep` backups, change files stay for `keep` intervals.
   const Revision upto =
       std::min(job.unshipped_after,
                names->regular.size() < job.keep ? revision_at(job.kept_from_ms) : UINT64_MAX);

@@ -1,4 +1,5 @@
-// The work on a node's backup directory: measuring its room, naming, shipping and pruning files.
+// File operations on a node's backup directory: measuring its free space, and naming, verifying,
+// shipping and pruning its files. They keep no state, and the callers decide when they run.
 #pragma once
 
 #include <cstddef>
@@ -19,15 +20,17 @@ namespace cairn::kv {
 /// btrfs disk do, although each has a device number of its own.
 [[nodiscard]] bool share_their_space(const BackupSpace& one, const BackupSpace& other);
 
-/// Keeps backups away from the space and the inodes that the node needs.
+/// One measurement of the backup disk. It says what may still be written there without taking the
+/// space or the inodes that the node needs for its own data.
 class BackupRoom {
  public:
   enum class ForChanges { kAmple, kShort, kNone };
 
   BackupRoom(const ScheduleContext& context, std::string dir);
-  /// A backup that `frees_room` may go further, since it gives back more than it takes.
+  /// Says whether so many more bytes fit. A backup that `frees_room` may use part of the node's
+  /// reserve, because the change files that can then be deleted are larger than it is.
   [[nodiscard]] bool takes(std::uint64_t bytes, bool frees_room = false) const;
-  /// Old change files give way while room is short, and no more are saved once there is none.
+  /// At kShort, old change files are deleted. At kNone, no new ones are saved either.
   [[nodiscard]] ForChanges for_changes() const;
   [[nodiscard]] bool stays_ample_after_backup() const;
   /// Returns the free bytes that the node does not need, or the maximum if no limit is known.
@@ -75,11 +78,13 @@ struct Pruning {
   std::string dir;
   BackupView view;
   std::uint32_t keep = 0;
-  /// Later backups were abandoned. They stay, and push no others out.
+  /// The date of the last backup whose attempt has ended. A later file is left from an attempt that
+  /// was cut off, and may not be shipped. It stays, and no older backup is deleted for it.
   std::uint64_t settled_ms = 0;
   Revision unshipped_after = 0;
   std::uint64_t kept_from_ms = 0;  // the date `keep` intervals ago
-  /// A backup has failed for lack of room. One more then goes, if the rest reach back to that date.
+  /// Set if a backup has failed for lack of space. One more backup is then deleted, provided that
+  /// the others still reach back to `kept_from_ms`.
   bool lacks_room = false;
 };
 /// Removes the oldest backups beyond `keep`, all extra ones but the newest, and the shipped change

@@ -1,4 +1,6 @@
-// Reads the changes of all keys in batches, each change with the ttl of its lease.
+// The source of the continuous backup: a watch on all keys, which is read in batches. A restore may
+// lack a key's lease and must then give the key a ttl, so the feed adds the lease's ttl to each
+// change.
 #pragma once
 
 #include <chrono>
@@ -28,7 +30,8 @@ class ChangeFeed {
   void begin(Revision after, std::chrono::milliseconds wait);
   void cancel();
   [[nodiscard]] std::optional<Result<Batch>> take();
-  /// A lease's id may be granted again, with another ttl.
+  /// Empties the cache of ttls, because a lease may end and its id be granted again with another
+  /// ttl. The cache stays while a batch is waiting for its ttls.
   void forget_leases() {
     if (!polled_) ttls_.clear();
   }

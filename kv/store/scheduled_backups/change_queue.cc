@@ -18,7 +18,8 @@ constexpr std::chrono::seconds kShipHangsAfter{30};
 constexpr int kShipDoublingsMax = 10;
 constexpr std::chrono::milliseconds kShipRetryMin{1000}, kShipRetryMax{10'000};
 
-/// Revisions run ahead of the date after a restore.
+/// Returns when a change was made, which its revision tells. A restore puts revisions ahead of the
+/// clock, so the result is capped at the present date.
 std::uint64_t date_of_change(Revision revision, std::uint64_t date_ms) {
   const auto made_ms = time_of(revision).time_since_epoch() / std::chrono::milliseconds{1};
   return std::min(static_cast<std::uint64_t>(made_ms), date_ms);
@@ -71,8 +72,13 @@ void ChangeQueue::enqueue(const ChangeHeader& header, std::uint64_t bytes,
   next_ = {header.upto, header.upto, header.digest_upto, header.began, header.broke};
 }
 
-/// A file of an abandoned past may begin where an own one does. So a file counts only if it leads
-/// to a point that the status has, which a rollback takes back with the keys.
+/// Returns the unshipped files of an earlier process that belong to the present timeline.
+///
+/// If the store was put back from a copy, the directory may hold files of the abandoned timeline,
+/// and their names look like ours. Shipping them as ours would bring undone writes into a restore.
+/// But the status is stored with the keys, so it was put back too, and knows only the present
+/// timeline. A file is therefore adopted only if its digest leads to a position in the status,
+/// directly or through later files that were adopted.
 std::vector<ChangeHeader> ChangeQueue::own_unshipped_files(const ChangeBackupStatus& status) const {
   std::map<std::uint64_t, Revision> holds_upto;  // by digest
   const auto vouch = [&holds_upto](HistoryMark mark) {
@@ -216,7 +222,8 @@ bool ChangeQueue::remove_shipped_files() {
       other_ends.insert(named.upto);
   }
   for (const ChangeHeader& named : copies) {
-    // Only a file that overlaps another shows whether that one is of an abandoned past.
+    // A shipped file may overlap one that was not shipped from here. Comparing the two is the only
+    // way to tell whether that one is of an abandoned timeline, so the shipped file stays.
     if (other_ends.upper_bound(named.after) != other_ends.upper_bound(named.upto)) continue;
     if (!is_short_of_room()) break;
     (void)files_.remove(path_of(change_file_name(named)));
@@ -230,14 +237,18 @@ bool ChangeQueue::remove_shipped_files() {
 void ChangeQueue::remove_superseded_files() {
   for (auto& paths = context_.superseded; !paths.empty() && is_short_of_room(); paths.pop_front()) {
     if (!closed_.empty() && paths.front().ends_with(closed_.front().name)) {
+      // The file is next to be shipped. Deleting it leaves a hole at the destination, so that is
+      // done only after `ship` has failed, and a new full backup is requested.
       if (shipping_.is_running() || last_ship_) return;
       if (context_.view.changes.shipped_upto <= closed_.front().begin.after)
         report_backup_hole(context_, closed_.front().begin.quiet, "an unshipped file gave way");
       context_.requests.make(FullBackupRequests::Kind::kBase);
       closed_.pop_front();
     } else if (plan_.ship) {
-      // A file with digests that the queue has not adopted may be all that is left of another past.
-      // One from before this node began to ship is treated as it was then.
+      // This file is not in the queue, and may never have been shipped. It could be the only copy
+      // of an abandoned timeline, so it stays. That does not hold for files without digests, or
+      // from before the list of shipped files began: nothing tells whether they were shipped, and
+      // keeping them all could fill the disk.
       const Result<ChangeHeader> head = read_change_header(files_, paths.front());
       if (!head || (head->began != 0 && head->upto > shipped_files_.since())) continue;
     }
@@ -257,7 +268,8 @@ Result<void> ChangeQueue::make_room() {
   if (context_.is_short_of_room) {
     const bool has_others = plan_.ship && remove_shipped_files();
     remove_superseded_files();
-    // While shipping works, the files of the queue will soon be shipped copies.
+    // `is_short_of_room` can cause an extra full backup. That is needless while shipping works,
+    // because the queued files will soon be shipped, and can then be deleted.
     context_.is_short_of_room =
         is_short_of_room() && (!plan_.ship || is_stuck() || (has_others && closed_.empty()));
     if (const BackupRoom room(context_, dir_); room.for_changes() == BackupRoom::ForChanges::kNone)
@@ -286,9 +298,12 @@ const Result<void>& ChangeQueue::ship() {
       next_ = closed_.front().begin;
       for (const Closed& file : std::exchange(closed_, {})) (void)files_.remove(path_of(file.name));
     }
-    if (!last_ship_) return last_ship_;  // The file may give way before the next attempt.
+    // make_room() deletes no file while it is being shipped. If the next attempt began at once, a
+    // failing `ship` could therefore keep the disk full. So leave one step between the attempts.
+    if (!last_ship_) return last_ship_;
   } else if (shipping_.is_running()) {
-    // The limit doubles with each attempt, so that a file gets through a slow link in the end.
+    // A `ship` that hangs is cancelled. But it may only be slow, and a fixed limit would then
+    // cancel every attempt. So the limit doubles each time.
     if (waited > (kShipHangsAfter + plan_.changes_every) * (1 << hangs_) && stop_.request_stop())
       hangs_ = std::min(hangs_ + 1, kShipDoublingsMax);
     return last_ship_;

@@ -1,4 +1,9 @@
-// The change files of one node: the open one, and the closed ones that wait to be shipped in order.
+// Writes one node's change files, ships them in order, and deletes old ones when the disk is short
+// of space. One file is open for new changes, and the closed ones wait for `ship`.
+//
+// Each file begins at the revision where the one before it ends, so the files form a chain. Each
+// also records a digest, which is the sum of the hashes of all changes of its timeline so far. Two
+// files with different digests at one revision are therefore of different timelines.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +24,8 @@ struct ChainPosition {
   Revision after = 0;  // where the next file begins
   Revision quiet = 0;  // No key has changed above `after` and up to here, so a watch may resume.
   std::uint64_t digest = 0;
-  Revision began = 0, broke = 0;  // as in ChangeBackupStatus
+  /// The chain has had no hole since `began`. Its last hole, if any, starts at `broke`.
+  Revision began = 0, broke = 0;
 };
 
 class ChangeQueue {
@@ -39,17 +45,19 @@ class ChangeQueue {
   /// Says whether `ship` has failed last time, or seems to hang.
   [[nodiscard]] bool is_stuck() const;
 
-  /// Goes on where the status says, unless the queue is ahead of that. It takes over the files of
-  /// this history that an earlier process has left unshipped.
+  /// Continues the chain where the replicated status says that shipping has got to, unless the
+  /// queue is ahead of that. It adopts the files of this timeline that an earlier process left
+  /// unshipped.
   void resume(const ChangeBackupStatus& status);
-  /// Takes note of how far the status has this chain.
+  /// Notes up to which revision the replicated status knows this chain, for ChangeHeader::recorded.
   void follow(const ChangeBackupStatus& status) {
     if (status.began == next_.began) recorded_ = status.seen.revision;
   }
   /// Closes the open file, and goes on at a later point of the same chain, which needs a full
   /// backup.
   void skip_to(HistoryMark mark);
-  /// Lets old files give way. Fails with kDiskFull if the queue or the disk still has no room.
+  /// Deletes old change files while the disk is short of space. Fails with kDiskFull if the disk or
+  /// the queue still has no room for more changes.
   [[nodiscard]] Result<void> make_room();
   /// Adds the changes up to a revision. Without changes it opens a file only if it `catches_up`. If
   /// this or close() fails, the open file is dropped, and position() goes back to its beginning.
@@ -82,7 +90,8 @@ class ChangeQueue {
   [[nodiscard]] std::vector<ChangeHeader> own_unshipped_files(
       const ChangeBackupStatus& status) const;
   [[nodiscard]] bool is_short_of_room() const;
-  /// Says whether it has met a file that is not known as shipped, and never will be.
+  /// Deletes shipped files while the disk is short of space. Returns whether the directory also has
+  /// files that were not shipped from here, and that do not wait in the queue either.
   [[nodiscard]] bool remove_shipped_files();
   void remove_superseded_files();
   void enqueue(const ChangeHeader& header, std::uint64_t bytes, std::uint64_t oldest_ms);
@@ -105,7 +114,7 @@ class ChangeQueue {
   std::stop_source stop_;
 };
 
-/// Tells of changes that no file has.
+/// Reports in the log, the status and the metrics that no file has the changes after a revision.
 void report_backup_hole(ScheduleContext& context, Revision after, const char* why);
 
 }  // namespace cairn::kv

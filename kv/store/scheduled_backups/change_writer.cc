@@ -28,8 +28,10 @@ HistoryMark later_mark(const HistoryMark& one, const HistoryMark& other) {
   return other.revision > one.revision ? other : one;
 }
 
-/// Brings all partitions to the revision of partition 0, which has the claim. Otherwise a watch of
-/// several idle partitions would stay at their last change.
+/// Advances all partitions to the revision of partition 0, where the claim was just written. A
+/// watch of all keys gets only as far as its slowest partition, and an idle partition stays at its
+/// last change. Without this step, the new writer's first file could not reach the time of its
+/// claim.
 void advance_to_claim(Node& node, const Callback<Revision>& done) {
   const PartitionMap& map = node.partition_map();
   std::string tag = "{0}";
@@ -98,7 +100,7 @@ bool ChangeWriter::has_shipped(Revision target) const {
   return is_claimed_by_another() && status_.quiet_upto >= target && !status_.needs_full_backup;
 }
 
-// --- the turn ----------------------------------------------------------------------------------
+// --- the claim ---------------------------------------------------------------------------------
 
 bool ChangeWriter::is_claimed_by_another() const {
   return status_.cluster == cluster() && status_.writer != 0 && status_.writer != view_.node &&
@@ -120,7 +122,8 @@ void ChangeWriter::follow_status() {
   const std::optional<Result<void>> stored = record_.take();
   if (stored) has_failed_to_record_ = !*stored;
   const auto learn = [this](const ChangeBackupStatus& status) {
-    if (status.version <= status_.version) return;  // A node that was opened anew knows nothing.
+    // A node that was just reopened shows an empty status at first, so ignore older versions.
+    if (status.version <= status_.version) return;
     if (!status.is_stuck || status.writer != status_.writer) renewal_seen_ = context_.now;
     status_ = status;
   };
@@ -129,7 +132,8 @@ void ChangeWriter::follow_status() {
   queue_.follow(status_);
   if (stored && state_ == State::kClaiming) {
     const Errc code = *stored ? Errc::kInternal : stored->error().code;
-    // A node that still has the turn need not write, which a full disk would refuse.
+    // A full disk refuses the write of the claim, and the backup would stop just when it is needed.
+    // If the stored status already equals the claim, that write was needless, so go on.
     claimed_.version = status_.version;
     claimed_.is_stuck = status_.is_stuck;
     if (*stored || (code == Errc::kDiskFull && claimed_ == status_))
@@ -151,7 +155,9 @@ void ChangeWriter::stand_by(Result<void> why) {
   saving_ = std::move(why);
   feed_.cancel();
   closing_since_.reset();
-  // A file that reaches into a successor's hole would look like another history.
+  // If `began` has changed, another writer has found its events gone, declared a hole, and begun a
+  // new chain after it. Our open file may hold changes from inside that hole. A restore takes such
+  // a file for one of another timeline, and would refuse the folder. So drop it.
   if (status_.began != queue_.saved().began) queue_.drop_open();
   (void)queue_.close();
 }
@@ -166,19 +172,24 @@ void ChangeWriter::claim(std::optional<Revision> begins_at) {
   if (next.cluster != cluster())  // Nobody has written yet, or this cluster was recovered.
     next = {.version = next.version, .cluster = cluster(), .complete_ms = view_.date_ms};
   const bool is_first = next.quiet_upto == 0;
-  // Somebody else may have gone on while the present was being asked for.
+  // `begins_at` skips to the present and leaves a hole. But while we asked for that revision,
+  // another writer may have continued the chain, so that no hole is needed. Start over in that
+  // case.
   const bool is_outdated = position() == 0 || queue_.saved().began != next.began ||
                            std::max(next.seen.revision, next.quiet_upto) > position();
   if (is_claimed_by_another() || (begins_at && !is_first && is_outdated)) return stand_by({});
   next.writer = view_.node;
   next.is_stuck = false;
-  // Two restores or recoveries of the same data get one cluster id, and each begins a first chain.
+  // Even a cluster's first chain may need a first file at once. Two restores or recoveries of the
+  // same data get the same cluster id, and only their change files tell them apart. A store that
+  // has never been written to needs none.
   must_show_history_ = !is_first || (view_.names_histories && begins_at > Revision{1});
   needs_base_ = begins_at || next.needs_full_backup || context_.plan.ship;
   next.needs_full_backup |= std::exchange(next.destination, destination_) != destination_;
   if (is_first) next.has_access_control = view_.has_access_control;
   if (begins_at) {
-    // A watch after revision 0 would begin with whatever event is the oldest.
+    // To a watch, revision 0 means "from the oldest event that is kept", which would hide lost
+    // events. So a chain begins at revision 1 at the earliest.
     const Revision begin = std::max({*begins_at, position(), Revision{1}});
     next.needs_full_backup = true;
     if (next.began == 0) {
@@ -215,7 +226,9 @@ void ChangeWriter::begin_saving() {
 ChangeBackupStatus ChangeWriter::progress() const {
   ChangeBackupStatus next = status_;
   const ChainPosition &shipped = queue_.shipped(), &saved = queue_.saved();
-  // The digests of other files than these do not lead to the present chain.
+  // The queue may still be shipping files of a chain that another writer has replaced. Their
+  // digests would be wrong for the present chain. So shipped files count only if they are of that
+  // chain, or end before its hole.
   if (shipped.began == next.began || (shipped.began != 0 && shipped.quiet <= next.broke.revision)) {
     if (shipped.after > next.shipped_upto && next.began != 0) next.shipped_digest = shipped.digest;
     next.shipped_upto = std::max(next.shipped_upto, shipped.after);
@@ -226,7 +239,9 @@ ChangeBackupStatus ChangeWriter::progress() const {
     next.seen = later_mark(next.seen, queue_.position());
   }
   next.needs_full_backup = context_.requests.open() != 0;
-  // A successor reads the unshipped changes again, and must know what held for them.
+  // A successor reads the unshipped changes again, and marks its files by this flag. If the flag
+  // were cleared as soon as access control is turned off, earlier changes would lose their mark. So
+  // it stays while the same files wait.
   next.has_access_control =
       has_access_control_ || (next.has_access_control && has_unshipped_files() &&
                               next.shipped_upto == status_.shipped_upto);
@@ -239,7 +254,10 @@ void ChangeWriter::renew(bool at_once) {
     return;
   ChangeBackupStatus next = progress();
   next.is_stuck = !saving_ || queue_.is_stuck();
-  if (next.is_stuck && next.began == 0) return;  // Each version of that form renews the turn.
+  // A stuck writer must let its claim expire, so that another node takes over. Below feature level
+  // 10 the status cannot store `is_stuck`, and any write would count as a renewal. So write
+  // nothing.
+  if (next.is_stuck && next.began == 0) return;
   const bool has_news = next.shipped_upto != status_.shipped_upto ||
                         next.needs_full_backup != status_.needs_full_backup ||
                         next.has_access_control != status_.has_access_control ||
@@ -293,7 +311,8 @@ bool ChangeWriter::knows_unshipped_changes() const {
 }
 
 bool ChangeWriter::leaves_changes_behind() const {
-  // A writer that has died keeps its turn for a while.
+  // A dead writer's claim stays valid until it has missed three renewals, so the claim alone does
+  // not prove that anybody ships. The writer must also be connected.
   const auto is_live_writer = [this](const PeerStatus& peer) {
     return peer.node == status_.writer && peer.up;
   };
@@ -310,7 +329,8 @@ bool ChangeWriter::leaves_changes_behind() const {
 void ChangeWriter::save(const Result<void>& room) {
   if (const auto reached = advancing_.take()) claimed_at_ = *reached ? **reached : 0;
   if (advancing_.is_running()) return;
-  // The queue goes back after a failure.
+  // After a failed write, the queue drops its open file and goes back to that file's beginning. The
+  // running poll would then skip those changes, so it is restarted from the queue's position.
   if (feed_.after() != position()) feed_.cancel();
   if (const auto batch = closing_since_ ? std::nullopt : feed_.take()) {
     if (!*batch && batch->error().code == Errc::kCompacted) return pass_hole();
@@ -350,15 +370,18 @@ void ChangeWriter::add(const ChangeFeed::Batch& batch) {
 void ChangeWriter::pass_hole() {
   if (std::exchange(hole_after_, position()) != position())
     report_backup_hole(context_, position(), "those events are gone");
-  // An earlier writer has read further, and may still ship that. Its digests must stay valid.
+  // An earlier writer has read beyond this point, and may still ship those changes. If we began a
+  // new chain here, its files would lie in our hole, and look like another timeline. So continue
+  // from its position and its digest.
   if (status_.seen.revision > position()) return queue_.skip_to(status_.seen);
   if (record_.is_running()) return;
   (void)queue_.close();
   locate();
 }
 
-/// The status learns of a file's end before the file has a name, so that the next process knows the
-/// file as its own. Without a majority or on a full disk, the file is closed all the same.
+/// Closes the open file once it is due. After a crash, the next process adopts only files whose end
+/// the status knows (ChangeQueue::own_unshipped_files). So that end is recorded first. Without a
+/// majority or on a full disk that cannot succeed, and the file is closed after a short wait.
 void ChangeWriter::close_when_due() {
   const bool is_wanted = queue_.saved().quiet < closes_at_ && closes_at_ <= position();
   if (!closing_since_ && (queue_.is_due() || is_wanted)) closing_since_ = context_.now;
@@ -373,14 +396,17 @@ void ChangeWriter::close_when_due() {
     context_.requests.make(FullBackupRequests::Kind::kBase);
 }
 
+/// Says whether somebody has deleted the last full backup from this node's directory.
 bool ChangeWriter::has_lost_full_backup() const {
-  // `ship` may have moved the file.
+  // `ship` may move files away, so with it a missing file means nothing.
   if (context_.plan.ship || view_.full.node != view_.node || view_.full.writer != 0) return false;
   const auto is_there = context_.seams.files().exists(view_.full.file);
   return is_there && !*is_there;
 }
 
-/// Somebody may have emptied the directory since the last turn, or an abandoned past has pruned it.
+/// Says whether this directory lacks the last full backup, or change files between it and our
+/// position. Somebody may have deleted them, or the node may have pruned them before the store was
+/// put back from a copy. Without `ship` they were the only copy, so a new full backup is needed.
 bool ChangeWriter::has_lost_chain() const {
   if (context_.plan.ship) return false;
   wal::FileSystem& files = context_.seams.files();
@@ -411,7 +437,8 @@ void ChangeWriter::name_problem() {
                   : "changes are not saved: " + outcome_.error().message();
   else if (outcome_ && queue_.is_stuck())
     problem = "changes are not saved: shipping a file takes too long";
-  // The sizes in a refusal for lack of room change at every step.
+  // A problem is logged when its text changes. The text for a full disk has sizes that change at
+  // every step and would flood the log, so it is logged only if there was no problem before.
   const bool is_repeat = !problem_.empty() && !outcome_ && outcome_.error().code == Errc::kDiskFull;
   if (std::exchange(problem_, problem) != problem && !problem.empty() && !is_repeat)
     log_backup_event(context_.seams, LogLine::Level::kWarning, problem, "backup_changes_failed");

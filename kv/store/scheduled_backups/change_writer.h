@@ -1,5 +1,10 @@
-// Continuous backup. The node that has the turn in the replicated ChangeBackupStatus watches all
-// keys, and saves their changes. It renews the turn while that works, or else another takes over.
+// One node's part in the continuous backup. Every node has a ChangeWriter, and they elect one, the
+// writer, which watches all keys and saves their changes in files.
+//
+// The election works like a lease. A node claims the work by writing its id into the replicated
+// ChangeBackupStatus with a compare-and-swap, and renews that claim while it makes progress. If
+// three renewals are missed, another node takes over where the status says. The claim only avoids
+// duplicate work: two writers at once make overlapping files, which a restore accepts.
 #pragma once
 
 #include <cstdint>
@@ -18,12 +23,12 @@ inline constexpr std::uint64_t kUnknownDateMs = UINT64_MAX;
 class ChangeWriter {
  public:
   enum class State {
-    kStandby,    // Another node has the turn. Files of an earlier turn are still shipped.
+    kStandby,    // does not hold the claim, but still ships the files that it has closed
     kLocating,   // asks for the present revision, at which the chain begins or goes on after a hole
     kClaiming,   // writes itself into the status
-    kSaving,     // has the turn
+    kSaving,     // holds the claim
     kLeaving,    // waits for its last write of the status
-    kReleasing,  // gives the turn up
+    kReleasing,  // releases the claim
     kLeft,
   };
 
@@ -38,13 +43,13 @@ class ChangeWriter {
   void close_early() {
     if (queue_.has_open_file() && !closing_since_) closing_since_ = context_.now;
   }
-  /// Stops the work, and hands the turn over within a second.
+  /// Stops the work, and releases the claim within a second.
   void leave();
-  /// Leaves while another node has the turn. That one may be stopping too, and then needs this node
-  /// for its majority, so this one stays for up to that second.
+  /// Leaves while another node is the writer. If all nodes are stopping, the writer needs a
+  /// majority to ship its last changes. So this node stays for up to a second.
   void leave_after_writer();
-  /// Leaves because the node stops. If changes are not shipped, it waits for up to that second
-  /// until another node has the turn, since only that shows that not all nodes are stopping.
+  /// Leaves because the node stops. Unshipped changes are no cause for a warning if another node
+  /// goes on, but only its claim shows that it does. So this waits up to a second for such a claim.
   void leave_to_successor();
   /// Says whether this node knows of unshipped changes, and of no working node that will ship them.
   [[nodiscard]] bool leaves_changes_behind() const;
@@ -98,7 +103,7 @@ class ChangeWriter {
   Micros rests_until_{0}, leaves_by_{0};
   bool awaits_writer_ = false, awaits_successor_ = false;
 
-  // The turn.
+  // The claim.
   ChangeBackupStatus status_;  // the newest that this writer has seen
   ChangeBackupStatus claimed_;
   Awaited<void> record_;
@@ -106,17 +111,20 @@ class ChangeWriter {
   Micros renewal_seen_ = context_.now, recorded_{0};
   bool has_failed_to_record_ = false;
 
-  // The chain.
-  /// A writer that goes on with a chain begins with a file, even an empty one. So the folder shows
-  /// a rollback before the store writes again.
+  /// Set until a new writer has read up to the present. It then closes a file, even an empty one.
+  /// Otherwise a store that was put back from a copy and stayed idle would ship nothing, and a
+  /// restore of the folder would silently bring back the abandoned timeline.
   bool must_show_history_ = true;
-  /// False if the chain only moves to this node's directory. That backup delays no later one.
+  /// Whether the full backup that a new writer requests is a base (FullBackupRequests::Kind). It is
+  /// not if the chain is unbroken, and merely continues in this node's directory.
   bool needs_base_ = true;
   Awaited<Revision> advancing_;
   Revision claimed_at_ = 0, closes_at_ = 0, hole_after_ = 0;
   std::optional<Micros> closing_since_;
   std::uint64_t polled_ms_ = 0, caught_up_ms_ = 0;  // The watch has all writes before the latter.
-  /// The first stays set after access control is turned off, until the watch has caught up.
+  /// Whether change files are marked as written under access control, which keeps a restore from
+  /// exposing them. The watch lags behind the store, so the mark stays after access control is
+  /// turned off, until a poll that began later has caught up.
   bool has_access_control_ = false, polled_with_access_control_ = false;
   bool is_behind_ = false;
 

@@ -65,7 +65,8 @@ Result<void> FullBackupJob::begin_file() {
 
 Result<void> FullBackupJob::write(const Result<BackupPiece>& piece) {
   if (!piece) {
-    // A node that it read has left the cluster or died, and a new backup reads other replicas.
+    // A backup streams some partitions from other nodes. If one of those dies or leaves midway, the
+    // stream cannot continue, but a new backup can read other replicas. So start again.
     const bool may_pass = piece.error().code == Errc::kNoLeader && out_->size() > 0;
     return may_pass && attempts_ < kBackupAttemptsMax ? begin_file() : piece.error();
   }

@@ -1,5 +1,6 @@
-// One attempt at a full backup. Its file gets a name only after it was synced, read back and found
-// whole. The attempt fails with kDiskFull before it takes the space that the node needs.
+// One attempt to write, verify and ship a full backup. The file is written under a temporary name,
+// and renamed only after it was synced and read back, so a crash leaves no partial backup. The
+// attempt fails with kDiskFull before it takes the space that the node needs.
 #pragma once
 
 #include <cstdint>

@@ -11,7 +11,8 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::chrono::milliseconds kClaimRenewal{2000}, kClaimLife{10'000}, kClaimRetry{100};
-/// The node that wrote the last backup is ahead by this, so that the files stay in one place.
+/// Other nodes wait this much longer than the one that wrote the last backup. So that node usually
+/// writes the next one too, and the backups stay in one directory.
 constexpr std::chrono::milliseconds kWriterHeadStart{3000};
 constexpr std::chrono::milliseconds kRestAfterFailure{60'000};
 /// A file from further in the future was dated by a wrong clock.
@@ -97,7 +98,8 @@ std::chrono::milliseconds FullBackups::due_age(const BackupStatus& last, std::ui
 FullBackups::Reasons FullBackups::reasons() const {
   Reasons why;
   if (context_.plan.dir.empty() || view_.cluster == 0) return why;
-  // An extra backup does not put the next regular one off.
+  // The status has only the date of the last backup of any kind, so frequent extra backups would
+  // postpone the regular one for ever. The age of this directory's last regular one counts too.
   why.schedule =
       context_.now >= rests_until_ &&
       (has_due_age_ || (!last_regular_.empty() && last_regular_ <= name_at_due_age(context_)));
@@ -114,12 +116,13 @@ FullBackups::Reasons FullBackups::reasons() const {
   return why;
 }
 
-// --- the turn ----------------------------------------------------------------------------------
+// --- the claim ---------------------------------------------------------------------------------
 
 bool FullBackups::is_claimed_by_another() const {
   if (state_ != State::kIdle || status_.writer == 0) return false;
   if (status_.writer != view_.node) return context_.now < renewal_seen_ + kClaimLife;
-  // A member that has died in its turn may do so each time, so the others go first.
+  // The status names this node although it is idle, so it died or failed during its last backup. It
+  // might do so at every attempt, so it lets the other nodes try first.
   return view_.has_peers && !context_.is_flushing &&
          context_.now < renewal_seen_ + kClaimLife + kWriterHeadStart;
 }
@@ -130,7 +133,8 @@ bool FullBackups::may_claim(const Reasons& why) const {
   if (why.order != 0 || (why.request != 0 && now >= bases_after_)) return true;
   if (why.room) return failure_.empty() || now >= failed_at_ + kClaimRenewal;
   if (now < retries_at_ || !(why.schedule || why.rights || why.early)) return false;
-  // The writer of the changes goes first, so that its directory can be restored and pruned.
+  // Change files can be restored and pruned only with a full backup in the same directory. So the
+  // other nodes leave a due backup to the writer of the changes for a while.
   const bool has_writer = context_.plan.changes_every.count() != 0 &&
                           !(context_.is_flushing && view_.changes.version == 0);
   return !has_writer || context_.holds_claim || now >= not_due_at_ + kClaimLife;
@@ -138,7 +142,8 @@ bool FullBackups::may_claim(const Reasons& why) const {
 
 void FullBackups::record(const BackupStatus& next) {
   recorded_ = context_.now;
-  // The ledger may keep the status in memory, under the same version, so it is asked again.
+  // If the status cannot be replicated, the ledger keeps it in memory and does not raise its
+  // version. So read it back instead of assuming what was stored.
   record_.call(context_.seams, [next](Node& node, const Callback<BackupStatus>& done) {
     node.backup_ledger().replace(next, [&node, done](const Result<void>& stored) {
       if (stored)
@@ -156,9 +161,12 @@ void FullBackups::follow_status() {
   if (seen.taken_ms != status_.taken_ms) {
     must_prune_ = true;
     last_regular_.clear();
-    // If the store is idle, whoever ordered that backup waits for one of this node's.
+    // Another node has made a backup. After a hole, its caller is answered only once this writer
+    // ships a file (answer_once_restorable()). An idle store has no change file to ship, so end the
+    // pause before our own full backup.
     if (seen.node != view_.node) bases_after_ = {};
-    // Once others do the work, this node may never get the turn that would clear its failure.
+    // Only a success of this node clears its failure. Once other nodes write the backups, it may
+    // never try again, and would warn for ever. So their success clears an old failure too.
     if (context_.now > failed_at_ + context_.plan.every) failure_.clear();
   }
   status_ = seen;
@@ -199,10 +207,14 @@ void FullBackups::ask_for_present(Node& node, const Callback<Present>& done) {
   });
 }
 
-/// A restore uses a scheduled backup only if a change file names it, or if an older backup and the
-/// changes lead up to it. After a hole no older one does, until the writer of the changes has made
-/// its own. So the answer waits for that, or for a file that was closed after the status had this
-/// backup, and so names it. Such a file is no help if the backup may be from before the hole's end.
+/// Answers `kvctl backup --now` once a restore of the folder would use the backup.
+///
+/// A restore trusts a scheduled backup only if a change file names it, or if an older backup and
+/// the change files lead up to it. After a hole, neither holds at first for a backup of another
+/// node than the writer, so an immediate answer would promise too much. The answer waits until the
+/// writer has made its own backup, or has shipped a file that was closed after this backup was
+/// recorded, and so names it. That file counts only if there was no further hole since the backup
+/// began, because the backup might then lie before that hole's end.
 void FullBackups::answer_once_restorable(HeldAnswer& held) {
   if (auto present = held.asking.take(); present && *present) held.present = **present;
   bool may_answer = view_.order == 0 || context_.plan.changes_every.count() == 0;
@@ -221,9 +233,12 @@ void FullBackups::answer_once_restorable(HeldAnswer& held) {
   }
 }
 
-/// A file that could not be shipped is offered again, also after a restart. A new one for each
-/// attempt would push the older backups out of the directory. Only a file that this process or the
-/// status knows may serve the changes, because any other may be of an abandoned past.
+/// Starts the attempt, and decides whether it writes a new file or ships an existing one.
+///
+/// If `ship` keeps failing and each attempt wrote a new file, those would push all older backups
+/// out of the directory. So a recent unshipped file is offered again, also after a restart. But a
+/// file that neither this process nor the status knows may be of an abandoned timeline, so a
+/// continuous backup gets a new file as well.
 void FullBackups::begin_job() {
   state_ = State::kWorking;
   begun_ = context_.now;
@@ -232,7 +247,8 @@ void FullBackups::begin_job() {
   FullBackupJob::Terms terms{.dir = pruning().dir, .frees_room = reasons_.room};
   terms.needs_new_file = reasons_.order != 0 || reasons_.rights ||
                          (reasons_.request != 0 && reasons_.request != written_for_request_);
-  // A directory without a recent regular backup gets one, so that its pruning goes on.
+  // Only regular backups push old ones out. If a directory got nothing but extra ones, it would
+  // keep its old backups and change files for ever. So without a recent regular one, this is one.
   const auto names = list_full_backups(context_.seams.files(), context_.plan.dir, view_.cluster);
   const std::string newest = names && !names->regular.empty() ? names->regular.back() : "";
   const bool has_recent = newest > name_at_due_age(context_);
@@ -241,7 +257,9 @@ void FullBackups::begin_job() {
       context_.written_ms > status_.taken_ms ? context_.written_ms : status_.written_ms;
   if (unshipped_ms > status_.taken_ms && is_recent_date(unshipped_ms, view_, context_.plan.every)) {
     terms.offered = full_backup_name(view_.cluster, unshipped_ms);
-    // A program that is always cut off while it ships must neither ship twice nor pile files up.
+    // A short-lived program may be stopped during `ship` in every run. If it needs a new file
+    // anyway, shipping the old one first would use up its time, and keeping it would pile files up.
+    // So the new file replaces the old one.
     if (terms.needs_new_file && (reasons_.base || !terms.is_extra) && failure_.empty())
       terms.offered.swap(terms.replaced);
     if (terms.replaced == newest) terms.is_extra = false;  // It takes a regular one's place.
@@ -264,7 +282,8 @@ void FullBackups::work(FullBackupJob& job) {
     written_auth_revision_ = claimed_auth_revision_;
   }
   if (made) {
-    // Whatever the dates say, no node fills its directory faster than by the plan.
+    // A wrong clock can make a backup look due all the time, and the new files would push out the
+    // old ones. So the interval is also enforced on this node's monotonic clock.
     if (*made && !job.is_extra()) rests_until_ = begun_ + context_.plan.every;
     return conclude(*made);
   }
@@ -295,7 +314,8 @@ void FullBackups::conclude(const Result<BackupStatus>& made) {
       "backup_done");
 }
 
-/// Backups that the changes need come ever further apart, until a scheduled one ends the series.
+/// Sets the pause before the next backup that the change writer may request. It grows with each
+/// base backup, so that recurring holes do not keep the store busy, and a regular backup resets it.
 void FullBackups::space_bases() {
   const Micros longer =
       std::clamp<Micros>(base_backoff_ * kBaseBackoff, kBaseBackoffMin, context_.plan.every);
@@ -312,10 +332,12 @@ void FullBackups::release_claim() {
   state_ = State::kIdle;
   const std::optional<Result<BackupStatus>> made = std::exchange(made_, std::nullopt);
   if (!made) return;
-  // Only from the status does the next process learn which backup its change files must name.
+  // A later writer learns from the status which backup its change files must name. If recording
+  // this one has failed, no file might name it. So the request then stays open.
   if (*made && status_.taken_ms == (*made)->taken_ms) context_.requests.serve(reasons_.request);
   if (*made) {
-    // The writer's files name its own backups from their start, and files of level 9 need not.
+    // Answer at once unless a restore might not trust this backup yet. It trusts the writer's own
+    // backups, which its change files name from their start, and any backup below feature level 10.
     if (reasons_.order == 0 || reasons_.request != 0 || !view_.names_histories)
       return answer_orders(reasons_.order, *made);
     held_ = HeldAnswer{reasons_.order, **made, chain_began_};
@@ -324,7 +346,7 @@ void FullBackups::release_claim() {
   ++failures_;
   failure_ = made->error().detail;
   failed_at_ = context_.now;
-  // The rest gives other nodes the turn.
+  // Pause before the next attempt, so that another node can claim the backup meanwhile.
   retries_at_ = context_.now + std::min(context_.plan.every, kRestAfterFailure);
   bases_after_ = std::min(retries_at_, context_.now + 6 * context_.plan.changes_every);
   log_backup_event(context_.seams, LogLine::Level::kError,
@@ -356,7 +378,8 @@ Pruning FullBackups::pruning() const {
   return job;
 }
 
-/// It needs no turn, since a full disk would refuse the claim.
+/// Deletes old backups, and looks for change files that can be deleted for space. It takes no
+/// claim, because a full disk would refuse that write just when deleting is needed.
 void FullBackups::tidy() {
   ScheduleSeams& seams = context_.seams;
   if (const auto pruned = pruning_.take(); pruned && !*pruned)
@@ -390,7 +413,10 @@ std::string FullBackups::own_backup_path() const {
 void FullBackups::free_room() {
   if (!context_.superseded.empty() || context_.now < surveys_after_) return;
   ScheduleSeams& seams = context_.seams;
-  // A node alone writes all files itself, so its first file since the start shows any fork.
+  // Files of an abandoned timeline must not be deleted, so the search has to know which files are
+  // of the present one. A single node writes all files itself, so once it has written one since its
+  // start, any fork shows in the directory. In a cluster, only the files since that one are
+  // certain.
   const bool shows_forks = !view_.has_peers && context_.first_file_end != UINT64_MAX;
   const PresentHistory present{view_.changes.saved, shows_forks ? 0 : context_.first_file_end};
   if (std::exchange(surveyed_ms_, own_backup_ms()) != own_backup_ms())
@@ -402,19 +428,22 @@ void FullBackups::free_room() {
   frees_room_ = would_free_room(0, 0);
 }
 
-/// A backup is due once the change files since the last one take more room than is left. If it
-/// began only when room is short, the store could take that room first, and no backup would fit.
+/// Without `ship`, change files can be deleted only behind a newer full backup. If that backup
+/// began only when the disk is short of space, the store could take the space first, and no backup
+/// would fit. So one is due as soon as the change files since the last take more than the spare
+/// space.
 void FullBackups::measure_change_files() {
   const BackupRoom room(context_, context_.plan.dir);
   const std::uint64_t spare = room.spare_bytes();
-  // A precaution must not be what makes the first files give way.
+  // The early backup takes space too. If it made the disk short for the first time, change files
+  // would be deleted that could otherwise have stayed. So it is left out in that case.
   const bool has_been_short = surveyed_ms_ != 0;
   if (spare == UINT64_MAX || !(has_been_short || room.stays_ample_after_backup())) return;
   const auto excess = static_cast<std::int64_t>(context_.saved_bytes - spare);
   if (measured_excess_ && std::cmp_less(excess - *measured_excess_, spare / kMeasuredEveryNth))
     return;
   measured_excess_ = excess;
-  // The nodes may share a directory.
+  // Nodes may share a directory, so the last backup may lie here even if another node wrote it.
   const Result<FullBackup> last =
       read_backup_head(context_.seams.files(),
                        context_.plan.dir + '/' + full_backup_name(view_.cluster, status_.taken_ms));

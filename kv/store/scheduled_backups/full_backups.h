@@ -1,6 +1,9 @@
-// Writes the cluster's full backups when they are due, and prunes this node's directory. A node
-// claims the turn in the replicated BackupStatus and renews that claim while it works, so another
-// takes over if it dies or fails. A claim only saves work: two backups at once would both be sound.
+// Decides when a full backup is due, runs it on one node of the cluster, and deletes old backups
+// from this node's directory.
+//
+// A node claims a backup by writing its id into the replicated BackupStatus, and renews that claim
+// while it works, so that another takes over if it dies. The claim only avoids duplicate work: two
+// backups at once would both be valid.
 #pragma once
 
 #include <cstdint>
@@ -20,7 +23,7 @@ class FullBackups {
     kIdle,
     kClaiming,
     kWorking,  // The job runs, and the claim is renewed.
-    kEnding,   // records the outcome, and gives the turn up
+    kEnding,   // records the outcome, and releases the claim
   };
 
   explicit FullBackups(ScheduleContext& context) : context_(context) {}
@@ -29,8 +32,8 @@ class FullBackups {
   /// Returns the age at which the last good backup makes another due on this node.
   [[nodiscard]] std::chrono::milliseconds due_age(const BackupStatus& last,
                                                   std::uint64_t self) const;
-  /// `has_due_age` is judged by the node. Unless it `may_begin`, only a lack of room starts a
-  /// backup.
+  /// `has_due_age` says that the last backup is older than due_age(). If `may_begin` is false, a
+  /// backup starts only to free space.
   void step(bool has_due_age, bool may_begin);
   void follow_new_plan();
   /// Lets a due backup begin without the pause that follows a failure.
@@ -49,21 +52,29 @@ class FullBackups {
   [[nodiscard]] const std::string& failure() const { return failure_; }
 
  private:
+  /// Why a backup is due.
   struct Reasons {
-    bool schedule = false, rights = false, room = false, early = false, base = false;
-    std::uint64_t request = 0, order = 0;
+    bool schedule = false;  // The interval has passed.
+    bool rights = false;    // Users or rights have changed.
+    bool room = false;   // The disk is short of space, and a backup lets change files be deleted.
+    bool early = false;  // The same, but ahead of the shortage (measure_change_files()).
+    bool base = false;   // `request` is for a backup that later change files need.
+    std::uint64_t request = 0;  // the change writer's open request, or 0
+    std::uint64_t order = 0;    // the newest caller of `kvctl backup --now` who waits, or 0
 
     [[nodiscard]] bool any() const {
       return schedule || rights || room || early || request != 0 || order != 0;
     }
   };
 
-  /// The status of the changes, and a revision, both from after the status had a backup.
+  /// The status of the continuous backup and the store's revision, both read after the held backup
+  /// was recorded in the replicated status.
   struct Present {
     ChangeBackupStatus changes;
     Revision revision = 0;
   };
-  /// The answer to the callers of a shipped backup, until a restore of the folder would use it.
+  /// The answer to `kvctl backup --now`, which is held back until a restore of the folder would use
+  /// that backup. See answer_once_restorable().
   struct HeldAnswer {
     std::uint64_t order = 0;
     BackupStatus made;
@@ -102,11 +113,11 @@ class FullBackups {
   State state_ = State::kIdle;
   std::stop_source stop_;
 
-  // The turn.
+  // The claim.
   BackupStatus status_;
   Awaited<BackupStatus> record_;
   Micros renewal_seen_{0}, recorded_{0}, begun_{0}, ends_by_{0};
-  Reasons reasons_;                   // of the present turn
+  Reasons reasons_;                   // for the present claim
   std::uint64_t begun_at_bytes_ = 0;  // in terms of ScheduleContext::saved_bytes
   Revision chain_began_ = 0;          // ChangeBackupStatus::began when the job began
   std::optional<FullBackupJob> job_;

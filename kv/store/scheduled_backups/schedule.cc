@@ -27,7 +27,8 @@ Micros Schedule::step(Micros now) {
   follow_plan();
   const BackupPlan& plan = context_.plan;
   const bool has_due_age = look();
-  // A node may join a recovered cluster.
+  // A node that joins a recovered cluster gets another cluster id. The writer's files and position
+  // belong to the old cluster, so a new writer replaces it.
   const std::uint64_t cluster = context_.view.cluster;
   if (writer_ && cluster != 0 && writer_->cluster() != cluster) writer_.reset();
   if (!writer_ && cluster != 0 && saves_changes(plan) && state_ < State::kHandingOver)
@@ -49,8 +50,9 @@ Micros Schedule::step(Micros now) {
   backups_.step(has_due_age, !next_plan_ && state_ != State::kFlushingChanges &&
                                  !(writer_ && writer_->is_beginning()));
   report();
-  if (request != context_.requests.open())
-    return Micros{0};  // The status is to learn of that first.
+  // A request for a full backup was made or served in this step, and the replicated status does not
+  // show that yet. A flush that ended now would leave the status outdated, so step again first.
+  if (request != context_.requests.open()) return Micros{0};
   if (const auto outcome = flush_ ? advance_flush(*flush_) : std::nullopt) end_flush(*outcome);
   const bool is_idle = backups_.state() == FullBackups::State::kIdle;
   if (state_ == State::kHandingOver && !writer_ && is_idle) {
@@ -63,7 +65,8 @@ Micros Schedule::step(Micros now) {
 
 bool Schedule::look() {
   bool has_due_age = false;
-  // While a node is opened anew, the rest of the last view stays.
+  // A node that is being reopened runs no task, or knows no cluster. The schedule then keeps its
+  // last view, so that it does not take the cluster for a new one, and updates only `works`.
   context_.view.works = false;
   context_.seams.look([&](Node& node) {
     BackupLedger& ledger = node.backup_ledger();
@@ -76,7 +79,8 @@ bool Schedule::look() {
   return has_due_age;
 }
 
-/// A writer leaves before its files get another place.
+/// Takes over a new plan. A writer's directory and destination are fixed for its lifetime, so if
+/// the plan changes either, it takes effect only once the present writer has left.
 void Schedule::follow_plan() {
   if (!next_plan_) return;
   const BackupPlan &old = context_.plan, &next = *next_plan_;
@@ -148,7 +152,8 @@ std::optional<Result<void>> Schedule::advance_flush(Flush& flush) {
   const bool cannot_save =
       writer_ && !writer_->outcome() && writer_->outcome().error().code == Errc::kUpgradePending;
   if (state_ == State::kFlushingChanges) {
-    // A full backup may get through where the changes do not.
+    // The changes may be impossible to save, or too slow to ship. A full backup could still
+    // succeed, so it gets the second half of the time in any case.
     if (is_shipped || cannot_save || (flush.target && flush.is_past_half)) {
       state_ = State::kFlushingBackup;
       flush.setbacks = backups_.setbacks();
@@ -176,7 +181,9 @@ std::optional<Result<void>> Schedule::flush_changes(Flush& flush, ChangeWriter& 
     flush.asks_after = context_.now + kScheduleLookWhileBusy;
     flush.present.ask(context_.seams, EventsRequest{});
   }
-  // Without a majority, the second half of the time serves to ship what is saved.
+  // A flush first asks for the present revision, which needs a majority. If it kept waiting for
+  // that, it would not even ship the changes that it has already read. So at half time it closes
+  // the open file with what that has.
   if (waited < flush.timeout / 2) return std::nullopt;
   if (!std::exchange(flush.is_past_half, true)) writer.close_early();
   if (!flush.done && !flush.target && !writer.has_unshipped_files()) return what_is_left(flush);
@@ -190,7 +197,8 @@ bool Schedule::has_shipped_changes(const Flush& flush) const {
 
 std::string Schedule::unshipped_changes_text() const {
   const Revision shipped = writer_ ? writer_->shipped_upto() : 0;
-  // Revisions run ahead of the date after a restore.
+  // A revision normally tells its time. But a restore puts revisions ahead of the clock, and the
+  // message would name a time in the future, so it then gives only the number.
   const bool is_ahead =
       time_of(shipped).time_since_epoch() > std::chrono::milliseconds(context_.view.date_ms);
   const std::string last =

@@ -1,5 +1,6 @@
-// One node's schedule of backups, as a step function. It owns no thread and reads no clock, and a
-// step waits for no other node and no `ship`. So the simulator runs this same code.
+// The state machine behind BackupSchedule: it drives one node's full backups and continuous backup.
+// The caller runs step() repeatedly. The class owns no thread and reads no clock, and a step never
+// waits for another node or for `ship`, so the simulator can run this same code.
 #pragma once
 
 #include <chrono>
@@ -19,7 +20,7 @@ class Schedule {
     kRunning,
     kFlushingChanges,  // until all that was acknowledged before the flush is shipped
     kFlushingBackup,   // until no full backup is due
-    kHandingOver,      // The work is abandoned, and the turns are given up.
+    kHandingOver,      // The work is abandoned, and the claims are released.
     kStopped,
   };
 

@@ -1,4 +1,6 @@
-// What the parts of a schedule share: the way to the world, and what holds during one step.
+// The state and the helpers that the parts of a backup schedule (schedule.h) share: the interface
+// to the node and the disk, the results of asynchronous calls, and what the change writer and the
+// full backups tell each other.
 #pragma once
 
 #include <algorithm>
@@ -26,7 +28,8 @@ struct BackupSpace {
   bool holds_data = false;  // The node's data directory is on it too.
 };
 
-/// kv/store implements this with threads and real files, and kv/sim in virtual time.
+/// All that a schedule does to the outside. kv/store implements it with threads and real files, and
+/// kv/sim in virtual time.
 class ScheduleSeams {
  public:
   virtual ~ScheduleSeams() = default;
@@ -46,7 +49,8 @@ class ScheduleSeams {
   [[nodiscard]] virtual std::function<void()> waker() = 0;
 };
 
-/// The outcome of a call or of slow work, which a later step takes.
+/// A future that is polled. A step must not block, so it starts a call or slow work here, and a
+/// later step takes the result.
 template <class T>
 class Awaited {
  public:
@@ -81,7 +85,9 @@ class Awaited {
     port::Mutex mutex;
     std::optional<Result<T>> outcome CAIRN_GUARDED_BY(mutex);
   };
-  /// Gives an error if its callback is dropped, so that no state waits for ever.
+  /// The sending side of an Awaited. A node that stops drops its callbacks without calling them,
+  /// and the schedule would wait for ever. So the destructor gives kCancelled if there was no
+  /// result.
   struct Promise {
     ~Promise() { fulfil(Error(Errc::kCancelled)); }
     void fulfil(Result<T> outcome) {
@@ -107,10 +113,13 @@ class Awaited {
   std::shared_ptr<Slot> slot_;
 };
 
-/// The changes ask here for a full backup. Only one that begins after a request serves it.
+/// The change writer's requests for a full backup, for example after a hole. A backup that was
+/// already running may hold a state from before the hole, so a request is served only by one that
+/// begins after it. Requests are numbered, so that no clocks need to be compared.
 class FullBackupRequests {
  public:
-  /// A base is what later changes cannot be restored without.
+  /// kBase asks for a backup without which the later change files cannot be restored. kExtra asks
+  /// for one that only adds something, such as the users after access control was turned on.
   enum class Kind { kExtra, kBase };
 
   void make(Kind kind) {
@@ -137,7 +146,7 @@ struct ScheduleContext {
 
   bool holds_claim = false;
   FullBackupRequests requests{};
-  bool is_short_of_room = false;          // though all that may give way is gone
+  bool is_short_of_room = false;          // even after deleting all that may be deleted
   Revision unshipped_after = UINT64_MAX;  // Change files above this may wait to be shipped.
   Revision first_file_end = UINT64_MAX;   // of the files that this schedule has written
   std::uint64_t saved_bytes = 0;          // that all those files take on the disk
@@ -147,7 +156,7 @@ struct ScheduleContext {
   std::uint64_t written_ms = 0;  // the date of the last full backup that this schedule has verified
   std::uint64_t begun_id = 0;    // of the last one that it has begun, set before any key is read
   std::uint64_t backed_up_bytes = 0;  // `saved_bytes` when the last verified one began
-  /// The change files that a verified backup of their history has superseded, oldest first.
+  /// The change files that may be deleted for space (superseded_files.h), oldest first.
   std::deque<std::string> superseded{};
 };
 

@@ -1,5 +1,7 @@
-// Remembers which change files of a directory this node has shipped. The status cannot tell: below
-// its revision there may also be files of an abandoned past, or files that no writer has adopted.
+// The list of the change files that this node has shipped, which are the first to be deleted for
+// space. The replicated status only says up to which revision the chain is shipped. That is not
+// enough: older files in the directory may be of an abandoned timeline, or left by a crash, and may
+// never have been shipped.
 #pragma once
 
 #include <cstdint>

@@ -14,7 +14,9 @@
 namespace cairn::kv {
 namespace {
 
-/// For each change file, one write from its time that the items of a backup tell of.
+/// Tests whether a change file is of a backup's timeline. Each item in the backup has the revisions
+/// that created and last wrote it. For each change file, this keeps one such write from the file's
+/// range of revisions, which the file must contain if it is of that timeline.
 class WritesInBackup final : public BackupVisitor {
  public:
   WritesInBackup(wal::FileSystem& files, const std::string& backup, const BackupHistory& history,
@@ -26,7 +28,7 @@ class WritesInBackup final : public BackupVisitor {
     if (!opened || !opened->walk(*this)) by_end_.clear();
   }
 
-  /// Says whether the file has that write. The backup's history then has all before the file.
+  /// Says whether the file has that write. The backup's timeline then has all before the file.
   [[nodiscard]] bool has_one_of(const ChangeFile& file) {
     const std::pair<Revision, std::string>& write = by_end_[file.header.upto];
     bool is_there = false;
@@ -64,8 +66,10 @@ bool leads_to(const ChangeHeader& earlier, const ChangeHeader& later) {
 
 }  // namespace
 
-/// If another node has saved the changes since a rollback, this directory shows no fork. So a file
-/// counts only if it leads without a gap to one that is known to be of the present history.
+/// After a rollback another node may have become the writer. This directory then holds only files
+/// of the abandoned timeline, and shows no fork, so the absence of one proves nothing. The files
+/// are therefore walked from the newest back, and one counts only if it is known to be of the
+/// present timeline, or leads without a gap to one that is.
 std::deque<std::string> files_superseded_by(wal::FileSystem& files, const std::string& backup,
                                             const PresentHistory& present,
                                             const std::stop_token& stop) {
@@ -82,7 +86,7 @@ std::deque<std::string> files_superseded_by(wal::FileSystem& files, const std::s
         !(is_alone || std::ranges::any_of(history.changes, is_saved)))
       continue;
     std::optional<WritesInBackup> writes;
-    const ChangeHeader* known = nullptr;  // It begins in the present history.
+    const ChangeHeader* known = nullptr;  // It begins in the present timeline.
     for (auto file = history.changes.rbegin(); file != history.changes.rend(); ++file) {
       const ChangeHeader& header = file->header;
       const bool is_own = header.upto >= present.own_from || is_saved(*file) ||

@@ -1,4 +1,6 @@
-// Finds the change files that a full backup may replace when their disk is short of room.
+// Finds the change files that a newer full backup supersedes, so that they can be deleted when the
+// disk is short of space. The backup has their effects only if it is of the same timeline. Files of
+// an abandoned timeline may be the only copy of their writes, and are never returned.
 #pragma once
 
 #include <deque>
@@ -10,15 +12,15 @@
 
 namespace cairn::kv {
 
-/// What a node knows about which files are of the present history.
+/// What a node knows about which files are of the present timeline.
 struct PresentHistory {
   HistoryMark saved;  // the end of the last file, according to the replicated status
-  Revision own_from =
-      0;  // All files that end here or later are, unless their directory shows a fork.
+  /// Files that end here or later are of the present timeline, unless the directory shows a fork.
+  Revision own_from = 0;
 };
 
 /// Verifies a backup, and returns the paths of the change files that end before it and are known to
-/// be of its history, oldest first.
+/// be of its timeline, oldest first.
 [[nodiscard]] std::deque<std::string> files_superseded_by(wal::FileSystem& files,
                                                           const std::string& backup,
                                                           const PresentHistory& present,

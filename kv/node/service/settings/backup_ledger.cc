@@ -68,7 +68,9 @@ void BackupLedger::order_backup(Timeout timeout, Callback<BackupHandle> done) {
   if (auto refused = refuse_orders()) return done(std::move(*refused));
   if (orders_.size() >= kBackupOrdersMax)
     return done(overloaded("too many callers wait for a backup of this node"));
-  // The numbers follow the clock, so that they also rise across a reopening of the node.
+  // The schedule remembers the last number that it has served, and outlives a node that is
+  // reopened. A counter would start again, and new callers would look served. So the numbers follow
+  // the clock.
   const Micros now = runtime_.now();
   orders_.push_back({std::max(static_cast<std::uint64_t>(now.count()), view().order + 1),
                      now + timeout.or_else(kBackupOrderTimeout), std::move(done)});
@@ -100,8 +102,9 @@ void BackupLedger::watch_orders() {
 
 BackupView BackupLedger::view() {
   if (!life_.running()) return {.works = life_.joining()};
-  // A short-lived program cannot wait for the next tick. Nor can a change file after a hole, which
-  // must name the full backup that another node has just recorded.
+  // The node's copy of the status is normally refreshed at the next tick, which is too late in two
+  // cases. A short-lived program may end before it has seen any status. And the first change file
+  // after a hole must name a full backup that another node may have just recorded.
   if (life_.works() &&
       (config_.backup_status().version == 0 || config_.change_status().needs_full_backup))
     config_.tick();
@@ -153,7 +156,8 @@ bool BackupLedger::has_changes_after(Revision revision) const {
   return std::ranges::any_of(needs_.routes.map().groups(), [&](raft::GroupId group) {
     const Replica* const here = needs_.replicas.find(group);
     if (here == nullptr) return false;
-    // A transaction may be acknowledged before its participants have written.
+    // A transaction across partitions may be acknowledged before this partition has applied its
+    // writes. So an undecided one that writes here counts as a change too.
     return engine.last_change(group) > revision || here->lacks_answered() ||
            engine.undecided(group).writer_of(KeyRange(), engine.revision(group)).has_value();
   });
@@ -177,9 +181,9 @@ void BackupLedger::report_hole(std::string text) {
   log({LogLine::Level::kError, std::move(text), "backup_hole"});
 }
 
-/// Each node compares its own replicas with the replicated status, so the leaders together know of
-/// every acknowledged write, whatever has become of the writer. A status that is older than a
-/// working writer would let it become counts as a lag too.
+/// A writer that has died or hangs cannot report its own lag. So each node compares its replicas
+/// with the replicated status, and the leaders together know of every acknowledged write. A status
+/// that has not advanced for three intervals counts as a lag too.
 std::chrono::milliseconds BackupLedger::change_lag() const {
   using std::chrono::milliseconds;
   const ChangeBackupStatus& status = config_.change_status();
@@ -191,7 +195,8 @@ std::chrono::milliseconds BackupLedger::change_lag() const {
   const milliseconds own = changes_.oldest_ms != 0 ? age_of(changes_.oldest_ms) : milliseconds{0};
   const milliseconds shared = age_of(status.complete_ms);
   const bool is_late = shared > 3 * changes_.every + std::chrono::seconds{3};
-  // The time for which a cluster was stopped is no lag, while a writer takes its turn up again.
+  // After a restart of the cluster, the status is as old as the downtime, which would set off the
+  // alert although no write is unshipped. So the lag is capped while a writer has time to resume.
   if (runtime_.now() - changes_since_ < kBackupTakeoverMax && changes_.problem.empty() &&
       !status.needs_full_backup && !has_unshipped_changes())
     return std::min(is_late ? shared : own, health::kUnconfirmedLag);

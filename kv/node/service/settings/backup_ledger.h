@@ -1,9 +1,10 @@
-// What a node knows and reports of the cluster's scheduled backups, which the program writes
-// (kv/store/scheduled_backups). A node claims the next backup by replacing the one replicated
-// BackupStatus.
+// The node's side of the scheduled backups, which kv/store/scheduled_backups writes on another
+// thread. It gives the schedule the two replicated records, BackupStatus and ChangeBackupStatus,
+// queues the callers of `kvctl backup --now`, and reports the age and the lag of the backups.
 //
-// Below feature level 5, and while a disk is full, that record cannot be written. Only the leader
-// of partition 0 can then claim a backup, and it keeps the status in memory.
+// A node claims the next backup by a compare-and-swap of BackupStatus. Below feature level 5, and
+// while a disk is full, that record cannot be written, and there would be no backups at all. So the
+// leader of partition 0 may then claim one alone, and keeps the status in memory.
 #pragma once
 
 #include <chrono>

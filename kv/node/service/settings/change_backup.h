@@ -1,4 +1,5 @@
-// What the schedule of backups (kv/store/scheduled_backups) and its node tell each other.
+// The messages between a node and its backup schedule (kv/store/scheduled_backups). The schedule
+// runs on another thread and may not touch the node's state, so they exchange these copies.
 #pragma once
 
 #include <chrono>
@@ -9,6 +10,7 @@
 
 namespace cairn::kv {
 
+/// What the schedule needs to know of the node and the cluster. It gets a new copy at each step.
 struct BackupView {
   BackupStatus full{};
   ChangeBackupStatus changes{};
@@ -24,6 +26,7 @@ struct BackupView {
   bool names_histories = false;  // The cluster has reached kBackupHistoryLevel.
 };
 
+/// The state of the continuous backup on this node, for its status and its metrics.
 struct ChangeBackupReport {
   std::chrono::milliseconds every{0};  // 0: continuous backup is off
   std::uint64_t oldest_ms = 0;         // the date of the oldest unshipped write, or 0
