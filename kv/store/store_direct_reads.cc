@@ -1,4 +1,7 @@
-// The reads of a store that run on their caller's thread (kv/node/service/read/direct_reads.h).
+// The fast path of a store's blocking reads. They run on the caller's thread, and so save the two
+// wake-ups of a task on the event loop (kv/node/service/read/direct_reads.h). A read that cannot be
+// served here returns nothing or false, and the caller then passes it to the loop. So does a read
+// that is traced, because only the loop makes spans.
 #include <cstdint>
 #include <functional>
 #include <optional>

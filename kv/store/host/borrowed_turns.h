@@ -1,5 +1,6 @@
-// What a host needs so that other threads can borrow the event loop's turn, which means running its
-// tasks themselves (net/loop/asio_loop.h). The rules are in README.md.
+// Lets the thread of a blocking write run the event loop's tasks itself while the loop is idle.
+// That is a borrowed turn (net/loop/asio_loop.h). It saves two thread wake-ups, which cost more
+// than a small write. README.md has the rules.
 #pragma once
 
 #include <functional>
@@ -14,7 +15,9 @@ namespace cairn::kv {
 /// Says whether the program's threads may run this store's tasks.
 [[nodiscard]] bool callers_may_borrow(const Options& options);
 
-/// Wraps a function so that calls made in a borrowed turn are deferred to the loop's own thread.
+/// Wraps a callback of the program, such as its logger. A thread that has borrowed a turn may hold
+/// one of the program's mutexes, and would deadlock if the callback took it too. So a call in a
+/// borrowed turn is deferred to the loop's own thread.
 template <class... Arguments>
 [[nodiscard]] std::function<void(Arguments...)> deferred_if_borrowed(
     std::function<void(Arguments...)> function) {

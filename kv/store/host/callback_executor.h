@@ -1,9 +1,10 @@
-// Hands the embedding program's callbacks to Options::callback_executor.
+// Runs the callbacks of a program's asynchronous calls on Options::callback_executor, instead of on
+// the node's event loop.
 //
-// A callback is handed over if the program asked for it from one of its own threads. The callback
-// of a blocking call is not, because the blocked thread may be the executor's. Nor are the
-// callbacks of calls that are made on the loop, such as the HTTP server's and the renewals of a
-// lock.
+// That holds for the calls that the program makes from its own threads, with one exception. A
+// blocking call may be blocking the executor's only thread, so its callback would never run there,
+// and is called directly. Calls that are made on the loop, such as the HTTP server's and the
+// renewals of a lock, are answered on the loop.
 #pragma once
 
 #include <atomic>

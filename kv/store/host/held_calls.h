@@ -1,6 +1,6 @@
-// Buffers other threads' calls, without waking the loop, while the node would delay them anyway. A
-// wake-up costs more than ten keep-alives, and keep-alives cost less when they are handled in a
-// row.
+// Batches the lease keep-alives that other threads post to the event loop. Waking the loop costs
+// more than ten keep-alives. So while the node is gathering keep-alives and would delay them
+// anyway, they wait here, and then run in a row.
 #pragma once
 
 #include <chrono>
@@ -37,7 +37,9 @@ class HeldCalls {
 
   /// Posts the task to the loop at once, unless calls are being held and there is room. Any thread.
   void post(wal::Task task) {
-    std::shared_ptr<Tasks> held;  // Declared first, so that the tasks are freed outside the lock.
+    // If the loop stops meanwhile, this may be the last owner of the tasks, whose destructors run
+    // callbacks. It is declared before the lock so that they run after the mutex is released.
+    std::shared_ptr<Tasks> held;
     {
       const std::lock_guard lock(mutex_);
       held = held_.lock();

@@ -1,9 +1,10 @@
-// A thread that serves clients' connections beside the node's loop. The two loops exchange batches:
-// what one has for the other is sent, in order, at the end of its turn.
+// A thread with an event loop of its own that serves clients' connections, so that parsing, TLS and
+// encoding do not take the time of the node's loop. The two loops exchange requests and answers in
+// order, in one batch at the end of each turn, which costs one wake-up for many calls.
 //
-// Only values travel between the threads. A callback may hold a connection, so it runs and is
-// destroyed on the I/O thread that made it. An I/O thread may wait for the node's loop, but that
-// loop never waits for an I/O thread.
+// Connections are not thread-safe, and a callback may hold one. So a callback runs and is destroyed
+// on the I/O thread that made it, and only values pass between the threads. An I/O thread may wait
+// for the node's loop. To rule out a deadlock, that loop never waits for an I/O thread.
 #pragma once
 
 #include <time.h>
@@ -32,8 +33,9 @@ namespace cairn::kv {
 
 class Host;
 
-/// Bounds the large answers that the node has read, and the I/O threads have yet to encode. Any
-/// thread may use this class.
+/// Limits the memory of large answers on their way to the I/O threads. The node can read values
+/// faster than those threads encode them, so the answers would otherwise pile up. Any thread may
+/// use this class.
 class TravellingAnswers {
  public:
   explicit TravellingAnswers(std::size_t bytes_max) : bytes_max_(bytes_max) {}
@@ -100,8 +102,9 @@ class IoThread {
     board_.copy_to(summary_);
     return summary_;
   }
-  /// Returns the first partition's summary, with a revision as new as any that a read on any thread
-  /// has seen.
+  /// Returns the first partition's summary. The node publishes that only after each turn, so a
+  /// direct read may already have seen a later revision, and a client would see revisions go back.
+  /// So the revision is raised to the newest that a read on any thread has seen.
   [[nodiscard]] PartitionSummary first_partition();
 
  private:

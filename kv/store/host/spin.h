@@ -1,4 +1,5 @@
-// Lets a caller spin instead of sleeping when its answer is about to arrive.
+// An adaptive spin wait for blocking calls. An unsynced write is often answered in less time than
+// it takes to put its thread to sleep and wake it, so the caller spins briefly first.
 #pragma once
 
 #include <algorithm>
@@ -7,8 +8,9 @@
 
 namespace cairn::kv {
 
-/// Spins until the flag is set, for 100 µs at most. A thread that has spun in vain skips the spin
-/// more and more often, since it may be keeping the processor from the thread that it waits for.
+/// Spins until the flag is set, for 100 µs at most. With few processors, spinning may keep the very
+/// thread from running that would set the flag. So after each spin in vain, a thread skips about
+/// twice as many of its next spins.
 inline void spin_briefly_until(const std::atomic<bool>& flag) {
   constexpr std::chrono::microseconds kSpinMax{100};
   constexpr unsigned kSkippedMax = 255;

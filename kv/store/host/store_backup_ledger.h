@@ -1,4 +1,4 @@
-// Lets a program's `ship` write to the log of its store's backups. Any thread may call it.
+// Lets a backup's `ship` function write a line to the log of its store. Any thread may call it.
 #pragma once
 
 #include <string>

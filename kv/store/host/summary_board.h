@@ -1,5 +1,5 @@
-// What the I/O threads need to know of the node for every request, without asking its loop. The
-// loop brings it up to date after each turn, and before that turn's answers leave.
+// A copy of the node's state that the I/O threads need for every request, so that they need not ask
+// its event loop. The loop updates it after each turn, and before that turn's answers leave.
 #pragma once
 
 #include <atomic>

@@ -22,9 +22,9 @@ constexpr std::chrono::nanoseconds kThreadGetMax = std::chrono::microseconds{200
 /// Limits the gets that wait for a read index. The rest go to the node's loop, with its own limit.
 constexpr std::size_t kWaitingGetsMax = 4096;
 
-/// Returns how long a get waits for its batch: at most a quarter of its timeout, rounded so that
-/// similar timeouts share a batch. The rest is left for the loop, which may ask a peer, and which
-/// says why a get fails.
+/// Returns how long a get waits for the read index of its batch. If that fails, the get goes to the
+/// node's loop, which needs time to ask a peer or to report the cause. So the batch gets at most a
+/// quarter of the timeout, rounded down to a power of two so that similar timeouts share a batch.
 milliseconds batch_timeout_of(milliseconds timeout) {
   const auto quarter = static_cast<std::uint64_t>(timeout.count() / 4);
   return milliseconds(std::bit_floor(std::max<std::uint64_t>(quarter, 1)));
@@ -55,7 +55,9 @@ void ThreadGets::get(const std::shared_ptr<ThreadCaller>& caller, std::string&& 
                      ReadOptions&& options, Callback<ReadResult>&& done) {
   Get get{caller, std::move(key), std::move(options), std::move(done)};
   if (cost_ > kThreadGetMax) {
-    cost_ -= cost_ / 64;  // decays, so that the thread tries again
+    // Only reads on this thread measure the cost. Unless it decayed here, one slow phase would send
+    // all later gets to the loop.
+    cost_ -= cost_ / 64;
     return leave_to_loop(std::move(get));
   }
   const Store::Impl& store = StoreAccess::impl(caller->store);
@@ -124,7 +126,8 @@ void ThreadGets::read(Get& get) {
     return host_.direct_reads().get(get.plan, get.key, get.options,
                                     StoreAccess::caller(get.caller->store), get.caller->known);
   });
-  // Cap each sample: one slow read may only mean that the thread lost the processor.
+  // One slow read may only mean that the thread was preempted, and should not send the following
+  // gets to the loop. So each sample is capped before it enters the moving average.
   cost_ += (std::min(std::chrono::steady_clock::now() - begun, 4 * kThreadGetMax) - cost_) / 8;
   if (result)
     std::exchange(get.done, nullptr)(std::move(*result));
@@ -132,6 +135,8 @@ void ThreadGets::read(Get& get) {
     leave_to_loop(std::move(get));
 }
 
+/// Passes the get to the node's loop. The time that it has waited for a read index is taken off its
+/// timeout, so that the client's deadline still holds.
 void ThreadGets::leave_to_loop(Get&& get, bool sampled) {
   if (get.plan.needs_read_index) {
     const auto deadline = get.plan.begun + get.options.timeout.or_else(host_.timeout());

@@ -1,6 +1,9 @@
-// Serves gets directly on an I/O thread (kv/node/service/read/direct_reads.h). The linearizable
-// gets of one turn of its loop first wait together for one read index per partition. Anything
-// unusual goes to the node's loop like any other call. Only that I/O thread uses this class.
+// Serves clients' gets on the I/O thread that received them, so that reads are not limited by the
+// node's one event loop (kv/node/service/read/direct_reads.h).
+//
+// A linearizable get first needs a read index, which only the node's loop can obtain. So the gets
+// of one turn share one such request per partition. Anything unusual, and every error, is left to
+// the node's loop. Only the I/O thread uses this class.
 #pragma once
 
 #include <chrono>

@@ -1,5 +1,6 @@
-// Bounds the memory of the calls that wait for the event loop. The node bounds the calls that it
-// has begun, but a program can make calls faster than the loop gets to them.
+// Admission control for the queue of the event loop. The node limits only the calls that it has
+// begun, and a program can make asynchronous calls faster than the loop takes them, until memory
+// runs out. So the bytes of the queued calls are counted, and calls beyond a limit are refused.
 #pragma once
 
 #include <algorithm>
