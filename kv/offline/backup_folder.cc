@@ -1,6 +1,7 @@
 #include "kv/offline/backup_folder.h"
 
 #include <algorithm>
+#include <chrono>
 #include <map>
 #include <utility>
 
@@ -11,7 +12,6 @@
 #include "kv/engine/snapshot/snapshot_chunk.h"
 #include "kv/node/replica/time/revision_clock.h"
 #include "kv/offline/backup_file.h"
-#include "kv/offline/rewind.h"
 
 namespace cairn::kv {
 namespace {
@@ -176,6 +176,13 @@ void BackupHistory::set_aside(const std::string& path, Error why) {
   std::erase_if(changes, is_it);
   std::erase_if(backups, is_it);
   unreadable.push_back({path.substr(path.rfind('/') + 1), std::move(why)});
+}
+
+std::string revision_time_text(Revision revision) {
+  const auto since_1970 = time_of(revision).time_since_epoch();
+  std::string text;
+  append_utc_time(text, static_cast<std::uint64_t>(since_1970 / std::chrono::milliseconds{1}));
+  return text;
 }
 
 std::string dated_revision_text(Revision revision) {

@@ -8,7 +8,6 @@
 #include "kv/engine/storage/common/hash.h"
 #include "kv/offline/backup_evidence.h"
 #include "kv/offline/backup_file.h"
-#include "kv/offline/rewind.h"
 
 namespace cairn::kv {
 namespace {

@@ -23,11 +23,6 @@ constexpr unsigned kForcedFreezesMax = 1u << 20;
 
 }  // namespace
 
-void note_outcomes(const Decision& decision, DecidedOutcomes& outcomes) {
-  for (std::size_t i = 0; i < decision.groups.size(); ++i)
-    outcomes[{decision.groups[i], decision.outcomes[i].prepared}] = decision.whole_outcome(i);
-}
-
 Error ForcedGroup::failure(const std::string& why) const {
   return {Errc::kIo, home_.dir + ": group " + std::to_string(id_) + " " + why};
 }

@@ -11,13 +11,10 @@
 #include "kv/cluster/placement/handover_command.h"
 #include "kv/command/codec/commit_command.h"
 #include "kv/engine/core/ownership.h"
+#include "kv/offline/restored_txns.h"
 #include "kv/offline/survivor.h"
 
 namespace cairn::kv {
-
-/// The outcomes of decided transactions, keyed by participant group and Prepare revision.
-using DecidedOutcomes = std::map<std::pair<raft::GroupId, Revision>, Outcome>;
-void note_outcomes(const Decision& decision, DecidedOutcomes& outcomes);
 
 template <class T>
 [[nodiscard]] Result<void> without_value(const Result<T>& result) {

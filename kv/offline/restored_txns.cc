@@ -56,6 +56,11 @@ boost::system::result<void> end_handover(Engine& engine, EngineGroup& group, con
 
 }  // namespace
 
+void note_outcomes(const Decision& decision, DecidedOutcomes& outcomes) {
+  for (std::size_t i = 0; i < decision.groups.size(); ++i)
+    outcomes[{decision.groups[i], decision.outcomes[i].prepared}] = decision.whole_outcome(i);
+}
+
 void RestoredTxns::note(std::uint32_t partition, std::string_view key, std::string_view value) {
   map_.note(partition, key, value);
   if (!key.starts_with(static_cast<char>(Space::kDecision))) return;

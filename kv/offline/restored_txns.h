@@ -4,14 +4,19 @@
 
 #include <boost/system/result.hpp>
 #include <cstdint>
+#include <map>
 #include <string_view>
+#include <utility>
 
 #include "kv/backup/backup_map.h"
 #include "kv/command/codec/commit_command.h"
 #include "kv/engine/engine.h"
-#include "kv/offline/forced_group.h"
 
 namespace cairn::kv {
+
+/// The outcomes of decided transactions, keyed by participant group and Prepare revision.
+using DecidedOutcomes = std::map<std::pair<raft::GroupId, Revision>, Outcome>;
+void note_outcomes(const Decision& decision, DecidedOutcomes& outcomes);
 
 class RestoredTxns {
  public:

@@ -10,13 +10,13 @@
 #include "kv/command/codec/history_command.h"
 #include "kv/command/codec/limits.h"
 #include "kv/command/codec/quota_command.h"
-#include "kv/command/util/plain_text.h"
 #include "kv/engine/core/digest.h"
 #include "kv/engine/core/lease_records.h"
 #include "kv/engine/core/ownership.h"
 #include "kv/engine/snapshot/snapshot_chunk.h"
 #include "kv/engine/usage/usage_records.h"
 #include "kv/node/replica/time/revision_clock.h"
+#include "kv/offline/backup_folder.h"
 #include "kv/offline/restored_locks.h"
 #include "kv/offline/scratch_map.h"
 #include "kv/offline/state_installer.h"
@@ -456,13 +456,6 @@ std::string_view with_endless_history(std::string_view key, std::string_view val
   scratch.clear();
   append_history_head(scratch, *head);
   return scratch;
-}
-
-std::string revision_time_text(Revision revision) {
-  const auto since_1970 = time_of(revision).time_since_epoch();
-  std::string text;
-  append_utc_time(text, static_cast<std::uint64_t>(since_1970 / std::chrono::milliseconds{1}));
-  return text;
 }
 
 Result<void> rewind_groups(const Rewind& job) {

@@ -28,8 +28,6 @@ namespace cairn::kv {
 /// How far a backup's revisions may be ahead of its date. A restore puts revisions a minute ahead.
 inline constexpr Revision kAheadOfBackupMax = Revision{90'000} << kRevisionCounterBits;
 
-[[nodiscard]] std::string revision_time_text(Revision revision);
-
 /// Collects the extent and settings of the history during a scan of a backup.
 class HistoryCensus : public BackupVisitor {
  public:

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "kv/command/util/count_text.h"
+#include "kv/offline/backup_folder.h"
 #include "kv/offline/backup_histories.h"
 #include "kv/offline/rewind.h"
 #include "tools/lib/output/progress_line.h"

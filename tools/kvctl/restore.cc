@@ -10,6 +10,7 @@
 #include "http/text/times.h"
 #include "kv/command/util/count_text.h"
 #include "kv/offline/backup_file.h"
+#include "kv/offline/backup_folder.h"
 #include "kv/offline/restore.h"
 #include "kv/offline/restore_target.h"
 #include "kv/offline/roll_forward.h"
