@@ -5,7 +5,7 @@
 #include <string>
 
 #include "cairn/kv/restore.h"
-#include "kv/offline/backup_file.h"
+#include "kv/offline/backups/backup_file.h"
 #include "wal/file_system.h"
 
 namespace cairn::kv {

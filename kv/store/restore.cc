@@ -6,11 +6,11 @@
 #include <string_view>
 #include <utility>
 
-#include "kv/offline/backup_file.h"
-#include "kv/offline/backup_histories.h"
-#include "kv/offline/restore.h"
-#include "kv/offline/restore_target.h"
-#include "kv/offline/roll_forward.h"
+#include "kv/offline/backups/backup_file.h"
+#include "kv/offline/backups/backup_histories.h"
+#include "kv/offline/restore/restore.h"
+#include "kv/offline/restore/restore_target.h"
+#include "kv/offline/restore/roll_forward.h"
 #include "kv/offline/salvage.h"
 #include "kv/offline/verify.h"
 #include "wal/port/system.h"

@@ -1,6 +1,6 @@
 // The reader of change files. With an even first byte the checks of header and blocks are made
 // right, so that what is behind them is reached.
-#include "kv/offline/change_file.h"
+#include "kv/offline/backups/change_file.h"
 
 #include "kv/command/util/bytes.h"
 #include "kv/engine/storage/common/hash.h"

@@ -28,6 +28,7 @@ SUBFOLDERS = {
     "kv": (("command", "include"), ("key_value", "cluster"), ("engine",), ("backup",), ("node",),
            ("native_protocol", "offline"), ("store",), ("client", "sim")),
     "kv/command": (("util",), ("codec",), ("types",), ("requests",)),
+    "kv/offline": (("backups",), ("restore",), ("recover",)),
     "kv/node": (("two_phase",), ("replica",), ("repair", "watch", "access"), ("limits",),
                 ("hosting",), ("service",)),
     "kv/store": (("audit",), ("host", "scheduled_backups"), ("saga",)),

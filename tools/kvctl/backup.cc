@@ -8,7 +8,7 @@
 #include <optional>
 #include <thread>
 
-#include "kv/offline/backup_file.h"
+#include "kv/offline/backups/backup_file.h"
 #include "tools/kvctl/backup_streams.h"
 #include "tools/kvctl/backup_summary.h"
 #include "tools/kvctl/flags.h"

@@ -4,9 +4,9 @@
 #include <vector>
 
 #include "kv/command/util/count_text.h"
-#include "kv/offline/backup_folder.h"
-#include "kv/offline/backup_histories.h"
-#include "kv/offline/rewind.h"
+#include "kv/offline/backups/backup_folder.h"
+#include "kv/offline/backups/backup_histories.h"
+#include "kv/offline/restore/rewind.h"
 #include "tools/lib/output/progress_line.h"
 #include "tools/lib/settings/setting_values.h"
 #include "tools/lib/text/text_table.h"

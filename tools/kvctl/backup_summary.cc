@@ -7,7 +7,7 @@
 
 #include "http/text/times.h"
 #include "kv/command/util/count_text.h"
-#include "kv/offline/rewind.h"
+#include "kv/offline/restore/rewind.h"
 #include "tools/lib/text/units.h"
 
 namespace cairn::tools::ctl {

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "kv/offline/backup_file.h"
+#include "kv/offline/backups/backup_file.h"
 #include "tools/kvctl/kvctl.h"
 
 namespace cairn::tools::ctl {

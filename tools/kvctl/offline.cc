@@ -4,7 +4,7 @@
 #include <cinttypes>
 #include <cstdio>
 
-#include "kv/offline/backup_folder.h"
+#include "kv/offline/backups/backup_folder.h"
 #include "kv/offline/verify.h"
 #include "kv/offline/wal_dump.h"
 #include "tools/kvctl/backup_folder.h"

@@ -8,7 +8,7 @@
 
 #include "cairn/kv/item.h"
 #include "http/text/times.h"
-#include "kv/offline/recover.h"
+#include "kv/offline/recover/recover.h"
 #include "tools/kvctl/flags.h"
 #include "tools/kvctl/kvctl.h"
 #include "tools/lib/text/text_table.h"

@@ -71,8 +71,9 @@ class Identity {
   };
   [[nodiscard]] static Remains remains(wal::FileSystem& files, const std::string& dir);
   /// People say who a directory is that has a log, and no identity: it was lost
-  /// (kv/offline/recover.h; its damaged files are set aside before, its peers must forget_peer()),
-  /// or the data come out of a backup. `record`, which knows the node, is durable first.
+  /// (kv/offline/recover/recover.h; its damaged files are set aside before, its peers must
+  /// forget_peer()), or the data come out of a backup. `record`, which knows the node, is durable
+  /// first.
   [[nodiscard]] static Result<Identity> restore(wal::FileSystem& files, const std::string& dir,
                                                 std::uint64_t node, const PeerTriple& as,
                                                 const net::FoundingRecord& founding,

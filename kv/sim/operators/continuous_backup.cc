@@ -9,7 +9,7 @@
 
 #include "kv/command/requests/health.h"
 #include "kv/node/service/settings/backup_ledger.h"
-#include "kv/offline/backup_folder.h"
+#include "kv/offline/backups/backup_folder.h"
 #include "kv/sim/operators/backup_host.h"
 #include "kv/sim/oracles/backup_pasts.h"
 #include "kv/sim/oracles/kept_backups.h"

@@ -1,6 +1,6 @@
 #include "kv/sim/operators/ghosts.h"
 
-#include "kv/offline/recover.h"
+#include "kv/offline/recover/recover.h"
 
 namespace cairn::kv::sim {
 

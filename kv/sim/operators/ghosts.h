@@ -1,8 +1,8 @@
 // Simulates the return of members that a recovery has abandoned (hazard D4). When a run has ended
-// well, all of its nodes lose their power, and one survivor goes on alone (kv/offline/recover.h).
-// The others, the ghosts, return with their old directories and votes: a majority of the former
-// cluster. Once they can hear the survivor, they must neither lead nor serve. Then they are added
-// to the new cluster, and must get its state.
+// well, all of its nodes lose their power, and one survivor goes on alone
+// (kv/offline/recover/recover.h). The others, the ghosts, return with their old directories and
+// votes: a majority of the former cluster. Once they can hear the survivor, they must neither lead
+// nor serve. Then they are added to the new cluster, and must get its state.
 #pragma once
 
 #include <set>

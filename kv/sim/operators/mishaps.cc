@@ -8,7 +8,7 @@
 #include <string>
 #include <utility>
 
-#include "kv/offline/restore.h"
+#include "kv/offline/restore/restore.h"
 #include "kv/sim/world/roster.h"
 
 namespace cairn::kv::sim {

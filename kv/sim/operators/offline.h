@@ -4,7 +4,7 @@
 #include <set>
 #include <string>
 
-#include "kv/offline/recover.h"
+#include "kv/offline/recover/recover.h"
 #include "kv/sim/world/world.h"
 
 namespace cairn::kv::sim {

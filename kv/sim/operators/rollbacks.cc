@@ -11,7 +11,7 @@
 #include <variant>
 #include <vector>
 
-#include "kv/offline/recover.h"
+#include "kv/offline/recover/recover.h"
 #include "kv/sim/operators/log_conflicts.h"
 #include "kv/sim/operators/offline.h"
 #include "kv/sim/world/random.h"

@@ -5,8 +5,8 @@
 #include <set>
 
 #include "kv/node/service/settings/backup_ledger.h"
-#include "kv/offline/backup_histories.h"
-#include "kv/offline/roll_forward.h"
+#include "kv/offline/backups/backup_histories.h"
+#include "kv/offline/restore/roll_forward.h"
 #include "kv/offline/salvage.h"
 
 namespace cairn::kv::sim {

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "kv/node/replica/time/revision_clock.h"
-#include "kv/offline/backup_folder.h"
+#include "kv/offline/backups/backup_folder.h"
 #include "kv/store/scheduled_backups/backup_files.h"
 
 namespace cairn::kv::sim {

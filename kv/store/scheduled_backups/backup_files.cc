@@ -8,8 +8,8 @@
 #include "kv/command/util/hex.h"
 #include "kv/node/replica/time/revision_clock.h"
 #include "kv/node/service/settings/backup_ledger.h"
-#include "kv/offline/backup_file.h"
-#include "kv/offline/backup_histories.h"
+#include "kv/offline/backups/backup_file.h"
+#include "kv/offline/backups/backup_histories.h"
 
 namespace cairn::kv {
 namespace {

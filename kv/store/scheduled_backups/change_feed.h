@@ -9,7 +9,7 @@
 #include <stop_token>
 #include <vector>
 
-#include "kv/offline/change_file.h"
+#include "kv/offline/backups/change_file.h"
 #include "kv/store/scheduled_backups/schedule_context.h"
 
 namespace cairn::kv {

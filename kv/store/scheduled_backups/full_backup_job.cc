@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "kv/offline/backup_folder.h"
+#include "kv/offline/backups/backup_folder.h"
 
 namespace cairn::kv {
 namespace {

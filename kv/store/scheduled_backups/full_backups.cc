@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "kv/node/service/settings/backup_ledger.h"
-#include "kv/offline/backup_folder.h"
+#include "kv/offline/backups/backup_folder.h"
 #include "kv/store/scheduled_backups/superseded_files.h"
 
 namespace cairn::kv {

@@ -5,7 +5,7 @@
 
 #include "kv/command/types/invariant.h"
 #include "kv/node/service/settings/backup_ledger.h"
-#include "kv/offline/backup_folder.h"
+#include "kv/offline/backups/backup_folder.h"
 
 namespace cairn::kv {
 namespace {

@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "kv/engine/core/keyspace.h"
-#include "kv/offline/backup_file.h"
-#include "kv/offline/backup_histories.h"
+#include "kv/offline/backups/backup_file.h"
+#include "kv/offline/backups/backup_histories.h"
 #include "kv/store/scheduled_backups/backup_files.h"
 
 namespace cairn::kv {

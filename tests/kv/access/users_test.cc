@@ -4,8 +4,8 @@
 #include <vector>
 
 #include "cairn/kv/sim/cluster.h"
-#include "kv/offline/recover.h"
-#include "kv/offline/restore.h"
+#include "kv/offline/recover/recover.h"
+#include "kv/offline/restore/restore.h"
 #include "kv/offline/verify.h"
 #include "tests/kv/access/guarded_story.h"
 #include "tests/kv/offline/disk_tools.h"

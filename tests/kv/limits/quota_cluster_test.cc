@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "cairn/kv/sim/cluster.h"
-#include "kv/offline/restore.h"
+#include "kv/offline/restore/restore.h"
 #include "kv/offline/verify.h"
 #include "tests/kv/offline/disk_tools.h"
 

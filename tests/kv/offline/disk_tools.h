@@ -6,7 +6,7 @@
 #include <string>
 #include <utility>
 
-#include "kv/offline/backup_file.h"
+#include "kv/offline/backups/backup_file.h"
 #include "kv/sim/world/world.h"
 #include "tests/kv/sim/story.h"
 

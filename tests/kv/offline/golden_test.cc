@@ -8,7 +8,7 @@
 #include <set>
 
 #include "kv/engine/storage/common/hash.h"
-#include "kv/offline/restore.h"
+#include "kv/offline/restore/restore.h"
 #include "kv/offline/verify.h"
 #include "kv/offline/wal_dump.h"
 #include "kv/sim/oracles/value_files_check.h"

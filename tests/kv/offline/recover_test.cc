@@ -1,5 +1,5 @@
 // A quorum is lost for good: the survivors go on together, with the best log of each partition.
-#include "kv/offline/recover.h"
+#include "kv/offline/recover/recover.h"
 
 #include <algorithm>
 

@@ -1,5 +1,5 @@
 // A backup, restored into new clusters, holds the same keys; damaged, it is refused.
-#include "kv/offline/restore.h"
+#include "kv/offline/restore/restore.h"
 
 #include "kv/engine/core/undecided.h"
 #include "kv/offline/verify.h"

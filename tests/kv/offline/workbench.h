@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "kv/offline/recover.h"
+#include "kv/offline/recover/recover.h"
 #include "kv/sim/world/world.h"
 
 namespace cairn::kv::sim {

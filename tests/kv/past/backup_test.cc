@@ -1,8 +1,8 @@
 // The tables of level 3 in backups, and in the tools that read a stopped node (hazards Z7 and D3).
 #include <string>
 
-#include "kv/offline/recover.h"
-#include "kv/offline/restore.h"
+#include "kv/offline/recover/recover.h"
+#include "kv/offline/restore/restore.h"
 #include "kv/offline/verify.h"
 #include "kv/offline/wal_dump.h"
 #include "tests/kv/offline/disk_tools.h"

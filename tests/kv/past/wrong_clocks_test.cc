@@ -1,7 +1,7 @@
 // What is left after a clock was far ahead, and what a write may name as its cause (hazards U1-U5).
 #include <gmock/gmock.h>
 
-#include "kv/offline/restore.h"
+#include "kv/offline/restore/restore.h"
 #include "tests/kv/offline/disk_tools.h"
 
 namespace cairn::kv::sim {

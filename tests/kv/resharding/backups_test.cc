@@ -1,6 +1,6 @@
 // Backups, restores and recoveries of a cluster whose partitions change.
-#include "kv/offline/recover.h"
-#include "kv/offline/restore.h"
+#include "kv/offline/recover/recover.h"
+#include "kv/offline/restore/restore.h"
 #include "tests/kv/offline/disk_tools.h"
 #include "tests/kv/resharding/resharding.h"
 

@@ -1,5 +1,5 @@
 // Which history gets a full backup, when restarts and clones leave little proof.
-#include "kv/offline/roll_forward.h"
+#include "kv/offline/restore/roll_forward.h"
 #include "tests/kv/sim/backup_story.h"
 
 namespace cairn::kv::sim {

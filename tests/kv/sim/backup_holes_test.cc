@@ -1,6 +1,6 @@
 // What the schedule of backups says after holes and at stops, and whether the oracles would notice
 // if that were wrong.
-#include "kv/offline/roll_forward.h"
+#include "kv/offline/restore/roll_forward.h"
 #include "kv/sim/oracles/backup_pasts.h"
 #include "kv/sim/oracles/kept_backups.h"
 #include "tests/kv/sim/backup_story.h"

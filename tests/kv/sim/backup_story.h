@@ -7,7 +7,7 @@
 
 #include "kv/command/requests/health.h"
 #include "kv/node/service/settings/backup_ledger.h"
-#include "kv/offline/backup_histories.h"
+#include "kv/offline/backups/backup_histories.h"
 #include "kv/sim/operators/backup_host.h"
 #include "tests/kv/sim/story.h"
 

@@ -6,7 +6,7 @@
 #include "kv/cluster/identity/identity.h"
 #include "kv/cluster/identity/markers.h"
 #include "kv/offline/addresses.h"
-#include "kv/offline/recover.h"
+#include "kv/offline/recover/recover.h"
 #include "tests/kv/sim/damage_story.h"
 
 namespace cairn::kv::sim {

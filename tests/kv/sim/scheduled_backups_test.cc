@@ -1,7 +1,7 @@
 // The schedule of backups in virtual time: what it keeps and ships when things go wrong.
 #include <algorithm>
 
-#include "kv/offline/restore_target.h"
+#include "kv/offline/restore/restore_target.h"
 #include "kv/sim/operators/continuous_backup.h"
 #include "kv/store/scheduled_backups/superseded_files.h"
 #include "tests/kv/sim/backup_story.h"

@@ -6,7 +6,7 @@
 #include <stdexcept>
 
 #include "cairn/kv/restore.h"
-#include "kv/offline/change_file.h"
+#include "kv/offline/backups/change_file.h"
 #include "tests/kv/store/support.h"
 #include "wal/posix_file_system.h"
 

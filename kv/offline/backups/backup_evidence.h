@@ -1,0 +1,67 @@
+// Tests whether two files of a backup folder are of the same timeline, by comparing their contents.
+// A file that cannot be read proves nothing here. Its damage is reported by the restore that needs
+// it.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "kv/offline/backups/backup_folder.h"
+
+namespace cairn::kv {
+
+/// How well two files fit into one timeline, from the worst to the best.
+enum class HistoryMatch {
+  kForeign,  // They contradict each other.
+  kUnknown,  // They have nothing in common that could be compared.
+  kAgrees,   // They overlap or connect, and no difference was found.
+  kFollows,  // One continues or names the other.
+};
+
+class BackupEvidence {
+ public:
+  explicit BackupEvidence(wal::FileSystem& files) : files_(files) {}
+
+  /// `later` must not end before `earlier`.
+  [[nodiscard]] HistoryMatch compare(const ChangeFile& earlier, const ChangeFile& later);
+  /// Compares the backup's items with the timeline's changes and with its last full backup.
+  [[nodiscard]] HistoryMatch compare(const BackupHistory& history, const FullBackup& backup);
+  /// Says whether the timeline's changes lead from the items of one backup to those of a later one.
+  [[nodiscard]] HistoryMatch compare(const BackupHistory& history, const FullBackup& previous,
+                                     const FullBackup& backup);
+  [[nodiscard]] bool is_sound(const FullBackup& backup) { return items_of(backup).is_sound; }
+  /// Says whether the timeline's last full backup and its changes up to the revision are all sound.
+  [[nodiscard]] bool reaches(const BackupHistory& history, Revision revision);
+  /// Returns a number that is equal for two timelines whose files agree up to the revision.
+  [[nodiscard]] std::uint64_t digest_at(const BackupHistory& history, Revision revision);
+  /// Returns the revision of the first change above `from` that only one of the timelines has, or
+  /// `from` if they are not known to agree up to there.
+  [[nodiscard]] Revision fork_of(const BackupHistory& one, const BackupHistory& other,
+                                 Revision from);
+
+ private:
+  struct Items;
+  struct ItemSummary {
+    std::optional<std::uint64_t> sum;  // unset while transactions or handovers are in progress
+    bool is_sound = false;
+    Revision newest = 0;
+    std::uint64_t newest_digest = 0;  // of the change that has made the newest item
+  };
+
+  /// Adds up the digests of the file's changes above `after` and up to `upto`.
+  [[nodiscard]] std::optional<std::uint64_t> sum_of(const ChangeFile& file, Revision after,
+                                                    Revision upto);
+  [[nodiscard]] const ItemSummary& items_of(const FullBackup& backup);
+  [[nodiscard]] bool lacks_newest(const BackupHistory& history, const ItemSummary& items);
+
+  wal::FileSystem& files_;
+  /// The running sums of a few files, by path. Those of a damaged file are empty.
+  std::map<std::string, std::vector<std::pair<Revision, std::uint64_t>>> sums_;
+  std::map<std::string, ItemSummary> items_;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,76 @@
+#include "kv/offline/restore/restored_locks.h"
+
+#include <cstddef>
+
+#include "kv/engine/core/holding_records.h"
+#include "kv/engine/core/lease_records.h"
+#include "kv/engine/snapshot/snapshot_chunk.h"
+
+namespace cairn::kv {
+namespace {
+
+constexpr std::size_t kLockNamesTold = 3;
+
+bool lies_in(Space space, std::string_view key) {
+  return key.starts_with(static_cast<char>(space));
+}
+
+bool is_waiter_timer(std::string_view key) {
+  const auto timer = lies_in(Space::kTimer, key) ? parse_timer_key(key.substr(1)) : std::nullopt;
+  return timer && timer->space == Space::kLockWaiter;
+}
+
+}  // namespace
+
+bool LockCensus::partition_begin(std::uint32_t partition, const StreamHead& head) {
+  if (const std::optional<GroupRecord> record = decode_replicated(head.replicated))
+    last_changes_[partition] = record->last_change;
+  return true;
+}
+
+bool LockCensus::entry(std::uint32_t partition, std::string_view key, std::string_view value) {
+  transactions_.note(partition, key, value);
+  if (lies_in(Space::kPolicy, key) && key.substr(1) == kPolicyHeadKey)
+    if (Policy head;
+        add_policy_record(kPolicyHeadKey, value, head) && head.revision > policy_.revision)
+      policy_ = head;
+  if (is_waiter_timer(key)) ++waiter_timers_[partition];
+  if (!lies_in(Space::kLock, key)) return true;
+  if (LockRecord lock; decode_record(value, lock) && lock.holder) {
+    ++held_;
+    if (names_.size() < kLockNamesTold) names_.emplace_back(key.substr(1));
+  }
+  return true;
+}
+
+void LockCensus::uncount_waiters(std::uint32_t partition, TableCounts& counts) const {
+  if (const auto found = waiter_timers_.find(partition); found != waiter_timers_.end())
+    counts.set(Space::kTimer, counts.of(Space::kTimer) - found->second);
+}
+
+std::optional<std::string_view> with_holdings_uncounted(std::string_view key,
+                                                        std::string_view value,
+                                                        std::string& scratch) {
+  if (key.substr(1) != kHoldingsHeadKey) return std::nullopt;
+  std::optional<HoldingsHead> head = decode_holdings_head(value);
+  if (!head) return value;
+  head->count_from_the_start();
+  scratch = encode_holdings_head(*head);
+  return scratch;
+}
+
+std::optional<std::string_view> without_locks(std::string_view key, std::string_view value,
+                                              Revision token, std::string& scratch) {
+  if (lies_in(Space::kLockWaiter, key) || is_waiter_timer(key)) return std::nullopt;
+  if (lies_in(kHoldingsSpace, key)) return with_holdings_uncounted(key, value, scratch);
+  if (!lies_in(Space::kLock, key)) return value;
+  LockRecord lock;
+  if (!decode_record(value, lock)) return value;  // The engine will refuse the record.
+  lock.holder.reset();
+  lock.queue.clear();
+  lock.token = token;
+  scratch = encode_record(lock);
+  return scratch;
+}
+
+}  // namespace cairn::kv

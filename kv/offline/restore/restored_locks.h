@@ -1,0 +1,58 @@
+// The locks in a backup. A restore gives each lock back to its holder of that time, although it may
+// have passed to another holder since. So a restore reports the locks, and can end them.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "kv/backup/backup_format.h"
+#include "kv/command/codec/policy.h"
+#include "kv/engine/core/keyspace.h"
+#include "kv/offline/restore/restored_txns.h"
+
+namespace cairn::kv {
+
+/// Collects the held locks and their waiters during a scan of a backup.
+class LockCensus final : public BackupVisitor {
+ public:
+  bool partition_begin(std::uint32_t partition, const StreamHead& head) override;
+  bool entry(std::uint32_t partition, std::string_view key, std::string_view value) override;
+
+  /// Returns the transaction decisions found in the backup.
+  [[nodiscard]] const RestoredTxns& transactions() const { return transactions_; }
+  /// Returns the revision of each partition's last change in the backup.
+  [[nodiscard]] const std::map<std::uint32_t, Revision>& last_changes() const {
+    return last_changes_;
+  }
+  /// Says whether the newest policy of all partitions has access control on.
+  [[nodiscard]] bool has_access_control() const { return policy_.enabled; }
+  [[nodiscard]] std::uint64_t held() const { return held_; }
+  /// Returns the names of the first few locks that are held.
+  [[nodiscard]] const std::vector<std::string>& names() const { return names_; }
+  /// Subtracts from a partition's counts the timers that without_locks() drops.
+  void uncount_waiters(std::uint32_t partition, TableCounts& counts) const;
+
+ private:
+  RestoredTxns transactions_;
+  Policy policy_;  // only its head
+  std::map<std::uint32_t, Revision> last_changes_;
+  std::uint64_t held_ = 0;
+  std::vector<std::string> names_;
+  std::map<std::uint32_t, std::uint32_t> waiter_timers_;  // by partition
+};
+
+/// Returns a record's value with all locks released, or nullopt to drop the record. Locks and
+/// fences get `token`, which makes all earlier tokens stale. The result may point into `scratch`.
+[[nodiscard]] std::optional<std::string_view> without_locks(std::string_view key,
+                                                            std::string_view value, Revision token,
+                                                            std::string& scratch);
+/// Resets a record of per-user resource counts to force a recount. Nullopt drops the record.
+[[nodiscard]] std::optional<std::string_view> with_holdings_uncounted(std::string_view key,
+                                                                      std::string_view value,
+                                                                      std::string& scratch);
+
+}  // namespace cairn::kv

@@ -1,0 +1,89 @@
+// Moves a restored store to another revision: back within its history, or forward by the changes of
+// a continuous backup. Items get their values and revisions of that time, and the counters and
+// timers that depend on items are rebuilt to match. The result is the same on all members.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "cairn/kv/error.h"
+#include "cairn/kv/restore.h"
+#include "kv/backup/backup_format.h"
+#include "kv/cluster/placement/partition_map.h"
+#include "kv/command/codec/limits.h"
+#include "kv/command/codec/quota_command.h"
+#include "kv/engine/core/timeline.h"
+#include "kv/engine/engine.h"
+#include "kv/engine/history/history_records.h"
+#include "kv/engine/storage/database.h"
+#include "kv/offline/backups/change_file.h"
+
+namespace cairn::kv {
+
+/// How far a backup's revisions may be ahead of its date. A restore puts revisions a minute ahead.
+inline constexpr Revision kAheadOfBackupMax = Revision{90'000} << kRevisionCounterBits;
+
+/// Collects the extent and settings of the history during a scan of a backup.
+class HistoryCensus : public BackupVisitor {
+ public:
+  bool header(const BackupHeader& header) override;
+  bool partition_begin(std::uint32_t partition, const StreamHead& head) override;
+  bool entry(std::uint32_t partition, std::string_view key, std::string_view value) override;
+
+  /// Fails with kConfiguration unless every partition's history covers `revision`.
+  [[nodiscard]] Result<void> covers(Revision revision, bool by_time) const;
+  /// oldest() and newest() bound the revisions that covers() accepts.
+  [[nodiscard]] Revision oldest() const;
+  [[nodiscard]] Revision newest() const { return newest_; }
+  [[nodiscard]] bool has_history() const;
+  [[nodiscard]] HistorySettings settings_of(std::uint32_t partition) const;
+  /// Returns the quotas of all partitions, since a quota may have moved with its keys.
+  [[nodiscard]] const QuotaRecords& quotas() const { return quotas_; }
+  /// Says whether the partition that has granted the lease would still renew it.
+  [[nodiscard]] bool has_lease(LeaseId id) const { return leases_.contains(id); }
+
+ private:
+  std::set<LeaseId> leases_;
+  QuotaRecords quotas_;
+  Revision newest_ = 0;
+  Revision date_ = 0;  // when the backup was begun
+  bool has_one_revision_ = false;
+  std::vector<Misdated> misdated_;
+  std::map<std::uint32_t, Revision> oldest_;
+  std::map<std::uint32_t, HistorySettings> settings_;
+};
+
+/// Returns a record's value with history retention set to the maximum. A restore raises the
+/// revision, which would otherwise expire the oldest history. The result may point into `scratch`.
+[[nodiscard]] std::string_view with_endless_history(std::string_view key, std::string_view value,
+                                                    std::string& scratch);
+
+/// The changes that follow a backup.
+struct LaterChanges {
+  Revision after = 0, upto = 0;
+  bool has_access_control = false;
+  /// Passes all of them to the function, in order.
+  std::function<Result<void>(const std::function<void(const SavedChange&)>&)> read{};
+  std::function<void(std::uint64_t bytes)> merged{};  // for reports of progress
+};
+
+struct Rewind {
+  wal::FileSystem& files;
+  Engine& engine;
+  const PartitionMap& map;
+  const HistoryCensus& history;
+  const RestoreOptions& options;
+  const LaterChanges* later;  // If it is null, the groups go back to RestoreOptions::at.
+  RewindLosses& losses;
+};
+
+/// Rewinds all groups, which must have no prepared transactions. Their history starts empty, with
+/// the same settings, and each owns what the map gives it.
+[[nodiscard]] Result<void> rewind_groups(const Rewind& job);
+
+}  // namespace cairn::kv
