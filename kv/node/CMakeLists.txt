@@ -104,18 +104,18 @@ cairn_library(kv_node
   hosting/peers/link_monitor.cc
   hosting/peers/refusals.cc
   hosting/peers/round_trips.cc
-  hosting/replication/backup_cuts.cc
-  hosting/replication/backups.cc
+  hosting/backups/backup_cuts.cc
+  hosting/backups/backups.cc
   hosting/replication/catch_up.cc
-  hosting/replication/compaction.cc
-  hosting/replication/garbage_manager.cc
+  hosting/maintenance/compaction.cc
+  hosting/maintenance/garbage_manager.cc
   hosting/replication/log_archive.cc
   hosting/replication/member_positions.cc
-  hosting/replication/memory_budget.cc
-  hosting/replication/merge_monitor.cc
+  hosting/maintenance/memory_budget.cc
+  hosting/maintenance/merge_monitor.cc
   hosting/replication/log_rescue.cc
   hosting/replication/log_retention.cc
-  hosting/replication/upkeep.cc
+  hosting/maintenance/upkeep.cc
   hosting/runtime/health_log.cc
   hosting/runtime/node_log.cc
   hosting/runtime/tracer.cc

@@ -1,4 +1,4 @@
-#include "kv/node/hosting/replication/flush_schedule.h"
+#include "kv/node/hosting/maintenance/flush_schedule.h"
 
 #include <gtest/gtest.h>
 

@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "kv/node/hosting/replication/compaction.h"
+#include "kv/node/hosting/maintenance/compaction.h"
 #include "kv/node/hosting/runtime/ticker.h"
 #include "tests/kv/node/bench.h"
 

@@ -1,4 +1,4 @@
-#include "kv/node/hosting/replication/write_pause.h"
+#include "kv/node/hosting/disk/write_pause.h"
 
 #include <gtest/gtest.h>
 

@@ -40,11 +40,10 @@ enum class RequestKind : std::uint16_t {
       22,       // an auth revision -> a newer policy, if there is one: kv/node/access/policy_copy.h
   kQuota = 24,  // QuotaAsk -> QuotaRecords: kv/node/limits/quota_partitions.h
   // From feature level 5 on.
-  kReshard = 29,   // ReshardRequest -> ReshardPlan without its moves
-  kProgress = 30,  // a group -> its progress: kv/node/service/revisions/closed_revisions.h
-  kPoll = 31,      // the PollTerms of kv/node/watch/poll.h, and the body of a kRelayed
-  kBackupCut =
-      32,  // keeps a group's state at a revision: kv/node/hosting/replication/backup_cuts.h
+  kReshard = 29,       // ReshardRequest -> ReshardPlan without its moves
+  kProgress = 30,      // a group -> its progress: kv/node/service/revisions/closed_revisions.h
+  kPoll = 31,          // the PollTerms of kv/node/watch/poll.h, and the body of a kRelayed
+  kBackupCut = 32,     // keeps a group's state at a revision: kv/node/hosting/backups/backup_cuts.h
   kLeaseDetails = 33,  // one lease in one partition: kv/node/service/leases/lease_branches.h
   kRoom = 34,  // RoomRequest -> nothing, or kDiskFull: kv/node/service/resharding/handover.h
   // An older node refuses kPing and kKeepLead, which does no harm.
@@ -53,7 +52,7 @@ enum class RequestKind : std::uint16_t {
   // From feature level 6 on.
   kLoad = 47,  // LoadReport -> nothing: kv/node/hosting/peers/disk_load.h
   // An older node refuses kWriteRate, and so does not wait for the sender's merges.
-  kWriteRate = 52,  // WriteRateReport -> nothing: kv/node/hosting/replication/merge_monitor.h
+  kWriteRate = 52,  // WriteRateReport -> nothing: kv/node/hosting/maintenance/merge_monitor.h
   // From feature level 8 on.
   kWatchedRanges = 56,  // a group and a list of KeyRange -> nothing: kv/node/watch/watches.h
   kPositions = 60,  // PositionReports -> nothing: kv/node/hosting/replication/member_positions.h

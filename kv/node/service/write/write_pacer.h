@@ -1,5 +1,5 @@
 // Limits the writes of the partitions that this node leads to what their replicas can merge
-// (kv/node/hosting/replication/merge_monitor.h), what the log can commit (log_window.h), and what
+// (kv/node/hosting/maintenance/merge_monitor.h), what the log can commit (log_window.h), and what
 // background jobs can follow (allowance.h). A write waits here before it enters the log, so if its
 // time runs out, it is refused as not committed. Only the event loop uses this class.
 #pragma once
@@ -18,9 +18,9 @@
 #include "cairn/kv/error.h"
 #include "cairn/kv/status.h"
 #include "kv/command/codec/command.h"
+#include "kv/node/hosting/maintenance/merge_monitor.h"
 #include "kv/node/hosting/peers/replica_set.h"
 #include "kv/node/hosting/peers/round_trips.h"
-#include "kv/node/hosting/replication/merge_monitor.h"
 #include "kv/node/hosting/runtime/debouncer.h"
 #include "kv/node/hosting/runtime/node_runtime.h"
 #include "kv/node/hosting/runtime/samples.h"

@@ -16,7 +16,7 @@
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/command/codec/lease_id.h"
 #include "kv/engine/engine.h"
-#include "kv/node/hosting/replication/backup_cuts.h"
+#include "kv/node/hosting/backups/backup_cuts.h"
 #include "kv/node/replica/member/replica.h"
 #include "kv/node/replica/member/roles.h"
 #include "kv/node/replica/read/reads.h"

@@ -15,7 +15,7 @@
 #include "kv/engine/storage/values/value_placement.h"
 #include "kv/node/hosting/disk/disk_guard.h"
 #include "kv/node/hosting/disk/node_storage.h"
-#include "kv/node/hosting/replication/write_pause.h"
+#include "kv/node/hosting/disk/write_pause.h"
 #include "kv/node/hosting/runtime/node_runtime.h"
 #include "kv/node/replica/member/lifecycle.h"
 

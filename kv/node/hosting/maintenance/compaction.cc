@@ -1,4 +1,4 @@
-#include "kv/node/hosting/replication/compaction.h"
+#include "kv/node/hosting/maintenance/compaction.h"
 
 namespace cairn::kv {
 

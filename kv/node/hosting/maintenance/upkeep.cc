@@ -1,4 +1,4 @@
-#include "kv/node/hosting/replication/upkeep.h"
+#include "kv/node/hosting/maintenance/upkeep.h"
 
 #include <algorithm>
 #include <cstdint>

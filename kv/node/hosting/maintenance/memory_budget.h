@@ -7,9 +7,9 @@
 
 #include "kv/node/hosting/disk/disk_guard.h"
 #include "kv/node/hosting/disk/node_storage.h"
+#include "kv/node/hosting/maintenance/compaction.h"
+#include "kv/node/hosting/maintenance/upkeep.h"
 #include "kv/node/hosting/peers/replica_set.h"
-#include "kv/node/hosting/replication/compaction.h"
-#include "kv/node/hosting/replication/upkeep.h"
 #include "kv/node/hosting/runtime/node_runtime.h"
 
 namespace cairn::kv {

@@ -1,4 +1,4 @@
-#include "kv/node/hosting/replication/backups.h"
+#include "kv/node/hosting/backups/backups.h"
 
 #include <algorithm>
 #include <vector>

@@ -1,4 +1,4 @@
-#include "kv/node/hosting/replication/merge_monitor.h"
+#include "kv/node/hosting/maintenance/merge_monitor.h"
 #include "kv/engine/storage/database.h"
 
 #include <algorithm>

@@ -1,4 +1,4 @@
-#include "kv/node/hosting/replication/garbage_manager.h"
+#include "kv/node/hosting/maintenance/garbage_manager.h"
 #include "kv/engine/storage/database.h"
 
 #include <algorithm>

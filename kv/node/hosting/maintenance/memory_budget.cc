@@ -1,4 +1,4 @@
-#include "kv/node/hosting/replication/memory_budget.h"
+#include "kv/node/hosting/maintenance/memory_budget.h"
 
 #include <chrono>
 #include <memory>

@@ -1,4 +1,4 @@
-#include "kv/node/hosting/replication/backup_cuts.h"
+#include "kv/node/hosting/backups/backup_cuts.h"
 
 #include <algorithm>
 #include <chrono>
