@@ -15,7 +15,7 @@ SHELLS = ("sh", "bash", "shell", "console")
 TRANSCRIPTS = {"docs/lessons/": "tests/lab/lessons_test.py",
                "docs/demos.md": "tests/demos/demos_test.py"}
 
-_FENCE = re.compile(r"^(?: *<!-- ([^\n]*) -->\n)? *```(\w*)\n(.*?)^ *```$", re.M | re.S)
+_FENCE = re.compile(r"^(?: *<!-- ([^\n]*) -->\n)? *```([\w+]*)\n(.*?)^ *```$", re.M | re.S)
 _COMMAND = (r"(?:\$ \w|(?:\S*/)?(?:kv(?:d|ctl|bench|sim|lab)|curl|cmake|ctest|sudo) [-\w']"
             r"|(?:\./)?tools/[\w-]+(?: -|$))")
 _LINK = re.compile(r"\]\((?!\w+:)([^)#\s]*)(?:#([^)\s]*))?\)")

@@ -26,7 +26,8 @@ class Standbys(unittest.TestCase):
         self.copies = {}
 
     def start(self, name):
-        with open(self.home / f"{name}.out", "a") as out, open(self.home / f"{name}.err", "w") as err:
+        with (open(self.home / f"{name}.out", "a") as out,
+              open(self.home / f"{name}.err", "w") as err):
             self.copies[name] = self.enterContext(subprocess.Popen(
                 [COUNTER, name, self.home / name, *self.peers], stdout=out, stderr=err))
         self.addCleanup(self.copies[name].kill)

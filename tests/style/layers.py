@@ -68,7 +68,8 @@ CORE_NEVER = (
 
 # What an embedding program must not need in order to include a public header.
 PUBLIC_NEVER = ("capnp", "kj/", "leveldb", "xxhash", "boost/json", "boost/beast")
-PUBLIC_ASIO = tuple(f"kv/include/cairn/kv/{name}.h" for name in ("async", "initiate", "pending_call"))
+PUBLIC_ASIO = ("kv/include/cairn/kv/async.h", "kv/include/cairn/kv/initiate.h",
+               "kv/include/cairn/kv/pending_call.h")
 
 # clang 14 or gcc 12 does not have them, or not whole.
 NOWHERE = ("format", "expected", "source_location", "bits/stdc++.h", "cassert", "assert.h")
