@@ -21,6 +21,8 @@ constexpr std::chrono::milliseconds kBackupClockSlack{60'000};
 /// events keep running out does not spend its time on backups.
 constexpr int kBaseBackoff = 4;
 constexpr std::chrono::seconds kBaseBackoffMin{1};
+/// How long `kvctl backup --now` waits for the writer after a hole, beyond three change files.
+constexpr std::chrono::seconds kRestorableWaitMin{30};
 /// A user, a role and a token are usually made together, and one backup should have them all.
 constexpr std::chrono::seconds kRightsGatherTime{5};
 constexpr std::chrono::hours kRightsBackupEvery{1};
@@ -214,7 +216,8 @@ void FullBackups::ask_for_present(Node& node, const Callback<Present>& done) {
 /// node than the writer, so an immediate answer would promise too much. The answer waits until the
 /// writer has made its own backup, or has shipped a file that was closed after this backup was
 /// recorded, and so names it. That file counts only if there was no further hole since the backup
-/// began, because the backup might then lie before that hole's end.
+/// began, because the backup might then lie before that hole's end. If the store is idle and the
+/// writer cannot ship its own backup, neither ever happens, so the wait has a limit.
 void FullBackups::answer_once_restorable(HeldAnswer& held) {
   if (auto present = held.asking.take(); present && *present) held.present = **present;
   bool may_answer = view_.order == 0 || context_.plan.changes_every.count() == 0;
@@ -226,6 +229,14 @@ void FullBackups::answer_once_restorable(HeldAnswer& held) {
   }
   if (may_answer) {
     answer_orders(held.order, held.made);
+    held_.reset();
+  } else if (context_.now >= held.since + kRestorableWaitMin + 3 * context_.plan.changes_every) {
+    const std::string text = held.made.file +
+                             " is shipped and restores by its name, but a restore of the folder "
+                             "may refuse it until node " +
+                             std::to_string(view_.changes.writer) +
+                             " ships a file: see kvctl status";
+    answer_orders(held.order, Error(Errc::kTimeout, text));
     held_.reset();
   } else if (!held.present && !held.asking.is_running() && context_.now >= held.asks_after) {
     held.asks_after = context_.now + kClaimRetry;
@@ -340,7 +351,7 @@ void FullBackups::release_claim() {
     // backups, which its change files name from their start, and any backup below feature level 10.
     if (reasons_.order == 0 || reasons_.request != 0 || !view_.names_histories)
       return answer_orders(reasons_.order, *made);
-    held_ = HeldAnswer{reasons_.order, **made, chain_began_};
+    held_ = HeldAnswer{reasons_.order, **made, chain_began_, context_.now};
     return;
   }
   ++failures_;

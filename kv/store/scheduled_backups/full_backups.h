@@ -79,6 +79,7 @@ class FullBackups {
     std::uint64_t order = 0;
     BackupStatus made;
     Revision chain_began = 0;  // as known when the backup began
+    Micros since{0};
     Awaited<Present> asking{};
     Micros asks_after{0};
     std::optional<Present> present{};

@@ -62,6 +62,16 @@ TEST(BackupAfterAHole, OrderedAtAnotherNodeOfAnIdleStore_EndsTheWritersPause) {
   expect_folder_to_restore(s);
 }
 
+TEST(BackupAfterAHole, OrderedWhileTheWriterShipsNothing_SaysHowItRestores) {
+  BackupStory s(3);
+  s.plan.changes_every = seconds{1};
+  const NodeId other = other_node_after_hole(s);
+  const auto order = s.world.request(other, BeginBackupRequest{.by_schedule = true});
+  ASSERT_TRUE(s.world.run_until([&] { return order->done(); }, seconds{60}));
+  ASSERT_FALSE(order->ok());
+  EXPECT_NE(order->answer->error().detail.find("restores by its name"), std::string::npos);
+}
+
 TEST(BackupAfterAHole, PushesNoRegularOneOut_AndReplacesThatOfTheHoleBefore) {
   BackupStory s(1);
   s.plan.every = seconds{100};
