@@ -174,8 +174,9 @@ class BackupOperator {
     };
     if (!world_.run_until(has_ended, plan_.stop_timeout + std::chrono::milliseconds{1200}))
       world_.fail("BACKUP-STOP: the schedule of node " + std::to_string(id) + " outlasts its time");
+    const std::string warning = "node " + std::to_string(id) + ": the backup stops with work left";
     if (had_turn && host->lives() && has_released &&
-        world_.recent_log().find("stops with work left") == std::string::npos)
+        world_.recent_log().find(warning) == std::string::npos)
       pasts_.expect_shipped(destination(), pasts_.present().acknowledged, "a clean stop");
   }
 

@@ -62,6 +62,7 @@ class LostFiles {
     if (!restart_with_room()) return fail("the cluster does not serve after a restart");
     story_.clear();
     lack_segments_.clear();
+    have_bad_logs_.clear();
     may_need_recovery_ = false;
     const auto setting = static_cast<Setting>(draw(kSettingNames));
     const std::set<NodeId> victims = one_in(3) ? std::set{any_node()} : nodes_;
@@ -123,10 +124,12 @@ class LostFiles {
       case Mishap::kOldestEmptied:
       case Mishap::kNewestEmptied:
         may_need_recovery_ = true;
+        have_bad_logs_.insert(id);
         return disk.resize_file(
             mishap == Mishap::kOldestEmptied ? segments.front() : segments.back(), 0);
       case Mishap::kBadSectorInLog:
         may_need_recovery_ = true;
+        have_bad_logs_.insert(id);
         return spoil(id, segments);
       case Mishap::kBadSectorInTable:
         // Once the log is trimmed only another node can replace a table, so one node loses one.
@@ -180,7 +183,7 @@ class LostFiles {
   /// that would replace an unreadable log. The operator then saves the keys by reading them.
   void read_out_faulted(const std::set<NodeId>& were_full) {
     for (const NodeId id : were_full) {
-      if (!world_.running(id) || (!may_need_recovery_ && id != bad_table_at_)) continue;
+      if (!world_.running(id) || (!have_bad_logs_.contains(id) && id != bad_table_at_)) continue;
       const auto is_fault = [](const std::string& why) { return why.starts_with("fenced"); };
       if (std::ranges::none_of(world_.node(id).not_ready_reasons(), is_fault)) continue;
       if (world_.node(id).status().disk.full) continue;
@@ -330,7 +333,7 @@ class LostFiles {
   World& world_;
   std::map<std::string, std::uint64_t>& probes_;
   raft::Random chance_;
-  std::set<NodeId> nodes_, full_, lack_segments_;
+  std::set<NodeId> nodes_, full_, lack_segments_, have_bad_logs_;
   std::map<NodeId, std::uint64_t> disk_bytes_;
   std::map<NodeId, std::string> refusals_;  // of nodes that do not start
   const std::shared_ptr<Keys> acknowledged_ = std::make_shared<Keys>();  // Calls may outlive this.
