@@ -75,6 +75,7 @@ class Properties(Bench):
             self.assertEqual((report["ops"], report["clients"], settings["keys"],
                               settings["value_size"], settings["distribution"]),
                              (600, 2, 30, 300, "zipfian"))
+            self.assertEqual(settings["mix"], "75.0 % get, 25.0 % put")
             methods = collections.Counter(request[0] for request in self.door.requests[30:])
             self.assertAlmostEqual(methods["GET"], 450, delta=40)
             self.assertEqual([line.split()[-4] for line in self.said.splitlines()

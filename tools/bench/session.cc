@@ -181,6 +181,7 @@ void Session::describe() {
   report_.value_size = work.value_size;
   report_.seed = work.seed;
   report_.reads_percent = work.mix->reads() / 10.0;
+  report_.mix = text_of(*work.mix);
   report_.writes = writes();
   report_.scan_length = work.scan_length;
   const Clock::duration duration = options_.ramp ? options_.ramp->hold : options_.phase.duration;

@@ -127,7 +127,6 @@ class YcsbReader {
       if (is_proportion(name) && parse_decimal(value) != 0.0)
         return refuse(name, "kvbench has no such operation, so the mix would differ");
     if (total == 0) return refuse("readproportion", "it is 0, and so are all other proportions");
-    std::string text;
     double sum = 0;
     unsigned dealt = 0;
     for (std::size_t i = 0; i < weights.size(); ++i) {
@@ -137,10 +136,8 @@ class YcsbReader {
       dealt += mix.per_mille[i];
       if (mix.per_mille[i] == 0 || weights[i] < 0.00099 * total)
         return refuse(kProportions[i].first, "kvbench has no share below 0.001 but 0");
-      text += (text.empty() ? "" : ", ") + fixed(mix.per_mille[i] / 10.0, 1) + " % " +
-              kind_name(static_cast<Kind>(i));
     }
-    say("the properties give " + text);
+    say("the properties give " + text_of(mix));
   }
 
   /// A record is one value here, which is always read and written whole.

@@ -62,6 +62,7 @@ struct Report {
   std::uint64_t seed = 0;
   std::string chaos;
   double reads_percent = 0;
+  std::string mix;  // the share of each kind of operation
   bool writes = true;
   std::uint64_t scan_length = 0;
   double duration = 0;          // in seconds, as it was asked for; 0: a count ends the run

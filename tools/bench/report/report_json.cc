@@ -256,7 +256,7 @@ void add_setting(JsonWriter& json, const Report& report) {
   json.text("chaos", report.chaos).text("endpoints", report.endpoints);
   json.text("node_flags", report.node_flags).decimal("reads_percent", report.reads_percent, 1);
   json.number("scan_length", report.scan_length).decimal("duration_seconds", report.duration, 3);
-  json.number("readers", report.readers).truth("writes", report.writes);
+  json.number("readers", report.readers).truth("writes", report.writes).text("mix", report.mix);
   json.number("connections", report.shown().tally.applied.connections_asked).close();
   const Environment& e = report.environment;
   json.open("environment").text("cpu", e.cpu).number("cores", e.cores).text("kernel", e.kernel);

@@ -99,6 +99,17 @@ std::uint64_t operations_of(const Work& work, const Phase& phase) {
   return phase.operations;
 }
 
+std::string text_of(const Mix& mix) {
+  std::string text;
+  for (std::size_t i = 0; i < kKinds; ++i) {
+    const unsigned share = mix.per_mille[i];
+    if (share == 0) continue;
+    text += (text.empty() ? "" : ", ") + std::to_string(share / 10) + '.' +
+            std::to_string(share % 10) + " % " + kind_name(static_cast<Kind>(i));
+  }
+  return text;
+}
+
 const Mix* find_mix(std::string_view name) {
   const auto at = std::find_if(mixes().begin(), mixes().end(),
                                [name](const Mix& mix) { return mix.name == name; });

@@ -45,6 +45,8 @@ struct Mix {
     return share(Kind::kGet) + share(Kind::kScan) + share(Kind::kList);
   }
 };
+/// Returns the shares, such as "95.0 % get, 5.0 % put".
+[[nodiscard]] std::string text_of(const Mix& mix);
 [[nodiscard]] const std::vector<Mix>& mixes();
 [[nodiscard]] const Mix* find_mix(std::string_view name);
 
