@@ -164,7 +164,7 @@ class Restore(unittest.TestCase):
 
     def test_the_settings_of_other_programs_outlast_emptying_and_restoring(self):
         page = (pathlib.Path(__file__).parents[3] / "docs/disks.md").read_text()
-        empty, = (line for line in page.splitlines() if line.startswith("find /var/lib/cairn"))
+        empty, = (line for line in page.splitlines() if line.startswith("cd /var/lib/cairn"))
         with Cluster(1) as cluster:
             node = cluster.nodes[0]
             settings = pathlib.Path(node.data_dir, ".config/rclone/rclone.conf")

@@ -141,10 +141,9 @@ void LogRescue::strand() {
   const std::string why =
       cause_ +
       ", and the database cannot be flushed, so this node has its last writes only in memory: "
-      "unless other nodes have them, save the keys before you restart it, with kvctl export or a "
-      "scan in C++; in a cluster the scan must be eventual, as in kvctl scan --consistency "
-      "eventual "
-      "--output json";
+      "unless other nodes have them, save the keys before you restart it, with kvctl export '' or "
+      "a scan in C++; in a cluster the scan must be eventual, as in "
+      "kvctl scan --consistency eventual --output json";
   life_.withdraw(why);
   life_.report(Error(Errc::kFenced, why));
 }
