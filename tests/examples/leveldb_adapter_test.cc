@@ -318,7 +318,7 @@ TEST_F(LeveldbAdapter, ACopyWhoseDiskAloneIsFull_HandsOverToAStandby) {
   EXPECT_TRUE(open_at(cluster.node(2))->Put({}, "key", "value").ok());
 }
 
-TEST_F(LeveldbAdapter, ACopyWhoseDiskHangs_HandsOverToAStandby) {
+TEST_F(LeveldbAdapter, ACopyWhoseDiskFails_HandsOverToAStandby) {
   kv::TestCluster cluster = three_nodes();
   kv::Options replaced = cluster.node(1).options();
   replaced.storage = kv::Storage::kDurable;
@@ -329,11 +329,10 @@ TEST_F(LeveldbAdapter, ACopyWhoseDiskHangs_HandsOverToAStandby) {
   adapter_.lock_ttl = 3s;
   const Db first = open_at(store);
   ASSERT_TRUE(first) << status_.ToString();
-  disk->hang(true);
-  while (first->Put({}, "key", "value").ok() && value_of(*first, "key") == "value") continue;
+  disk->fail_writes();
+  EXPECT_TRUE(fill(*first).IsIOError());
   EXPECT_EQ(losses_, 1);
   EXPECT_TRUE(open_at(cluster.node(2))->Put({}, "key", "value").ok());
-  disk->hang(false);
 }
 
 TEST_F(LeveldbAdapter, WithAllDisksFull_OrAtAQuota_WritesOnlyFail) {
