@@ -18,7 +18,8 @@ class ChangeNotifier {
   explicit ChangeNotifier(Host& host) : host_(host) {}
 
   void start();
-  /// Calls on_change if anything has changed, unless the previous call has not returned yet.
+  /// Calls Options::on_change if readiness, leaders or members differ from its last report. That
+  /// callback may run on the program's executor. While it still does, the next report waits.
   void look();
 
  private:

@@ -53,8 +53,9 @@ class ChangeQueue {
   void follow(const ChangeBackupStatus& status) {
     if (status.began == next_.began) recorded_ = status.seen.revision;
   }
-  /// Closes the open file, and goes on at a later point of the same chain, which needs a full
-  /// backup.
+  /// Closes the open file, and goes on at `mark`, up to which an earlier writer has read. The
+  /// changes between may lie only on that writer's disk and never be shipped, so a full backup must
+  /// follow.
   void skip_to(HistoryMark mark);
   /// Deletes old change files while the disk is short of space. Fails with kDiskFull if the disk or
   /// the queue still has no room for more changes.

@@ -95,7 +95,9 @@ class ChangeWriter {
 
   ScheduleContext& context_;
   const BackupView& view_ = context_.view;
-  /// Names where the files end up. Files in a new place need a full backup beside them.
+  /// A hash of the place where the files end up: the destination of `ship`, or without that this
+  /// node's own directory. The shared status keeps the last writer's hash. If the two differ, a
+  /// full backup is due, because change files restore only together with one in the same place.
   const std::uint64_t destination_;
   State state_ = State::kStandby;
   ChangeQueue queue_{context_};
