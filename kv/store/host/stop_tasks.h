@@ -18,7 +18,8 @@ namespace cairn::kv {
 /// Any thread may use this class. It must be owned by a shared pointer.
 class StopTasks : public std::enable_shared_from_this<StopTasks> {
  public:
-  /// The longest wait for the tasks. Without a quorum none can finish, and a stop must not hang.
+  /// The longest wait for the tasks. They release locks and leases, which are replicated writes.
+  /// Without a quorum those cannot finish, and a stop must not hang.
   static constexpr std::chrono::milliseconds kWaitMax{500};
 
   /// Adds a task, which counts as unfinished until the returned handle is dropped. If the stop has

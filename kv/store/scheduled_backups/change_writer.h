@@ -57,7 +57,8 @@ class ChangeWriter {
   [[nodiscard]] State state() const { return state_; }
   [[nodiscard]] std::uint64_t cluster() const { return queue_.cluster(); }
   [[nodiscard]] bool is_claimed_by_another() const;
-  /// Says whether its first file is about to be closed. A full backup follows that one.
+  /// A new writer begins with a change file, even an empty one. This says that it has yet to make
+  /// that file. The schedule then begins no full backup, so that the file comes first.
   [[nodiscard]] bool is_beginning() const {
     return state_ == State::kSaving && must_show_history_ && saving_ && !queue_.has_open_file();
   }
@@ -124,9 +125,10 @@ class ChangeWriter {
   Revision claimed_at_ = 0, closes_at_ = 0, hole_after_ = 0;
   std::optional<Micros> closing_since_;
   std::uint64_t polled_ms_ = 0, caught_up_ms_ = 0;  // The watch has all writes before the latter.
-  /// Whether change files are marked as written under access control, which keeps a restore from
-  /// exposing them. The watch lags behind the store, so the mark stays after access control is
-  /// turned off, until a poll that began later has caught up.
+  /// Whether change files are marked as written under access control. They hold no users or rights,
+  /// so on a full backup from before access control was turned on, their keys would be open to all.
+  /// The mark lets a restore notice that. The watch lags behind the store, so the mark stays after
+  /// access control is turned off, until a poll that began later has caught up.
   bool has_access_control_ = false, polled_with_access_control_ = false;
   bool is_behind_ = false;
 

@@ -64,7 +64,8 @@ class Schedule {
   [[nodiscard]] Error what_is_left(const Flush& flush) const;
   [[nodiscard]] std::string unshipped_changes_text() const;
   void end_flush(const Result<void>& outcome);
-  /// Logs only the first text of a stop.
+  /// Warns that a stop leaves work unshipped. Both the last flush and the handover to another
+  /// writer can find that, so only the first call logs.
   void log_work_left(const std::string& text);
 
   ScheduleContext context_;

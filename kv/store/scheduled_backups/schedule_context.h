@@ -49,8 +49,9 @@ class ScheduleSeams {
   [[nodiscard]] virtual std::function<void()> waker() = 0;
 };
 
-/// A future that is polled. A step must not block, so it starts a call or slow work here, and a
-/// later step takes the result.
+/// A future that is polled. The schedule is a state machine that one thread advances in short
+/// steps. A step that waited for a quorum or for `ship` would hold up all the rest, such as the
+/// renewal of the writer's claim. So it starts such work here, and a later step takes the result.
 template <class T>
 class Awaited {
  public:
