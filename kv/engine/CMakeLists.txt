@@ -131,7 +131,7 @@ cairn_includes_xxhash(storage/common/hash.cc)
 if(NOT CAIRN_SANITIZE)
   cairn_compile_alone(storage/leveldb/leveldb_base.cc)
   set_source_files_properties(storage/leveldb/leveldb_base.cc PROPERTIES
-                              COMPILE_OPTIONS -fno-rtti SKIP_PRECOMPILE_HEADERS ON)
+                              COMPILE_OPTIONS $<$<NOT:$<BOOL:${MSVC}>>:-fno-rtti> SKIP_PRECOMPILE_HEADERS ON)
 endif()
 target_link_libraries(cairn_kv_engine
   PUBLIC cairn::kv_command cairn::kv_placement cairn::raft cairn::wal Boost::headers

@@ -6,6 +6,7 @@
 #include <system_error>
 
 #include "kv/command/codec/txn_codec.h"
+#include "kv/command/util/overflow.h"
 
 namespace cairn::kv::calls {
 namespace {
@@ -14,7 +15,7 @@ constexpr std::uint32_t kListedMax = 10'000;
 
 Result<std::int64_t> checked_sum(std::int64_t a, std::int64_t b) {
   std::int64_t sum = 0;
-  if (__builtin_add_overflow(a, b, &sum))
+  if (add_overflows(a, b, sum))
     return Error(Errc::kOutOfRange, "the sum of an add does not fit 64 bits");
   return sum;
 }

@@ -108,6 +108,8 @@ file(READ report/page.css report_style)
 file(READ report/page.js report_script)
 file(READ report/moves.js report_moves)
 string(APPEND report_script "${report_moves}")
+# MSVC takes 16 KB in one string literal, so each paragraph of the script gets its own.
+string(REPLACE "\n\n" "\n\n)~~~\" R\"~~~(" report_script "${report_script}")
 configure_file(report/report_template.cc.in report_template.cc @ONLY)
 target_sources(cairn_sim PRIVATE
   report/report.cc report/report_page.cc ${CMAKE_CURRENT_BINARY_DIR}/report_template.cc)

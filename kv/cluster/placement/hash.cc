@@ -6,11 +6,6 @@
 #include <xxhash.h>
 
 namespace cairn::kv {
-namespace {
-
-__extension__ using Wide = unsigned __int128;
-
-}  // namespace
 
 std::uint64_t hash_bytes(std::string_view bytes, const HashParams& params) {
   if (params.id != kHashXxh3) throw std::logic_error("hash_bytes: unknown hash id");
@@ -26,12 +21,16 @@ std::string_view hashed_part(std::string_view key) {
 }
 
 std::uint32_t partition_at(std::uint64_t position, std::uint32_t partitions) {
-  return static_cast<std::uint32_t>((Wide{position} * partitions) >> 64);
+  // position × partitions / 2^64, by halves, because not every compiler has integers of 128 bits.
+  const std::uint64_t carry = (position & UINT32_MAX) * partitions >> 32;
+  return static_cast<std::uint32_t>(((position >> 32) * partitions + carry) >> 32);
 }
 
 std::uint64_t partition_start(std::uint32_t partition, std::uint32_t partitions) {
-  // The least h with h × partitions >= partition × 2^64.
-  return static_cast<std::uint64_t>(((Wide{partition} << 64) + partitions - 1) / partitions);
+  // The least h with h × partitions >= partition × 2^64, by long division with digits of 32 bits.
+  const std::uint64_t high = std::uint64_t{partition} << 32;
+  const std::uint64_t low = high % partitions << 32;
+  return (high / partitions << 32) + (low + partitions - 1) / partitions;
 }
 
 }  // namespace cairn::kv

@@ -10,6 +10,7 @@
 #include "kv/command/codec/lifetime_word.h"
 #include "kv/command/codec/limits.h"
 #include "kv/command/codec/txn_codec.h"
+#include "kv/command/util/overflow.h"
 
 namespace cairn::kv {
 
@@ -216,7 +217,7 @@ void TxnPlanner::add(const TxnOp& op, TxnOpResult& result) {
   const std::optional<Item> item = stored_item(op.key);
   const std::int64_t number = item ? number_in(*item) : 0;
   if (stopped()) return;
-  if (__builtin_add_overflow(number, op.by, &result.number)) return refuse(Errc::kOutOfRange);
+  if (add_overflows(number, op.by, result.number)) return refuse(Errc::kOutOfRange);
   const bool keeps = op.keep_ttl && item && lifetime_word(*item) != 0;
   put({.key = op.key,
        .value = plan_.texts.emplace_front(std::to_string(result.number)),

@@ -4,6 +4,8 @@
 #include <charconv>
 #include <compare>
 
+#include "kv/command/util/overflow.h"
+
 namespace cairn::kv::sim {
 
 namespace {
@@ -126,7 +128,7 @@ class TxnBranch {
     const std::optional<std::int64_t> number = decimal_in(before != nullptr ? before->value : "0");
     if (!number)
       effect_.error = Errc::kNotANumber;
-    else if (__builtin_add_overflow(*number, op.by, &result.number))
+    else if (add_overflows(*number, op.by, result.number))
       effect_.error = Errc::kOutOfRange;
     const bool keeps = op.keep_ttl && before != nullptr && before->lease != 0;
     put(op, std::to_string(result.number), keeps ? before->lease : op.lease, result);

@@ -5,6 +5,8 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "wal/port/prefetch.h"
+
 namespace cairn::kv {
 
 /// Prefetches the start of `bytes`; the processor predicts the rest. Any address may be given.
@@ -13,12 +15,8 @@ inline void fetch_memory(const void* begin, std::size_t bytes = 1) noexcept {
   const std::size_t offset = reinterpret_cast<std::uintptr_t>(begin) % kLineBytes;
   const std::size_t lines =
       (offset + std::min(bytes, kFetchedBytesMax) + kLineBytes - 1) / kLineBytes;
-  for (std::size_t line = 0; line < lines; ++line) {
-    __builtin_prefetch(static_cast<const char*>(begin) + line * kLineBytes);
-    // Without this, gcc considers a function that only prefetches to have no effect, and removes
-    // its calls.
-    asm volatile("");
-  }
+  for (std::size_t line = 0; line < lines; ++line)
+    port::prefetch_line(static_cast<const char*>(begin) + line * kLineBytes);
 }
 
 }  // namespace cairn::kv

@@ -17,6 +17,12 @@
 // the function of its own build, so the linker's error names what the program needs.
 #if defined(_LIBCPP_VERSION)
 #define CAIRN_MATCHING_BUILD needs_a_cairn_that_is_built_with_libcxx
+#elif defined(_MSVC_STL_VERSION) && _ITERATOR_DEBUG_LEVEL == 0
+#define CAIRN_MATCHING_BUILD needs_a_cairn_that_is_built_with_ITERATOR_DEBUG_LEVEL_0
+#elif defined(_MSVC_STL_VERSION) && _ITERATOR_DEBUG_LEVEL == 1
+#define CAIRN_MATCHING_BUILD needs_a_cairn_that_is_built_with_ITERATOR_DEBUG_LEVEL_1
+#elif defined(_MSVC_STL_VERSION)
+#define CAIRN_MATCHING_BUILD needs_a_cairn_that_is_built_with_ITERATOR_DEBUG_LEVEL_2
 #elif defined(_GLIBCXX_DEBUG)
 #define CAIRN_MATCHING_BUILD needs_a_cairn_that_is_built_with_GLIBCXX_DEBUG
 #elif !_GLIBCXX_USE_CXX11_ABI

@@ -55,6 +55,18 @@ TEST(Hash_Partition, Intervals_TileTheCircle) {
   }
 }
 
+TEST(Hash_Partition, Arithmetic_EqualsThatOf128Bits) {
+  __extension__ using Wide = unsigned __int128;
+  std::mt19937_64 random(5);
+  for (int i = 0; i < 100'000; ++i) {
+    const std::uint64_t position = i % 7 == 0 ? UINT64_MAX - i % 3 : random();
+    const auto n = static_cast<std::uint32_t>(random() >> (32 + i % 32) | (i % 5 == 0 ? 2 : 1));
+    const auto p = static_cast<std::uint32_t>(random() % (std::uint64_t{n} + 1));
+    ASSERT_EQ(partition_at(position, n), static_cast<std::uint32_t>(Wide{position} * n >> 64));
+    ASSERT_EQ(partition_start(p, n), static_cast<std::uint64_t>(((Wide{p} << 64) + n - 1) / n));
+  }
+}
+
 TEST(Hash_Partition, Doubling_SplitsEachInTwo) {
   std::mt19937_64 random(4);
   for (int i = 0; i < 10'000; ++i) {
