@@ -4,19 +4,21 @@
 #include <array>
 #include <utility>
 
+#include "kv/command/util/capacity.h"
 #include "kv/engine/storage/common/prefetch.h"
 
 namespace cairn::kv {
 namespace {
 
 constexpr std::size_t kIdleBatchesMax = 65'536;
-/// The memory overhead of the index and the allocator for each slot.
-constexpr std::size_t kSlotOverheadBytes = 64;
+/// The memory of a slot, with the overhead of the index and the allocator. It is a constant,
+/// because the size of a string differs between standard libraries.
+constexpr std::size_t kSlotBytes = 128;
 
 }  // namespace
 
 std::size_t RecentRecords::bytes_of(const Slot& slot) {
-  return sizeof(Slot) + kSlotOverheadBytes + slot.record.capacity();
+  return kSlotBytes + slot.capacity;
 }
 
 const std::string* RecentRecords::find(const Name& name, std::uint64_t word) const {
@@ -51,6 +53,7 @@ void RecentRecords::keep(const Name& name, std::uint64_t word, std::string_view 
   slot.name = name;
   slot.word = word;
   slot.record.assign(record);
+  slot.capacity = grown_capacity(slot.capacity, record.size());
   bytes_ += bytes_of(slot);
 }
 

@@ -44,6 +44,7 @@ class RecentRecords {
     Name name;
     std::uint64_t word = 0;
     std::string record;
+    std::size_t capacity = 0;  // of `record`, by grown_capacity()
   };
   /// Uses half of a name as its hash, since names are keyed hashes already.
   struct LowHalf {

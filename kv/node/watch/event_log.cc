@@ -103,9 +103,9 @@ void EventLog::changed(raft::GroupId group, const ChangeView& change) {
   if (group == kMetadataGroup) return;
   if (group >= unsettled_.size()) unsettled_.resize(group + 1);
   Unsettled& unsettled = unsettled_[group];
-  if (unsettled.changes.empty())
-    unsettled.changes.reserve(unsettled.last_bytes + unsettled.last_bytes / 16);
+  if (unsettled.changes.empty()) unsettled.reserve(unsettled.last_bytes * 17 / 16);
   append_change(unsettled.changes, change);
+  unsettled.capacity = grown_capacity(unsettled.capacity, unsettled.changes.size());
   if (change.late_at != 0) lower_to(unsettled.late_from, change.revision);
 }
 
@@ -129,16 +129,16 @@ void EventLog::settled(raft::GroupId group, Revision after, Revision upto,
       seal(events);
     events.open.head.undecided_from = undecided_from;
     // A batch that fills a block becomes that block without a copy, unless that wastes memory.
-    if (after >= known && fresh.size() >= std::max(block_bytes_, changes.capacity() / 2)) {
+    if (after >= known && fresh.size() >= std::max(block_bytes_, unsettled_[group].capacity / 2)) {
       events.open.bytes = std::make_shared<std::string>(std::exchange(changes, {}));
+      events.open.capacity = std::exchange(unsettled_[group].capacity, 0);
       events.open.head.size = static_cast<std::uint32_t>(std::exchange(fresh, {}).size());
     }
     add(events, fresh, upto, late_from);
   }
   const bool behind = unwritten_bytes_ > kUnwrittenEventBytesMax;
   lock.unlock();
-  changes.clear();
-  if (changes.capacity() > kUnsettledBytesKept) changes.shrink_to_fit();
+  unsettled_[group].clear(kUnsettledBytesKept);
   if (behind) write_files();
 }
 
@@ -152,11 +152,12 @@ void EventLog::add(GroupEvents& events, std::string_view changes, Revision upto,
   Block& open = events.open;
   if (late_from != 0) lower_to(open.head.late_from, late_from);
   const std::size_t size = open.head.size + changes.size();
-  if (open.bytes == nullptr || size > open.bytes->capacity()) {
+  if (open.bytes == nullptr || size > open.capacity) {
     // Grow into a new string: readers may still use the old bytes, so those must not move.
     const std::size_t usual = events.sealed.empty() ? 0 : events.sealed.back()->head.size;
     auto grown = std::make_shared<std::string>();
-    grown->reserve(std::max(size, std::min(block_bytes_, 4 * std::max(size, usual))));
+    open.capacity = std::max(size, std::min(block_bytes_, 4 * std::max(size, usual)));
+    grown->reserve(open.capacity);
     if (open.bytes != nullptr) grown->append(*open.bytes);
     open.bytes = std::move(grown);
   }
@@ -177,7 +178,7 @@ void EventLog::seal(GroupEvents& events) {
   events.open.head = {block.head.group, 0, block.head.upto,          block.head.upto,
                       block.head.floor, 0, block.head.undecided_from};
   unwritten_bytes_ += block.head.size;
-  metrics_.memory_bytes += block.bytes->capacity();
+  metrics_.memory_bytes += block.capacity;
   grown_.store(true, std::memory_order_relaxed);
 }
 
@@ -361,7 +362,7 @@ void EventLog::drop_expired() {
 
 void EventLog::drop_oldest() {
   const Block& block = blocks_.front();
-  if (block.bytes != nullptr) metrics_.memory_bytes -= block.bytes->capacity();
+  metrics_.memory_bytes -= block.capacity;
   if (first_ >= first_unwritten_) unwritten_bytes_ -= block.head.size;
   if (block.place.file != 0) dropped_from_ = block.place.file;
   events_of(block.head.group).sealed.pop_front();
@@ -375,7 +376,7 @@ void EventLog::evict() {
   while (metrics_.memory_bytes > limits_.memory_bytes && first_in_memory_ < first_unwritten_ &&
          first_in_memory_ + 1 < end()) {
     Block& block = block_at(first_in_memory_++);
-    metrics_.memory_bytes -= block.bytes->capacity();
+    metrics_.memory_bytes -= std::exchange(block.capacity, 0);
     block.bytes.reset();
     block.marks = std::vector<Mark>();
   }
@@ -492,8 +493,7 @@ void EventLog::remove_files() {
 EventLog::Metrics EventLog::metrics() const {
   const std::lock_guard lock(mutex_);
   Metrics out = metrics_;
-  for (const auto& [group, events] : groups_)
-    if (events.open.bytes != nullptr) out.memory_bytes += events.open.bytes->capacity();
+  for (const auto& [group, events] : groups_) out.memory_bytes += events.open.capacity;
   return out;
 }
 

@@ -29,6 +29,7 @@
 #include <tuple>
 #include <vector>
 
+#include "kv/command/util/capacity.h"
 #include "kv/command/util/range.h"
 #include "kv/engine/core/change_sink.h"
 #include "kv/node/watch/event_files.h"
@@ -129,13 +130,28 @@ class EventLog final : public ChangeSink {
     std::vector<Mark> marks;
     /// When maintain() first saw the block in its present state: sealed, or open and not empty.
     std::optional<std::chrono::microseconds> since;
+    std::size_t capacity = 0;  // of `bytes`, by grown_capacity(); 0 if they are null
 
     [[nodiscard]] bool readable() const { return bytes != nullptr || place.file != 0; }
   };
   struct Unsettled {
     std::string changes;
+    std::size_t capacity = 0;  // of `changes`, by grown_capacity()
     Revision late_from = 0;
     std::size_t last_bytes = 0;  // size of the previous batch, used to reserve `changes`
+
+    void reserve(std::size_t bytes) {
+      if (bytes <= capacity) return;
+      capacity = grown_capacity(capacity, bytes);
+      changes.reserve(capacity);
+    }
+    /// Empties `changes`, and frees their memory if it is more than `kept_bytes`.
+    void clear(std::size_t kept_bytes) {
+      changes.clear();
+      if (capacity <= kept_bytes) return;
+      changes.shrink_to_fit();
+      capacity = 0;
+    }
   };
   struct GroupEvents {
     std::deque<Block*> sealed;  // ordered by revision
