@@ -16,9 +16,7 @@ cairn_library(tools
   lib/settings/environment.cc
   lib/output/line_sink.cc
   lib/text/near_name.cc
-  lib/output/progress_line.cc
   lib/text/read_file.cc
-  lib/process/service_manager.cc
   lib/settings/setting_values.cc
   lib/settings/settings.cc
   lib/text/text_table.cc
@@ -30,6 +28,12 @@ cairn_library(tools
   lib/output/secrets.cc
   lib/status/placement_notes.cc
   lib/status/status_json.cc)
+set(port program.cc shell_command.cc signals.cc)
+if(NOT WIN32)
+  list(APPEND port service_manager.cc)
+endif()
+list(TRANSFORM port PREPEND lib/port/${cairn_system}/)
+cairn_add_part(cairn_tools port ${port})
 cairn_compile_alone(lib/client/http_message.cc)  # the only one that includes Beast
 target_include_directories(cairn_tools SYSTEM PRIVATE ${CAIRN_TOMLPLUSPLUS_INCLUDE_DIR})
 target_link_libraries(cairn_tools PUBLIC cairn::net_tls cairn::http_text Boost::headers Boost::json
@@ -51,7 +55,7 @@ if(NOT LINUX)
   return()
 endif()
 target_sources(cairn_tools PRIVATE lib/process/child_process.cc lib/process/process_tree.cc
-  lib/process/supervisor.cc)
+  lib/process/supervisor.cc lib/output/progress_line.cc)
 
 cairn_library(certificates COLD lib/certificates.cc)
 target_link_libraries(cairn_certificates PRIVATE OpenSSL::Crypto)

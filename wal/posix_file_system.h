@@ -1,16 +1,17 @@
-// The real disk: wal::FileSystem over POSIX calls.
+// The real disk: wal::FileSystem as POSIX defines its calls. wal/port/unix and wal/port/windows
+// implement it.
 #pragma once
 
 #include "wal/file_system.h"
 
 namespace cairn::wal {
 
-/// Stateless and usable from several threads. Errors are the system's own (system_category), so
-/// they compare with boost::system::errc. Interrupted and short calls are carried on; nothing is
-/// retried after a real failure.
+/// Stateless and usable from several threads. Errors are values of errno on every system, so they
+/// compare with boost::system::errc. Interrupted and short calls are carried on; nothing is retried
+/// after a real failure.
 ///
-/// Locks are flock()s on descriptors of their own: two locks of one file exclude each other within
-/// a process as between processes, and the kernel drops them when the process dies.
+/// Each lock has a descriptor of its own: two locks of one file exclude each other within a process
+/// as between processes, and the kernel drops them when the process dies.
 class PosixFileSystem final : public FileSystem {
  public:
   Result<std::unique_ptr<File>> open(const std::string& path, OpenMode mode) noexcept override;

@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "net/port/system_roots.h"
 #include "net/tls/tls_names.h"
 #include "net/tls/tls_pem.h"
 #include "net/tls/tls_session.h"
@@ -164,7 +165,7 @@ struct ContextDraft {
     if (ca.given()) {
       if (std::string wrong = use_authorities(ca); !wrong.empty()) return wrong;
     } else if (role == TlsRole::kClient) {
-      SSL_CTX_set_default_verify_paths(context.get());
+      port::trust_system_roots(context.get());
       X509_STORE_set_flags(SSL_CTX_get_cert_store(context.get()), X509_V_FLAG_PARTIAL_CHAIN);
     }
     return cert.given() ? use_certificate(cert, key) : "";

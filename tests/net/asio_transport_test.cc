@@ -254,7 +254,7 @@ TEST(AsioTransport, Start_OnATakenPort_SaysSo) {
   TcpEnd a;
   TcpEnd b({}, a.address());
   ASSERT_TRUE(b.started.has_error());
-  EXPECT_EQ(b.started.error(), asio::error::address_in_use);
+  EXPECT_EQ(b.started.error(), boost::system::errc::address_in_use);
   TcpEnd c({}, "nonsense");
   EXPECT_TRUE(c.started.has_error());
 }

@@ -37,9 +37,7 @@ CXX_FUNCTIONS = re.compile(
 
 # Where it is allowed: what the real world is made of, each with a twin in the simulator.
 ALLOWED = {
-    ("wal", "posix_file_system.cc"): "the disk; memory_file_system.cc is its twin",
     ("wal", "thread_executor.cc"): "threads; kv/sim/world/executor.h",
-    ("wal", "process.cc"): "descriptors of a process that has forked; a simulated node never does",
 }
 PORT = {path.name for path in (pathlib.Path(__file__).parents[2] / "wal/port").rglob("*.cc")}
 

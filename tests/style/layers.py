@@ -14,7 +14,7 @@ MAY_INCLUDE = {
     "http": ("cairn/kv/", "cairn/http/", "kv/store/host/store_loop.h", "net/address.h",
              "net/loop/asio_loop.h", "net/stream/connection_host.h", "net/stream/stream.h",
              "net/tls/tls_context.h", "net/tls/tls_session.h", "net/stream/server_port.h",
-             "net/stream/tally.h", "kv/store/host/io_thread.h",
+             "net/stream/tally.h", "net/port/socket_types.h", "kv/store/host/io_thread.h",
              "kv/command/types/option_table.h", "kv/command/util/fair_share.h",
              "kv/command/requests/", "wal/process.h", "wal/port/"),
     "tools": ("raft/", "wal/", "net/", "kv/", "http/", "cairn/"),
@@ -31,13 +31,13 @@ SUBFOLDERS = {
     "kv/offline": (("backups",), ("restore",), ("recover",)),
     "kv/node": (("two_phase",), ("replica",), ("repair", "watch", "access"), ("limits",),
                 ("hosting",), ("service",)),
-    "kv/store": (("audit",), ("host", "scheduled_backups"), ("saga",)),
+    "kv/store": (("audit",), ("port",), ("host", "scheduled_backups"), ("saga",)),
     "kv/engine": (("storage",), ("core",), ("history", "leases", "usage", "retries"),
                   ("txn", "access"), ("items", "snapshot", "handover")),
     "kv/engine/storage": (("common",), ("leveldb",), ("values",), ("buffer",), ("garbage",),
                           ("pages",)),
     "kv/node/replica": (("time",), ("rpc",), ("member",), ("routing",), ("read", "snapshot")),
-    "net": (("port", "wire", "tls"), ("loop",), ("stream",), ("peer",)),
+    "net": (("port", "wire"), ("tls",), ("loop",), ("stream",), ("peer",)),
     "kv/node/hosting": (("runtime",), ("disk",), ("peers",), ("replication",),
                         ("backups", "maintenance", "members")),
     "kv/node/service": (("admission",), ("write",), ("revisions",), ("read",),
@@ -51,7 +51,7 @@ SUBFOLDERS = {
                     ("options", "report")),
     "kv/sim": (("world",), ("faults", "oracles", "report"), ("workloads",), ("operators",),
                ("availability",)),
-    "tools/lib": (("text",), ("output", "client", "status"), ("settings",), ("process",)),
+    "tools/lib": (("port", "text"), ("output", "client", "status"), ("settings",), ("process",)),
 }
 # Subfolders implement these interfaces, or use their types.
 SEEN_BY_SUBFOLDERS = ("kv/engine/engine.h", "net/address.h", "net/clock.h")

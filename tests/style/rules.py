@@ -37,7 +37,7 @@ _OPEN_ENDS = re.compile(r"TO" r"DO|FIX" r"ME|HA" r"CK|\bX" r"XX\b|not impl" r"em
 # Where the real clock and the real threads live; everything else in these folders runs in the
 # simulator as well.
 _HOST = re.compile(
-    r"^(?:kv/store/(?:host|backup_schedule)|wal/[a-z_]*executor|wal/po(?:six|rt/)"
+    r"^(?:kv/store/(?:host|backup_schedule)|wal/[a-z_]*executor|wal/port/"
     r"|net/asio|net/[a-z_]*clock)"
 )
 
@@ -57,6 +57,11 @@ _LINUX_ONLY = re.compile(
     r"|\b(?:O_DIRECT|SOCK_CLOEXEC|CLOCK_BOOTTIME|pthread_\w+_np|sched_[gs]etaffinity)\b"
     r"|::(?:accept4|f(?:data)?sync|pipe2|sem_init|setpriority)\("
 )
+_WINDOWS_ONLY = re.compile(r"\b(?:_WIN32|_WIN64|_MSC_VER|__MINGW\d+__)\b|#include <win\w+\.h>")
+_POSIX_ONLY = re.compile(
+    r"#include <(?:(?:sys|netinet|arpa)/\w+|unistd|fcntl|poll|pthread|netdb|dlfcn|spawn)\.h>"
+    r"|\b__int128\b|\b__builtin_(?!strstr)\w+"
+)
 
 
 def _each(source, pattern, what, text=None):
@@ -70,7 +75,7 @@ def check_library_manners(source):
     if source.is_cpp and source.folder in LIBRARIES:
         yield from _each(source, _ENDS_PROCESS, "a library must not end the process")
         yield from _each(source, _PRINTS, "a library must not print")
-        if source.path != "wal/process.cc":
+        if source.path != "wal/port/unix/process.cc":
             yield from _each(source, _SIGNALS, "a library must not touch signals")
 
 
@@ -94,10 +99,15 @@ def check_dates(source):
 
 
 def check_portability(source):
-    """Some of these do compile for macOS, and are wrong there."""
+    """Some of the calls of Linux do compile for macOS, and are wrong there."""
     is_ported = source.folder in LIBRARIES or source.path.startswith("tools/kvd/")
-    if source.is_cpp and is_ported and not source.path.startswith(("wal/port/", "net/port/")):
-        yield from _each(source, _LINUX_ONLY, "this belongs in wal/port or net/port", source.text)
+    if not source.is_cpp or not is_ported or "/port/" in source.path:
+        return
+    what = "this belongs in a folder such as wal/port or net/port"
+    yield from _each(source, _LINUX_ONLY, what, source.text)
+    yield from _each(source, _POSIX_ONLY, what, source.text)
+    if "/include/" not in source.path:
+        yield from _each(source, _WINDOWS_ONLY, what, source.text)
 
 
 def check_tests_do_not_sleep(source):
@@ -184,7 +194,8 @@ def check_function_length(source):
 
 
 def check_words(source):
-    if source.path.endswith(".h") and "#pragma once" not in source.lines:
+    is_read_each_time = source.path == "kv/include/cairn/kv/windows_macros.h"
+    if source.path.endswith(".h") and not is_read_each_time and "#pragma once" not in source.lines:
         yield Finding(source, 1, "a header begins with #pragma once")
     if source.is_cpp:
         yield from _each(source, _GLOBAL_ALIAS, "our namespaces are cairn::...")

@@ -130,7 +130,7 @@ class Planted(unittest.TestCase):
         ):
             self.allowed(check, "kv/a.cc", text)
         self.allowed(check, "tools/kvd/kvd.cc", "std::exit(1);")
-        self.allowed(check, "wal/process.cc", "::pthread_sigmask(SIG_BLOCK, &all, &before);")
+        self.allowed(check, "wal/port/unix/process.cc", "::pthread_sigmask(SIG_BLOCK, &all, &old);")
 
     def test_dates(self):
         check = rules.check_dates
@@ -144,6 +144,11 @@ class Planted(unittest.TestCase):
         check = rules.check_portability
         self.refused(check, "kv/store/host/a.cc", "::fsync(file);", "wal/port")
         self.refused(check, "tools/kvd/a.cc", 'read("/proc/self/stat");', "wal/port")
+        self.refused(check, "net/loop/a.cc", "#ifdef _WIN32", "wal/port")
+        self.refused(check, "kv/store/a.cc", "#include <unistd.h>", "wal/port")
+        self.refused(check, "kv/engine/a.cc", "unsigned __int128 wide;", "wal/port")
+        self.allowed(check, "kv/store/port/a.h", "#ifdef _WIN32")
+        self.allowed(check, "kv/include/cairn/kv/a.h", "#ifdef _WIN32")
         self.allowed(check, "wal/port/linux/a.cc", "::fsync(file);")
         self.allowed(check, "tools/bench/a.cc", "#include <sys/epoll.h>")
 

@@ -21,6 +21,7 @@
 #include "tools/bench/session.h"
 #include "tools/bench/verdicts/compare.h"
 #include "tools/lib/output/console.h"
+#include "tools/lib/port/program.h"
 #include "tools/lib/settings/environment.h"
 
 namespace cairn::tools::bench {
@@ -187,7 +188,7 @@ bool starts_own_store(const std::vector<std::string>& arguments) {
 }
 
 int kvbench_main(std::vector<std::string> arguments) {
-  open_missing_streams();
+  prepare_standard_streams();
   if (!arguments.empty() && arguments[0] == "compare") {
     return compare_main({arguments.begin() + 1, arguments.end()});
   }

@@ -33,6 +33,8 @@ TIDY_FLAGS = ["-Wreserved-identifier", "-Wthread-safety", "-fdelayed-template-pa
 # The build does not compile these: they are for other systems, or belong to projects of their own.
 UNBUILT = re.compile(r"(tools/(examples|lab/assignments|dev)|tests/embed|\w+/port)/.*\.cc"
                      r"|.*_missing\.cc|tests/docs/manual_example\.h")
+# Only the headers of Windows let a compiler read these. The stage windows compiles them.
+WINDOWS_ONLY = re.compile(r"(.*/port|tests)/windows/.*\.(cc|h)")
 # This compiles only in the copy of the tree that tests/hacking/toy_request.py has edited.
 EXEMPT = {"tests/hacking/toy_test.cc"}
 EXEMPT.add("benchmarks/peers/etcd_client_load.go")  # tools/bench-peers has its imports and vets it.
@@ -228,6 +230,7 @@ def known_sources(build: str, new: Iterable[str]) -> list[Source]:
     root = pathlib.Path.cwd()
     built = list(sources_of(root, root / build))
     unbuilt = set(map(pathlib.Path, filter(UNBUILT.fullmatch, new))) - {one.path for one in built}
+    unbuilt = {path for path in unbuilt if not WINDOWS_ONLY.fullmatch(str(path))}
     folders = [root, *root.glob("*/include"), *root.glob("kv/*/include")]
     flags = ["-std=c++20", llvm_headers(), *(f"-I{folder}" for folder in folders)]
     return built + [Source(path, flags, group=path, precompiled=None) for path in sorted(unbuilt)]
@@ -235,7 +238,7 @@ def known_sources(build: str, new: Iterable[str]) -> list[Source]:
 
 def unread_files(build: str) -> list[str]:
     new = new_files()
-    read = EXEMPT.union(*scripts_by_linter(new).values())
+    read = EXEMPT.union(filter(WINDOWS_ONLY.fullmatch, new), *scripts_by_linter(new).values())
     for source in known_sources(build, new):
         read.update(map(str, {source.path, *headers_of(source.path)}))
     return [name for name in new if is_code(name) and name not in read]

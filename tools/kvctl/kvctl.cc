@@ -11,6 +11,7 @@
 
 #include "tools/kvctl/file_owner.h"
 #include "tools/kvctl/flags.h"
+#include "tools/lib/port/program.h"
 #include "tools/lib/settings/environment.h"
 #include "tools/lib/settings/tls_flags.h"
 #include "tools/lib/settings/token_flags.h"
@@ -233,7 +234,7 @@ int run_verb(const Verb& verb, const std::vector<std::string>& words) {
 }
 
 int kvctl_main(std::vector<std::string> words) {
-  open_missing_streams();
+  prepare_standard_streams();
   std::signal(SIGPIPE, SIG_IGN);
   const std::size_t at = next_argument(Settings(common_settings()), words);
   if (at == words.size()) {

@@ -1,4 +1,4 @@
-// Which directory kvd uses in a container, and why it may be unable to use one.
+// Which directory kvd uses in a container.
 #pragma once
 
 #include <optional>
@@ -14,9 +14,5 @@ inline constexpr const char* kFallbackDataDir = "CAIRN_FALLBACK_DATA_DIR";
 /// Makes the fallback the data directory if none is given. It also replaces a file's directory if
 /// it holds a store already, which a new image must not leave behind, and then returns a warning.
 [[nodiscard]] std::optional<std::string> apply_fallback_data_dir(Settings& settings);
-
-/// If another user's file keeps this process from using the directory, returns the end of an error
-/// message that names the owner and the repair. Otherwise it returns an empty text.
-[[nodiscard]] std::string advice_on_owner(const std::string& data_dir);
 
 }  // namespace cairn::tools

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "tools/lib/text/units.h"
+#include "wal/port/paths.h"
 
 namespace cairn::tools {
 
@@ -32,7 +33,8 @@ std::optional<std::string> fit_to_etcd(const Settings& settings, kv::Options& st
     return flag + ": " + built.error().detail;
   // The flag only founds a cluster. One that exists may have been merged since, and answers itself.
   std::error_code absent;
-  const bool is_new = std::filesystem::is_empty(store.data_dir, absent) || absent;
+  const bool is_new =
+      std::filesystem::is_empty(port::native_path(store.data_dir), absent) || absent;
   if (store.partitions > 1 && is_new) return flag + ' ' + http::etcd::kNeedsOnePartition;
   if (store.feature_level != 0 && store.feature_level < kEtcdFeatureLevel)
     return flag + " needs feature level 5: leave out --feature-level";

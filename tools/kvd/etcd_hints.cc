@@ -10,6 +10,7 @@
 
 #include "tools/lib/settings/environment.h"
 #include "tools/lib/text/read_file.h"
+#include "wal/port/paths.h"
 
 namespace cairn::tools {
 namespace {
@@ -161,7 +162,7 @@ std::string hints_on_etcd_file(const Settings& settings, const std::string& path
   constexpr std::size_t kBytesMax = 1u << 20;
   std::error_code unknown;
   std::string unreadable, hints;
-  if (!std::filesystem::is_regular_file(path, unknown)) return hints;
+  if (!std::filesystem::is_regular_file(port::native_path(path), unknown)) return hints;
   std::istringstream lines(read_file(path, kBytesMax, unreadable).value_or(""));
   for (std::string line; std::getline(lines, line);) {
     const std::size_t end = line.find_first_of(":=");
@@ -202,7 +203,8 @@ std::vector<std::string> etcd_warnings(const kv::Options& store,
                        advice_on_etcd_setting(name).value_or(kNoSuchSetting));
   }
   std::ranges::sort(warnings);
-  if (std::error_code unknown; std::filesystem::exists(store.data_dir + "/member/snap", unknown))
+  if (std::error_code unknown;
+      std::filesystem::exists(port::native_path(store.data_dir + "/member/snap"), unknown))
     warnings.push_back(store.data_dir +
                        "/member holds etcd's data, which Cairn does not read: start etcd on them, "
                        "and copy the keys with kvctl import --from etcd://HOST:PORT");

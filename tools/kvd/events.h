@@ -6,8 +6,8 @@
 #include <string>
 
 #include "cairn/kv/error.h"
+#include "tools/lib/port/signals.h"
 #include "wal/port/mutex.h"
-#include "wal/port/threads.h"
 
 namespace cairn::tools {
 
@@ -15,12 +15,8 @@ class Events {
  public:
   enum class Kind { kNothing, kSignal, kFailure, kReload };
 
-  /// Keeps SIGHUP pending until an Events takes it.
-  static void block_reload_signal();
-
   /// All other threads must block SIGINT, SIGTERM and SIGHUP. This one does so from now on.
   Events();
-  ~Events();
   Events(const Events&) = delete;
   Events& operator=(const Events&) = delete;
 
@@ -35,7 +31,7 @@ class Events {
   void next_signal_ends_at_once(int status);
 
  private:
-  void take_signals();
+  void take(Signal signal);
 
   port::Mutex mutex_;
   std::condition_variable changed_;
@@ -44,8 +40,7 @@ class Events {
   std::optional<int> second_exit_status_ CAIRN_GUARDED_BY(mutex_);
   bool signalled_ CAIRN_GUARDED_BY(mutex_) = false;
   bool reload_wanted_ CAIRN_GUARDED_BY(mutex_) = false;
-  bool closing_ CAIRN_GUARDED_BY(mutex_) = false;
-  port::Thread thread_;
+  SignalListener listener_;  // It comes last, because its thread uses the other fields.
 };
 
 }  // namespace cairn::tools

@@ -1,11 +1,19 @@
 // Calls on files that differ between systems. Those that return an int return 0, or -1 with
-// errno set.
+// errno set. They take descriptors of POSIX, so Windows has none of these functions.
 #pragma once
 
 #include <array>
+#include <cerrno>
 #include <cstdint>
 
 namespace cairn::port {
+
+/// The errno of a write that exceeds its user's disk quota.
+#ifdef _WIN32
+inline constexpr int kQuotaExceeded = ENOSPC;
+#else
+inline constexpr int kQuotaExceeded = EDQUOT;
+#endif
 
 /// Makes a file's bytes and its size survive a loss of power.
 [[nodiscard]] int sync_data(int file) noexcept;

@@ -18,7 +18,7 @@ using DurableFiles = std::map<std::string, std::string_view>;
 
 template <class T>
 wal::Result<T> no(int error) {
-  const boost::system::error_code code(error, boost::system::system_category());
+  const boost::system::error_code code(error, boost::system::generic_category());
   return {boost::system::in_place_error, code};
 }
 

@@ -8,6 +8,7 @@
 
 #include "kv/store/host/host.h"
 #include "wal/port/mutex.h"
+#include "wal/port/paths.h"
 #include "wal/process.h"
 
 namespace cairn::kv {
@@ -50,7 +51,8 @@ void await_closing(const std::string& directory) {
     if (!host) continue;
     const std::string& held = host->options().data_dir;
     std::error_code absent;
-    if (held == directory || std::filesystem::equivalent(held, directory, absent))
+    if (held == directory ||
+        std::filesystem::equivalent(port::native_path(held), port::native_path(directory), absent))
       host->await_closed(std::chrono::minutes{1});
   }
 }

@@ -1,51 +1,19 @@
-// poll() has no descriptor that another loop could wait on. So a thread waits in poll() and makes a
-// pipe readable, and take() polls again without waiting. Each call costs time for every socket.
+// poll() has no descriptor that another loop could wait on. So a thread waits in poll() and sets a
+// flag, and take() polls again without waiting. Each call costs time for every socket.
+// Windows uses this file too.
 #include "net/port/readiness.h"
 
-#include <poll.h>
-#include <sys/select.h>
-#include <unistd.h>
-
-#include <array>
-#include <cerrno>
 #include <condition_variable>
-#include <system_error>
 #include <utility>
 #include <vector>
 
-#include "wal/port/files.h"
+#include "net/port/sockets.h"
+#include "net/port/wake_flag.h"
 #include "wal/port/mutex.h"
 #include "wal/port/threads.h"
 
 namespace cairn::port {
 namespace {
-
-/// A pipe that is readable while it is set.
-class PipeFlag {
- public:
-  PipeFlag() {
-    if (open_pipe(ends_) != 0) throw std::system_error(errno, std::system_category(), "pipe");
-  }
-  ~PipeFlag() {
-    for (const int end : ends_) ::close(end);
-  }
-  PipeFlag(const PipeFlag&) = delete;
-  PipeFlag& operator=(const PipeFlag&) = delete;
-
-  [[nodiscard]] int descriptor() const { return ends_[0]; }
-  [[nodiscard]] bool is_set() const { return is_set_; }
-  /// Writes or reads one byte. Neither can block, since the pipe holds one byte at most.
-  void set(bool value) noexcept {
-    char byte = 0;
-    if (std::exchange(is_set_, value) == value) return;
-    [[maybe_unused]] const ssize_t one =
-        value ? ::write(ends_[1], &byte, 1) : ::read(ends_[0], &byte, 1);
-  }
-
- private:
-  std::array<int, 2> ends_{};
-  bool is_set_ = false;
-};
 
 short bits_of(Ready directions) {
   return static_cast<short>((directions.read ? POLLIN : 0) | (directions.write ? POLLOUT : 0));
@@ -62,8 +30,8 @@ struct Readiness::State {
 
   Mutex mutex;  // is also held to set or test the two flags
   std::condition_variable changed;
-  PipeFlag has_events;
-  PipeFlag interruption;
+  WakeFlag has_events{WakeFlag::Waiter::kLoop};
+  WakeFlag interruption{WakeFlag::Waiter::kPoll};
   std::vector<short> awaited CAIRN_GUARDED_BY(mutex);  // indexed by descriptor
   std::vector<pollfd> waiting_list CAIRN_GUARDED_BY(mutex) = std::vector<pollfd>(1);
   std::vector<pollfd> taking_list CAIRN_GUARDED_BY(mutex);
@@ -79,7 +47,7 @@ void Readiness::State::list_awaited(std::vector<pollfd>& out) const {
   out.clear();
   for (std::size_t i = 0; i < awaited.size(); ++i) {
     const std::size_t socket = (first + i) % awaited.size();
-    if (awaited[socket] != 0) out.push_back({static_cast<int>(socket), awaited[socket], 0});
+    if (awaited[socket] != 0) out.push_back(poll_entry(static_cast<int>(socket), awaited[socket]));
   }
 }
 
@@ -92,11 +60,11 @@ void Readiness::State::run() {
     if (stopping) return;
     interruption.set(false);
     list_awaited(waiting_list);
-    waiting_list.push_back({interruption.descriptor(), POLLIN, 0});
+    waiting_list.push_back(poll_entry(interruption.descriptor(), POLLIN));
     polling = true;
     const std::span<pollfd> list = waiting_list;  // Nobody changes it while `polling` is set.
     lock.unlock();
-    const int count = ::poll(list.data(), static_cast<nfds_t>(list.size()), -1);
+    const int count = port::poll(list.data(), list.size(), -1);
     lock.lock();
     polling = false;
     if (count != (waiting_list.back().revents != 0 ? 1 : 0)) has_events.set(true);
@@ -113,10 +81,6 @@ void Readiness::State::interrupt_and_wait(std::unique_lock<std::mutex>& lock) {
 }
 
 Readiness::Readiness() : state_(std::make_unique<State>()) {
-#ifdef BOOST_ASIO_DISABLE_EPOLL
-  // Without epoll, Asio waits for this descriptor with select().
-  if (descriptor() >= FD_SETSIZE) throw std::system_error(EMFILE, std::system_category(), "select");
-#endif
   state_->thread = Thread("cairn-poll", [state = state_.get()] { state->run(); });
 }
 
@@ -164,7 +128,7 @@ std::size_t Readiness::take(std::span<Event, kEventsMax> events) {
   State& state = *state_;
   const std::lock_guard lock(state.mutex);
   state.list_awaited(state.taking_list);
-  (void)::poll(state.taking_list.data(), static_cast<nfds_t>(state.taking_list.size()), 0);
+  (void)port::poll(state.taking_list.data(), state.taking_list.size(), 0);
   std::size_t count = 0;
   for (const pollfd& found : state.taking_list) {
     if (found.revents == 0 || count == kEventsMax) continue;
@@ -174,7 +138,7 @@ std::size_t Readiness::take(std::span<Event, kEventsMax> events) {
     const auto socket = static_cast<std::size_t>(found.fd);
     state.awaited[socket] = static_cast<short>(found.events & ~bits_of(ready));
     state.first = socket + 1;
-    events[count++] = {found.fd, ready};
+    events[count++] = {static_cast<int>(found.fd), ready};
   }
   state.has_events.set(false);
   state.changed.notify_all();

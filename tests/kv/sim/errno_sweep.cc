@@ -66,7 +66,7 @@ enum class Family { kOther, kRoom, kFiles, kMedium };
 
 Family family_of(const Kind& kind, int error) {
   if (kind.call == DiskCall::kRead && error == EIO) return Family::kMedium;
-  const boost::system::error_code code(error, boost::system::system_category());
+  const boost::system::error_code code(error, boost::system::generic_category());
   if (wal::is_disk_full(code)) return Family::kRoom;
   return wal::is_out_of_files(code) ? Family::kFiles : Family::kOther;
 }

@@ -6,7 +6,7 @@ namespace cairn::process_test {
 namespace {
 
 boost::system::error_code code(int error) {
-  return {error, boost::system::system_category()};
+  return {error, boost::system::generic_category()};
 }
 
 }  // namespace

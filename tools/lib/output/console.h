@@ -21,8 +21,4 @@ int fail(int status, const std::string& text);
 /// terminal. Waits for its reader. False: they could not be written.
 [[nodiscard]] bool print(std::string_view bytes);
 
-/// Call it first in main(). Opens /dev/null in place of stdin, stdout and stderr where the process
-/// was started without: the next file that is opened would get that number, and the messages.
-void open_missing_streams();
-
 }  // namespace cairn::tools

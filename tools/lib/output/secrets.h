@@ -1,4 +1,4 @@
-// What keeps a program's secrets out of its messages and its core dumps (hazard A4).
+// What keeps a program's secrets out of its messages (hazard A4).
 #pragma once
 
 #include <string>
@@ -9,9 +9,6 @@ namespace cairn::tools {
 /// Replaces every token and every private key in PEM form by "[secret]". People paste them where a
 /// file's name or another argument belongs, and errors quote arguments.
 [[nodiscard]] std::string without_secrets(std::string_view text);
-
-/// Keeps this process's memory out of core dumps, wherever the system sends them.
-void forbid_core_dumps();
 
 /// Returns the path of the systemd credential that has this name, if there is one, and else `name`.
 [[nodiscard]] std::string credential_path(const std::string& name);

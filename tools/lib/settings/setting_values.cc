@@ -9,6 +9,8 @@
 
 #include "tools/lib/text/plain_text.h"
 #include "tools/lib/text/units.h"
+#include "wal/port/paths.h"
+#include "wal/port/system.h"
 
 namespace cairn::tools {
 namespace {
@@ -122,13 +124,14 @@ std::optional<std::string> settle_value(const Setting& setting, std::string& val
 
 std::optional<std::string> settle_path(std::string& path) {
   std::error_code ignored;
-  if (std::filesystem::exists(std::filesystem::symlink_status(path, ignored))) return std::nullopt;
+  if (std::filesystem::exists(std::filesystem::symlink_status(port::native_path(path), ignored)))
+    return std::nullopt;
   path = std::string(unquoted(path));
   if (path.starts_with('~')) {
-    const char* home = std::getenv("HOME");
-    const bool own = home != nullptr && (path.size() == 1 || path[1] == '/');
+    const std::optional<std::string> home = port::variable("HOME");
+    const bool own = home && (path.size() == 1 || path[1] == '/');
     return in_quotes(path) + " begins with ~, which a shell replaces only where a word begins: " +
-           (own ? "write " + std::string(home) + path.substr(1) : "write the whole path");
+           (own ? "write " + *home + path.substr(1) : "write the whole path");
   }
   if (names_variable(path))
     return in_quotes(path) + " names a variable that no shell has replaced: write the whole path";
@@ -137,9 +140,9 @@ std::optional<std::string> settle_path(std::string& path) {
 
 std::optional<std::string> leads_nowhere(const std::string& directory) {
   std::error_code error;
-  const auto target = std::filesystem::read_symlink(directory, error);
-  if (error || std::filesystem::exists(directory, error)) return std::nullopt;
-  return directory + " is a link to " + target.string() +
+  const auto target = std::filesystem::read_symlink(port::native_path(directory), error);
+  if (error || std::filesystem::exists(port::native_path(directory), error)) return std::nullopt;
+  return directory + " is a link to " + port::path_text(target) +
          ", which does not exist: make that directory, or mount the disk that has it";
 }
 

@@ -10,6 +10,7 @@
 #include "tools/lib/text/near_name.h"
 #include "tools/lib/text/plain_text.h"
 #include "tools/lib/text/units.h"
+#include "wal/port/system.h"
 
 namespace cairn::tools {
 namespace {
@@ -59,10 +60,7 @@ Settings::Settings(std::vector<Setting> table) : table_(std::move(table)) {
 }
 
 Settings::Environment Settings::process_environment() {
-  return [](const std::string& name) -> std::optional<std::string> {
-    const char* value = std::getenv(name.c_str());
-    return value ? std::optional<std::string>(value) : std::nullopt;
-  };
+  return port::variable;
 }
 
 const Setting* Settings::find(std::string_view name) const {

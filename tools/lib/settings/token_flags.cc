@@ -12,6 +12,7 @@
 #include "tools/lib/text/plain_text.h"
 #include "tools/lib/text/read_file.h"
 #include "tools/lib/text/units.h"
+#include "wal/port/paths.h"
 
 namespace cairn::tools {
 namespace {
@@ -94,7 +95,7 @@ std::function<std::string()> token_rereader(const Settings& settings) {
   std::error_code unknown;
   // A pipe has nothing more to give, and opening it again may block.
   if (is_token_given_itself(settings) || name == "-" ||
-      !std::filesystem::is_regular_file(credential_path(name), unknown))
+      !std::filesystem::is_regular_file(port::native_path(credential_path(name)), unknown))
     return nullptr;
   return [name] {
     std::string token;

@@ -51,7 +51,7 @@ class Cluster {
     std::function<void(kv::Options&)> adjust{};
     /// Virtual time stops here. From then on run_for() returns at once, run_until() only looks at
     /// its predicate, and plain calls fail with kTimeout.
-    Duration time_max = Duration::max();
+    Duration time_max = (Duration::max)();
   };
 
   explicit Cluster(std::uint64_t seed);

@@ -1,4 +1,4 @@
-#include "tools/lib/process/service_manager.h"
+#include "tools/lib/port/service_manager.h"
 
 #include <fcntl.h>
 #include <sys/socket.h>

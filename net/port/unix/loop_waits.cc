@@ -1,0 +1,26 @@
+#include "net/port/loop_waits.h"
+
+namespace cairn::port {
+
+DescriptorWait::DescriptorWait(boost::asio::io_context& context, int descriptor)
+    : source_(context, descriptor) {}
+
+DescriptorWait::~DescriptorWait() {
+  source_.release();
+}
+
+Alarm::Alarm(boost::asio::io_context& context, std::function<void()> ring)
+    : ring_(std::move(ring)), timer_(context) {}
+
+void Alarm::set(std::chrono::microseconds delay) {
+  timer_.expires_after(delay);
+  await();
+}
+
+void Alarm::await() {
+  timer_.async_wait([this](const boost::system::error_code& replaced) {
+    if (!replaced) ring_();
+  });
+}
+
+}  // namespace cairn::port
