@@ -98,6 +98,7 @@ class MemoryFileSystem::MemoryFile final : public File {
 
   MemoryFileSystem& files_;
   NodePtr node_;
+  const std::shared_ptr<void> open_mark_ = files_.mark_open(*node_);
   std::uint64_t epoch_;
   bool writable_;
 };
@@ -121,6 +122,7 @@ class MemoryFileSystem::MemoryLock final : public FileLock {
  private:
   MemoryFileSystem& files_;
   const NodePtr node_;
+  const std::shared_ptr<void> open_mark_ = files_.mark_open(*node_);
   std::string path_;
   std::uint64_t owner_;
 };
@@ -179,6 +181,21 @@ Result<std::unique_ptr<File>> MemoryFileSystem::open(const std::string& path,
       std::make_unique<MemoryFile>(*this, std::move(node), mode != OpenMode::kRead));
 }
 
+void MemoryFileSystem::keep_rules_of_windows(std::function<void(const std::string&)> refused) {
+  const std::lock_guard lock(mutex_);
+  on_refused_rename_ = std::move(refused);
+}
+
+/// Returns what a handle holds while it lives. A handle may outlive the disk, so it cannot report
+/// its end.
+std::shared_ptr<void> MemoryFileSystem::mark_open(Node& node) const {
+  if (!on_refused_rename_) return nullptr;
+  std::shared_ptr<void> mark = node.open_epoch == epoch_ ? node.open_mark.lock() : nullptr;
+  if (!mark) node.open_mark = mark = std::make_shared<char>();
+  node.open_epoch = epoch_;
+  return mark;
+}
+
 int MemoryFileSystem::rename_node(const std::string& from, const std::string& to, RenameMode mode) {
   Place source;
   Place target;
@@ -192,6 +209,12 @@ int MemoryFileSystem::rename_node(const std::string& from, const std::string& to
     if (target.node->is_directory && !source.node->is_directory) return EISDIR;
     if (!target.node->is_directory && source.node->is_directory) return ENOTDIR;
     if (target.node->is_directory && !target.node->entries.empty()) return ENOTEMPTY;
+  }
+  const bool moves_open_file = source.node->is_directory && source.node->is_open(epoch_);
+  if (moves_open_file || (target.node && target.node->is_open(epoch_))) {
+    on_refused_rename_("renaming " + from + " to " + to +
+                       (moves_open_file ? " moves" : " replaces") + " an open file");
+    return EACCES;
   }
   if (source.directory == target.directory) {
     source.directory->change({{source.name, nullptr}, {target.name, source.node}});

@@ -94,6 +94,11 @@ class MemoryFileSystem final : public FileSystem {
   /// False: a failed sync leaves its bytes pending instead of dropping them.
   void drop_on_failed_sync(bool drop);
 
+  /// From now on a rename fails with EACCES if it would replace an open file or move a directory
+  /// that holds one, as on Windows. `refused` is told of each such rename, and must not use the
+  /// disk. Removing or renaming an open file stays allowed.
+  void keep_rules_of_windows(std::function<void(const std::string& what)> refused);
+
   /// For a disk that never crashes: a sync keeps no durable copy, so each byte is held once.
   void skip_durable_copies();
 
@@ -156,6 +161,7 @@ class MemoryFileSystem final : public FileSystem {
   const Node* find_durable(const std::string& path) const;  // null: there is nothing
   int open_node(const std::string& path, OpenMode mode, NodePtr* node);
   int rename_node(const std::string& from, const std::string& to, RenameMode mode);
+  std::shared_ptr<void> mark_open(Node& node) const;
   int write_node(Node& node, std::uint64_t offset, std::span<const char> bytes);
   void end_epoch();
 
@@ -171,6 +177,7 @@ class MemoryFileSystem final : public FileSystem {
   std::uint64_t capacity_ = 0;
   bool drop_on_failed_sync_ = true;
   bool keeps_durable_copies_ = true;
+  std::function<void(const std::string&)> on_refused_rename_;  // null: the rules of POSIX hold
 };
 
 }  // namespace cairn::wal

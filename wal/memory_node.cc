@@ -188,4 +188,10 @@ void MemoryFileSystem::Node::describe(const std::string& path, bool of_durable,
   }
 }
 
+bool MemoryFileSystem::Node::is_open(std::uint64_t epoch) const {
+  return (open_epoch == epoch && !open_mark.expired()) ||
+         std::ranges::any_of(entries,
+                             [epoch](const auto& one) { return one.second->is_open(epoch); });
+}
+
 }  // namespace cairn::wal

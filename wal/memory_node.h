@@ -48,6 +48,8 @@ struct MemoryFileSystem::Node {
   std::vector<std::uint64_t> dirty_sectors;  // in the order first written
   bool dropped = false;                      // a failed sync has left the two apart
   std::set<std::uint64_t> bad_sectors;
+  std::weak_ptr<void> open_mark;  // shared by the handles and locks that were made in open_epoch
+  std::uint64_t open_epoch = 0;
 
   // A directory.
   using Entries = std::map<std::string, NodePtr>;
@@ -68,6 +70,8 @@ struct MemoryFileSystem::Node {
   /// Makes all of it durable as it stands.
   void settle();
   std::uint64_t bytes() const;
+  /// Says whether this file, or one below this directory, has a handle or a lock of that epoch.
+  bool is_open(std::uint64_t epoch) const;
   void describe(const std::string& path, bool of_durable, Image* image) const;
 
  private:

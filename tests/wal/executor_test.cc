@@ -7,6 +7,7 @@
 #include <future>
 #include <stdexcept>
 
+#include "tests/temporary_directory.h"
 #include "wal/manual_executor.h"
 #include "wal/memory_file_system.h"
 #include "wal/posix_file_system.h"
@@ -201,8 +202,7 @@ TEST(WalOnThreads, MemoryDisk_EverythingAckedIsFound) {
 }
 
 TEST(WalOnThreads, RealDisk_EverythingAckedIsFound) {
-  std::string root = (std::filesystem::temp_directory_path() / "cairn-wal-XXXXXX").string();
-  ASSERT_NE(::mkdtemp(root.data()), nullptr);
+  const std::string root = make_temporary_directory("cairn-wal-");
   PosixFileSystem files;
   write_on_threads(files, root + "/deep/log");
   std::filesystem::remove_all(root);

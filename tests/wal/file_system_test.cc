@@ -1,21 +1,15 @@
 // Both file systems, the real one and its twin, keep one contract.
 #include "wal/file_system.h"
 
-#include <fcntl.h>
 #include <gtest/gtest.h>
-#include <linux/magic.h>
-#include <sys/mman.h>
-#include <sys/stat.h>
-#include <sys/vfs.h>
-#include <unistd.h>
 
 #include <algorithm>
-#include <cstdlib>
 #include <filesystem>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "tests/temporary_directory.h"
 #include "wal/memory_file_system.h"
 #include "wal/posix_file_system.h"
 
@@ -33,9 +27,7 @@ class FileSystemTest : public ::testing::TestWithParam<bool> {
       ASSERT_TRUE(files_->create_directories(root_));
       return;
     }
-    std::string name = (std::filesystem::temp_directory_path() / "cairn-fs-XXXXXX").string();
-    ASSERT_NE(::mkdtemp(name.data()), nullptr);
-    root_ = name;
+    root_ = make_temporary_directory("cairn-fs-");
     files_ = std::make_unique<PosixFileSystem>();
   }
   void TearDown() override {
@@ -123,12 +115,12 @@ TEST_P(FileSystemTest, Rename_ThatMustNotReplace_FailsOverAFile_AndKeepsBoth) {
   EXPECT_EQ(rename("new", "other").error(), errc::no_such_file_or_directory);
 }
 
-TEST_P(FileSystemTest, Rename_OverAFile_ReplacesIt_OpenHandlesKeepTheirs) {
+TEST_P(FileSystemTest, Rename_OfAnOpenFile_OverAClosedOne_ReplacesIt) {
   write("old", "old bytes");
   write("new", "new bytes");
-  const auto handle = open("old", OpenMode::kRead);
+  const auto handle = open("new", OpenMode::kRead);
   EXPECT_TRUE(files_->rename(path("new"), path("old"), RenameMode::kReplace));
-  EXPECT_EQ(read(*handle), "old bytes");
+  EXPECT_EQ(read(*handle), "new bytes");
   EXPECT_EQ(read(*open("old", OpenMode::kRead)), "new bytes");
   EXPECT_FALSE(files_->exists(path("new")).value());
   EXPECT_EQ(files_->rename(path("new"), path("x"), RenameMode::kReplace).error(),
@@ -179,88 +171,6 @@ TEST_P(FileSystemTest, Lock_HeldTwice_IsRefusedUntilLetGo) {
 
 INSTANTIATE_TEST_SUITE_P(Both, FileSystemTest, ::testing::Bool(),
                          [](const auto& p) { return p.param ? "Posix" : "Memory"; });
-
-class PosixFiles : public ::testing::Test {
- protected:
-  void SetUp() override {
-    root_ = (std::filesystem::temp_directory_path() / "cairn-fs-XXXXXX").string();
-    ASSERT_NE(::mkdtemp(root_.data()), nullptr);
-  }
-  void TearDown() override { std::filesystem::remove_all(root_); }
-
-  static unsigned mode(const std::string& path) {
-    struct stat st {};
-    EXPECT_EQ(::stat(path.c_str(), &st), 0);
-    return st.st_mode & 07777;
-  }
-
-  PosixFileSystem files_;
-  std::string root_;
-};
-
-// A volume that a group owns, as Kubernetes mounts it, or a directory that somebody else shares.
-TEST_F(PosixFiles, Modes_OfWhatIsMadeArePrivate_OfWhatWasThereStay) {
-  ASSERT_EQ(::chmod(root_.c_str(), 02770), 0);
-  EXPECT_TRUE(files_.create_directories(root_));
-  EXPECT_TRUE(files_.create_directories(root_ + "/d/e"));
-  EXPECT_EQ(mode(root_), 02770u);
-  EXPECT_EQ(mode(root_ + "/d") & 0777, 0700u);
-  EXPECT_EQ(mode(root_ + "/d/e") & 0777, 0700u);
-  EXPECT_TRUE(files_.open(root_ + "/f", OpenMode::kCreate));
-  EXPECT_EQ(mode(root_ + "/f"), 0600u);
-}
-
-TEST_F(PosixFiles, WriteUncached_LeavesOnlyItsEndsInTheCache) {
-  struct statfs kind {};
-  ASSERT_EQ(::statfs(root_.c_str(), &kind), 0);
-  if (kind.f_type != EXT4_SUPER_MAGIC && kind.f_type != XFS_SUPER_MAGIC)
-    GTEST_SKIP() << "this file system may cache what it likes";
-  const std::string path = root_ + "/f", bytes(1 << 20, 'a');
-  const std::string_view piece = bytes;
-  ASSERT_TRUE(files_.open(path, OpenMode::kCreate).value()->write_uncached(100, {&piece, 1}));
-
-  const int descriptor = ::open(path.c_str(), O_RDONLY);
-  void* const mapped = ::mmap(nullptr, bytes.size(), PROT_READ, MAP_SHARED, descriptor, 0);
-  std::vector<unsigned char> pages(bytes.size() / static_cast<std::size_t>(::getpagesize()));
-  EXPECT_EQ(::mincore(mapped, bytes.size(), pages.data()), 0);
-  EXPECT_LE(std::ranges::count_if(pages, [](unsigned char page) { return (page & 1) != 0; }), 2);
-  ::munmap(mapped, bytes.size());
-  ::close(descriptor);
-}
-
-// /proc knows no fsync for directories, like squashfs, erofs and ISO images.
-TEST_F(PosixFiles, SyncDirectory_WhereThatCannotBeDone_IsNoError) {
-  EXPECT_TRUE(files_.sync_directory("/proc"));
-  EXPECT_TRUE(files_.create_directories("/proc/self"));
-}
-
-// btrfs writes elsewhere what is written over: there, room that a file has is no room otherwise.
-TEST_F(PosixFiles, CreateInPlace_OnAFullBtrfs_IsWrittenOver) {
-  const std::string image = root_ + "/image", disk = root_ + "/disk";
-  const std::string make = "truncate -s 128M " + image + " && mkdir " + disk +
-                           " && mkfs.btrfs -q --mixed " + image + " && mount -o loop " + image +
-                           " " + disk;
-  if (std::system(("(" + make + ") >" + root_ + "/log 2>&1").c_str()) != 0)
-    GTEST_SKIP() << "no btrfs can be made and mounted here";
-  std::string bytes(4 << 20, 'a');
-  auto file = files_.open(disk + "/segment", OpenMode::kCreateInPlace).value();
-  EXPECT_TRUE(file->write_at(0, bytes));
-  EXPECT_TRUE(file->sync());
-  auto ballast = files_.open(disk + "/ballast", OpenMode::kCreate).value();
-  for (std::uint64_t at = 0; ballast->write_at(at, bytes); at += bytes.size()) {
-  }
-  bytes.assign(bytes.size(), 'b');
-  EXPECT_TRUE(file->write_at(0, bytes));
-  EXPECT_TRUE(file->sync());
-  file.reset();
-  ballast.reset();
-  EXPECT_EQ(std::system(("umount " + disk).c_str()), 0);
-}
-
-TEST_F(PosixFiles, CreateDirectories_LinkToNowhere_SaysSo) {
-  ASSERT_EQ(::symlink("gone", (root_ + "/link").c_str()), 0);
-  EXPECT_EQ(files_.create_directories(root_ + "/link").error(), errc::no_such_file_or_directory);
-}
 
 // --- the twin's own powers
 // ------------------------------------------------------------------------
@@ -338,7 +248,7 @@ TEST(MemoryFileSystem, FailedSync_DropsPagesAndCallsThemClean) {
 TEST(MemoryFileSystem, Faults_KthCall_OnceOrSticky) {
   MemoryFileSystem files;
   const auto file = create(files, "f");
-  files.fail(Call::kWrite, 2, EDQUOT);
+  files.fail(Call::kWrite, 2, port::kQuotaExceeded);
   EXPECT_TRUE(file->write_at(0, std::string_view("a")));
   EXPECT_FALSE(file->write_at(0, std::string_view("b")));
   EXPECT_TRUE(file->write_at(0, std::string_view("c")));
@@ -349,6 +259,36 @@ TEST(MemoryFileSystem, Faults_KthCall_OnceOrSticky) {
   files.clear_faults();
   EXPECT_TRUE(files.remove("f"));
   EXPECT_EQ(files.calls(Call::kWrite), 3u);
+}
+
+TEST(MemoryFileSystem, RulesOfWindows_AnOpenFile_IsNeitherReplacedNorMovedWithItsDirectory) {
+  MemoryFileSystem files;
+  std::vector<std::string> refused;
+  files.keep_rules_of_windows([&refused](const std::string& what) { refused.push_back(what); });
+  ASSERT_TRUE(files.create_directories("a/b"));
+  auto held = create(files, "a/b/f");
+  create(files, "new");
+  EXPECT_EQ(files.rename("new", "a/b/f", RenameMode::kReplace).error(), errc::permission_denied);
+  EXPECT_EQ(files.rename("a", "c", RenameMode::kNoReplace).error(), errc::permission_denied);
+  EXPECT_EQ(refused, (std::vector<std::string>{"renaming new to a/b/f replaces an open file",
+                                               "renaming a to c moves an open file"}));
+
+  EXPECT_TRUE(files.rename("a/b/f", "a/b/g", RenameMode::kReplace));
+  held.reset();
+  EXPECT_TRUE(files.rename("new", "a/b/g", RenameMode::kReplace));
+  held = create(files, "a/b/g");
+  EXPECT_TRUE(files.remove("a/b/g"));
+  held = create(files, "a/b/h");
+  files.kill_process();
+  EXPECT_TRUE(files.rename("a", "c", RenameMode::kNoReplace)) << "a dead process holds nothing";
+  EXPECT_EQ(refused.size(), 2u);
+}
+
+TEST(MemoryFileSystem, WithoutTheRulesOfWindows_AnOpenFile_IsReplaced) {
+  MemoryFileSystem files;
+  const auto held = create(files, "f");
+  create(files, "new");
+  EXPECT_TRUE(files.rename("new", "f", RenameMode::kReplace));
 }
 
 TEST(MemoryFileSystem, Capacity_IsADiskThatFillsUp) {

@@ -51,6 +51,9 @@ World::World(WorldOptions options)
 World::Member& World::make_member(NodeId id) {
   const auto span = static_cast<std::uint64_t>(options_.wall_offset_ms_max);
   Member& member = members_[id];
+  member.disk.keep_rules_of_windows([this, id](const std::string& what) {
+    fail("node " + std::to_string(id) + ": " + what + ", which Windows refuses");
+  });
   member.options.data_dir = "node";
   member.options.node_id = id;
   member.options.feature_level = options_.level;

@@ -8,6 +8,7 @@
 #include "kv/sim/world/executor.h"
 #include "kv/sim/world/random.h"
 #include "kv/sim/world/trace.h"
+#include "kv/sim/world/world.h"
 
 namespace cairn::kv::sim {
 namespace {
@@ -118,6 +119,16 @@ TEST(Trace, Hash_OtherOrderOrCut_Differs) {
   c.add("onetwo");
   EXPECT_NE(a.hash(), b.hash());
   EXPECT_NE(a.hash(), c.hash());
+}
+
+TEST(World, AnOpenFileIsReplacedOnANodesDisk_TheRunFails) {
+  World world({.nodes = 1});
+  wal::FileSystem& disk = world.disk(1);
+  const auto held = disk.open("old", wal::OpenMode::kCreate);
+  ASSERT_TRUE(disk.open("new", wal::OpenMode::kCreate));
+  EXPECT_FALSE(disk.rename("new", "old", wal::RenameMode::kReplace));
+  ASSERT_EQ(world.failures().size(), 1u);
+  EXPECT_TRUE(world.failures()[0].ends_with("replaces an open file, which Windows refuses"));
 }
 
 }  // namespace
