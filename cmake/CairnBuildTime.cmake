@@ -44,7 +44,7 @@ endif()
 option(CAIRN_PRECOMPILE "Precompile the headers of the standard library, Boost and GoogleTest" OFF)
 
 option(CAIRN_ACCELERATE "Use ccache and mold if they are installed" OFF)
-if(CAIRN_ACCELERATE)
+if(CAIRN_ACCELERATE AND NOT CMAKE_HOST_WIN32)
   find_program(CAIRN_CCACHE ccache)
   find_program(CAIRN_MOLD mold)
   mark_as_advanced(CAIRN_CCACHE CAIRN_MOLD)
@@ -55,7 +55,7 @@ if(CAIRN_ACCELERATE)
            ${CAIRN_CCACHE})
     endif()
   endif()
-  if(CAIRN_MOLD AND NOT CMAKE_EXE_LINKER_FLAGS MATCHES "-fuse-ld")
+  if(CAIRN_MOLD AND NOT WIN32 AND NOT CMAKE_EXE_LINKER_FLAGS MATCHES "-fuse-ld")
     include(CheckLinkerFlag)
     check_linker_flag(CXX -fuse-ld=mold CAIRN_MOLD_WORKS)
     if(CAIRN_MOLD_WORKS)
@@ -86,7 +86,8 @@ get_directory_property(cairn_inherited_options COMPILE_OPTIONS)
 string(STRIP "${CMAKE_CXX_FLAGS_RELEASE_INIT}" cairn_usual_release_flags)
 set(cairn_chooses_optimisation OFF)
 set(cairn_lightens_cold_code OFF)
-if(NOT CMAKE_CONFIGURATION_TYPES AND NOT "${CMAKE_CXX_FLAGS};${cairn_inherited_options}" MATCHES "(^|[ ;:])-O"
+if(NOT MSVC AND NOT CMAKE_CONFIGURATION_TYPES
+   AND NOT "${CMAKE_CXX_FLAGS};${cairn_inherited_options}" MATCHES "(^|[ ;:])-O"
    AND (NOT CMAKE_BUILD_TYPE OR (CMAKE_BUILD_TYPE STREQUAL "Release"
                                  AND CMAKE_CXX_FLAGS_RELEASE STREQUAL cairn_usual_release_flags)))
   set(cairn_chooses_optimisation ON)
@@ -146,7 +147,7 @@ function(cairn_batches target)
     # It waits for the end of the folder, because a library may get further sources.
     cmake_language(EVAL CODE "cmake_language(DEFER CALL cairn_batch_by_folder ${target})")
   endif()
-  if(NOT CAIRN_BATCHES)
+  if(NOT CAIRN_BATCHES AND NOT MSVC)
     target_compile_options(${target} PRIVATE -Wshadow)
   elseif(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     target_compile_options(${target} PRIVATE -Wno-subobject-linkage)
@@ -202,7 +203,7 @@ function(cairn_options_of_kind target kind)
   if(kind MATCHES "test" AND CAIRN_SANITIZE MATCHES "undefined")
     target_compile_options(${target} PRIVATE -fno-sanitize=undefined)  # what they call is checked
   endif()
-  if(CAIRN_PRECOMPILE)
+  if(CAIRN_PRECOMPILE AND NOT WIN32)
     # Programs would get -fPIE, and some builds of our dependencies bring -pthread along.
     target_compile_options(${target} PRIVATE -fPIC -pthread
                            "$<$<CXX_COMPILER_ID:Clang>:SHELL:-Xclang -fno-pch-timestamp>")

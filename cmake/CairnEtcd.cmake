@@ -2,7 +2,7 @@
 # true, and CairnNghttp2::nghttp2 and CairnProtozero::protozero exist. The library needs neither.
 option(CAIRN_ETCD "Build the etcd API into the programs if its libraries are installed" ON)
 set(CAIRN_HAS_ETCD OFF)
-if(NOT CAIRN_ETCD)
+if(NOT CAIRN_ETCD OR MSVC)  # The API uses ssize_t as nghttp2 does, and MSVC lacks that type.
   return()
 endif()
 
