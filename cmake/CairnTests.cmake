@@ -3,8 +3,10 @@
 # What tools/test builds for its first tier: the real nodes and their clients, and then the rest.
 add_custom_target(servers)
 add_custom_target(first_tier)
-add_dependencies(servers kvd kvctl kvbench)
-add_dependencies(first_tier servers kvsim kvlab saga_demo)
+if(LINUX)
+  add_dependencies(servers kvd kvctl kvbench)
+  add_dependencies(first_tier servers kvsim kvlab saga_demo)
+endif()
 if(TARGET cairn_manuals)
   add_dependencies(first_tier cairn_manuals)  # They are installed.
 endif()

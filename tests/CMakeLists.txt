@@ -1,4 +1,8 @@
 include(${PROJECT_SOURCE_DIR}/cmake/CairnTests.cmake)
+if(WIN32)
+  add_subdirectory(windows)
+  return()
+endif()
 include(tiers.cmake)
 
 # cairn_test links these into every GoogleTest program.

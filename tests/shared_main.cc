@@ -77,7 +77,7 @@ bool assign_to_test(std::string_view name, std::string_view file) {
 
 int main(int argc, char** argv) {
   testing::InitGoogleTest(&argc, argv);
-  const std::string test = std::filesystem::path(argv[0]).filename();
+  const std::string test = std::filesystem::path(argv[0]).filename().string();
   if (cairn::files_by_test().contains(test) && !cairn::exclude_all_but(test)) return 1;
   cairn::check_invariants();
   return RUN_ALL_TESTS();

@@ -70,7 +70,7 @@ class FakeTransport final : public Transport {
           FakeTransport& other = *at->second;
           const ConnectionId theirs = ++network_.last_id_;
           other.ends_[theirs] = {address_, id, 0, {}};
-          ends_.at(id).far = theirs;
+          ends_.at(id).remote = theirs;
           other.post([&other, theirs] { other.callbacks_.on_open(theirs, false); }, theirs);
           callbacks_.on_open(id, true);
         },
@@ -135,8 +135,8 @@ class FakeTransport final : public Transport {
   friend class FakeNetwork;
   struct End {
     std::string peer;
-    ConnectionId far = 0;    // 0: not established
-    std::size_t queued = 0;  // bytes stuck behind a stall
+    ConnectionId remote = 0;  // 0: not established
+    std::size_t queued = 0;   // bytes stuck behind a stall
     std::string stuck;
   };
 
@@ -145,8 +145,9 @@ class FakeTransport final : public Transport {
     const auto at = network_.listening_.find(end.peer);
     if (at == network_.listening_.end()) return;
     FakeTransport* const other = at->second;
-    other->post([other, far = end.far, bytes = std::move(frames)] { other->arrive(far, bytes); },
-                end.far);
+    other->post(
+        [other, remote = end.remote, bytes = std::move(frames)] { other->arrive(remote, bytes); },
+        end.remote);
   }
 
   /// After the latency, if this transport and the connection are still there.
@@ -179,15 +180,15 @@ class FakeTransport final : public Transport {
   void tell_far_end(ConnectionId id) {
     const End& end = ends_.at(id);
     const auto at = network_.listening_.find(end.peer);
-    if (end.far == 0 || at == network_.listening_.end()) return;
+    if (end.remote == 0 || at == network_.listening_.end()) return;
     if (network_.stalled(address_, end.peer)) return;
     FakeTransport* const other = at->second;
     other->post(
-        [other, far = end.far] {
-          other->ends_.erase(far);
-          other->callbacks_.on_close(far, "closed");
+        [other, remote = end.remote] {
+          other->ends_.erase(remote);
+          other->callbacks_.on_close(remote, "closed");
         },
-        end.far);
+        end.remote);
   }
 
   FakeNetwork& network_;
@@ -210,12 +211,12 @@ inline void FakeNetwork::heal() {
 }
 
 inline void FakeNetwork::cut(const std::string& a, const std::string& b) {
-  for (const auto& [near, far] : {std::pair(a, b), std::pair(b, a)}) {
+  for (const auto& [near, remote] : {std::pair(a, b), std::pair(b, a)}) {
     const auto at = listening_.find(near);
     if (at == listening_.end()) continue;
     FakeTransport* const transport = at->second;
     for (const auto& [id, end] : transport->ends_) {
-      if (end.peer != far) continue;
+      if (end.peer != remote) continue;
       loop_.post([transport, id = id, alive = std::weak_ptr<int>(transport->alive_)] {
         if (alive.expired() || transport->ends_.erase(id) == 0) return;
         transport->callbacks_.on_close(id, "closed");

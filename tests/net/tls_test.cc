@@ -16,6 +16,7 @@
 #include "net/tls/tls_context.h"
 #include "net/tls/tls_session.h"
 #include "tests/net/on_loop.h"
+#include "tests/temporary_directory.h"
 #include "tools/lib/certificates.h"
 
 namespace cairn::net::test {
@@ -60,8 +61,7 @@ struct SecureEnd final : Stream::Owner {
 class Tls : public testing::Test {
  protected:
   Tls() {
-    directory = (std::filesystem::temp_directory_path() / "cairn-tls-XXXXXX").string();
-    EXPECT_NE(::mkdtemp(directory.data()), nullptr);
+    directory = make_temporary_directory("cairn-tls-");
     authority = issue("ca", {.use = Use::kAuthority, .name = "ca"}, nullptr);
     issue("node", {.use = Use::kNode, .name = "node", .hosts = {"127.0.0.1"}}, &authority);
     issue("ada", {.name = "ada"}, &authority);

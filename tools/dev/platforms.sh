@@ -105,3 +105,34 @@ cross_compile() {
     compile_with_zig aarch64-macos Darwin -DCAIRN_PORTABLE=ON &&
     compile_with_zig aarch64-linux-musl Linux
 }
+
+# Unpacks the zip of a release, builds tests/windows/app against its libraries, and runs that.
+run_windows_example() (
+  local app=$PWD/build/windows/app zip
+  rm -rf "$app" && mkdir "$app" && zip=$(pack_for_windows "$app") || exit 1
+  (cd "$app" && cmake -E tar xf "$zip") &&
+    cmake -S tests/windows/app -B "$app" -G Ninja --toolchain "${windows_top:?}/toolchain.cmake" \
+      -DCMAKE_FIND_ROOT_PATH="${zip%.zip}" && cmake --build "$app" -j "${jobs:?}" &&
+    cd "$app" && wine "${zip%.zip}/bin/kvd.exe" --version && cp "${zip%.zip}"/bin/*.dll . &&
+    [ "$(wine app.exe)" = $'hello\r' ]
+)
+
+windows() {
+  local script status=0
+  conda_program >/dev/null || { skip "neither micromamba, mamba nor conda is on the PATH"; return; }
+  tools/windows --tests || return
+  # Without these two libraries, Wine does not offer to download .NET and a browser.
+  export WINEPREFIX=$PWD/build/wine WINEDEBUG=-all WINEDLLOVERRIDES='mscoree=;mshtml=' DISPLAY=''
+  export LC_ALL=C.UTF-8  # Wine reads arguments and names files by the locale.
+  umask 022  # With this, Wine shows which files are private.
+  trap 'wineserver --kill' EXIT
+  # Wine's services start with the first program, and keep its output open. That must not be a
+  # test, whose reader would wait for them. Nor may TMPDIR change, since it names the server.
+  mkdir -p "$WINEPREFIX" && wineserver --persistent && wine cmd /c exit || return
+  ctest --test-dir build/windows -j "$jobs" --output-on-failure --no-tests=error || status=1
+  run_windows_example || status=1
+  for script in tests/windows/*_test.py; do
+    CAIRN_PATIENCE=2 PYTHONPATH=tests/process python3 -B -W ignore::ResourceWarning "$script" -v || status=1
+  done
+  return "$status"
+}

@@ -37,6 +37,7 @@ packages_of() {
     aarch64) echo ninja-build g++-12-aarch64-linux-gnu qemu-user-static ;;
     portable) echo ninja-build strace ;;
     cross-compile) echo ninja-build ;;
+    windows) echo wine wine64 ;;
     coverage) echo ninja-build gcovr ;;
   esac
 }

@@ -46,9 +46,9 @@ TEST_F(ClientTest, Writes_FollowWhatTheClientHasSeen_AndWhatTheyName) {
     last = client.put("b" + std::to_string(i), "v").value().revision;
     EXPECT_GT(last, cause->revision);
   }
-  const Revision far = revision_of(time_of(last) + std::chrono::hours{1});
-  EXPECT_EQ(client.put("k", "w", {.min_revision = far}).error().code, Errc::kFutureRevision);
-  EXPECT_EQ(client.txn({.then = {TxnOp::put("k", "w")}, .min_revision = far}).error().code,
+  const Revision ahead = revision_of(time_of(last) + std::chrono::hours{1});
+  EXPECT_EQ(client.put("k", "w", {.min_revision = ahead}).error().code, Errc::kFutureRevision);
+  EXPECT_EQ(client.txn({.then = {TxnOp::put("k", "w")}, .min_revision = ahead}).error().code,
             Errc::kFutureRevision);
   EXPECT_EQ(client.get("k").value()->value, "v");
 }

@@ -3,7 +3,6 @@
 #pragma once
 
 #include <gtest/gtest.h>
-#include <poll.h>
 
 #include <algorithm>
 #include <atomic>
@@ -19,6 +18,7 @@
 #include <vector>
 
 #include "kv/native_protocol/messages.h"
+#include "net/port/sockets.h"
 
 namespace cairn::kv {
 
@@ -44,7 +44,7 @@ class FakeNode {
   }
   ~FakeNode() {
     stopping_ = true;
-    ::shutdown(acceptor_.native_handle(), SHUT_RDWR);
+    ::shutdown(acceptor_.native_handle(), Socket::shutdown_both);
     hang_up();
     if (thread_.joinable()) thread_.join();
     for (std::thread& serving : serving_) serving.join();
@@ -63,7 +63,7 @@ class FakeNode {
     const std::lock_guard lock(play_mutex_);
     std::string out;
     door::encode(reply, {map_.cluster_id, id_, latest_client_}, out);
-    (void)::send(latest_socket_, out.data(), out.size(), MSG_NOSIGNAL);
+    (void)cairn::port::send(latest_socket_, out.data(), out.size());
   }
   /// Says whether it has dealt with all that has arrived. No connection may have ended.
   [[nodiscard]] bool is_idle() {
@@ -76,13 +76,20 @@ class FakeNode {
  private:
   using Socket = boost::asio::ip::tcp::socket;
 
-  static bool has_input(Socket& socket, int wait_ms) {
-    pollfd wanted{socket.native_handle(), POLLIN, 0};
-    return ::poll(&wanted, 1, wait_ms) != 0;
+  static bool has_input(auto& socket, int wait_ms) {
+    pollfd wanted = cairn::port::poll_entry(static_cast<int>(socket.native_handle()), POLLIN);
+    return cairn::port::poll(&wanted, 1, wait_ms) != 0;
+  }
+
+  /// Returns false once the node stops. Only on Linux does a shutdown of the socket end the wait.
+  bool await_input(auto& socket) const {
+    while (!stopping_)
+      if (has_input(socket, 50)) return true;
+    return false;
   }
 
   void accept() {
-    for (;;) {
+    while (await_input(acceptor_)) {
       boost::system::error_code error;
       auto socket = std::make_shared<Socket>(acceptor_.accept(error));
       if (stopping_ || error) return;
@@ -97,12 +104,12 @@ class FakeNode {
   void hang_up() {
     const std::lock_guard lock(mutex_);
     for (const auto& socket : sockets_)
-      if (socket->is_open()) ::shutdown(socket->native_handle(), SHUT_RDWR);
+      if (socket->is_open()) ::shutdown(socket->native_handle(), Socket::shutdown_both);
   }
 
   void serve(Socket& socket) {
     std::uint64_t client = 0;
-    while (has_input(socket, -1)) {
+    while (await_input(socket)) {
       const std::shared_lock busy(busy_mutex_);
       const auto frame = read(socket);
       if (!frame) break;
@@ -129,7 +136,7 @@ class FakeNode {
       boost::asio::write(socket, boost::asio::buffer(out), error);
       if (close || error) break;
     }
-    ::shutdown(socket.native_handle(), SHUT_RDWR);
+    ::shutdown(socket.native_handle(), Socket::shutdown_both);
   }
 
   Action act(const door::Request& request) {

@@ -315,7 +315,7 @@ class Swallower {
     thread_ = std::thread([this] { run(); });
   }
   ~Swallower() {
-    ::shutdown(acceptor_.native_handle(), SHUT_RDWR);
+    ::shutdown(acceptor_.native_handle(), Socket::shutdown_both);
     thread_.join();
   }
   [[nodiscard]] std::string address() const {
@@ -348,8 +348,8 @@ class Swallower {
       if (error || swallowing_) break;
       boost::asio::write(client, boost::asio::buffer(piece.data(), n), error);
     }
-    ::shutdown(client.native_handle(), SHUT_RDWR);
-    ::shutdown(node.native_handle(), SHUT_RDWR);
+    ::shutdown(client.native_handle(), Socket::shutdown_both);
+    ::shutdown(node.native_handle(), Socket::shutdown_both);
     up.join();
   }
 

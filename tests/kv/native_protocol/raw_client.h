@@ -2,7 +2,6 @@
 #pragma once
 
 #include <gtest/gtest.h>
-#include <poll.h>
 
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/read.hpp>
@@ -12,6 +11,7 @@
 #include <utility>
 
 #include "kv/native_protocol/messages.h"
+#include "net/port/sockets.h"
 
 namespace cairn::kv {
 
@@ -89,8 +89,8 @@ class RawClient {
   bool fill(std::string& into) {
     std::size_t have = 0;
     while (have < into.size()) {
-      pollfd wait{socket_.native_handle(), POLLIN, 0};
-      if (::poll(&wait, 1, 10'000) <= 0) {
+      pollfd wait = cairn::port::poll_entry(static_cast<int>(socket_.native_handle()), POLLIN);
+      if (cairn::port::poll(&wait, 1, 10'000) <= 0) {
         ADD_FAILURE() << "the node neither answers nor hangs up";
         return false;
       }

@@ -1,4 +1,5 @@
 // The iterator of a snapshot, beside a std::map; and keys that keep the order of their parts.
+#include <array>
 #include <limits>
 #include <map>
 #include <random>
@@ -129,7 +130,8 @@ TEST(OrderedKeys, SortLikeTheirParts_ReadBack_AndHaveNoBrace) {
       texts.push_back(static_cast<char>(byte) + tail);
   std::string before;
   for (const std::string& text : texts) {
-    for (const std::int64_t number : {Limits::min(), -1L, 0L, 0x7bL, 0x7d7bL, Limits::max()}) {
+    for (const std::int64_t number :
+         std::array<std::int64_t, 6>{Limits::min(), -1, 0, 0x7b, 0x7d7b, Limits::max()}) {
       const std::string key = OrderedKey("t/").add(text).add(number);
       ASSERT_LT(before, key);
       ASSERT_EQ(key.find_first_of("{}"), std::string::npos);

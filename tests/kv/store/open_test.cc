@@ -1,11 +1,7 @@
 // Opening, closing, opening again.
-#include <arpa/inet.h>
-#include <netinet/in.h>
-#include <sys/socket.h>
-#include <unistd.h>
-
 #include <fstream>
 
+#include "net/port/sockets.h"
 #include "tests/kv/store/support.h"
 
 namespace cairn::kv {
@@ -16,7 +12,7 @@ class StoreOpenTest : public StoreFixture {
   /// A listening socket on loopback, and its port.
   class Listener {
    public:
-    Listener() : fd_(::socket(AF_INET, SOCK_STREAM, 0)) {
+    Listener() : fd_(cairn::port::open_socket(AF_INET, SOCK_STREAM)) {
       sockaddr_in address{};
       address.sin_family = AF_INET;
       address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
@@ -27,7 +23,7 @@ class StoreOpenTest : public StoreFixture {
       EXPECT_EQ(::getsockname(fd_, plain, &size), 0);
       port_ = ntohs(address.sin_port);
     }
-    ~Listener() { ::close(fd_); }
+    ~Listener() { cairn::port::close_socket(fd_); }
     [[nodiscard]] std::string address() const { return "127.0.0.1:" + std::to_string(port_); }
 
    private:

@@ -27,7 +27,7 @@ class RestoreTest : public StoreFixture {
     for (const auto& entry : std::filesystem::recursive_directory_iterator(directory())) {
       if (!entry.is_regular_file()) continue;
       std::ifstream file(entry.path(), std::ios::binary);
-      all[entry.path()].assign(std::istreambuf_iterator<char>(file), {});
+      all[entry.path().generic_string()].assign(std::istreambuf_iterator<char>(file), {});
     }
     return all;
   }
@@ -132,7 +132,7 @@ class ValueFilesTest : public RestoreTest {
   static std::vector<std::string> value_files_in(const std::string& data_dir) {
     std::vector<std::string> paths;
     for (const auto& entry : std::filesystem::directory_iterator(data_dir + "/engine"))
-      if (entry.path().extension() == ".val") paths.push_back(entry.path());
+      if (entry.path().extension() == ".val") paths.push_back(entry.path().generic_string());
     return paths;
   }
   DirectoryContents salvage() const {

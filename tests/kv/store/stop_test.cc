@@ -1,9 +1,4 @@
 // The end of a store, at any moment: bounded, with one answer to every call.
-#include <arpa/inet.h>
-#include <netinet/in.h>
-#include <sys/socket.h>
-#include <unistd.h>
-
 #include <atomic>
 #include <boost/asio/use_future.hpp>
 #include <condition_variable>
@@ -12,7 +7,9 @@
 #include <vector>
 
 #include "cairn/kv/async.h"
+#include "net/port/sockets.h"
 #include "tests/kv/store/support.h"
+#include "wal/port/system.h"
 
 namespace cairn::kv {
 namespace {
@@ -20,14 +17,14 @@ namespace {
 constexpr milliseconds kStopMax{3'500};
 
 bool is_free(std::uint16_t port) {
-  const int fd = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  const int fd = cairn::port::open_socket(AF_INET, SOCK_STREAM);
   sockaddr_in address{};
   address.sin_family = AF_INET;
   address.sin_port = htons(port);
   address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
   const bool bound =
       fd >= 0 && ::bind(fd, reinterpret_cast<sockaddr*>(&address), sizeof address) == 0;
-  if (fd >= 0) ::close(fd);
+  if (fd >= 0) cairn::port::close_socket(fd);
   return bound;
 }
 
@@ -35,7 +32,7 @@ bool is_free(std::uint16_t port) {
 /// looks elsewhere first.
 std::vector<std::uint16_t> free_ports(std::size_t count) {
   std::vector<std::uint16_t> ports;
-  const auto begin = static_cast<std::uint32_t>(::getpid()) * 17;
+  const auto begin = static_cast<std::uint32_t>(cairn::port::system_random() % 20'000);
   for (std::uint32_t i = 0; i < 20'000 && ports.size() < count; ++i) {
     const auto port = static_cast<std::uint16_t>(10'000 + (begin + i) % 20'000);
     if (is_free(port)) ports.push_back(port);

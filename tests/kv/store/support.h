@@ -2,7 +2,6 @@
 #pragma once
 
 #include <gtest/gtest.h>
-#include <stdlib.h>
 
 #include <chrono>
 #include <filesystem>
@@ -12,6 +11,7 @@
 #include <utility>
 
 #include "cairn/kv/store.h"
+#include "tests/temporary_directory.h"
 
 namespace cairn::kv {
 
@@ -20,11 +20,7 @@ using std::chrono::seconds;
 
 class StoreFixture : public testing::Test {
  protected:
-  StoreFixture() {
-    std::string pattern = (std::filesystem::temp_directory_path() / "cairn-store-XXXXXX").string();
-    EXPECT_NE(::mkdtemp(pattern.data()), nullptr);
-    root_ = pattern;
-  }
+  StoreFixture() : root_(make_temporary_directory("cairn-store-")) {}
   ~StoreFixture() override {
     store_.reset();
     std::error_code ignored;
@@ -32,7 +28,7 @@ class StoreFixture : public testing::Test {
   }
 
   [[nodiscard]] std::string directory(const std::string& name = "store") const {
-    return (root_ / name).string();
+    return (root_ / name).generic_string();
   }
   [[nodiscard]] Options options(const std::string& name = "store") const {
     Options o;
