@@ -95,8 +95,7 @@ def prose_of(path: pathlib.Path) -> str:
 
 def anchors_of(path: pathlib.Path) -> set[str]:
     headings = re.findall(r"^#+ (.*)$", prose_of(path), re.M)
-    return {*(re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings),
-            *re.findall(r'<a id="([\w-]+)">', prose_of(path))}
+    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
 
 
 def runs(test: pathlib.Path, block: Block) -> bool:
