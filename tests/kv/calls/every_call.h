@@ -186,10 +186,13 @@ class EveryCall {
   const std::uint64_t follower_node_;
   const MemberChange new_member_{.add = {{.id = 9, .peer = "127.0.0.1:9"}}, .dry_run = true};
   std::stop_source stop_;
-  const Revision written_ =
-      kv_.write(WriteBatch().put("old", "v").put("remove", "v").put("remove_prefix", "v"))
-          .value()
-          .revision;
+  const Revision written_ = kv_.write(WriteBatch()
+                                          .put("old", "v")
+                                          .put("remove", "v")
+                                          .put("remove_prefix", "v")
+                                          .put("remove_all", "v"))
+                                .value()
+                                .revision;
   const LeaseId kept_ = kv_.grant_lease(10 * kTtl).value().id;
   const LeaseId revoked_ = kv_.grant_lease(kTtl).value().id;
   HeldLease held_ = kv_.hold_lease({.ttl = kTtl}).value();
