@@ -5,6 +5,7 @@
 #include <cairn/kv/store.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <csignal>
 #include <iostream>
 #include <thread>
@@ -21,10 +22,20 @@ Store open_store(std::uint64_t id, const std::vector<Member>& members) {
   return Store::open(options).value();
 }
 
+/// Adds the listed nodes that are not members yet.
+void grow(Store& store, const std::vector<Member>& members) {
+  const std::vector<NodeView> present = store.cluster().nodes;
+  MemberChange change;
+  for (const Member& member : members)
+    if (std::ranges::count(present, member.id, &NodeView::id) == 0)
+      change.add.push_back({member.id, member.peer});
+  if (!change.add.empty()) store.change_members(change).value();
+}
+
 /// Waits until the node serves, and then reports until it is stopped.
 void work(Store& store, const std::vector<Member>& members, const std::stop_token& stop) {
   store.wait_ready(1min).value();
-  store.add_listed_members().value();
+  if (store.node_id() == 1) grow(store, members);
   if (auto safe = store.wait_for_replicas(members.empty() ? 1 : 3, 1min); !safe)
     std::cerr << "some replicas are missing: " << safe.error() << '\n';
   visits::admit(store, "ann").value();
