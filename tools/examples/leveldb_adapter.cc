@@ -377,8 +377,8 @@ class Database final : public leveldb::DB {
     if (begin == nullptr && end == nullptr) (void)store_.compact();
   }
   /// Only Fedora's LevelDB has these two, so they lack `override`. They have no effect.
-  void SuspendCompactions() {}
-  void ResumeCompactions() {}
+  void SuspendCompactions() {}  // NOLINT(readability-identifier-naming)
+  void ResumeCompactions() {}   // NOLINT(readability-identifier-naming)
 
  private:
   Status become_only_writer() {

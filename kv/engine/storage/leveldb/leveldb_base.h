@@ -39,8 +39,8 @@ extern template class LevelDbBase<leveldb::WritableFile>;
 /// interface, which Cairn never calls. They have no `override`, since other systems lack them.
 class DbWrapper : public LevelDbBase<leveldb::DB> {
  public:
-  void SuspendCompactions() {}
-  void ResumeCompactions() {}
+  void SuspendCompactions() {}  // NOLINT(readability-identifier-naming)
+  void ResumeCompactions() {}   // NOLINT(readability-identifier-naming)
 };
 
 }  // namespace cairn::kv
