@@ -141,7 +141,9 @@ TEST_P(EveryCallTest, EndsOnSlowDisks_WhereWritesWithEnoughTimeSucceed) {
     EXPECT_EQ(outcome_of(story.finish(world.put(node, "k", "v", patient))), "ok") << node;
   }
   calls->begin();
-  expect_ends_by_deadline(kJobs);
+  Names unbounded = kJobs;
+  unbounded.insert("remove_all");  // Its timeout is that of each step, and its steps succeed here.
+  expect_ends_by_deadline(unbounded);
   expect_nothing_left();
 }
 
