@@ -1,7 +1,7 @@
 // The fast path of a store's blocking reads. They run on the caller's thread, and so save the two
 // wake-ups of a task on the event loop (kv/node/service/read/direct_reads.h). A read that cannot be
-// served here returns nothing or false, and the caller then passes it to the loop. So does a read
-// that is traced, because only the loop makes spans.
+// served here returns nothing or false, and the caller then passes it to the loop. That includes a
+// read that is sampled for tracing, because only the loop records tracing spans.
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -41,7 +41,8 @@ std::shared_ptr<RevocableView> Store::Impl::try_view(const ReadOptions& options)
 bool Store::Impl::try_for_each(ScanOptions& options, const std::function<bool(const Item&)>& visit,
                                std::uint64_t& visited) {
   if (is_sampled()) return false;
-  // Copy `host` and `who`, because the visitor may destroy the store.
+  // Copy `host` and `who`, which are members of this object, because `visit` is the program's code
+  // and may destroy the store.
   const std::shared_ptr<Host> kept = host;
   const Caller caller = who;
   const auto finish = [&kept, counts = is_counted] {

@@ -1,4 +1,5 @@
-// Store::add_listed_members(), by which a store that was used alone gets its replicas.
+// Implements Store::add_listed_members(), which grows a single-node store into a cluster by adding
+// the nodes that Options::cluster lists.
 #include <algorithm>
 #include <chrono>
 #include <string>
@@ -22,8 +23,10 @@ bool is_only_voter(const ClusterView& cluster) {
   return votes;
 }
 
-/// Returns the change that the list asks for. A member that has never joined cannot tell the
-/// cluster its address, so the list also corrects a mistyped one.
+/// Returns the change of members that makes the cluster match `listed`. Nodes are added only while
+/// the cluster has just this one. A member that has never joined cannot tell the cluster its
+/// address, so a listed address that differs from the recorded one replaces it, which corrects a
+/// typing error.
 MemberChange change_to(const std::vector<Member>& listed, const ClusterView& cluster) {
   MemberChange change;
   for (const Member& member : listed) {
@@ -35,12 +38,15 @@ MemberChange change_to(const std::vector<Member>& listed, const ClusterView& clu
   return change;
 }
 
-/// Two directories that were both used alone are two clusters, each of which would take writes. A
-/// node learns a peer's cluster only by dialling it, so this waits for the peers' first answers.
+/// Fails with kForeign if a listed peer belongs to another cluster. That happens if its directory
+/// was also used as a single-node store: the two would never join, and each would take writes. A
+/// node learns a peer's cluster only by connecting to it, so this waits for the peers' first
+/// answers.
 Result<void> refuse_other_clusters(Store& store) {
   constexpr std::chrono::milliseconds kPeersAnswerWithin{3000}, kLookAgainAfter{20};
   for (const auto deadline = store.now() + kPeersAnswerWithin;;) {
-    // The node lists its new peers only a little after their addition is recorded.
+    // The node's status lists a new peer only a little after its addition is recorded, so a peer
+    // that is missing from it counts as not having answered yet.
     const std::vector<PeerStatus> peers = store.status().peers;
     const auto has_answered = [&](const Member& member) {
       const auto peer = std::ranges::find(peers, member.id, &PeerStatus::node);
@@ -61,8 +67,9 @@ Result<void> refuse_other_clusters(Store& store) {
 
 Result<void> Store::add_listed_members() {
   if (options().peer.empty() || !is_only_voter(cluster())) return {};
-  // The change needs a leader, and this node's own address in the cluster record. If the node is
-  // not ready for another reason, the change may still succeed, and otherwise it says why not.
+  // Changing the members needs a leader, and this node's own address in the cluster record, so wait
+  // until the node is ready. The result is ignored: if the node is not ready for another reason,
+  // the change may still succeed, and otherwise its own error says why not.
   (void)wait_ready(options().timeout);
   if (const MemberChange change = change_to(options().cluster, cluster());
       !change.add.empty() || !change.update.empty()) {

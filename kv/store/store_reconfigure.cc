@@ -1,5 +1,5 @@
-// Options that change while a store runs. The rows of kv/command/types/option_rows.cc say which
-// those are.
+// Implements Store::reconfigure(), which changes options while the store runs. Only the options
+// that are marked as `live` in kv/command/types/option_rows.cc can change.
 #include <cstddef>
 #include <type_traits>
 #include <variant>

@@ -23,7 +23,8 @@ class AuditFile final : public AuditSink {
         bytes_max_(options.file_bytes_max),
         files_kept_(options.files_kept) {}
 
-  /// Returns false and sets errno if it fails, as the private functions do.
+  /// Opens the file. On failure it returns false and sets errno, as do the private functions below
+  /// that return a bool.
   [[nodiscard]] bool open() {
     const std::optional<std::uint64_t> size = file_->open();
     if (!size) return false;
@@ -87,8 +88,9 @@ class AuditFile final : public AuditSink {
     const auto name = [this](std::uint32_t age) {
       return age == 0 ? path_ : path_ + "." + std::to_string(age);
     };
-    // Only the files below the first free name move, so that a rotation which fails halfway and
-    // is tried again does not push out one more file each time.
+    // Rotation renames each old file from PATH.N to PATH.N+1, and overwrites the oldest. If it
+    // failed halfway and started over each time, every attempt would push out one more file. So
+    // only the files below the first unused number move.
     std::uint32_t free_age = 1;
     for (; free_age < files_kept_; ++free_age)
       if (const auto is_taken = files_.exists(name(free_age)); !is_taken || !*is_taken) break;
@@ -110,8 +112,8 @@ class AuditFile final : public AuditSink {
     return lines.substr(0, (end != std::string_view::npos ? end : lines.find('\n')) + 1);
   }
 
-  /// Appends the lines. A line that was written only in part is truncated away, since its rest
-  /// might go to another file.
+  /// Appends the lines. If the write fails in the middle of a line, that part is truncated away:
+  /// the file may be rotated before the next attempt, which would split the line between two files.
   Written append(std::string_view lines) {
     std::size_t done = file_->append(lines);
     if (done == lines.size()) return {done};

@@ -1,4 +1,4 @@
-// The real sinks of the audit log: a file, a standard stream, and syslog.
+// The outputs, or sinks, to which the audit log is written: a file, a standard stream, and syslog.
 #pragma once
 
 #include <memory>

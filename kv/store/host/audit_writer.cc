@@ -46,7 +46,8 @@ void AuditWriter::reopen(const Options& options) {
 
 void AuditWriter::close() {
   if (!log_) return;
-  // Close on the log's thread, which blocks SIGPIPE and SIGXFSZ.
+  // Closing writes the last lines, which can raise SIGPIPE or SIGXFSZ and so end the process. Do it
+  // on the audit log's own thread, which blocks those signals.
   thread_->post([this] { log_->close(); });
   thread_->stop(wal::ThreadExecutor::Queued::kFinish);
 }

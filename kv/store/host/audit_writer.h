@@ -1,4 +1,5 @@
-// The audit log of a host, with its sink and its thread. It outlives a node that is opened again.
+// The audit log of a host, with its output and the thread that writes to it. The host owns it, so
+// it stays open when the node is closed and opened again after a disk fault.
 #pragma once
 
 #include <memory>
@@ -31,7 +32,8 @@ class AuditWriter {
   void reopen(const Options& options);
   /// Writes the queued lines and ends the log's thread. The loop must have stopped.
   void close();
-  /// Returns null if there is no audit log.
+  /// Returns the object that the node tells of its requests so that they are audited, or null if
+  /// there is no audit log.
   [[nodiscard]] RequestObserver* observer() const { return auditor_.get(); }
   void add_metrics(std::vector<Sample>& out) const;
 

@@ -12,7 +12,7 @@
 
 namespace cairn::kv {
 
-/// Says whether the program's threads may run this store's tasks.
+/// Says whether the program's threads may borrow turns of this store's event loop.
 [[nodiscard]] bool callers_may_borrow(const Options& options);
 
 /// Wraps a callback of the program, such as its logger. A thread that has borrowed a turn may hold

@@ -8,8 +8,9 @@
 namespace cairn::kv {
 namespace {
 
-/// Reading the clock twice would slow a get noticeably. The period is prime, so that it does not
-/// fall in step with a program's loop.
+/// Only one get in this many is timed, because reading the clock twice would slow a get noticeably.
+/// The number is prime, so that a program that repeats a fixed sequence of gets does not always
+/// have the same one timed.
 constexpr unsigned kGetsPerTimedGet = 31;
 
 std::size_t calling_thread_number() {
@@ -81,7 +82,8 @@ void CallMetrics::add_metrics(std::vector<Sample>& out) const {
     for (std::size_t code = 1; code < series.errors.size(); ++code)
       if (series.errors[code] != 0) add_count(name(static_cast<Errc>(code)), series.errors[code]);
   }
-  // The histogram of gets is there from the start, so that every node has this metric.
+  // A kind of call gets its histogram only once one was timed. Gets, which are the first series,
+  // are the exception, so that every node exports this metric from its start.
   for (const Series& series : series_)
     if (series.name != nullptr && (series.latencies.nanoseconds != 0 || &series == series_.data()))
       add_histogram("cairn_call_seconds",

@@ -1,5 +1,5 @@
 // Counts and times the calls of the program that embeds the node. Any thread may use it, and none
-// takes a lock. The servers count their own requests.
+// takes a lock. Requests over the network are not counted here, but by the servers that take them.
 #pragma once
 
 #include <array>
@@ -19,7 +19,8 @@ class CallMetrics {
   struct Series;
 
  public:
-  /// The calls that are not a Request.
+  /// The calls that have a method of their own in Driver. All others are passed as a Request, and
+  /// are counted by its type.
   enum class Kind : std::uint8_t { kGet, kScan, kPut, kRemove, kWrite, kRemovePrefix };
 
   /// A call in progress. One that is default-constructed, or never ended, counts nothing.
@@ -37,7 +38,8 @@ class CallMetrics {
   CallMetrics();
 
   [[nodiscard]] Call begin(Kind kind);
-  /// A request that asks to wait for events or for a lock is not timed.
+  /// Begins a call that is passed as a Request. One that asks to wait for events or for a lock is
+  /// counted but not timed, since its duration would mostly be that wait.
   [[nodiscard]] Call begin(const Request& request);
   /// Counts a successful call without timing it.
   void count(Kind kind);
@@ -49,7 +51,8 @@ class CallMetrics {
   static constexpr std::array kKindNames{"get", "scan", "put", "remove", "write", "remove_prefix"};
 
   struct Latencies {
-    /// These include the bounds of the HTTP histogram, so that the console can add the two.
+    /// The upper bounds of the histogram's buckets. They include those of the HTTP server's
+    /// histogram of latencies, so that the web console can add the two histograms.
     static constexpr std::array<std::int64_t, 16> kBoundsMicros{
         2,     10,     25,     100,    250,     500,     1'000,     2'500,
         5'000, 10'000, 25'000, 50'000, 100'000, 500'000, 2'500'000, 10'000'000};
@@ -72,7 +75,7 @@ class CallMetrics {
 
   [[nodiscard]] Call begin_in(std::size_t index, bool timed);
 
-  std::vector<Series> series_;  // by Kind, and then by the index of the Request
+  std::vector<Series> series_;  // one for each Kind, followed by one for each type of Request
 };
 
 }  // namespace cairn::kv

@@ -12,7 +12,8 @@ void CallbackExecutor::post(std::function<void()> task) {
   };
   const auto job = std::make_shared<Job>();
   job->task = std::move(task);
-  // An executor may throw after it has queued the task, which still must run only once.
+  // If the program's executor throws, the task is run here instead. But the executor may have
+  // queued it before it threw, so `taken` makes sure that it runs only once.
   const auto run_once = [self = shared_from_this(), job] {
     if (!job->taken.exchange(true)) self->run(job->task);
   };

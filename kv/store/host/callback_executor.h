@@ -2,9 +2,9 @@
 // the node's event loop.
 //
 // That holds for the calls that the program makes from its own threads, with one exception. A
-// blocking call may be blocking the executor's only thread, so its callback would never run there,
-// and is called directly. Calls that are made on the loop, such as the HTTP server's and the
-// renewals of a lock, are answered on the loop.
+// blocking call also has a callback, which wakes its thread. That may be the executor's only
+// thread, where the callback would never get to run, so it is called directly. Calls that are made
+// on the loop, such as the HTTP server's and the renewals of a lock, are answered on the loop.
 #pragma once
 
 #include <atomic>
@@ -17,7 +17,8 @@
 
 namespace cairn::kv {
 
-/// While a PlainCallScope lives, calls that this thread begins keep their callbacks on the loop.
+/// Marks the calls that this thread begins during the scope's life as plain, that is, blocking.
+/// Their callbacks wake the caller, and are not passed to Options::callback_executor.
 class PlainCallScope {
  public:
   explicit PlainCallScope(bool active = true) noexcept : before_(std::exchange(current, active)) {}
@@ -32,7 +33,8 @@ class PlainCallScope {
   const bool before_;
 };
 
-/// Any thread may use this class. Its tasks share its ownership, since they may outlive the store.
+/// Passes callbacks to the program's executor. Any thread may use this class. A posted task may run
+/// after the store is gone, so each task holds a shared pointer to this object.
 class CallbackExecutor : public std::enable_shared_from_this<CallbackExecutor> {
  public:
   explicit CallbackExecutor(const Options& options)

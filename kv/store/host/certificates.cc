@@ -14,11 +14,13 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::chrono::seconds kCertificateLook{1};
-/// How long before a revocation list expires the warnings begin. Lists are short-lived, so with the
-/// longer notice of certificates the warning would never end.
+/// How long before a revocation list expires the warnings begin. Certificates get an earlier
+/// warning (kExpiryNotice). But lists are valid only briefly, so with that period the warning would
+/// never end.
 constexpr std::chrono::days kListExpiryNotice{7};
 constexpr std::chrono::hours kExpiryWarningEvery{24};
-/// Failed handshakes are logged at most this often, because anybody can cause them.
+/// Failed handshakes are logged at most this often. Anybody who can reach the port can cause them,
+/// and could otherwise flood the log.
 constexpr std::chrono::seconds kFailureLineEvery{10};
 
 std::string answer_to_plain_http() {
@@ -67,7 +69,9 @@ std::vector<NodeWarning> expiry_warnings(const net::TlsFiles& files, const net::
   return all;
 }
 
-/// Says which authorities are locked out because the CA file has revocation lists only for others.
+/// Returns a warning for each certificate authority (CA) that has no revocation list although the
+/// CA file has lists for others. Once the file has any list, such a CA's certificates are all
+/// refused.
 std::vector<NodeWarning> missing_list_warnings(const net::TlsFiles& files,
                                                const net::TlsStatus& status) {
   std::vector<NodeWarning> all;
@@ -79,8 +83,9 @@ std::vector<NodeWarning> missing_list_warnings(const net::TlsFiles& files,
   return all;
 }
 
-/// Says whether a handshake has failed for lack of a revocation list since the last reload. The CA
-/// file alone does not show every authority that needs a list.
+/// Says whether a handshake has failed since the last reload because a certificate's authority had
+/// no revocation list. This catches the authorities that need a list but cannot be seen in the CA
+/// file.
 bool has_refused_for_want_of_list(const net::TlsStatus& status) {
   const auto count_in = [](const auto& failures) -> std::uint64_t {
     const auto found = failures.find("tls_revocations_unknown");
@@ -103,7 +108,9 @@ Result<void> Certificates::open(const Options& options, net::AsioLoop& loop) {
                                  .accepts_plain = options.peer_tls_mode != TlsMode::kRequire,
                                  .dials_plain = options.peer_tls_mode == TlsMode::kAllow});
   if (!for_peers) return for_peers.error();
-  // If both ports share a certificate, a renewal that is unfit for peers is refused for both.
+  // The peer port checks a certificate more strictly: it must fit this node's id and host. If the
+  // client port uses the same file, it applies those checks too, so that a renewed certificate that
+  // is unfit for peers is refused for both ports.
   const bool shared = peer_files.given() && peer_files.cert == options.client_tls.cert;
   auto for_clients = load_context("client_tls", options.client_tls,
                                   {.role = net::TlsRole::kServer,
@@ -188,7 +195,7 @@ void Certificates::say(LogLine::Level level, const Side& side, const std::string
 }
 
 void Certificates::add_warnings(std::vector<NodeWarning>& out) const {
-  const auto add = [&out](NodeWarning warning) {  // Both ports may have the same files.
+  const auto add = [&out](NodeWarning warning) {  // Both ports may give the same warning.
     if (std::ranges::find(out, warning.text, &NodeWarning::text) == out.end())
       out.push_back(std::move(warning));
   };

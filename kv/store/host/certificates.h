@@ -37,7 +37,7 @@ class Certificates {
   struct Side {
     const char* name = "";
     std::shared_ptr<net::TlsContext> context{};
-    net::TlsStatus told{};  // as last logged
+    net::TlsStatus told{};  // the status as last logged, so that only changes are logged
     std::chrono::microseconds next_warning{0};
     std::chrono::microseconds next_failures{0};
   };

@@ -10,8 +10,8 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::chrono::milliseconds kChangeLookEvery{25};
-/// Each partition lengthens the polling interval by this much, so that the checks stay near a
-/// hundredth of the loop's time.
+/// A poll looks at every partition. So each partition lengthens the interval between polls by this
+/// much, which keeps them near a hundredth of the loop's time.
 constexpr std::chrono::microseconds kChangeLookPerPartition{200};
 
 }  // namespace
@@ -50,7 +50,8 @@ void ChangeNotifier::look() {
   if (!change.readiness_changed && !change.leaders_changed && !change.members_changed) return;
   told_ = change;
   *calling_ = true;
-  // `call` clears the flag when the task is destroyed, whether it returned, threw or was dropped.
+  // `calling_` holds back further reports until the program's callback has ended. The task below
+  // owns `call`, whose deleter clears that flag, whether the task returned, threw or was dropped.
   const std::shared_ptr<void> call(nullptr, [calling = calling_](void*) { *calling = false; });
   host_.call_out([&] {
     host_.hand_over(

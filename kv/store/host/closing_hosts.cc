@@ -21,8 +21,8 @@ struct ClosingHosts {
 };
 
 /// Returns the process's list of closing hosts. It is never destroyed, because a static Store may
-/// stop during exit(). A forked child gets a list of its own, because the parent's mutex may be
-/// held there for ever.
+/// stop during exit(). A forked child gets a list of its own: another thread may have held the
+/// mutex at the fork, and does not exist in the child to release it.
 ClosingHosts& closing_hosts() {
   static std::atomic<ClosingHosts*> of_process{new ClosingHosts};
   ClosingHosts* known = of_process;

@@ -1,5 +1,6 @@
-// The hosts of this process whose close has begun. A host that outlasts stop() still holds its
-// directory's lock, and the next open() of that directory waits for it.
+// A list of the hosts in this process that have begun to close. Store::stop() waits only a few
+// seconds, so on a slow disk a host may go on closing afterwards, and still hold its directory's
+// lock. The next open() of that directory finds the host here and waits for it, instead of failing.
 #pragma once
 
 #include <memory>

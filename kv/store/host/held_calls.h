@@ -1,6 +1,7 @@
 // Batches the lease keep-alives that other threads post to the event loop. Waking the loop costs
-// more than ten keep-alives. So while the node is gathering keep-alives and would delay them
-// anyway, they wait here, and then run in a row.
+// more than handling ten keep-alives. A busy node pauses briefly to gather keep-alives into one
+// round, and calls hold_for() with that pause. Those that arrive meanwhile would only be queued, so
+// they wait here without waking the loop, and then run in a row.
 #pragma once
 
 #include <chrono>
@@ -35,10 +36,12 @@ class HeldCalls {
     held_ = held;
   }
 
-  /// Posts the task to the loop at once, unless calls are being held and there is room. Any thread.
+  /// Holds the task if a period of hold_for() is running and has fewer than kHeldMax tasks.
+  /// Otherwise it posts the task to the loop at once. Any thread may call this.
   void post(wal::Task task) {
-    // If the loop stops meanwhile, this may be the last owner of the tasks, whose destructors run
-    // callbacks. It is declared before the lock so that they run after the mutex is released.
+    // If the loop stops meanwhile, `held` may become the last owner of the tasks. Destroying a task
+    // runs its caller's callback with an error, which must not happen under the mutex. So `held` is
+    // declared before the lock, and is destroyed after that is released.
     std::shared_ptr<Tasks> held;
     {
       const std::lock_guard lock(mutex_);
@@ -53,7 +56,8 @@ class HeldCalls {
 
   net::AsioLoop& loop_;
   port::Mutex mutex_;
-  /// The timer owns the held tasks, so a loop that stops drops them like its other tasks.
+  /// The tasks that are being held. The timer of hold_for() owns them, so that a loop which stops
+  /// drops them with its timers, like its other tasks.
   std::weak_ptr<Tasks> held_ CAIRN_GUARDED_BY(mutex_);
 };
 

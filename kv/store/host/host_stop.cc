@@ -14,7 +14,8 @@ namespace {
 
 using std::chrono::milliseconds;
 
-// The node promises about two seconds; what is left is for joining.
+// How long to wait for the node to stop, and for the whole stop. The node normally needs at most
+// about two seconds, and the rest of kStop is for ending and joining the host's threads.
 constexpr milliseconds kNodeStop{2'300};
 constexpr milliseconds kStop{3'000};
 
@@ -35,7 +36,9 @@ void Host::stop() {
   if (closed) {
     closer.join();
   } else {
-    closer.detach();  // it owns us, and ends when what it waits for does
+    // The close is taking too long, or cannot be awaited on this thread. `closer` holds a shared
+    // pointer to this host, so it can safely finish on its own.
+    closer.detach();
   }
 }
 
@@ -45,7 +48,9 @@ bool Host::await_stop(milliseconds usual, const std::function<bool(milliseconds)
   auto seen = stop_advanced_at_.load();
   for (milliseconds left = usual; !wait(left);) {
     const auto advanced = stop_advanced_at_.load();
-    // Only the rescue of a log still advances this late, and the node bounds that itself.
+    // The node reports progress while its stop takes longer than usual, and each report extends the
+    // wait, up to `limit`. Progress near or after that limit can only come from the rescue of a
+    // lost log file. The node bounds that by itself, so the wait may then go beyond `limit`.
     const bool rescues = advanced > limit - milliseconds{500};
     const auto end = rescues ? advanced + usual : std::min(advanced + usual, limit);
     left = std::chrono::ceil<milliseconds>(end - Steady::now());

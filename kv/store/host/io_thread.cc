@@ -12,9 +12,13 @@
 
 namespace cairn::kv {
 
-/// Passes a watch's batches to the I/O thread. The node cannot wait for the result of `take`, so it
-/// assumes that each batch is accepted. A batch that `take` rejects becomes the answer, as it would
-/// have on the loop, and the request is stopped.
+/// Passes a watch's batches of events from the node's loop to the I/O thread.
+///
+/// The node offers each batch to the request's function `take`, which returns true to go on
+/// watching, or false to end the request with that batch as its answer. But `take` must run on the
+/// I/O thread, for which the node's loop may not wait. So the node is told that the batch was
+/// accepted. If `take` then rejects it, the relay stops the request and makes that batch the
+/// answer.
 class IoThread::EventRelay : public std::enable_shared_from_this<EventRelay> {
  public:
   using Take = std::function<bool(const EventBatch&)>;
@@ -27,7 +31,8 @@ class IoThread::EventRelay : public std::enable_shared_from_this<EventRelay> {
 
   [[nodiscard]] std::stop_token stop_token() const { return stop_.get_token(); }
 
-  /// Sends a batch to the I/O thread, or returns false if too much is queued. Node's loop only.
+  /// Sends a batch to the I/O thread. Returns false if too many batches or bytes are already on
+  /// their way there. Only the node's loop may call this.
   [[nodiscard]] bool offer(const EventBatch& batch) {
     if (travelling_ >= kTravellingMax) return false;
     Reply copy = batch;
@@ -122,9 +127,10 @@ void IoThread::hand_over_requests() {
   });
 }
 
-/// Runs a bounded batch of this thread's requests: in one turn, about as much as the node's loop
-/// would read from sockets of its own. So peers do not wait behind clients, nor one thread's
-/// clients behind another's.
+/// Runs the requests that this I/O thread has sent, on the node's loop. One turn of that loop takes
+/// only about as many bytes of them as it would read from sockets of its own, and the rest wait for
+/// the next. Otherwise messages from peers, and other threads' clients, would wait behind a long
+/// queue.
 void IoThread::serve_arrived() {
   constexpr std::size_t kBytesPerTurn = 512u << 10, kBytesOfARequest = kBytesPerTurn / 256;
   while (!arrived_.empty() && work_of_turn_ < kBytesPerTurn) {
@@ -171,7 +177,8 @@ void IoThread::end_nodes_turn() {
   work_of_turn_ = 0;
   if (!arrived_.empty()) host_.loop().post([this] { serve_arrived(); });
   if (answers_.empty()) return;
-  // An exception from a callback does not end the node, just as on the loop.
+  // call_out() logs an exception from a callback, which would otherwise count as a broken invariant
+  // and fail the node. Callbacks on the node's loop are treated in the same way.
   loop_.post([&host = host_, batch = std::exchange(answers_, {})]() mutable {
     for (wal::Task& task : batch) host.call_out(std::exchange(task, nullptr));
   });

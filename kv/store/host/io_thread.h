@@ -40,7 +40,8 @@ class TravellingAnswers {
  public:
   explicit TravellingAnswers(std::size_t bytes_max) : bytes_max_(bytes_max) {}
 
-  /// Counts the answer until leave(), or refuses it. The last answer admitted may exceed the bound.
+  /// Counts an answer of `bytes` until leave(), or returns false if the limit is reached. Small
+  /// answers always pass. The last answer admitted may exceed the limit.
   [[nodiscard]] bool admit(std::size_t bytes) {
     if (bytes < kLarge || bytes_.fetch_add(bytes) < bytes_max_) return true;
     leave(bytes);
@@ -60,8 +61,8 @@ class TravellingAnswers {
   std::atomic<std::uint64_t> refused_{0};
 };
 
-/// kIfRoom replaces a large answer by kOverloaded if there is no room for it. It is for reads,
-/// which can be repeated.
+/// Whether an answer may be dropped when too many large ones wait for the I/O threads. kIfRoom then
+/// replaces it by kOverloaded. That is for reads, which the client can safely repeat.
 enum class Answering : std::uint8_t { kAlways, kIfRoom };
 
 class IoThread {
@@ -70,41 +71,46 @@ class IoThread {
   IoThread(Host& host, std::size_t number, const SummaryBoard& board, TravellingAnswers& answers);
   ~IoThread() { stop(); }
 
-  // --- any thread
+  // --- Any thread may call these.
 
   [[nodiscard]] net::AsioLoop& loop() { return loop_; }
   [[nodiscard]] std::chrono::nanoseconds processor_time() const;
-  /// Runs the task on this I/O thread. A task from the node's loop waits for end_nodes_turn().
+  /// Runs the task on this I/O thread. Tasks that the node's loop posts are collected, and sent
+  /// together by end_nodes_turn().
   void post(wal::Task task);
   /// Ends the thread. Call this after the node's loop has stopped.
   void stop();
 
-  // --- the node's loop
+  // --- Only the node's loop may call this.
 
   /// Sends this I/O thread the answers from the turn of the node's loop that has just ended.
   void end_nodes_turn();
 
-  // --- this thread
+  // --- Only this I/O thread may call these.
 
-  /// Posts the task to the node's loop. If admit() has counted the call, pass the same `bytes`.
+  /// Posts the task to the node's loop. If admit() has counted the call, pass the same `bytes`, so
+  /// that they are subtracted again when the task runs.
   void ask(wal::Task task, std::size_t bytes = 0);
-  /// Counts a call with `bytes` of keys and values among those that wait for the node's loop, or
-  /// refuses it.
+  /// Counts a call with `bytes` of keys and values among those that wait for the node's loop.
+  /// Returns kOverloaded instead if too many bytes wait already.
   [[nodiscard]] std::optional<Error> admit(std::size_t bytes);
-  /// Wraps `done` in a one-shot callback for the node's loop, which posts it to this I/O thread.
+  /// Returns a callback that the node's loop may call once. It passes the result to this I/O
+  /// thread, and runs `done` there.
   template <class T>
   [[nodiscard]] Callback<T> bring_back(Callback<T> done, Answering kind = Answering::kAlways);
-  /// Rewires `request` and `done` so that the request's `take` runs on this thread. `done` still
-  /// has to go through bring_back().
+  /// Prepares a watch for the node's loop. It replaces `request.take`, the function that receives
+  /// each batch of events, so that the original runs on this thread. It also replaces `done`, which
+  /// the caller must still wrap with bring_back().
   void relay_events(EventsRequest& request, Callback<Reply>& done);
   [[nodiscard]] ThreadGets& gets() { return gets_; }
   [[nodiscard]] const NodeSummary& node() {
     board_.copy_to(summary_);
     return summary_;
   }
-  /// Returns the first partition's summary. The node publishes that only after each turn, so a
-  /// direct read may already have seen a later revision, and a client would see revisions go back.
-  /// So the revision is raised to the newest that a read on any thread has seen.
+  /// Returns the state of partition 0, such as its leader and revision. The node publishes that
+  /// only after each turn of its loop. A get that ran on another thread may already have seen a
+  /// later revision, and a client would then see revisions go back. So the revision is raised to
+  /// the newest that a read on any thread has seen.
   [[nodiscard]] PartitionSummary first_partition();
 
  private:
@@ -126,9 +132,11 @@ class IoThread {
   const SummaryBoard& board_;
   TravellingAnswers& travelling_;
   mutable port::Mutex clock_mutex_;
-  /// Set only while the thread lives.
+  /// The clock of this thread's CPU time. It is set only while the thread lives.
   std::optional<port::ThreadClock> processor_clock_ CAIRN_GUARDED_BY(clock_mutex_);
-  /// Held while the thread ends, so that no other thread destroys a callback at the same time.
+  /// Held by stop() while the thread ends and drops its tasks, and by post(). A task that is posted
+  /// to a stopped loop is destroyed by its poster, and two threads must not destroy callbacks at
+  /// once.
   port::RecursiveMutex ending_;
 
   // Only the node's loop uses these.
@@ -136,7 +144,7 @@ class IoThread {
   std::size_t work_of_turn_ = 0;
   std::vector<wal::Task> answers_;
 
-  // Only this thread uses these.
+  // Only this I/O thread uses these.
   alignas(128) std::vector<Asked> requests_;
   NodeSummary summary_;
   ThreadGets gets_;
@@ -153,7 +161,7 @@ class IoThread::ThreadBound {
     if (!function_ || owner_.loop_.on_loop_thread()) return;
     try {
       owner_.post([last = std::move(function_)] {});
-    } catch (const std::bad_alloc&) {  // A destructor must not throw.
+    } catch (const std::bad_alloc&) {  // Without memory, destroy it here rather than throw.
     }
   }
   ThreadBound(const ThreadBound&) = delete;

@@ -1,5 +1,6 @@
-// A host's I/O threads (io_thread.h). It has none until a server asks for them. All its servers
-// share them, and they end right after the node's loop.
+// A host's pool of I/O threads, which serve clients' connections beside the node's event loop
+// (io_thread.h). The pool is empty until a server, such as that for HTTP, asks for threads. All
+// servers of the host share them, and they end right after the node's loop.
 #pragma once
 
 #include <cstddef>

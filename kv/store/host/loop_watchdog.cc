@@ -71,7 +71,8 @@ bool LoopWatchdog::pause() {
 }
 
 bool LoopWatchdog::probe() {
-  // Warn after about an election timeout: a loop blocked that long costs the node its leaderships.
+  // Warn after about an election timeout. A blocked loop sends no heartbeats, so after that time
+  // the other nodes elect new leaders for this node's partitions.
   const std::chrono::milliseconds limit = std::clamp(options_.election_timeout, kHeldMin, kHeldMax);
   probe_waits_ = true;
   loop_.post([this] { probe_waits_ = false; });

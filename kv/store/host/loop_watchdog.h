@@ -1,9 +1,10 @@
 // Detects that the event loop is blocked, and logs and counts that while it is still blocked.
 //
-// The watchdog's thread sleeps until the loop runs a callback of the program. For as long as
-// callbacks keep coming it posts a probe to the loop every 50 ms, and notices a probe that waits.
-// It counts its own wake-ups and not the time, so a process that was paused as a whole raises no
-// alarm.
+// The watchdog's thread sleeps until the loop runs a callback of the program, which might block.
+// For as long as callbacks keep coming, it posts a probe, which is a trivial task, to the loop
+// every 50 ms. A probe that does not run shows that the loop is blocked. The watchdog measures that
+// wait by counting its own wake-ups and not by the clock, so a process that was paused as a whole
+// raises no alarm.
 #pragma once
 
 #include <atomic>
@@ -34,11 +35,12 @@ class LoopWatchdog {
 
   void start(const std::string& thread_name);
   void stop();
-  /// Stops watching, and hands over the watchdog's thread, which runs `last` and ends. A store
-  /// closes on that thread, since the system may refuse a new thread.
+  /// Stops watching, has the watchdog's thread run `last` and end, and returns that thread. A store
+  /// uses this to shut down in the background, since the system might refuse it a new thread.
   [[nodiscard]] port::Thread retire_to(std::function<void()> last);
 
-  /// The loop calls these around its outermost callback of the program.
+  /// The loop calls these before and after it runs a callback of the program. For nested callbacks
+  /// it calls them only around the outermost.
   void callback_begins() noexcept {
     in_callback_.store(true, std::memory_order_relaxed);
     if (!called_) wake();
@@ -50,7 +52,8 @@ class LoopWatchdog {
  private:
   void wake() noexcept;
   void run();
-  /// Waits for one probe. Returns false once the watchdog is stopped.
+  /// Posts one probe to the loop and waits until it has run, with a warning if that takes too long.
+  /// Returns false once the watchdog is stopped.
   [[nodiscard]] bool probe();
   [[nodiscard]] bool pause();
   void say(LogLine::Level level, const char* event, const std::string& text) const;

@@ -1,4 +1,5 @@
-// Remembers at which limits a node has lately refused connections and watches, for its status.
+// Remembers the limits on connections and watches at which a node has lately refused clients, so
+// that its status can warn the operator and name the setting to raise.
 #pragma once
 
 #include <chrono>
@@ -20,7 +21,7 @@ enum class RefusedAt : std::uint8_t {
   kClientConnections,
 };
 
-/// Thread-safe.
+/// Any thread may use this class.
 class RecentRefusals {
  public:
   using Time = std::chrono::steady_clock::time_point;

@@ -1,4 +1,5 @@
-// Starts a detached thread, which is needed because an event loop cannot wait for its own end.
+// Starts a detached thread. A Client that is stopped from one of its own callbacks needs one: that
+// callback runs on the event loop's thread, which cannot wait for its own end.
 #pragma once
 
 #include <exception>

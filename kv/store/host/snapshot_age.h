@@ -1,4 +1,5 @@
-// Tells a program that it may have forgotten a snapshot. The store never ends one.
+// The warning for a program that has held a Snapshot or an iterator for long, perhaps by mistake.
+// That keeps old values on the disk, and the store never ends one because of its age.
 #pragma once
 
 #include <chrono>

@@ -9,8 +9,9 @@
 namespace cairn::kv {
 
 /// Spins until the flag is set, for 100 µs at most. With few processors, spinning may keep the very
-/// thread from running that would set the flag. So after each spin in vain, a thread skips about
-/// twice as many of its next spins.
+/// thread from running that would set the flag. So this backs off: after each spin that ends
+/// without the flag, this thread's next calls return at once, about twice as many of them each
+/// time.
 inline void spin_briefly_until(const std::atomic<bool>& flag) {
   constexpr std::chrono::microseconds kSpinMax{100};
   constexpr unsigned kSkippedMax = 255;

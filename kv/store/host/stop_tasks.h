@@ -22,7 +22,8 @@ class StopTasks : public std::enable_shared_from_this<StopTasks> {
   /// Without a quorum those cannot finish, and a stop must not hang.
   static constexpr std::chrono::milliseconds kWaitMax{500};
 
-  /// Adds a task, which counts as unfinished until the returned handle is dropped. If the stop has
+  /// Registers a task to run when the stop begins. The stop then waits until the returned handle is
+  /// dropped, which is how the task's owner says that it has finished. If the stop has already
   /// begun, the task runs at once.
   [[nodiscard]] std::shared_ptr<void> add(std::function<void()> task) {
     std::unique_lock lock(mutex_);
@@ -37,8 +38,9 @@ class StopTasks : public std::enable_shared_from_this<StopTasks> {
     return {this, [self = shared_from_this(), id](void*) { self->finish(id); }};
   }
 
-  /// Begins the stop. Returns what must run on the driver's thread, which is empty if there is no
-  /// task or the stop had begun before.
+  /// Begins the stop. Returns a function that runs all tasks, which the caller must run on the
+  /// event loop of its Store or Client. It is empty if there is no task, or if the stop had begun
+  /// before.
   [[nodiscard]] std::function<void()> begin() {
     const std::lock_guard lock(mutex_);
     if (deadline_) return nullptr;

@@ -1,4 +1,5 @@
-// The event loop of a store and its I/O threads, for the servers that run on them.
+// What the servers that run on a store, such as those for HTTP and etcd, need beyond its public
+// interface: its event loop, its I/O threads, and some of the node's state.
 #pragma once
 
 #include <cstddef>
@@ -19,40 +20,46 @@ namespace cairn::kv {
 
 class IoThread;
 
-/// Returns false after Store::stop(), and in a forked child.
+/// Says whether the store's event loop runs. It does not after Store::stop(), or in a forked child.
 [[nodiscard]] bool loop_runs(const Store& store);
 /// Advertises this address of the HTTP API to peers and clients, unless Options::http is set.
 void announce_http(const Store& store, std::string address);
 /// Returns the store's event loop, which lives as long as the store.
 [[nodiscard]] net::AsioLoop& loop_of(const Store& store);
-/// Returns null unless the store's clients speak TLS.
+/// Returns the TLS context for the connections of clients, or null if they do not use TLS.
 [[nodiscard]] std::shared_ptr<net::TlsContext> client_tls_of(const Store& store);
 /// Records for the node's status that a server refused a client at `limit`, whose value is `most`.
 void note_refusal(const Store& store, RefusedAt limit, std::size_t most);
-/// See IoThreads::start(). The threads live as long as the store.
+/// Returns `count` of the store's I/O threads, and starts those that are missing. The threads live
+/// as long as the store.
 [[nodiscard]] Result<std::vector<IoThread*>> io_threads_of(const Store& store, std::size_t count);
 
-// Called from any thread but the loop's, these four functions wait for the loop.
+// The next four functions run on the store's event loop. If another thread calls one, it blocks
+// until the loop has done that.
 
-/// Runs a callback of the program, unless the store has stopped.
+/// Runs a callback of the program on the store's event loop, unless the store has stopped.
 void run_on_loop(const Store& store, const std::function<void()>& callback);
 /// Returns the id of the user for whom a handle from Store::as() acts, or 0 if there is none.
 [[nodiscard]] std::uint64_t user_of(const Store& store);
 [[nodiscard]] bool leads_a_partition(const Store& store);
 [[nodiscard]] std::uint64_t date_ms_of(const Store& store);
 
-// The next three functions are cheap enough for every request. Loop thread only.
+// The next three functions read the node's state directly, so they are cheap enough to call for
+// every request. Only the loop's thread may call them.
 
 [[nodiscard]] PartitionSummary summary_of(const Store& store);
 [[nodiscard]] LeaderHint leader_hint(const Store& store, std::optional<std::string_view> key);
 [[nodiscard]] bool orders_writes(const Store& store);
 
-/// Calls `done` once this node has applied a write that it made in the first partition, or has
-/// given up on that. Only the loop's thread may call it.
+/// Calls `done` once this node's replica of partition 0 has applied `written`, the revision of a
+/// write that was made through this node, or once that wait has failed. Only the loop's thread may
+/// call it.
 void catch_up(const Store& store, Revision written, Timeout timeout, std::function<void()> done);
-/// Like Store::as(), but the handle's calls are not counted as the program's own.
+/// Returns a handle that acts with these credentials, like Store::as(), for a server's client. Its
+/// calls are left out of the metrics of the program's own calls, since the server counts them.
 [[nodiscard]] Store server_guest(const Store& store, Credentials credentials);
-/// Returns a handle for the same caller that applies the per-call options `terms`.
+/// Returns a handle for the same caller whose calls follow `terms`. Those are options for a
+/// protocol whose rules differ from the store's own.
 [[nodiscard]] Store on_terms(const Store& store, CallTerms terms);
 
 }  // namespace cairn::kv

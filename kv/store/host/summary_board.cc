@@ -8,8 +8,10 @@
 namespace cairn::kv {
 namespace {
 
-// After each turn of the loop, only this many partitions' leaders are compared, and one leader's
-// address. That is enough, because they are only hints.
+// After each turn of the node's loop, the published table of leaders is checked for changes. To
+// keep that cheap, one check covers only this many partitions and one leader's address, in
+// rotation. A change may so be noticed a few turns late, which is harmless: the table only gives
+// hints.
 constexpr std::uint32_t kLeadersPerLook = 64;
 
 std::shared_ptr<const LeaderTable> leader_table_of(const Node& node) {

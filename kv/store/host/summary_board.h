@@ -17,7 +17,8 @@ namespace cairn::kv {
 
 class Node;
 
-/// A table never changes once it is published.
+/// The leader of each partition, as far as this node knows. A table never changes once it is
+/// published, so threads can share it without a lock.
 struct LeaderTable {
   PartitionMap map;
   std::vector<LeaderHint> by_partition;
@@ -37,7 +38,8 @@ class SummaryBoard {
  public:
   /// Publishes the node's summary if it has changed. Only the node's loop may call this.
   void refresh(const Node& node);
-  /// Brings a thread's own copy up to date. It takes the lock only after a change.
+  /// Brings a thread's own `copy` of the summary up to date. It takes the lock only if the summary
+  /// has changed since that copy was made.
   void copy_to(NodeSummary& copy) const {
     if (copy.version == version_) return;
     const std::lock_guard lock(mutex_);
@@ -45,14 +47,17 @@ class SummaryBoard {
   }
 
  private:
-  /// The loop is the only writer, so it reads without the lock.
+  /// Returns the published summary to the node's loop. That loop is its only writer, so it may read
+  /// without the lock.
   [[nodiscard]] const NodeSummary& on_loop() const CAIRN_NO_LOCK_CHECK { return published_; }
   [[nodiscard]] bool leaders_differ(const Node& node);
 
   alignas(128) std::atomic<std::uint64_t> version_{0};
   alignas(128) mutable port::Mutex mutex_;
   NodeSummary published_ CAIRN_GUARDED_BY(mutex_);
-  std::uint32_t looks_ = 0;  // rotates the partitions that are compared; loop thread only
+  /// Counts the calls of leaders_differ(), which checks other partitions each time. Loop thread
+  /// only.
+  std::uint32_t looks_ = 0;
 };
 
 }  // namespace cairn::kv

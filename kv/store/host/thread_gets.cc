@@ -16,15 +16,18 @@ namespace {
 
 using std::chrono::milliseconds;
 
-/// If gets take longer than this on average, they go to the node's loop: they are waiting for the
-/// disk, and would hold up the thread's other connections.
+/// An I/O thread serves gets itself only while they take less than this on average. Slower gets are
+/// waiting for the disk, and would hold up the thread's other connections, so they go to the node's
+/// loop.
 constexpr std::chrono::nanoseconds kThreadGetMax = std::chrono::microseconds{200};
-/// Limits the gets that wait for a read index. The rest go to the node's loop, with its own limit.
+/// The most gets that may wait on one I/O thread for a read index. Further gets go to the node's
+/// loop, which has its own limit.
 constexpr std::size_t kWaitingGetsMax = 4096;
 
-/// Returns how long a get waits for the read index of its batch. If that fails, the get goes to the
-/// node's loop, which needs time to ask a peer or to report the cause. So the batch gets at most a
-/// quarter of the timeout, rounded down to a power of two so that similar timeouts share a batch.
+/// Linearizable gets share one request for a read index. This returns that request's timeout for a
+/// get with the given `timeout`. If the request fails, the get goes to the node's loop, which needs
+/// time to ask a peer or to report the cause. So the request gets at most a quarter of the timeout,
+/// rounded down to a power of two so that gets with similar timeouts can share it.
 milliseconds batch_timeout_of(milliseconds timeout) {
   const auto quarter = static_cast<std::uint64_t>(timeout.count() / 4);
   return milliseconds(std::bit_floor(std::max<std::uint64_t>(quarter, 1)));
@@ -55,8 +58,9 @@ void ThreadGets::get(const std::shared_ptr<ThreadCaller>& caller, std::string&& 
                      ReadOptions&& options, Callback<ReadResult>&& done) {
   Get get{caller, std::move(key), std::move(options), std::move(done)};
   if (cost_ > kThreadGetMax) {
-    // Only reads on this thread measure the cost. Unless it decayed here, one slow phase would send
-    // all later gets to the loop.
+    // Reads have been slow lately, so this get goes to the node's loop. But `cost_`, their average
+    // time, is measured only by reads on this thread. Unless it decayed here, one slow phase would
+    // send all later gets to the loop.
     cost_ -= cost_ / 64;
     return leave_to_loop(std::move(get));
   }
@@ -74,8 +78,9 @@ void ThreadGets::get(const std::shared_ptr<ThreadCaller>& caller, std::string&& 
     read(get);
 }
 
-/// Decides whether to trace a get. Only the loop makes spans, but it never sees the gets that this
-/// thread answers, so it cannot choose among them.
+/// Decides at random whether to trace a get, which is then passed to the node's loop, since only
+/// that records tracing spans. The loop cannot draw the sample itself, because it never sees the
+/// gets that this thread answers.
 bool ThreadGets::draws_sample(const ThreadCaller& caller) {
   const TracingOptions& tracing = host_.options().tracing;
   if (!tracing.on_spans || !StoreAccess::caller(caller.store).trace.empty()) return false;

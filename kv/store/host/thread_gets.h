@@ -22,10 +22,11 @@ class Host;
 class IoThread;
 struct Principal;
 
-/// A caller on whose behalf an I/O thread calls the store.
+/// The client on whose behalf an I/O thread calls the store.
 struct ThreadCaller {
-  Store store;                               // Thread-safe.
-  std::shared_ptr<const Principal> known{};  // Only the I/O thread uses it.
+  Store store;  // a handle with the client's credentials; any thread may use it
+  /// The client's user and rights, cached from an earlier get. Only the I/O thread uses it.
+  std::shared_ptr<const Principal> known{};
 };
 
 class ThreadGets {
@@ -36,7 +37,8 @@ class ThreadGets {
   /// Reads the key. `done` runs on this thread, perhaps before get() returns.
   void get(const std::shared_ptr<ThreadCaller>& caller, std::string&& key, ReadOptions&& options,
            Callback<ReadResult>&& done);
-  /// Asks for the read indexes of the gathered gets. Call this at the end of each turn of the loop.
+  /// Asks the node's loop for the read indexes that this turn's linearizable gets need. Call this
+  /// at the end of each turn of the I/O thread's loop.
   void ask_for_read_indexes();
 
  private:
