@@ -14,7 +14,8 @@ constexpr std::string_view kSnappyStreamHead{"\xff\x06\x00\x00sNaPpY", 10};
 constexpr std::uint32_t kCompressedFrame = 0, kPlainFrame = 1;
 constexpr std::size_t kFrameContentMax = 64u << 10;
 constexpr std::size_t kFrameHeadBytes = 4, kFrameCheckBytes = 4;
-/// The largest frame. It leaves room for Snappy to make a block a sixth longer.
+/// The largest frame that a reader accepts. Snappy can make incompressible data up to a sixth
+/// longer, so this is somewhat above the largest content of a frame.
 constexpr std::size_t kFrameBytesMax = kFrameContentMax + kFrameContentMax / 4;
 
 }  // namespace

@@ -1,4 +1,5 @@
-// A compressed backup is a plain backup in Snappy's framing format (kv/FORMAT.md).
+// Compresses and decompresses full backups. A compressed backup is the bytes of an uncompressed
+// one, wrapped in Snappy's framing format (kv/FORMAT.md).
 #pragma once
 
 #include <boost/system/result.hpp>
@@ -13,7 +14,7 @@
 
 namespace cairn::kv {
 
-/// Turns the pieces of a plain backup, in order, into those of a compressed one.
+/// Compresses a backup as it is streamed. It must get the uncompressed pieces in their order.
 class BackupCompressor {
  public:
   [[nodiscard]] std::string compress(std::string_view piece);
@@ -22,12 +23,13 @@ class BackupCompressor {
   bool begun_ = false;
 };
 
-/// Reads a plain or compressed backup from its beginning, and gives the plain bytes.
+/// Reads a backup from its beginning, compressed or not, and gives its uncompressed bytes.
 class BackupInput {
  public:
   explicit BackupInput(const BackupBytes& source) : source_(source) {}
 
-  /// Fills `out`, or less of it at the end, and returns the count. Returns nullopt after a fault.
+  /// Fills `out`, or less of it at the end of the backup, and returns the number of bytes. If the
+  /// source is unreadable or damaged, it returns nullopt, and fault() says why.
   [[nodiscard]] std::optional<std::size_t> read(std::span<char> out);
   [[nodiscard]] const BackupFault& fault() const { return fault_; }
   /// Returns how many bytes of the source have been read.

@@ -14,7 +14,10 @@ HashInterval founding_interval(std::uint32_t partition, std::uint32_t count) {
           partition + 1 >= count ? UINT64_MAX : partition_start(partition + 1, count) - 1};
 }
 
-/// Infers the cluster's initial partition count from the partitions that have had no handover.
+/// Infers with how many partitions the cluster was founded. The founding partitions divide the
+/// hashes evenly, and those in `untouched` have had no handover, so they still own their first
+/// share, together `theirs`. The result is the count with which the last of them ends where
+/// `theirs` does.
 std::uint32_t founding_count(const std::vector<std::uint32_t>& untouched,
                              const HashRanges& theirs) {
   for (std::uint32_t count = untouched.back() + 1; count < kPartitionsMax && !theirs.empty();
@@ -64,7 +67,8 @@ std::optional<PartitionMap> BackupMap::at(const BackupHeader& header, Revision r
   std::vector<PartitionMap::Partition> all;
   std::vector<std::uint32_t> untouched;
   HashRanges covered;
-  // The handovers that only one partition records, because the other has left the map.
+  // A handover is recorded by both its giver and its receiver, and the loop below cancels such
+  // pairs. What remains here are the handovers whose other partition has since left the map.
   std::set<std::pair<Revision, std::uint64_t>> one_sided;
   std::uint32_t epoch = PartitionMap::kFoundingEpoch;
   for (std::uint32_t p = 0; p < header.partitions; ++p) {

@@ -14,14 +14,16 @@ namespace cairn::kv {
 
 class BackupMap {
  public:
-  /// Keeps a backup record if it is an Ownership. `key` begins with the byte of its key space.
+  /// Takes one record of the backup, and keeps it if it is the partition's Ownership, which says
+  /// what ranges of hashes it owns. The first byte of `key` tells the kind of record.
   void note(std::uint32_t partition, std::string_view key, std::string_view value);
 
   /// Says whether no keys ever began to move, so that the initial partition map still holds.
   [[nodiscard]] bool empty() const { return ownerships_.empty(); }
   /// Returns the revision at which the partition's latest handover was accepted, or 0.
   [[nodiscard]] Revision accepted(std::uint32_t partition) const;
-  /// Says whether some partition stores items that it does not own.
+  /// Says whether some partition stores items that it does not own, as it does during a handover
+  /// and until it has deleted the keys that it gave away.
   [[nodiscard]] bool has_foreign_items() const;
   /// Returns the map at `revision`, or nullopt if the partitions did not cover all keys at it.
   [[nodiscard]] std::optional<PartitionMap> at(const BackupHeader& header,

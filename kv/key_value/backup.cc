@@ -1,4 +1,5 @@
-// A backup as a BeginBackupRequest and the BackupPieceRequests that follow it.
+// Implements KeyValue::backup() and async_backup(). They begin a backup with a BeginBackupRequest,
+// and then fetch its bytes with one BackupPieceRequest after another.
 #include <atomic>
 #include <functional>
 #include <memory>
@@ -19,14 +20,17 @@ class RequestedBackup final : public BackupStream {
       : kv_(kv), next_{.node = begun.node, .handle = begun.handle} {}
   RequestedBackup(const RequestedBackup&) = delete;
   RequestedBackup& operator=(const RequestedBackup&) = delete;
-  /// Abandons a backup that was not read to its end, because a node has room for only a few.
+  /// Tells the node to drop a backup that was not read to its end, because a node keeps only a few
+  /// open at a time.
   ~RequestedBackup() override {
     next_.abandon = true;
     if (!state_->whole) calls::inner_of(kv_).async_ask(next_, nullptr);
   }
 
   void async_next(Callback<std::optional<std::string>> done) override {
-    // After an error a piece may be lost, so ask without the handle, which the node refuses.
+    // After an error, the node may have sent a piece that never arrived, and going on would leave a
+    // gap in the backup. So later requests leave out the backup's handle, which makes the node
+    // refuse them.
     const BackupPieceRequest asked = state_->broken ? BackupPieceRequest{next_.node} : next_;
     kv_.async_ask(asked, [state = state_,
                           done = calls::or_dropped(std::move(done))](Result<BackupPiece> piece) {

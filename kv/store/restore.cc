@@ -1,4 +1,5 @@
-// Runs the operations of kv/offline on the real file system.
+// Implements the public functions that restore, verify and read backups and stopped nodes.
+// kv/offline does the work over an abstract file system, and this file gives it the real one.
 #include "cairn/kv/restore.h"
 
 #include <cstddef>
@@ -42,7 +43,8 @@ Error naming_restore_options(Error error) {
 }  // namespace
 
 Result<Restored> restore(const RestoreOptions& options, const Progress& progress) {
-  // Validate the arguments by the same rules as the options that will open the store.
+  // The restored directory will be opened with the same node id, members and partitions. So check
+  // those arguments now, by building such Options and validating them as Store::open() does.
   Options opened{.data_dir = options.data_dir,
                  .node_id = options.node_id,
                  .cluster = options.cluster,

@@ -1,4 +1,4 @@
-// The verbs that make and check backups, in files and through pipes.
+// The commands `kvctl backup` and `kvctl verify`, which take and check backups in files and pipes.
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -23,7 +23,7 @@
 namespace cairn::tools::ctl {
 namespace {
 
-/// What comes out of a pipe, once and in order.
+/// Presents a pipe as a file. A pipe cannot seek, so its bytes can be read only once and in order.
 class PipeFile final : public wal::File {
  public:
   explicit PipeFile(int file) : file_(file) {}
@@ -64,8 +64,9 @@ int download_failed(const DownloadFailure& failure) {
   return status;
 }
 
-/// Writes the backup to `file` as it comes; somebody else may have read it before its end is
-/// checked.
+/// Writes a backup to `file`, a pipe or stdout, while it is downloaded, and verifies it on a second
+/// thread. The reader of `file` gets the bytes before the check has ended, so a damaged backup
+/// cannot be held back, and only makes this command fail.
 int backup_to_stream(const Context& context, int file, const std::string& name) {
   if (::isatty(file) == 1)
     return fail(kUsage, "a backup is nothing to read on a terminal: name a file, or use > or |");
@@ -92,7 +93,8 @@ int backup_to_stream(const Context& context, int file, const std::string& name) 
   return print_summary(context, name, **checked, true);
 }
 
-/// Downloads into `part`, durably. `*broke_off` says that the node's answer began but did not end.
+/// Downloads a backup into the file `part`, and syncs it. Sets `*broke_off` if the node began to
+/// send the backup but did not finish.
 std::optional<DownloadFailure> download_once(const Context& context, const std::string& part,
                                              bool* broke_off) {
   const Descriptor file(::open(part.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
@@ -112,8 +114,9 @@ std::optional<DownloadFailure> download_once(const Context& context, const std::
   return trouble.empty() ? error : DownloadFailure{trouble};
 }
 
-/// A backup breaks off when a node that it reads restarts, leaves or dies. The next attempt may
-/// have to wait for that node or for an election, and a rolling restart can break several attempts.
+/// Downloads a backup, and starts again if it breaks off. That happens when a node from which it is
+/// read restarts, leaves or dies. The next attempt may have to wait for that node or for an
+/// election, and a rolling restart can break several attempts.
 std::optional<DownloadFailure> download(const Context& context, const std::string& part) {
   constexpr int kBreaksMax = 10;
   const auto outage_max = context.settings.given("timeout")
@@ -136,7 +139,8 @@ std::optional<DownloadFailure> download(const Context& context, const std::strin
   }
 }
 
-/// What is kept under the name is a backup that can be restored, or nothing.
+/// Takes a backup into the file `path`. It is downloaded under a temporary name, and renamed only
+/// after it was verified, so that `path` never holds an incomplete or damaged backup.
 int backup_to_file(const Context& context, const std::string& path) {
   const std::string part = path + ".part";
   if (const auto error = download(context, part)) {
@@ -164,8 +168,9 @@ bool is_stdout(const struct stat& file) {
          out.st_ino == file.st_ino;
 }
 
-/// Prefers the node that has the last good backup, so that the files stay in one place. A user who
-/// may only take backups cannot find that node, and gets the one that answers.
+/// Chooses the node that `kvctl backup --now` asks. It prefers the node that has the last
+/// successful backup, so that the files stay in one place. A user who has only the right to take
+/// backups cannot look that node up, and gets the one that kvctl is connected to.
 NodeEndpoint node_to_back_up(const Context& context, const boost::json::object& status) {
   NodeEndpoint asked{json_number(status, "node"), context.client.current()};
   const std::uint64_t last = json_number(json_part(status, "backup"), "node");
@@ -214,7 +219,7 @@ int backup(const Context& context) {
     return wrong ? fail(kUsage, *wrong) : backup_to_file(context, path);
   }
   if (S_ISDIR(there.st_mode)) return fail(kUsage, path + " is a directory: name a file in it");
-  if (is_stdout(there)) return backup_to_stream(context, STDOUT_FILENO, path);  // /dev/stdout
+  if (is_stdout(there)) return backup_to_stream(context, STDOUT_FILENO, path);  // e.g. /dev/stdout
   if (S_ISFIFO(there.st_mode) || S_ISCHR(there.st_mode)) {
     const Descriptor file(::open(path.c_str(), O_WRONLY | O_CLOEXEC | O_NOCTTY));
     if (!file.open()) return fail(kRefused, "cannot write to " + path + ": " + reason(errno));
@@ -224,7 +229,8 @@ int backup(const Context& context) {
     return fail(kUsage, path + " is neither a file nor a pipe: name another one");
   if (!context.settings.on("force"))
     return fail(kUsage, path + " exists: name another file, or say --force");
-  // A link goes on leading to the file that has the backup.
+  // The new backup is renamed over the old file. If `path` is a symbolic link, that would replace
+  // the link itself, so resolve it and replace the file to which it points.
   std::error_code error;
   const auto file = std::filesystem::canonical(path, error);
   return error ? fail(kRefused, path + ": " + error.message())

@@ -9,10 +9,12 @@
 
 namespace cairn::tools::ctl {
 
-/// Returns what is wrong with the flags.
+/// Copies the flags of `kvctl restore` that apply only to a folder into `options`. Returns an error
+/// message if one is invalid.
 [[nodiscard]] std::optional<std::string> read_folder_options(const Settings& settings,
                                                              kv::RestoreOptions& options);
-/// Tells on stderr what was not rolled forward, and returns a line that says what was.
+/// After a restore from a folder, prints on stderr its warnings and what the change files did not
+/// bring up to date, such as users and leases. Returns a line that says which changes were applied.
 [[nodiscard]] std::string tell_of_roll_forward(const kv::Restored& restored);
 int verify_backup_folder(const Context& context, const std::string& dir);
 

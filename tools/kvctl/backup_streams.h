@@ -20,7 +20,7 @@ inline std::string reason(int error) {
   return std::generic_category().message(error);
 }
 
-/// A file that is closed with its owner.
+/// Owns a file descriptor, and closes it when it is destroyed.
 class Descriptor {
  public:
   explicit Descriptor(int number = -1) : number_(number) {}
@@ -42,7 +42,7 @@ class Descriptor {
   int number_;
 };
 
-/// False: errno says why.
+/// Writes all of `bytes` to the file descriptor. On failure it returns false, and errno says why.
 inline bool write_whole(int file, std::string_view bytes) {
   const std::size_t size = bytes.size();
   while (!bytes.empty()) {
@@ -54,7 +54,8 @@ inline bool write_whole(int file, std::string_view bytes) {
   return sync_full_piece(file, size);
 }
 
-/// stdin or a pipe: what can be read once. Nothing: a file or directory, or there is none.
+/// Opens `path` if it is a stream that can be read only once: "-" for stdin, a pipe or a device.
+/// Returns nullopt if it is a regular file or a directory, or does not exist.
 inline std::optional<Descriptor> open_stream(const std::string& path) {
   if (path == "-") return Descriptor(STDIN_FILENO);
   struct stat there {};

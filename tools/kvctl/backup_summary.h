@@ -1,4 +1,4 @@
-// What kvctl backup and kvctl verify say of a backup.
+// The summary that `kvctl backup` and `kvctl verify` print about a backup.
 #pragma once
 
 #include <string>
@@ -10,14 +10,17 @@ namespace cairn::tools::ctl {
 
 struct CheckedBackup {
   kv::BackupSummary summary;
-  /// It can be restored to any revision between these. They are 0 if it has no history.
+  /// The backup can be restored to any revision between these two, by the history of old values
+  /// that it holds. Both are 0 if it has no history.
   kv::Revision oldest = 0, newest = 0;
 };
 
-/// Reads the backup once.
+/// Verifies the backup and collects its summary. It reads the backup only once, so that may be a
+/// pipe.
 [[nodiscard]] kv::Result<CheckedBackup> check_backup(const kv::BackupFile& backup,
                                                      const kv::Progress& progress);
-/// Prints on stdout; on stderr where the backup itself is on stdout.
+/// Prints the summary on stdout. If the backup itself is written there, the caller sets
+/// `on_stderr`, so that the two do not mix.
 [[nodiscard]] int print_summary(const Context& context, const std::string& name,
                                 const CheckedBackup& backup, bool on_stderr = false);
 

@@ -1,4 +1,4 @@
-// The verb that restores a backup from a file, a pipe or a folder.
+// The command `kvctl restore`, which restores a backup from a file, a pipe or a folder.
 #include <fcntl.h>
 #include <unistd.h>
 
@@ -28,7 +28,9 @@
 namespace cairn::tools::ctl {
 namespace {
 
-/// Copies a pipe into a file without a name on the disk that is restored to: a restore reads twice.
+/// Copies a backup from the pipe `from` into a temporary file, because a restore reads its backup
+/// more than once. The file lies on the disk of `data_dir`, and is unlinked at once, so that it
+/// vanishes with this process. Returns an error message, or an empty string.
 std::string keep_copy(int from, const std::string& data_dir, Descriptor& copy) {
   std::filesystem::path dir(data_dir);
   std::error_code ignored;
@@ -52,7 +54,8 @@ std::string keep_copy(int from, const std::string& data_dir, Descriptor& copy) {
   }
 }
 
-/// What the flags ask for. An answer is an error.
+/// Fills `options` from the command's flags. Returns an error message if a flag is missing or
+/// invalid.
 std::optional<std::string> read_restore_options(const Settings& settings,
                                                 kv::RestoreOptions& options) {
   options.data_dir = settings.text("data-dir");
@@ -169,7 +172,9 @@ kv::Result<kv::BackupFile> open_to_restore(wal::FileSystem& files,
   return kv::BackupFile::of(stream_name(options.backup), std::move(*file), *size);
 }
 
-/// The restore itself claims its directory only after it has read the whole backup.
+/// Checks that the data directory holds nothing in the way and is writable, and returns an exit
+/// status. The restore writes there only after it has read the whole backup, which may take long,
+/// so this reports a wrong directory at once.
 int check_directory_to_restore(const kv::RestoreOptions& options) {
   namespace fs = std::filesystem;
   const std::string& data_dir = options.data_dir;

@@ -14,16 +14,20 @@
 
 namespace cairn::kv::health {
 
-/// The lag of a node that knows of no unshipped write, but cannot yet rule one out.
+/// The backup lag that a node reports if it knows of no unshipped write, but cannot yet rule one
+/// out. It is not 0, because that would mean that all writes are shipped.
 inline constexpr std::chrono::milliseconds kUnconfirmedLag{1};
 
-/// A node without its data counts its lag from its start, which is not the age of any write.
+/// Returns a node's backup lag, as far as it can be trusted. A node that has not opened its data
+/// reports the time since its start, which is not the age of any write, so that figure is capped.
 [[nodiscard]] inline std::chrono::milliseconds known_lag(const NodeStatus& status) {
   return lacks_data(status) ? std::min(status.backup_lag, kUnconfirmedLag) : status.backup_lag;
 }
 
-/// Says whether NodeStatus::backup_lag covers every acknowledged write. A partition's leader
-/// answers for it. If that saves no changes, the writer does, so all members must have answered.
+/// Says whether the backup lags in `statuses` together cover every acknowledged write. A
+/// partition's leader has all its writes, so the status of each leader is needed. A leader without
+/// continuous backup reports no lag, and only the writer's status covers its partition. That may be
+/// any node, so all members must then have answered.
 [[nodiscard]] inline bool knows_all_writes(const ClusterView& cluster,
                                            std::span<const NodeStatus> statuses) {
   const bool all_answered = std::ranges::all_of(cluster.nodes, [&](const NodeView& node) {

@@ -12,9 +12,10 @@ namespace {
 
 constexpr std::size_t kSummedFilesMax = 3;
 
-/// Returns an item's term in a checksum over all items. To update that sum by a change, the term of
-/// the replaced item must be subtracted, and a change does not carry the old value. So the term
-/// covers only the key, the create revision and the version, which follow from the change.
+/// Returns an item's term in a checksum that is the sum over all items. Updating one backup's sum
+/// by the later changes must give the next backup's sum, if both are of one timeline. Such an
+/// update subtracts the term of the replaced item, but a change does not carry the old value. So
+/// the term covers only the key, the create revision and the version, which follow from the change.
 std::uint64_t item_term(std::string_view key, Revision created, std::uint64_t version) {
   return version == 0 ? 0 : hash64(key, hash64(key, created) + version);
 }
@@ -79,11 +80,12 @@ std::optional<std::uint64_t> BackupEvidence::sum_of(const ChangeFile& file, Revi
 HistoryMatch BackupEvidence::compare(const ChangeFile& earlier, const ChangeFile& later) {
   const ChangeHeader &old = earlier.header, &next = later.header;
   const bool have_digests = old.began != 0 && next.began != 0;
-  // The later file says that its timeline has no files between `broke` and `began`, which is a hole
-  // or the time before a cluster's first chain. An earlier file with changes from there is
-  // therefore of another timeline. There is one exception. A hole starts where the replicated
-  // status ended, and a writer without a majority may have saved more than that. So for a file that
-  // ends inside the hole, only the part that the status had recorded counts.
+  // The later file's header says that its timeline has no files between the revisions `broke` and
+  // `began`: that span is a hole, or the time before a cluster's first chain. An earlier file with
+  // changes from that span is therefore of another timeline. There is one exception. A hole starts
+  // at the last revision that the writer had recorded in the cluster's replicated status, and a
+  // writer without a majority may have saved more than it could record. So for a file that ends
+  // inside the hole, only the part up to its `recorded` revision counts.
   const bool may_end_in_hole = have_digests && next.broke != 0 && old.upto < next.began;
   if (next.began != 0 && next.began != old.began &&
       (may_end_in_hole ? old.recorded : old.upto) > next.broke &&

@@ -16,14 +16,15 @@
 namespace cairn::kv {
 namespace {
 
-/// The end of a full backup's name, with 0 for each digit.
+/// The pattern of the end of a full backup's name, which is its time. Each 0 stands for any digit.
 constexpr std::string_view kBackupNameEnd = "00000000T000000.000Z.cairn";
 
 std::string backup_name_stem(std::uint64_t cluster) {
   return "cairn-" + padded_hex(cluster) + '-';
 }
 
-/// Ends a walk at the first partition's head, which has the revision if there is no other.
+/// Reads only a full backup's header and the head of its first partition, and then stops the walk
+/// through the file. That head gives the backup's revision if the header has none.
 struct BackupHeadReader final : BackupVisitor {
   bool header(const BackupHeader& read) override {
     head = read;
@@ -62,8 +63,10 @@ std::vector<RevisionSpan> spans_in(const BackupHistory& folder) {
   return spans;
 }
 
-/// A span ends in a hole if a later change file does not connect to it. Full backups from before
-/// the first change file, and those of an idle store, leave no hole between them.
+/// Returns the holes between `spans`, which are the ranges of revisions that can be restored. A
+/// span ends in a hole if a later change file does not connect to it. So a gap between two full
+/// backups is no hole if it lies before the first change file, or if no change file follows, as in
+/// an idle store.
 std::vector<RevisionSpan> holes_in(const BackupHistory& folder,
                                    const std::vector<RevisionSpan>& spans) {
   std::vector<RevisionSpan> holes;

@@ -12,7 +12,8 @@
 
 namespace cairn::kv {
 
-/// A node that restarts during an outage of shipping may never ship the files that it has saved.
+/// The advice that is appended to a message about a hole. A node that restarts while shipping is
+/// failing may never ship the files that it has saved, so they may still be in its directory.
 inline constexpr const char* kAdviceOnHoles =
     "; the nodes may still have those files: copy each node's backup_dir into the folder";
 
@@ -22,9 +23,10 @@ struct FullBackup {
   Revision revision = 0;
   bool is_one_revision = true;  // False if each partition was read at a revision of its own.
   std::uint64_t id = 0;
-  std::string warning{};  // for whoever applies changes to it
+  std::string warning{};  // a doubt about the backup's timeline, shown if changes are applied
 };
-/// Reads only the beginning of the file.
+/// Returns a full backup's cluster, date and revision. It reads only the beginning of the file, and
+/// so does not verify it.
 [[nodiscard]] Result<FullBackup> read_backup_head(wal::FileSystem& files, const std::string& path);
 
 struct ChangeFile {
@@ -42,26 +44,29 @@ struct UnreadableFile {
 /// The files of one timeline. backup_histories.h sorts a folder's files into these.
 struct BackupHistory {
   std::uint64_t cluster = 0;
-  std::vector<FullBackup> backups{};  // by revision
-  std::vector<ChangeFile> changes{};  // by ChangeHeader::after
-  std::vector<UnreadableFile>
-      unreadable{};  // These are in neither list, and may be of any timeline.
+  std::vector<FullBackup> backups{};         // sorted by revision
+  std::vector<ChangeFile> changes{};         // sorted by the revision at which they begin
+  std::vector<UnreadableFile> unreadable{};  // Damaged files. They may be of any timeline.
   std::vector<std::string> notes{};
-  Revision highest = 0;  // of the files whose headers can be read
+  Revision highest = 0;  // the highest revision in any file whose header can be read
   std::string name{};
   std::string example{};  // the name of a file that no other timeline shares
-  RevisionSpan own{};     // from where it parts from the others to the end of such files
+  /// The revisions that only this timeline has: from where it forks from the others to the end of
+  /// its last file that they do not share.
+  RevisionSpan own{};
 
-  /// Returns a file with the changes that follow the revision, or null.
+  /// Returns a change file that has the changes directly after the revision, or null.
   [[nodiscard]] const ChangeFile* file_after(Revision revision) const;
-  /// Returns the files that follow the backup without a hole, until one reaches `target`.
+  /// Returns the change files that follow the backup `from` without a hole, up to the first that
+  /// reaches `target`.
   [[nodiscard]] std::vector<ChangeFile> chain(const FullBackup& from, Revision target) const;
   /// Moves a file that has turned out to be damaged to `unreadable`.
   void set_aside(const std::string& path, Error why);
 };
 
-/// Reads the headers, and does not yet tell the timelines of one cluster apart. It fails if no file
-/// is a full backup.
+/// Reads the headers of all files in the folder, and returns one BackupHistory for each cluster id.
+/// That may still mix several timelines, which read_histories() separates. It fails if no file is a
+/// full backup.
 [[nodiscard]] Result<std::vector<BackupHistory>> read_files_by_cluster(wal::FileSystem& files,
                                                                        const std::string& dir);
 
@@ -77,7 +82,8 @@ struct BackupHistory {
 
 /// Tells a folder of backups from a node's data directory, and from a file.
 [[nodiscard]] bool is_backup_folder(wal::FileSystem& files, const std::string& path);
-/// Reads all files of the timeline.
+/// Reads all files of the timeline in full, and reports which are damaged, which spans of revisions
+/// can be restored, and where the holes are.
 [[nodiscard]] BackupFolderReport verify_history(wal::FileSystem& files, const BackupHistory& all,
                                                 const Progress& progress);
 

@@ -13,10 +13,11 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::size_t kHistoriesMax = 256;
-/// By this name, the user vouches for a full backup that the files neither prove nor refute.
+/// A restore leaves out a full backup if nothing proves that it is of the change files' timeline
+/// and it may be of another. By giving the backup this file name, the user vouches for it.
 constexpr const char* kTrustedName = "trusted.cairn";
 
-/// Splits the files of one cluster.
+/// Sorts the change files and full backups of one cluster id into timelines.
 class HistorySorter {
  public:
   HistorySorter(wal::FileSystem& files, const BackupHistory& all, UnnamedBackups unnamed)
@@ -35,21 +36,24 @@ class HistorySorter {
     std::vector<FullBackup> unplaced;
     for (const FullBackup& backup : all_.backups)
       if (!place(backup)) unplaced.push_back(backup);
-    // Without changes, these are only ever restored one by one.
+    // The backups that no timeline has got are listed together as one more. It has no change files,
+    // so each of them is only ever restored alone, and they cannot be mixed.
     if (!unplaced.empty()) histories_.push_back({.backups = std::move(unplaced)});
     describe();
     return std::move(histories_);
   }
 
  private:
-  /// How a file fits behind the first `kept` files of a timeline.
+  /// How well a change file continues a timeline. It is compared with the timeline's first `kept`
+  /// files. If those are not all, it contradicts the next one, and so forks off there.
   struct Fit {
     HistoryMatch match = HistoryMatch::kUnknown;
     std::size_t kept = 0;
   };
 
-  /// Compares a file with all of the timeline that it touches. Unless it `may_branch`, one foreign
-  /// file settles the matter.
+  /// Compares a change file with the timeline's files, from the newest back to the first that ends
+  /// before it begins. If one contradicts it, the result is kForeign. With `may_branch` the search
+  /// goes on instead, for an earlier point at which the file forks off.
   Fit fit_of(const BackupHistory& history, const ChangeFile& file, bool may_branch) {
     Fit fit{.kept = history.changes.size()};
     for (std::size_t i = fit.kept; i-- > 0;) {
@@ -92,7 +96,8 @@ class HistorySorter {
     return histories_.emplace_back(std::move(branch));
   }
 
-  /// Says whether a change file's header names the backup, which proves that they share a timeline.
+  /// Says whether the header of one of the timeline's change files identifies the backup, by its
+  /// date or its id. That proves that the backup is of this timeline.
   static bool names(const BackupHistory& history, const FullBackup& backup) {
     const auto names_it = [&](const auto& file) {
       const ChangeHeader& header = file.header;
@@ -111,10 +116,11 @@ class HistorySorter {
       return HistoryMatch::kUnknown;
     const HistoryMatch match = evidence_.compare(history, backup);
     if (match != HistoryMatch::kUnknown) return match;
-    // After a hole, the writer ships a change file and then takes a full backup, which no file
-    // names until the store changes again. So a timeline that ends just after a hole, and has no
-    // backup since, gets this one. That does not hold if another timeline has continued in between,
-    // because that one may have taken it.
+    // Neither a header nor the contents have settled whether the backup is of this timeline. That
+    // is normal just after a hole: the writer ships a change file and then takes a full backup,
+    // which no file names until the store changes again. So a timeline that ends just after a hole,
+    // and has no backup since, gets this one. The exception is that another timeline has continued
+    // in between, because that one may have taken the backup.
     const ChangeHeader& last = history.changes.back().header;
     const auto has_gone_on = [&](const BackupHistory& other) {
       const ChangeFile* const next = other.file_after(backup.revision);
@@ -130,16 +136,18 @@ class HistorySorter {
     return match;
   }
 
+  /// A timeline that a full backup may belong to.
   struct Claimant {
     BackupHistory* history = nullptr;
-    std::pair<HistoryMatch, bool> strength;  // The second says that a file goes on from the backup.
+    /// How well the backup matches, and whether a change file continues from the backup's revision.
+    std::pair<HistoryMatch, bool> strength;
     std::uint64_t digest = 0;
   };
 
-  /// Says whether changes would be applied to a backup that nothing ties to their timeline, so that
-  /// a clone may have taken it. Files of feature level 9 name no backup, and could never be
-  /// restored under this rule, so they are exempt. So is a damaged backup: it must stay in the
-  /// timeline for its damage to be reported.
+  /// Says whether the changes of the `best` timeline would be applied to a backup that nothing ties
+  /// to that timeline, so that a clone may have taken it. There are two exemptions. Change files
+  /// from feature level 9 (`began` is 0) never name a backup, and could not be restored under this
+  /// rule. And a damaged backup must stay in the timeline for its damage to be reported.
   bool is_unproven(const FullBackup& backup, const Claimant& best) {
     return unnamed_ == UnnamedBackups::kCompare &&
            best.strength == std::pair(HistoryMatch::kUnknown, true) &&
@@ -147,9 +155,9 @@ class HistorySorter {
            evidence_.is_sound(backup);
   }
 
-  /// Says whether the file has the name that a schedule gives. A clone ships such files without
-  /// anybody noticing, so they need proof. A file with another name was added by the user on
-  /// purpose.
+  /// Says whether the backup has the file name that a schedule gives. A clone of the store may ship
+  /// such files into the folder without anybody noticing, so they are used only with proof of their
+  /// timeline. A file with another name was added by the user on purpose.
   [[nodiscard]] bool is_scheduled(const FullBackup& backup) const {
     return backup.path.ends_with(full_backup_name(all_.cluster, backup.date_ms));
   }
@@ -171,9 +179,9 @@ class HistorySorter {
     for (BackupHistory& history : histories_) {
       const HistoryMatch match = match_of(history, backup);
       const ChangeFile* const next = history.file_after(backup.revision);
-      // A new writer's first file covers the time since the last shipped change. If the store was
-      // put back from a copy, the abandoned timeline lies in just that time. So a backup from then
-      // is not used without proof.
+      // A new writer's first change files (`catches_up`) cover the time since the last shipped
+      // change. If the store was rolled back to an older copy, the undone writes lie in just that
+      // time, and a backup from then may contain them. So such a backup is not used without proof.
       if (match == HistoryMatch::kUnknown && next != nullptr && next->header.catches_up &&
           !is_trusted)
         is_in_doubt = true;
@@ -202,7 +210,8 @@ class HistorySorter {
     return true;
   }
 
-  /// A timeline is named after its first own file, so that its name stays while it grows.
+  /// Fills in each timeline's name, span and notes. The name is a hash of the first file that no
+  /// other timeline shares, so that it stays the same while the timeline gets more files.
   void describe() {
     std::map<std::string_view, std::size_t> holders;
     for (const BackupHistory& history : histories_) {
@@ -240,11 +249,13 @@ class HistorySorter {
     }
   }
 
-  /// Moves the start of the timeline's own span to its first change that differs from the others.
-  /// Its first own file begins where the one before it ends, which in an idle store may be long
-  /// before the fork, and would mislead the user who has to choose.
+  /// Moves `history.own.from`, which the user is shown as the time of the fork, to the first change
+  /// in which the timeline differs from the others. So far it is the beginning of the first file
+  /// that they do not share. In an idle store that may be long before the fork, and would mislead a
+  /// user who has to choose a timeline.
   void date_fork(BackupHistory& history) {
-    // The first file of a new store begins at revision 1, which is no date.
+    // The first change file of a new store begins at revision 1, which would be shown as a time in
+    // the distant past. Start from the timeline's first full backup in that case.
     Revision fork =
         history.own.from > 1 || history.backups.empty() ? 0 : history.backups.front().revision;
     for (const BackupHistory& other : histories_)
@@ -301,7 +312,9 @@ std::string history_before_fork(wal::FileSystem& files, const std::vector<Backup
   for (const BackupHistory& history : histories) {
     const auto later = std::ranges::upper_bound(history.backups, at, {}, &FullBackup::revision);
     if (later == history.backups.begin()) {
-      // Only a later cluster is known to have had no state of its own by then.
+      // This timeline has no full backup at or before `at`, so its state at that time is unknown.
+      // It can be ignored only if it is the one timeline of a cluster that began later, as by a
+      // restore.
       if (std::ranges::count(histories, history.cluster, &BackupHistory::cluster) == 1 &&
           at < history.own.from)
         continue;

@@ -13,11 +13,13 @@
 
 namespace cairn::kv {
 
-/// Whether a full backup that no change file names is read and compared. A restore needs that.
+/// What to do with a full backup that no change file's header names, so that its timeline is not
+/// known. kCompare reads it and compares it with the changes, as a restore must. kGuess saves that
+/// time, and places it by its revision alone.
 enum class UnnamedBackups { kCompare, kGuess };
 
-/// Returns the timelines, ordered by their ends. Each has the files that it shares with others too.
-/// It fails if no file is a full backup.
+/// Returns the timelines of the folder, ordered by their last revisions. A file from before a fork
+/// is listed in every timeline that shares it. It fails if no file is a full backup.
 [[nodiscard]] Result<std::vector<BackupHistory>> read_histories(
     wal::FileSystem& files, const std::string& dir,
     UnnamedBackups unnamed = UnnamedBackups::kCompare);
@@ -26,13 +28,14 @@ enum class UnnamedBackups { kCompare, kGuess };
 [[nodiscard]] Result<BackupHistory> choose_history(std::vector<BackupHistory> histories,
                                                    const std::string& name);
 
-/// Returns the name of a timeline that can stand for all at this revision, because those that have
-/// begun by then have the same full backup and the same changes. It is empty if they have parted.
+/// A restore to a revision before the timelines fork need not ask the user to choose one. This
+/// returns the name of a timeline to use if all that have begun by `at` have the same full backup
+/// and the same changes up to there. Otherwise it returns an empty string.
 [[nodiscard]] std::string history_before_fork(wal::FileSystem& files,
                                               const std::vector<BackupHistory>& histories,
                                               Revision at);
 
-/// Reads all files of all timelines.
+/// Reads and checks every file of the folder, and returns a report for each timeline.
 [[nodiscard]] Result<std::vector<BackupFolderReport>> verify_backup_histories(
     wal::FileSystem& files, const std::string& dir, const Progress& progress);
 

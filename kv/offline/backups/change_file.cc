@@ -112,7 +112,7 @@ class ChangeReader {
   const std::string& path_;
   std::unique_ptr<wal::File> file_;
   std::uint64_t size_ = 0, at_ = 0;
-  std::string bytes_;  // what was last read, at `at_`
+  std::string bytes_;  // the bytes that were last read, from the file offset `at_`
 };
 
 }  // namespace

@@ -19,7 +19,8 @@ namespace cairn::kv {
 
 inline constexpr std::string_view kChangeFileSuffix = ".changes";
 inline constexpr std::size_t kChangeHeaderBytes = 64;
-/// From version 2 on, so many more bytes of the header tie the file to its timeline.
+/// From version 2 of the format on, the header has this many more bytes. They hold the fields of
+/// ChangeHeader that tell which timeline the file belongs to.
 inline constexpr std::size_t kChangeHistoryBytes = 72;
 
 struct ChangeHeader {
@@ -27,22 +28,31 @@ struct ChangeHeader {
   Revision after = 0, upto = 0;  // The file has every change above `after` and up to `upto`.
   std::uint64_t date_ms = 0;     // the cluster's date when the file was closed
   bool has_access_control = false;
-  std::uint64_t chain = 0;  // the check of the last block, which covers all blocks
+  /// The checksum of the file's last block. Each block's checksum is seeded with that of the block
+  /// before, so this one covers them all.
+  std::uint64_t chain = 0;
 
   // The following fields are 0 in a file of version 1.
 
-  /// The chain of files has had no hole since `began`. Its last hole, if any, starts at `broke`.
+  /// `began` is the revision since which the chain of change files has had no hole. If there was a
+  /// hole before, it reaches from `broke` to `began`.
   Revision began = 0, broke = 0;
-  /// The timeline's digest at `after` and at `upto`. Each change adds its own.
+  /// The timeline's digest at `after` and at `upto`. The digest is the sum of the hashes of all
+  /// changes so far, so files with different digests at one revision are of different timelines.
   std::uint64_t digest_after = 0, digest_upto = 0;
   std::uint64_t backup_ms = 0;  // the date of the timeline's last scheduled full backup
-  bool catches_up = false;      // It covers time from before its writer's claim.
-  /// The replicated status had the changes up to here when the file was closed. It is below `upto`
-  /// if the writer lacked its claim, a majority or disk space.
+  /// Set in the first files of a node that has just become the writer. They also cover time from
+  /// before the node got its claim.
+  bool catches_up = false;
+  /// The revision up to which the writer had recorded its progress in the cluster's replicated
+  /// status when it closed the file. It is below `upto` if the writer could not record the rest,
+  /// because it lacked its claim, a majority or disk space.
   Revision recorded = 0;
-  /// The date of the last shipped backup. A folder may have only this one, or only the newer one.
+  /// The date of the last full backup that was shipped. `backup_ms` may name a newer one that was
+  /// only written. A folder may hold either without the other, so the file names both.
   std::uint64_t shipped_backup_ms = 0;
-  /// The id of the last backup that the writer's node had begun. It may still have been running.
+  /// The id of the last full backup that the writer's node had begun when the file was closed. By
+  /// the id, the file can name a backup that was still running.
   std::uint64_t begun_backup_id = 0;
 };
 
@@ -61,12 +71,14 @@ void append_saved_change(std::string& out, const SavedChange& saved);
 
 /// Returns cairn-CLUSTER-AFTER-UPTO.changes. The names of a cluster sort by their revisions.
 [[nodiscard]] std::string change_file_name(const ChangeHeader& header);
-/// Returns the cluster and the revisions in such a name.
+/// Parses a name that change_file_name() has made. The result has only `cluster`, `after` and
+/// `upto`. It is nullopt for any other name.
 [[nodiscard]] std::optional<ChangeHeader> parse_change_file_name(std::string_view name);
 
 class ChangeFileWriter {
  public:
-  /// With `names_history` the file is of version 2.
+  /// With `names_history`, the file gets version 2 of the format, whose header also identifies its
+  /// timeline. Otherwise it gets version 1.
   explicit ChangeFileWriter(std::unique_ptr<wal::File> file, bool names_history = false)
       : out_(std::move(file)), names_history_(names_history) {}
 
@@ -84,10 +96,12 @@ class ChangeFileWriter {
   std::uint64_t chain_ = 0;
 };
 
-/// These fail with kIo, kCorrupt or kNewerFormat, and name the file.
+/// Reads only the header of a change file. This function and the next fail with kIo, kCorrupt or
+/// kNewerFormat, and their errors name the file.
 [[nodiscard]] Result<ChangeHeader> read_change_header(wal::FileSystem& files,
                                                       const std::string& path);
-/// Checks the whole file, one block at a time. What `visit` got counts only if the call succeeds.
+/// Reads and checks the whole file, one block at a time, and passes each change to `visit`. A later
+/// block may prove damaged, so the caller may rely on those changes only if the call succeeds.
 [[nodiscard]] Result<ChangeHeader> read_change_file(
     wal::FileSystem& files, const std::string& path,
     const std::function<void(const SavedChange&)>& visit = {});

@@ -31,7 +31,8 @@ bool is_hidden_file_of_others(const std::string& name) {
   return name.starts_with('.') && !name.starts_with(".cairn-");
 }
 
-/// A link is removed, and not followed.
+/// Removes a file, or a directory with all that is in it. A symbolic link is itself removed, and
+/// what it points to is left alone.
 wal::Result<void> remove_leftover(wal::FileSystem& files, const std::string& path) {
   const wal::Result<void> removed = files.remove(path);
   if (removed || removed.error() == boost::system::errc::no_such_file_or_directory) return {};
@@ -52,7 +53,7 @@ Result<void> check_restore_target(wal::FileSystem& files, const RestoreOptions& 
   const bool is_unfinished = std::ranges::count(*names, kUnfinishedRestore) != 0;
   for (const std::string& name : *names) {
     const std::string path = dir + '/' + name;
-    // Each new ext4 begins with a lost+found.
+    // A freshly made ext4 file system has a folder lost+found, which must not count as data.
     const bool may_stay = std::ranges::count(kMadeByRestore, name) != 0
                               ? is_unfinished
                               : name == "LOCK" || name == "lost+found" || name == "backups" ||
@@ -81,11 +82,15 @@ Result<Restored> with_target_marked(wal::FileSystem& files, const RestoreOptions
        end != 0 && end != std::string::npos && is_absent(mark.substr(0, end));
        end = mark.rfind('/', end - 1))
     made.push_back(mark.substr(0, end));
-  // What fails here fails again in claim_restore_target(), which reports it.
+  // Errors in making the marker are ignored here. The restore makes it again in
+  // claim_restore_target(), which reports them.
   if (files.create_directories(mark)) (void)files.sync_directory(options.data_dir);
   Result<Restored> restored = restore();
   if (restored) return restored;
-  // A node that has started meanwhile has an identity, and refuses the restore by its lock.
+  // The restore has failed. If nothing was written, remove the marker and the directories made for
+  // it, or the marker would keep a node from starting. kLocked means that somebody else holds the
+  // directory: a node that has started meanwhile, which has an identity file, or another restore,
+  // which has a database but no identity yet. Only for such a restore must the marker stay.
   const bool has_begun =
       restored.error().code == Errc::kLocked
           ? is_absent(options.data_dir + "/identity") && !is_absent(options.data_dir + "/engine")
@@ -108,7 +113,8 @@ Result<std::unique_ptr<wal::FileLock>> claim_restore_target(wal::FileSystem& fil
   if (auto made = files.create_directories(dir); !made) return failed(made.error());
   auto lock = files.lock(dir + "/LOCK");
   if (!lock) return failed(lock.error());
-  // Another restore may have finished before the lock was free.
+  // Check again under the lock: another restore may have filled the directory since the first
+  // check.
   if (auto empty = check_restore_target(files, options); !empty) return empty.error();
   wal::Result<void> done = files.create_directories(mark);
   if (done) done = files.sync_directory(dir);

@@ -65,7 +65,8 @@ std::optional<std::string_view> without_locks(std::string_view key, std::string_
   if (lies_in(kHoldingsSpace, key)) return with_holdings_uncounted(key, value, scratch);
   if (!lies_in(Space::kLock, key)) return value;
   LockRecord lock;
-  if (!decode_record(value, lock)) return value;  // The engine will refuse the record.
+  // Pass a record that cannot be decoded on unchanged. The storage engine will refuse it.
+  if (!decode_record(value, lock)) return value;
   lock.holder.reset();
   lock.queue.clear();
   lock.token = token;

@@ -22,35 +22,41 @@ class LockCensus final : public BackupVisitor {
   bool partition_begin(std::uint32_t partition, const StreamHead& head) override;
   bool entry(std::uint32_t partition, std::string_view key, std::string_view value) override;
 
-  /// Returns the transaction decisions found in the backup.
+  /// Returns what the scan has found about the transactions across partitions that were in
+  /// progress.
   [[nodiscard]] const RestoredTxns& transactions() const { return transactions_; }
   /// Returns the revision of each partition's last change in the backup.
   [[nodiscard]] const std::map<std::uint32_t, Revision>& last_changes() const {
     return last_changes_;
   }
-  /// Says whether the newest policy of all partitions has access control on.
+  /// Says whether access control was on in the backup. Each partition has a copy of the access
+  /// policy, and the newest copy decides.
   [[nodiscard]] bool has_access_control() const { return policy_.enabled; }
   [[nodiscard]] std::uint64_t held() const { return held_; }
   /// Returns the names of the first few locks that are held.
   [[nodiscard]] const std::vector<std::string>& names() const { return names_; }
-  /// Subtracts from a partition's counts the timers that without_locks() drops.
+  /// Each waiter for a lock has a timer record, which without_locks() drops. This subtracts those
+  /// timers from `counts`, the partition's numbers of records, so that they stay right.
   void uncount_waiters(std::uint32_t partition, TableCounts& counts) const;
 
  private:
   RestoredTxns transactions_;
-  Policy policy_;  // only its head
+  Policy policy_;  // only its revision and whether it is enabled, without users or roles
   std::map<std::uint32_t, Revision> last_changes_;
   std::uint64_t held_ = 0;
   std::vector<std::string> names_;
   std::map<std::uint32_t, std::uint32_t> waiter_timers_;  // by partition
 };
 
-/// Returns a record's value with all locks released, or nullopt to drop the record. Locks and
-/// fences get `token`, which makes all earlier tokens stale. The result may point into `scratch`.
+/// Rewrites one record of a backup for a restore that releases all locks. Returns the new value,
+/// which may point into `scratch`, or nullopt to drop the record. Locks and fences get `token` as
+/// their fencing token, so that the tokens of all former holders are refused.
 [[nodiscard]] std::optional<std::string_view> without_locks(std::string_view key,
                                                             std::string_view value, Revision token,
                                                             std::string& scratch);
-/// Resets a record of per-user resource counts to force a recount. Nullopt drops the record.
+/// Rewrites one record of the table that counts each user's holdings, such as locks. A restore that
+/// drops some of those makes the counts wrong. So the counts are dropped, by returning nullopt, and
+/// the table's head record is set to make the node count again.
 [[nodiscard]] std::optional<std::string_view> with_holdings_uncounted(std::string_view key,
                                                                       std::string_view value,
                                                                       std::string& scratch);

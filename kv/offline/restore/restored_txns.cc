@@ -28,12 +28,15 @@ Command raise_to(FeatureLevel level) {
   return raise;
 }
 
-/// Gives the group an Ownership. Without one it would count as an equal share of the founding
-/// partitions, and the new cluster may be founded with a different number of them.
+/// Gives the group an Ownership, the record of which hashes it owns, if it has none. A group
+/// without one is taken to own an equal share among the partitions with which its cluster was
+/// founded. The restored cluster may be founded with another number of them, so that share would be
+/// wrong.
 boost::system::result<void> record_ownership(Engine& engine, EngineGroup& group,
                                              const PartitionMap& map) {
   if (engine.ownership(group.group)) return {};
-  // A backup has each partition at the lowest level that its records need.
+  // A backup has each partition at the lowest feature level that its records need, which may be too
+  // low for the handover command below. So raise the level first.
   if (auto done = apply_next(engine, group, raise_to(kReshardingLevel)); !done) return done;
   return apply_next(
       engine, group,

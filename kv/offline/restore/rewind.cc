@@ -25,7 +25,8 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::size_t kRewindChunkBytes = 256u << 10;
-/// Keys get this ttl if their lease had ended before its ttl could be saved.
+/// A key whose lease is not in the full backup gets that lease's ttl from the change file. If the
+/// lease had ended before the writer could look its ttl up, the key gets this one.
 constexpr std::chrono::minutes kTtlOfUnknownLease{1};
 
 std::string key_in(Space space, std::string_view key) {
@@ -37,26 +38,28 @@ std::optional<HistoryHead> history_head_in(std::string_view key, std::string_vie
   return decode_history_head(value);
 }
 
-/// Returns the prefix of a group's keys among the folded changes.
+/// Returns the prefix under which FoldedChanges::last stores the keys of this group.
 std::string changes_prefix(raft::GroupId group) {
   std::string prefix;
   append_be(prefix, group);
   return prefix;
 }
 
+/// The changes that follow a full backup, reduced to their net effect.
 struct FoldedChanges {
   explicit FoldedChanges(const Rewind& job)
       : last(job.files, job.options.data_dir + "/scratch-changes") {}
 
   ScratchMap last;  // the last change of each key
-  /// The backup's leases, each with the partitions in which it has got a key since.
+  /// The backup's leases that later changes attach keys to, each with those keys' partitions.
   std::set<std::pair<LeaseId, std::uint32_t>> lease_partitions;
 };
 
-/// Installs the other state as a snapshot. Items are streamed, and other records wait on disk.
+/// Builds one group's state at the target revision, and installs it in the engine like a Raft
+/// snapshot. Items are streamed, and all other records are collected in a scratch map on disk.
 class GroupRewind {
  public:
-  /// `changes` is null on the way back.
+  /// `changes` are applied to go forward from the backup. Null means going back in its history.
   GroupRewind(const Rewind& job, raft::GroupId group, const FoldedChanges* changes)
       : job_(job), group_(group), changes_(changes) {}
 
@@ -72,7 +75,8 @@ class GroupRewind {
         else
           register_lease_branch(lease, where);
       }
-    // Count the items' timers in a first pass, because the snapshot's header holds their number.
+    // The snapshot's header holds the number of timers, and each item with a ttl has one. So a
+    // first pass over the items counts them, and install() writes the items in a second.
     if (done) done = for_each_item(&GroupRewind::account_for);
     if (!done) return done;
     for (const auto& [prefix, quota] : quotas_) {
@@ -80,7 +84,8 @@ class GroupRewind {
       append_quota_record(bytes, quota);
       records_.put(key_in(Space::kQuota, kQuotaKeyLead + prefix), bytes);
     }
-    records_.put(key_in(Space::kUsage, kUsageProgressKey), std::string(1, '\0'));  // the least key
+    // The usage counters were dropped. This record has the node count again from the least key.
+    records_.put(key_in(Space::kUsage, kUsageProgressKey), std::string(1, '\0'));
     record_.counts.set(Space::kSession, 0);
     record_.counts.set(Space::kIdempotency, 0);
     record_.last_change = record_.last_revision;
@@ -131,13 +136,15 @@ class GroupRewind {
     quota.used = {};
     quota.uncounted.reset();
     quota.leaving.reset();
-    // Zero this partition's part of the quota. The first write that needs some redistributes it.
+    // A quota's limit is divided into shares, one for each partition. Set this one's share to 0:
+    // the first write that needs some of it has the limit divided again.
     for (const auto measure : kMeasures)
       if (quota.share.*measure != kUnlimited) quota.share.*measure = 0;
     quotas_.emplace(prefix, quota);
   }
 
-  /// Restores the hash ranges that the group owned at the target revision, and their tags' quotas.
+  /// Gives the group the hash ranges `then`, which it owned at the target revision. A quota on a
+  /// tag lives with that tag's keys, so the group keeps exactly those whose tags it then owned.
   void own_again(Ownership state, const HashRanges& then, const QuotaRecords& all_quotas) {
     state.owned.ranges = then;
     state.changes.clear();
@@ -154,7 +161,8 @@ class GroupRewind {
     record_.counts.set(Space::kQuota, static_cast<std::uint32_t>(quotas_.size()));
   }
 
-  /// Gives a lease that another partition has granted a record here, for its keys to stay with it.
+  /// A change since the backup has attached a key in this partition to the lease. Gives the lease a
+  /// branch here unless it has a live record, so that the key ends when the lease does.
   void add_lease_branch(LeaseId id) {
     const std::string key = numbered_key(id);
     LeaseRecord lease;
@@ -171,7 +179,8 @@ class GroupRewind {
     records_.put(key_in(Space::kLease, key), encode_record(lease));
   }
 
-  /// If this partition has granted the lease, it must end the keys in that one too.
+  /// A change since the backup has attached a key in another `partition` to the lease. If this
+  /// group is the lease's home, it lists that branch, so that ending the lease removes the key too.
   void register_lease_branch(LeaseId id, std::uint32_t partition) {
     LeaseRecord lease;
     if (!find(numbered_key(id), lease) || lease.is_branch() ||
@@ -218,7 +227,9 @@ class GroupRewind {
       job_.later->merged(std::exchange(unreported_, 0));
   }
 
-  /// Passes the item that a change has left. It keeps its lease only if the backup has that lease.
+  /// Decodes a key's last change, and passes the resulting item to `step`, unless it is a removal.
+  /// Change files do not record the grants of leases, so an item whose lease is not alive in the
+  /// backup gets a ttl instead, or is skipped if the options say so.
   EngineResult<void> pass_change(std::string_view bytes, ItemStep step) {
     note_progress(bytes.size());
     const std::optional<SavedChange> saved = take_saved_change(bytes);
@@ -237,7 +248,8 @@ class GroupRewind {
     item.lease = ttl_word(job_.options.leased_ttl.value_or(
         saved->lease_ttl.count() != 0 ? saved->lease_ttl : kTtlOfUnknownLease));
     const EngineResult<void> done = (this->*step)(item);
-    if (counts && item.lease != 0) restore_ttl(item, 0);  // The lease may just have been renewed.
+    // The lease may have been renewed just before the target, so the key gets its whole ttl.
+    if (counts && item.lease != 0) restore_ttl(item, 0);
     return done;
   }
 
@@ -247,7 +259,9 @@ class GroupRewind {
     return found && decode_record(*found, record);
   }
 
-  /// Says whether the item's lease is gone. Leases are not rewound, so the key would never expire.
+  /// Says whether the item's lease is missing in the backup or, when going back, has ended. Leases
+  /// stay as they were at the backup, so nothing would ever remove such a key, and the callers
+  /// leave it out.
   bool has_lost_its_lease(const PackedItems::View& item, LeaseRecord& lease) {
     const LeaseId id = lease_in_word(item.lease);
     return id != 0 && (!find(numbered_key(id), lease) || (lease.ended() && changes_ == nullptr));
@@ -282,8 +296,9 @@ class GroupRewind {
     return {};
   }
 
-  /// Returns how much of the ttl that the item shows had passed at the target revision. On the way
-  /// forward, an item of the backup shows what it had left then.
+  /// Returns how much of the item's ttl had passed at the target revision. That is the time since
+  /// the item was written. But when changes are applied, an item that comes from the backup carries
+  /// only the ttl that it had left at the backup, so its time counts from there.
   std::uint64_t lived_ms_of(const PackedItems::View& item) const {
     if (job_.later == nullptr)
       return record_.log_time_of(job_.options.at) - record_.log_time_of(item.mod_revision);
@@ -338,14 +353,14 @@ class GroupRewind {
   const std::unique_ptr<EngineView> view_ = engine_.view();
   StreamHead head_;
   GroupRecord record_;
-  /// The first byte of each key is its Space.
+  /// All records of the new state but the items. A key's first byte, its Space, tells its kind.
   ScratchMap records_{job_.files, job_.options.data_dir + "/scratch-records"};
   std::map<std::string, QuotaRecord> quotas_;  // by prefix
   StateInstaller state_;
 };
 
-/// Keeps the last change of each key that belongs here. The backup's map assigns the keys, so later
-/// splits do not matter.
+/// Reads the change files, and keeps the last change of each key whose partition is on this node.
+/// The restored cluster has the backup's partition map, so later splits do not matter.
 Result<void> fold_changes(const Rewind& job, FoldedChanges& changes) {
   std::set<raft::GroupId> here;
   for (const EngineGroup& group : job.engine.groups()) here.insert(group.group);
@@ -363,14 +378,16 @@ Result<void> fold_changes(const Rewind& job, FoldedChanges& changes) {
 
 EngineResult<void> rewind_group(const Rewind& job, raft::GroupId group,
                                 const FoldedChanges* changes) {
-  // A backup has the lowest level that its own records need, but a change may bring a ttl.
+  // A backup has each group at the lowest feature level that its own records need. A later change
+  // may have a ttl, which needs kItemTtlLevel, so raise the group to that.
   if (changes != nullptr)
     if (auto raised = raise_restored_group(job.engine, group, kItemTtlLevel); !raised)
       return raised;
-  // A group below this level has no history, so covers() has ensured that it is unchanged.
+  // A group below this feature level keeps no history. HistoryCensus::covers() has then accepted
+  // the target only if the group has not changed since, so there is nothing to undo.
   if (job.engine.level(group) < kCoordinationLevel) return {};
   if (auto done = GroupRewind(job, group, changes).run(job.history, job.map); !done) return done;
-  for (;;) {  // Remove the state that was replaced.
+  for (;;) {  // Let the engine delete the group's old state, step by step.
     const auto more = job.engine.maintain();
     if (!more) return more.error();
     if (!*more) return {};
@@ -390,9 +407,10 @@ bool HistoryCensus::partition_begin(std::uint32_t partition, const StreamHead& h
   const std::optional<GroupRecord> record = decode_replicated(head.replicated);
   if (!record) return false;
   const Misdated& noted = misdated_.emplace_back(record->timeline.misdated());
-  // Treat all revisions as wrongly dated if they are ahead of the backup's date and the timeline
-  // does not say since when. If the backup is not one cluster-wide snapshot, check only the first
-  // partition: the others were read later.
+  // `misdated_` gets the revisions whose timestamps are wrong, so that a restore to a time can be
+  // refused. The partition records those that it has noticed. If its last revision is far ahead of
+  // the backup's date and that record does not explain it, all its revisions count as wrong. If the
+  // partitions were read one after another, only the first is checked: the rest are newer anyway.
   const Revision late = date_ + kAheadOfBackupMax;
   if ((has_one_revision_ || oldest_.empty()) && record->last_revision > late &&
       (record->last_revision > noted.until || record->timeline.date() > late))

@@ -25,10 +25,12 @@
 
 namespace cairn::kv {
 
-/// How far a backup's revisions may be ahead of its date. A restore puts revisions a minute ahead.
+/// How far a backup's revisions, which are timestamps, may be ahead of its date before the clock
+/// counts as wrong. It exceeds the minute by which a restored cluster's revisions start ahead.
 inline constexpr Revision kAheadOfBackupMax = Revision{90'000} << kRevisionCounterBits;
 
-/// Collects the extent and settings of the history during a scan of a backup.
+/// Scans a backup to find how far back its history of old values reaches. It also collects the
+/// history's settings, the quotas and the leases, which rewind_groups() needs.
 class HistoryCensus : public BackupVisitor {
  public:
   bool header(const BackupHeader& header) override;
@@ -42,9 +44,10 @@ class HistoryCensus : public BackupVisitor {
   [[nodiscard]] Revision newest() const { return newest_; }
   [[nodiscard]] bool has_history() const;
   [[nodiscard]] HistorySettings settings_of(std::uint32_t partition) const;
-  /// Returns the quotas of all partitions, since a quota may have moved with its keys.
+  /// Returns the quotas of all partitions. A quota may have moved to another partition with its
+  /// keys, so a group that goes back in time may need one that it no longer has.
   [[nodiscard]] const QuotaRecords& quotas() const { return quotas_; }
-  /// Says whether the partition that has granted the lease would still renew it.
+  /// Says whether the lease is alive in the backup, according to the partition that granted it.
   [[nodiscard]] bool has_lease(LeaseId id) const { return leases_.contains(id); }
 
  private:
@@ -58,18 +61,19 @@ class HistoryCensus : public BackupVisitor {
   std::map<std::uint32_t, HistorySettings> settings_;
 };
 
-/// Returns a record's value with history retention set to the maximum. A restore raises the
-/// revision, which would otherwise expire the oldest history. The result may point into `scratch`.
+/// Rewrites one record of a backup so that history is kept as long as possible, and returns other
+/// records unchanged. A restore raises the revision, which would otherwise expire the oldest
+/// history before it is read. The result may point into `scratch`.
 [[nodiscard]] std::string_view with_endless_history(std::string_view key, std::string_view value,
                                                     std::string& scratch);
 
-/// The changes that follow a backup.
+/// The changes from a continuous backup that a restore applies on top of a full backup.
 struct LaterChanges {
   Revision after = 0, upto = 0;
   bool has_access_control = false;
-  /// Passes all of them to the function, in order.
+  /// Passes each change above `after` and up to `upto` to the given function, in order.
   std::function<Result<void>(const std::function<void(const SavedChange&)>&)> read{};
-  std::function<void(std::uint64_t bytes)> merged{};  // for reports of progress
+  std::function<void(std::uint64_t bytes)> merged{};  // counts processed bytes, to show progress
 };
 
 struct Rewind {
@@ -78,12 +82,15 @@ struct Rewind {
   const PartitionMap& map;
   const HistoryCensus& history;
   const RestoreOptions& options;
-  const LaterChanges* later;  // If it is null, the groups go back to RestoreOptions::at.
+  /// The changes to apply. If it is null, the groups go back in their history to
+  /// RestoreOptions::at.
+  const LaterChanges* later;
   RewindLosses& losses;
 };
 
-/// Rewinds all groups, which must have no prepared transactions. Their history starts empty, with
-/// the same settings, and each owns what the map gives it.
+/// Moves all groups of the engine to the target revision, back or forward. They must have no
+/// prepared transactions. Afterwards each has an empty history with the same settings, and owns the
+/// keys that `job.map` gives it.
 [[nodiscard]] Result<void> rewind_groups(const Rewind& job);
 
 }  // namespace cairn::kv

@@ -15,7 +15,8 @@
 namespace cairn::kv {
 namespace {
 
-/// The notes name the backups that were left out, one of which may be what the restore lacks.
+/// Appends the timeline's notes to an error. They name the full backups that were left out for lack
+/// of proof, one of which may be just what the failed restore needs.
 Error with_notes(Error error, const BackupHistory& history) {
   for (const std::string& note : history.notes) error.detail += "; " + note;
   return error;
@@ -46,8 +47,8 @@ class FolderRestore {
     const bool has_later = later != history_.backups.end();
     if (later == history_.backups.begin()) return restore_from_history(*later);
     base_ = *std::prev(later);
-    // If the backup is damaged, check_base() sets it aside, and the restore starts again from the
-    // one before it, with more change files.
+    // If the chosen full backup is damaged, check_base() takes it off the list. The restore then
+    // starts again, and uses the backup before it with more change files.
     if (std::prev(later) != history_.backups.begin() && !check_base()) return run();
     while (!check_chain()) {
     }
@@ -74,14 +75,15 @@ class FolderRestore {
   }
 
  private:
-  /// What the changes that will be applied have in them.
+  /// A summary of the changes that will be applied, which check_chain() collects.
   struct Found {
     std::uint64_t changes = 0, digest = 0;
     bool has_long_lease = false, has_access_control = false;
   };
 
-  /// Visits each change up to the target once, however the files overlap. It stops at a damaged
-  /// file, which it sets aside.
+  /// Passes each change between the full backup and the target to `visit`, once, even if the change
+  /// files overlap. At a damaged file it moves that to the list of unreadable ones, and returns
+  /// false.
   bool walk_chain(const std::function<void(const ChangeFile&, const SavedChange&)>& visit) {
     reached_ = base_.revision;
     for (const ChangeFile& file : chain_) {
@@ -120,7 +122,8 @@ class FolderRestore {
     return walk_chain([&](const ChangeFile& file, const SavedChange& saved) {
       bytes.clear();
       append_saved_change(bytes, saved);
-      // A sum, because two writers may order the changes of one revision differently.
+      // The digest identifies the applied changes. It is a sum, so that their order does not
+      // matter: two writers may order the changes of one revision differently.
       found_.digest += hash64(bytes);
       ++found_.changes;
       found_.has_long_lease |= saved.lease_ttl > kTtlMax;
@@ -139,7 +142,8 @@ class FolderRestore {
     return options_.by_time && std::ranges::any_of(history_.changes, is_ahead_at_target);
   }
 
-  /// Says whether a damaged file may have a later state, as far as its name tells.
+  /// Says whether a damaged file may hold a later state than the restore has reached, which is that
+  /// of `date`. The file cannot be read, so this goes by its name.
   bool may_go_beyond(const UnreadableFile& file, Revision date) const {
     if (const auto named = parse_change_file_name(file.name))
       return named->cluster == history_.cluster && named->upto > reached_;
@@ -147,15 +151,18 @@ class FolderRestore {
         static_cast<std::uint64_t>(time_of(date).time_since_epoch() / std::chrono::milliseconds{1});
     if (is_full_backup_name(file.name, history_.cluster))
       return file.name > full_backup_name(history_.cluster, date_ms);
-    // The name is not one of this cluster's schedule, so it tells nothing about the content. An
-    // empty file holds no state, and a foreign full backup is ignored if change files are applied.
+    // The name is not one that this cluster's schedule gives, so it tells nothing about the
+    // content. Assume that the file matters, with two exceptions: an empty file holds no state, and
+    // a full backup with such a name is ignored if there are change files to apply.
     return !file.is_empty && (chain_.empty() || file.name.ends_with(kChangeFileSuffix));
   }
 
-  /// Says why the chain does not reach what was asked for.
+  /// Returns an error that says why the change files do not reach the target, or nullopt if they
+  /// do.
   std::optional<Error> shortfall() const {
-    // The chain reaches a target that was given as a time if it ends within that millisecond. The
-    // backup of an idle store has an older revision than its date, and counts up to that date.
+    // A target that was given as a time is reached if the files end within that millisecond. The
+    // backup of an idle store has an older revision than its date, but nothing changed in between,
+    // so it counts as reaching that date.
     const Revision end = std::max(reached_, revision_at(base_.date_ms));
     if (reached_ >= target_ ||
         (options_.by_time && end >> kRevisionCounterBits >= target_ >> kRevisionCounterBits))
@@ -202,8 +209,8 @@ class FolderRestore {
 
   Result<Restored> restore_base(const LaterChanges* changes) {
     // Each member is restored separately. Members that were given different files or options get
-    // different data, and must not form one cluster. The new cluster id is derived from the token,
-    // so add everything that decides the result to it.
+    // different data, and must not form one cluster. The new cluster id is derived from
+    // `options_.token`, so append everything that decides the data to that text.
     const auto leased_ms = options_.leased_ttl.value_or(std::chrono::milliseconds{-1}).count();
     for (const std::uint64_t fact :
          {reached_, options_.revisions_past, found_.digest, static_cast<std::uint64_t>(leased_ms),
@@ -234,7 +241,10 @@ class FolderRestore {
     if (progress_ && bytes_ != 0) progress_(std::min(work_done_ / kPasses, bytes_), bytes_);
   }
 
-  static constexpr std::uint64_t kPasses = 4;  // Each byte is checked, stored, counted and merged.
+  /// The restore goes over the data four times: to check, store, count and merge them. The work
+  /// done is divided by this, so that the reported progress runs once from 0 to the size of the
+  /// files.
+  static constexpr std::uint64_t kPasses = 4;
 
   wal::FileSystem& files_;
   BackupHistory history_;

@@ -8,7 +8,9 @@ namespace {
 constexpr std::size_t kScratchBufferBytes = 32u << 20;
 constexpr std::size_t kScratchRecordOverhead = 64;
 
-/// The first byte keeps the database from taking a record for an item.
+/// Returns the key under which an entry is stored. Database recognises the store's items by the
+/// first bytes of their keys, and treats their values specially. With this prefix no entry looks
+/// like one.
 std::string scratch_key(std::string_view key) {
   return std::string(1, 's').append(key);
 }

@@ -11,10 +11,10 @@
 
 namespace cairn::kv {
 
-/// After an error all calls do nothing, and status() has that error.
+/// The first error of the disk is kept in status(). After it, all other calls do nothing.
 class ScratchMap {
  public:
-  /// It makes `directory`, which the destructor removes.
+  /// Creates the map's files in `directory`. The destructor removes that directory.
   ScratchMap(wal::FileSystem& files, std::string directory);
   ~ScratchMap();
 

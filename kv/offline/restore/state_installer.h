@@ -1,4 +1,5 @@
-// Writes a group's state into an engine record by record, as if a snapshot had brought it.
+// Writes a Raft group's state into the storage engine record by record. It encodes the records as a
+// Raft snapshot, and has the engine install that as if a leader had sent it.
 #pragma once
 
 #include <cstdint>
@@ -30,7 +31,8 @@ class StateInstaller {
     return {};
   }
 
-  /// Adds a record. Keys begin with their Space byte, and must be added in ascending order.
+  /// Adds a record. The first byte of a key is its Space, which tells the kind of record. Keys must
+  /// be added in ascending order.
   [[nodiscard]] EngineResult<void> add(std::string_view key, std::string_view value) {
     constexpr std::size_t kInstalledChunkBytes = 256u << 10;
     digest_.value().add(key, value);

@@ -1,4 +1,5 @@
-// Lets a backup's `ship` function write a line to the log of its store. Any thread may call it.
+// Lets the function that ships backup files (BackupPlan::ship) write a line to its store's log. Any
+// thread may call it.
 #pragma once
 
 #include <string>

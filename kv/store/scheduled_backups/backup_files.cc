@@ -14,7 +14,8 @@
 namespace cairn::kv {
 namespace {
 
-/// Change files leave a tenth of their disk to the store's growth, within these bounds.
+/// Change files must leave a tenth of the disk's bytes and inodes free, for the store to grow. The
+/// next three constants bound those tenths.
 constexpr std::uint64_t kGrowthRoomMax = std::uint64_t{1} << 30;
 constexpr std::uint64_t kSparedInodesMin = 64, kSparedInodesMax = 10'000;
 constexpr std::uint64_t kSharedSpaceSlackMax = 64u << 20;
@@ -29,7 +30,7 @@ struct StoppableCheck final : BackupVisitor {
   const std::stop_token& stop;
 };
 
-/// Returns the paths of the full backups that are to go.
+/// Returns the paths of the full backups that are to be deleted.
 std::set<std::string> outdated_backups(FullBackupNames names, const Pruning& job) {
   const BackupView& view = job.view;
   const std::string good = full_backup_name(view.cluster, view.full.taken_ms);
@@ -74,7 +75,8 @@ Result<void> remove_backup_file(wal::FileSystem& files, const std::string& path)
   return backup_io_error("remove " + path, gone.error());
 }
 
-/// Removes the change files and the marks that no full backup needs. Changes above `upto` stay.
+/// Removes the change files that end before the oldest full backup, except those that end above
+/// `upto`. It also removes the ".extra" marker files of extra backups that no longer exist.
 Result<void> prune_small_files(wal::FileSystem& files, const Pruning& job, Revision upto) {
   const auto names = files.list(job.dir);
   if (!names) return {};
@@ -98,12 +100,13 @@ Result<void> prune_small_files(wal::FileSystem& files, const Pruning& job, Revis
   return {};
 }
 
-/// Returns the space to keep free for the store's growth since the last full backup.
+/// Returns the space to keep free for the next full backup, beyond the size of the last one.
 ///
-/// Without `ship`, change files can be deleted only behind a newer backup. If they left room only
-/// for one of the old size, the next might not fit, and nothing could ever be deleted. This matters
-/// once the change files are as large as a backup. The growth is estimated from the database's
-/// size, which also counts garbage, so the size of the changes caps it.
+/// If files are not shipped, change files can be deleted only once a newer full backup exists. If
+/// they left room only for a backup of the old size, the next might not fit, and nothing could ever
+/// be deleted. This matters once the change files are as large as a backup. The store's growth is
+/// estimated from the database's size. That also counts garbage, so the estimate is capped at the
+/// size of the changes since the last backup.
 std::uint64_t growth_to_spare(const ScheduleContext& context) {
   const std::uint64_t last = context.view.full.bytes, database = context.view.database_bytes;
   const std::uint64_t changes = context.saved_bytes - context.backed_up_bytes;
@@ -125,7 +128,8 @@ Error backup_io_error(const std::string& what, const boost::system::error_code& 
 }
 
 bool share_their_space(const BackupSpace& one, const BackupSpace& other) {
-  // The node may write between the two measurements.
+  // The node may write between the two measurements, so even one disk may give different figures.
+  // Allow for a small difference.
   const std::uint64_t slack = std::min(one.total_bytes / 100, kSharedSpaceSlackMax);
   const auto are_near = [slack](std::uint64_t a, std::uint64_t b) {
     return std::max(a, b) - std::min(a, b) <= slack;
@@ -136,8 +140,9 @@ bool share_their_space(const BackupSpace& one, const BackupSpace& other) {
 BackupRoom::BackupRoom(const ScheduleContext& context, std::string dir)
     : dir_(std::move(dir)),
       space_(context.seams.space(dir_)),
-      // The node refuses writes below `disk_full_below`. The reserve is half as much again, so that
-      // a backup leaves room for what clients write until the next one.
+      // A node refuses writes once its disk has less than `disk_full_below` free. Backups on that
+      // disk leave one and a half times as much, so that clients can still write until the next
+      // one.
       reserve_(space_.holds_data ? context.view.disk_full_below / 2 * 3 : 0),
       spared_backup_bytes_(context.view.full.bytes + growth_to_spare(context)),
       next_backup_bytes_(std::max(context.view.full.bytes, context.view.database_bytes)),
@@ -260,14 +265,16 @@ Result<std::size_t> prune_backups(ScheduleSeams& seams, const Pruning& job) {
   if (!outdated.empty()) warn_of_ending_histories(seams, job.dir, outdated);
   for (const std::string& path : outdated)
     if (auto gone = remove_backup_file(seams.files(), path); !gone) return gone.error();
-  // The marks of deleted extra backups are removed below. If a power cut undid only the deletion of
-  // the backup, that would come back as a regular one and push another out. So sync first.
+  // An extra backup is told from a regular one by a marker file, and the markers of deleted backups
+  // are removed below. If a power cut undid the deletion of the backup but not that of its marker,
+  // the backup would come back as a regular one, and push another out. So sync first.
   if (!outdated.empty())
     if (const auto synced = seams.files().sync_directory(job.dir); !synced)
       return backup_io_error("sync " + job.dir, synced.error());
-  // After a takeover, the new writer's first change files are older than any backup in its
-  // directory, but they continue the files on the former writer's node. Deleting them would leave a
-  // hole. So until this directory has `keep` backups, change files stay for `keep` intervals.
+  // When this node takes over as the writer, its first change files are older than any backup in
+  // its directory. But they continue the files on the former writer's node, so deleting them would
+  // leave a hole. So until this directory has `keep` backups, change files stay for `keep` times
+  // the backup interval.
   const Revision upto =
       std::min(job.unshipped_after,
                names->regular.size() < job.keep ? revision_at(job.kept_from_ms) : UINT64_MAX);

@@ -16,8 +16,9 @@ namespace cairn::kv {
 
 [[nodiscard]] Error backup_io_error(const std::string& what, const boost::system::error_code& why);
 
-/// Says whether two file systems report nearly the same size and free space. The subvolumes of one
-/// btrfs disk do, although each has a device number of its own.
+/// Says whether two file systems report nearly the same size and free space, which suggests that
+/// they share one disk. Device numbers do not show that: the subvolumes of one btrfs disk share
+/// their space, although each has a number of its own.
 [[nodiscard]] bool share_their_space(const BackupSpace& one, const BackupSpace& other);
 
 /// One measurement of the backup disk. It says what may still be written there without taking the
@@ -27,10 +28,12 @@ class BackupRoom {
   enum class ForChanges { kAmple, kShort, kNone };
 
   BackupRoom(const ScheduleContext& context, std::string dir);
-  /// Says whether so many more bytes fit. A backup that `frees_room` may use part of the node's
-  /// reserve, because the change files that can then be deleted are larger than it is.
+  /// Says whether `bytes` more fit on the disk, beside the space that is reserved for the node's
+  /// own data. A backup that is taken to free space (`frees_room`) may use part of that reserve,
+  /// because the change files that can be deleted afterwards are larger than it is.
   [[nodiscard]] bool takes(std::uint64_t bytes, bool frees_room = false) const;
-  /// At kShort, old change files are deleted. At kNone, no new ones are saved either.
+  /// Says how much space is left for change files. At kShort, the caller deletes old change files.
+  /// At kNone, it also stops saving new ones.
   [[nodiscard]] ForChanges for_changes() const;
   [[nodiscard]] bool stays_ample_after_backup() const;
   /// Returns the free bytes that the node does not need, or the maximum if no limit is known.
@@ -45,12 +48,15 @@ class BackupRoom {
   const std::uint64_t spared_inodes_;
 };
 
-/// Makes the directory durably, or a power cut could take it with all its files.
+/// Creates the backup directory, and syncs its parents. Without the syncs, a power cut could lose
+/// the new directory with all files in it.
 [[nodiscard]] Result<void> make_backup_directory(wal::FileSystem& files, const std::string& dir);
-/// Returns the path under which a node writes a file. The next one writes over what a crash left.
+/// Returns the path of a hidden file of this node in `dir`, such as the temporary file into which
+/// it writes a backup. The path is always the same, so a new file overwrites what a crash has left.
 [[nodiscard]] std::string backup_part_path(const std::string& dir, const BackupView& view,
                                            const char* suffix);
-/// Renames a verified file durably, once no power cut can take the writes in it from the store.
+/// Renames the verified temporary file `part` to `name`, and syncs the directory. It first makes
+/// the store's own writes durable, so that no backup holds a write that a power cut then undoes.
 [[nodiscard]] Result<void> name_backup_file(ScheduleSeams& seams, const std::string& part,
                                             const std::string& dir, const std::string& name);
 [[nodiscard]] Result<BackupSummary> verify_backup_file(wal::FileSystem& files,
@@ -59,12 +65,14 @@ class BackupRoom {
 /// Calls the plan's `ship` if it has one, and turns an exception into an error.
 [[nodiscard]] Result<void> ship_file(const BackupPlan& plan, const std::string& path,
                                      const std::stop_token& stop);
-/// Returns what the names of the cluster's change files say, oldest first.
+/// Lists the cluster's change files in `dir`, oldest first. It reads only their names, so the
+/// headers have just the cluster id and the range of revisions.
 [[nodiscard]] std::vector<ChangeHeader> list_change_files(wal::FileSystem& files,
                                                           const std::string& dir,
                                                           std::uint64_t cluster);
 
-/// The names of a cluster's full backups, oldest first. Extra ones do not count for `keep`.
+/// The names of a cluster's full backups, oldest first. Only the regular ones count for
+/// BackupPlan::keep, the number of backups that are kept.
 struct FullBackupNames {
   std::vector<std::string> regular, extra;
 };
@@ -79,17 +87,18 @@ struct Pruning {
   BackupView view;
   std::uint32_t keep = 0;
   /// The date of the last backup whose attempt has ended. A later file is left from an attempt that
-  /// was cut off, and may not be shipped. It stays, and no older backup is deleted for it.
+  /// was interrupted, and may not be shipped. So it stays, and does not count for `keep`.
   std::uint64_t settled_ms = 0;
   Revision unshipped_after = 0;
-  std::uint64_t kept_from_ms = 0;  // the date `keep` intervals ago
-  /// Set if a backup has failed for lack of space. One more backup is then deleted, provided that
-  /// the others still reach back to `kept_from_ms`.
+  std::uint64_t kept_from_ms = 0;  // the present date less `keep` times the backup interval
+  /// Set if a backup has failed for lack of space. Only `keep` - 1 backups are then kept, provided
+  /// that those still reach back to `kept_from_ms`.
   bool lacks_room = false;
 };
-/// Removes the oldest backups beyond `keep`, all extra ones but the newest, and the shipped change
-/// files that end before all that are left. The newest backup stays, and so does the last good one.
-/// Returns how many backups it has removed.
+/// Removes the regular backups but the newest `keep`, and the extra ones but the newest. It then
+/// removes the change files that end before the oldest remaining backup, unless they wait to be
+/// shipped. The newest backup always stays, and so does the last successful one. Returns how many
+/// backups it has removed.
 [[nodiscard]] Result<std::size_t> prune_backups(ScheduleSeams& seams, const Pruning& job);
 
 }  // namespace cairn::kv

@@ -18,8 +18,9 @@ constexpr std::chrono::seconds kShipHangsAfter{30};
 constexpr int kShipDoublingsMax = 10;
 constexpr std::chrono::milliseconds kShipRetryMin{1000}, kShipRetryMax{10'000};
 
-/// Returns when a change was made, which its revision tells. A restore puts revisions ahead of the
-/// clock, so the result is capped at the present date.
+/// Returns when a change was made. Revisions are derived from the clock, so the revision tells
+/// that. But a restored cluster starts with revisions ahead of the clock, so the result is capped
+/// at the present date, `date_ms`.
 std::uint64_t date_of_change(Revision revision, std::uint64_t date_ms) {
   const auto made_ms = time_of(revision).time_since_epoch() / std::chrono::milliseconds{1};
   return std::min(static_cast<std::uint64_t>(made_ms), date_ms);
@@ -74,13 +75,15 @@ void ChangeQueue::enqueue(const ChangeHeader& header, std::uint64_t bytes,
 
 /// Returns the unshipped files of an earlier process that belong to the present timeline.
 ///
-/// If the store was put back from a copy, the directory may hold files of the abandoned timeline,
-/// and their names look like ours. Shipping them as ours would bring undone writes into a restore.
-/// But the status is stored with the keys, so it was put back too, and knows only the present
-/// timeline. A file is therefore adopted only if its digest leads to a position in the status,
-/// directly or through later files that were adopted.
+/// If the store was rolled back to an older copy, the directory may hold files with writes that the
+/// rollback has undone, and their names look like ours. Shipping them as ours would bring those
+/// writes into a restore. But the replicated `status` is stored with the keys, so it was rolled
+/// back too, and knows only the present timeline. Both the status and the files record digests,
+/// which are checksums of all changes up to a revision. A file therefore counts as ours only if the
+/// digest at its end is in the status, or is the one at the beginning of a later file of ours.
 std::vector<ChangeHeader> ChangeQueue::own_unshipped_files(const ChangeBackupStatus& status) const {
-  std::map<std::uint64_t, Revision> holds_upto;  // by digest
+  // For each digest of the present timeline, the highest revision at which it is known to hold.
+  std::map<std::uint64_t, Revision> holds_upto;
   const auto vouch = [&holds_upto](HistoryMark mark) {
     holds_upto[mark.digest] = std::max(holds_upto[mark.digest], mark.revision);
   };
@@ -168,7 +171,8 @@ bool ChangeQueue::is_full() const {
   return open_ && open_->writer.bytes() >= std::min(kChangeFileBytes, plan_.unshipped_bytes_max);
 }
 
-/// A file grows while others wait, so that a slow `ship` gets fewer and larger ones.
+/// A file is due once it is full, or as old as the plan's interval. But while earlier files wait to
+/// be shipped, its age does not count, so that slow shipping gets fewer and larger files.
 bool ChangeQueue::is_due() const {
   if (!open_) return false;
   const std::uint64_t date_ms = context_.view.date_ms;
@@ -222,8 +226,9 @@ bool ChangeQueue::remove_shipped_files() {
       other_ends.insert(named.upto);
   }
   for (const ChangeHeader& named : copies) {
-    // A shipped file may overlap one that was not shipped from here. Comparing the two is the only
-    // way to tell whether that one is of an abandoned timeline, so the shipped file stays.
+    // Keep a shipped file if a file that was not shipped from here ends within its range. That
+    // other file may be of a timeline that a rollback has abandoned, and comparing their common
+    // revisions is the only way to tell.
     if (other_ends.upper_bound(named.after) != other_ends.upper_bound(named.upto)) continue;
     if (!is_short_of_room()) break;
     (void)files_.remove(path_of(change_file_name(named)));
@@ -237,18 +242,21 @@ bool ChangeQueue::remove_shipped_files() {
 void ChangeQueue::remove_superseded_files() {
   for (auto& paths = context_.superseded; !paths.empty() && is_short_of_room(); paths.pop_front()) {
     if (!closed_.empty() && paths.front().ends_with(closed_.front().name)) {
-      // The file is next to be shipped. Deleting it leaves a hole at the destination, so that is
-      // done only after `ship` has failed, and a new full backup is requested.
+      // The file to be deleted is the next to be shipped, so deleting it leaves a hole at the
+      // destination. That is accepted only after an attempt to ship it has failed. The hole is then
+      // reported, unless another node has shipped past this point, and a new full backup is
+      // requested.
       if (shipping_.is_running() || last_ship_) return;
       if (context_.view.changes.shipped_upto <= closed_.front().begin.after)
         report_backup_hole(context_, closed_.front().begin.quiet, "an unshipped file gave way");
       context_.requests.make(FullBackupRequests::Kind::kBase);
       closed_.pop_front();
     } else if (plan_.ship) {
-      // This file is not in the queue, and may never have been shipped. It could be the only copy
-      // of an abandoned timeline, so it stays. That does not hold for files without digests, or
-      // from before the list of shipped files began: nothing tells whether they were shipped, and
-      // keeping them all could fill the disk.
+      // This file is not in the shipping queue, and may never have been shipped. It could be the
+      // only copy of a timeline that a rollback has abandoned, so it stays. Two kinds of files are
+      // deleted anyway: those of the old format (`began` is 0), and those from before this node's
+      // list of shipped files began. Nothing tells whether they were shipped, and keeping them all
+      // could fill the disk.
       const Result<ChangeHeader> head = read_change_header(files_, paths.front());
       if (!head || (head->began != 0 && head->upto > shipped_files_.since())) continue;
     }
@@ -268,8 +276,10 @@ Result<void> ChangeQueue::make_room() {
   if (context_.is_short_of_room) {
     const bool has_others = plan_.ship && remove_shipped_files();
     remove_superseded_files();
-    // `is_short_of_room` can cause an extra full backup. That is needless while shipping works,
-    // because the queued files will soon be shipped, and can then be deleted.
+    // `context_.is_short_of_room` can cause an extra full backup, after which older change files
+    // may be deleted. That is needless while shipping works, because the queued files will soon be
+    // shipped, and can then be deleted anyway. So the flag stays set only if shipping will not
+    // help.
     context_.is_short_of_room =
         is_short_of_room() && (!plan_.ship || is_stuck() || (has_others && closed_.empty()));
     if (const BackupRoom room(context_, dir_); room.for_changes() == BackupRoom::ForChanges::kNone)
@@ -293,17 +303,19 @@ const Result<void>& ChangeQueue::ship() {
       closed_.pop_front();
       hangs_ = 0;
     } else if (const auto there = files_.exists(path_of(closed_.front().name)); there && !*there) {
-      // Somebody has removed the file, so its changes are read again.
+      // Shipping has failed because somebody has removed the file. Go back to that file's beginning
+      // and drop the later files, so that the writer reads all their changes from the watch again.
       drop_open();
       next_ = closed_.front().begin;
       for (const Closed& file : std::exchange(closed_, {})) (void)files_.remove(path_of(file.name));
     }
-    // make_room() deletes no file while it is being shipped. If the next attempt began at once, a
-    // failing `ship` could therefore keep the disk full. So leave one step between the attempts.
+    // make_room() deletes no file while it is being shipped. If the next attempt began right after
+    // a failed one, the oldest file would always be in use, and the disk could stay full. So return
+    // here, which lets make_room() run once between the attempts.
     if (!last_ship_) return last_ship_;
   } else if (shipping_.is_running()) {
-    // A `ship` that hangs is cancelled. But it may only be slow, and a fixed limit would then
-    // cancel every attempt. So the limit doubles each time.
+    // An attempt to ship that seems to hang is cancelled. But it may only be slow, and a fixed time
+    // limit would then cancel every attempt. So the limit doubles with each cancellation.
     if (waited > (kShipHangsAfter + plan_.changes_every) * (1 << hangs_) && stop_.request_stop())
       hangs_ = std::min(hangs_ + 1, kShipDoublingsMax);
     return last_ship_;

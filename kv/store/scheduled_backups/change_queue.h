@@ -1,5 +1,6 @@
 // Writes one node's change files, ships them in order, and deletes old ones when the disk is short
-// of space. One file is open for new changes, and the closed ones wait for `ship`.
+// of space. One file is open for new changes. The closed ones wait in a queue for BackupPlan::ship,
+// the program's function that copies a file off the machine.
 //
 // Each file begins at the revision where the one before it ends, so the files form a chain. Each
 // also records a digest, which is the sum of the hashes of all changes of its timeline so far. Two
@@ -21,10 +22,11 @@ namespace cairn::kv {
 
 /// A place in the chain of change files.
 struct ChainPosition {
-  Revision after = 0;  // where the next file begins
-  Revision quiet = 0;  // No key has changed above `after` and up to here, so a watch may resume.
+  Revision after = 0;  // the revision at which the next file begins
+  Revision quiet = 0;  // No key changed between `after` and here, so a watch may resume here.
   std::uint64_t digest = 0;
-  /// The chain has had no hole since `began`. Its last hole, if any, starts at `broke`.
+  /// `began` is the revision since which the chain has had no hole. If there was a hole before, it
+  /// reaches from `broke` to `began`.
   Revision began = 0, broke = 0;
 };
 
@@ -34,43 +36,50 @@ class ChangeQueue {
   ~ChangeQueue() { stop_.request_stop(); }
 
   [[nodiscard]] std::uint64_t cluster() const { return cluster_; }
-  /// Returns the point up to which all changes have been added.
+  /// Returns the revision up to which all changes have been added, and the digest at that revision.
   [[nodiscard]] HistoryMark position() const;
-  /// These return the places up to which all changes are in closed files, and have been shipped.
+  /// saved() returns the place in the chain up to which all changes are in closed files, and
+  /// shipped() the place up to which they have been shipped.
   [[nodiscard]] const ChainPosition& saved() const { return next_; }
   [[nodiscard]] const ChainPosition& shipped() const;
   /// Returns the date of the oldest change that is not shipped, or 0.
   [[nodiscard]] std::uint64_t oldest_ms() const;
   [[nodiscard]] bool has_open_file() const { return open_.has_value(); }
-  /// Says whether `ship` has failed last time, or seems to hang.
+  /// Says whether the last attempt to ship a file has failed, or the running one seems to hang.
   [[nodiscard]] bool is_stuck() const;
 
-  /// Continues the chain where the replicated status says that shipping has got to, unless the
-  /// queue is ahead of that. It adopts the files of this timeline that an earlier process left
-  /// unshipped.
+  /// Prepares the queue for a node that has become the writer. The chain continues at the revision
+  /// up to which the replicated `status` says that files are shipped, unless this queue is ahead of
+  /// that. Unshipped files that an earlier process left in the directory are queued again, if they
+  /// are of the present timeline.
   void resume(const ChangeBackupStatus& status);
-  /// Notes up to which revision the replicated status knows this chain, for ChangeHeader::recorded.
+  /// Notes up to which revision the replicated `status` has recorded the changes of this chain.
+  /// Each file gets that revision in its header (ChangeHeader::recorded) when it is closed.
   void follow(const ChangeBackupStatus& status) {
     if (status.began == next_.began) recorded_ = status.seen.revision;
   }
-  /// Closes the open file, and goes on at `mark`, up to which an earlier writer has read. The
-  /// changes between may lie only on that writer's disk and never be shipped, so a full backup must
-  /// follow.
+  /// Closes the open file, and continues the chain at `mark`, up to which an earlier writer has
+  /// read. The skipped changes may lie only on that writer's disk, and never be shipped. So this
+  /// also requests a full backup.
   void skip_to(HistoryMark mark);
   /// Deletes old change files while the disk is short of space. Fails with kDiskFull if the disk or
   /// the queue still has no room for more changes.
   [[nodiscard]] Result<void> make_room();
-  /// Adds the changes up to a revision. Without changes it opens a file only if it `catches_up`. If
-  /// this or close() fails, the open file is dropped, and position() goes back to its beginning.
+  /// Appends `changes`, which are all changes up to the revision `upto`, to the open file. If no
+  /// file is open, it opens one, but for no changes only if `catches_up` is set: a new writer,
+  /// which is catching up with the present, writes a file even if it is empty. If add() or close()
+  /// fails, the open file is dropped, and position() goes back to its beginning.
   [[nodiscard]] Result<void> add(std::span<const SavedChange> changes, Revision upto,
                                  bool has_access_control, bool catches_up);
   /// Says whether the open file is old or large enough to be closed.
   [[nodiscard]] bool is_due() const;
   [[nodiscard]] bool is_full() const;
-  /// Syncs, verifies and names the open file, if there is one.
+  /// Finishes the open file, if there is one: syncs it, reads it back, gives it its final name, and
+  /// queues it for shipping.
   [[nodiscard]] Result<void> close();
   void drop_open();
-  /// Starts `ship` for the oldest file, or takes its outcome. Returns the last outcome.
+  /// Advances the shipping without blocking: collects the result of the running attempt, and starts
+  /// one for the oldest closed file. Returns the result of the last attempt.
   [[nodiscard]] const Result<void>& ship();
   void stop_shipping() { stop_.request_stop(); }
 
@@ -103,19 +112,22 @@ class ChangeQueue {
   const std::uint64_t cluster_ = context_.view.cluster;
   const std::string dir_, part_;
   ShippedFiles shipped_files_{context_, dir_};
-  ChainPosition next_;  // the beginning of the open file, or of the next one
+  ChainPosition next_;  // the beginning of the open file, or of the next file
   Revision recorded_ = 0;
   std::optional<Open> open_;
-  bool catches_up_ = false;  // for the header of the next file that is closed
+  /// The next file to be closed covers time from before this node became the writer. Its header
+  /// says so (ChangeHeader::catches_up).
+  bool catches_up_ = false;
   std::deque<Closed> closed_;
   Awaited<void> shipping_;
   Result<void> last_ship_;
   Micros ship_began_{0};
-  int hangs_ = 0;  // of `ship`, since it last succeeded
+  int hangs_ = 0;  // attempts to ship that were cancelled as hanging, since the last success
   std::stop_source stop_;
 };
 
-/// Reports in the log, the status and the metrics that no file has the changes after a revision.
+/// Reports a hole in the node's log, status and metrics: no change file has the changes that follow
+/// the revision `after`.
 void report_backup_hole(ScheduleContext& context, Revision after, const char* why);
 
 }  // namespace cairn::kv

@@ -15,7 +15,8 @@ namespace {
 constexpr std::chrono::milliseconds kRenewalMin{1000}, kRenewalMax{10'000};
 constexpr int kRenewalsMissedMax = 3;
 constexpr int kTagsTriedMax = 100'000;
-/// Events gather for this long between two polls, so that a busy store is read in large batches.
+/// The pause between two polls of the watch. Events pile up meanwhile, so that a busy store is read
+/// in large batches.
 constexpr std::chrono::milliseconds kGatherTime{50};
 constexpr std::chrono::milliseconds kStandByPause{250}, kIdleWait{1000};
 constexpr std::chrono::milliseconds kRecordWaitMax{500}, kHandOverMax{1000};
@@ -28,10 +29,13 @@ HistoryMark later_mark(const HistoryMark& one, const HistoryMark& other) {
   return other.revision > one.revision ? other : one;
 }
 
-/// Advances all partitions to the revision of partition 0, where the claim was just written. A
-/// watch of all keys gets only as far as its slowest partition, and an idle partition stays at its
-/// last change. Without this step, the new writer's first file could not reach the time of its
-/// claim.
+/// Advances all partitions to the present revision of partition 0, and passes that revision to
+/// `done`. A new writer calls this after it has written its claim, which is stored in partition 0.
+///
+/// The writer's first change file should reach the time of the claim. But a watch of all keys gets
+/// only as far as its slowest partition, and an idle partition stays at its last change. So the
+/// first request below reads the revision of partition 0, through a tag that hashes to it. The
+/// second watches all keys after that revision, which makes the other partitions advance to it.
 void advance_to_claim(Node& node, const Callback<Revision>& done) {
   const PartitionMap& map = node.partition_map();
   std::string tag = "{0}";
@@ -63,7 +67,8 @@ Micros ChangeWriter::step() {
     hand_over();
     return kGatherTime;
   }
-  const Result<void> room = queue_.make_room();  // also for a former writer
+  // This runs without the claim too: a former writer still has files that may fill its disk.
+  const Result<void> room = queue_.make_room();
   if (state_ == State::kStandby && context_.now >= rests_until_ && view_.works &&
       !queue_.is_stuck() && !is_claimed_by_another() && !record_.is_running()) {
     if (status_.cluster == cluster() && status_.quiet_upto != 0)
@@ -91,7 +96,8 @@ Micros ChangeWriter::step() {
 void ChangeWriter::hurry(Revision target) {
   closes_at_ = target;
   rests_until_ = {};
-  if (!is_behind_) feed_.cancel();  // It may wait for events.
+  // A poll that has caught up may be waiting for new events, and would delay the flush. Cancel it.
+  if (!is_behind_) feed_.cancel();
 }
 
 bool ChangeWriter::has_shipped(Revision target) const {
@@ -122,7 +128,8 @@ void ChangeWriter::follow_status() {
   const std::optional<Result<void>> stored = record_.take();
   if (stored) has_failed_to_record_ = !*stored;
   const auto learn = [this](const ChangeBackupStatus& status) {
-    // A node that was just reopened shows an empty status at first, so ignore older versions.
+    // Never go back to an older version of the status. A node that was just reopened, for example,
+    // shows an empty status at first.
     if (status.version <= status_.version) return;
     if (!status.is_stuck || status.writer != status_.writer) renewal_seen_ = context_.now;
     status_ = status;
@@ -132,8 +139,9 @@ void ChangeWriter::follow_status() {
   queue_.follow(status_);
   if (stored && state_ == State::kClaiming) {
     const Errc code = *stored ? Errc::kInternal : stored->error().code;
-    // A full disk refuses the write of the claim, and the backup would stop just when it is needed.
-    // If the stored status already equals the claim, that write was needless, so go on.
+    // The claim is a replicated write, which a full disk refuses. The backup would then stop just
+    // when it is needed. But if the stored status already says what we tried to write, as when this
+    // node was the writer before, the write was needless. So begin saving in that case too.
     claimed_.version = status_.version;
     claimed_.is_stuck = status_.is_stuck;
     if (*stored || (code == Errc::kDiskFull && claimed_ == status_))
@@ -155,9 +163,11 @@ void ChangeWriter::stand_by(Result<void> why) {
   saving_ = std::move(why);
   feed_.cancel();
   closing_since_.reset();
-  // If `began` has changed, another writer has found its events gone, declared a hole, and begun a
-  // new chain after it. Our open file may hold changes from inside that hole. A restore takes such
-  // a file for one of another timeline, and would refuse the folder. So drop it.
+  // `began` is the revision at which the present chain of change files starts. If the status has
+  // another one than our queue, another writer has found that the events it needed had expired,
+  // declared a hole, and begun a new chain after it. Our open file may hold changes from inside
+  // that hole. Later files say that their timeline has no file there, so a restore would take ours
+  // for one of another timeline, and refuse the folder. So drop the open file.
   if (status_.began != queue_.saved().began) queue_.drop_open();
   (void)queue_.close();
 }
@@ -169,20 +179,25 @@ void ChangeWriter::locate() {
 
 void ChangeWriter::claim(std::optional<Revision> begins_at) {
   ChangeBackupStatus next = status_;
-  if (next.cluster != cluster())  // Nobody has written yet, or this cluster was recovered.
+  // A status with another cluster id was never written, or is from before this cluster was
+  // recovered. Its positions mean nothing here, so start from an empty one.
+  if (next.cluster != cluster())
     next = {.version = next.version, .cluster = cluster(), .complete_ms = view_.date_ms};
   const bool is_first = next.quiet_upto == 0;
-  // `begins_at` skips to the present and leaves a hole. But while we asked for that revision,
-  // another writer may have continued the chain, so that no hole is needed. Start over in that
-  // case.
+  // If `begins_at` is set, a new chain is to begin at that revision, which leaves a hole after our
+  // position. But while we asked for that revision, another writer may have continued the old chain
+  // or begun a new one, so that no hole is needed. Our position is then outdated, and we go back to
+  // standby and start over from the status.
   const bool is_outdated = position() == 0 || queue_.saved().began != next.began ||
                            std::max(next.seen.revision, next.quiet_upto) > position();
   if (is_claimed_by_another() || (begins_at && !is_first && is_outdated)) return stand_by({});
   next.writer = view_.node;
   next.is_stuck = false;
-  // Even a cluster's first chain may need a first file at once. Two restores or recoveries of the
-  // same data get the same cluster id, and only their change files tell them apart. A store that
-  // has never been written to needs none.
+  // A new writer normally ships a change file at once, even an empty one, so that a restore can
+  // tell its timeline from others. The first writer of a cluster must do that too: two restores or
+  // recoveries of the same data get the same cluster id, and only their change files tell them
+  // apart. The file is left out if the store has never been written to, or if the feature level is
+  // too low for files to identify their timeline.
   must_show_history_ = !is_first || (view_.names_histories && begins_at > Revision{1});
   needs_base_ = begins_at || next.needs_full_backup || context_.plan.ship;
   next.needs_full_backup |= std::exchange(next.destination, destination_) != destination_;
@@ -222,13 +237,15 @@ void ChangeWriter::begin_saving() {
                                        : FullBackupRequests::Kind::kExtra);
 }
 
-/// Returns the status with all that this writer has done.
+/// Returns the replicated status as it should be now: `status_`, advanced by what this node has
+/// read, saved and shipped since.
 ChangeBackupStatus ChangeWriter::progress() const {
   ChangeBackupStatus next = status_;
   const ChainPosition &shipped = queue_.shipped(), &saved = queue_.saved();
-  // The queue may still be shipping files of a chain that another writer has replaced. Their
-  // digests would be wrong for the present chain. So shipped files count only if they are of that
-  // chain, or end before its hole.
+  // The queue may still be shipping files of an old chain, after another writer has declared a hole
+  // and begun a new one (a chain is identified by `began`). The digests of those files, which are
+  // checksums of all changes so far, would be wrong for the new chain. So shipped files advance the
+  // status only if they are of the present chain, or end before its hole starts at `broke`.
   if (shipped.began == next.began || (shipped.began != 0 && shipped.quiet <= next.broke.revision)) {
     if (shipped.after > next.shipped_upto && next.began != 0) next.shipped_digest = shipped.digest;
     next.shipped_upto = std::max(next.shipped_upto, shipped.after);
@@ -239,9 +256,11 @@ ChangeBackupStatus ChangeWriter::progress() const {
     next.seen = later_mark(next.seen, queue_.position());
   }
   next.needs_full_backup = context_.requests.open() != 0;
-  // A successor reads the unshipped changes again, and marks its files by this flag. If the flag
-  // were cleared as soon as access control is turned off, earlier changes would lose their mark. So
-  // it stays while the same files wait.
+  // Change files are marked if they were written under access control, so that a restore does not
+  // leave their keys open to all. A node that takes over reads the unshipped changes again, and
+  // marks its files by this flag. If the flag were cleared as soon as access control is turned off,
+  // the earlier changes would lose their mark. So it stays set while the same files wait to be
+  // shipped.
   next.has_access_control =
       has_access_control_ || (next.has_access_control && has_unshipped_files() &&
                               next.shipped_upto == status_.shipped_upto);
@@ -254,9 +273,10 @@ void ChangeWriter::renew(bool at_once) {
     return;
   ChangeBackupStatus next = progress();
   next.is_stuck = !saving_ || queue_.is_stuck();
-  // A stuck writer must let its claim expire, so that another node takes over. Below feature level
-  // 10 the status cannot store `is_stuck`, and any write would count as a renewal. So write
-  // nothing.
+  // A writer that cannot save or ship must let its claim expire, so that another node takes over.
+  // It sets `is_stuck`, and the others then do not count its writes of the status as renewals.
+  // Below feature level 10, where `began` is 0, the status cannot store that flag, and any write
+  // would renew the claim. So a stuck writer then writes nothing.
   if (next.is_stuck && next.began == 0) return;
   const bool has_news = next.shipped_upto != status_.shipped_upto ||
                         next.needs_full_backup != status_.needs_full_backup ||
@@ -311,8 +331,8 @@ bool ChangeWriter::knows_unshipped_changes() const {
 }
 
 bool ChangeWriter::leaves_changes_behind() const {
-  // A dead writer's claim stays valid until it has missed three renewals, so the claim alone does
-  // not prove that anybody ships. The writer must also be connected.
+  // The writer's claim stays valid until it has missed three renewals, even if that node is dead.
+  // So the claim alone does not prove that anybody ships: the writer must also be connected to us.
   const auto is_live_writer = [this](const PeerStatus& peer) {
     return peer.node == status_.writer && peer.up;
   };
@@ -329,8 +349,9 @@ bool ChangeWriter::leaves_changes_behind() const {
 void ChangeWriter::save(const Result<void>& room) {
   if (const auto reached = advancing_.take()) claimed_at_ = *reached ? **reached : 0;
   if (advancing_.is_running()) return;
-  // After a failed write, the queue drops its open file and goes back to that file's beginning. The
-  // running poll would then skip those changes, so it is restarted from the queue's position.
+  // If writing a change file fails, the queue drops that file, and position() goes back to its
+  // beginning. A running poll of the watch continues from the later revision, and would skip the
+  // dropped changes. So cancel it, and the next poll begins at position().
   if (feed_.after() != position()) feed_.cancel();
   if (const auto batch = closing_since_ ? std::nullopt : feed_.take()) {
     if (!*batch && batch->error().code == Errc::kCompacted) return pass_hole();
@@ -367,21 +388,27 @@ void ChangeWriter::add(const ChangeFeed::Batch& batch) {
   has_access_control_ = polled_with_access_control_ || view_.has_access_control;
 }
 
+/// Handles a watch that cannot continue because the events after position() have expired. It
+/// reports the hole, and finds the revision at which saving goes on.
 void ChangeWriter::pass_hole() {
   if (std::exchange(hole_after_, position()) != position())
     report_backup_hole(context_, position(), "those events are gone");
-  // An earlier writer has read beyond this point, and may still ship those changes. If we began a
-  // new chain here, its files would lie in our hole, and look like another timeline. So continue
-  // from its position and its digest.
+  // The status says that an earlier writer has read beyond our position, and that node may still
+  // ship those changes. If we began a new chain here, its files would lie in our hole, and a
+  // restore would take them for another timeline. So stay in the same chain, and skip to where it
+  // stopped.
   if (status_.seen.revision > position()) return queue_.skip_to(status_.seen);
   if (record_.is_running()) return;
   (void)queue_.close();
   locate();
 }
 
-/// Closes the open file once it is due. After a crash, the next process adopts only files whose end
-/// the status knows (ChangeQueue::own_unshipped_files). So that end is recorded first. Without a
-/// majority or on a full disk that cannot succeed, and the file is closed after a short wait.
+/// Closes the open change file once it is due, after recording its end in the replicated status.
+///
+/// After a crash, the next process ships a file that it finds only if the status knows that file's
+/// end, which proves that it is of the present timeline (ChangeQueue::own_unshipped_files). That is
+/// why the end is recorded first. Without a majority, or on a full disk, recording cannot succeed,
+/// so the file is closed anyway after kRecordWaitMax.
 void ChangeWriter::close_when_due() {
   const bool is_wanted = queue_.saved().quiet < closes_at_ && closes_at_ <= position();
   if (!closing_since_ && (queue_.is_due() || is_wanted)) closing_since_ = context_.now;
@@ -398,15 +425,17 @@ void ChangeWriter::close_when_due() {
 
 /// Says whether somebody has deleted the last full backup from this node's directory.
 bool ChangeWriter::has_lost_full_backup() const {
-  // `ship` may move files away, so with it a missing file means nothing.
+  // The program's `ship` function may move files instead of copying them, so if there is one, a
+  // missing file does not mean a lost backup.
   if (context_.plan.ship || view_.full.node != view_.node || view_.full.writer != 0) return false;
   const auto is_there = context_.seams.files().exists(view_.full.file);
   return is_there && !*is_there;
 }
 
-/// Says whether this directory lacks the last full backup, or change files between it and our
-/// position. Somebody may have deleted them, or the node may have pruned them before the store was
-/// put back from a copy. Without `ship` they were the only copy, so a new full backup is needed.
+/// Says whether this node's directory lacks the last full backup, or any change files between that
+/// backup and the point where saving resumes. Somebody may have deleted them, or the node may have
+/// pruned them before the store was rolled back to an older copy. If files are not shipped, those
+/// were the only copy, so the caller requests a new full backup.
 bool ChangeWriter::has_lost_chain() const {
   if (context_.plan.ship) return false;
   wal::FileSystem& files = context_.seams.files();
@@ -428,7 +457,8 @@ std::uint64_t ChangeWriter::complete_ms() const {
 void ChangeWriter::name_problem() {
   if (outcome_) worked_ = context_.now;
   std::string problem;
-  // An election or a start is no failure of the backup, unless it lasts.
+  // Saving may fail briefly during an election or a start, which is not worth a warning. So an
+  // error other than one of I/O is reported only once it has lasted for three seconds.
   const bool may_pass = !outcome_ && outcome_.error().code != Errc::kIo &&
                         context_.now - worked_ < kRenewalsMissedMax * kRenewalMin;
   if (!outcome_ && !may_pass)

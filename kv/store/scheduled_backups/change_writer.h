@@ -1,10 +1,11 @@
 // One node's part in the continuous backup. Every node has a ChangeWriter, and they elect one, the
 // writer, which watches all keys and saves their changes in files.
 //
-// The election works like a lease. A node claims the work by writing its id into the replicated
-// ChangeBackupStatus with a compare-and-swap, and renews that claim while it makes progress. If
-// three renewals are missed, another node takes over where the status says. The claim only avoids
-// duplicate work: two writers at once make overlapping files, which a restore accepts.
+// The election works like a lease. A node claims the work by writing its id into a replicated
+// record, ChangeBackupStatus or "the status", with a compare-and-swap. It renews that claim while
+// it makes progress, and records in the status how far it has shipped. If three renewals are
+// missed, another node takes over from that revision. The claim only avoids duplicate work: two
+// writers at once make overlapping files, which a restore accepts.
 #pragma once
 
 #include <cstdint>
@@ -16,18 +17,19 @@
 
 namespace cairn::kv {
 
-/// A ChangeBackupReport::oldest_ms for a node that does not know yet what is shipped. It lies in
-/// the future, so it gives the smallest lag.
+/// The date that a node reports for its oldest unshipped write (ChangeBackupReport::oldest_ms)
+/// while it does not know yet what is shipped. The lag is the age of that date, and this one lies
+/// in the future, so it gives the smallest lag that is not 0.
 inline constexpr std::uint64_t kUnknownDateMs = UINT64_MAX;
 
 class ChangeWriter {
  public:
   enum class State {
     kStandby,    // does not hold the claim, but still ships the files that it has closed
-    kLocating,   // asks for the present revision, at which the chain begins or goes on after a hole
-    kClaiming,   // writes itself into the status
-    kSaving,     // holds the claim
-    kLeaving,    // waits for its last write of the status
+    kLocating,   // asks for the store's revision, to begin a chain there, as after a hole
+    kClaiming,   // writes this node's id into the status, to get the claim
+    kSaving,     // holds the claim, and saves changes
+    kLeaving,    // has stopped saving, and waits until its last write of the status has ended
     kReleasing,  // releases the claim
     kLeft,
   };
@@ -35,21 +37,25 @@ class ChangeWriter {
   explicit ChangeWriter(ScheduleContext& context);
   ~ChangeWriter();
 
-  /// Returns how long the next step may wait, unless an outcome arrives.
+  /// Does the work that is due. Returns how long the caller may sleep before the next step, unless
+  /// the result of an asynchronous call wakes it earlier.
   [[nodiscard]] Micros step();
-  /// Closes a file as soon as it has the changes up to `target`.
+  /// For a flush: closes the open change file as soon as it has the changes up to `target`, without
+  /// waiting for the usual interval.
   void hurry(Revision target);
-  /// Closes the open file with what it has.
+  /// Has the next steps close the open change file, with the changes that it has so far.
   void close_early() {
     if (queue_.has_open_file() && !closing_since_) closing_since_ = context_.now;
   }
   /// Stops the work, and releases the claim within a second.
   void leave();
-  /// Leaves while another node is the writer. If all nodes are stopping, the writer needs a
-  /// majority to ship its last changes. So this node stays for up to a second.
+  /// Like leave(), for a node that stops while another node is the writer. If all nodes are
+  /// stopping, that writer needs a majority to ship its last changes. So this node delays its stop
+  /// by up to a second, to stay part of that majority.
   void leave_after_writer();
-  /// Leaves because the node stops. Unshipped changes are no cause for a warning if another node
-  /// goes on, but only its claim shows that it does. So this waits up to a second for such a claim.
+  /// Like leave(), for a node that stops. The stop warns of unshipped changes unless another node
+  /// will ship them, and only that node's claim shows that it will. So if changes are unshipped,
+  /// this waits up to a second for another node to take the claim.
   void leave_to_successor();
   /// Says whether this node knows of unshipped changes, and of no working node that will ship them.
   [[nodiscard]] bool leaves_changes_behind() const;
@@ -57,17 +63,18 @@ class ChangeWriter {
   [[nodiscard]] State state() const { return state_; }
   [[nodiscard]] std::uint64_t cluster() const { return queue_.cluster(); }
   [[nodiscard]] bool is_claimed_by_another() const;
-  /// A new writer begins with a change file, even an empty one. This says that it has yet to make
-  /// that file. The schedule then begins no full backup, so that the file comes first.
+  /// Says whether this node has just become the writer, and has yet to open its first change file,
+  /// which it writes even if nothing has changed (see `must_show_history_`). Meanwhile the schedule
+  /// begins no full backup, so that this file comes first.
   [[nodiscard]] bool is_beginning() const {
     return state_ == State::kSaving && must_show_history_ && saving_ && !queue_.has_open_file();
   }
   [[nodiscard]] Revision shipped_upto() const { return progress().quiet_upto; }
   [[nodiscard]] bool has_shipped(Revision target) const;
   [[nodiscard]] bool has_unshipped_files() const { return queue_.oldest_ms() != 0; }
-  /// Says whether the status is yet to learn something from this writer.
+  /// Says whether a write of the replicated status by this node is still in progress.
   [[nodiscard]] bool is_recording() const { return record_.is_running(); }
-  /// Returns what keeps changes from being shipped at present.
+  /// Returns the error that keeps changes from being saved or shipped at present, if there is one.
   [[nodiscard]] const Result<void>& outcome() const { return outcome_; }
   [[nodiscard]] ChangeBackupReport report() const;
 
@@ -90,15 +97,16 @@ class ChangeWriter {
   void close_when_due();
   [[nodiscard]] bool has_lost_full_backup() const;
   [[nodiscard]] bool has_lost_chain() const;
-  /// Returns a date before which all writes can be restored.
+  /// Returns a date such that all writes before it can be restored from the backup.
   [[nodiscard]] std::uint64_t complete_ms() const;
   void name_problem();
 
   ScheduleContext& context_;
   const BackupView& view_ = context_.view;
-  /// A hash of the place where the files end up: the destination of `ship`, or without that this
-  /// node's own directory. The shared status keeps the last writer's hash. If the two differ, a
-  /// full backup is due, because change files restore only together with one in the same place.
+  /// A hash of the place where this node's files end up: the destination to which they are shipped,
+  /// or without shipping this node's own directory. The replicated status keeps the last writer's
+  /// hash. If ours differs, a full backup is due, because change files can be restored only
+  /// together with a full backup in the same place.
   const std::uint64_t destination_;
   State state_ = State::kStandby;
   ChangeQueue queue_{context_};
@@ -106,34 +114,39 @@ class ChangeWriter {
   Micros rests_until_{0}, leaves_by_{0};
   bool awaits_writer_ = false, awaits_successor_ = false;
 
-  // The claim.
-  ChangeBackupStatus status_;  // the newest that this writer has seen
+  // The state of the claim, and of this node's writes to the replicated status.
+  ChangeBackupStatus status_;  // the newest version of the status that this node has seen
   ChangeBackupStatus claimed_;
   Awaited<void> record_;
   Awaited<EventBatch> present_;
   Micros renewal_seen_ = context_.now, recorded_{0};
   bool has_failed_to_record_ = false;
 
-  /// Set until a new writer has read up to the present. It then closes a file, even an empty one.
-  /// Otherwise a store that was put back from a copy and stayed idle would ship nothing, and a
-  /// restore of the folder would silently bring back the abandoned timeline.
+  /// Set until a new writer has read the changes up to the present. It then closes a change file,
+  /// even an empty one, which shows a restore what the store's timeline is now. Without that file,
+  /// a store that was rolled back to an older copy and stayed idle would ship nothing. A restore of
+  /// the folder would then silently bring back the writes that the rollback has undone.
   bool must_show_history_ = true;
-  /// Whether the full backup that a new writer requests is a base (FullBackupRequests::Kind). It is
-  /// not if the chain is unbroken, and merely continues in this node's directory.
+  /// A new writer may have to request a full backup. This says whether its change files cannot be
+  /// restored without that backup (FullBackupRequests::Kind::kBase). It is false if the chain has
+  /// no hole, nothing is shipped, and the chain merely continues in this node's directory.
   bool needs_base_ = true;
   Awaited<Revision> advancing_;
   Revision claimed_at_ = 0, closes_at_ = 0, hole_after_ = 0;
   std::optional<Micros> closing_since_;
-  std::uint64_t polled_ms_ = 0, caught_up_ms_ = 0;  // The watch has all writes before the latter.
-  /// Whether change files are marked as written under access control. They hold no users or rights,
-  /// so on a full backup from before access control was turned on, their keys would be open to all.
-  /// The mark lets a restore notice that. The watch lags behind the store, so the mark stays after
-  /// access control is turned off, until a poll that began later has caught up.
+  /// `polled_ms_` is the date at which the last poll of the watch began. The watch has delivered
+  /// all writes from before `caught_up_ms_`.
+  std::uint64_t polled_ms_ = 0, caught_up_ms_ = 0;
+  /// Whether change files are marked as written under access control. They hold no users or rights.
+  /// So if they were restored onto a full backup from before access control was turned on, their
+  /// keys would be open to all. The mark lets a restore notice that. The watch lags behind the
+  /// store, so after access control is turned off it may still deliver protected changes. The mark
+  /// therefore stays until a poll that began after that has caught up.
   bool has_access_control_ = false, polled_with_access_control_ = false;
   bool is_behind_ = false;
 
-  // Reports.
-  Result<void> saving_, outcome_;  // The latter also covers shipping.
+  // What goes wrong at present, for the node's log and status.
+  Result<void> saving_, outcome_;  // the error of saving, and that of saving or shipping
   Micros worked_ = context_.now;
   std::string problem_;
 };

@@ -32,7 +32,8 @@ Result<void> FullBackupJob::advance() {
   if (terms_.offered.empty() && attempts_ == 0) return begin_file();
   if (const auto begun = beginning_.take()) {
     if (!*begun) return begun->error();
-    context_.begun_id = handle_ = (*begun)->handle;  // The handle is BackupHeader::id.
+    // The handle is also the id in the backup's header, by which change files name this backup.
+    context_.begun_id = handle_ = (*begun)->handle;
     reading_.ask(seams_, BackupPieceRequest{.handle = handle_});
   } else if (const auto piece = reading_.take()) {
     return write(*piece);

@@ -18,20 +18,26 @@ class FullBackupJob {
  public:
   struct Terms {
     std::string dir;
-    std::string offered{};        // the name of an unshipped file that is to be offered again
-    std::string replaced{};       // or of one that the new file replaces
-    bool needs_new_file = false;  // It is written only once the offered one has been shipped.
+    /// The name of a backup that was written earlier but not shipped. The job verifies it and ships
+    /// it again, in place of a new one. It may be empty.
+    std::string offered{};
+    /// The name of an unshipped backup that is deleted once the new one is written. It may be
+    /// empty.
+    std::string replaced{};
+    /// Write a new backup even if there is an `offered` one, after that has been shipped.
+    bool needs_new_file = false;
     bool is_extra = false, frees_room = false;
   };
 
   FullBackupJob(ScheduleContext& context, Terms terms);
   ~FullBackupJob() { stop_.request_stop(); }
 
-  /// Returns the outcome, once there is one.
+  /// Advances the job without blocking. Returns its outcome if it has ended, and nullopt otherwise.
   [[nodiscard]] std::optional<Result<BackupStatus>> step();
-  /// Removes the unfinished file, and lets the node end its side of the backup.
+  /// Removes the unfinished file, and tells the node to stop streaming the backup.
   void drop_file();
-  /// Returns the date of the new file once that has its name, and 0 before.
+  /// Returns the date of the backup that this job has written, once the file is verified and has
+  /// its final name. Until then it returns 0.
   [[nodiscard]] std::uint64_t written_ms() const { return is_new_ ? file_.taken_ms : 0; }
   [[nodiscard]] bool is_extra() const { return terms_.is_extra; }
 
@@ -49,7 +55,7 @@ class FullBackupJob {
   const std::string part_ = backup_part_path(dir_, context_.view, ".part");
   std::stop_source stop_;
 
-  // One of these runs at a time, in this order.
+  // The stages of the job, in their order. Only one runs at a time.
   Awaited<BackupHandle> beginning_;
   Awaited<BackupPiece> reading_;
   Awaited<BackupSummary> verifying_;

@@ -15,21 +15,24 @@ constexpr std::chrono::milliseconds kClaimRenewal{2000}, kClaimLife{10'000}, kCl
 /// writes the next one too, and the backups stay in one directory.
 constexpr std::chrono::milliseconds kWriterHeadStart{3000};
 constexpr std::chrono::milliseconds kRestAfterFailure{60'000};
-/// A file from further in the future was dated by a wrong clock.
+/// A backup that is dated further than this in the future was dated by a wrong clock.
 constexpr std::chrono::milliseconds kBackupClockSlack{60'000};
-/// The wait between backups that the changes need grows by this factor, so that a store whose
-/// events keep running out does not spend its time on backups.
+/// After a hole, the change files need a new full backup. The pause between such backups grows by
+/// this factor, so that a store with recurring holes does not spend all its time on backups.
 constexpr int kBaseBackoff = 4;
 constexpr std::chrono::seconds kBaseBackoffMin{1};
-/// How long `kvctl backup --now` waits for the writer after a hole, beyond three change files.
+/// After a hole, `kvctl backup --now` waits until a restore can use its backup. It gives up after
+/// this time plus three intervals of the change files.
 constexpr std::chrono::seconds kRestorableWaitMin{30};
-/// A user, a role and a token are usually made together, and one backup should have them all.
+/// The delay of the backup that follows a change of users or rights. A user, a role and a token are
+/// usually made together, and one backup should have them all.
 constexpr std::chrono::seconds kRightsGatherTime{5};
 constexpr std::chrono::hours kRightsBackupEvery{1};
 constexpr std::chrono::milliseconds kRoomSurveyedEvery{500};
-/// No backup is taken for room unless it frees this much, or so many inodes.
+/// A backup to free space must make this many bytes deletable, or this many files if inodes lack.
 constexpr std::uint64_t kFreedBytesMin = 64u << 10, kFreedFilesMin = 8;
-/// The change files are measured again once they have gained on the spare room by this share of it.
+/// A backup is due early once the change files outgrow the disk's spare space. To check that, they
+/// are listed again only after the gap between the two has shrunk by 1/N of that space.
 constexpr std::uint64_t kMeasuredEveryNth = 8;
 
 bool is_recent_date(std::uint64_t date_ms, const BackupView& view,
@@ -44,7 +47,7 @@ std::uint64_t date_intervals_ago(const ScheduleContext& context, std::uint64_t i
   return intervals > date_ms / every_ms ? 0 : date_ms - intervals * every_ms;
 }
 
-/// Returns the name that a backup would have if it were just due for a successor.
+/// Returns the name of a backup from one interval ago. Names sort by date, so older ones are less.
 std::string name_at_due_age(const ScheduleContext& context) {
   return full_backup_name(context.view.cluster, date_intervals_ago(context, 1));
 }
@@ -100,8 +103,8 @@ std::chrono::milliseconds FullBackups::due_age(const BackupStatus& last, std::ui
 FullBackups::Reasons FullBackups::reasons() const {
   Reasons why;
   if (context_.plan.dir.empty() || view_.cluster == 0) return why;
-  // The status has only the date of the last backup of any kind, so frequent extra backups would
-  // postpone the regular one for ever. The age of this directory's last regular one counts too.
+  // The replicated status has only the date of the last backup of any kind, so frequent extra
+  // backups would postpone the regular one for ever. So the age of the last regular one counts too.
   why.schedule =
       context_.now >= rests_until_ &&
       (has_due_age_ || (!last_regular_.empty() && last_regular_ <= name_at_due_age(context_)));
@@ -123,8 +126,8 @@ FullBackups::Reasons FullBackups::reasons() const {
 bool FullBackups::is_claimed_by_another() const {
   if (state_ != State::kIdle || status_.writer == 0) return false;
   if (status_.writer != view_.node) return context_.now < renewal_seen_ + kClaimLife;
-  // The status names this node although it is idle, so it died or failed during its last backup. It
-  // might do so at every attempt, so it lets the other nodes try first.
+  // This node holds the claim in the replicated status but runs no backup, so it died or failed
+  // during its last one. It might do so at every attempt, so it lets the other nodes try first.
   return view_.has_peers && !context_.is_flushing &&
          context_.now < renewal_seen_ + kClaimLife + kWriterHeadStart;
 }
@@ -144,8 +147,8 @@ bool FullBackups::may_claim(const Reasons& why) const {
 
 void FullBackups::record(const BackupStatus& next) {
   recorded_ = context_.now;
-  // If the status cannot be replicated, the ledger keeps it in memory and does not raise its
-  // version. So read it back instead of assuming what was stored.
+  // If the status cannot be replicated, as on a full disk, the node may keep it in memory without
+  // raising its version. So read the status back instead of assuming what was stored.
   record_.call(context_.seams, [next](Node& node, const Callback<BackupStatus>& done) {
     node.backup_ledger().replace(next, [&node, done](const Result<void>& stored) {
       if (stored)
@@ -163,12 +166,12 @@ void FullBackups::follow_status() {
   if (seen.taken_ms != status_.taken_ms) {
     must_prune_ = true;
     last_regular_.clear();
-    // Another node has made a backup. After a hole, its caller is answered only once this writer
-    // ships a file (answer_once_restorable()). An idle store has no change file to ship, so end the
-    // pause before our own full backup.
+    // Another node has made a backup. After a hole, a caller of `kvctl backup --now` there waits
+    // until the writer ships a file (answer_once_restorable()). If we are the writer and the store
+    // is idle, that can only be our own full backup, so end the pause that delays it.
     if (seen.node != view_.node) bases_after_ = {};
-    // Only a success of this node clears its failure. Once other nodes write the backups, it may
-    // never try again, and would warn for ever. So their success clears an old failure too.
+    // This node warns of its last failed backup until it succeeds. But once other nodes write the
+    // backups, it may never try again. So their success clears a failure that is an interval old.
     if (context_.now > failed_at_ + context_.plan.every) failure_.clear();
   }
   status_ = seen;
@@ -198,7 +201,8 @@ void FullBackups::answer_orders(std::uint64_t upto, const Result<BackupStatus>& 
   if (view_.order == upto) context_.view.order = 0;
 }
 
-/// The node's copy of the status may be too old to know of a hole, so this reads it with a quorum.
+/// Reads the status of the continuous backup with a quorum, and then the store's revision. The
+/// node's own copy of that status may be too old to know of a hole.
 void FullBackups::ask_for_present(Node& node, const Callback<Present>& done) {
   node.ask(ConfigRequest{}, [&node, done](const Result<ConfigState>& state) {
     if (!state) return done(state.error());
@@ -211,13 +215,14 @@ void FullBackups::ask_for_present(Node& node, const Callback<Present>& done) {
 
 /// Answers `kvctl backup --now` once a restore of the folder would use the backup.
 ///
-/// A restore trusts a scheduled backup only if a change file names it, or if an older backup and
-/// the change files lead up to it. After a hole, neither holds at first for a backup of another
-/// node than the writer, so an immediate answer would promise too much. The answer waits until the
-/// writer has made its own backup, or has shipped a file that was closed after this backup was
-/// recorded, and so names it. That file counts only if there was no further hole since the backup
-/// began, because the backup might then lie before that hole's end. If the store is idle and the
-/// writer cannot ship its own backup, neither ever happens, so the wait has a limit.
+/// A restore trusts a scheduled backup only if a change file's header names it, or if an older
+/// backup and the change files lead up to it. Just after a hole, neither holds for a backup that
+/// was not made by the writer, so an immediate answer would promise too much. The answer waits
+/// until the writer has made its own backup, or has shipped a change file that was closed after
+/// this backup was recorded, and so names it. That file counts only if there was no further hole
+/// since the backup began, because the backup might then lie before that hole's end. If the store
+/// is idle and the writer cannot ship its own backup, neither ever happens, so the wait has a
+/// limit.
 void FullBackups::answer_once_restorable(HeldAnswer& held) {
   if (auto present = held.asking.take(); present && *present) held.present = **present;
   bool may_answer = view_.order == 0 || context_.plan.changes_every.count() == 0;
@@ -246,10 +251,10 @@ void FullBackups::answer_once_restorable(HeldAnswer& held) {
 
 /// Starts the attempt, and decides whether it writes a new file or ships an existing one.
 ///
-/// If `ship` keeps failing and each attempt wrote a new file, those would push all older backups
-/// out of the directory. So a recent unshipped file is offered again, also after a restart. But a
-/// file that neither this process nor the status knows may be of an abandoned timeline, so a
-/// continuous backup gets a new file as well.
+/// If shipping keeps failing and each attempt wrote a new file, those would push all older backups
+/// out of the directory. So a recent unshipped file is shipped again, also after a restart. But a
+/// file that neither this process nor the replicated status knows may be from before a rollback.
+/// Change files could not be applied to it, so with continuous backup a new file is written too.
 void FullBackups::begin_job() {
   state_ = State::kWorking;
   begun_ = context_.now;
@@ -258,8 +263,9 @@ void FullBackups::begin_job() {
   FullBackupJob::Terms terms{.dir = pruning().dir, .frees_room = reasons_.room};
   terms.needs_new_file = reasons_.order != 0 || reasons_.rights ||
                          (reasons_.request != 0 && reasons_.request != written_for_request_);
-  // Only regular backups push old ones out. If a directory got nothing but extra ones, it would
-  // keep its old backups and change files for ever. So without a recent regular one, this is one.
+  // Only regular backups count for `keep`, and so push old ones out. A directory that got nothing
+  // but extra backups would keep its old backups and change files for ever. So this backup is an
+  // extra one only if the directory has a regular one from within the last interval.
   const auto names = list_full_backups(context_.seams.files(), context_.plan.dir, view_.cluster);
   const std::string newest = names && !names->regular.empty() ? names->regular.back() : "";
   const bool has_recent = newest > name_at_due_age(context_);
@@ -268,12 +274,13 @@ void FullBackups::begin_job() {
       context_.written_ms > status_.taken_ms ? context_.written_ms : status_.written_ms;
   if (unshipped_ms > status_.taken_ms && is_recent_date(unshipped_ms, view_, context_.plan.every)) {
     terms.offered = full_backup_name(view_.cluster, unshipped_ms);
-    // A short-lived program may be stopped during `ship` in every run. If it needs a new file
-    // anyway, shipping the old one first would use up its time, and keeping it would pile files up.
-    // So the new file replaces the old one.
+    // The last backup was written but not shipped, perhaps because a short-lived program is stopped
+    // during shipping in every run. If a new file is needed anyway, shipping the old one first
+    // would use up that time, and keeping it would pile files up. So the new file replaces the old
+    // one.
     if (terms.needs_new_file && (reasons_.base || !terms.is_extra) && failure_.empty())
       terms.offered.swap(terms.replaced);
-    if (terms.replaced == newest) terms.is_extra = false;  // It takes a regular one's place.
+    if (terms.replaced == newest) terms.is_extra = false;  // It replaces a regular backup.
   } else if (!view_.names_histories && has_recent &&
              newest > full_backup_name(view_.cluster, status_.taken_ms) &&
              newest <= full_backup_name(view_.cluster, view_.date_ms)) {
@@ -293,8 +300,8 @@ void FullBackups::work(FullBackupJob& job) {
     written_auth_revision_ = claimed_auth_revision_;
   }
   if (made) {
-    // A wrong clock can make a backup look due all the time, and the new files would push out the
-    // old ones. So the interval is also enforced on this node's monotonic clock.
+    // Dates decide when a backup is due. With a wrong clock one could look due all the time, and
+    // new files would push out the old. So the interval is also enforced on the monotonic clock.
     if (*made && !job.is_extra()) rests_until_ = begun_ + context_.plan.every;
     return conclude(*made);
   }
@@ -325,8 +332,9 @@ void FullBackups::conclude(const Result<BackupStatus>& made) {
       "backup_done");
 }
 
-/// Sets the pause before the next backup that the change writer may request. It grows with each
-/// base backup, so that recurring holes do not keep the store busy, and a regular backup resets it.
+/// Sets the pause before the next backup that the change writer may request. It grows with each one
+/// that the change files need, so that recurring holes cannot keep the store busy. A regular backup
+/// resets it.
 void FullBackups::space_bases() {
   const Micros longer =
       std::clamp<Micros>(base_backoff_ * kBaseBackoff, kBaseBackoffMin, context_.plan.every);
@@ -334,7 +342,8 @@ void FullBackups::space_bases() {
   bases_after_ = context_.now + base_backoff_;
 }
 
-/// If the outcome cannot be recorded, the claim runs out and the backup is made again.
+/// Records the backup's outcome in the replicated status, which releases the claim, and then
+/// reports it. If it cannot be recorded in time, the claim expires and the backup is made again.
 void FullBackups::release_claim() {
   const bool has_time = context_.now < ends_by_ && view_.works;
   if (has_time && (record_.is_running() || context_.now < claims_after_)) return;
@@ -343,12 +352,13 @@ void FullBackups::release_claim() {
   state_ = State::kIdle;
   const std::optional<Result<BackupStatus>> made = std::exchange(made_, std::nullopt);
   if (!made) return;
-  // A later writer learns from the status which backup its change files must name. If recording
-  // this one has failed, no file might name it. So the request then stays open.
+  // A restore trusts a backup that a change file names, and a later writer learns from the status
+  // which one to name. So the writer's request is served only if the status has this backup.
   if (*made && status_.taken_ms == (*made)->taken_ms) context_.requests.serve(reasons_.request);
   if (*made) {
-    // Answer at once unless a restore might not trust this backup yet. It trusts the writer's own
-    // backups, which its change files name from their start, and any backup below feature level 10.
+    // Answer `kvctl backup --now` at once, unless a restore might not trust this backup yet. It
+    // does trust one that the writer requested, which the writer's change files name from its
+    // start, and any backup below feature level 10, where change files name none.
     if (reasons_.order == 0 || reasons_.request != 0 || !view_.names_histories)
       return answer_orders(reasons_.order, *made);
     held_ = HeldAnswer{reasons_.order, **made, chain_began_, context_.now};
@@ -390,7 +400,7 @@ Pruning FullBackups::pruning() const {
 }
 
 /// Deletes old backups, and looks for change files that can be deleted for space. It takes no
-/// claim, because a full disk would refuse that write just when deleting is needed.
+/// claim: that is a replicated write, which a full disk would refuse just when deleting is needed.
 void FullBackups::tidy() {
   ScheduleSeams& seams = context_.seams;
   if (const auto pruned = pruning_.take(); pruned && !*pruned)
@@ -420,14 +430,15 @@ std::string FullBackups::own_backup_path() const {
   return pruning().dir + '/' + full_backup_name(view_.cluster, own_backup_ms());
 }
 
-/// Finds the files that the last backup has superseded. Once they are gone, a new one may be due.
+/// Runs while the disk is short of space. It finds the change files that this node's last backup
+/// has made deletable. Once those are gone, it checks whether a new backup would free more.
 void FullBackups::free_room() {
   if (!context_.superseded.empty() || context_.now < surveys_after_) return;
   ScheduleSeams& seams = context_.seams;
-  // Files of an abandoned timeline must not be deleted, so the search has to know which files are
-  // of the present one. A single node writes all files itself, so once it has written one since its
-  // start, any fork shows in the directory. In a cluster, only the files since that one are
-  // certain.
+  // Files that a rollback has abandoned may be the only copy of their writes, so only files of the
+  // present timeline may be deleted. A node without peers writes all files itself, so once it has
+  // written one since its start, any fork shows in its directory. In a cluster, another node may
+  // have the files that show the fork, so only the files that this process wrote are certain.
   const bool shows_forks = !view_.has_peers && context_.first_file_end != UINT64_MAX;
   const PresentHistory present{view_.changes.saved, shows_forks ? 0 : context_.first_file_end};
   if (std::exchange(surveyed_ms_, own_backup_ms()) != own_backup_ms())
@@ -439,15 +450,16 @@ void FullBackups::free_room() {
   frees_room_ = would_free_room(0, 0);
 }
 
-/// Without `ship`, change files can be deleted only behind a newer full backup. If that backup
-/// began only when the disk is short of space, the store could take the space first, and no backup
-/// would fit. So one is due as soon as the change files since the last take more than the spare
-/// space.
+/// Decides whether a backup is due before the disk is short of space. Without shipping, change
+/// files can be deleted only once a newer full backup exists. If that began only when space is
+/// short, the store could take the rest first, and no backup would fit. So one is due as soon as
+/// the change files since the last backup are larger than the free space that the node does not
+/// need.
 void FullBackups::measure_change_files() {
   const BackupRoom room(context_, context_.plan.dir);
   const std::uint64_t spare = room.spare_bytes();
-  // The early backup takes space too. If it made the disk short for the first time, change files
-  // would be deleted that could otherwise have stayed. So it is left out in that case.
+  // The early backup takes space too. If it made the disk short of space for the first time, change
+  // files would be deleted that could otherwise have stayed. So none is taken in that case.
   const bool has_been_short = surveyed_ms_ != 0;
   if (spare == UINT64_MAX || !(has_been_short || room.stays_ample_after_backup())) return;
   const auto excess = static_cast<std::int64_t>(context_.saved_bytes - spare);
@@ -461,8 +473,8 @@ void FullBackups::measure_change_files() {
   wants_early_backup_ = would_free_room(last ? last->revision : 0, spare);
 }
 
-/// Says whether the change files above a revision and above the last backup take more room than a
-/// backup in their place, and at least `bytes_min`.
+/// Says whether a new backup fits on the disk and is worth it: the change files since `after` and
+/// since our last backup take at least a backup's size and `bytes_min`, or too many inodes.
 bool FullBackups::would_free_room(Revision after, std::uint64_t bytes_min) const {
   wal::FileSystem& files = context_.seams.files();
   const std::string& dir = context_.plan.dir;

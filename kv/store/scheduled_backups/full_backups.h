@@ -22,63 +22,71 @@ class FullBackups {
   enum class State {
     kIdle,
     kClaiming,
-    kWorking,  // The job runs, and the claim is renewed.
+    kWorking,  // writes and ships the backup, and renews the claim meanwhile
     kEnding,   // records the outcome, and releases the claim
   };
 
   explicit FullBackups(ScheduleContext& context) : context_(context) {}
   ~FullBackups() { stop_.request_stop(); }
 
-  /// Returns the age at which the last good backup makes another due on this node.
+  /// Returns how old the `last` successful backup must be before another is due on the node `self`.
+  /// The other nodes wait a little longer than the one that wrote it.
   [[nodiscard]] std::chrono::milliseconds due_age(const BackupStatus& last,
                                                   std::uint64_t self) const;
-  /// `has_due_age` says that the last backup is older than due_age(). If `may_begin` is false, a
-  /// backup starts only to free space.
+  /// Does the work that is due. `has_due_age` says that the last backup is older than due_age(). If
+  /// `may_begin` is false, a new backup starts only if it is needed to free disk space.
   void step(bool has_due_age, bool may_begin);
   void follow_new_plan();
   /// Lets a due backup begin without the pause that follows a failure.
   void hurry() { retries_at_ = bases_after_ = {}; }
-  /// Ends the work for good, and prunes nothing more.
+  /// Stops for good: cancels a running backup, releases its claim, and deletes no more old files.
   void abandon();
 
   [[nodiscard]] State state() const { return state_; }
   [[nodiscard]] bool is_due() const { return reasons().any(); }
   [[nodiscard]] bool is_pruning() const { return pruning_.is_running(); }
   [[nodiscard]] bool is_claimed_by_another() const;
-  /// Attempts that failed, and claims that were refused, are both setbacks.
+  /// Counts this node's setbacks: the backups that failed, and the claims that were refused with an
+  /// error. A flush watches this count to learn that the backup for which it waits is not coming.
   [[nodiscard]] std::uint64_t setbacks() const { return setbacks_; }
   [[nodiscard]] const Error& last_setback() const { return last_setback_; }
   [[nodiscard]] std::uint64_t failures() const { return failures_; }
   [[nodiscard]] const std::string& failure() const { return failure_; }
 
  private:
-  /// Why a backup is due.
+  /// The reasons for which a full backup is due. Several may hold at once.
   struct Reasons {
-    bool schedule = false;  // The interval has passed.
-    bool rights = false;    // Users or rights have changed.
-    bool room = false;   // The disk is short of space, and a backup lets change files be deleted.
-    bool early = false;  // The same, but ahead of the shortage (measure_change_files()).
-    bool base = false;   // `request` is for a backup that later change files need.
-    std::uint64_t request = 0;  // the change writer's open request, or 0
-    std::uint64_t order = 0;    // the newest caller of `kvctl backup --now` who waits, or 0
+    bool schedule = false;  // The plan's interval has passed since the last backup.
+    bool rights = false;    // Users or rights have changed, which change files do not record.
+    /// The disk is short of space, and after a new backup the older change files can be deleted.
+    bool room = false;
+    /// Like `room`, but before the disk is short of space, while a backup still fits on it.
+    bool early = false;
+    /// Later change files cannot be restored without the backup that `request` asks for.
+    bool base = false;
+    /// The number of the change writer's unserved request (FullBackupRequests), or 0.
+    std::uint64_t request = 0;
+    /// The number of the newest caller of `kvctl backup --now` who still waits, or 0.
+    std::uint64_t order = 0;
 
     [[nodiscard]] bool any() const {
       return schedule || rights || room || early || request != 0 || order != 0;
     }
   };
 
-  /// The status of the continuous backup and the store's revision, both read after the held backup
-  /// was recorded in the replicated status.
+  /// The status of the continuous backup and the store's revision, both read after the backup of a
+  /// HeldAnswer was recorded. A change file that ends above this revision was closed later.
   struct Present {
     ChangeBackupStatus changes;
     Revision revision = 0;
   };
-  /// The answer to `kvctl backup --now`, which is held back until a restore of the folder would use
-  /// that backup. See answer_once_restorable().
+  /// The answer to `kvctl backup --now` for a backup that is already shipped. Just after a hole, a
+  /// restore of the folder may not trust that backup until the writer ships another file, so the
+  /// answer is held back until then. See answer_once_restorable().
   struct HeldAnswer {
     std::uint64_t order = 0;
     BackupStatus made;
-    Revision chain_began = 0;  // as known when the backup began
+    Revision chain_began = 0;  // ChangeBackupStatus::began at the backup's start; a hole changes it
     Micros since{0};
     Awaited<Present> asking{};
     Micros asks_after{0};
@@ -104,7 +112,7 @@ class FullBackups {
   void tidy();
   void free_room();
   void measure_change_files();
-  /// These are about the last full backup that this node has written.
+  /// These two return the date and the path of the last full backup that this node has written.
   [[nodiscard]] std::uint64_t own_backup_ms() const;
   [[nodiscard]] std::string own_backup_path() const;
   [[nodiscard]] bool would_free_room(Revision after, std::uint64_t bytes_min) const;
@@ -114,35 +122,42 @@ class FullBackups {
   State state_ = State::kIdle;
   std::stop_source stop_;
 
-  // The claim.
+  // The state of the claim, and of the backup that runs under it.
   BackupStatus status_;
   Awaited<BackupStatus> record_;
   Micros renewal_seen_{0}, recorded_{0}, begun_{0}, ends_by_{0};
-  Reasons reasons_;                   // for the present claim
-  std::uint64_t begun_at_bytes_ = 0;  // in terms of ScheduleContext::saved_bytes
-  Revision chain_began_ = 0;          // ChangeBackupStatus::began when the job began
+  Reasons reasons_;                   // why the present backup was claimed
+  std::uint64_t begun_at_bytes_ = 0;  // ScheduleContext::saved_bytes when the present backup began
+  /// Where the chain of change files began (ChangeBackupStatus::began) when the present backup
+  /// began. A later hole changes that revision.
+  Revision chain_began_ = 0;
   std::optional<FullBackupJob> job_;
   std::optional<Result<BackupStatus>> made_;
   std::optional<HeldAnswer> held_;
 
-  // When a backup is due.
+  // The state that decides when a backup is due, and how long to pause after one.
   bool has_due_age_ = false, frees_room_ = false, wants_early_backup_ = false;
   Micros not_due_at_{0}, rights_saved_at_{0}, rests_until_{0}, retries_at_{0}, claims_after_{0};
   Micros bases_after_{0}, base_backoff_{0};
-  std::string last_regular_;  // its name, if this directory is to get the next regular one
-  /// What the newest file of this schedule was written for.
+  /// The name of the newest regular (not extra) backup in this node's directory, whose age makes
+  /// the next one due. It is empty unless this node is to write that next one.
+  std::string last_regular_;
+  /// The change writer's request and the revision of users and rights that this node's newest
+  /// backup file covers, and that revision when the present backup was claimed.
   std::uint64_t written_for_request_ = 0, written_auth_revision_ = 0, claimed_auth_revision_ = 0;
 
-  // The directory.
+  // The state of deleting old backups and change files from this node's directory.
   bool must_prune_ = true;
   std::uint64_t settled_ms_ = 0, surveyed_ms_ = 0;
   Micros surveys_after_{0};
-  /// The saved bytes less the spare ones, when the change files were last measured.
+  /// The bytes of all change files written, less the disk's spare bytes, when
+  /// measure_change_files() last listed the directory. It lists it again only once this difference
+  /// has grown enough.
   std::optional<std::int64_t> measured_excess_;
   Awaited<std::size_t> pruning_;
   Awaited<std::deque<std::string>> survey_;
 
-  // Reports.
+  // The failures that the node's log and status report.
   std::uint64_t setbacks_ = 0, failures_ = 0;
   Error last_setback_{Errc::kCancelled};
   std::string failure_;

@@ -27,8 +27,8 @@ Micros Schedule::step(Micros now) {
   follow_plan();
   const BackupPlan& plan = context_.plan;
   const bool has_due_age = look();
-  // A node that joins a recovered cluster gets another cluster id. The writer's files and position
-  // belong to the old cluster, so a new writer replaces it.
+  // A node that joins a recovered cluster gets another cluster id. The files and the position of
+  // its ChangeWriter belong to the old cluster, so that object is replaced by a new one.
   const std::uint64_t cluster = context_.view.cluster;
   if (writer_ && cluster != 0 && writer_->cluster() != cluster) writer_.reset();
   if (!writer_ && cluster != 0 && saves_changes(plan) && state_ < State::kHandingOver)
@@ -50,8 +50,9 @@ Micros Schedule::step(Micros now) {
   backups_.step(has_due_age, !next_plan_ && state_ != State::kFlushingChanges &&
                                  !(writer_ && writer_->is_beginning()));
   report();
-  // A request for a full backup was made or served in this step, and the replicated status does not
-  // show that yet. A flush that ended now would leave the status outdated, so step again first.
+  // The writer has asked for a full backup in this step, or such a request was served. The
+  // replicated status, from which other nodes learn whether a backup is needed, does not show that
+  // yet. A flush that ended now would leave the status outdated, so step again first.
   if (request != context_.requests.open()) return Micros{0};
   if (const auto outcome = flush_ ? advance_flush(*flush_) : std::nullopt) end_flush(*outcome);
   const bool is_idle = backups_.state() == FullBackups::State::kIdle;
@@ -65,8 +66,10 @@ Micros Schedule::step(Micros now) {
 
 bool Schedule::look() {
   bool has_due_age = false;
-  // A node that is being reopened runs no task, or knows no cluster. The schedule then keeps its
-  // last view, so that it does not take the cluster for a new one, and updates only `works`.
+  // After a disk fault the host closes the node and opens it again. Meanwhile the node drops the
+  // task below, or reports the cluster id 0. Copying that view would look like a change of cluster.
+  // So the schedule keeps its last view, and updates only `works`, which says whether the node is
+  // up.
   context_.view.works = false;
   context_.seams.look([&](Node& node) {
     BackupLedger& ledger = node.backup_ledger();
@@ -79,8 +82,9 @@ bool Schedule::look() {
   return has_due_age;
 }
 
-/// Takes over a new plan. A writer's directory and destination are fixed for its lifetime, so if
-/// the plan changes either, it takes effect only once the present writer has left.
+/// Puts the plan from set_plan() into force. A ChangeWriter cannot change its directory or the
+/// place to which it ships. So if the new plan changes either, or turns continuous backup off, the
+/// present ChangeWriter is told to leave, and the plan waits until it has.
 void Schedule::follow_plan() {
   if (!next_plan_) return;
   const BackupPlan &old = context_.plan, &next = *next_plan_;
@@ -95,7 +99,9 @@ void Schedule::follow_plan() {
 }
 
 void Schedule::report() {
-  if (!has_plan_) return;  // The node goes on showing why its plan was refused.
+  // If the schedule's first plan was invalid, the node's status shows that error. A report would
+  // overwrite it, so none is sent before there is a valid plan.
+  if (!has_plan_) return;
   const BackupPlan& plan = context_.plan;
   const bool is_on = !plan.dir.empty() && state_ != State::kStopped;
   const std::chrono::milliseconds never{0};
@@ -152,8 +158,10 @@ std::optional<Result<void>> Schedule::advance_flush(Flush& flush) {
   const bool cannot_save =
       writer_ && !writer_->outcome() && writer_->outcome().error().code == Errc::kUpgradePending;
   if (state_ == State::kFlushingChanges) {
-    // The changes may be impossible to save, or too slow to ship. A full backup could still
-    // succeed, so it gets the second half of the time in any case.
+    // A flush ships the changes first, and then a full backup if one is due. But the changes may be
+    // impossible to save, or too slow to ship, while a full backup could still succeed. So the
+    // flush also moves on to the backup if changes cannot be saved, or once half its time has
+    // passed.
     if (is_shipped || cannot_save || (flush.target && flush.is_past_half)) {
       state_ = State::kFlushingBackup;
       flush.setbacks = backups_.setbacks();
@@ -181,9 +189,10 @@ std::optional<Result<void>> Schedule::flush_changes(Flush& flush, ChangeWriter& 
     flush.asks_after = context_.now + kScheduleLookWhileBusy;
     flush.present.ask(context_.seams, EventsRequest{});
   }
-  // A flush first asks for the present revision, which needs a majority. If it kept waiting for
-  // that, it would not even ship the changes that it has already read. So at half time it closes
-  // the open file with what that has.
+  // A flush first asks for the store's present revision, to know how far it must ship. That needs a
+  // majority. If none answers and the flush kept waiting, it would not even ship the changes that
+  // the writer has already read. So once half of the timeout has passed, the writer closes its open
+  // change file, which can then be shipped.
   if (waited < flush.timeout / 2) return std::nullopt;
   if (!std::exchange(flush.is_past_half, true)) writer.close_early();
   if (!flush.done && !flush.target && !writer.has_unshipped_files()) return what_is_left(flush);
@@ -197,8 +206,9 @@ bool Schedule::has_shipped_changes(const Flush& flush) const {
 
 std::string Schedule::unshipped_changes_text() const {
   const Revision shipped = writer_ ? writer_->shipped_upto() : 0;
-  // A revision normally tells its time. But a restore puts revisions ahead of the clock, and the
-  // message would name a time in the future, so it then gives only the number.
+  // Revisions are derived from the clock, so the message normally gives a revision's time too. But
+  // a restored cluster starts with revisions ahead of the clock, and that time would lie in the
+  // future. The message then gives only the number.
   const bool is_ahead =
       time_of(shipped).time_since_epoch() > std::chrono::milliseconds(context_.view.date_ms);
   const std::string last =

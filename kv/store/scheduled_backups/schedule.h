@@ -1,6 +1,6 @@
 // The state machine behind BackupSchedule: it drives one node's full backups and continuous backup.
 // The caller runs step() repeatedly. The class owns no thread and reads no clock, and a step never
-// waits for another node or for `ship`, so the simulator can run this same code.
+// waits for another node or for a file to be shipped, so the simulator can run this same code.
 #pragma once
 
 #include <chrono>
@@ -13,50 +13,58 @@
 
 namespace cairn::kv {
 
-/// One thread makes all calls. Each takes effect in the next step.
+/// One thread must make all calls. The calls other than step() only note what is wanted, and the
+/// next step() does the work.
 class Schedule {
  public:
   enum class State {
     kRunning,
-    kFlushingChanges,  // until all that was acknowledged before the flush is shipped
-    kFlushingBackup,   // until no full backup is due
-    kHandingOver,      // The work is abandoned, and the claims are released.
+    kFlushingChanges,  // A flush waits until all writes from before it are shipped.
+    kFlushingBackup,   // A flush then waits until no full backup is due.
+    kHandingOver,      // The schedule stops its work, and releases its claims for other nodes.
     kStopped,
   };
 
   explicit Schedule(ScheduleSeams& seams) : context_{seams} {}
 
-  /// `now` counts from the schedule's beginning. Returns how long the next step may wait, unless
-  /// ScheduleSeams::waker() asks for it.
+  /// Does the work that is due. `now` is the time since the schedule began. Returns how long the
+  /// caller may sleep before the next step, unless it is woken through ScheduleSeams::waker().
   [[nodiscard]] Micros step(Micros now);
   [[nodiscard]] State state() const { return state_; }
 
-  /// The plan must be valid.
+  /// Replaces the settings of the backups. The caller must have validated the plan.
   void set_plan(BackupPlan plan) { next_plan_ = std::move(plan); }
-  /// Does what BackupSchedule::flush() says. The state must be kRunning.
+  /// Ships all changes that were acknowledged before the call, and then a full backup if one is
+  /// due. `done` gets the outcome, as BackupSchedule::flush() describes it. The state must be
+  /// kRunning.
   void flush(std::chrono::milliseconds timeout, Callback<void> done);
-  /// Flushes for BackupPlan::stop_timeout, logs what is left, and hands over.
+  /// Begins a clean stop. The schedule flushes for up to BackupPlan::stop_timeout, logs what it
+  /// could not ship, and then releases its claims, so that another node can take over.
   void stop();
-  /// Hands over at once.
+  /// Stops without a flush: ends the running work, and releases the claims for other nodes.
   void abandon();
 
  private:
   struct Flush {
     Micros timeout{0};
-    Callback<void> done{};  // empty for the flush of a stop
+    Callback<void> done{};  // empty if stop() began this flush, since no caller waits then
     std::optional<Micros> began{};
     Awaited<EventBatch> present{};
     Micros asks_after{0};
     std::optional<Revision> target{};
     bool is_past_half = false;
-    std::uint64_t setbacks = 0;  // of the full backups, when it was last looked at
+    /// FullBackups::setbacks() when this flush began to wait for a full backup. A higher count
+    /// later means that the backup has failed or was refused.
+    std::uint64_t setbacks = 0;
   };
 
-  /// Says whether the last good backup has reached the age at which another is due.
+  /// Refreshes `context_.view`, the schedule's copy of the node's state. Returns whether the last
+  /// successful full backup is so old that another is due.
   [[nodiscard]] bool look();
   void follow_plan();
   void report();
-  /// These return the outcome, once there is one.
+  /// These two advance a flush by one step. They return its outcome if it has ended, and nullopt if
+  /// it goes on.
   [[nodiscard]] std::optional<Result<void>> advance_flush(Flush& flush);
   [[nodiscard]] std::optional<Result<void>> flush_changes(Flush& flush, ChangeWriter& writer,
                                                           Micros waited);
@@ -64,15 +72,17 @@ class Schedule {
   [[nodiscard]] Error what_is_left(const Flush& flush) const;
   [[nodiscard]] std::string unshipped_changes_text() const;
   void end_flush(const Result<void>& outcome);
-  /// Warns that a stop leaves work unshipped. Both the last flush and the handover to another
-  /// writer can find that, so only the first call logs.
+  /// Warns that the schedule stops with work unshipped. A stop can find that out twice: when its
+  /// flush fails, and when no other node takes over. Only the first call logs, to avoid a
+  /// duplicate.
   void log_work_left(const std::string& text);
 
   ScheduleContext context_;
   State state_ = State::kRunning;
   std::optional<BackupPlan> next_plan_;
   bool has_plan_ = false, has_logged_work_left_ = false;
-  std::optional<ChangeWriter> writer_;  // once the node knows its cluster
+  /// Exists while the plan saves changes, once the node knows its cluster's id.
+  std::optional<ChangeWriter> writer_;
   FullBackups backups_{context_};
   std::optional<Flush> flush_;
 };

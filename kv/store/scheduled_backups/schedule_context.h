@@ -21,15 +21,16 @@
 
 namespace cairn::kv {
 
-/// The file system of a backup directory. A total of 0 means that no limit is known.
+/// The size and the free space of the file system that holds a backup directory. A total of 0 means
+/// that no limit is known.
 struct BackupSpace {
   std::uint64_t free_bytes = 0, total_bytes = 0;
   std::uint64_t free_inodes = 0, total_inodes = 0;
-  bool holds_data = false;  // The node's data directory is on it too.
+  bool holds_data = false;  // The node's data directory is on the same disk.
 };
 
-/// All that a schedule does to the outside. kv/store implements it with threads and real files, and
-/// kv/sim in virtual time.
+/// The interface through which a backup schedule reaches its node, the disk and other threads.
+/// kv/store implements it with threads and real files, and the simulator (kv/sim) in virtual time.
 class ScheduleSeams {
  public:
   virtual ~ScheduleSeams() = default;
@@ -39,23 +40,26 @@ class ScheduleSeams {
   [[nodiscard]] virtual std::string resolve(const std::string& dir) = 0;
   /// Runs the task on the node's loop, and waits for it. A node that has ended drops its tasks.
   virtual void look(const std::function<void(Node&)>& task) = 0;
-  /// The same without waiting. Any thread may call it.
+  /// Runs the task on the node's loop like look(), but does not wait. Any thread may call it.
   virtual void post(std::function<void(Node&)> task) = 0;
-  /// Runs slow work beside the steps, and beside other such work.
+  /// Runs slow work, such as shipping a file, in the background. It runs in parallel with the
+  /// schedule's own thread and with other such tasks.
   virtual void work(std::function<void()> task) = 0;
-  /// Returns once no power cut can take the applied writes from the store.
+  /// Returns once the writes that the store has applied are on disk, safe from a power cut.
   [[nodiscard]] virtual Result<void> make_durable() = 0;
-  /// Returns a function that asks for a step soon. Any thread may call that, at any later time.
+  /// Returns a function that wakes the schedule, so that Schedule::step() runs again soon. Any
+  /// thread may call that function, even after the schedule has ended.
   [[nodiscard]] virtual std::function<void()> waker() = 0;
 };
 
 /// A future that is polled. The schedule is a state machine that one thread advances in short
-/// steps. A step that waited for a quorum or for `ship` would hold up all the rest, such as the
-/// renewal of the writer's claim. So it starts such work here, and a later step takes the result.
+/// steps. A step that waited for a quorum, or for a file to be shipped, would hold up all the rest,
+/// such as the renewal of the writer's claim. So a step only starts such work, through this class,
+/// and a later step collects the result with take().
 template <class T>
 class Awaited {
  public:
-  /// Says whether something was begun whose outcome has not been taken.
+  /// Says whether an operation was started, and take() has not yet returned its result.
   [[nodiscard]] bool is_running() const { return slot_ != nullptr; }
   void forget() { slot_.reset(); }
   [[nodiscard]] std::optional<Result<T>> take() {
@@ -67,7 +71,8 @@ class Awaited {
     return std::move(*slot->outcome);
   }
 
-  /// `call` gets the node and a callback.
+  /// Starts an operation by running `call` on the node's loop. `call` gets the node, and a callback
+  /// to which it passes the result.
   void call(ScheduleSeams& seams, auto call) {
     seams.post([call = std::move(call), done = begin(seams)](Node& node) { call(node, done); });
   }
@@ -76,7 +81,8 @@ class Awaited {
       node.ask(request, done);
     });
   }
-  /// `task` may outlive the schedule's parts, so it must own all that it uses but the seams.
+  /// Starts `task` in the background. The object that started it may be destroyed before it ends,
+  /// so `task` must own all that it uses. Only `seams` is sure to outlive it.
   void work(ScheduleSeams& seams, std::function<Result<T>()> task) {
     seams.work([task = std::move(task), done = begin(seams)] { done(task()); });
   }
@@ -114,9 +120,10 @@ class Awaited {
   std::shared_ptr<Slot> slot_;
 };
 
-/// The change writer's requests for a full backup, for example after a hole. A backup that was
-/// already running may hold a state from before the hole, so a request is served only by one that
-/// begins after it. Requests are numbered, so that no clocks need to be compared.
+/// The requests of the writer of change files for a full backup, for example after a hole. A backup
+/// that was already running may hold a state from before the hole, so a request is served only by a
+/// backup that begins after it. To tell that without comparing clocks, requests are numbered: a
+/// backup notes open() when it begins, and passes that number to serve() when it has succeeded.
 class FullBackupRequests {
  public:
   /// kBase asks for a backup without which the later change files cannot be restored. kExtra asks
@@ -127,7 +134,7 @@ class FullBackupRequests {
     ++made_;
     if (kind == Kind::kBase) base_ = made_;
   }
-  /// Returns a number for serve(), or 0 if nothing is wanted.
+  /// Returns the number of the newest request, for serve(), or 0 if all requests are served.
   [[nodiscard]] std::uint64_t open() const { return made_ > served_ ? made_ : 0; }
   [[nodiscard]] bool needs_base() const { return base_ > served_; }
   void serve(std::uint64_t request) { served_ = std::max(served_, request); }
@@ -139,25 +146,36 @@ class FullBackupRequests {
 struct ScheduleContext {
   ScheduleSeams& seams;
   BackupPlan plan{};
-  Micros now{0};  // since the schedule began, on this node's clock, so clocks need not agree
+  /// The time since the schedule began, on this node's monotonic clock. Timeouts are measured in
+  /// it, so the clocks of the nodes need not agree.
+  Micros now{0};
   BackupView view{};
   bool is_flushing = false;
 
-  // The writer of the changes tells these to the full backups.
+  // ChangeWriter, which saves the change files, sets the following fields for FullBackups.
 
   bool holds_claim = false;
   FullBackupRequests requests{};
-  bool is_short_of_room = false;          // even after deleting all that may be deleted
-  Revision unshipped_after = UINT64_MAX;  // Change files above this may wait to be shipped.
-  Revision first_file_end = UINT64_MAX;   // of the files that this schedule has written
-  std::uint64_t saved_bytes = 0;          // that all those files take on the disk
+  /// The backup disk is short of space, even after deleting all change files that may be deleted.
+  bool is_short_of_room = false;
+  /// Change files that end above this revision may still wait to be shipped, so pruning keeps them.
+  Revision unshipped_after = UINT64_MAX;
+  /// The revision at which the first change file ends that this schedule has written since it
+  /// started. It is the maximum until there is such a file.
+  Revision first_file_end = UINT64_MAX;
+  /// The disk space of all change files that this schedule has written, including deleted ones.
+  std::uint64_t saved_bytes = 0;
 
-  // And these go the other way.
+  // FullBackups sets the following fields for ChangeWriter.
 
   std::uint64_t written_ms = 0;  // the date of the last full backup that this schedule has verified
-  std::uint64_t begun_id = 0;    // of the last one that it has begun, set before any key is read
-  std::uint64_t backed_up_bytes = 0;  // `saved_bytes` when the last verified one began
-  /// The change files that may be deleted for space (superseded_files.h), oldest first.
+  /// The id of the last full backup that this schedule has begun. It is set before that backup
+  /// reads any key.
+  std::uint64_t begun_id = 0;
+  /// The value that `saved_bytes` had when the last verified full backup began.
+  std::uint64_t backed_up_bytes = 0;
+  /// The paths of the change files whose effects a newer full backup contains, oldest first. They
+  /// may be deleted when the disk is short of space (superseded_files.h).
   std::deque<std::string> superseded{};
 };
 

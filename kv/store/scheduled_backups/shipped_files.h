@@ -1,7 +1,7 @@
-// The list of the change files that this node has shipped, which are the first to be deleted for
-// space. The replicated status only says up to which revision the chain is shipped. That is not
-// enough: older files in the directory may be of an abandoned timeline, or left by a crash, and may
-// never have been shipped.
+// The list of the change files that this node has shipped. They have a copy elsewhere, so they are
+// the first to be deleted for space. The replicated status only says up to which revision the chain
+// is shipped. That is not enough: older files in the directory may be from before a rollback, or
+// left by a crash, and may never have been shipped.
 #pragma once
 
 #include <cstdint>
@@ -12,24 +12,27 @@
 
 namespace cairn::kv {
 
-/// Its list on disk is never synced, and errors are ignored: a lost entry only keeps a file longer.
+/// The list is kept in a file, which is never synced, and errors in writing it are ignored. That is
+/// safe: if an entry is lost, its change file counts as unshipped, and is only kept for longer.
 class ShippedFiles {
  public:
   ShippedFiles(ScheduleContext& context, std::string dir);
 
   [[nodiscard]] bool contains(const std::string& name) const;
-  /// Returns where the first file that this node has shipped begins, or 0 if there is none.
+  /// Returns the revision at which the first file that this node has shipped begins, or 0 if it has
+  /// shipped none. The list says nothing about older files.
   [[nodiscard]] Revision since() const { return since_; }
   void add(const std::string& name, Revision after);
 
  private:
-  /// Forgets the files that are gone, and returns the bytes of the whole list.
+  /// Drops the entries of files that have left the directory, and returns the whole list, encoded
+  /// for its file.
   [[nodiscard]] std::string compact();
 
   wal::FileSystem& files_;
   const std::string dir_, path_;
   Revision since_ = 0;
-  std::set<std::uint64_t> hashes_;  // of the names
+  std::set<std::uint64_t> hashes_;  // the hashes of the shipped files' names
   std::size_t compacts_at_ = 0;
 };
 

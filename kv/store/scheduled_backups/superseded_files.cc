@@ -28,7 +28,9 @@ class WritesInBackup final : public BackupVisitor {
     if (!opened || !opened->walk(*this)) by_end_.clear();
   }
 
-  /// Says whether the file has that write. The backup's timeline then has all before the file.
+  /// Says whether the change file contains the write that was kept for its range of revisions. If
+  /// so, the file shares that write with the backup, so all changes before the file are in the
+  /// backup's timeline too.
   [[nodiscard]] bool has_one_of(const ChangeFile& file) {
     const std::pair<Revision, std::string>& write = by_end_[file.header.upto];
     bool is_there = false;
@@ -66,10 +68,10 @@ bool leads_to(const ChangeHeader& earlier, const ChangeHeader& later) {
 
 }  // namespace
 
-/// After a rollback another node may have become the writer. This directory then holds only files
-/// of the abandoned timeline, and shows no fork, so the absence of one proves nothing. The files
-/// are therefore walked from the newest back, and one counts only if it is known to be of the
-/// present timeline, or leads without a gap to one that is.
+/// A directory in which all files fit together may still hold an abandoned timeline. After a
+/// rollback another node may have become the writer, so that the files which show the fork are
+/// there. The files are therefore walked from the newest back, and one is returned only if it is
+/// known to be of the present timeline, or leads without a gap to one that is.
 std::deque<std::string> files_superseded_by(wal::FileSystem& files, const std::string& backup,
                                             const PresentHistory& present,
                                             const std::stop_token& stop) {
@@ -86,7 +88,8 @@ std::deque<std::string> files_superseded_by(wal::FileSystem& files, const std::s
         !(is_alone || std::ranges::any_of(history.changes, is_saved)))
       continue;
     std::optional<WritesInBackup> writes;
-    const ChangeHeader* known = nullptr;  // It begins in the present timeline.
+    // The oldest file so far whose beginning is known to lie in the present timeline.
+    const ChangeHeader* known = nullptr;
     for (auto file = history.changes.rbegin(); file != history.changes.rend(); ++file) {
       const ChangeHeader& header = file->header;
       const bool is_own = header.upto >= present.own_from || is_saved(*file) ||

@@ -14,8 +14,9 @@ namespace cairn::kv {
 
 /// What a node knows about which files are of the present timeline.
 struct PresentHistory {
-  HistoryMark saved;  // the end of the last file, according to the replicated status
-  /// Files that end here or later are of the present timeline, unless the directory shows a fork.
+  HistoryMark saved;  // where the last change file ends, according to the replicated status
+  /// Change files that end at this revision or later are of the present timeline, unless the
+  /// directory has files of several timelines.
   Revision own_from = 0;
 };
 

@@ -16,13 +16,15 @@
 namespace cairn::kv {
 namespace {
 
-/// How far ahead of the newest revision the snapshot's revision is on the first attempt. This
-/// margin doubles whenever a partition passes that revision before the request reaches it.
+/// A backup's snapshot is taken at a revision that no partition has passed yet. On the first
+/// attempt, that is this far ahead of the newest revision. The margin doubles whenever a partition
+/// passes the chosen revision before the request to keep its state reaches it.
 constexpr std::chrono::milliseconds kFirstCutLead{25};
 constexpr unsigned kCutAttemptsMax = 9;
 constexpr unsigned kCutsOvertakenMax = 32;
 constexpr Micros kCutStepWithin = std::chrono::seconds{10};
-/// A short timeout, so that a client learns which partition has no leader before it gives up.
+/// The timeout for asking all partitions. It is short, so that the client learns which partition
+/// has no leader before its own timeout ends the call.
 constexpr Micros kSurveyWithin = std::chrono::seconds{5};
 constexpr Micros kRenewCutEvery = std::chrono::seconds{15};
 constexpr Micros kKeptWithoutRenewal = std::chrono::seconds{60};
@@ -35,7 +37,8 @@ struct CutRequest {
   raft::GroupId group = kMetadataGroup;
   Revision revision = 0;
   bool keeps = true;
-  /// No new write can get `revision` or less. The holder answers once it has applied all up to it.
+  /// Set in a later request, once no new write can get `revision` or less. The node that keeps the
+  /// state then answers only once it has applied all writes up to `revision`.
   bool completes = false;
 };
 
@@ -53,11 +56,14 @@ struct FieldList<CutRequest> : FieldListOf<CutRequest> {
 };
 
 struct BackupCuts::Taking {
-  Callback<CutPtr> done;  // empty once it has been called
+  Callback<CutPtr> done;  // empty once the caller has got the result
   unsigned attempts = 0;
-  unsigned overtaken = 0;  // attempts that missed a new partition
-  /// Takes the snapshot at the newest revision instead of ahead of it. A partition that cannot
-  /// write to its log can rule out new writes only up to a revision that its node has reached.
+  /// The attempts that were repeated because they had missed a partition that a split has just
+  /// added.
+  unsigned overtaken = 0;
+  /// Takes the snapshot at the newest revision instead of ahead of it. It is set after a full disk
+  /// has failed an attempt: every partition must close the snapshot's revision, and one that cannot
+  /// write to its log can close only revisions that its node has already reached.
   bool without_lead = false;
 
   [[nodiscard]] std::chrono::milliseconds lead() const {
@@ -76,7 +82,8 @@ void BackupCuts::take(Callback<CutPtr> done) {
 void BackupCuts::attempt(const TakingPtr& taking) {
   ++taking->attempts;
   cluster_.newest_revision(runtime_.now() + kSurveyWithin, [this, taking](Result<Revision> newest) {
-    // Below feature level 5 no transaction spans partitions, and they are read one by one.
+    // Below feature level 5 no transaction spans partitions, so no common snapshot is taken. The
+    // null result has the backup read each partition at a revision of its own.
     if (!newest && newest.error().code == Errc::kUpgradePending) return end(taking, CutPtr());
     if (!newest || !taking->done) return end(taking, newest ? no_leader() : newest.error());
     const Revision lead = static_cast<Revision>(taking->lead().count()) << kRevisionCounterBits;
@@ -109,7 +116,9 @@ void BackupCuts::mark(const TakingPtr& taking, const std::shared_ptr<Cut>& cut) 
       map_, [groups = map_.groups()](const PartitionMap&) { return groups; }, keep,
       [this, taking, cut](const Result<void>& kept) {
         if (!taking->done) return;
-        // Wait for the clocks to reach the revision, or later writes would get future timestamps.
+        // The snapshot's revision lies a little in the future, and the next step closes it, so that
+        // new writes get higher ones. Revisions also serve as timestamps. So wait for the clocks to
+        // reach it, or those writes would be dated in the future.
         if (kept)
           return runtime_.after(taking->lead(), [this, taking, cut] { close(taking, cut); });
         const bool has_no_leader = kept.error().code == Errc::kNoLeader && !is_moved(kept);
@@ -135,8 +144,9 @@ void BackupCuts::close(const TakingPtr& taking, const CutPtr& cut) {
                    });
 }
 
-/// Has each node that keeps part of the snapshot catch up to its revision now, since its replica
-/// may be removed long before the backup reads it. Starts over if a replica is already gone.
+/// Has each node that keeps a partition's part of the snapshot apply all writes up to the
+/// snapshot's revision now. The part then outlives the replica, which may be removed long before
+/// the backup reads it. If a replica is already gone, this starts a new attempt.
 void BackupCuts::complete(const TakingPtr& taking, const CutPtr& cut) {
   if (!taking->done) return;
   const auto ask = [this, cut](std::size_t, raft::GroupId group, Callback<void> done) {
@@ -158,8 +168,10 @@ void BackupCuts::complete(const TakingPtr& taking, const CutPtr& cut) {
   });
 }
 
-/// Checks that the snapshot covers every partition: one unknown here may have received keys before
-/// the snapshot. newest_revision() succeeds only once the local map has all key transfers so far.
+/// Checks that the snapshot covers every partition, and starts a new attempt if not. During a
+/// split, a partition that this node did not know yet may have received keys before the snapshot's
+/// revision. newest_revision() is called because it succeeds only once this node's partition map
+/// has all handovers so far.
 void BackupCuts::confirm(const TakingPtr& taking, const CutPtr& cut) {
   if (!taking->done) return;
   cluster_.newest_revision(
@@ -170,7 +182,9 @@ void BackupCuts::confirm(const TakingPtr& taking, const CutPtr& cut) {
         };
         if (std::ranges::none_of(map_.partitions(), is_missing)) return end(taking, cut);
         if (++taking->overtaken > kCutsOvertakenMax) return end(taking, keys_moved());
-        --taking->attempts;  // Do not aim further ahead, which would make another miss likelier.
+        // Each counted attempt doubles how far ahead the revision is chosen, which would leave more
+        // time for yet another partition to join. So do not count this one.
+        --taking->attempts;
         attempt(taking);
       });
 }

@@ -22,9 +22,12 @@ namespace cairn::kv {
 
 class BackupCuts {
  public:
-  /// Callbacks into kv/node/service, whose components can propose writes.
+  /// The operations on the whole cluster that this class needs. They are callbacks, because a
+  /// higher layer implements them: kv/node/service, whose components can propose writes.
   struct Cluster {
-    /// Says whether to take a cluster-wide snapshot. False with one partition, or a too old node.
+    /// Says whether all partitions are to be read at one common revision. It is false if the
+    /// cluster has one partition and is not splitting it, or if a node's version is too old for
+    /// that.
     std::function<bool()> has_one_moment;
     /// Finds the newest revision. Fails with kUpgradePending if no partition is at feature level 5.
     std::function<void(Micros deadline, Callback<Revision>)> newest_revision;
@@ -34,11 +37,12 @@ class BackupCuts {
   struct Cut {
     std::uint64_t name = 0;
     Revision revision = 0;
-    std::map<raft::GroupId, NodeNumber> holders{};  // kNobody stands for this node
+    /// For each group, the node that keeps its part. raft::kNobody stands for this node.
+    std::map<raft::GroupId, NodeNumber> holders{};
   };
   using CutPtr = std::shared_ptr<const Cut>;
   struct Kept {
-    std::shared_ptr<Engine> engine{};  // must outlive `point`
+    std::shared_ptr<Engine> engine{};  // must outlive `point`, a view of its data
     std::shared_ptr<CutPoint> point{};
     Micros renewed{0};
     LowDiskGrace grace{};
@@ -60,12 +64,15 @@ class BackupCuts {
   /// Removes and returns the group's part of the cluster-wide snapshot `name`. Kept::point is null
   /// if this node does not have that part.
   [[nodiscard]] Kept claim(std::uint64_t name, raft::GroupId group);
-  /// Returns the grace of that part, which goes on for whoever claims it.
+  /// A kept part holds disk space, so on a nearly full disk it is dropped after a grace period.
+  /// This returns the state of that period for the group's part of the snapshot `name`, so that the
+  /// period goes on, and does not start again, once claim() has handed the part out.
   [[nodiscard]] LowDiskGrace grace_of(std::uint64_t name, raft::GroupId group) const;
   void serve_peer(std::string_view body, Callback<std::string> done);
 
-  /// Renews the snapshots that backups still use, and drops the local parts that nobody renews
-  /// or that keep the disk low.
+  /// Runs periodically. For the snapshots that this node's backups still use, it tells the holders
+  /// to go on keeping their parts. It drops a part that is kept here if no such renewal has come
+  /// for a minute, or if the part has held space on a nearly full disk for too long.
   void tick(bool disk_is_low);
   void end_all(const Error& error);
 

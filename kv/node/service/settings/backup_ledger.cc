@@ -11,7 +11,8 @@
 namespace cairn::kv {
 namespace {
 
-/// A backup is overdue after two intervals and this time, which covers a failover of its writer.
+/// A backup is overdue once the last one is two intervals plus this time old. This time allows for
+/// another node to take over from one that has failed.
 constexpr std::chrono::minutes kBackupOverdueGrace{1};
 /// A backup that is dated more than this far in the future was dated by a wrong clock, and must not
 /// delay the next backup.
@@ -20,7 +21,8 @@ constexpr std::chrono::hours kHoleShownFor{1};
 constexpr std::size_t kBackupOrdersMax = 64;
 constexpr std::chrono::hours kBackupOrderTimeout{24};
 constexpr std::chrono::milliseconds kBackupOrdersWatchedEvery{250};
-/// Events must outlast the interval of the change files by this time, which a takeover may need.
+/// Watch events must be kept this much longer than the interval between change files. Another node
+/// may need that long to take over from a failed writer, and then reads the events that it missed.
 constexpr std::chrono::seconds kBackupTakeoverMax{30};
 
 }  // namespace
@@ -68,9 +70,9 @@ void BackupLedger::order_backup(Timeout timeout, Callback<BackupHandle> done) {
   if (auto refused = refuse_orders()) return done(std::move(*refused));
   if (orders_.size() >= kBackupOrdersMax)
     return done(overloaded("too many callers wait for a backup of this node"));
-  // The schedule remembers the last number that it has served, and outlives a node that is
-  // reopened. A counter would start again, and new callers would look served. So the numbers follow
-  // the clock.
+  // Each caller gets a rising number, and the schedule remembers the last one that it has served.
+  // The schedule outlives a node that is reopened after a disk fault. A counter in the node would
+  // then start again, and new callers would look served. So the numbers are taken from the clock.
   const Micros now = runtime_.now();
   orders_.push_back({std::max(static_cast<std::uint64_t>(now.count()), view().order + 1),
                      now + timeout.or_else(kBackupOrderTimeout), std::move(done)});
@@ -102,9 +104,10 @@ void BackupLedger::watch_orders() {
 
 BackupView BackupLedger::view() {
   if (!life_.running()) return {.works = life_.joining()};
-  // The node's copy of the status is normally refreshed at the next tick, which is too late in two
-  // cases. A short-lived program may end before it has seen any status. And the first change file
-  // after a hole must name a full backup that another node may have just recorded.
+  // The node's copy of the two replicated statuses is normally refreshed by a periodic timer. That
+  // is too late in two cases, so refresh it now. A short-lived program may end before it has seen
+  // any status. And the first change file after a hole must name a full backup, for a restore to
+  // trust that backup, and another node may have just recorded one.
   if (life_.works() &&
       (config_.backup_status().version == 0 || config_.change_status().needs_full_backup))
     config_.tick();
@@ -181,9 +184,10 @@ void BackupLedger::report_hole(std::string text) {
   log({LogLine::Level::kError, std::move(text), "backup_hole"});
 }
 
-/// A writer that has died or hangs cannot report its own lag. So each node compares its replicas
-/// with the replicated status, and the leaders together know of every acknowledged write. A status
-/// that has not advanced for three intervals counts as a lag too.
+/// A writer that has died or hangs cannot report its own lag. So each node also checks whether its
+/// replicas have changes that the replicated status does not show as shipped. Every acknowledged
+/// write is on a leader, so some node notices it. A status that has not advanced for three
+/// intervals counts as a lag too.
 std::chrono::milliseconds BackupLedger::change_lag() const {
   using std::chrono::milliseconds;
   const ChangeBackupStatus& status = config_.change_status();
@@ -195,8 +199,9 @@ std::chrono::milliseconds BackupLedger::change_lag() const {
   const milliseconds own = changes_.oldest_ms != 0 ? age_of(changes_.oldest_ms) : milliseconds{0};
   const milliseconds shared = age_of(status.complete_ms);
   const bool is_late = shared > 3 * changes_.every + std::chrono::seconds{3};
-  // After a restart of the cluster, the status is as old as the downtime, which would set off the
-  // alert although no write is unshipped. So the lag is capped while a writer has time to resume.
+  // After a restart of the cluster, the replicated status is as old as the downtime. That age would
+  // count as lag and set off the alert, although no write is unshipped. So the lag is capped for a
+  // while after this node's schedule has started, in which a writer can resume.
   if (runtime_.now() - changes_since_ < kBackupTakeoverMax && changes_.problem.empty() &&
       !status.needs_full_backup && !has_unshipped_changes())
     return std::min(is_late ? shared : own, health::kUnconfirmedLag);

@@ -53,18 +53,19 @@ class BackupLedger {
   /// Says whether the last backup is at least `time` old, or there is none. While the cluster's
   /// date is in doubt, this counts only the time that this node has itself seen pass.
   [[nodiscard]] bool is_older_than(std::chrono::milliseconds time) const;
-  /// Replaces the status by compare-and-swap: `next.version` must be the current version, or the
-  /// call fails with kRevisionMismatch. It also fails on a stalled node, so that the node's claim
-  /// on the next backup expires.
+  /// Replaces the replicated BackupStatus by compare-and-swap: `next.version` must be the current
+  /// version, or the call fails with kRevisionMismatch. The schedule renews its claim by this call.
+  /// So it also fails on a stalled node, whose claim then expires and passes to another node.
   void replace(const BackupStatus& next, Callback<void> done);
 
   /// Has this node's schedule take a full backup, and calls `done` once that is shipped.
   void order_backup(Timeout timeout, Callback<BackupHandle> done);
-  /// Answers the callers up to the one that BackupView::order has named.
+  /// Answers the callers of order_backup() whose numbers are at most `upto`, with the backup that
+  /// was made or its error. The schedule gets that number from BackupView::order.
   void answer_orders(std::uint64_t upto, const Result<BackupStatus>& made);
 
   [[nodiscard]] BackupView view();
-  /// Like replace(), for the state of the continuous backup.
+  /// Replaces the replicated status of the continuous backup, by compare-and-swap like replace().
   void replace_changes(ChangeBackupStatus next, Callback<void> done);
   void report_changes(ChangeBackupReport report);
   void report_hole(std::string text);
@@ -84,19 +85,24 @@ class BackupLedger {
 
   [[nodiscard]] std::optional<Error> refuse_work() const;
   [[nodiscard]] std::optional<Error> refuse_orders() const;
-  /// Ends the orders that cannot be served in time, also if the schedule hangs.
+  /// Fails the calls of order_backup() that have timed out, or that this node can no longer serve.
+  /// It runs on a timer of the node, so callers get an answer even if the schedule's thread hangs.
   void watch_orders();
-  /// Says whether a replica here has a change that the replicated status does not call shipped.
+  /// Says whether a replica on this node has a change above the revision up to which the replicated
+  /// status says that changes are shipped, or whether that cannot be ruled out.
   [[nodiscard]] bool has_unshipped_changes() const;
-  /// Returns a warning if a setting keeps events too briefly for the continuous backup.
+  /// Returns a warning if the settings keep watch events too briefly. The continuous backup reads
+  /// those events, and gets a hole if they expire during a restart or a takeover.
   [[nodiscard]] std::string setting_warning() const;
   void add_change_status(NodeStatus& out) const;
   /// Returns the age of the oldest write that is not shipped.
   [[nodiscard]] std::chrono::milliseconds change_lag() const;
-  /// Says whether this node would know of a backup that any node has written.
+  /// Says whether this node has the replicated status of the backups, or leads the partition that
+  /// stores it. Until then, knowing of no backup does not mean that there is none.
   [[nodiscard]] bool is_informed() const;
-  /// Returns the date at which the first backup was due. The first node to claim a backup records
-  /// when it got its schedule, so that a restart cannot hide that every attempt fails.
+  /// Returns the date at which the first backup was due, from which it counts as overdue. If that
+  /// were this process's start, restarts could hide that every attempt fails. So the first node to
+  /// claim a backup records in the replicated status when its schedule started.
   [[nodiscard]] std::uint64_t first_due_ms() const;
   /// Returns the age of the last backup, or before the first backup the time since first_due_ms().
   [[nodiscard]] std::chrono::milliseconds age() const;
@@ -115,7 +121,7 @@ class BackupLedger {
   /// Caches the last date given to time_since() with its time on the monotonic clock, so that each
   /// date is compared with the cluster's wall clock only once.
   mutable std::optional<std::pair<std::uint64_t, Micros>> dated_;
-  /// The date of the last backup, and since when this node has known of it.
+  /// The date of the last backup, and the time on the monotonic clock at which this node learnt it.
   mutable std::optional<std::pair<std::uint64_t, Micros>> known_;
   std::uint64_t failures_ = 0;
   std::string failure_;

@@ -18,12 +18,15 @@ struct BackupView {
   std::uint64_t node = 0;
   std::uint64_t date_ms = 0;
   std::uint64_t auth_revision = 0;
-  std::uint64_t order = 0;  // names the newest caller that waits for a full backup, or is 0
+  /// The number of the newest caller of `kvctl backup --now` who waits for a backup, or 0.
+  std::uint64_t order = 0;
   std::uint64_t disk_full_below = 0, database_bytes = 0;
   bool works = false;  // The node has neither failed nor stopped.
   bool has_peers = false;
   bool has_access_control = false;
-  bool names_histories = false;  // The cluster has reached kBackupHistoryLevel.
+  /// The cluster has reached feature level 10 (kBackupHistoryLevel), from which change files and
+  /// the two statuses record which timeline they belong to.
+  bool names_histories = false;
 };
 
 /// The state of the continuous backup on this node, for its status and its metrics.
