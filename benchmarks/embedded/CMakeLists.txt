@@ -5,7 +5,8 @@ cairn_compile_settings(contenders)
 target_include_directories(contenders PUBLIC ${PROJECT_SOURCE_DIR})
 target_link_libraries(contenders PUBLIC cairn::kv leveldb::leveldb)
 
-add_executable(embedded_bench dataset.cc embedded_bench.cc measure.cc report.cc footprint.cc)
+add_executable(embedded_bench dataset.cc embedded_bench.cc measure.cc mixes.cc report.cc
+  footprint.cc timing.cc)
 add_executable(sustained_bench sustained_bench.cc)
 foreach(program embedded_bench sustained_bench)
   cairn_compile_settings(${program})

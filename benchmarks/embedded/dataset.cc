@@ -31,16 +31,19 @@ std::string json_value(std::size_t id, std::size_t bytes, std::mt19937_64& rando
 
 }  // namespace
 
+std::string key_of(std::size_t id) {
+  std::string key = "user/0000000000";
+  for (auto digit = key.rbegin(); id != 0; id /= 10) *digit++ = static_cast<char>('0' + id % 10);
+  return key;
+}
+
 Dataset::Dataset(std::size_t count, std::size_t value_bytes) {
   if (value_bytes < 2) throw std::invalid_argument("a value needs at least 2 bytes");
   std::mt19937_64 random(count);
   records.reserve(count);
   for (std::size_t id = 0; id < count; ++id) {
-    const std::string digits = std::to_string(id);
-    records.push_back({"user/" + std::string(10 - digits.size(), '0') + digits,
-                       json_value(id, value_bytes, random)});
+    records.push_back({key_of(id), json_value(id, value_bytes, random)});
     in_order.push_back(&records.back());
-    bytes += records.back().key.size() + records.back().value.size();
     checksum += checksum_of(records.back().value);
   }
   shuffled = in_order;

@@ -14,12 +14,14 @@ struct Record {
   std::string value;
 };
 
+/// Keys have the order of their numbers, which have at most ten digits.
+[[nodiscard]] std::string key_of(std::size_t id);
+
 struct Dataset {
   Dataset(std::size_t count, std::size_t value_bytes);
 
   std::vector<Record> records;  // in key order
   std::vector<const Record*> in_order, shuffled;
-  std::uint64_t bytes = 0;     // of keys and values
   std::uint64_t checksum = 0;  // the sum of checksum_of() over all values
 };
 

@@ -18,12 +18,12 @@ Measures below TMPDIR, which should be on a real disk, and prints a table. It ta
   --stores LIST    of leveldb,cairn,rocksdb,lmdb (these), cairn-uncompressed, cairn-caller-syncs,
                    cairn-inline (no value files) and cairn-short-window (events expire in 5 s)
   --baseline NAME  the store that the ratios refer to, which always takes part (leveldb)
-  --sections LIST  of footprint,batches,gets,scans,sizes,puts (all)
+  --sections LIST  of footprint,mixes,batches,gets,scans,sizes,puts (all)
   --rows LIST      only these rows of the sections, by their ids in the JSON (all)
   --keys N         how many values (200000)
   --value-bytes N  the size of each (250)
   --rounds N       how often each row but the footprint is measured (3)
-  --slice-ms N     how long one store works in a round, at least (600)
+  --slice-ms N     how long one store works on a row in a round, at least (600)
 )";
 
 std::vector<Entrant> default_stores() {
@@ -104,14 +104,13 @@ void run(const std::vector<std::string>& arguments) {
   }
   std::erase_if(plan.stores, [&](const Entrant& store) { return store.name == baseline.name; });
   plan.stores.insert(plan.stores.begin(), baseline);
-  const Dataset data(plan.keys, plan.value_bytes);
-  const std::vector<Row> rows = measure(plan, data);
+  const std::vector<Row> rows = measure(plan);
   write_table(std::cout, plan, rows);
   for (const std::string& id : plan.rows)
     if (std::ranges::count(rows, id, &Row::id) == 0)
       throw std::invalid_argument("these sections have no row '" + id + "'");
   if (!json.is_open()) return;
-  write_json(json, plan, data, rows);
+  write_json(json, plan, rows);
   if (!json.flush()) throw std::runtime_error("the JSON could not be written");
 }
 

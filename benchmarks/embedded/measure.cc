@@ -4,30 +4,20 @@
 #include <ctime>
 #include <filesystem>
 #include <functional>
-#include <future>
 #include <iostream>
 #include <random>
 #include <stdexcept>
 #include <thread>
 
 #include "benchmarks/embedded/footprint.h"
+#include "benchmarks/embedded/mixes.h"
+#include "benchmarks/embedded/timing.h"
 #include "benchmarks/scratch.h"
 
 namespace cairn::embedded {
 namespace {
 
 using Clock = std::chrono::steady_clock;
-constexpr std::size_t kBatchItems = 1000;
-
-/// `work` returns how many items it has handled.
-Measurement timed(const std::function<std::size_t()>& work) {
-  const std::clock_t cpu = std::clock();
-  const Clock::time_point begun = Clock::now();
-  const auto items = static_cast<double>(work());
-  const std::chrono::duration<double> took = Clock::now() - begun;
-  const double cpu_seconds = static_cast<double>(std::clock() - cpu) / CLOCKS_PER_SEC;
-  return {items / took.count(), cpu_seconds * 1e6 / items};
-}
 
 /// Repeats `pass`, which always handles as many items, until the time is over.
 Measurement repeated(std::chrono::milliseconds time, const std::function<Measurement()>& pass) {
@@ -49,30 +39,6 @@ void await_background_work() {
     std::this_thread::sleep_for(std::chrono::milliseconds{100});
     if (std::clock() - before < CLOCKS_PER_SEC / 100) return;
   }
-}
-
-/// Each thread repeats `step` until the time is over, and looks at the clock after so many steps.
-Measurement in_threads(unsigned threads, std::chrono::milliseconds time, unsigned steps_per_look,
-                       const std::function<void(std::mt19937_64&)>& step) {
-  static std::uint64_t seeds = 0;
-  return timed([&] {
-    const Clock::time_point end = Clock::now() + time;
-    std::vector<std::future<std::size_t>> workers;
-    workers.reserve(threads);
-    for (unsigned thread = 0; thread < threads; ++thread) {
-      workers.push_back(std::async(std::launch::async, [&, seed = ++seeds] {
-        std::mt19937_64 random(seed);
-        std::size_t steps = 0;
-        do {
-          for (unsigned i = 0; i < steps_per_look; ++i, ++steps) step(random);
-        } while (Clock::now() < end);
-        return steps;
-      }));
-    }
-    std::size_t all = 0;
-    for (auto& worker : workers) all += worker.get();
-    return all;
-  });
 }
 
 std::size_t load(Contender& store, std::span<const Record* const> records) {
@@ -102,10 +68,13 @@ double bytes_in(const std::string& directory, FileFilter counts) {
 
 class Run {
  public:
-  Run(const Plan& plan, const Dataset& data) : plan_(plan), data_(data) {}
+  explicit Run(const Plan& plan)
+      : plan_(plan), data_(plan.sections == Names{"mixes"} ? 0 : plan.keys, plan.value_bytes) {}
 
   std::vector<Row> all() {
     if (plan_.sections.contains("footprint")) rows_ = measure_footprint(plan_.stores);
+    if (plan_.sections.contains("mixes"))
+      for (Row& row : measure_mixes(plan_)) rows_.push_back(std::move(row));
     std::erase_if(rows_, [this](const Row& row) { return !is_wanted(row); });
     if (plan_.sections.contains("batches")) {
       batches("batches_in_order", "batches of 1,000, keys in order", data_.in_order);
@@ -113,7 +82,7 @@ class Run {
     }
     if (plan_.sections.contains("sizes")) sizes();
     const auto has_own_stores = [](const auto& name) {
-      return name == "footprint" || name == "batches" || name == "sizes";
+      return name == "footprint" || name == "mixes" || name == "batches" || name == "sizes";
     };
     if (std::ranges::all_of(plan_.sections, has_own_stores)) return std::move(rows_);
     fill_and_compact();
@@ -186,11 +155,10 @@ class Run {
       for (const Record* record : data_.shuffled)
         if (store->get(record->key) != record->value) throw std::runtime_error("a wrong value");
     for (const unsigned threads : {1U, 2U}) {
-      const std::string count = std::to_string(threads);
-      add({"get_" + count, "get, " + count + (threads == 1 ? " thread" : " threads")},
+      add({"get_" + std::to_string(threads), "get, " + threads_text(threads)},
           [&](std::size_t store) {
-            return in_threads(threads, plan_.slice, 64, [&](std::mt19937_64& random) {
-              if (stores_[store]->get(any_record(random).key).size() != plan_.value_bytes)
+            return in_threads(threads, plan_.slice, 64, [&](Worker& worker) {
+              if (stores_[store]->get(any_record(worker.random).key).size() != plan_.value_bytes)
                 throw std::runtime_error("a wrong value");
             });
           });
@@ -230,8 +198,8 @@ class Run {
     for (const Record* record : data_.in_order)
       before.push_back(before.back() + checksum_of(record->value));
     add({"scan_short", "a new iterator, a seek and 20 items"}, [&](std::size_t store) {
-      return in_threads(1, plan_.slice, 16, [&](std::mt19937_64& random) {
-        const std::size_t first = random() % data_.in_order.size();
+      return in_threads(1, plan_.slice, 16, [&](Worker& worker) {
+        const std::size_t first = worker.random() % data_.in_order.size();
         const std::size_t end = std::min(first + kItems, data_.in_order.size());
         if (stores_[store]->scan_from(data_.in_order[first]->key, kItems) !=
             before[end] - before[first])
@@ -271,9 +239,9 @@ class Run {
 
   void puts(const char* id, const char* title, unsigned threads) {
     add({id, title}, [&](std::size_t store) {
-      return in_threads(threads, plan_.slice, 1, [&](std::mt19937_64& random) {
-        const Record& target = any_record(random);
-        stores_[store]->put(target.key, any_record(random).value);
+      return in_threads(threads, plan_.slice, 1, [&](Worker& worker) {
+        const Record& target = any_record(worker.random);
+        stores_[store]->put(target.key, any_record(worker.random).value);
       });
     });
   }
@@ -283,7 +251,7 @@ class Run {
   }
 
   const Plan& plan_;
-  const Dataset& data_;
+  const Dataset data_;  // The mixes do without it, since it is as large as a store.
   const Scratch scratch_;
   std::vector<ContenderPtr> stores_;
   std::vector<Row> rows_;
@@ -291,8 +259,8 @@ class Run {
 
 }  // namespace
 
-std::vector<Row> measure(const Plan& plan, const Dataset& data) {
-  return Run(plan, data).all();
+std::vector<Row> measure(const Plan& plan) {
+  return Run(plan).all();
 }
 
 }  // namespace cairn::embedded

@@ -18,10 +18,14 @@ struct Entrant {
   ContenderPtr (*open)(const std::string& directory, Sync sync) = nullptr;
 };
 
+using Names = std::set<std::string>;
+
+inline constexpr std::size_t kBatchItems = 1000;
+
 struct Plan {
   std::vector<Entrant> stores;  // The ratios refer to the first.
-  std::set<std::string> sections{"footprint", "batches", "gets", "scans", "sizes", "puts"};
-  std::set<std::string> rows{};  // the ids of those to measure; all if it is empty
+  Names sections{"footprint", "mixes", "batches", "gets", "scans", "sizes", "puts"};
+  Names rows{};  // the ids of those to measure; all if it is empty
   std::size_t keys = 200'000;
   std::size_t value_bytes = 250;
   std::size_t rounds = 3;
@@ -42,6 +46,10 @@ struct Row {
   std::vector<std::vector<Measurement>> stores{};  // by store, then by round
 };
 
-[[nodiscard]] std::vector<Row> measure(const Plan& plan, const Dataset& data);
+[[nodiscard]] inline std::string threads_text(unsigned threads) {
+  return std::to_string(threads) + (threads == 1 ? " thread" : " threads");
+}
+
+[[nodiscard]] std::vector<Row> measure(const Plan& plan);
 
 }  // namespace cairn::embedded

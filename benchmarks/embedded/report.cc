@@ -78,9 +78,9 @@ void write_table(std::ostream& out, const Plan& plan, const std::vector<Row>& ro
     line(row.title, [&](std::size_t store) { return cell_of(row, store); });
 }
 
-void write_json(std::ostream& out, const Plan& plan, const Dataset& data,
-                const std::vector<Row>& rows) {
-  out << std::setprecision(10) << R"({"keys":)" << plan.keys << R"(,"data_bytes":)" << data.bytes
+void write_json(std::ostream& out, const Plan& plan, const std::vector<Row>& rows) {
+  const std::size_t data_bytes = plan.keys * (key_of(0).size() + plan.value_bytes);
+  out << std::setprecision(10) << R"({"keys":)" << plan.keys << R"(,"data_bytes":)" << data_bytes
       << R"(,"rows":[)";
   for (const Row& row : rows) {
     out << (&row == rows.data() ? "\n" : ",\n") << R"({"id":")" << row.id << R"(","unit":")"

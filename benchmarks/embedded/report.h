@@ -10,7 +10,6 @@
 namespace cairn::embedded {
 
 void write_table(std::ostream& out, const Plan& plan, const std::vector<Row>& rows);
-void write_json(std::ostream& out, const Plan& plan, const Dataset& data,
-                const std::vector<Row>& rows);
+void write_json(std::ostream& out, const Plan& plan, const std::vector<Row>& rows);
 
 }  // namespace cairn::embedded
