@@ -28,7 +28,10 @@ def items_of(node):
 
 
 class Model:
-    """Writes to a cluster, and works out from the answers alone what each revision holds."""
+    """Writes to a cluster, and works out from the answers alone what each revision holds.
+
+    Every change of keys must name the newest revision so far, a delete too. Otherwise another
+    partition may give it a revision at or below that one, and so change a state that is noted."""
 
     def __init__(self, cluster):
         print(f"CAIRN_SEED={SEED}")
@@ -38,8 +41,9 @@ class Model:
 
     def call(self, method, path, body=None, repeatable=False):
         self.calls += 1
-        fields = {} if repeatable else {"Idempotency-Key": str(self.calls),
-                                        "Cairn-Min-Revision": str(self.revision)}
+        fields = {} if repeatable else {"Idempotency-Key": str(self.calls)}
+        if path != "/v1/config":
+            fields["Cairn-Min-Revision"] = str(self.revision)
 
         def answered():
             node = self.random.choice([node for node in self.cluster.nodes if node.process])
@@ -126,9 +130,13 @@ class Shipped(WithFolder):
     def expect_state(self, model, revision, *flags, size=1):
         with self.restored(*flags, size=size) as node:
             items = items_of(node)
-            self.assertEqual({key: (item["value"], item["create_revision"], item["mod_revision"],
-                                    int(item["version"])) for key, item in items.items()},
-                             model.states[revision])
+            found = {key: (item["value"], item["create_revision"], item["mod_revision"],
+                           int(item["version"])) for key, item in items.items()}
+            wanted = model.states[revision]
+            if found != wanted:
+                self.fail(f"the state at revision {revision} differs:" + "".join(
+                    f"\n{key}: restored {found.get(key)}, expected {wanted.get(key)}"
+                    for key in sorted(found | wanted) if found.get(key) != wanted.get(key)))
             for key, item in items.items():
                 self.assertEqual("ttl" in item or "lease" in item,
                                  key.startswith(("ttl/", "leased/")), item)

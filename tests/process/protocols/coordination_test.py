@@ -18,6 +18,7 @@ FUTURE = 2**53 - 1
 class Contract:
     """Each test has a prefix of its own, `self.t`. Requests go to the nodes in turn."""
     flags = ()
+    written = 1  # the revision of the test's last write
 
     @classmethod
     def setUpClass(cls):
@@ -42,9 +43,16 @@ class Contract:
                   for name, text in headers.items()}
         return next(self.turns).ask(method, target.replace("@", quote(self.t)), body, fields, 40)
 
-    def ok(self, *request, **headers):
-        answer = self.ask(*request, **headers)
+    def ok(self, method, target, body=None, **headers):
+        """Writes of keys must get rising revisions, because tests read and watch by them. Across
+        nodes and partitions they do so only if each names the revision of the last."""
+        writes = method != "GET" and target.startswith(("/v1/kv", "/v1/txn"))
+        if writes:
+            headers["Cairn_Min_Revision"] = str(self.written)
+        answer = self.ask(method, target, body, **headers)
         self.assertEqual(answer.status, 200, answer.body)
+        if writes:
+            self.written = max(self.written, answer.json()["revision"])
         return answer.json()
 
     def refused(self, status, code, *request, naming="", **headers):
