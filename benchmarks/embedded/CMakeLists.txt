@@ -1,6 +1,11 @@
 # One embedded node beside plain LevelDB, and beside RocksDB and LMDB where they are installed. The
 # programs need no Google Benchmark, and are built only when they are named: --target embedded_bench.
-add_library(contenders OBJECT cairn_contender.cc level_contenders.cc)
+set(adapter ${PROJECT_SOURCE_DIR}/tools/examples/leveldb_adapter.cc)
+if(NOT CAIRN_SANITIZE)  # LevelDB may lack RTTI, which a class that derives from its DB would need.
+  set_source_files_properties(${adapter} PROPERTIES COMPILE_OPTIONS -fno-rtti
+                              SKIP_PRECOMPILE_HEADERS ON SKIP_UNITY_BUILD_INCLUSION ON)
+endif()
+add_library(contenders OBJECT cairn_contender.cc level_contenders.cc ${adapter})
 cairn_compile_settings(contenders)
 target_include_directories(contenders PUBLIC ${PROJECT_SOURCE_DIR})
 target_link_libraries(contenders PUBLIC cairn::kv leveldb::leveldb)

@@ -49,6 +49,9 @@ using ContenderPtr = std::unique_ptr<Contender>;
 [[nodiscard]] ContenderPtr open_cairn_with_small_values_in_files(const std::string& directory,
                                                                  Sync sync);
 [[nodiscard]] ContenderPtr open_cairn_with_2_gib(const std::string& directory, Sync sync);
+[[nodiscard]] ContenderPtr open_adapter(const std::string& directory, Sync sync);
+/// Starts an empty cluster of three below TMPDIR, so `directory` is not used.
+[[nodiscard]] ContenderPtr open_adapter_at_follower(const std::string& directory, Sync sync);
 [[nodiscard]] ContenderPtr open_leveldb(const std::string& directory, Sync sync);
 [[nodiscard]] ContenderPtr open_rocksdb(const std::string& directory, Sync sync);
 [[nodiscard]] ContenderPtr open_lmdb(const std::string& directory, Sync sync);

@@ -16,7 +16,9 @@ constexpr const char* kUsage = R"(usage: embedded_bench [OPTION VALUE]...
 Measures below TMPDIR, which should be on a real disk, and prints a table. It takes minutes.
   --json FILE      also write the results there, with each round and the processor time
   --stores LIST    of leveldb,cairn,rocksdb,lmdb (these), cairn-uncompressed, cairn-caller-syncs,
-                   cairn-inline (no value files) and cairn-short-window (events expire in 5 s)
+                   cairn-inline (no value files), cairn-short-window (events expire in 5 s),
+                   adapter (Cairn behind leveldb::DB) and adapter-follower (the same at a follower
+                   of three, whose data do not outlast it: for batches, gets and puts only)
   --baseline NAME  the store that the ratios refer to, which always takes part (leveldb)
   --sections LIST  of footprint,mixes,batches,gets,scans,sizes,puts (all)
   --rows LIST      only these rows of the sections, by their ids in the JSON (all)
@@ -39,6 +41,8 @@ std::vector<Entrant> default_stores() {
 
 std::vector<Entrant> known_stores() {
   std::vector<Entrant> all = default_stores();
+  all.push_back({"adapter", open_adapter});
+  all.push_back({"adapter-follower", open_adapter_at_follower});
   all.push_back({"cairn-caller-syncs", open_cairn_with_caller_syncs});
   all.push_back({"cairn-inline", open_cairn_without_value_files});
   all.push_back({"cairn-short-window", open_cairn_with_short_window});

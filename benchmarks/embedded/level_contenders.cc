@@ -1,5 +1,5 @@
-// LevelDB and RocksDB, whose calls have the same form. They have Snappy, 64 MiB of cache, a Bloom
-// filter, and otherwise their defaults.
+// LevelDB, RocksDB and Cairn's LevelDB adapter, whose calls have the same form. The first two have
+// Snappy, 64 MiB of cache, a Bloom filter, and otherwise their defaults.
 #include <leveldb/cache.h>
 #include <leveldb/db.h>
 #include <leveldb/filter_policy.h>
@@ -13,8 +13,10 @@
 
 #include <stdexcept>
 #include <type_traits>
+#include <utility>
 
 #include "benchmarks/embedded/contender.h"
+#include "tools/examples/leveldb_adapter.h"
 
 namespace cairn::embedded {
 namespace {
@@ -59,7 +61,7 @@ class LevelContender : public Contender {
   }
 
  protected:
-  std::shared_ptr<const void> cache_, filter_;  // They must outlive the database.
+  std::shared_ptr<const void> cache_, filter_, cluster_;  // They must outlive the database.
   std::unique_ptr<Db> db_;
 
  private:
@@ -67,8 +69,10 @@ class LevelContender : public Contender {
   const ReadOptions reading_{};
 };
 
-class LevelDbContender final : public LevelContender<leveldb::DB, leveldb::WriteOptions,
-                                                     leveldb::ReadOptions, leveldb::WriteBatch> {
+using LevelDbCalls =
+    LevelContender<leveldb::DB, leveldb::WriteOptions, leveldb::ReadOptions, leveldb::WriteBatch>;
+
+class LevelDbContender final : public LevelDbCalls {
  public:
   LevelDbContender(const std::string& directory, Sync sync) : LevelContender(sync) {
     const std::shared_ptr<leveldb::Cache> cache(leveldb::NewLRUCache(kCacheBytes));
@@ -86,6 +90,31 @@ class LevelDbContender final : public LevelContender<leveldb::DB, leveldb::Write
     db_.reset(db);
   }
   void compact() override { db_->CompactRange(nullptr, nullptr); }
+};
+
+class AdapterContender final : public LevelDbCalls {
+ public:
+  AdapterContender(const std::string& directory, Sync sync) : LevelContender(sync) {
+    open(kv::Options{.data_dir = directory});
+  }
+  AdapterContender(const std::shared_ptr<kv::TestCluster>& cluster, Sync sync)
+      : LevelContender(sync) {
+    cluster_ = cluster;
+    open(cluster->node(cluster->node(1).ring("{db}").leader % cluster->size() + 1));
+  }
+  void compact() override { db_->CompactRange(nullptr, nullptr); }
+
+ private:
+  /// A lost lock needs no handler here, since every later call fails.
+  template <class Node>
+  void open(Node&& node) {
+    leveldb::Options options;
+    options.create_if_missing = true;
+    leveldb::DB* db = nullptr;
+    require_ok(leveldb_adapter::open(options, std::forward<Node>(node),
+                                     {.on_lost = [](const leveldb::Status&) {}}, &db));
+    db_.reset(db);
+  }
 };
 
 #ifdef CAIRN_WITH_ROCKSDB
@@ -111,6 +140,15 @@ class RocksDbContender final : public LevelContender<rocksdb::DB, rocksdb::Write
 #endif
 
 }  // namespace
+
+ContenderPtr open_adapter(const std::string& directory, Sync sync) {
+  return std::make_unique<AdapterContender>(directory, sync);
+}
+
+ContenderPtr open_adapter_at_follower(const std::string& /*directory*/, Sync sync) {
+  return std::make_unique<AdapterContender>(
+      std::make_shared<kv::TestCluster>(kv::TestCluster::start(3).value()), sync);
+}
 
 ContenderPtr open_leveldb(const std::string& directory, Sync sync) {
   return std::make_unique<LevelDbContender>(directory, sync);
