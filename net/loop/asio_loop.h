@@ -7,6 +7,7 @@
 // peers. It ends as soon as the loop's own thread has work, and leaves the rest to it, in order.
 #pragma once
 
+#include <cstdint>
 #include <exception>
 #include <functional>
 #include <memory>
@@ -35,6 +36,16 @@ class AsioLoop final : public wal::Executor, public Clock {
   ~AsioLoop() override;
   AsioLoop(const AsioLoop&) = delete;
   AsioLoop& operator=(const AsioLoop&) = delete;
+
+  /// Lets the loop poll after a message instead of sleeping, while that pays (poll_policy.h). It
+  /// serves tasks and timers meanwhile, and its turn can be borrowed. Only before start().
+  void allow_polling();
+  struct Polls {
+    std::uint64_t found = 0;  // a message in time
+    std::uint64_t missed = 0;
+  };
+  /// Counts the polls so far. Any thread may call it.
+  [[nodiscard]] Polls polls() const;
 
   /// Once. What was posted before runs now.
   void start();

@@ -132,6 +132,15 @@ TEST_F(KvdOptionsTest, IoThreads_AreANumber_OrFollowTheCores) {
     EXPECT_EQ(io_threads_for(cores), threads);
 }
 
+TEST_F(KvdOptionsTest, BusyPoll_IsOnUnlikeInTheLibrary_AndCanBeTurnedOff) {
+  EXPECT_FALSE(kv::Options().busy_poll);
+  ASSERT_EQ(read({}), "");
+  EXPECT_TRUE(options_.store.busy_poll);
+  ASSERT_EQ(read({"--busy-poll=false"}), "");
+  EXPECT_FALSE(options_.store.busy_poll);
+  EXPECT_NE(read({"--busy-poll=50us"}).find("--busy-poll"), std::string::npos);
+}
+
 TEST_F(KvdOptionsTest, NativeDoor_OnlyWhenAsked_WithItsBounds) {
   ASSERT_EQ(
       read({"--client", "127.0.0.1:7001", "--client-connections-max", "7", "--client-in-flight-max",

@@ -118,6 +118,8 @@ OptionRows request_rows(Options& o) {
      "how long the answer to an Idempotency-Key is kept", kLive},
     {"idempotency_keys_max", &o.idempotency_keys_max, kIdempotencyKeysMax, "idempotency-keys-max",
      "such answers kept in a partition", kLive},
+    {"busy_poll", &o.busy_poll, {}, "busy-poll",
+     "poll briefly after a message while that pays, given two cores; =false always sleeps at once"},
   };
 }
 

@@ -122,6 +122,16 @@ class Files(unittest.TestCase):
             cluster.flags = self.flags
             cluster.start()
 
+    def test_on_one_core_a_node_says_that_it_does_not_poll_unless_it_was_told_not_to(self):
+        for flags, says in (([], True), (["--busy-poll=false"], False)):
+            cluster = Cluster(1, flags)
+            cluster.limit_files = lambda: os.sched_setaffinity(0, [min(os.sched_getaffinity(0))])
+            with cluster:
+                node = cluster.nodes[0]
+                self.assertEqual(node.metric("cairn_loop_polls_total"), 0)
+                self.assertEqual(node.stop(), 0)
+                self.assertEqual("busy polling is off" in node.log_text(), says)
+
     def test_a_later_file_wins_and_a_check_starts_nothing(self):
         printed = kvd(*self.flags, "--print-config").stdout
         self.assertIn(f'timeout = "8s"  # {self.site}:1', printed)

@@ -259,6 +259,11 @@ struct Options {
   /// compaction; at most a minute. Without the flush, the next start replays the log. A disk that
   /// hangs is not waited for.
   std::chrono::milliseconds stop_flush_wait{0};
+  /// Lets the event loop poll for up to 50 microseconds after a message before it sleeps, which
+  /// speeds up a lone client over very short links. The loop stops polling by itself while that
+  /// does not pay. It never polls if the process has fewer than two cores, by its affinity or its
+  /// CPU quota when the store is opened; the log then says so.
+  bool busy_poll = false;
 };
 
 /// Checks ranges and consistency; the error's detail names the field.
