@@ -9,7 +9,10 @@ from machine import Failed
 from servers import BIN
 
 OTHERS = {"rocksdb": "RocksDB", "lmdb": "LMDB"}
-READ_SHARE, WRITE_SHARE = 0.4, 0.6  # of --seconds, for one store's turn
+READ_SHARE, WRITE_SHARE, MIX_SHARE = 0.4, 0.6, 0.15  # of --seconds, for one store's turn
+MIXES = {"a": "A: half updates", "b": "B: 5 % updates", "c": "C: gets", "d": "D: the latest keys",
+         "e": "E: short scans", "f": "F: get and update"}
+ADAPTERS = {"adapter": "the adapter alone", "adapter-follower": "at a follower of three"}
 Rounds = dict[str, list[float]]  # the figures of one row, by store
 
 
@@ -32,9 +35,17 @@ def measure(bench: Bench, sections: str, rows: Iterable[str], share: float = WRI
                 for row in json.load(file)["rows"]}
 
 
-def add_row(bench: Bench, work: str, found: Rounds, ours: str = "cairn", unit: str = "1/s") -> None:
+def add_row(bench: Bench, work: str, found: Rounds, ours: str = "cairn", unit: str = "1/s",
+            stores: Iterable[str] = OTHERS, table: str = "") -> None:
     bench.row(work, unit, "LevelDB", lower=unit == "MB", ours=found[ours], theirs=found["leveldb"],
-              others={title: found[name] for name, title in OTHERS.items()})
+              others={OTHERS[name]: found[name] for name in stores}, table=table)
+
+
+def add_adapter_rows(bench: Bench, call: str, found: Rounds,
+                     adapters: Iterable[str] = ADAPTERS) -> None:
+    """The adapter shares its rounds with the other stores, so LevelDB has one figure for a call."""
+    for name in adapters:
+        add_row(bench, f"{call}, {ADAPTERS[name]}", found, name, stores=[], table="adapter")
 
 
 def compare(bench: Bench, sections: str, titles: dict[str, str], share: float = WRITE_SHARE,
@@ -45,18 +56,36 @@ def compare(bench: Bench, sections: str, titles: dict[str, str], share: float = 
         add_row(bench, title, found[name])
 
 
+def mixes(bench: Bench, keys: int) -> None:
+    titles = {f"mix_{mix}_{threads}": f"{title}, {words}" for mix, title in MIXES.items()
+              for threads, words in ((1, "1 thread"), (2, "2 threads"))}
+    stores, size = ["rocksdb"], f"{bench.keys(keys):,} keys"
+    found = measure(bench, "mixes", [*titles, "mix_mean"], MIX_SHARE, stores, keys)
+    add_row(bench, f"YCSB's mixes, {size}", found["mix_mean"], stores=stores)
+    for name, title in titles.items():
+        add_row(bench, f"{size}, {title}", found[name], stores=stores, table="each-mix")
+
+
 def reads(bench: Bench) -> None:
-    compare(bench, "gets,scans", {"get_1": "gets", "scan_first": "items of a first scan",
-                                  "scan_iterator": "items of a repeated scan",
-                                  "scan_short": "seeks with 20 items each"}, READ_SHARE)
+    found = measure(bench, "gets", ["get_1"], READ_SHARE, [*ADAPTERS, *OTHERS])["get_1"]
+    add_row(bench, "gets", found)
+    add_adapter_rows(bench, "`Get`", found)
+    compare(bench, "scans", {"scan_first": "items of a first scan",
+                             "scan_iterator": "items of a repeated scan",
+                             "scan_short": "seeks with 20 items each"}, READ_SHARE)
 
 
 def puts(bench: Bench) -> None:
-    found = measure(bench, "puts", ["put_1"], stores=["cairn-caller-syncs", *OTHERS])["put_1"]
+    found = measure(bench, "puts", ["put_1"],
+                    stores=["cairn-caller-syncs", *ADAPTERS, *OTHERS])["put_1"]
     add_row(bench, "durable puts", found)
     add_row(bench, "durable puts with `caller_syncs`", found, "cairn-caller-syncs")
-    compare(bench, "puts", {"put_8": "durable puts, 8 threads",
-                            "put_synced_later": "puts that are synced later"})
+    add_adapter_rows(bench, "`Put` with `sync`", found)
+    compare(bench, "puts", {"put_8": "durable puts, 8 threads"})
+    later = "put_synced_later"
+    found = measure(bench, "puts", [later], stores=["adapter", *OTHERS])[later]
+    add_row(bench, "puts that are synced later", found)
+    add_adapter_rows(bench, "`Put`", found, ["adapter"])  # A cluster syncs every write.
 
 
 def batches(bench: Bench) -> None:

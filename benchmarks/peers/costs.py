@@ -7,7 +7,7 @@ from coordination import add_rounds
 from servers import Cairn
 from sharding import partitioned, put_load, settle_and_load
 from thread_costs import nanoseconds_by_thread
-from turns import Side, loads_in_turns
+from turns import Side, add_turns, loads_in_turns
 
 Costs = list[dict[str, float]]  # for each node, the microseconds of a request by thread
 
@@ -23,6 +23,16 @@ def consistency(bench: Bench) -> None:
 
         settle_and_load(bench, cluster)
         add_rounds(bench, row, partial(median_us, "lease"), partial(median_us, "linearizable"))
+
+
+def busy_poll(bench: Bench) -> None:
+    row = bench.row("linearizable gets of a lone client, with polling", "1/s",
+                    "`--busy-poll=false`", 2.5)
+    load = ["--workload", "get", "--clients", 1, "--keys", bench.keys(100_000), "--no-load"]
+    with bench.running(Cairn(bench.base, 3, name="polls"),
+                       Cairn(bench.base, 3, ["--busy-poll=false"], "sleeps")) as (polls, sleeps):
+        settle_and_load(bench, polls, sleeps)
+        add_turns(bench, row, Side(polls, load), Side(sleeps, load))
 
 
 def costs_of(bench: Bench, sides: list[Side]) -> list[Costs]:

@@ -3,18 +3,21 @@ from dataclasses import replace
 
 import page
 from machine import OTHERS_MAX, STOLEN_MAX
-from result import Results
-from sections import PUBLISHED
+from result import Results, Row
+from sections import PUBLISHED, TABLES
 
 SECONDS_MIN, ROUNDS_MIN = 5, 3
-# The rows that the front page repeats, and their names there. Cairn's worst row must be among them.
+# The rows that the front page repeats, and their names there. Cairn's worst row joins them.
 HEADLINES = {
     "puts, etcd's Go client": "cluster: durable puts, etcd's Go client",
-    "gets": "embedded: gets",
+    "YCSB's mixes, 500,000 keys": "embedded: YCSB's mixes (mean), 500,000 keys",
+    "YCSB's mixes, 5,000,000 keys": "embedded: YCSB's mixes (mean), 5,000,000 keys",
     "durable puts": "embedded: durable puts",
-    "items of a first scan": "embedded: items of a first scan",
     "disk space": "embedded: disk space",
 }
+# The tables that compare Cairn with a store of its own kind, and what the front page calls each.
+KINDS = {"etcd": "cluster", "redis": "one node", "mixes": "embedded", "each-mix": "embedded",
+         "embedded": "embedded"}
 
 
 def objection(results: Results, name: str) -> str:
@@ -45,10 +48,23 @@ def of_other_versions(results: Results, names: list[str]) -> dict[str, str]:
             for name, version in versions.items() if version != last}
 
 
+def table_of(row: Row) -> str:
+    return row.table or PUBLISHED[row.section].table
+
+
+def merit(row: Row) -> float:
+    """Is below 1 if Cairn loses, whether more or less is better."""
+    ratio = row.ratio or 1
+    return 1 / ratio if row.lower_is_better else ratio
+
+
 def with_headlines(document: str, results: Results, names: list[str]) -> str:
     """Fills the front page's table from results that with_results() has accepted."""
     rows = {row.work: row for row in results.measured() if row.section in names}
     shown = {title: rows[work] for work, title in HEADLINES.items() if work in rows}
+    worst = min((row for row in rows.values() if table_of(row) in KINDS), key=merit, default=None)
+    if worst and merit(worst) < 1 and worst.work not in HEADLINES:
+        shown[f"{KINDS[table_of(worst)]}: {worst.work}"] = worst
     return page.replaced(document, page.headlines(shown), "headlines")
 
 
@@ -62,8 +78,8 @@ def with_results(document: str, results: Results, names: list[str]) -> str:
     shown = replace(results, rows=[row for row in results.measured() if row.section in names],
                     sections={name: results.sections[name] for name in names},
                     troubles=[text for text in results.troubles if text.split(":")[0] in names])
-    for table in {section.table for section in PUBLISHED.values()}:
-        rows = [row for row in shown.rows if PUBLISHED[row.section].table == table]
+    for table in TABLES:
+        rows = [row for row in shown.rows if table_of(row) == table]
         document = page.replaced(document, page.published(rows), table)
     conditions = page.conditions(shown)
     if shown.troubles:

@@ -26,6 +26,7 @@ class Row:
     value_size: int = 0           # a point of the curve over sizes of values
     cairn: str = ""               # the commit it was measured at
     others: dict = field(default_factory=dict)  # the rounds of further stores, by their names
+    table: str = ""               # of the page, if it is not the table of its section
 
     def add(self, ours, theirs, bound=None):
         self.ours.append(ours)

@@ -8,7 +8,7 @@ from against_peers import gets, mixes, one_node, puts
 from background import catch_up, compaction
 from bench import Bench
 from coordination import baseline, history, txn_and_etcd, txn_and_put
-from costs import consistency, cpu_time, io_threads
+from costs import busy_poll, consistency, cpu_time, io_threads
 from embedded import embedded
 from etcd_api import etcd_api, latency, lists, protocols
 from failover import failover
@@ -32,6 +32,9 @@ PUBLISHED = {
     "failover": Section(failover, "etcd"),
     "memory-and-restart": Section(memory_and_restart, "etcd"),
     "one-node": Section(one_node, "redis"),
+    "embedded-mixes-20k": Section(partial(beside_leveldb.mixes, keys=20_000), "mixes"),
+    "embedded-mixes-500k": Section(partial(beside_leveldb.mixes, keys=500_000), "mixes"),
+    "embedded-mixes-5m": Section(partial(beside_leveldb.mixes, keys=5_000_000), "mixes"),
     "embedded-reads": Section(beside_leveldb.reads, "embedded"),
     "embedded-puts": Section(beside_leveldb.puts, "embedded"),
     "batches": Section(beside_leveldb.batches, "embedded"),
@@ -41,9 +44,12 @@ PUBLISHED = {
     "history": Section(history, "features"),
     "https": Section(https, "features"),
     "value-files": Section(beside_leveldb.value_files, "features"),
+    "busy-poll": Section(busy_poll, "features"),
     "cpu-time": Section(cpu_time, "cpu-time"),
     "io-threads": Section(io_threads, "io-threads"),
 }
+# A row may name a table other than that of its section.
+TABLES = {section.table for section in PUBLISHED.values()} | {"each-mix", "adapter"}
 OTHERS: dict[str, Callable[[Bench], None]] = {
     "puts": puts, "gets": gets, "mixes": mixes, "lists": lists, "latency": latency,
     "protocols": protocols, "handshakes": handshakes, "consistency": consistency,

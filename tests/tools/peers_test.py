@@ -25,7 +25,7 @@ import turns  # noqa: E402
 from bench import Bench  # noqa: E402
 from machine import Failed  # noqa: E402
 from result import Conditions, Results, Row  # noqa: E402
-from sections import PUBLISHED  # noqa: E402
+from sections import PUBLISHED, TABLES  # noqa: E402
 
 MACHINE = {"cpu": "a <fast> & small CPU", "cores": 2, "memory_mib": 1024, "kernel": "6",
            "filesystem": "ext4", "etcd": "3.5.1", "redis": "7.0.1", "wrk": "4.1.0",
@@ -156,16 +156,18 @@ class Rounds(unittest.TestCase):
         with mock.patch("beside_leveldb.measure", return_value=found), self.assertRaises(Failed):
             beside_leveldb.disk_space(self.bench)
 
-    def test_each_headline_is_a_row_that_a_section_makes(self):
+    def test_each_headline_is_a_row_that_a_section_makes_and_each_row_has_a_table(self):
         found = defaultdict(lambda: defaultdict(lambda: [1]), event_bytes=defaultdict(lambda: [0]))
         stores = ("cairn", "cairn-short-window", "leveldb", *beside_leveldb.OTHERS)
         found["directory_bytes"] = dict.fromkeys(stores, [1])
         mock.patch("beside_leveldb.measure", return_value=found).start()
         mock.patch("etcd_api.loaded_pair").start()
         mock.patch.object(self.bench, "each_round").start()
-        for name in ("etcd-api", "embedded-reads", "embedded-puts", "disk-space"):
+        for name in ("etcd-api", "embedded-mixes-500k", "embedded-mixes-5m", "embedded-reads",
+                     "embedded-puts", "disk-space"):
             PUBLISHED[name].run(self.bench)
         self.assertLessEqual(set(publish.HEADLINES), {row.work for row in self.bench.results.rows})
+        self.assertLessEqual({row.table for row in self.bench.results.rows}, {"", *TABLES})
 
     def test_sides_take_turns_in_who_begins(self):
         order = []
@@ -226,7 +228,7 @@ class Pages(unittest.TestCase):
 
 class Publishing(unittest.TestCase):
     def setUp(self):
-        tables = {"conditions", *(section.table for section in PUBLISHED.values())}
+        tables = {"conditions", *TABLES}
         self.old = "".join(f"<!-- bench-peers --readme writes {table} -->\n<!-- up to here -->\n"
                            for table in tables)
         self.front = pathlib.Path(TOOL, "../../README.md").read_text()
@@ -273,10 +275,32 @@ class Publishing(unittest.TestCase):
         self.assertRegex(said, "etcd-api: .*Cairn older.*\n.*failover.* 2 of the 3 rounds")
 
     def test_the_front_page_gets_its_rows_in_two_digits_and_keeps_no_older_one(self):
-        self.found.rows.append(Row("embedded-reads", "gets", "1/s", "LevelDB",
-                                   ours=[346_000] * 3, theirs=[234_000] * 3))
+        self.found.rows.append(Row("embedded-puts", "durable puts", "1/s", "LevelDB",
+                                   ours=[3460] * 3, theirs=[4940] * 3))
         self.write_page()
-        self.assertIn("- |\n| embedded: gets | 350,000/s | 230,000/s, LevelDB |\n<!--", self.front)
+        self.assertIn("- |\n| embedded: durable puts | 3,500/s | 4,900/s, LevelDB |\n<!--",
+                      self.front)
+
+    def test_the_front_page_gets_the_worst_row_beside_a_store_of_the_same_kind(self):
+        def add(section, work, ours, **more):
+            self.found.rows.append(Row(section, work, "1/s", "X", ours=[ours] * 3,
+                                       theirs=[10] * 3, **more))
+        add("embedded-puts", "at a follower", 1, table="adapter")
+        add("history", "history on", 1)
+        add("embedded-mixes-5m", "scans", 4, table="each-mix")
+        add("batches", "loads", 5)
+        self.write_page()
+        self.assertIn("- |\n| embedded: scans | 4.0/s | 10/s, X |\n<!--", self.front)
+        add("failover", "starts", 30, lower_is_better=True)
+        self.write_page()
+        self.assertIn("- |\n| cluster: starts | 30/s | 10/s, X |\n<!--", self.front)
+
+    def test_a_row_may_name_another_table_than_its_section(self):
+        self.found.rows.append(Row("embedded-puts", "a call", "1/s", "LevelDB", ours=[2] * 3,
+                                   theirs=[1] * 3, table="adapter"))
+        text = self.write_page()[2]
+        self.assertRegex(text, r"writes adapter -->[^<]*a call")
+        self.assertEqual(text.count("a call"), 1)
 
     def test_the_front_page_gives_a_size_in_its_own_unit(self):
         self.found.rows.append(Row("disk-space", "disk space", "MB", "LevelDB",
