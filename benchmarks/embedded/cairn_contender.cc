@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <stdexcept>
+#include <thread>
 #include <utility>
 
 #include "benchmarks/embedded/contender.h"
@@ -10,13 +11,29 @@
 namespace cairn::embedded {
 namespace {
 
+/// Cairn refuses a write that compactions hold up beyond its timeout, where LevelDB blocks for as
+/// long as they take. So such a write is repeated for up to a minute, and the wait counts as its
+/// time.
+template <class Write>
+void write_until_taken(const Write& write) {
+  using std::chrono::steady_clock;
+  auto result = write();
+  if (result) return;
+  const steady_clock::time_point end = steady_clock::now() + std::chrono::minutes{1};
+  while (!result && result.error() == kv::Errc::kOverloaded && steady_clock::now() < end) {
+    std::this_thread::sleep_for(std::chrono::milliseconds{1});
+    result = write();
+  }
+  (void)result.value();
+}
+
 class CairnContender final : public Contender {
  public:
   explicit CairnContender(kv::Options options)
       : store_(kv::Store::open(std::move(options)).value()) {}
 
   void put(std::string_view key, std::string_view value) override {
-    (void)store_.put(key, value).value();
+    write_until_taken([&] { return store_.put(key, value); });
   }
   std::string get(std::string_view key) override {
     std::optional<kv::Item> item = store_.get(key).value();
@@ -26,7 +43,7 @@ class CairnContender final : public Contender {
   void write_batch(std::span<const Record* const> records) override {
     kv::WriteBatch batch;
     for (const Record* record : records) batch.put(record->key, record->value);
-    (void)store_.write(batch).value();
+    write_until_taken([&] { return store_.write(batch); });
   }
   std::uint64_t scan() override {
     std::uint64_t sum = 0;
