@@ -209,7 +209,7 @@ void Shutdown::on_report(const Error& error) {
 void Shutdown::reopen_with_room() {
   parts_.runtime.after(kRoomLook, [this] {
     if (parts_.life.stop_requested()) return;
-    if (parts_.disk.lets_start() && parts_.log_rescue.lets_close())
+    if (parts_.disk.lets_start() && parts_.log_rescue.lets_reopen())
       return parts_.runtime.seams().reopen();
     if (parts_.life.lacks_room()) parts_.upkeep.log().drop_flushed();
     reopen_with_room();

@@ -243,6 +243,24 @@ TEST(SimLostLog, AfterAFailedFlush_WithNothingToCopy_TheNodeServesReads_AndSaysH
   }
 }
 
+TEST(SimLostLog, AfterAFailedFlush_ALogThatCannotBeRead_KeepsTheNodeFromReopening) {
+  // While a quota lasts, the node cannot tell a bad sector from a bad disk.
+  for (const bool quota_lasts : {false, true}) {
+    LostLog s(1);
+    s.world.allow_failure(1);
+    const LifeId life = s.world.life_of(1);
+    s.world.disk(1).set_capacity(1);
+    (void)s.world.request(1, CompactRequest{});
+    ASSERT_TRUE(s.world.run_until([&] { return s.logged("reopens its data"); }, seconds{5}));
+    s.world.disk(1).set_bad_sector(s.oldest(1), 1'000);
+    if (!quota_lasts) s.world.disk(1).set_capacity(0);
+    s.world.run_for(seconds{20});
+    ASSERT_EQ(s.world.life_of(1), life) << "reopening would drop the only copy";
+    EXPECT_TRUE(s.logged("save the keys"));
+    s.expect_all(1, LostLog::kKeys);
+  }
+}
+
 TEST(SimLostLog, UntilItsLogIsWhole_AFollowerAcknowledgesNothing) {
   LostLog s(3);
   (void)s.ask(1, MoveLeaderRequest{0, 2});

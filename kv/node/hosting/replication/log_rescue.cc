@@ -4,6 +4,8 @@
 #include <chrono>
 #include <utility>
 
+#include "wal/shortage.h"
+
 namespace cairn::kv {
 namespace {
 
@@ -13,10 +15,21 @@ constexpr Micros kRescueRetryEvery = std::chrono::milliseconds{250};
 /// not end at the first failure.
 constexpr unsigned kFailedCopiesMax = 8;
 constexpr std::uint64_t kLogCopiedWholeBytesMax = 16u << 20;
+constexpr std::uint64_t kLogCheckStepBytes = 256u << 10;
 
 constexpr const char* kRescueNeedsRoom =
     "; the node needs room on its disk to save its data, and refuses writes until then: free some "
     "space outside its directory, and do not stop it";
+
+/// Reads all that is durable in the log. If it fails for damage, `damage` names the place.
+wal::Result<void> check_whole_log(const wal::Wal& log, std::string* damage) {
+  for (auto check = log.check_segment(0); check;) {
+    const wal::Result<std::uint64_t> read = check->go_on(kLogCheckStepBytes, damage);
+    if (!read) return read.error();
+    if (*read == 0) check = log.check_segment(check->sequence());
+  }
+  return {};
+}
 
 }  // namespace
 
@@ -32,6 +45,22 @@ bool LogRescue::lets_close() {
   if (state_ == State::kIdle && may_write())
     if (const auto lost = directory_.lost_segment(storage_.wal())) segment_lost(*lost);
   return state_ == State::kIdle;
+}
+
+/// A node must not drop its memory for a log that it cannot read. Nothing else would find that out,
+/// because the scrub rests while the node waits for room.
+bool LogRescue::lets_reopen() {
+  if (!lets_close()) return false;
+  if (!may_write()) return true;
+  std::string damage;
+  const wal::Result<void> read = check_whole_log(storage_.wal(), &damage);
+  if (!damage.empty()) {
+    log_damaged(damage);
+  } else if (!read && !wal::is_shortage(read.error())) {
+    cause_ = "the log could not be read: " + read.error().message();
+    strand();
+  }
+  return read.has_value();
 }
 
 /// After an I/O error the disk is not trusted with anything. A full disk is no such error.
