@@ -9,7 +9,7 @@ from machine import Failed
 from servers import BIN
 
 OTHERS = {"rocksdb": "RocksDB", "lmdb": "LMDB"}
-READ_SHARE, WRITE_SHARE, MIX_SHARE = 0.4, 0.6, 0.15  # of --seconds, for one store's turn
+READ_SHARE, WRITE_SHARE, MIX_SHARE = 0.4, 0.6, 0.12  # of --seconds, for one store's turn
 MIXES = {"a": "A: half updates", "b": "B: 5 % updates", "c": "C: gets", "d": "D: the latest keys",
          "e": "E: short scans", "f": "F: get and update"}
 ADAPTERS = {"adapter": "the adapter alone", "adapter-follower": "at a follower of three"}
