@@ -7,7 +7,7 @@ from coordination import add_rounds
 from servers import Cairn
 from sharding import partitioned, put_load, settle_and_load
 from thread_costs import nanoseconds_by_thread
-from turns import Side, add_turns, loads_in_turns
+from turns import Side, loads_in_turns
 
 Costs = list[dict[str, float]]  # for each node, the microseconds of a request by thread
 
@@ -26,13 +26,17 @@ def consistency(bench: Bench) -> None:
 
 
 def busy_poll(bench: Bench) -> None:
+    """The sides are not stopped in short turns, because a loop that loses its core backs off."""
+    def rate(cluster: Cairn) -> float:
+        return bench.kvbench(cluster.leaders_door(), "--workload", "get", "--clients", 1,
+                             "--keys", bench.keys(100_000))["ops_per_second"]
+
     row = bench.row("linearizable gets of a lone client, with polling", "1/s",
                     "`--busy-poll=false`", 2.5)
-    load = ["--workload", "get", "--clients", 1, "--keys", bench.keys(100_000), "--no-load"]
     with bench.running(Cairn(bench.base, 3, name="polls"),
                        Cairn(bench.base, 3, ["--busy-poll=false"], "sleeps")) as (polls, sleeps):
         settle_and_load(bench, polls, sleeps)
-        add_turns(bench, row, Side(polls, load), Side(sleeps, load))
+        add_rounds(bench, row, partial(rate, polls), partial(rate, sleeps))
 
 
 def costs_of(bench: Bench, sides: list[Side]) -> list[Costs]:
