@@ -71,6 +71,7 @@ cairn_library(kv_node
   watch/change_record.cc
   watch/event_files.cc
   watch/event_log.cc
+  watch/event_log_notes.cc
   watch/event_reader.cc
   watch/merged_watches.cc
   watch/poll.cc

@@ -26,7 +26,8 @@ void add_watch_metrics(const Services& parts, Samples& out) {
   out.counter("cairn_watch_compacted_total", "watches that ended as compacted", counted.compacted);
   out.counter("cairn_watch_refused_total", "requests for events beyond watchers_max",
               counted.refused);
-  out.gauge("cairn_event_log_file_bytes", "bytes of events on disk", double(log.file_bytes));
+  out.gauge("cairn_event_log_file_bytes", "bytes of events on disk",
+            double(log.file_bytes + log.whole_file_bytes));
   out.gauge("cairn_event_log_memory_bytes", "bytes of events in memory", double(log.memory_bytes));
   out.counter("cairn_event_log_failures_total", "failed reads and writes of the event log",
               log.failures);

@@ -186,6 +186,14 @@ wal::Result<void> EventFiles::save_whole(const char* name, std::string_view byte
   return done ? files_.sync_directory(directory_) : done;
 }
 
+std::uint64_t EventFiles::whole_bytes() const {
+  std::uint64_t bytes = 0;
+  for (const char* name : {kSummaries, kFormerReplicas})
+    for (const char* suffix : {"", ".new"})
+      if (const auto size = files_.file_size(directory_ + name + suffix)) bytes += *size;
+  return bytes;
+}
+
 wal::Result<void> EventFiles::begin_file() {
   if (auto made = make_directory(); !made) return made;
   auto file = files_.open(path_of(last_number_ + 1), wal::OpenMode::kCreateTruncate);

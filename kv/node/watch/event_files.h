@@ -73,6 +73,8 @@ class EventFiles {
   [[nodiscard]] std::string load_whole(const char* name) const;
   /// Replaces the file atomically, and syncs it.
   [[nodiscard]] wal::Result<void> save_whole(const char* name, std::string_view bytes);
+  /// Measures these files, together with what a failed save_whole() has left.
+  [[nodiscard]] std::uint64_t whole_bytes() const;
 
   /// Reads a block. Any thread may call this. Fails with errc::bad_message if the bytes do not
   /// match their hash.

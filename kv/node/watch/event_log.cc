@@ -72,6 +72,7 @@ EventLog::EventLog(wal::FileSystem& files, std::string directory, std::uint64_t 
   first_in_memory_ = first_unwritten_ = end();
   oldest_file_ = files_.empty() ? 0 : files_.oldest();
   metrics_.file_bytes = files_.bytes();
+  metrics_.whole_file_bytes = files_.whole_bytes();
   summaries_ = std::make_shared<const Summaries>(
       summaries_in(keeps_summaries_ ? files_.load_whole(EventFiles::kSummaries) : ""));
   former_replicas_ = decode_former_replicas(files_.load_whole(EventFiles::kFormerReplicas));
@@ -180,30 +181,6 @@ void EventLog::seal(GroupEvents& events) {
   unwritten_bytes_ += block.head.size;
   metrics_.memory_bytes += block.capacity;
   grown_.store(true, std::memory_order_relaxed);
-}
-
-void EventLog::note_former_replica(raft::GroupId group, std::optional<FormerReplica> replica) {
-  const std::lock_guard lock(mutex_);
-  former_replicas_.erase(group);
-  if (replica) former_replicas_.emplace(group, std::move(*replica));
-  former_replicas_unsaved_ = true;
-}
-
-std::optional<FormerReplica> EventLog::former_replica(raft::GroupId group) const {
-  const std::lock_guard lock(mutex_);
-  const auto found = former_replicas_.find(group);
-  return found != former_replicas_.end() ? std::optional(found->second) : std::nullopt;
-}
-
-void EventLog::save_former_replicas() {
-  std::unique_lock lock(mutex_);
-  if (!std::exchange(former_replicas_unsaved_, false)) return;
-  const std::string bytes = encode_former_replicas(former_replicas_);
-  lock.unlock();
-  if (files_.save_whole(EventFiles::kFormerReplicas, bytes)) return;
-  lock.lock();
-  former_replicas_unsaved_ = true;
-  ++metrics_.failures;
 }
 
 void EventLog::distrust(raft::GroupId group) {
@@ -341,7 +318,7 @@ void EventLog::summarise(std::uint64_t before) {
     append_le<std::uint32_t>(bytes, group);
     summary.append_to(bytes);
   }
-  const bool failed = has_room && !files_.save_whole(EventFiles::kSummaries, bytes);
+  const bool failed = has_room && !save_whole(EventFiles::kSummaries, bytes);
   auto published = std::make_shared<const Summaries>(std::move(summaries));
 
   lock.lock();

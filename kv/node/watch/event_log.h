@@ -59,7 +59,8 @@ class EventLog final : public ChangeSink {
     std::string_view bytes;
   };
   struct Metrics {
-    std::uint64_t file_bytes = 0;
+    std::uint64_t file_bytes = 0;        // of the blocks' files, which Limits::file_bytes bounds
+    std::uint64_t whole_file_bytes = 0;  // of the summaries and the notes of former replicas
     std::uint64_t memory_bytes = 0;
     std::uint64_t failures = 0;  // of reads and writes
   };
@@ -184,6 +185,7 @@ class EventLog final : public ChangeSink {
   void summarise(std::uint64_t before) CAIRN_REQUIRES(writing_);
   void drop_expired() CAIRN_REQUIRES(writing_);
   void save_former_replicas() CAIRN_REQUIRES(writing_);
+  [[nodiscard]] bool save_whole(const char* name, std::string_view bytes) CAIRN_REQUIRES(writing_);
 
   Limits limits_ CAIRN_GUARDED_BY(mutex_);
   const std::size_t block_bytes_;

@@ -234,6 +234,28 @@ TEST(Watch, BeyondTheWindow_IsCompacted_AndItsFilesGo) {
   EXPECT_EQ(story.read(1, idle), Lines{"b=2"}) << "an old cursor that has missed nothing";
 }
 
+TEST(Watch, SummaryOfExpiredEvents_CountsInTheMetric_AlsoAfterARestart) {
+  WatchStory story(1, 1, [](Options& o) {
+    o.watch_window = seconds{8};
+    o.etcd = "127.0.0.1:2379";
+  });
+  ASSERT_TRUE(story.up());
+  story.put_many(1, 0, 20);
+  story.world.run_for(seconds{20});
+  const auto summary = story.world.disk(1).file_size("node/events/summary");
+  ASSERT_TRUE(summary && *summary > 0);
+  const auto expect_all_counted = [&story] {
+    wal::MemoryFileSystem& disk = story.world.disk(1);
+    const std::vector<std::string> names = disk.list("node/events").value();
+    std::uint64_t bytes = 0;
+    for (const std::string& name : names) bytes += disk.file_size("node/events/" + name).value();
+    EXPECT_EQ(story.metric(1, "cairn_event_log_file_bytes"), bytes);
+  };
+  expect_all_counted();
+  ASSERT_TRUE(story.world.stop(1) && story.up());
+  expect_all_counted();
+}
+
 // Hazard K10.
 TEST(Watch, SlowWatcher_ReadsFromFiles_UntilTheBytesAreExceeded) {
   constexpr std::uint64_t kKept = 400'000;
