@@ -29,6 +29,7 @@ cairn_library(sim
   operators/offline.cc
   operators/reshards.cc
   operators/rollbacks.cc
+  operators/unsynced_writes.cc
   operators/upgrades.cc
   oracles/backup_items.cc
   oracles/backup_pasts.cc
@@ -93,6 +94,7 @@ target_include_directories(cairn_sim PUBLIC
   $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>
   $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
 cairn_compile_alone(operators/continuous_backup.cc oracles/backup_pasts.cc oracles/kept_backups.cc)
+cairn_compile_alone(operators/unsynced_writes.cc)
 cairn_compile_alone(oracles/durable_tail.cc oracles/model.cc report/report.cc)
 target_link_libraries(cairn_sim PUBLIC cairn::kv cairn::kv_node
   cairn::kv_offline cairn::net cairn::wal cairn::raft

@@ -20,6 +20,7 @@
 #include "kv/sim/operators/mishaps.h"
 #include "kv/sim/operators/reshards.h"
 #include "kv/sim/operators/rollbacks.h"
+#include "kv/sim/operators/unsynced_writes.h"
 #include "kv/sim/operators/upgrades.h"
 #include "kv/sim/oracles/holdings_check.h"
 #include "kv/sim/oracles/ledger.h"
@@ -40,7 +41,7 @@ using std::chrono::seconds;
 
 constexpr Time kDigestsEvery{400'000};
 
-WorldOptions world_options(const Plan& plan, ConfigChanges* config) {
+WorldOptions world_options(const Plan& plan, ConfigChanges* config, const Storage* storage) {
   WorldOptions o;
   o.seed = plan.request.seed;
   o.nodes = plan.nodes;
@@ -57,8 +58,10 @@ WorldOptions world_options(const Plan& plan, ConfigChanges* config) {
   o.commit_page_bytes = plan.commit_page_bytes;
   o.members_apply_on_loop = plan.request.seed % 4 == 0;
   o.merge_bytes_per_second = plan.merge_bytes_per_second;
-  o.adjust = [&plan, config](Options& options) {
-    options.caller_syncs = options.peer.empty() && plan.request.seed % 2 == 0;
+  o.adjust = [&plan, config, storage](Options& options) {
+    options.storage = *storage;
+    options.caller_syncs =
+        *storage == Storage::kDurable && options.peer.empty() && plan.request.seed % 2 == 0;
     options.partitions = plan.options.partitions;
     options.replicas = plan.options.replicas;
     options.segment_bytes = plan.options.segment_bytes;
@@ -113,7 +116,7 @@ class Run {
  public:
   Run(const Plan& plan, const std::vector<Observer*>& watchers)
       : plan_(plan),
-        world_(world_options(plan, &config_)),
+        world_(world_options(plan, &config_, &storage_)),
         nemesis_(world_, plan),
         upgrades_(world_, plan),
         ledger_(
@@ -241,11 +244,16 @@ class Run {
     if (plan_.copies) play_copies();
     if (plan_.loses_files) {
       leave_to_operator();
-      play_lost_files(world_, lost_files_);
+      play_lost_files(world_, operator_probes_);
     }
     if (plan_.backs_up) {
       leave_to_operator();
       backup_probes_ = play_continuous_backup(world_);
+    }
+    if (plan_.nodes == 1 && plan_.request.profile == "swarm" && plan_.levels != Levels::kOldest) {
+      leave_to_operator();
+      storage_ = Storage::kBackgroundSync;
+      operator_probes_["unsynced-writes-lost"] = play_unsynced_writes(world_);
     }
   }
 
@@ -359,7 +367,7 @@ class Run {
     r.probes = probes_.counts();
     r.probes.insert(reshards_.probes().begin(), reshards_.probes().end());
     r.probes.insert(workloads_.probes().begin(), workloads_.probes().end());
-    r.probes.insert(lost_files_.begin(), lost_files_.end());
+    r.probes.insert(operator_probes_.begin(), operator_probes_.end());
     r.probes.merge(backup_probes_);
     add_probes(r.probes);
     r.plan = plan_.describe();
@@ -435,6 +443,7 @@ class Run {
   const Plan& plan_;
   Probes probes_;
   std::map<std::string, std::uint64_t> backup_probes_;
+  Storage storage_ = Storage::kDurable;  // from each node's next start on
   World world_;
   InvariantRecorder invariants_{world_};
   Nemesis nemesis_;
@@ -448,7 +457,7 @@ class Run {
   Workloads workloads_;
   Liveness liveness_;
   RollbackOutcome rollbacks_;
-  std::map<std::string, std::uint64_t> lost_files_;  // probes
+  std::map<std::string, std::uint64_t> operator_probes_;
   bool outage_played_ = false, links_broken_ = false;
   std::size_t spares_killed_ = 0, nodes_lost_ = 0;
   std::uint64_t value_files_checked_ = 0;

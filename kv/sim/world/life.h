@@ -9,6 +9,7 @@
 
 #include "kv/sim/world/world.h"
 #include "raft/invariants.h"
+#include "wal/deferred_syncs.h"
 
 namespace cairn::kv::sim {
 
@@ -87,6 +88,7 @@ struct World::Life {
   std::map<raft::GroupId, GroupEvent::State> seen;  // of its groups, by observers
   std::map<raft::GroupId, raft::InvariantWatch> cores;
   std::unique_ptr<SimTransport> transport;
+  std::optional<wal::DeferredSyncs> deferred_syncs;           // with Storage::kBackgroundSync
   std::map<std::uint64_t, std::shared_ptr<Pending>> pending;  // by number: calls without an answer
   std::shared_ptr<Node> node;
 };

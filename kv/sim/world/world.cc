@@ -151,6 +151,10 @@ NodeSeams World::seams_of(Member& member) {
   Life& life = *member.life;
   NodeSeams seams;
   seams.files = seams.read_retries = &member.read_retries;
+  if (member.adjusted.storage == Storage::kBackgroundSync) {
+    const std::shared_ptr<wal::FileSystem> unowned(std::shared_ptr<void>(), seams.files);
+    seams.files = seams.deferred_syncs = &life.deferred_syncs.emplace(unowned, "node/wal");
+  }
   seams.clock = &life.shown_clock;
   seams.transport = life.transport.get();
   seams.loop = &life.home;
