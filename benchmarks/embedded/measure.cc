@@ -1,7 +1,6 @@
 #include "benchmarks/embedded/measure.h"
 
 #include <algorithm>
-#include <ctime>
 #include <filesystem>
 #include <functional>
 #include <iostream>
@@ -30,15 +29,6 @@ Measurement repeated(std::chrono::milliseconds time, const std::function<Measure
     cpu_us += one.cpu_us;
   } while (Clock::now() < end);
   return {passes / seconds, cpu_us / passes};
-}
-
-/// Waits up to five seconds, so that one store's merges do not slow the next store's turn.
-void await_background_work() {
-  for (int look = 0; look < 50; ++look) {
-    const std::clock_t before = std::clock();
-    std::this_thread::sleep_for(std::chrono::milliseconds{100});
-    if (std::clock() - before < CLOCKS_PER_SEC / 100) return;
-  }
 }
 
 std::size_t load(Contender& store, std::span<const Record* const> records) {
@@ -115,7 +105,7 @@ class Run {
     row.stores.resize(count);
     for (std::size_t round = 0; round < plan_.rounds; ++round) {
       for (std::size_t turn = 0; turn < count; ++turn) {
-        await_background_work();
+        await_background_work(std::chrono::seconds{5});  // or one store's merges slow the next
         row.stores[(round + turn) % count].push_back(once((round + turn) % count));
       }
     }

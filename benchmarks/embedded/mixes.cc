@@ -189,7 +189,11 @@ std::vector<Row> measure_mixes(const Plan& plan) {
   const Scratch loaded;
   for (const Entrant& entrant : plan.stores) {
     std::cerr << "loading " << entrant.name << " for the mixes ...\n";
-    load_shuffled(*entrant.open(loaded / entrant.name, Sync::kLater), plan.keys, values);
+    const ContenderPtr store = entrant.open(loaded / entrant.name, Sync::kLater);
+    load_shuffled(*store, plan.keys, values);
+    // A store must not be closed while it throttles writes, as LevelDB does at the end of a load.
+    // Every round's first mix would measure only that stall, and distort the mean.
+    await_background_work(std::chrono::seconds{20});
   }
   std::vector<Row> rows;
   for (const Mix& mix : kMixes)

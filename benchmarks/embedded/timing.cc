@@ -2,6 +2,7 @@
 
 #include <ctime>
 #include <future>
+#include <thread>
 #include <vector>
 
 namespace cairn::embedded {
@@ -15,6 +16,14 @@ Measurement timed(const std::function<std::size_t()>& work) {
   const std::chrono::duration<double> took = steady_clock::now() - begun;
   const double cpu_seconds = static_cast<double>(std::clock() - cpu) / CLOCKS_PER_SEC;
   return {items / took.count(), cpu_seconds * 1e6 / items};
+}
+
+void await_background_work(std::chrono::seconds most) {
+  for (const auto end = steady_clock::now() + most; steady_clock::now() < end;) {
+    const std::clock_t before = std::clock();
+    std::this_thread::sleep_for(std::chrono::milliseconds{100});
+    if (std::clock() - before < CLOCKS_PER_SEC / 100) return;
+  }
 }
 
 Measurement in_threads(unsigned threads, std::chrono::milliseconds time, unsigned steps_per_look,

@@ -13,6 +13,9 @@ namespace cairn::embedded {
 /// `work` returns how many items it has handled.
 Measurement timed(const std::function<std::size_t()>& work);
 
+/// Waits until this process is nearly idle, but no longer than `most`.
+void await_background_work(std::chrono::seconds most);
+
 /// What one thread of in_threads() has for itself.
 struct Worker {
   unsigned number;  // from 0
