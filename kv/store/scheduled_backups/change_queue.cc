@@ -248,7 +248,7 @@ void ChangeQueue::remove_superseded_files() {
       // requested.
       if (shipping_.is_running() || last_ship_) return;
       if (context_.view.changes.shipped_upto <= closed_.front().begin.after)
-        report_backup_hole(context_, closed_.front().begin.quiet, "an unshipped file gave way");
+        report_backup_hole(context_, closed_.front().begin.quiet, "an unshipped file was deleted");
       context_.requests.make(FullBackupRequests::Kind::kBase);
       closed_.pop_front();
     } else if (plan_.ship) {

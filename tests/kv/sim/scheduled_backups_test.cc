@@ -139,7 +139,7 @@ TEST(ScheduledBackups, BackupsForRoomPushNoRegularOneOut_WhileShippingFails) {
     s.await([&] { return s.files(".cairn").back() != newest; });
     s.world.run_for(seconds{10});
   }
-  EXPECT_TRUE(s.has_logged("an unshipped file gave way"));
+  EXPECT_TRUE(s.has_logged("an unshipped file was deleted"));
   EXPECT_EQ(list_full_backups(s.world.disk(1), "b", s.view().cluster).value().regular, regular);
 }
 

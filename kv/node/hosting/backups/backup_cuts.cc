@@ -21,7 +21,7 @@ namespace {
 /// passes the chosen revision before the request to keep its state reaches it.
 constexpr std::chrono::milliseconds kFirstCutLead{25};
 constexpr unsigned kCutAttemptsMax = 9;
-constexpr unsigned kCutsOvertakenMax = 32;
+constexpr unsigned kRepeatsAfterSplitsMax = 32;
 constexpr Micros kCutStepWithin = std::chrono::seconds{10};
 /// The timeout for asking all partitions. It is short, so that the client learns which partition
 /// has no leader before its own timeout ends the call.
@@ -60,7 +60,7 @@ struct BackupCuts::Taking {
   unsigned attempts = 0;
   /// The attempts that were repeated because they had missed a partition that a split has just
   /// added.
-  unsigned overtaken = 0;
+  unsigned repeats_after_splits = 0;
   /// Takes the snapshot at the newest revision instead of ahead of it. It is set after a full disk
   /// has failed an attempt: every partition must close the snapshot's revision, and one that cannot
   /// write to its log can close only revisions that its node has already reached.
@@ -97,7 +97,8 @@ void BackupCuts::mark(const TakingPtr& taking, const std::shared_ptr<Cut>& cut) 
                         std::size_t, raft::GroupId group, Callback<void> kept) {
     const auto here = [this, cut, group](const PeerTask&, Callback<NodeNumber> done) {
       keep_here(cut->name, group, cut->revision, [done = std::move(done)](const Result<void>& own) {
-        own ? done(raft::kNobody) : done(own.error());
+        if (!own) return done(own.error());
+        done(raft::kNobody);
       });
     };
     PeerTask task{RequestKind::kBackupCut,
@@ -181,7 +182,8 @@ void BackupCuts::confirm(const TakingPtr& taking, const CutPtr& cut) {
           return partition.joined_at <= cut->revision && !cut->holders.contains(partition.group);
         };
         if (std::ranges::none_of(map_.partitions(), is_missing)) return end(taking, cut);
-        if (++taking->overtaken > kCutsOvertakenMax) return end(taking, keys_moved());
+        if (++taking->repeats_after_splits > kRepeatsAfterSplitsMax)
+          return end(taking, keys_moved());
         // Each counted attempt doubles how far ahead the revision is chosen, which would leave more
         // time for yet another partition to join. So do not count this one.
         --taking->attempts;
@@ -241,7 +243,8 @@ void BackupCuts::serve_peer(std::string_view body, Callback<std::string> done) {
     return done(std::string());
   }
   auto answer = [done = std::move(done)](const Result<void>& kept) {
-    kept ? done(std::string()) : done(kept.error());
+    if (!kept) return done(kept.error());
+    done(std::string());
   };
   if (request->completes) return complete_here(request->name, request->group, std::move(answer));
   keep_here(request->name, request->group, request->revision, std::move(answer));
@@ -276,12 +279,12 @@ void BackupCuts::tick(bool disk_is_low) {
     tell_holders(owned.copy, true);
   }
   for (auto at = kept_.begin(); at != kept_.end();) {
-    const bool gives_way = at->second.grace.is_over(disk_is_low, now, data_);
-    if (gives_way)
+    const bool needs_space = at->second.grace.is_over(disk_is_low, now, data_);
+    if (needs_space)
       runtime_.log(LogLine::Level::kWarning,
                    "a backup was ended to free space on the nearly full disk: start it again");
-    at = gives_way || at->second.renewed + kKeptWithoutRenewal < now ? kept_.erase(at)
-                                                                     : std::next(at);
+    at = needs_space || at->second.renewed + kKeptWithoutRenewal < now ? kept_.erase(at)
+                                                                       : std::next(at);
   }
 }
 
