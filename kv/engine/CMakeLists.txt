@@ -2,6 +2,7 @@
 cairn_library(kv_engine
   storage/leveldb/block_cache.cc
   storage/leveldb/compression.cc
+  storage/common/crc32c.cc
   storage/cursor.cc
   storage/database.cc
   storage/database_compaction.cc

@@ -2,6 +2,7 @@ cairn_test(kv_engine_test
   TIMEOUT 600
   LIBS cairn::kv_engine cairn::kv_command cairn::kv_placement cairn::raft cairn::wal leveldb::leveldb
   SOURCES
+    ../storage/block_checksum_test.cc
     ../storage/database_test.cc
     ../storage/deletion_guard_test.cc
     ../storage/env_test.cc

@@ -13,6 +13,7 @@ namespace {
 
 using CachedBlocks = ItemsOnDisk;
 using CachedPages = ItemsOnDisk;
+using CachedRecords = ItemsOnDisk;
 
 TEST_F(CachedBlocks, OfRemovedTables_AreDropped) {
   open();
@@ -26,15 +27,55 @@ TEST_F(CachedBlocks, OfRemovedTables_AreDropped) {
 }
 
 TEST_F(CachedPages, RepeatedScan_ReadsNoBlock_AndKeepsItsRecordsOnce) {
+  // A scan caches blocks too, until it has proved to be long.
+  constexpr std::uint64_t kFirstBlocksBytes = 24U << 10;
   open();
   ASSERT_TRUE(write_run(0, 'a') && flush());
   const Items first = scan();
   const std::uint64_t blocks = database_->garbage().metrics().blocks_read;
   EXPECT_EQ(scan(), first);
   EXPECT_EQ(database_->garbage().metrics().blocks_read, blocks);
-  EXPECT_LT(database_->cached_bytes(), database_->all_table_bytes() * 11 / 10);
+  EXPECT_LT(database_->cached_bytes(), database_->all_table_bytes() + kFirstBlocksBytes);
   ASSERT_TRUE(write_run(1, 'a') && flush());
-  EXPECT_LT(database_->cached_bytes(), 16u << 10) << "a flush drops all pages";
+  EXPECT_LT(database_->cached_bytes(), kFirstBlocksBytes) << "a flush drops all pages";
+}
+
+TEST_F(CachedPages, ShortScans_LeaveNoGapsThatCostALaterScanMoreThanAColdCache) {
+  constexpr int kRuns = 10;
+  open();
+  for (int run = 0; run < kRuns; ++run) ASSERT_TRUE(write_run(run, 'a') && flush());
+  // Each seek at a gap between two pages asks the cache for another block.
+  const auto blocks_of_full_scan = [this] {
+    const auto asked = [this] {
+      return database_->garbage().metrics().blocks_read + database_->page_hits();
+    };
+    const std::uint64_t before = asked();
+    EXPECT_EQ(std::ssize(scan()), kRuns * kRun);
+    return asked() - before;
+  };
+  open();
+  const std::uint64_t cold = blocks_of_full_scan();
+  for (const int items : {1, 10, 30, 70}) {
+    open();
+    for (int first = 0; first < kRuns * kRun; first += items + 3)
+      ASSERT_TRUE(scan(database_->moment(), name(first), items));
+    EXPECT_LE(blocks_of_full_scan(), cold) << "after scans of " << items << " items";
+  }
+}
+
+TEST_F(CachedRecords, SpareAWriteTheTables_UntilTheirKeyChanges) {
+  options_.block_cache_bytes = 0;
+  open();
+  const std::string key = prefix_ + name(1);
+  std::string value;
+  ASSERT_TRUE(write_run(0, 'a') && flush() && database_->get_cached(key, &value));
+  const std::uint64_t reads = disk_->calls(Disk::Call::kRead);
+  EXPECT_EQ(get(key), std::string(300, 'a'));
+  EXPECT_EQ(disk_->calls(Disk::Call::kRead), reads);
+  ASSERT_TRUE(write_run(0, 'b'));
+  EXPECT_EQ(get(key), std::string(300, 'b'));
+  ASSERT_TRUE(flush());
+  EXPECT_EQ(get(key), std::string(300, 'b'));
 }
 
 TEST_F(CachedPages, OneScanForEachFlush_KeepsItsBlocksInstead) {
@@ -82,7 +123,7 @@ TEST_F(CachedPages, ScansOfAnyAge_EqualAMap_WhileFlushesRunAndPagesAreEvicted) {
       if (random() % 2 == 0) background.run_one();
       // Pages are made only while scans find them again.
       for (int again = 0; again < 30; ++again)
-        EXPECT_TRUE(scan(database_->moment(), name(500), 10));
+        EXPECT_TRUE(scan(database_->moment(), name(500), 70));
       views[random() % views.size()] = {database_->moment(), present};
       for (const auto& [moment, items] : views) {
         const std::string from = name(static_cast<int>(random() % 1300));

@@ -50,18 +50,27 @@ class Table final : public wal::File {
 };
 
 TEST(ReadAheadTest, Walk_ThroughATable_IsReadInPieces) {
-  const Table table(1'000'001, 64 * kBlock + 100);
-  for (std::size_t block = 0; block <= 64; ++block) EXPECT_TRUE(table.read(block * kBlock));
-  EXPECT_LT(table.reads, 12);
+  const Table table(1'000'001, 256 * kBlock + 100);
+  for (std::size_t block = 0; block <= 256; ++block) EXPECT_TRUE(table.read(block * kBlock));
+  EXPECT_LT(table.reads, 44);
+}
+
+TEST(ReadAheadTest, ShortWalks_ReadOnlyTheirBlocks) {
+  const Table table(1'000'006, 256 * kBlock);
+  std::string out(kBlock, '?');
+  for (const std::size_t first : {200U, 100U, 0U})
+    for (std::size_t block = first; block < first + 6; ++block)
+      EXPECT_FALSE(ReadAhead::read(table, 1'000'006, block * kBlock, out));
+  EXPECT_EQ(table.reads, 0);
 }
 
 TEST(ReadAheadTest, Walk_ThroughTablesSideBySide_MixesNothingUp) {
-  const Table low(1'000'002, 32 * kBlock), high(1'000'003, 32 * kBlock);
-  for (std::size_t block = 0; block < 32; ++block) {
+  const Table low(1'000'002, 128 * kBlock), high(1'000'003, 128 * kBlock);
+  for (std::size_t block = 0; block < 128; ++block) {
     EXPECT_TRUE(low.read(block * kBlock));
     EXPECT_TRUE(high.read(block * kBlock));
   }
-  EXPECT_LT(low.reads + high.reads, 14);
+  EXPECT_LT(low.reads + high.reads, 50);
 }
 
 TEST(ReadAheadTest, BlocksHereAndThere_AreReadByThemselves) {
@@ -74,10 +83,10 @@ TEST(ReadAheadTest, BlocksHereAndThere_AreReadByThemselves) {
 }
 
 TEST(ReadAheadTest, DamageAhead_FailsOnlyWhoReadsIt) {
-  Table table(1'000'005, 8 * kBlock);
-  table.damaged_from = 4 * kBlock;
-  for (std::size_t block = 0; block < 4; ++block) EXPECT_TRUE(table.read(block * kBlock));
-  EXPECT_FALSE(table.read(4 * kBlock));
+  Table table(1'000'005, 32 * kBlock);
+  table.damaged_from = 20 * kBlock;
+  for (std::size_t block = 0; block < 20; ++block) EXPECT_TRUE(table.read(block * kBlock));
+  EXPECT_FALSE(table.read(20 * kBlock));
 }
 
 }  // namespace

@@ -75,7 +75,8 @@ void RecordCache::keep(std::string_view key, std::string_view value, Era read_in
   const RecordHead head{static_cast<std::uint32_t>(key.size()),
                         static_cast<std::uint32_t>(value.size())};
   std::memcpy(record, &head, sizeof head);
-  std::ranges::copy(value, std::ranges::copy(key, record + sizeof head).out);
+  key.copy(record + sizeof head, key.size());
+  value.copy(record + sizeof head + key.size(), value.size());
   const auto age_order = [](std::uint64_t slot) {
     return slot == 0 ? 0 : (slot & kPositionMask) + 1;
   };

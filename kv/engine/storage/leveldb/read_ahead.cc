@@ -17,6 +17,7 @@ struct Place {
   std::uint64_t table = 0;  // 0: none
   std::uint64_t begin = 0, end = 0;
   std::unique_ptr<char[]> bytes;
+  std::size_t walked = 0;  // the bytes of the blocks that were read one by one to get here
 
   bool holds(std::uint64_t offset, std::size_t size) const {
     return offset >= begin && offset + size <= end;
@@ -33,6 +34,12 @@ struct Place {
     begin = offset;
     end = offset + *got;
     return true;
+  }
+  /// A short scan would use little of a piece, and copying the rest would cost more than all its
+  /// blocks. So pieces are read only by a walk that has already read as much as one holds.
+  bool has_or_reads(const wal::File& file, std::uint64_t offset, std::size_t size) {
+    return holds(offset, size) ||
+           (walked >= kPieceBytes && fill(file, offset) && holds(offset, size));
   }
 };
 
@@ -55,15 +62,14 @@ thread_local Places places;
 bool ReadAhead::read(const wal::File& file, std::uint64_t table, std::uint64_t offset,
                      std::span<char> out) noexcept {
   Place* place = places.find(table);
-  const bool there = place != nullptr && (place->holds(offset, out.size()) ||
-                                          (place->goes_on_at(offset) && place->fill(file, offset) &&
-                                           place->holds(offset, out.size())));
-  if (there) {
+  const bool goes_on = place != nullptr && place->goes_on_at(offset);
+  if (goes_on && place->has_or_reads(file, offset, out.size())) {
     std::copy_n(place->bytes.get() + (offset - place->begin), out.size(), out.data());
     return true;
   }
   if (place == nullptr) place = &places.replace_oldest();
   place->table = table;
+  place->walked = (goes_on ? place->walked : 0) + out.size();
   place->begin = place->end = offset + out.size();
   return false;
 }

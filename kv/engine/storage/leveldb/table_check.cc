@@ -12,9 +12,6 @@
 namespace cairn::kv {
 namespace {
 
-constexpr std::size_t kFooterBytes = 48;
-constexpr std::uint64_t kTableMagic = 0xdb4775248b80fb57;
-constexpr std::size_t kBlockTrailerBytes = 5;                // type, check
 constexpr std::uint64_t kTableBlockBytesMax = 256ull << 20;  // an index block of a huge table
 constexpr char kPlainBlock = 0, kSnappyBlock = 1;
 

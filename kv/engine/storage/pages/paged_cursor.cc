@@ -10,8 +10,10 @@ namespace {
 constexpr std::size_t kRecordPageBytes = 32u << 10;
 /// With this, a page's offsets fit 16 bits. A scan makes no more pages after a larger record.
 constexpr std::size_t kPagedRecordBytesMax = 16u << 10;
-/// A scan of fewer records leaves no page, since each gap between pages costs later scans a seek.
-constexpr std::size_t kPagedRecordsMin = 8;
+/// A later scan has to seek in LevelDB at each gap between two pages, which costs as much as
+/// reading dozens of records. So a scan of fewer records than this leaves a page only where that
+/// joins the next one, and otherwise leaves its blocks in the cache.
+constexpr std::size_t kPagedRecordsMin = 64;
 
 class ReplacingBlocks {
  public:
@@ -134,6 +136,10 @@ bool PagedCursor::take_from_tables() {
   if (!std::exchange(is_copying_, false)) {  // It stays off if memory runs out below.
     if (!wants_page()) return true;
     from_ = key_;
+  }
+  if (copied_places_.empty()) {
+    copied_.reserve(kRecordPageBytes + kPagedRecordBytesMax);
+    copied_places_.reserve(2 * kPagedRecordsMin);
   }
   const std::string_view key = key_.substr(prefix_bytes_);
   copied_places_.push_back(
