@@ -281,18 +281,21 @@ EngineResult<Answer> Applier::raise_level(Group& group, FeatureLevel level) {
   return Answer();
 }
 
-/// It pays only if all keys fit into the table and its filter, and if history does not read each
-/// replaced record anyway.
+/// A load pays only if all keys fit, and if history does not read each replaced record anyway. Keys
+/// that fit only into the table's filter spare no read when they are overwritten. They help only to
+/// tell that a key is new, so the filter counts as room only once writes have brought new keys.
 void Applier::load_metadata(Group& group, std::size_t misses) {
+  const bool gets_new_keys = group.misses_of_absent_keys >= kMissesBeforeLoad;
+  const std::size_t room = gets_new_keys ? table_.capacity() : table_.entries_max();
   // Only a call that has read the disk anyway reads the number of keys.
   if (misses != 0 && group.table_misses >= kMissesBeforeLoad && !group.needs_replaced &&
-      !group.began_empty && !std::exchange(group.tried_load, true)) {
+      !group.began_empty && !group.load && std::exchange(group.tried_load_within, room) != room) {
     const auto keys = counted_keys(database_, database_.moment(), group.id, group.record, {});
     std::size_t others = 0;  // Partitions have about as many keys each.
     groups_.for_each([&](const Group& one) {
       others += one.id != group.id && one.id != kMetadataGroup ? 1 : 0;
     });
-    if (keys && keys->value_or(UINT64_MAX) <= table_.capacity() / (others + 1))
+    if (keys && keys->value_or(UINT64_MAX) <= room / (others + 1))
       group.load = std::make_unique<MetadataLoad>(database_, table_, group.id,
                                                   group.record.generation, reader_);
   }

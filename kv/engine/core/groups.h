@@ -74,7 +74,8 @@ struct Group {
   bool began_empty = false;                 // every item has passed through the metadata table
   /// Misses of the metadata table start one load, which sets `began_empty` when it is complete.
   std::size_t table_misses = 0;
-  bool tried_load = false;
+  std::size_t misses_of_absent_keys = 0;
+  std::size_t tried_load_within = 0;  // the number of keys for which a load was last considered
   std::unique_ptr<MetadataLoad> load;
   /// No item was removed after `last_removal`. That is known only while the record's last change
   /// is `last_noted_change`: a start, a snapshot or a handover may have removed any.

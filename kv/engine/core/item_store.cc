@@ -112,7 +112,10 @@ EngineResult<MetadataTable::Entry> ItemStore::read_metadata(Group& group, std::s
   const EngineResult<bool> there = database_.get_stored(
       item_key(group, key), &value_, nullptr, group.needs_replaced ? kReadRecordKeptMax : 0);
   if (!there) return there.error();
-  if (!*there) return MetadataTable::Entry();
+  if (!*there) {
+    ++group.misses_of_absent_keys;
+    return MetadataTable::Entry();
+  }
   if (is_placed(value_)) {
     placed_key_ = key_;
     place_ = place_in(value_);

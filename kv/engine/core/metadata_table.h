@@ -76,6 +76,7 @@ class MetadataTable {
   /// Takes note of a key whose record was read some batches ago. After an eviction that record may
   /// be outdated, so the key then only counts as evicted.
   void add_loaded(const Name& name, const Entry& entry);
+  std::size_t entries_max() const { return size_max_; }
   /// Returns about how many keys it can tell from absent ones.
   std::size_t capacity() const { return size_max_ + evicted_.capacity(); }
 

@@ -270,6 +270,19 @@ TEST_F(RecallTest, MoreKeysThanTheTableHolds_NewOnesNeedNoRead_AndOldOnesKeepThe
   put_all("-second", 2);
 }
 
+TEST_F(RecallTest, MoreKeysThanTheTableHolds_AreNotLoadedForOverwrites_ButOnceNewKeysCome) {
+  constexpr unsigned kKeys = 3000;  // The table holds 1,024.
+  run(raise_level());
+  for (unsigned i = 0; i < kKeys; ++i) run(put(std::to_string(i), "v"));
+  ASSERT_TRUE(flush());
+  reopen();
+  const std::uint64_t before = engine_->metrics().garbage.blocks_read;
+  for (unsigned i = 0; i < 100; ++i) run(put(std::to_string(i), "w"));
+  EXPECT_LT(engine_->metrics().garbage.blocks_read - before, 10U);
+  for (unsigned i = 0; i < kKeys; ++i) run(put(std::to_string(i) + "-new", "v"));
+  EXPECT_LT(misses(), kKeys / 10);
+}
+
 TEST_F(PriorLogTest, Notes_MakeTheSystemReadNoPage) {
   HangingDisk disk;
   wal::test::PageCache cache;
