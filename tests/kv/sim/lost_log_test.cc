@@ -243,6 +243,20 @@ TEST(SimLostLog, AfterAFailedFlush_WithNothingToCopy_TheNodeServesReads_AndSaysH
   }
 }
 
+TEST(SimLostLog, AfterAFailedFlush_AMemberWithAnUnreadableLog_FetchesItsDataFromItsPeers) {
+  LostLog s(3);
+  s.world.allow_failure(1);
+  s.world.disk(1).set_capacity(1);
+  (void)s.world.request(1, CompactRequest{});
+  ASSERT_TRUE(s.world.run_until([&] { return s.logged("reopens its data"); }, seconds{5}));
+  s.world.disk(1).set_bad_sector(s.oldest(1), 1'000);
+  s.world.disk(1).set_capacity(0);
+  s.world.run_for(seconds{20});
+  EXPECT_TRUE(s.set_aside(1));
+  s.put(1, "later", "v");
+  s.expect_all(1, LostLog::kKeys);
+}
+
 TEST(SimLostLog, AfterAFailedFlush_ALogThatCannotBeRead_KeepsTheNodeFromReopening) {
   // While a quota lasts, the node cannot tell a bad sector from a bad disk.
   for (const bool quota_lasts : {false, true}) {

@@ -47,11 +47,13 @@ bool LogRescue::lets_close() {
   return state_ == State::kIdle;
 }
 
-/// A node must not drop its memory for a log that it cannot read. Nothing else would find that out,
-/// because the scrub rests while the node waits for room.
+/// A node that has a group's only copy must not drop its memory for a log that it cannot read.
+/// Nothing else would find that out, because the scrub rests while the node waits for room. Any
+/// other node leaves the damage to its start, which fetches the data from its peers.
 bool LogRescue::lets_reopen() {
   if (!lets_close()) return false;
-  if (!may_write()) return true;
+  const auto is_only_copy = [](const auto& entry) { return entry.second->alone(); };
+  if (!may_write() || std::none_of(replicas_.begin(), replicas_.end(), is_only_copy)) return true;
   std::string damage;
   const wal::Result<void> read = check_whole_log(storage_.wal(), &damage);
   if (!damage.empty()) {

@@ -41,7 +41,7 @@ class LogRescue {
   void log_damaged(const std::string& what);
   /// Looks at the log's files now, and says whether closing them is safe. If not, a rescue runs.
   [[nodiscard]] bool lets_close();
-  /// Like lets_close(), but also reads the whole log, as the next start must. It blocks.
+  /// Like lets_close(), but a node with a group's only copy also reads its whole log. It blocks.
   [[nodiscard]] bool lets_reopen();
 
   [[nodiscard]] bool under_way() const { return state_ == State::kUnderWay; }
