@@ -49,8 +49,9 @@ class LockCensus final : public BackupVisitor {
 };
 
 /// Rewrites one record of a backup for a restore that releases all locks. Returns the new value,
-/// which may point into `scratch`, or nullopt to drop the record. Locks and fences get `token` as
-/// their fencing token, so that the tokens of all former holders are refused.
+/// which may point into `scratch`, or nullopt to drop the record. Fencing tokens are revisions, and
+/// `token` is the one at which the restored store begins, above all that the restore knows of.
+/// Locks and fences get it, so that writes with the lower token of a former holder are refused.
 [[nodiscard]] std::optional<std::string_view> without_locks(std::string_view key,
                                                             std::string_view value, Revision token,
                                                             std::string& scratch);

@@ -10,8 +10,8 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::chrono::milliseconds kChangeLookEvery{25};
-/// A poll looks at every partition. So each partition lengthens the interval between polls by this
-/// much, which keeps them near a hundredth of the loop's time.
+/// A poll for changes looks at every partition, so with many partitions polls at a fixed interval
+/// would keep the event loop busy. Each partition therefore lengthens the interval by this much.
 constexpr std::chrono::microseconds kChangeLookPerPartition{200};
 
 }  // namespace

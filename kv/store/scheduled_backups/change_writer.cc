@@ -394,9 +394,9 @@ void ChangeWriter::pass_hole() {
   if (std::exchange(hole_after_, position()) != position())
     report_backup_hole(context_, position(), "those events are gone");
   // The status says that an earlier writer has read beyond our position, and that node may still
-  // ship those changes. If we began a new chain here, its files would lie in our hole, and a
-  // restore would take them for another timeline. So stay in the same chain, and skip to where it
-  // stopped.
+  // ship those changes. The files of a new chain declare that their timeline has no file within the
+  // hole before them. If we began one here, a restore would therefore take the earlier writer's
+  // files for another timeline. So stay in the same chain, and skip to where that writer stopped.
   if (status_.seen.revision > position()) return queue_.skip_to(status_.seen);
   if (record_.is_running()) return;
   (void)queue_.close();
