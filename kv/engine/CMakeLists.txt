@@ -52,6 +52,7 @@ cairn_library(kv_engine
   core/holding_ledger.cc
   core/holding_records.cc
   snapshot/install.cc
+  core/item_cursor.cc
   core/item_store.cc
   core/keyed_hash.cc
   core/keyspace.cc

@@ -25,6 +25,7 @@
 #include "cairn/kv/usage.h"
 #include "kv/command/codec/command.h"
 #include "kv/engine/core/holdings_report.h"
+#include "kv/engine/core/item_cursor.h"
 #include "kv/engine/core/packed_items.h"
 #include "kv/engine/storage/common/types.h"
 #include "kv/engine/storage/leveldb/table_check.h"
@@ -171,6 +172,13 @@ class EngineView {
   };
   /// Returns the write buffers that this view keeps in memory.
   [[nodiscard]] virtual std::array<Buffer, 2> buffers() const { return {}; }
+
+  /// Returns a cursor over the present items from `range.start` to `range.end`, or null if this
+  /// view offers only scan(). It ignores the range's limits and its direction.
+  [[nodiscard]] virtual std::unique_ptr<ItemCursor> cursor(raft::GroupId /*group*/,
+                                                           const Range& /*range*/) const {
+    return nullptr;
+  }
 };
 
 /// What a group's timeline says (kv/engine/core/timeline.h). Times are log time.

@@ -297,6 +297,16 @@ boost::system::result<Page> SnapshotView::scan(raft::GroupId group, const Range&
   return scan_present(group, *record, range, *shown);
 }
 
+/// A group that also stores keys of other groups, as during a split, is left to scan().
+std::unique_ptr<ItemCursor> SnapshotView::cursor(raft::GroupId group, const Range& range) const {
+  const Head* const record = lasting_ ? head_or_null(group) : nullptr;
+  if (record == nullptr) return nullptr;
+  if (const EngineResult<Shown> shown = shown_by(*record, range); !shown || *shown) return nullptr;
+  return ItemCursor::open(database_, *lasting_,
+                          space_prefix(group, record->generation, Space::kCurrent),
+                          {range.start, range.end}, range.keys_only);
+}
+
 ParkedCursor SnapshotView::cursor_for(const std::string& prefix, const Range& range,
                                       const Moment& frozen) const {
   // One step over a cold cache should not push everybody else's blocks out.

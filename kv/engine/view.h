@@ -44,6 +44,7 @@ class SnapshotView final : public EngineView {
   boost::system::result<std::optional<Item>> get_before(raft::GroupId group, std::string_view key,
                                                         Revision revision) const override;
   boost::system::result<Page> scan(raft::GroupId group, const Range& range) const override;
+  std::unique_ptr<ItemCursor> cursor(raft::GroupId group, const Range& range) const override;
   boost::system::result<bool> usage_step(raft::GroupId group, const UsageRequest& asked,
                                          UsageProgress& so_far) const override;
   Revision revision(raft::GroupId group) const override;

@@ -1,4 +1,5 @@
-// Snapshots, and the iterator that merges the pages of their partitions.
+// Snapshots and their iterator. A forward walk over one partition takes its items straight from a
+// cursor. Any other walk merges the pages of the partitions, and so does one whose cursor gives up.
 #include <algorithm>
 #include <cstddef>
 #include <functional>
@@ -92,14 +93,14 @@ class Iterator::Impl {
     return *this;
   }
 
-  [[nodiscard]] bool valid() const { return !heap_.empty(); }
+  [[nodiscard]] bool valid() const { return cursor_ || !heap_.empty(); }
   [[nodiscard]] const Result<void>& status() const { return status_; }
   [[nodiscard]] const PackedItems::View& current() const { return current_; }
 
   void go_forward_from(std::string_view key) {
     EngineView::Range rest = bounds_;
     if (key > rest.start) rest.start = key;
-    load(rest);
+    if (!open_cursor(rest)) load(rest);
   }
 
   /// Seeks to the last key below `key`, or to the last key of the range if `key` is empty.
@@ -114,12 +115,21 @@ class Iterator::Impl {
     if (!valid()) return;
     if (reverse != reverse_)
       return reverse ? go_back_from_below(current_.key) : go_forward_from(key_after(current_.key));
+    if (cursor_) {
+      const ItemCursor::Step step = cursor_->next(current_);
+      if (step == ItemCursor::Step::kGivenUp) go_forward_from(key_after(current_.key));
+      if (step == ItemCursor::Step::kEnd) leave_item();
+      return;
+    }
     Lane& lane = *heap_.back();
     if (heap_.size() == 1 && lane.position + 1 < lane.page.items.size()) {
       current_ = lane.page.items[++lane.position];
       return;
     }
-    if (++lane.position == lane.page.items.size() && lane.page.more && !read_page(lane)) return;
+    if (lane.position + 1 < lane.page.items.size() || !lane.page.more)
+      ++lane.position;
+    else if (!read_page(lane))
+      return;
     if (lane.position == lane.page.items.size())
       heap_.pop_back();
     else if (heap_.size() > 1)
@@ -148,12 +158,28 @@ class Iterator::Impl {
     }
   };
 
-  void load(const EngineView::Range& rest) {
+  void leave_item() {
     has_position_ = true;
-    if (!status_) return;
-    reverse_ = rest.reverse;
+    cursor_.reset();
     heap_.clear();
-    if (KeyRange{rest.start, rest.end}.empty()) return take_first();
+    current_ = {};
+  }
+
+  /// Goes to the first item of `rest` with a new cursor. Returns false if pages have to be read.
+  bool open_cursor(const EngineView::Range& rest) {
+    leave_item();
+    reverse_ = false;
+    if (!status_ || KeyRange{rest.start, rest.end}.empty()) return true;
+    std::unique_ptr<ItemCursor> cursor = view_->cursor(rest);
+    const ItemCursor::Step step = cursor ? cursor->next(current_) : ItemCursor::Step::kGivenUp;
+    if (step == ItemCursor::Step::kItem) cursor_ = std::move(cursor);
+    return step != ItemCursor::Step::kGivenUp;
+  }
+
+  void load(const EngineView::Range& rest) {
+    leave_item();
+    reverse_ = rest.reverse;
+    if (!status_ || KeyRange{rest.start, rest.end}.empty()) return;
     for (Lane& lane : lanes_) {
       lane.rest = rest;
       lane.rest.limit = kPageItemsFirst;
@@ -191,13 +217,13 @@ class Iterator::Impl {
 
   void fail(const Error& error) {
     status_ = error;
-    heap_.clear();
-    current_ = {};
+    leave_item();
   }
 
   const std::shared_ptr<RevocableView> view_;
   const ScanOptions whole_;
   EngineView::Range bounds_;
+  std::unique_ptr<ItemCursor> cursor_;  // It has the current item, unless it is null.
   std::vector<Lane> lanes_;
   std::vector<Lane*> heap_;  // the lanes with items left; the last has the current item
   PackedItems::View current_;

@@ -98,6 +98,7 @@ class Cursor {
   EngineResult<void> passed() const;
   /// Counts the deleted keys of the write buffer that it has stepped over.
   std::uint64_t marks_passed() const { return marks_passed_; }
+  const Moment& moment() const { return moment_; }
 
  private:
   enum class Way { kUp, kDown };

@@ -212,7 +212,7 @@ EngineResult<CompactionStep> Database::merge_tables(const std::string& from, std
 
 EngineResult<CompactionStep> Database::compact(const std::string& from, std::uint64_t bytes) {
   if (failed() || !env_->has_executor()) return EngineError::kFailed;
-  lasting_.drop_parked();
+  lasting_.drop_cursors();
   const std::uint64_t before = stored_bytes();
   const char phase = from.empty() ? kPlacingPhase : from.front();
   const std::string key = from.substr(from.empty() ? 0 : 1);

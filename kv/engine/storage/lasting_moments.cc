@@ -71,17 +71,43 @@ Moment in_tables_alone(const FrozenDatabase& before, leveldb::DB& db, ValueFiles
 
 }  // namespace
 
+void HeldCursor::destroy() {
+  const std::lock_guard lock(mutex);
+  cursor.reset();
+}
+
 Moment LastingMoment::get() const {
   const std::lock_guard lock(mutex_);
   return frozen_;
 }
 
 void LastingMoment::replace(Moment same_keys) {
-  ParkedCursor dropped;  // destroyed after the lock is released
+  {
+    const std::lock_guard lock(mutex_);
+    frozen_.swap(same_keys);
+    is_replaced_ = true;
+  }
+  drop_cursors();
+}
+
+bool LastingMoment::is_replaced() const {
   const std::lock_guard lock(mutex_);
-  frozen_.swap(same_keys);
-  std::swap(parked_, dropped);
-  is_replaced_ = true;
+  return is_replaced_;
+}
+
+std::shared_ptr<HeldCursor> LastingMoment::hold(std::shared_ptr<Cursor> cursor) const {
+  const std::lock_guard lock(mutex_);
+  if (is_replaced_) return nullptr;
+  std::erase_if(held_, [](const auto& held) { return held.use_count() == 1; });
+  return held_.emplace_back(std::make_shared<HeldCursor>(std::move(cursor)));
+}
+
+void LastingMoment::drop_cursors() const {
+  std::unique_lock lock(mutex_);
+  const ParkedCursor parked = std::exchange(parked_, {});
+  const std::vector<std::shared_ptr<HeldCursor>> all = std::exchange(held_, {});
+  lock.unlock();
+  for (const auto& held : all) held->destroy();
 }
 
 void LastingMoment::park(ParkedCursor parked) const {
@@ -104,12 +130,12 @@ std::shared_ptr<const LastingMoment> LastingMoments::add(const std::function<Mom
   return moment;
 }
 
-void LastingMoments::drop_parked() {
+void LastingMoments::drop_cursors() {
   std::unique_lock lock(mutex_);
   const std::vector<std::weak_ptr<LastingMoment>> all = in_memory_;
   lock.unlock();
   for (const auto& weak : all)
-    if (const auto moment = weak.lock()) (void)moment->take_parked();
+    if (const auto moment = weak.lock()) moment->drop_cursors();
 }
 
 std::vector<std::shared_ptr<LastingMoment>> LastingMoments::take_within(const Memtable& table) {

@@ -27,25 +27,46 @@ struct ParkedCursor {
   bool fills_cache = false;
 };
 
+/// A cursor that a reader holds between its calls. Another thread may destroy it meanwhile, so it
+/// is used and destroyed only under the mutex. That is recursive, because the end of a cursor may
+/// run a flush on the same thread if there is no executor.
+struct HeldCursor {
+  explicit HeldCursor(std::shared_ptr<Cursor> opened) : cursor(std::move(opened)) {}
+  void destroy();
+
+  port::RecursiveMutex mutex;
+  std::shared_ptr<Cursor> cursor CAIRN_GUARDED_BY(mutex);
+};
+
 /// A database snapshot that a flush rebases from the write buffer onto LevelDB. It is thread-safe.
 class LastingMoment {
  public:
   using Frozen = std::shared_ptr<const FrozenDatabase>;
 
   explicit LastingMoment(Frozen frozen) : frozen_(std::move(frozen)) {}
+  ~LastingMoment() { drop_cursors(); }
+  LastingMoment(const LastingMoment&) = delete;
+  LastingMoment& operator=(const LastingMoment&) = delete;
 
   /// Returns the underlying snapshot, to be held for one read only. All results show the same data.
   [[nodiscard]] Frozen get() const;
   void replace(Frozen same_keys);
+  [[nodiscard]] bool is_replaced() const;
   /// Keeps one cursor for the next page. replace() drops the cursor, because it holds write buffers
   /// and table files.
   void park(ParkedCursor parked) const;
   [[nodiscard]] ParkedCursor take_parked() const;
+  /// Lets a reader keep `cursor` until drop_cursors(), which replace() and the destructor call.
+  /// Returns null after replace(), since no later flush would make it release its table files.
+  [[nodiscard]] std::shared_ptr<HeldCursor> hold(std::shared_ptr<Cursor> cursor) const;
+  /// Destroys the parked cursor and the held ones. It waits for readers that are taking a step.
+  void drop_cursors() const;
 
  private:
   mutable port::Mutex mutex_;
   Frozen frozen_ CAIRN_GUARDED_BY(mutex_);
   mutable ParkedCursor parked_ CAIRN_GUARDED_BY(mutex_);
+  mutable std::vector<std::shared_ptr<HeldCursor>> held_ CAIRN_GUARDED_BY(mutex_);
   bool is_replaced_ CAIRN_GUARDED_BY(mutex_) = false;
 };
 
@@ -58,9 +79,9 @@ class LastingMoments {
   /// `db`. The flush calls it in the background, before it writes the rest of the memtable.
   [[nodiscard]] leveldb::Status move_ahead(WriteBuffer& buffer, leveldb::DB& db,
                                            ValueMover& values);
-  /// Destroys the cursors kept between pages, which would pin the tables that a compaction
-  /// replaces. Any thread may call it.
-  void drop_parked();
+  /// Destroys the cursors that readers keep between calls, which would pin the tables that a
+  /// compaction replaces. Any thread may call it.
+  void drop_cursors();
 
  private:
   /// Removes and returns the snapshots that see nothing newer than `table`, oldest first.

@@ -45,6 +45,12 @@ class RevocableView {
     if (!view_) return gone();
     return view_->page(partition, whole, part);
   }
+  /// The cursor gives up once the view is revoked.
+  [[nodiscard]] std::unique_ptr<ItemCursor> cursor(const EngineView::Range& part) const {
+    if (made_here_.elsewhere()) return nullptr;
+    const std::shared_lock lock(mutex_);
+    return view_ ? view_->cursor(part) : nullptr;
+  }
   [[nodiscard]] std::chrono::nanoseconds age() const {
     return std::chrono::steady_clock::now() - taken_at_;
   }

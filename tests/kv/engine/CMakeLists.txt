@@ -25,6 +25,7 @@ cairn_test(kv_engine_test
     holdings_test.cc
     idempotency_test.cc
     item_changes_test.cc
+    item_cursor_test.cc
     large_values_test.cc
     level_test.cc
     metadata_table_test.cc

@@ -3,6 +3,7 @@
 #include <limits>
 #include <map>
 #include <random>
+#include <thread>
 #include <vector>
 
 #include "cairn/kv/ordered_key.h"
@@ -106,6 +107,41 @@ TEST_P(IteratorTest, Stop_EndsItWithAnError_ThatARangeForThrows) {
   EXPECT_EQ(first, "before");
   EXPECT_THROW(for ([[maybe_unused]] auto entry : it){}, Exception);
   EXPECT_EQ(it.status().error().code, Errc::kShuttingDown);
+}
+
+TEST_P(IteratorTest, CompactionsAndItemsWithATtl_ChangeNothingOfAWalk) {
+  ASSERT_TRUE(store().put("user/300", users["user/300"], {.ttl = seconds{3600}}));
+  for (const int compacts_after : {1, 200, 1000}) {
+    Iterator it = store().snapshot().value().iterator({.prefix = "user/"});
+    int steps = 0;
+    for (const auto& [key, text] : users) {
+      const std::string_view shown = it.value();
+      if (++steps == compacts_after) store().compact().value();
+      ASSERT_EQ(it.key(), key);
+      ASSERT_EQ(shown, text);
+      ASSERT_EQ(it.item().ttl > seconds{3000}, key == "user/300");
+      it.next();
+    }
+    EXPECT_FALSE(it.valid());
+    EXPECT_TRUE(it.status());
+  }
+}
+
+TEST_P(IteratorTest, WalksOnOtherThreads_SeeWholeSnapshots_WhileTheStoreCompactsAndStops) {
+  const auto walk = [this] {
+    while (const Result<Snapshot> snapshot = store().snapshot()) {
+      Iterator it = snapshot->iterator({.prefix = "user/"});
+      auto expected = users.begin();
+      for (; it.valid(); it.next(), ++expected) ASSERT_EQ(it.value(), expected->second);
+      ASSERT_TRUE(expected == users.end() || !it.status());
+    }
+  };
+  const std::array<std::jthread, 2> readers{std::jthread(walk), std::jthread(walk)};
+  for (int round = 0; round < 10; ++round) {
+    put("other", std::to_string(round));
+    EXPECT_TRUE(store().compact());
+  }
+  store().stop();
 }
 
 TEST_P(IteratorTest, Guest_SeesOnlyWhatItMayRead) {

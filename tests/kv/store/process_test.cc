@@ -184,7 +184,7 @@ TEST_F(StoreProcessTest, Signals_AreBlockedByEveryThreadOfOurs) {
   ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
 }
 
-int use_in_child(Snapshot& snapshot) {
+int use_in_child(Snapshot& snapshot, Iterator items) {
   ChildChecks check;
   Store& store = *static_store;
   check.refused(store.put("k", "child"));
@@ -199,6 +199,8 @@ int use_in_child(Snapshot& snapshot) {
   check.refused(static_client->get("k"));
   check.refused(static_cluster->node(2).put("k", "child"));
   check.that(snapshot.get("k").has_error());
+  items.next();
+  check.that(items.status().has_error());
   int answers = 0;
   store.async_put("k", "child", {}, [&](const Result<PutResult>& r) { answers += r ? 0 : 1; });
   static_client->async_get("k", {}, [&](const Result<ReadResult>& r) { answers += r ? 0 : 1; });
@@ -213,10 +215,13 @@ int use_in_child(Snapshot& snapshot) {
 
 TEST_F(StoreProcessTest, ForkedChild_IsRefusedAtOnce_EndsAndHarmsNobody) {
   open_everything();
+  ASSERT_TRUE(static_store->put("l", "v"));
   Snapshot snapshot = static_store->snapshot().value();
+  Iterator items = snapshot.iterator();
+  ASSERT_EQ(items.key(), "k");
   std::fflush(nullptr);
   const pid_t asks = ::fork();
-  if (asks == 0) ::_exit(use_in_child(snapshot));
+  if (asks == 0) ::_exit(use_in_child(snapshot, std::move(items)));
   EXPECT_EQ(status_of(asks), 0) << "the number of the check that failed";
   const pid_t exits = ::fork();
   if (exits == 0) std::exit(7);  // all of it is destroyed there

@@ -149,6 +149,7 @@ leveldb::Status LevelDbEnv::NewSequentialFile(const std::string& path,
 leveldb::Status LevelDbEnv::NewRandomAccessFile(const std::string& path,
                                                 leveldb::RandomAccessFile** result) noexcept {
   *result = nullptr;
+  ++block_reads.count;  // LevelDB now reads the table's index, without asking the cache.
   return guarded([&] {
     wal::Result<std::unique_ptr<wal::File>> opened = files_.open(path, wal::OpenMode::kRead);
     if (!opened) {

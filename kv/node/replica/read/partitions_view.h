@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <memory>
 #include <optional>
 #include <string_view>
 
@@ -22,6 +23,11 @@ class PartitionsView {
   [[nodiscard]] virtual Result<EngineView::Page> page(std::size_t partition,
                                                       const ScanOptions& whole,
                                                       const EngineView::Range& part) const = 0;
+  /// Returns a cursor over `part` (EngineView::cursor), or null if the reader has to use page().
+  [[nodiscard]] virtual std::unique_ptr<ItemCursor> cursor(
+      const EngineView::Range& /*part*/) const {
+    return nullptr;
+  }
 };
 
 }  // namespace cairn::kv

@@ -91,6 +91,10 @@ class LocalView final : public PartitionsView {
     return std::move(*read);
   }
 
+  std::unique_ptr<ItemCursor> cursor(const EngineView::Range& part) const override {
+    return partitions() == 1 ? view_->cursor(map_.partitions()[0].group, part) : nullptr;
+  }
+
  private:
   std::shared_ptr<const EngineView> view_;
   PartitionMap map_;
