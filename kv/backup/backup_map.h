@@ -30,7 +30,9 @@ class BackupMap {
                                                Revision revision = UINT64_MAX) const;
 
  private:
-  /// Returns the keys that the partition owns once an undecided handover is completed or undone.
+  /// Returns the keys that the partition owns once a handover that the backup caught with its keys
+  /// frozen has ended. It counts as completed if the receiver had accepted the keys, and otherwise
+  /// as undone.
   [[nodiscard]] Ownership settled(std::uint32_t partition) const;
 
   std::map<std::uint32_t, Ownership> ownerships_;

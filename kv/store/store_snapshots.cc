@@ -1,5 +1,7 @@
-// Snapshots and their iterator. A forward walk over one partition takes its items straight from a
-// cursor. Any other walk merges the pages of the partitions, and so does one whose cursor gives up.
+// Snapshots and their iterator. A forward walk over one partition takes its items straight from an
+// ItemCursor of the storage engine. Any other walk reads pages of items from each partition, and
+// merges them in key order. So does a forward walk once the engine can give it no cursor, as after
+// a flush.
 #include <algorithm>
 #include <cstddef>
 #include <functional>
@@ -48,7 +50,9 @@ Result<ScanResult> Snapshot::scan(const ScanOptions& options) const {
 Result<Snapshot> Store::snapshot(ReadOptions options) const {
   if (auto view = impl_->try_view(options))
     return Snapshot(std::make_unique<Snapshot::Impl>(Snapshot::Impl{std::move(view)}));
-  // Call lend() on the loop, so that stop() also revokes a view that arrives while it runs.
+  // A Snapshot may outlive its store, so lend() registers its read view with the host, which
+  // revokes it in stop(). Call lend() on the loop, so that a view that is made during stop() is
+  // revoked too.
   auto lent = impl_->wait<std::shared_ptr<RevocableView>>(
       Committed::kNo, [this, h = impl_->host.get(), options](
                           Node& node, Callback<std::shared_ptr<RevocableView>> done) {
@@ -165,7 +169,8 @@ class Iterator::Impl {
     current_ = {};
   }
 
-  /// Goes to the first item of `rest` with a new cursor. Returns false if pages have to be read.
+  /// Goes to the first item of `rest` with a new cursor. Returns false if the storage engine gives
+  /// no working cursor. The caller then reads the range in pages, with load().
   bool open_cursor(const EngineView::Range& rest) {
     leave_item();
     reverse_ = false;

@@ -25,9 +25,9 @@ inline constexpr std::chrono::milliseconds kUnconfirmedLag{1};
 }
 
 /// Says whether the backup lags in `statuses` together cover every acknowledged write. A
-/// partition's leader has all its writes, so the status of each leader is needed. A leader without
-/// continuous backup reports no lag, and only the writer's status covers its partition. That may be
-/// any node, so all members must then have answered.
+/// partition's leader has all its writes, so the status of each leader is needed. A leader on which
+/// continuous backup is off (`saves_changes`) reports no lag, and only the writer's status covers
+/// its partition. The writer may be any node, so all members must then have answered.
 [[nodiscard]] inline bool knows_all_writes(const ClusterView& cluster,
                                            std::span<const NodeStatus> statuses) {
   const bool all_answered = std::ranges::all_of(cluster.nodes, [&](const NodeView& node) {

@@ -56,8 +56,9 @@ struct BackupEvidence::Items final : BackupVisitor {
 std::optional<std::uint64_t> BackupEvidence::sum_of(const ChangeFile& file, Revision after,
                                                     Revision upto) {
   if (upto <= after) return 0;
-  // The cache is full, so evict its smallest file. A large file may overlap many small ones, and
-  // would otherwise be read again for each of them.
+  // `sums_` caches the running sums of the changes' hashes for a few files. If it is full, evict
+  // its smallest file. A large file may overlap many small ones, and would otherwise be read again
+  // for each of them.
   if (sums_.size() == kSummedFilesMax && !sums_.contains(file.path))
     sums_.erase(std::ranges::min_element(sums_, {}, [](auto& one) { return one.second.size(); }));
   const bool is_new = !sums_.contains(file.path);

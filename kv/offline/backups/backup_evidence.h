@@ -37,7 +37,8 @@ class BackupEvidence {
   /// Says whether the revision can be restored from the timeline's last full backup: change files
   /// lead from that backup to the revision, and none of these files is damaged.
   [[nodiscard]] bool reaches(const BackupHistory& history, Revision revision);
-  /// Returns a number that is equal for two timelines whose files agree up to the revision.
+  /// Returns the timeline's digest at the revision, as far as its change files tell it. The result
+  /// is equal for two timelines whose files agree up to there.
   [[nodiscard]] std::uint64_t digest_at(const BackupHistory& history, Revision revision);
   /// Returns the revision of the first change above `from` that only one of the timelines has, or
   /// `from` if they are not known to agree up to there.

@@ -58,7 +58,7 @@ struct BackupHistory {
   /// Returns a change file that has the changes directly after the revision, or null.
   [[nodiscard]] const ChangeFile* file_after(Revision revision) const;
   /// Returns the change files that follow the backup `from` without a hole, up to the first that
-  /// reaches `target`.
+  /// reaches the revision `target`.
   [[nodiscard]] std::vector<ChangeFile> chain(const FullBackup& from, Revision target) const;
   /// Moves a file that has turned out to be damaged to `unreadable`.
   void set_aside(const std::string& path, Error why);

@@ -117,10 +117,11 @@ class HistorySorter {
     const HistoryMatch match = evidence_.compare(history, backup);
     if (match != HistoryMatch::kUnknown) return match;
     // Neither a header nor the contents have settled whether the backup is of this timeline. That
-    // is normal just after a hole: the writer ships a change file and then takes a full backup,
-    // which no file names until the store changes again. So a timeline that ends just after a hole,
-    // and has no backup since, gets this one. The exception is that another timeline has continued
-    // in between, because that one may have taken the backup.
+    // is normal just after a hole: the writer ships a change file and then takes a full backup, and
+    // only its next change file, which waits for the store to change, has that backup's date in its
+    // header. So a timeline that ends just after a hole, and has no backup since, gets this one.
+    // The exception is that another timeline has continued in between, because that one may have
+    // taken the backup.
     const ChangeHeader& last = history.changes.back().header;
     const auto has_gone_on = [&](const BackupHistory& other) {
       const ChangeFile* const next = other.file_after(backup.revision);
@@ -145,9 +146,10 @@ class HistorySorter {
   };
 
   /// Says whether the changes of the `best` timeline would be applied to a backup that nothing ties
-  /// to that timeline, so that a clone may have taken it. There are two exemptions. Change files
-  /// from feature level 9 (`began` is 0) never name a backup, and could not be restored under this
-  /// rule. And a damaged backup must stay in the timeline for its damage to be reported.
+  /// to that timeline, so that a clone may have taken it. The caller may then leave the backup out.
+  /// There are two exemptions. Change files from feature level 9 (`began` is 0) have no header
+  /// field for a backup's date or id, which is the usual proof, and could not be restored under
+  /// this rule. And a damaged backup must stay in the timeline for its damage to be reported.
   bool is_unproven(const FullBackup& backup, const Claimant& best) {
     return unnamed_ == UnnamedBackups::kCompare &&
            best.strength == std::pair(HistoryMatch::kUnknown, true) &&
@@ -254,8 +256,9 @@ class HistorySorter {
   /// that they do not share. In an idle store that may be long before the fork, and would mislead a
   /// user who has to choose a timeline.
   void date_fork(BackupHistory& history) {
-    // The first change file of a new store begins at revision 1, which would be shown as a time in
-    // the distant past. Start from the timeline's first full backup in that case.
+    // Revisions are timestamps, and are shown as times. The first change file of a new store begins
+    // at revision 1, which would be shown as a time in the distant past. Start from the timeline's
+    // first full backup in that case.
     Revision fork =
         history.own.from > 1 || history.backups.empty() ? 0 : history.backups.front().revision;
     for (const BackupHistory& other : histories_)

@@ -13,9 +13,10 @@
 
 namespace cairn::kv {
 
-/// What to do with a full backup that no change file's header names, so that its timeline is not
-/// known. kCompare reads it and compares it with the changes, as a restore must. kGuess saves that
-/// time, and places it by its revision alone.
+/// A change file's header names full backups of its own timeline, by their date or id. This says
+/// what to do with a backup that no header names, so that its timeline is not known. kCompare reads
+/// it and compares it with the changes, as a restore must. kGuess saves that time, and places it by
+/// its revision alone.
 enum class UnnamedBackups { kCompare, kGuess };
 
 /// Returns the timelines of the folder, ordered by their last revisions. A file from before a fork

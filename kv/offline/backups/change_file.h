@@ -42,17 +42,20 @@ struct ChangeHeader {
   std::uint64_t digest_after = 0, digest_upto = 0;
   std::uint64_t backup_ms = 0;  // the date of the timeline's last scheduled full backup
   /// Set in the first files of a node that has just become the writer. They also cover time from
-  /// before the node got its claim.
+  /// before the node got its claim. A rollback may have undone writes of that time, so a restore
+  /// uses a full backup from then only with proof of its timeline.
   bool catches_up = false;
   /// The revision up to which the writer had recorded its progress in the cluster's replicated
   /// status when it closed the file. It is below `upto` if the writer could not record the rest,
   /// because it lacked its claim, a majority or disk space.
   Revision recorded = 0;
   /// The date of the last full backup that was shipped. `backup_ms` may name a newer one that was
-  /// only written. A folder may hold either without the other, so the file names both.
+  /// only written. A folder may hold either without the other, so the header has both dates. A date
+  /// here proves to a restore that the backup is of this file's timeline.
   std::uint64_t shipped_backup_ms = 0;
-  /// The id of the last full backup that the writer's node had begun when the file was closed. By
-  /// the id, the file can name a backup that was still running.
+  /// The id of the last full backup that the writer's node had begun when the file was closed. It
+  /// proves to a restore that the backup is of this file's timeline, even if the backup was still
+  /// running, so that its date is in neither of the fields above.
   std::uint64_t begun_backup_id = 0;
 };
 

@@ -82,7 +82,8 @@ Result<Restored> with_target_marked(wal::FileSystem& files, const RestoreOptions
        end != 0 && end != std::string::npos && is_absent(mark.substr(0, end));
        end = mark.rfind('/', end - 1))
     made.push_back(mark.substr(0, end));
-  // Errors in making the marker are ignored here. The restore makes it again in
+  // `mark` is an empty folder that marks the restore as unfinished, so that no node starts on the
+  // directory. Errors in making it are ignored here. The restore makes it again in
   // claim_restore_target(), which reports them.
   if (files.create_directories(mark)) (void)files.sync_directory(options.data_dir);
   Result<Restored> restored = restore();

@@ -36,7 +36,8 @@ boost::system::result<void> record_ownership(Engine& engine, EngineGroup& group,
                                              const PartitionMap& map) {
   if (engine.ownership(group.group)) return {};
   // A backup has each partition at the lowest feature level that its records need, which may be too
-  // low for the handover command below. So raise the level first.
+  // low for handover commands. The Ownership is written by such a command, a kCancel that moves no
+  // keys. So raise the level first.
   if (auto done = apply_next(engine, group, raise_to(kReshardingLevel)); !done) return done;
   return apply_next(
       engine, group,

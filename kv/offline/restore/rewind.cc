@@ -55,8 +55,8 @@ struct FoldedChanges {
   std::set<std::pair<LeaseId, std::uint32_t>> lease_partitions;
 };
 
-/// Builds one group's state at the target revision, and installs it in the engine like a Raft
-/// snapshot. Items are streamed, and all other records are collected in a scratch map on disk.
+/// Builds one group's state at the revision to be restored, and installs it in the engine like a
+/// Raft snapshot. Items are streamed, and all other records are collected in a scratch map on disk.
 class GroupRewind {
  public:
   /// `changes` are applied to go forward from the backup. Null means going back in its history.
@@ -84,7 +84,8 @@ class GroupRewind {
       append_quota_record(bytes, quota);
       records_.put(key_in(Space::kQuota, kQuotaKeyLead + prefix), bytes);
     }
-    // The usage counters were dropped. This record has the node count again from the least key.
+    // The counters of keys and bytes by prefix were not copied, because the items change. This
+    // record names the first key that is not counted yet, so the node counts all items again.
     records_.put(key_in(Space::kUsage, kUsageProgressKey), std::string(1, '\0'));
     record_.counts.set(Space::kSession, 0);
     record_.counts.set(Space::kIdempotency, 0);
@@ -143,8 +144,9 @@ class GroupRewind {
     quotas_.emplace(prefix, quota);
   }
 
-  /// Gives the group the hash ranges `then`, which it owned at the target revision. A quota on a
-  /// tag lives with that tag's keys, so the group keeps exactly those whose tags it then owned.
+  /// Gives the group the hash ranges `then`, which it owned at the revision to be restored. A quota
+  /// on a tag lives with that tag's keys, so the group keeps exactly those whose tags it then
+  /// owned.
   void own_again(Ownership state, const HashRanges& then, const QuotaRecords& all_quotas) {
     state.owned.ranges = then;
     state.changes.clear();
@@ -248,7 +250,8 @@ class GroupRewind {
     item.lease = ttl_word(job_.options.leased_ttl.value_or(
         saved->lease_ttl.count() != 0 ? saved->lease_ttl : kTtlOfUnknownLease));
     const EngineResult<void> done = (this->*step)(item);
-    // The lease may have been renewed just before the target, so the key gets its whole ttl.
+    // The key got a ttl in place of its lease. That lease may have been renewed just before the
+    // revision to be restored, so none of the ttl counts as used up.
     if (counts && item.lease != 0) restore_ttl(item, 0);
     return done;
   }
@@ -259,9 +262,9 @@ class GroupRewind {
     return found && decode_record(*found, record);
   }
 
-  /// Says whether the item's lease is missing in the backup or, when going back, has ended. Leases
-  /// stay as they were at the backup, so nothing would ever remove such a key, and the callers
-  /// leave it out.
+  /// Says whether the item's lease is missing in the backup or, in a restore to a revision before
+  /// the backup's (`changes_` is null), has ended. Leases stay as they were at the backup, so
+  /// nothing would ever remove such a key, and the callers leave it out.
   bool has_lost_its_lease(const PackedItems::View& item, LeaseRecord& lease) {
     const LeaseId id = lease_in_word(item.lease);
     return id != 0 && (!find(numbered_key(id), lease) || (lease.ended() && changes_ == nullptr));
@@ -296,9 +299,10 @@ class GroupRewind {
     return {};
   }
 
-  /// Returns how much of the item's ttl had passed at the target revision. That is the time since
-  /// the item was written. But when changes are applied, an item that comes from the backup carries
-  /// only the ttl that it had left at the backup, so its time counts from there.
+  /// Returns how much of the item's ttl had passed at the revision to be restored. That is the time
+  /// since the item was written. But when change files are applied (`job_.later`), an item that
+  /// comes from the backup carries only the ttl that it had left at the backup, so its time counts
+  /// from there.
   std::uint64_t lived_ms_of(const PackedItems::View& item) const {
     if (job_.later == nullptr)
       return record_.log_time_of(job_.options.at) - record_.log_time_of(item.mod_revision);
@@ -383,8 +387,8 @@ EngineResult<void> rewind_group(const Rewind& job, raft::GroupId group,
   if (changes != nullptr)
     if (auto raised = raise_restored_group(job.engine, group, kItemTtlLevel); !raised)
       return raised;
-  // A group below this feature level keeps no history. HistoryCensus::covers() has then accepted
-  // the target only if the group has not changed since, so there is nothing to undo.
+  // A group below this feature level keeps no history. The restore was then accepted only if the
+  // group has not changed since the revision to be restored, so there is nothing to undo.
   if (job.engine.level(group) < kCoordinationLevel) return {};
   if (auto done = GroupRewind(job, group, changes).run(job.history, job.map); !done) return done;
   for (;;) {  // Let the engine delete the group's old state, step by step.
@@ -410,7 +414,8 @@ bool HistoryCensus::partition_begin(std::uint32_t partition, const StreamHead& h
   // `misdated_` gets the revisions whose timestamps are wrong, so that a restore to a time can be
   // refused. The partition records those that it has noticed. If its last revision is far ahead of
   // the backup's date and that record does not explain it, all its revisions count as wrong. If the
-  // partitions were read one after another, only the first is checked: the rest are newer anyway.
+  // partitions were read one after another, only the first is checked, because the others were read
+  // later and may rightly be ahead of that date.
   const Revision late = date_ + kAheadOfBackupMax;
   if ((has_one_revision_ || oldest_.empty()) && record->last_revision > late &&
       (record->last_revision > noted.until || record->timeline.date() > late))

@@ -26,7 +26,8 @@
 namespace cairn::kv {
 
 /// How far a backup's revisions, which are timestamps, may be ahead of its date before the clock
-/// counts as wrong. It exceeds the minute by which a restored cluster's revisions start ahead.
+/// counts as wrong. A restored cluster's revisions start a minute ahead of the clock, which must
+/// not count as wrong, so this is 90 seconds.
 inline constexpr Revision kAheadOfBackupMax = Revision{90'000} << kRevisionCounterBits;
 
 /// Scans a backup to find how far back its history of old values reaches. It also collects the
@@ -37,7 +38,9 @@ class HistoryCensus : public BackupVisitor {
   bool partition_begin(std::uint32_t partition, const StreamHead& head) override;
   bool entry(std::uint32_t partition, std::string_view key, std::string_view value) override;
 
-  /// Fails with kConfiguration unless every partition's history covers `revision`.
+  /// Fails with kConfiguration unless every partition's history covers `revision`. `by_time` says
+  /// that it was computed from a time. The call then also fails if the cluster's clock was wrong
+  /// there.
   [[nodiscard]] Result<void> covers(Revision revision, bool by_time) const;
   /// oldest() and newest() bound the revisions that covers() accepts.
   [[nodiscard]] Revision oldest() const;
@@ -88,9 +91,9 @@ struct Rewind {
   RewindLosses& losses;
 };
 
-/// Moves all groups of the engine to the target revision, back or forward. They must have no
-/// prepared transactions. Afterwards each has an empty history with the same settings, and owns the
-/// keys that `job.map` gives it.
+/// Moves all groups of the engine to the revision to be restored: back to RestoreOptions::at, or
+/// forward to the end of `job.later`. They must have no prepared transactions. Afterwards each has
+/// an empty history with the same settings, and owns the keys that `job.map` gives it.
 [[nodiscard]] Result<void> rewind_groups(const Rewind& job);
 
 }  // namespace cairn::kv

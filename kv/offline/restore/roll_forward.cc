@@ -81,9 +81,9 @@ class FolderRestore {
     bool has_long_lease = false, has_access_control = false;
   };
 
-  /// Passes each change between the full backup and the target to `visit`, once, even if the change
-  /// files overlap. At a damaged file it moves that to the list of unreadable ones, and returns
-  /// false.
+  /// Passes each change between the full backup and `target_`, the revision to be restored, to
+  /// `visit`. It passes each only once, even if the change files overlap. At a damaged file it
+  /// moves that to the list of unreadable ones, and returns false.
   bool walk_chain(const std::function<void(const ChangeFile&, const SavedChange&)>& visit) {
     reached_ = base_.revision;
     for (const ChangeFile& file : chain_) {
@@ -131,8 +131,9 @@ class FolderRestore {
     });
   }
 
-  /// Says whether the target was given as a time at which revisions ran ahead of the clock. A time
-  /// is turned into a revision by arithmetic, so the restore would then stop at the wrong change.
+  /// Says whether the moment to be restored was given as a time at which revisions ran ahead of the
+  /// clock. Revisions are timestamps, and `target_` was computed from that time as if they were
+  /// right, so the restore would then stop at the wrong change.
   bool is_misdated() const {
     const auto is_ahead_at_target = [this](const ChangeFile& file) {
       const Revision date = revision_at(file.header.date_ms);
@@ -157,12 +158,13 @@ class FolderRestore {
     return !file.is_empty && (chain_.empty() || file.name.ends_with(kChangeFileSuffix));
   }
 
-  /// Returns an error that says why the change files do not reach the target, or nullopt if they
-  /// do.
+  /// Returns an error that says why the change files do not reach `target_`, the revision to be
+  /// restored, or nullopt if they do.
   std::optional<Error> shortfall() const {
-    // A target that was given as a time is reached if the files end within that millisecond. The
-    // backup of an idle store has an older revision than its date, but nothing changed in between,
-    // so it counts as reaching that date.
+    // A revision is a time in milliseconds with a counter in its low bits. If the user gave a time,
+    // it is enough that the files end within that millisecond. The backup of an idle store has an
+    // older revision than its date, but nothing changed in between, so it counts as reaching that
+    // date.
     const Revision end = std::max(reached_, revision_at(base_.date_ms));
     if (reached_ >= target_ ||
         (options_.by_time && end >> kRevisionCounterBits >= target_ >> kRevisionCounterBits))

@@ -1,5 +1,6 @@
 // Point-in-time restore from a folder. It chooses a timeline, restores its newest full backup at or
-// before the target revision, and applies the change files from there to the target.
+// before the revision that the user asks for, and applies the change files from there up to that
+// revision.
 #pragma once
 
 #include "cairn/kv/restore.h"

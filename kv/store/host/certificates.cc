@@ -14,9 +14,9 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::chrono::seconds kCertificateLook{1};
-/// How long before a revocation list expires the warnings begin. Certificates get an earlier
-/// warning (kExpiryNotice). But lists are valid only briefly, so with that period the warning would
-/// never end.
+/// How long before a revocation list expires the warnings begin. For certificates they begin 30
+/// days before (kExpiryNotice). But a list is often valid for no longer than that, so with that
+/// period the warning would never end.
 constexpr std::chrono::days kListExpiryNotice{7};
 constexpr std::chrono::hours kExpiryWarningEvery{24};
 /// Failed handshakes are logged at most this often. Anybody who can reach the port can cause them,
@@ -84,8 +84,8 @@ std::vector<NodeWarning> missing_list_warnings(const net::TlsFiles& files,
 }
 
 /// Says whether a handshake has failed since the last reload because a certificate's authority had
-/// no revocation list. This catches the authorities that need a list but cannot be seen in the CA
-/// file.
+/// no revocation list. Once the CA file has any list, each authority needs one. Reading that file
+/// does not show all that lack one: the other side may send an intermediate CA in its handshake.
 bool has_refused_for_want_of_list(const net::TlsStatus& status) {
   const auto count_in = [](const auto& failures) -> std::uint64_t {
     const auto found = failures.find("tls_revocations_unknown");

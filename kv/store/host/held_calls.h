@@ -1,7 +1,7 @@
 // Batches the lease keep-alives that other threads post to the event loop. Waking the loop costs
-// more than handling ten keep-alives. A busy node pauses briefly to gather keep-alives into one
-// round, and calls hold_for() with that pause. Those that arrive meanwhile would only be queued, so
-// they wait here without waking the loop, and then run in a row.
+// more than handling ten keep-alives. A busy node handles keep-alives in batches, pauses briefly to
+// gather each batch, and calls hold_for() with that pause. Keep-alives that arrive meanwhile would
+// only be queued by the node, so they wait here without waking the loop, and then run in a row.
 #pragma once
 
 #include <chrono>

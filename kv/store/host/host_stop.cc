@@ -48,9 +48,11 @@ bool Host::await_stop(milliseconds usual, const std::function<bool(milliseconds)
   auto seen = stop_advanced_at_.load();
   for (milliseconds left = usual; !wait(left);) {
     const auto advanced = stop_advanced_at_.load();
-    // The node reports progress while its stop takes longer than usual, and each report extends the
-    // wait, up to `limit`. Progress near or after that limit can only come from the rescue of a
-    // lost log file. The node bounds that by itself, so the wait may then go beyond `limit`.
+    // The node reports progress while its stop takes longer than `usual`, and each report extends
+    // the wait, up to `limit`. It reports for two kinds of work. One is its last flush, which it
+    // gives up by `stop_flush_wait`, a second before `limit`. So progress near or after `limit`
+    // comes from the other, the rescue of a lost log file. The node bounds that by itself, so the
+    // wait may then go beyond `limit`.
     const bool rescues = advanced > limit - milliseconds{500};
     const auto end = rescues ? advanced + usual : std::min(advanced + usual, limit);
     left = std::chrono::ceil<milliseconds>(end - Steady::now());

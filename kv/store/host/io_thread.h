@@ -88,8 +88,9 @@ class IoThread {
 
   // --- Only this I/O thread may call these.
 
-  /// Posts the task to the node's loop. If admit() has counted the call, pass the same `bytes`, so
-  /// that they are subtracted again when the task runs.
+  /// Posts the task to the node's loop. `bytes` is the size of the call's keys and values if
+  /// admit() has counted them as waiting, and otherwise 0. They are subtracted again when the task
+  /// runs.
   void ask(wal::Task task, std::size_t bytes = 0);
   /// Counts a call with `bytes` of keys and values among those that wait for the node's loop.
   /// Returns kOverloaded instead if too many bytes wait already.

@@ -59,7 +59,8 @@ void catch_up(const Store& store, Revision written, Timeout timeout, std::functi
 /// calls are left out of the metrics of the program's own calls, since the server counts them.
 [[nodiscard]] Store server_guest(const Store& store, Credentials credentials);
 /// Returns a handle for the same caller whose calls follow `terms`. Those are options for a
-/// protocol whose rules differ from the store's own.
+/// protocol whose rules differ from the store's own. For example, they can refuse a reply with
+/// events that the user may not read, which the store would only filter.
 [[nodiscard]] Store on_terms(const Store& store, CallTerms terms);
 
 }  // namespace cairn::kv

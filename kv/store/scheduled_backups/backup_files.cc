@@ -39,8 +39,9 @@ std::set<std::string> outdated_backups(FullBackupNames names, const Pruning& job
   std::set<std::string> outdated;
   const auto trim = [&](std::vector<std::string>& list, std::size_t keep) {
     std::erase_if(list, [&](const std::string& name) { return settled < name && name <= now; });
-    // A file with a future date was made before a clock went back. By its name it would be the
-    // newest, and outlive all real backups. So such files count as the oldest.
+    // A backup's name holds its date, and the oldest are deleted first. A file with a future date
+    // was made before a clock went back. By its name it would be the newest, and outlive all later
+    // backups. So such files count as the oldest.
     std::rotate(list.begin(), std::ranges::upper_bound(list, now), list.end());
     for (; list.size() > keep; list.erase(list.begin()))
       if (list.front() != good) outdated.insert(job.dir + '/' + list.front());
@@ -75,8 +76,9 @@ Result<void> remove_backup_file(wal::FileSystem& files, const std::string& path)
   return backup_io_error("remove " + path, gone.error());
 }
 
-/// Removes the change files that end before the oldest full backup, except those that end above
-/// `upto`. It also removes the ".extra" marker files of extra backups that no longer exist.
+/// Removes the change files that end before the oldest full backup. Those that end above the
+/// revision `upto` stay, because they may be unshipped, or may continue a former writer's files. It
+/// also removes the ".extra" marker files of extra backups that no longer exist.
 Result<void> prune_small_files(wal::FileSystem& files, const Pruning& job, Revision upto) {
   const auto names = files.list(job.dir);
   if (!names) return {};
@@ -273,8 +275,8 @@ Result<std::size_t> prune_backups(ScheduleSeams& seams, const Pruning& job) {
       return backup_io_error("sync " + job.dir, synced.error());
   // When this node takes over as the writer, its first change files are older than any backup in
   // its directory. But they continue the files on the former writer's node, so deleting them would
-  // leave a hole. So until this directory has `keep` backups, change files stay for `keep` times
-  // the backup interval.
+  // leave a hole. So until this directory has `keep` regular backups, the number that pruning
+  // keeps, change files stay for `keep` times the backup interval.
   const Revision upto =
       std::min(job.unshipped_after,
                names->regular.size() < job.keep ? revision_at(job.kept_from_ms) : UINT64_MAX);

@@ -29,8 +29,9 @@ class BackupRoom {
 
   BackupRoom(const ScheduleContext& context, std::string dir);
   /// Says whether `bytes` more fit on the disk, beside the space that is reserved for the node's
-  /// own data. A backup that is taken to free space (`frees_room`) may use part of that reserve,
-  /// because the change files that can be deleted afterwards are larger than it is.
+  /// own data. `frees_room` says that the bytes are of a full backup that is taken so that older
+  /// change files can be deleted. Such a backup may use part of the reserve, because the deletion
+  /// gives the space back.
   [[nodiscard]] bool takes(std::uint64_t bytes, bool frees_room = false) const;
   /// Says how much space is left for change files. At kShort, the caller deletes old change files.
   /// At kNone, it also stops saving new ones.

@@ -227,8 +227,8 @@ bool ChangeQueue::remove_shipped_files() {
   }
   for (const ChangeHeader& named : copies) {
     // Keep a shipped file if a file that was not shipped from here ends within its range. That
-    // other file may be of a timeline that a rollback has abandoned, and comparing their common
-    // revisions is the only way to tell.
+    // other file may be of a timeline that a rollback has abandoned. Comparing the two files'
+    // changes at their common revisions is the only way to tell, and needs both.
     if (other_ends.upper_bound(named.after) != other_ends.upper_bound(named.upto)) continue;
     if (!is_short_of_room()) break;
     (void)files_.remove(path_of(change_file_name(named)));

@@ -67,8 +67,9 @@ class ChangeQueue {
   [[nodiscard]] Result<void> make_room();
   /// Appends `changes`, which are all changes up to the revision `upto`, to the open file. If no
   /// file is open, it opens one, but for no changes only if `catches_up` is set: a new writer,
-  /// which is catching up with the present, writes a file even if it is empty. If add() or close()
-  /// fails, the open file is dropped, and position() goes back to its beginning.
+  /// which is catching up with the present, writes even an empty file, to show a restore which
+  /// timeline the store is on. If add() or close() fails, the open file is dropped, and position()
+  /// goes back to its beginning.
   [[nodiscard]] Result<void> add(std::span<const SavedChange> changes, Revision upto,
                                  bool has_access_control, bool catches_up);
   /// Says whether the open file is old or large enough to be closed.

@@ -67,7 +67,8 @@ Micros ChangeWriter::step() {
     hand_over();
     return kGatherTime;
   }
-  // This runs without the claim too: a former writer still has files that may fill its disk.
+  // Delete old change files if the disk is short of space. A node without the claim does that too,
+  // because it may still have files from its time as the writer.
   const Result<void> room = queue_.make_room();
   if (state_ == State::kStandby && context_.now >= rests_until_ && view_.works &&
       !queue_.is_stuck() && !is_claimed_by_another() && !record_.is_running()) {
@@ -96,7 +97,8 @@ Micros ChangeWriter::step() {
 void ChangeWriter::hurry(Revision target) {
   closes_at_ = target;
   rests_until_ = {};
-  // A poll that has caught up may be waiting for new events, and would delay the flush. Cancel it.
+  // A flush wants the changes up to the revision `target` shipped now. If the watch on all keys has
+  // caught up, its poll may be waiting for new events, which would delay that. So cancel it.
   if (!is_behind_) feed_.cancel();
 }
 
@@ -184,10 +186,11 @@ void ChangeWriter::claim(std::optional<Revision> begins_at) {
   if (next.cluster != cluster())
     next = {.version = next.version, .cluster = cluster(), .complete_ms = view_.date_ms};
   const bool is_first = next.quiet_upto == 0;
-  // If `begins_at` is set, a new chain is to begin at that revision, which leaves a hole after our
-  // position. But while we asked for that revision, another writer may have continued the old chain
-  // or begun a new one, so that no hole is needed. Our position is then outdated, and we go back to
-  // standby and start over from the status.
+  // If `begins_at` is set, a new chain is to begin at that revision, which leaves a hole after
+  // position(), the revision up to which we have read the changes. But while we asked for that
+  // revision, another writer may have continued the old chain or begun a new one, so that no hole
+  // is needed. Our position is then outdated, and we go back to standby and start over from the
+  // status.
   const bool is_outdated = position() == 0 || queue_.saved().began != next.began ||
                            std::max(next.seen.revision, next.quiet_upto) > position();
   if (is_claimed_by_another() || (begins_at && !is_first && is_outdated)) return stand_by({});
@@ -388,8 +391,9 @@ void ChangeWriter::add(const ChangeFeed::Batch& batch) {
   has_access_control_ = polled_with_access_control_ || view_.has_access_control;
 }
 
-/// Handles a watch that cannot continue because the events after position() have expired. It
-/// reports the hole, and finds the revision at which saving goes on.
+/// Handles a watch that cannot continue because the events after position(), the last revision that
+/// this node has read, have expired. It reports the hole, and finds the revision at which saving
+/// goes on.
 void ChangeWriter::pass_hole() {
   if (std::exchange(hole_after_, position()) != position())
     report_backup_hole(context_, position(), "those events are gone");

@@ -40,8 +40,8 @@ class ChangeWriter {
   /// Does the work that is due. Returns how long the caller may sleep before the next step, unless
   /// the result of an asynchronous call wakes it earlier.
   [[nodiscard]] Micros step();
-  /// For a flush: closes the open change file as soon as it has the changes up to `target`, without
-  /// waiting for the usual interval.
+  /// For a flush: closes the open change file as soon as it has the changes up to the revision
+  /// `target`, without waiting for the usual interval.
   void hurry(Revision target);
   /// Has the next steps close the open change file, with the changes that it has so far.
   void close_early() {
@@ -64,8 +64,8 @@ class ChangeWriter {
   [[nodiscard]] std::uint64_t cluster() const { return queue_.cluster(); }
   [[nodiscard]] bool is_claimed_by_another() const;
   /// Says whether this node has just become the writer, and has yet to open its first change file,
-  /// which it writes even if nothing has changed (see `must_show_history_`). Meanwhile the schedule
-  /// begins no full backup, so that this file comes first.
+  /// which it writes even if nothing has changed, to show a restore which timeline the store is on.
+  /// Meanwhile the schedule begins no full backup, so that this file comes first.
   [[nodiscard]] bool is_beginning() const {
     return state_ == State::kSaving && must_show_history_ && saving_ && !queue_.has_open_file();
   }
@@ -128,8 +128,9 @@ class ChangeWriter {
   /// the folder would then silently bring back the writes that the rollback has undone.
   bool must_show_history_ = true;
   /// A new writer may have to request a full backup. This says whether its change files cannot be
-  /// restored without that backup (FullBackupRequests::Kind::kBase). It is false if the chain has
-  /// no hole, nothing is shipped, and the chain merely continues in this node's directory.
+  /// restored without that backup (FullBackupRequests::Kind::kBase). It is false only if the writer
+  /// continues the existing chain, the replicated status asks for no backup, and the plan has no
+  /// `ship` function.
   bool needs_base_ = true;
   Awaited<Revision> advancing_;
   Revision claimed_at_ = 0, closes_at_ = 0, hole_after_ = 0;

@@ -32,7 +32,9 @@ Result<void> FullBackupJob::advance() {
   if (terms_.offered.empty() && attempts_ == 0) return begin_file();
   if (const auto begun = beginning_.take()) {
     if (!*begun) return begun->error();
-    // The handle is also the id in the backup's header, by which change files name this backup.
+    // The handle by which the node streams the backup is also the id in the backup's header. Change
+    // files that are closed from now on record that id, which proves to a restore that they are of
+    // the backup's timeline.
     context_.begun_id = handle_ = (*begun)->handle;
     reading_.ask(seams_, BackupPieceRequest{.handle = handle_});
   } else if (const auto piece = reading_.take()) {

@@ -31,8 +31,8 @@ constexpr std::chrono::hours kRightsBackupEvery{1};
 constexpr std::chrono::milliseconds kRoomSurveyedEvery{500};
 /// A backup to free space must make this many bytes deletable, or this many files if inodes lack.
 constexpr std::uint64_t kFreedBytesMin = 64u << 10, kFreedFilesMin = 8;
-/// A backup is due early once the change files outgrow the disk's spare space. To check that, they
-/// are listed again only after the gap between the two has shrunk by 1/N of that space.
+/// A backup is due early once the change files outgrow the disk's spare space. They are measured
+/// again only after the gap between the two has shrunk by that space divided by this number.
 constexpr std::uint64_t kMeasuredEveryNth = 8;
 
 bool is_recent_date(std::uint64_t date_ms, const BackupView& view,
@@ -215,14 +215,14 @@ void FullBackups::ask_for_present(Node& node, const Callback<Present>& done) {
 
 /// Answers `kvctl backup --now` once a restore of the folder would use the backup.
 ///
-/// A restore trusts a scheduled backup only if a change file's header names it, or if an older
-/// backup and the change files lead up to it. Just after a hole, neither holds for a backup that
-/// was not made by the writer, so an immediate answer would promise too much. The answer waits
-/// until the writer has made its own backup, or has shipped a change file that was closed after
-/// this backup was recorded, and so names it. That file counts only if there was no further hole
-/// since the backup began, because the backup might then lie before that hole's end. If the store
-/// is idle and the writer cannot ship its own backup, neither ever happens, so the wait has a
-/// limit.
+/// A clone may ship backups into the same folder. So a restore trusts a scheduled backup only if a
+/// change file's header names it, by its date or id, or if an older backup and the change files
+/// lead up to it. Just after a hole, neither holds for a backup that was not made by the writer, so
+/// an immediate answer would promise too much. The answer waits until the writer has made its own
+/// backup, or has shipped a change file that was closed after this backup was recorded, and so
+/// names it. That file counts only if there was no further hole since the backup began, because the
+/// backup might then lie before that hole's end. If the store is idle and the writer cannot ship
+/// its own backup, neither ever happens, so the wait has a limit.
 void FullBackups::answer_once_restorable(HeldAnswer& held) {
   if (auto present = held.asking.take(); present && *present) held.present = **present;
   bool may_answer = view_.order == 0 || context_.plan.changes_every.count() == 0;
@@ -352,13 +352,14 @@ void FullBackups::release_claim() {
   state_ = State::kIdle;
   const std::optional<Result<BackupStatus>> made = std::exchange(made_, std::nullopt);
   if (!made) return;
-  // A restore trusts a backup that a change file names, and a later writer learns from the status
-  // which one to name. So the writer's request is served only if the status has this backup.
+  // A restore trusts a backup whose date is in a change file's header. Later writers take that date
+  // from the status, so the writer's request for a backup is served only once the status has it.
   if (*made && status_.taken_ms == (*made)->taken_ms) context_.requests.serve(reasons_.request);
   if (*made) {
-    // Answer `kvctl backup --now` at once, unless a restore might not trust this backup yet. It
-    // does trust one that the writer requested, which the writer's change files name from its
-    // start, and any backup below feature level 10, where change files name none.
+    // Answer `kvctl backup --now` at once, unless a restore might not trust this backup yet. A
+    // restore wants the backup's id or date in a change file's header, as proof of the timeline. If
+    // this node is the writer and requested the backup, the change files have had that id since the
+    // backup began. Below feature level 10, no proof is needed.
     if (reasons_.order == 0 || reasons_.request != 0 || !view_.names_histories)
       return answer_orders(reasons_.order, *made);
     held_ = HeldAnswer{reasons_.order, **made, chain_began_, context_.now};
@@ -473,8 +474,9 @@ void FullBackups::measure_change_files() {
   wants_early_backup_ = would_free_room(last ? last->revision : 0, spare);
 }
 
-/// Says whether a new backup fits on the disk and is worth it: the change files since `after` and
-/// since our last backup take at least a backup's size and `bytes_min`, or too many inodes.
+/// Says whether a new backup fits on the disk and is worth it: the change files that it makes
+/// deletable, those above the revision `after` and since our last backup, take at least a backup's
+/// size and `bytes_min`, or too many inodes.
 bool FullBackups::would_free_room(Revision after, std::uint64_t bytes_min) const {
   wal::FileSystem& files = context_.seams.files();
   const std::string& dir = context_.plan.dir;

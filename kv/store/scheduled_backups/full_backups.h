@@ -75,7 +75,8 @@ class FullBackups {
   };
 
   /// The status of the continuous backup and the store's revision, both read after the backup of a
-  /// HeldAnswer was recorded. A change file that ends above this revision was closed later.
+  /// HeldAnswer was recorded. A change file that ends above this revision was closed later, so its
+  /// header has the backup's date, which a restore takes as proof that both are of one timeline.
   struct Present {
     ChangeBackupStatus changes;
     Revision revision = 0;
@@ -142,8 +143,9 @@ class FullBackups {
   /// The name of the newest regular (not extra) backup in this node's directory, whose age makes
   /// the next one due. It is empty unless this node is to write that next one.
   std::string last_regular_;
-  /// The change writer's request and the revision of users and rights that this node's newest
-  /// backup file covers, and that revision when the present backup was claimed.
+  /// The first two say what this node's newest backup file covers: the number of the change
+  /// writer's request for a backup (FullBackupRequests), and the revision of the users and rights.
+  /// The third is the revision of the users and rights when the present backup was claimed.
   std::uint64_t written_for_request_ = 0, written_auth_revision_ = 0, claimed_auth_revision_ = 0;
 
   // The state of deleting old backups and change files from this node's directory.

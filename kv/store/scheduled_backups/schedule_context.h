@@ -170,7 +170,8 @@ struct ScheduleContext {
 
   std::uint64_t written_ms = 0;  // the date of the last full backup that this schedule has verified
   /// The id of the last full backup that this schedule has begun. It is set before that backup
-  /// reads any key.
+  /// reads any key. Change files record it in their headers, which proves to a restore that they
+  /// are of the backup's timeline.
   std::uint64_t begun_id = 0;
   /// The value that `saved_bytes` had when the last verified full backup began.
   std::uint64_t backed_up_bytes = 0;

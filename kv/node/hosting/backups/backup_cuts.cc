@@ -16,8 +16,9 @@
 namespace cairn::kv {
 namespace {
 
-/// A backup's snapshot is taken at a revision that no partition has passed yet. On the first
-/// attempt, that is this far ahead of the newest revision. The margin doubles whenever a partition
+/// A backup's snapshot is taken at a revision that no partition has passed yet, so that each can
+/// still keep its state of that revision. Revisions follow the clock, and the first attempt chooses
+/// the one that is this much time ahead of the newest. The margin doubles whenever a partition
 /// passes the chosen revision before the request to keep its state reaches it.
 constexpr std::chrono::milliseconds kFirstCutLead{25};
 constexpr unsigned kCutAttemptsMax = 9;
@@ -184,8 +185,9 @@ void BackupCuts::confirm(const TakingPtr& taking, const CutPtr& cut) {
         if (std::ranges::none_of(map_.partitions(), is_missing)) return end(taking, cut);
         if (++taking->repeats_after_splits > kRepeatsAfterSplitsMax)
           return end(taking, keys_moved());
-        // Each counted attempt doubles how far ahead the revision is chosen, which would leave more
-        // time for yet another partition to join. So do not count this one.
+        // The snapshot's revision is chosen a little in the future, and that margin doubles with
+        // each increase of `attempts`. A longer margin would leave more time for yet another
+        // partition to join, so do not count this attempt.
         --taking->attempts;
         attempt(taking);
       });

@@ -106,8 +106,9 @@ BackupView BackupLedger::view() {
   if (!life_.running()) return {.works = life_.joining()};
   // The node's copy of the two replicated statuses is normally refreshed by a periodic timer. That
   // is too late in two cases, so refresh it now. A short-lived program may end before it has seen
-  // any status. And the first change file after a hole must name a full backup, for a restore to
-  // trust that backup, and another node may have just recorded one.
+  // any status. And after a hole, another node may have just recorded a full backup in the status.
+  // The next change file should get that backup's date in its header, which proves to a restore
+  // that both are of one timeline.
   if (life_.works() &&
       (config_.backup_status().version == 0 || config_.change_status().needs_full_backup))
     config_.tick();
@@ -200,8 +201,9 @@ std::chrono::milliseconds BackupLedger::change_lag() const {
   const milliseconds shared = age_of(status.complete_ms);
   const bool is_late = shared > 3 * changes_.every + std::chrono::seconds{3};
   // After a restart of the cluster, the replicated status is as old as the downtime. That age would
-  // count as lag and set off the alert, although no write is unshipped. So the lag is capped for a
-  // while after this node's schedule has started, in which a writer can resume.
+  // count as lag and set off the alert, although no write is unshipped. So for kBackupTakeoverMax
+  // after this node's schedule has started, which gives a writer time to resume, the lag is capped
+  // at 1 ms unless this node knows of a problem or of an unshipped write.
   if (runtime_.now() - changes_since_ < kBackupTakeoverMax && changes_.problem.empty() &&
       !status.needs_full_backup && !has_unshipped_changes())
     return std::min(is_late ? shared : own, health::kUnconfirmedLag);

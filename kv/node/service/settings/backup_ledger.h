@@ -61,7 +61,9 @@ class BackupLedger {
   /// Has this node's schedule take a full backup, and calls `done` once that is shipped.
   void order_backup(Timeout timeout, Callback<BackupHandle> done);
   /// Answers the callers of order_backup() whose numbers are at most `upto`, with the backup that
-  /// was made or its error. The schedule gets that number from BackupView::order.
+  /// was made or its error. Callers are numbered in the order of their arrival. `upto` is the
+  /// number of the newest one who was waiting when the backup began (BackupView::order), since the
+  /// backup may lack the writes of later ones.
   void answer_orders(std::uint64_t upto, const Result<BackupStatus>& made);
 
   [[nodiscard]] BackupView view();
