@@ -64,9 +64,9 @@ std::vector<RevisionSpan> spans_in(const BackupHistory& folder) {
 }
 
 /// Returns the holes between `spans`, which are the ranges of revisions that can be restored. A
-/// span ends in a hole if a later change file does not connect to it. So a gap between two full
-/// backups is no hole if it lies before the first change file, or if no change file follows, as in
-/// an idle store.
+/// span ends in a hole if a later change file does not connect to it. If no change file follows, as
+/// in an idle store, there is none. Nor is a gap between two full backups a hole if it lies before
+/// the first change file, because the continuous backup does not reach back that far.
 std::vector<RevisionSpan> holes_in(const BackupHistory& folder,
                                    const std::vector<RevisionSpan>& spans) {
   std::vector<RevisionSpan> holes;

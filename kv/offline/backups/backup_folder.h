@@ -75,7 +75,8 @@ struct BackupHistory {
 [[nodiscard]] std::string full_backup_name(std::uint64_t cluster, std::uint64_t date_ms);
 [[nodiscard]] bool is_full_backup_name(std::string_view name, std::uint64_t cluster);
 
-/// Returns a text such as "2026-12-20T10:00:00.000Z".
+/// A revision holds the time at which its leader stamped it. This returns that time, as a text such
+/// as "2026-12-20T10:00:00.000Z".
 [[nodiscard]] std::string revision_time_text(Revision revision);
 /// Returns a text such as "2026-12-20T10:00:00.000Z (revision 123)".
 [[nodiscard]] std::string dated_revision_text(Revision revision);
