@@ -3,12 +3,7 @@
 #include <array>
 #include <cstddef>
 
-#include "kv/command/util/little_endian.h"
-
-#if defined(__x86_64__) && defined(__GNUC__)
-#define CAIRN_CRC_INSTRUCTION
-#include <cpuid.h>
-#endif
+#include "wal/port/crc_instruction.h"
 
 namespace cairn::kv {
 namespace {
@@ -27,28 +22,12 @@ constexpr auto kCrcRows = [] {
   return rows;
 }();
 
-#ifdef CAIRN_CRC_INSTRUCTION
-bool has_crc_instruction() {
-  unsigned eax = 0, ebx = 0, ecx = 0, edx = 0;
-  return __get_cpuid(1, &eax, &ebx, &ecx, &edx) != 0 && (ecx & bit_SSE4_2) != 0;
-}
-
-[[gnu::target("sse4.2")]] std::uint32_t crc32c_by_instruction(std::string_view bytes) {
-  std::uint64_t wide = 0xFFFFFFFF;
-  for (; bytes.size() >= 8; bytes.remove_prefix(8))
-    wide = __builtin_ia32_crc32di(wide, load_le<std::uint64_t>(bytes.data()));
-  auto crc = static_cast<std::uint32_t>(wide);
-  for (const char byte : bytes) crc = __builtin_ia32_crc32qi(crc, static_cast<unsigned char>(byte));
-  return ~crc;
-}
-#endif
-
 }  // namespace
 
 std::uint32_t crc32c(std::string_view bytes) noexcept {
 #ifdef CAIRN_CRC_INSTRUCTION
-  static const bool has_instruction = has_crc_instruction();
-  if (has_instruction) return crc32c_by_instruction(bytes);
+  static const bool has_instruction = port::has_crc_instruction();
+  if (has_instruction) return port::crc32c_by_instruction(bytes);
 #endif
   return crc32c_by_table(bytes);
 }
