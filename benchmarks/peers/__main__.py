@@ -30,7 +30,7 @@ def options():
     parser = argparse.ArgumentParser(
         prog="tools/bench-peers", formatter_class=argparse.RawDescriptionHelpFormatter,
         description="Cairn beside etcd, Redis and embedded stores on this machine, in turn.\n"
-        f"By default it measures the rows of {README}, in about 35 minutes.", epilog=EPILOG)
+        f"By default it measures the rows of {README}, in about 30 minutes.", epilog=EPILOG)
     size = parser.add_mutually_exclusive_group()
     size.add_argument("--quick", action="store_true", help="the main rows, under 10 minutes")
     size.add_argument("--full", action="store_true", help="all rows, several hours")
