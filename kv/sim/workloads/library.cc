@@ -53,7 +53,10 @@ bool LibraryWorkload::end_call(OpenCall& call, Result<bool> outcome) {
     return false;
   }
   const bool is_cancelled = refused_with(outcome, Errc::kCancelled);
-  if (call.tight_deadline && world().now() >= *call.tight_deadline &&
+  // A read that waits for an undecided transaction may give up this long before its deadline.
+  const bool is_undecided = !outcome && outcome.error().reason == ErrorReason::kUndecided;
+  const Time ahead = std::chrono::milliseconds{is_undecided ? 100 : 0};
+  if (call.tight_deadline && world().now() + ahead >= *call.tight_deadline &&
       (refused_with(outcome, Errc::kTimeout) || refused_with(outcome, Errc::kNoLeader) ||
        refused_with(outcome, Errc::kOutcomeUnknown)))
     outcome = Error(Errc::kTxnConflict, outcome.error().detail, outcome.error().committed);
