@@ -53,7 +53,8 @@ bool LibraryWorkload::end_call(OpenCall& call, Result<bool> outcome) {
     return false;
   }
   const bool is_cancelled = refused_with(outcome, Errc::kCancelled);
-  // A read that waits for an undecided transaction may give up this long before its deadline.
+  // A call that an undecided transaction holds up may end shortly before its deadline: a commit
+  // across partitions begins no attempt that would end too late, and a read stops waiting.
   const bool is_undecided = !outcome && outcome.error().reason == ErrorReason::kUndecided;
   const Time ahead = std::chrono::milliseconds{is_undecided ? 100 : 0};
   if (call.tight_deadline && world().now() + ahead >= *call.tight_deadline &&
