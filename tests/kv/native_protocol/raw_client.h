@@ -24,6 +24,9 @@ class RawClient {
     const auto colon = address.rfind(':');
     socket_.connect({boost::asio::ip::make_address(address.substr(0, colon)),
                      static_cast<std::uint16_t>(std::stoi(address.substr(colon + 1)))});
+    // Like the real client's, its requests leave at once. Nagle's algorithm would hold them back
+    // until a delayed acknowledgement arrives, and then deliver them in one burst.
+    socket_.set_option(boost::asio::ip::tcp::no_delay(true));
   }
 
   void send(const std::string& bytes) {
