@@ -310,9 +310,12 @@ TEST_F(LeveldbAdapter, ACopyWhoseDiskAloneIsFull_HandsOverToAStandby) {
   adapter_.lock_ttl = 3s;
   const Db first = open_at(cluster.node(1));
   EXPECT_TRUE(cluster.node(1).takes_requests());
-  // The disk may have room again by the time that the adapter looks, and then a write only fails.
+  // A write only fails until the node has heard that its peers are ready. It also does if the disk
+  // has room again by the time that the adapter looks.
   std::string failure;
-  for (int round = 0; round < 100 && losses_ == 0; ++round) failure = fill(*first).ToString();
+  const auto deadline = std::chrono::steady_clock::now() + 1min;
+  while (losses_ == 0 && std::chrono::steady_clock::now() < deadline)
+    failure = fill(*first).ToString();
   EXPECT_NE(failure.find("restart the program: disk_full"), std::string::npos) << failure;
   ASSERT_EQ(losses_, 1);
   EXPECT_TRUE(open_at(cluster.node(2))->Put({}, "key", "value").ok());
