@@ -87,7 +87,8 @@ TEST_F(ContractTest, Timeout_OfADeadlineThatHasPassed_IsOverAtOnce) {
     using Clock = std::chrono::steady_clock;
     const std::string key = mine + "k";
     door.put(key, "1").value();
-    const auto deadline = Clock::now();
+    // Two readings of the clock may be equal, and a timeout of 0 means the default.
+    const auto deadline = Clock::now() - Clock::duration{1};
     const Timeout passed[] = {deadline - Clock::now(), milliseconds{-1}, std::chrono::hours::min()};
     for (const Timeout& none : passed) {
       const auto over = [](const auto& result) {
