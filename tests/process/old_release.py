@@ -24,7 +24,7 @@ import tempfile
 from cluster import HERE, Cluster, Node, free_ports, wait_until
 
 FIRST, SECOND, THIRD, FOURTH, FIFTH = "6c6af68", "3cf798d", "7eaad2bf", "63f4cf4a", "4f4d1fe0"
-SIXTH, SEVENTH, EIGHTH = "fa13db68", "02a2d591", "b518b176"
+SIXTH, SEVENTH, EIGHTH, NINTH = "fa13db68", "02a2d591", "b518b176", "01b90243"
 ROOT = os.path.normpath(os.path.join(HERE, "..", ".."))
 
 

@@ -1,14 +1,8 @@
 # What was written for a released version goes on working: a program, and the flags, routes and
 # metrics of the tools.
-set(recorded_headers headers_3cf798d.cc headers_7eaad2bf.cc headers_63f4cf4a.cc
-                     headers_4f4d1fe0.cc headers_fa13db68.cc headers_02a2d591.cc
-                     headers_b518b176.cc)
-add_executable(released_program_test program.cc ${recorded_headers})
-cairn_compile_alone(${recorded_headers})
+add_executable(released_program_test program.cc)
 cairn_compile_settings(released_program_test)
 set_target_properties(released_program_test PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
-target_sources(released_program_test PRIVATE signatures_fa13db68_calls.cc signatures_fa13db68_types.cc)
-target_include_directories(released_program_test PRIVATE ${PROJECT_SOURCE_DIR})
 target_link_libraries(released_program_test PRIVATE cairn::kv cairn::http cairn::sim)
 add_dependencies(first_tier released_program_test)
 

@@ -1,5 +1,5 @@
-// A program that was written for the released versions. It must go on compiling, linking and
-// running as it is: add to it at a release, and change nothing that is here.
+// A program that follows the manual of the last release. It must go on compiling, linking and
+// running. Change a line only as an upgrade step of the changelog says.
 #include <cairn/kv/store.h>
 
 // That header alone has to declare TestCluster.

@@ -405,6 +405,10 @@ TEST(Golden, ClusterAndBackupOfTheEighthRelease_KeepEveryTable_AndALeaseOfAYear)
   expect_every_table_and_a_long_lease("b518b176", kTenthLevel);
 }
 
+TEST(Golden, ClusterAndBackupOfTheNinthRelease_KeepEveryTable_AndALeaseOfAYear) {
+  expect_every_table_and_a_long_lease("01b90243", kTenthLevel);
+}
+
 TEST(Golden, LogOfVersion1_IsDumped) {
   wal::MemoryFileSystem disk;
   disk.load(golden_node());

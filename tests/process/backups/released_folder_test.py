@@ -8,7 +8,7 @@ import unittest
 
 from cluster import BIN, HERE, Cluster, wait_until
 from backups.continuous_backup_test import items_of, kvctl
-from old_release import EIGHTH, SEVENTH
+from old_release import EIGHTH, NINTH, SEVENTH
 
 GOLDEN = os.path.join(HERE, "../kv/offline/golden/changes-")
 ITEMS = {"a": "1", "c": "5", "d": "1", "e": "1"}
@@ -72,6 +72,10 @@ class OfEighthRelease(ReleasedFolder, unittest.TestCase):
 
     def test_it_restores_by_the_name_that_the_release_gave_its_history(self):
         self.assertEqual(self.restored("--history", self.history), ITEMS)
+
+
+class OfNinthRelease(ReleasedFolder, unittest.TestCase):
+    release, flags = NINTH, ("--backup-ship", "true")
 
 
 if __name__ == "__main__":

@@ -9,8 +9,8 @@ import unittest
 
 from cluster import BIN, PATIENCE, Cluster, Writer, check_history, wait_until
 from events import Watch
-from old_release import (EIGHTH, FIFTH, FIRST, FOURTH, SECOND, SEVENTH, SIXTH, THIRD, MixedCluster,
-                         fill_tables, old_kvd)
+from old_release import (EIGHTH, FIFTH, FIRST, FOURTH, NINTH, SECOND, SEVENTH, SIXTH, THIRD,
+                         MixedCluster, fill_tables, old_kvd)
 
 HOLD = ("--feature-level", "1")
 NEWEST = 10
@@ -449,6 +449,11 @@ class FromSeventhRelease(Upgrade, unittest.TestCase):
 
 class FromEighthRelease(Upgrade, unittest.TestCase):
     release, level, refusal = EIGHTH, 10, "feature level"
+    newer_write = None
+
+
+class FromNinthRelease(Upgrade, unittest.TestCase):
+    release, level, refusal = NINTH, 10, "feature level"
     newer_write = None
 
 
