@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Each C++ name that the manual mentions is declared in the public headers."""
+"""Each C++ name that the manual mentions is declared in the public headers, and
+docs/reference/cpp.md lists each of those headers."""
 
 import functools
 import re
@@ -7,10 +8,12 @@ import unittest
 
 import pages
 
-# These name the internals, or are made from the headers.
-NOT_FOR_USERS = re.compile(r"docs/(internals|lessons)/|docs/reference/cpp.md")
+# These name the internals.
+NOT_FOR_USERS = re.compile(r"docs/(internals|lessons)/")
+INDEX = "docs/reference/cpp.md"
 # On these pages every plain word in backquotes is a C++ name, too.
-ABOUT_CPP = ("docs/embedding.md", "docs/growing.md", "docs/reference/edge-cases/embedding.md")
+ABOUT_CPP = ("docs/embedding.md", "docs/growing.md", "docs/reference/edge-cases/embedding.md",
+             INDEX)
 # These belong to Boost, LevelDB, the system, or the example of docs/growing.md.
 FOREIGN = {"has_error()", "DB::Open(options, path, &db)", "WriteOptions::sync", "sigwait",
            "signalfd", "fork", "daemon", "umask", "TZ", "SIGUSR1", "curl", "kvctl", "kvd",
@@ -20,10 +23,10 @@ TARGETS = ("cairn::kv", "cairn::client", "cairn::sim", "cairn::http")
 # Variables that the manual's sentences use without declaring them.
 TYPE_OF = {"store": "Store", "kv": "KeyValue", "error": "Error", "t": "Transaction"}
 
+HEADERS = [path for folder in ("kv/include", "kv/sim/include", "http/include")
+           for path in sorted((pages.ROOT / folder).rglob("*.h"))]
 CODE = re.sub(r"//.*", "", "".join(
-    path.read_text() for folder in ("kv/include", "kv/sim/include", "http/include",
-                                    "tools/examples")
-    for path in sorted((pages.ROOT / folder).rglob("*.h"))))
+    path.read_text() for path in HEADERS + sorted((pages.ROOT / "tools/examples").rglob("*.h"))))
 WORDS = set(re.findall(r"\w+", CODE))
 
 
@@ -71,6 +74,11 @@ class Names(unittest.TestCase):
         self.assertLessEqual(set(ABOUT_CPP), set(manual))
         self.assertEqual([f"{page}: {name}" for page in manual for name in
                           unknown_names((pages.ROOT / page).read_text(), page in ABOUT_CPP)], [])
+
+    def test_EveryPublicHeader_IsInTheIndex(self):
+        linked = re.findall(r"\]\(\.\./\.\./(\S+?\.h)\)", (pages.ROOT / INDEX).read_text())
+        self.assertEqual({path.relative_to(pages.ROOT).as_posix() for path in HEADERS}, set(linked),
+                         f"give each public header a row in {INDEX}")
 
     def test_EachKindOfWrongName_IsFound(self):
         for text in ("`Options::retry_after_ms`", "`Optoins::peer`", "`kTooSlow`", "`store.held()`",

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes docs/reference from the help of the programs, the public headers and the OpenAPI document.
+"""Writes docs/reference from the help of the programs and from the OpenAPI document.
 
 usage: reference.py BIN_DIR   the folder with those programs, such as build/release/bin
 """
@@ -16,8 +16,6 @@ from typing import Any, NamedTuple
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 FOLDER = ROOT / "docs/reference"
 NOTICE = "<!-- tools/dev/reference.py writes this page. Edit {}, and run it. -->"
-INCLUDE_FOLDERS = ("kv/include", "http/include", "kv/sim/include")
-FIRST_HEADERS = ("store.h", "key_value.h", "options.h", "client.h", "item.h", "error.h")
 # A flag of kvd belongs to the first topic whose pattern it matches, and otherwise to the node.
 TOPICS = {
     "[TLS](../tls.md)": r"tls|client-cert",
@@ -48,9 +46,6 @@ KVCTL_INTRO = """\
 ROUTES_INTRO = """\
 [The HTTP API](../http.md) explains these routes with examples. [openapi.json](../openapi.json) has
 their header fields, types and answers. Every route also takes `?explain`."""
-CPP_INTRO = """\
-These are the public declarations of each header, with their comments. Names are in `cairn::kv`
-unless a section says otherwise. [Embedding](../embedding.md) shows how to use them."""
 
 
 class Flag(NamedTuple):
@@ -58,11 +53,6 @@ class Flag(NamedTuple):
     argument: str
     default: str
     meaning: str
-
-
-class Declaration(NamedTuple):
-    comment: list[str]  # the lines above it, with blank ones
-    code: list[str]
 
 
 def prose(text: str) -> str:
@@ -213,125 +203,9 @@ def routes_page() -> Iterator[str]:
                + table(["route", "what it does", "query parameters", "body"], rows))
 
 
-def masked(lines: list[str]) -> str:
-    """Joins the lines, with blanks in place of comments and literals."""
-    return re.sub(r"""//.*|/\*.*?\*/|"(?:\\.|[^"\\\n])*"|(?<!\w)'(?:\\.|[^'\\\n])'""",
-                  lambda found: " " * len(found[0]), "\n".join(lines))
-
-
-def declarations(lines: list[str]) -> Iterator[Declaration]:
-    """Splits the lines of one scope. It relies on the layout that clang-format gives them."""
-    comment: list[str] = []
-    code: list[str] = []
-    depth = 0
-    for line in lines:
-        bare = masked([line]).strip()
-        if not code and not bare:
-            comment.append(line)
-        elif not bare.startswith("#"):
-            code.append(line)
-            depth += sum(map(bare.count, "({")) - sum(map(bare.count, ")}"))
-            if depth == 0 and re.search(r"[;}]$|^(public|protected|private):$", bare):
-                yield Declaration(comment, code)
-                comment, code = [], []
-    if code:
-        raise ValueError(f"reference.py finds no end of: {code[0]}")
-
-
-def type_name(code: list[str]) -> str | None:
-    found = re.match(r"\s*(?:template <.*>\s+)?(?:class|struct|enum class) (?:\[\[\w+\]\] )?(\w+)"
-                     r"(?: final)?(?: : [^{]*)? \{", masked(code))
-    return found[1] if found else None
-
-
-def without_body(code: list[str]) -> list[str]:
-    """Turns the definition of a function into its declaration."""
-    bare, depth = masked(code), 0
-    if bare.rstrip().endswith("}"):
-        for found in re.finditer(r"[()]|\s+(?::\s|\{)", bare):
-            depth += {"(": 1, ")": -1}.get(found[0], 0)
-            if depth == 0 and found[0] not in "()":
-                return ("\n".join(code)[:found.start()] + ";").split("\n")
-    return code
-
-
-def public_part(code: list[str]) -> list[str]:
-    """Leaves out bodies, private members, and what only repeats or announces a declaration."""
-    bare = masked(code)
-    if re.match(r"\s*((class|struct) \w+;|template <>|static_assert|friend (class|struct))", bare):
-        return []
-    if not type_name(code):
-        head = without_body(code)
-        defines_member = head != code and re.search(r" \w+::\w+\(", masked(head).split("=")[0])
-        return [] if defines_member else head
-    opening = bare.count("\n", 0, bare.index("{")) + 1
-    if opening == len(code) or re.match(r"\s*enum", bare):
-        return code
-    shown = code[:opening]
-    public = not re.search(r"^\s*class ", masked(shown), re.M)
-    for comment, member in declarations(code[opening:-1]):
-        if label := re.fullmatch(r"(public|protected|private):", masked(member).strip()):
-            public = label[1] != "private"
-        if public and (part := public_part(member)):
-            shown += comment + part
-    return shown + code[-1:]
-
-
-def public_declarations(lines: list[str]) -> Iterator[Declaration]:
-    for comment, code in declarations(lines):
-        namespace = re.match(r"namespace ([\w:]+) \{", code[0])
-        if not namespace:
-            if part := public_part(code):
-                yield Declaration(comment, part)
-        elif not namespace[1].endswith("detail"):
-            yield from public_declarations(code[1:-1])
-
-
-def comment_text(lines: list[str]) -> Iterator[str]:
-    """Yields the paragraphs of a comment. An indented one is an example."""
-    text = "\n".join(re.sub(r"^/{2,3} ?", "", line) for line in lines).strip("\n")
-    for part in re.split(r"((?:^  .*(?:\n+|\Z))+)", text, flags=re.M):
-        if part.startswith("  "):
-            yield fenced("cpp", [line[2:] for line in part.split("\n")])
-        elif part.strip():
-            yield prose(part.strip())
-
-
-def header_section(name: str, lines: list[str], found: list[Declaration]) -> Iterator[str]:
-    start = lines.index("#pragma once")
-    yield f"## `{name}`"
-    yield from comment_text(lines[:start])
-    namespace = "::".join(re.findall(r"^namespace (?!.*detail)([\w:]+)", "\n".join(lines), re.M))
-    if namespace != "cairn::kv":
-        yield f"These names are in `{namespace}`."
-    if free := [line for comment, code in found if not type_name(code) for line in comment + code]:
-        yield fenced("cpp", free)
-    for comment, code in found:
-        if title := type_name(code):
-            yield f"### {title}"
-            yield from comment_text([line for line in comment if line.startswith("///")])
-            yield fenced("cpp", code)
-
-
-def cpp_page() -> Iterator[str]:
-    headers = {path.relative_to(ROOT / folder).as_posix(): path for folder in INCLUDE_FOLDERS
-               for path in sorted((ROOT / folder).rglob("*.h"))}
-    rows: list[list[str]] = []
-    sections: list[str] = []
-    for name in dict.fromkeys([*(f"cairn/kv/{first}" for first in FIRST_HEADERS), *headers]):
-        lines = headers[name].read_text(encoding="utf-8").replace("\\\n", "").splitlines()
-        if found := list(public_declarations(lines)):
-            types = filter(None, (type_name(code) for _, code in found))
-            rows.append([link(name), ", ".join(map(link, types))])
-            sections += header_section(name, lines, found)
-    yield from ("# The C++ API", NOTICE.format("the headers"), CPP_INTRO)
-    yield from (table(["header", "types"], rows), *sections)
-
-
 def pages(programs: pathlib.Path) -> dict[str, str]:
     parts = {"kvd.md": kvd_page(programs / "kvd"), "kvctl.md": kvctl_page(programs / "kvctl"),
-             "kvbench.md": kvbench_page(programs / "kvbench"), "cpp.md": cpp_page(),
-             "routes.md": routes_page()}
+             "kvbench.md": kvbench_page(programs / "kvbench"), "routes.md": routes_page()}
     return {name: "\n\n".join(paragraphs) + "\n" for name, paragraphs in parts.items()}
 
 
