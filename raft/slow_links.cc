@@ -49,7 +49,8 @@ std::uint64_t Core::Impl::abandon_ticks() const {
   return 5 * static_cast<std::uint64_t>(options_.election_ticks_max);
 }
 
-/// To Raft this is a lost connection, so the promise that was given last still holds.
+/// Treats the leader as unreachable. With leader leases, this member still votes for nobody until
+/// the leader's lease has ended.
 void Core::Impl::abandon_leader() {
   if (stopped_ || role_ == Role::kLeader || leader_ == kNobody) return;
   if (abandoned_ == leader_ && now_ - abandoned_at_ < 2 * abandon_ticks()) return;

@@ -30,7 +30,8 @@ bool seek_record(std::string_view bytes, std::uint64_t& offset) {
   return offset + kRecordHeaderBytes <= bytes.size();
 }
 
-/// The first seed counts, since a recycled file has the records of its earlier use at its end.
+/// Recovers the checksum seed of a segment whose header is damaged. It uses the first record, since
+/// later ones may remain from the file's earlier use.
 std::uint64_t first_seed_in(std::string_view bytes) {
   for (std::uint64_t at = kSegmentHeaderBytes; seek_record(bytes, at); at += kAlignment)
     if (const auto seed = recover_seed(&bytes[at])) return *seed;
