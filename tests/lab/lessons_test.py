@@ -43,7 +43,7 @@ def is_real(file: pathlib.Path) -> bool:
 
 def up_to_date(file: pathlib.Path) -> str:
     if file == PICTURE:
-        return pathlib.Path(PICTURE.name).read_text()  # A command of replication.md wrote it.
+        return pathlib.Path(PICTURE.name).read_text()  # A command of lesson 9 wrote it.
     return COMMAND.sub(lambda found: f"$ {found[1]}\n{run(found[1])}", file.read_text())
 
 
