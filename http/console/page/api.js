@@ -3,7 +3,7 @@
 import { percentEncode } from "./bytes.js";
 
 /** @typedef {Record<string, Bytes | number | boolean | null | undefined>} Query */
-/** @typedef {{query?: Query, body?: unknown, signal?: AbortSignal}} Options */
+/** @typedef {{query?: Query, body?: unknown, method?: string, signal?: AbortSignal}} Options */
 
 // A proxy may serve the node below a path.
 const BASE = new URL("../", location.href).href;
@@ -56,18 +56,18 @@ async function errorOf(response) {
     problem?.detail ?? `the answer has the status ${response.status}`);
 }
 
-/** Sends a request without a deadline. One with a body is a POST.
+/** Sends a request without a deadline. By default one with a body is a POST.
  * @param {string} path @param {Options} options */
-export async function send(path, { query = {}, body, signal }) {
+export async function send(path, { query = {}, body, method = body ? "POST" : "GET", signal }) {
   const token = sessionStorage.getItem(TOKEN_ITEM);
   const response = await fetch(BASE + path + queryText(query), {
-    method: body === undefined ? "GET" : "POST",
+    method,
     headers: token === null ? {} : { Authorization: `Bearer ${token}` },
     body: body === undefined ? null : JSON.stringify(body),
     cache: "no-store",
     signal,
   }).catch(() => {
-    const outcome = body === undefined ? "" : ", so the change may or may not have been made";
+    const outcome = method === "GET" ? "" : ", so the change may or may not have been made";
     throw new ApiError("unreachable", `the node does not answer${outcome}`);
   });
   if (response.ok) return response;

@@ -72,6 +72,14 @@ export function parseKey(typed) {
   }).join("");
 }
 
+/** Folds the case of all letters, or only of ASCII in what is not UTF-8. @param {Bytes} bytes */
+export function foldCase(bytes) {
+  const text = toText(bytes);
+  if (text === null || text === bytes) return bytes.replace(/[A-Z]+/g, run => run.toLowerCase());
+  // Some letters have two lower cases, or an upper case of two letters.
+  return fromText(text.toLowerCase().toUpperCase().toLowerCase().replaceAll("ς", "σ"));
+}
+
 /** Makes control characters visible. @param {string} text */
 export const showText = text => text.replace(HIDDEN_IN_VALUES, escapeCharacter);
 

@@ -12,7 +12,7 @@ import { arcsOf, partitionAt, ring } from "./ring.js";
 import { may } from "./session.js";
 import { sizeCard } from "./sizes.js";
 import { usageOf } from "./store.js";
-import { badge, card, choice, facts, icon, meter, notice } from "./widgets.js";
+import { badge, card, choice, facts, icon, meter, notice, prose } from "./widgets.js";
 
 const COLOURS = 9;
 const FINDINGS_MAX = 8;
@@ -246,7 +246,8 @@ export class ClusterView {
     return card("What needs doing", null, h("div.findings", {},
       findings.slice(0, FINDINGS_MAX).map(({ tone, title, advice, command }) =>
         h(`div.notice.${tone}`, { "data-id": title }, icon(tone), h("div", {},
-          h("strong", {}, title), h("p", {}, advice, " ", command && h("code", {}, command))))),
+          h("strong", {}, prose(title)),
+          h("p", {}, prose(advice ?? ""), " ", command && h("code", {}, command))))),
       findings.length > FINDINGS_MAX &&
         h("p.muted", {}, "There is more. Run ", h("code", {}, "kvctl status"), "."),
       findings.every(({ tone }) => tone === "info") && notice("good", h("strong", {}, "Nothing"),

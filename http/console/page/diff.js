@@ -8,7 +8,7 @@ import { hexDump, indent, jsonText } from "./value.js";
 /** @typedef {{sign: " " | "+" | "-", text: string}} Line */
 
 const CELLS_MAX = 1e6;
-const CONTEXT_LINES = 3;
+const [CONTEXT_LINES, CONTEXT_COLUMNS] = [3, 40];
 const [LINES_SHOWN_MAX, COLUMNS_SHOWN_MAX] = [300, 1000];
 
 /** Returns the lines of both in the most readable form in which they differ.
@@ -69,11 +69,26 @@ function compare(before, after) {
   ];
 }
 
-/** @param {Line} line */
-function lineView({ sign, text }) {
-  const more = text.length - COLUMNS_SHOWN_MAX;
+/** A changed line that begins like one of the other side is shown from where the two part.
+ * @param {Line} line @param {Line[]} lines */
+function firstColumn({ sign, text }, lines) {
+  if (sign === " " || text.length < COLUMNS_SHOWN_MAX) return 0;
+  let equal = 0;
+  for (const other of lines) {
+    if (other.sign === sign || other.sign === " ") continue;
+    let at = 0;
+    while (at < text.length && text[at] === other.text[at]) at++;
+    equal = Math.max(equal, at);
+  }
+  return equal > COLUMNS_SHOWN_MAX - CONTEXT_COLUMNS ? equal - CONTEXT_COLUMNS : 0;
+}
+
+/** @param {Line} line @param {number} first */
+function lineView({ sign, text }, first) {
+  const more = text.length - first - COLUMNS_SHOWN_MAX;
   const tag = { "+": "ins", "-": "del", " ": "span" }[sign];
-  return h(tag, {}, `${sign} `, showText(text.slice(0, COLUMNS_SHOWN_MAX)),
+  return h(tag, {}, `${sign} `, first > 0 && h("em", {}, `${count(first, "equal character")} … `),
+    showText(text.slice(first, first + COLUMNS_SHOWN_MAX)),
     more > 0 && h("em", {}, ` … ${count(more, "more character")}`));
 }
 
@@ -90,7 +105,7 @@ function build(before, after) {
       continue;
     }
     if (skipped > 0) rows.push(h("span.gap", {}, count(skipped, "equal line")));
-    rows.push(lineView(line));
+    rows.push(lineView(line, firstColumn(line, lines)));
     skipped = 0;
   }
   if (skipped > 0) rows.push(h("span.gap", {}, count(skipped, "equal line")));

@@ -1,10 +1,12 @@
 // The dialogs that change one key. Each write holds only if the key is as the user last saw it.
+/** @import { Write } from "./store.js" */
 /** @import { Bytes, Item } from "./types.js" */
 import { fromText, parseKey, showKey } from "./bytes.js";
+import { finality } from "./deletion.js";
 import { diffView } from "./diff.js";
 import { fieldValue, find, h } from "./dom.js";
 import { Lifetime } from "./lifetime.js";
-import { commit, get } from "./store.js";
+import { commit, get, historyMs } from "./store.js";
 import { hexRows, indent, jsonText, plainText } from "./value.js";
 import { Dialog, choice, notice } from "./widgets.js";
 
@@ -17,7 +19,30 @@ function parseHex(text) {
   return digits.replace(/../g, pair => String.fromCharCode(parseInt(pair, 16)));
 }
 
+/** Makes the writes of a dialog, and knows them again if their answers were lost. */
+class Writer {
+  /** @type {Omit<Write, "guard">[]} */
+  #unconfirmed = [];
+
+  /** Returns undefined once it is written, or else what somebody else has made of the key.
+   * @param {Omit<Write, "guard">} write @param {Item | null} base @param {Dialog} dialog
+   * @returns {Promise<Item | null | undefined>} */
+  async write(write, base, dialog) {
+    dialog.beforeWrite();
+    this.#unconfirmed.push(write);
+    if (await commit([{ ...write, guard: base?.revision ?? 0 }])) return undefined;
+    this.#unconfirmed.pop();
+    const present = await get(write.key, dialog.signal);
+    const own = this.#unconfirmed.splice(0)
+      .findLast(({ key, value }) => key === write.key && value === (present?.value ?? null));
+    if (!own) return present;
+    const isDone = own.value !== base?.value && JSON.stringify(own) === JSON.stringify(write);
+    return isDone ? undefined : this.write(write, present, dialog);
+  }
+}
+
 class Editor {
+  #writer = new Writer();
   /** What the key was before somebody else changed it. @type {Item | null | undefined} */
   #overtaken;
   #warnedOfJson = false;
@@ -79,14 +104,14 @@ class Editor {
       throw new Error("the value was JSON, and this may not be. Save again if you mean that");
     }
     const end = await this.lifetime.ofPut(this.dialog.signal);
-    this.dialog.signal.throwIfAborted();
-    if (await commit([{ key, value, guard: this.base?.revision ?? 0, ...end }])) {
+    const theirs = await this.#writer.write({ key, value, ...end }, this.base, this.dialog);
+    if (theirs === undefined) {
       this.dialog.close("Saved.");
       this.done(key);
     } else if (this.isNew) {
       throw new Error("this key exists already: open it to edit it, or choose another name");
     } else {
-      [this.#overtaken, this.base] = [this.base, await get(key, this.dialog.signal)];
+      [this.#overtaken, this.base] = [this.base, theirs];
       this.lifetime.update(this.base);
     }
   }
@@ -140,12 +165,15 @@ export function createKey(prefix, done) {
 export function confirmChange(key, seen, wanted, done) {
   let present = seen;
   const lifetime = new Lifetime(seen, wanted, () => { dialog.draw(); });
+  /** @type {number | undefined} */
+  let keptMs;
+  const writer = new Writer();
   const action = async () => {
     const end = wanted && await lifetime.ofPut(dialog.signal);
-    dialog.signal.throwIfAborted();
-    const write = { key, value: wanted?.value ?? null, guard: present?.revision ?? 0, ...end };
-    if (!await commit([write])) {
-      present = await get(key, dialog.signal);
+    const write = { key, value: wanted?.value ?? null, ...end };
+    const theirs = await writer.write(write, present, dialog);
+    if (theirs !== undefined) {
+      present = theirs;
       lifetime.update(present);
       throw new Error("nothing was written, because the key has changed. Check the new preview");
     }
@@ -157,9 +185,14 @@ export function confirmChange(key, seen, wanted, done) {
     content: [
       h("p.mono", {}, showKey(key)),
       diffView(present?.value ?? null, wanted?.value ?? null),
-      wanted && lifetime.draw(key),
+      wanted ? lifetime.draw(key) : finality(keptMs),
     ],
     verb: wanted ? "Restore" : "Delete", danger: !wanted, action,
   }));
   dialog.open();
+  if (wanted) return;
+  void historyMs(dialog.signal).then(ms => {
+    keptMs = ms;
+    dialog.draw();
+  });
 }

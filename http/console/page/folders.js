@@ -2,7 +2,7 @@
 /** @import { Bytes, Item, Totals } from "./types.js" */
 import { prefixEnd } from "./bytes.js";
 import { grantedIn, may } from "./session.js";
-import { list, usageOf } from "./store.js";
+import { listReadable, usageOf } from "./store.js";
 
 /** @typedef {{name: Bytes, item?: Item, totals?: Totals}} Entry A folder has no item. */
 /** @typedef {{entries: Entry[], next?: Bytes, filtered: boolean,
@@ -14,7 +14,7 @@ const [SIZES_MIN, SIZES_MAX] = [200, 10000];
 /** Returns one page of a folder, and the key at which the next one begins.
  * @param {Bytes} prefix @param {Bytes} from @param {AbortSignal} signal */
 async function readLevel(prefix, from, signal) {
-  const page = await list({
+  const page = await listReadable({
     prefix, delimiter: "/", start: from || undefined, keys_only: true, limit: PAGE_ENTRIES + 1,
   }, signal);
   /** @type {Map<Bytes, Entry>} */

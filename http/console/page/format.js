@@ -44,6 +44,14 @@ export function clock(ms) {
   return `${date.toLocaleDateString("en", { dateStyle: "medium" })}, ${time}`;
 }
 
+/** Reads what clock() wrote, or returns NaN. It gives the end of that second, so that the moment
+ * includes a change that is shown with this time. @param {string} text */
+export function parseClock(text) {
+  const [, day = new Date().toDateString(), time] =
+    /^(?:(\w+ \d+, \d{4}), )?(\d\d:\d\d:\d\d)$/.exec(text) ?? [];
+  return time ? Date.parse(`${day} ${time}`) + 999 : NaN;
+}
+
 /** Returns "partition 3", "partitions 1, 2" or "40 partitions". @param {number[]} ids */
 export function partitionList(ids) {
   if (ids.length > 6) return count(ids.length, "partition");

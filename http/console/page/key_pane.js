@@ -8,7 +8,7 @@ import { h } from "./dom.js";
 import { confirmChange, editKey } from "./editor.js";
 import { clock, number, size, timeOf } from "./format.js";
 import { mayEdit } from "./session.js";
-import { get, rangeOfKey } from "./store.js";
+import { get, historyMs, rangeOfKey } from "./store.js";
 import { undoChanges } from "./undo.js";
 import { download, formsOf, valueView } from "./value.js";
 import { badge, card, choice, empty, facts, icon, notice } from "./widgets.js";
@@ -30,6 +30,7 @@ export class KeyPane {
   #form;
   #error = "";
   #loads = 0;
+  #historyIsOff = false;
 
   /** @param {Bytes} key @param {AbortSignal} signal
    * @param {() => void} changed @param {() => void} written */
@@ -44,8 +45,9 @@ export class KeyPane {
     const load = ++this.#loads;
     try {
       const item = await get(this.key, this.signal);
+      const keptMs = item ? undefined : await historyMs(this.signal);
       if (load !== this.#loads) return;
-      [this.#item, this.#error] = [item, ""];
+      [this.#item, this.#historyIsOff, this.#error] = [item, keptMs === 0, ""];
       this.changed();
       const { versions, end } = await this.#walkBack(item ?? this.#versions[0]);
       if (load === this.#loads) [this.#versions, this.#end] = [versions, end];
@@ -79,7 +81,7 @@ export class KeyPane {
     const item = this.#item;
     if (item === undefined || !mayEdit(this.key)) return item ? badge("plain", "Read only") : null;
     const undo = () => { undoChanges(showKey(this.key), rangeOfKey(this.key), this.written); };
-    if (!item) return h("button", { click: undo }, icon("undo"), "Undo…");
+    if (!item) return !this.#historyIsOff && h("button", { click: undo }, icon("undo"), "Undo…");
     return [
       h("button", { click: () => { confirmChange(this.key, item, null, this.written); } },
         "Delete…"),
@@ -151,13 +153,22 @@ export class KeyPane {
     this.#versionsFooter());
   }
 
+  #absence() {
+    const final = this.#historyIsOff && "History is off, so a delete is final. ";
+    if (this.#versions.length === 0) {
+      return empty("There is no such key",
+        final || "If it was deleted while history was on, Undo may bring it back.");
+    }
+    return empty("This key was deleted", final, final
+      ? "Only this page still has the versions below, until you leave it."
+      : "You can restore one of its versions below.");
+  }
+
   content() {
     return [
       this.#error && notice("bad", this.#error),
       this.#item && this.#valueCard(this.#item),
-      this.#item === null && h("div.card", {}, this.#versions.length > 0
-        ? empty("This key was deleted", "You can restore one of its versions below.")
-        : empty("There is no such key", "If it was deleted, Undo can bring it back.")),
+      this.#item === null && h("div.card", {}, this.#absence()),
       this.#versionsCard(),
     ];
   }

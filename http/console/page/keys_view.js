@@ -3,6 +3,7 @@
 /** @import { Monitor } from "./monitor.js" */
 /** @import { Bytes } from "./types.js" */
 import { folderOf, foldersOf, showKey } from "./bytes.js";
+import { deleteFolder } from "./deletion.js";
 import { find, h, render } from "./dom.js";
 import { createKey } from "./editor.js";
 import { clock, count, number, timeOf } from "./format.js";
@@ -47,6 +48,8 @@ function rightsCard(scope, create) {
 export class KeysView {
   /** The prefix that is shown, or the folder of the key that is. @type {Bytes | undefined} */
   #scope;
+  /** The scope, or the folder above it that a search covers. @type {Bytes | undefined} */
+  #watched;
   /** @type {KeyPane | undefined} */
   #pane;
   /** The newest is first. @type {KeyChange[]} */
@@ -90,23 +93,26 @@ export class KeysView {
     void this.#pane?.load();
     this.tree.reveal(key ? "key" : "prefix", key ? key : scope);
     this.search.moveTo(scope, Boolean(key));
-    if (scope !== this.#scope) this.#follow(scope);
+    this.#scope = scope;
+    if (this.search.folder !== this.#watched) this.#follow(this.search.folder);
     this.#draw();
     // On a narrow screen the pane lies below the tree.
     if (key && matchMedia("(max-width: 860px)").matches) find(this.root, ".pane").scrollIntoView();
   }
 
-  /** @param {Bytes} scope */
-  #follow(scope) {
-    [this.#scope, this.#changes, this.#polling] = [scope, [], undefined];
-    void follow(scope, {
-      changed: change => {
+  /** @param {Bytes} prefix */
+  #follow(prefix) {
+    [this.#watched, this.#changes, this.#polling] = [prefix, [], undefined];
+    void follow(prefix, {
+      changed: (change, value) => {
+        this.search.follow(change, value);
         this.#changes = [change, ...this.#changes.slice(0, CHANGES_MAX - 1)];
         this.#outdate(change.key, change.key === this.#pane?.key);
       },
       refresh: this.#refresh,
       polling: reason => {
         this.#polling = reason;
+        if (reason === "") this.search.restart(); // A new watch has missed what came before it.
         this.#redraw();
       },
     }, this.watches.next());
@@ -164,8 +170,10 @@ export class KeysView {
     const undo = () => {
       undoChanges(scope ? `${showKey(scope)}…` : "All keys", { prefix: scope }, this.#refresh);
     };
+    const remove = () => { deleteFolder(scope, this.#refresh); };
     const editable = [scope, ...grantedIn(scope)].find(mayEdit);
     return editable !== undefined && [
+      editable === scope && scope !== "" && h("button", { click: remove }, "Delete folder…"),
       editable === scope && h("button", { click: undo }, icon("undo"), "Undo…"),
       h("button.primary", { click: () => { this.#create(editable); } }, icon("plus"), "New key…"),
     ];
@@ -197,12 +205,13 @@ export class KeysView {
         : this.#polling && badge("warn", "Polling");
     render(this.root, h("h1.unseen", {}, "Keys"), h("div.keys", {},
       h("div.card.browser", {}, this.search.field(),
-        this.search.text ? this.search.results(this.#pane?.key) : this.tree.draw()),
+        this.search.text ? this.search.results(this.#pane?.key, Boolean(this.#polling))
+          : this.tree.draw()),
       h("div.stack.pane", {},
         h("div.page-head", {}, this.#crumbs(scope), live,
           h("div.tools", {}, this.#pane ? this.#pane.tools() : this.#prefixTools(scope))),
         this.#polling && notice("info", this.#polling, " The page polls instead."),
         this.#pane ? this.#pane.content() : this.#prefixContent(scope))));
-    this.tree.scrollToSelected(this.root);
+    this.tree.scroll(this.root);
   }
 }

@@ -1,5 +1,6 @@
-// The choice of when a key ends. Each put replaces the key's ttl or lease, so one that may have
+// The choice of when a key ends. A plain put drops the key's ttl or lease, so one that may have
 // either is made permanent only if the user says so.
+/** @import { Write } from "./store.js" */
 /** @import { Bytes, Item } from "./types.js" */
 import { h } from "./dom.js";
 import { duration } from "./format.js";
@@ -58,7 +59,7 @@ export class Lifetime {
   }
 
   /** Returns the members that a put needs, or throws if the user has yet to choose.
-   * @param {AbortSignal} signal @returns {Promise<{lease?: string, ttl?: number | string}>} */
+   * @param {AbortSignal} signal @returns {Promise<Pick<Write, "lease" | "ttl" | "keep_ttl">>} */
   async ofPut(signal) {
     const revisions = [this.#present, this.#former].flatMap(item => item?.revision ?? []);
     if (!this.#chosen && this.#default() === "Never" && revisions.length > 0) {
@@ -68,12 +69,7 @@ export class Lifetime {
     if (!option) throw new Error("nothing was written: first choose when the key expires");
     if (option === "Never") return {};
     if (option === "After a ttl") return { ttl: this.#ttl.trim() };
-    if (this.#lease()) return { lease: this.#lease() };
-    return { ttl: Math.max(1, Math.round(this.#remainingMs() / 1000)) };
-  }
-
-  #remainingMs() {
-    return Math.max(0, (this.#present?.expires ?? 0) - Date.now());
+    return this.#lease() ? { lease: this.#lease() } : { keep_ttl: true };
   }
 
   /** @param {Option | undefined} option */
@@ -84,8 +80,9 @@ export class Lifetime {
         : "The cluster cannot tell whether the key has a ttl.", " Choose when it expires.");
     }
     if (option === "As before") {
+      const remainingMs = Math.max(0, (this.#present?.expires ?? 0) - Date.now());
       return h("p.muted.small", {}, this.#lease() ? `The key ends with the lease ${this.#lease()}.`
-        : `The key expires when it would have, in ${duration(this.#remainingMs())}.`);
+        : `The key expires when it would have, in ${duration(remainingMs)}.`);
     }
     if (option === "Never") {
       return present && notice("warn", `The key will lose its ${present}, and stay for good.`);
@@ -99,6 +96,7 @@ export class Lifetime {
     /** @type {Option[]} */
     const options = ["Never", "After a ttl"];
     if (endOf(this.#present) || this.#lease()) options.unshift("As before");
+    const needsRight = option === "After a ttl" || (option === "As before" && this.#lease());
     const input = (/** @type {Event} */ event) => {
       this.#ttl = /** @type {HTMLInputElement} */ (event.target).value;
     };
@@ -113,7 +111,7 @@ export class Lifetime {
         placeholder: "90s, 1h30m or 7d",
       })),
       this.#consequence(option),
-      option !== "Never" && !may("lease", key) && h("p.muted.small", {},
+      needsRight && !may("lease", key) && h("p.muted.small", {},
         "To write a key that expires, you need the right ", h("code", {}, "lease"), " on it."));
   }
 }

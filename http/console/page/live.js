@@ -1,5 +1,6 @@
 // Follows the changes of a prefix. It reads the stream itself, because an EventSource cannot show
 // a token.
+/** @import { Query } from "./api.js" */
 /** @import { Bytes, JsonItem } from "./types.js" */
 import { ApiError, codeOf, messageOf, send } from "./api.js";
 import { fromJson, preview } from "./bytes.js";
@@ -8,12 +9,12 @@ import { pause, whenVisible } from "./pace.js";
 /** @typedef {{key: Bytes, revision: number, kind: string, preview: string}} KeyChange */
 /**
  * @typedef {object} Follower
- * @property {(change: KeyChange) => void} changed
+ * @property {(change: KeyChange, value: Bytes) => void} changed
  * @property {() => void} refresh Changes may have been missed.
  * @property {(reason: string) => void} polling The reason is empty while the watch works.
  */
 
-const POLL_MS = 2000;
+const [POLL_MS, REPLAY_MS] = [2000, 1000];
 // A page cannot show more, and a node should not spend its time on sending it.
 const [EVENTS_PER_SECOND_MAX, BYTES_PER_SECOND_MAX] = [2000, 8 << 20];
 
@@ -48,6 +49,41 @@ async function* eventsOf(response) {
   }
 }
 
+/** @param {string} name @param {string} data @returns {[KeyChange, Bytes]} */
+function changeOf(name, data) {
+  /** @type {unknown} */
+  const parsed = JSON.parse(data);
+  const event = /** @type {JsonItem & {revision: number, reason?: string}} */ (parsed);
+  const [key, value] =
+    [fromJson(event.key, event.key_base64), fromJson(event.value, event.value_base64)];
+  const kind = event.reason ?? name;
+  return [{ key, revision: event.revision, kind, preview: preview(value) }, value];
+}
+
+/** Returns those changes after a revision that the node still has and sends within a second, since
+ * a stream does not say when it has reached the present.
+ * @param {Query} range @param {number} revision @param {AbortSignal} parent */
+export async function changesAfter(range, revision, parent) {
+  const own = new AbortController();
+  /** @type {KeyChange[]} */
+  const changes = [];
+  const signal = AbortSignal.any([parent, own.signal, AbortSignal.timeout(10 * REPLAY_MS)]);
+  /** @param {number} after */
+  const replay = async after => {
+    const response = await send("v1/watch", { query: { ...range, after }, signal });
+    setTimeout(() => { own.abort(); }, REPLAY_MS);
+    for await (const { name, data } of eventsOf(response)) {
+      if (name === "compacted") throw new ApiError(name, "the events are no longer kept");
+      if (name === "put" || name === "delete") changes.push(changeOf(name, data)[0]);
+    }
+  };
+  await replay(revision)
+    .catch((/** @type {unknown} */ error) => codeOf(error) === "compacted" ? replay(0) : undefined)
+    .catch(() => undefined);
+  own.abort();
+  return changes.filter(change => change.revision > revision);
+}
+
 /** It ends when the stream does or the tab is hidden, since a browser has few connections.
  * @param {Bytes} prefix @param {Follower} follower @param {AbortSignal} parent */
 async function watch(prefix, follower, parent) {
@@ -63,14 +99,7 @@ async function watch(prefix, follower, parent) {
         follower.polling("");
         follower.refresh();
       }
-      if (name !== "put" && name !== "delete") continue;
-      /** @type {unknown} */
-      const parsed = JSON.parse(data);
-      const event = /** @type {JsonItem & {revision: number, reason?: string}} */ (parsed);
-      follower.changed({
-        key: fromJson(event.key, event.key_base64), revision: event.revision,
-        kind: event.reason ?? name, preview: preview(fromJson(event.value, event.value_base64)),
-      });
+      if (name === "put" || name === "delete") follower.changed(...changeOf(name, data));
     }
   } catch (error) {
     if (!signal.aborted) throw error;

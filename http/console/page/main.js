@@ -7,7 +7,7 @@ import { find, h, render } from "./dom.js";
 import { KeysView } from "./keys_view.js";
 import { LocksView } from "./locks_view.js";
 import { Monitor } from "./monitor.js";
-import { Latest, pause } from "./pace.js";
+import { Latest, ended, pause, repeat } from "./pace.js";
 import { identify, showSignIn, userName } from "./session.js";
 import { SlowView } from "./slow_view.js";
 import { Dialog, icon, notice } from "./widgets.js";
@@ -18,6 +18,8 @@ const PAGES = /** @type {const} */ ([
   { path: "locks", title: "Locks & leases", icon: "lock", View: LocksView },
   { path: "slow", title: "Slow requests", icon: "slow", View: SlowView },
 ]);
+
+const RIGHTS_MS = 5000;
 
 const main = find(document, "main");
 const sessions = new Latest(new AbortController().signal);
@@ -44,9 +46,12 @@ function applyTheme() {
   document.documentElement.style.colorScheme = localStorage.getItem("cairn-theme") ?? "";
 }
 
+/** The page is loaded anew, so that nothing of this user stays in it or in its address. */
 function signOut() {
   setToken(null);
-  void start();
+  for (const dialog of Dialog.all) dialog.close();
+  history.replaceState(null, "", location.pathname);
+  location.reload();
 }
 
 /** @param {Monitor} [monitor] It is absent until somebody is signed in. */
@@ -93,6 +98,8 @@ function showPages(signal) {
   };
   addEventListener("hashchange", follow, { signal });
   monitor.addEventListener("change", () => { drawTopBar(monitor); }, { signal });
+  // Rights can change at any time. The monitor reports an outage, and has the page drawn again.
+  void repeat(signal, () => RIGHTS_MS, () => identify(signal).catch(() => undefined));
   follow();
   for (const suspended of Dialog.all) suspended.open();
 }
@@ -111,11 +118,11 @@ async function start() {
   }, { signal });
   while (!signal.aborted) {
     try {
-      await identify();
+      await identify(signal);
       showPages(signal);
       return;
     } catch (error) {
-      if (codeOf(error) === "unauthenticated") return;
+      if (codeOf(error) === "unauthenticated" || ended(signal)) return;
       render(main, h("h1", {}, "Connecting"), notice("bad", messageOf(error), " Trying again."));
       await pause(2000, signal);
     }

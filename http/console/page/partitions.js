@@ -32,6 +32,7 @@ export function replicaTable(partition, colourOf, up) {
 export function showPartition(monitor, id, colourOf) {
   const move = async () => {
     const to = Number(fieldValue(dialog.element, "to"));
+    dialog.beforeWrite();
     await request(`v1/cluster/partitions/${id}/leader`, { body: { to } });
     dialog.close(`Node ${to} leads partition ${id}.`);
   };

@@ -1,21 +1,19 @@
 // Finds keys in a folder. The store finds a prefix at once; anything else takes a scan, which goes
 // in steps.
+/** @import { KeyChange } from "./live.js" */
 /** @import { Bytes } from "./types.js" */
 import { messageOf } from "./api.js";
-import { parseKey, prefixEnd, showKey } from "./bytes.js";
+import { foldCase, parseKey, prefixEnd, showKey } from "./bytes.js";
 import { h } from "./dom.js";
 import { count, number } from "./format.js";
 import { Latest, ended, pause } from "./pace.js";
-import { list } from "./store.js";
+import { listReadable } from "./store.js";
 import { icon, keysAddress, notice } from "./widgets.js";
 
 const RESULTS_MAX = 100;
 const [PAGES_OF_A_STEP, STEP_MS] = [10, 2000];
 const [PAGE_KEYS, PAGE_VALUES] = [1000, 100];
 const TYPING_MS = 250;
-
-/** Only ASCII is folded, since other bytes are parts of characters. @param {Bytes} bytes */
-const fold = bytes => bytes.replace(/[A-Z]+/g, letters => letters.toLowerCase());
 
 export class Search {
   text = "";
@@ -25,6 +23,8 @@ export class Search {
   #inValues = false;
   /** @type {Set<Bytes>} */
   #found = new Set();
+  /** The keys that changed during this run, so its pages may be too old. @type {Set<Bytes>} */
+  #overtaken = new Set();
   /** Where the scan goes on, or undefined at its end. @type {Bytes | undefined} */
   #next;
   #scanned = 0;
@@ -44,7 +44,37 @@ export class Search {
     if (this.text && forKey && folder.startsWith(this.#folder)) return;
     const moves = folder !== this.#folder;
     this.#folder = folder;
-    if (moves && this.text) void this.#run(true);
+    if (moves) this.restart();
+  }
+
+  /** The results follow the changes of this folder. */
+  get folder() {
+    return this.#folder;
+  }
+
+  restart() {
+    if (this.text) void this.#run(true);
+  }
+
+  /** @param {KeyChange} change @param {Bytes} value */
+  follow({ key, kind }, value) {
+    if (!this.text || !key.startsWith(this.#folder)) return;
+    if (this.#busy) this.#overtaken.add(key);
+    if (kind !== "put" || !this.#matcher()(key, value)) this.#found.delete(key);
+    else if (this.#found.size < RESULTS_MAX) this.#found.add(key);
+    else if (!this.#found.has(key)) this.#next ??= key;
+  }
+
+  /** @returns {(key: Bytes, value: Bytes) => boolean} */
+  #matcher() {
+    const [typed, beginning] = [parseKey(this.text), this.#beginning()];
+    const wanted = foldCase(typed);
+    // All keys have the folder's name, so a match has to reach beyond that.
+    const from = foldCase(this.#folder).length - wanted.length + 1;
+    /** @param {Bytes} bytes @param {number} at */
+    const has = (bytes, at) => bytes.includes(typed, at) || foldCase(bytes).includes(wanted, at);
+    return (key, value) =>
+      key.startsWith(beginning) || has(key, from) || (this.#inValues && has(value, 0));
   }
 
   /** Returns the prefix that the text stands for, which may name the folder too. */
@@ -58,14 +88,15 @@ export class Search {
     const signal = this.runs.next();
     if (anew) [this.#next, this.#scanned] = [this.#folder, 0];
     if (anew || this.#found.size >= RESULTS_MAX) this.#found = new Set();
-    [this.#busy, this.#error] = [true, ""];
+    [this.#busy, this.#error, this.#overtaken] = [true, "", new Set()];
     this.changed();
     if (anew) await pause(TYPING_MS, signal);
     if (signal.aborted || this.text === "") return;
     try {
       if (anew) {
         const query = { prefix: this.#beginning(), keys_only: true, limit: RESULTS_MAX / 2 };
-        for (const { key } of (await list(query, signal)).items) this.#found.add(key);
+        const { items } = await listReadable(query, signal);
+        for (const { key } of items) if (!this.#overtaken.has(key)) this.#found.add(key);
       }
       await this.#scan(signal);
     } catch (error) {
@@ -78,17 +109,13 @@ export class Search {
 
   /** @param {AbortSignal} signal */
   async #scan(signal) {
-    const [wanted, beginning] = [fold(parseKey(this.text)), this.#beginning()];
-    // All keys have the folder's name, so a match has to reach beyond that.
-    const from = this.#folder.length - wanted.length + 1;
-    /** @param {Bytes} key */
-    const matches = key => key.startsWith(beginning) || fold(key).includes(wanted, from);
+    const matches = this.#matcher();
     /** @type {string | null} */
     let cursor = null;
     const deadline = performance.now() + STEP_MS;
     for (let pages = 0; pages < PAGES_OF_A_STEP && this.#next !== undefined; pages++) {
       this.changed();
-      const page = await list({
+      const page = await listReadable({
         start: this.#next || undefined, end: prefixEnd(this.#folder), keys_only: !this.#inValues,
         limit: this.#inValues ? PAGE_VALUES : PAGE_KEYS, cursor,
       }, signal);
@@ -96,7 +123,7 @@ export class Search {
       cursor = page.items.length === 0 ? page.next : null;
       for (const { key, value } of page.items) {
         if (this.#found.size >= RESULTS_MAX) return;
-        if (matches(key) || fold(value).includes(wanted)) this.#found.add(key);
+        if (!this.#overtaken.has(key) && matches(key, value)) this.#found.add(key);
         this.#scanned++;
         this.#next = `${key}\0`;
       }
@@ -118,8 +145,8 @@ export class Search {
       !this.text && h("kbd", { "aria-hidden": true }, "/"));
   }
 
-  /** @param {Bytes | undefined} selected */
-  results(selected) {
+  /** @param {Bytes | undefined} selected @param {boolean} polling */
+  results(selected, polling) {
     const change = () => {
       this.#inValues = !this.#inValues;
       void this.#run(true);
@@ -131,6 +158,7 @@ export class Search {
       h("label.check", {}, h("input", { type: "checkbox", checked: this.#inValues, change }),
         "Search values too"),
       this.#error && notice("bad", this.#error),
+      polling && h("p.muted.small", {}, "These results do not follow changes."),
       h("ul", {}, [...this.#found].map(key => h("li", {},
         h("a.mono", { href: keysAddress("key", key), "aria-current": key === selected },
           showKey(key))))),

@@ -8,8 +8,12 @@ import { Dialog, notice } from "./widgets.js";
 /** @type {Caller} */
 let caller = { enabled: false };
 
-export async function identify() {
-  caller = /** @type {Caller} */ (await request("v1/auth/whoami"));
+/** Reads the user's rights. What another user has left in a dialog is discarded.
+ * @param {AbortSignal} signal */
+export async function identify(signal) {
+  const former = userName();
+  caller = /** @type {Caller} */ (await request("v1/auth/whoami", { signal }));
+  if (former !== undefined && former !== userName()) for (const one of Dialog.all) one.close();
 }
 
 /** Returns undefined while access control is off. */
@@ -46,7 +50,7 @@ export function showSignIn(root, refusal, done) {
     h("h1", {}, "Sign in to Cairn"),
     h("p.muted", {}, "You can see and change what your token's user can."),
     refusal && notice("bad", refusal),
-    Dialog.all.size > 0 && notice("info", "Your unsaved edit comes back when you have signed in."),
+    Dialog.all.size > 0 && notice("info", "Your unsaved edit comes back for the same user."),
     !isSecureContext && notice("warn", "This connection has no TLS, so others can read the token."),
     h("label", {}, "Token", h("input.mono", {
       name: "token", type: "password", required: true, autocomplete: "off",

@@ -1,7 +1,7 @@
 // Reads and guarded writes of keys, with keys and values as bytes.
 /** @import { Query } from "./api.js" */
 /** @import { Bytes, Item, JsonItem, JsonUsage, NodeStatus } from "./types.js" */
-import { ApiError, codeOf, request } from "./api.js";
+import { ApiError, codeOf, messageOf, request } from "./api.js";
 import { fromJson, fromText, percentEncode } from "./bytes.js";
 
 /**
@@ -10,7 +10,8 @@ import { fromJson, fromText, percentEncode } from "./bytes.js";
  * @property {Bytes | null} value Null deletes the key.
  * @property {number} guard The revision that the key must still have; 0 if it must be absent.
  * @property {string} [lease]
- * @property {number | string} [ttl] Seconds, or a duration such as "1h30m".
+ * @property {string} [ttl] Seconds, or a duration such as "1h30m".
+ * @property {boolean} [keep_ttl]
  */
 
 const VISIBLE_TTL_LEVEL = 5;
@@ -35,6 +36,14 @@ export async function list(query, signal) {
     ...(page.prefixes_base64 ?? []).map(prefix => atob(prefix))];
   return { ...page, items: page.items.map(itemOf), prefixes };
 }
+
+/** Like list(), but a range of which the user may read nothing is an empty, filtered page.
+ * @param {Query} query @param {AbortSignal} signal @returns {ReturnType<typeof list>} */
+export const listReadable = (query, signal) =>
+  list(query, signal).catch((/** @type {unknown} */ error) => {
+    if (codeOf(error) !== "forbidden") throw error;
+    return { items: [], prefixes: [], next: null, revision: 0, filtered: true };
+  });
 
 /** @param {Bytes} key */
 export const rangeOfKey = key => ({ start: key, end: `${key}\0` });
@@ -72,21 +81,30 @@ export async function usageOf(prefix, limit, signal) {
 export async function commit(writes) {
   const body = {
     if: writes.map(({ key, guard }) => ({ key_base64: btoa(key), mod_revision: guard })),
-    then: writes.map(({ key, value, lease, ttl }) => value === null
+    then: writes.map(({ key, value, lease, ttl, keep_ttl }) => value === null
       ? { delete_base64: btoa(key) }
-      : { put_base64: btoa(key), value_base64: btoa(value), lease, ttl }),
+      : { put_base64: btoa(key), value_base64: btoa(value), lease, ttl, keep_ttl }),
   };
   try {
     return /** @type {{succeeded: boolean}} */ (await request("v1/txn", { body })).succeeded;
   } catch (error) {
     if (!(error instanceof ApiError) || writes.length > 1) throw error;
+    if (error.code === "upgrade_pending" && writes[0]?.keep_ttl) {
+      throw new Error("nothing was written: the cluster cannot keep a key's deadline until its " +
+        "upgrade is finished. Choose a new ttl, or try again then", { cause: error });
+    }
     // The place in the request's body means nothing to somebody who has filled in a form.
     throw new ApiError(error.code, error.message.replace(/^(if|then)\[0\](\.\w+)?: /, ""));
   }
 }
 
+/** Returns for how many milliseconds history keeps a deleted key, or undefined without an answer.
+ * @param {AbortSignal} signal */
+export const historyMs = signal => request("v1/history", { signal }).then(
+  history => 1000 * /** @type {{window: number}} */ (history).window, () => undefined);
+
 /** Returns the revision up to which items show no ttl even if they have one, since they were put
- * at an earlier feature level. Without an answer that may be any item.
+ * at an earlier feature level.
  * @param {AbortSignal} signal */
 export async function ttlsUnknownUntil(signal) {
   try {
@@ -95,7 +113,8 @@ export async function ttlsUnknownUntil(signal) {
       /** @type {Promise<{ttls_unknown_until?: number}>} */ (request("v1/history", { signal })),
     ]);
     return status.feature_level < VISIBLE_TTL_LEVEL ? Infinity : history.ttls_unknown_until ?? 0;
-  } catch {
-    return Infinity;
+  } catch (error) {
+    if (codeOf(error) === "upgrade_pending") return Infinity;
+    throw new Error(`${messageOf(error)} Nothing was written`, { cause: error });
   }
 }

@@ -6,7 +6,7 @@ import { foldersOf, percentEncode, showKey } from "./bytes.js";
 import { h } from "./dom.js";
 import { listFolder } from "./folders.js";
 import { count, short, size } from "./format.js";
-import { icon, keyLabel, keysAddress, meter } from "./widgets.js";
+import { icon, keyLabel, keysAddress, meter, prose } from "./widgets.js";
 
 /** @typedef {{starts: Bytes[], listing?: Listing, error?: string, asked: number}} Folder */
 /** @typedef {{id: string, depth: number, parent: string, content: import("./dom.js").Child[],
@@ -23,6 +23,8 @@ export class Tree {
   #selected = "";
   #focused = "";
   #scrolledTo = "";
+  /** The row of the folder whose page has just been turned. */
+  #turned = "";
 
   /** @param {AbortSignal} signal @param {() => void} changed */
   constructor(signal, changed) {
@@ -129,15 +131,17 @@ export class Tree {
     /** @param {string} name @param {string} text @param {Bytes[]} [turnTo] @returns {Row} */
     const note = (name, text, turnTo) => ({
       id: `${name}:${parent}`, depth, parent,
-      content: [h(turnTo ? "span.turn" : "span.remark", {}, text)],
+      content: [h(turnTo ? "span.turn" : "span.remark", {}, prose(text))],
       act: turnTo && (() => {
         folder.starts = turnTo;
-        void this.load(prefix);
+        void this.load(prefix).then(() => { this.#turned = parent; });
       }),
     });
     if (error) yield note("error", error);
     else if (!listing) yield note("loading", "Loading…");
-    else if (listing.entries.length === 0) yield note("empty", "No keys");
+    else if (listing.entries.length === 0) {
+      yield note("empty", listing.filtered ? "No keys that you may read" : "No keys");
+    }
     if (starts.length > 0) yield note("previous", "Previous keys", starts.slice(0, -1));
     for (const entry of listing?.entries ?? []) {
       yield this.#entryRow(entry, prefix, depth);
@@ -163,8 +167,15 @@ export class Tree {
     event.preventDefault();
   }
 
-  /** Scrolls to the selected row once, as soon as it is there. @param {Element} root */
-  scrollToSelected(root) {
+  /** Scrolls to the top of a new page, and once to the selected row as soon as it is there.
+   * @param {Element} root */
+  scroll(root) {
+    const turned = root.querySelector(`.tree > [data-id="${this.#turned}"]`);
+    this.#turned = "";
+    if (turned instanceof HTMLElement && turned.parentElement) {
+      turned.focus({ preventScroll: true });
+      turned.parentElement.scrollTop = turned.offsetTop;
+    }
     const row = root.querySelector(".tree > [aria-selected=true]");
     if (this.#scrolledTo === this.#selected || !row?.parentElement) return;
     this.#scrolledTo = this.#selected;

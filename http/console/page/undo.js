@@ -1,5 +1,6 @@
 // Makes keys what they were at an earlier moment, by the rules of `kvctl undo`.
 /** @import { Query } from "./api.js" */
+/** @import { KeyChange } from "./live.js" */
 /** @import { Write } from "./store.js" */
 /** @import { Bytes, Item } from "./types.js" */
 /** @import { Tone } from "./widgets.js" */
@@ -7,8 +8,9 @@ import { codeOf, messageOf } from "./api.js";
 import { preview, showKey } from "./bytes.js";
 import { diffView } from "./diff.js";
 import { fieldValue, h } from "./dom.js";
-import { clock, count, number, timeOf } from "./format.js";
-import { commit, list, ttlsUnknownUntil } from "./store.js";
+import { clock, count, number, parseClock, timeOf } from "./format.js";
+import { changesAfter } from "./live.js";
+import { commit, historyMs, list, ttlsUnknownUntil } from "./store.js";
 import { Dialog, badge, keyLabel, notice, pager, table } from "./widgets.js";
 
 /** @typedef {{key: Bytes, now?: Item, past?: Item, action: string}} Difference */
@@ -24,6 +26,8 @@ const TOO_MUCH = "this is too much for the console: choose a longer prefix, or u
 /** @param {string} typed @returns {Query} */
 function momentOf(typed) {
   if (/^\d+$/.test(typed)) return { revision: typed };
+  const shown = parseClock(typed);
+  if (shown) return { at: new Date(shown).toISOString() };
   if (!/^[\w:.+-]+$/.test(typed)) throw new Error("name a time ago, a date, or a revision");
   return { at: /^\d{4}-|^-/.test(typed) ? typed : `-${typed}` };
 }
@@ -70,13 +74,26 @@ function ttlWarning(differences) {
     "What Undo writes does not expire.");
 }
 
+/** @param {KeyChange[]} changes Those of keys that are now as they were. */
+const passingChanges = changes => changes.length > 0 && [
+  h("p", {}, "These keys changed in between, but are as they were then, so Undo leaves them " +
+    "alone. To get one of these values back, go back to its revision."),
+  table("Changes in between", ["Time", "Event", "Key", "Value", "Revision"], changes.map(one =>
+    h("tr", {}, h("td.muted", {}, clock(timeOf(one.revision))), h("td", {}, one.kind),
+      h("td.cut.mono", {}, keyLabel(showKey(one.key))), h("td.cut.mono", {}, one.preview),
+      h("td.mono", {}, one.revision)))),
+];
+
 /** @param {Query} range @param {string} typed @param {AbortSignal} signal */
 async function plan(range, typed, signal) {
-  const past = await readAll(range, momentOf(typed), signal).catch((/** @type {unknown} */ e) => {
-    if (codeOf(e) !== "compacted") throw e;
-    throw new Error("the history does not go back so far: choose a later time. " +
-      "`kvctl history` shows and sets how much is kept");
+  const moment = momentOf(typed);
+  const past = await readAll(range, moment, signal).catch(async (/** @type {unknown} */ error) => {
+    if (codeOf(error) !== "compacted") throw error;
+    const cause = await historyMs(signal) === 0 ? "history is off, so changes are final"
+      : "the history does not go back so far: choose a later time";
+    throw new Error(`${cause}. \`kvctl history\` shows and sets how much is kept`);
   });
+  const changes = await changesAfter(range, past.revision, signal);
   const present = await readAll(range, {}, signal);
   const unknownUntil = await ttlsUnknownUntil(signal);
   /** @type {Difference[]} */
@@ -93,19 +110,21 @@ async function plan(range, typed, signal) {
     .sort((a, b) => grows(a) - grows(b))
     .map(({ key, now, past }) => ({ key, value: past?.value ?? null, guard: now?.revision ?? 0 }));
   if (writes.length > CHANGES_MAX) throw new Error(TOO_MUCH);
-  return { differences, writes, revision: past.revision };
+  const differing = new Set(differences.map(({ key }) => key));
+  const passing = changes.filter(({ key }) => !differing.has(key)).slice(-PAGE_ROWS);
+  return { differences, writes, passing, revision: past.revision };
 }
 
 /** Writes them in as few transactions as the cluster takes.
- * @param {Write[]} writes @param {AbortSignal} signal */
-async function apply(writes, signal) {
+ * @param {Write[]} writes @param {Dialog} dialog */
+async function apply(writes, dialog) {
   let [done, keysMax] = [0, STEP_KEYS_MAX];
   while (done < writes.length) {
     let bytes = 0;
     const step = writes.slice(done, done + keysMax).filter(({ key, value }, i) =>
       (bytes += 2 * key.length + (value?.length ?? 0)) <= STEP_BYTES_MAX || i === 0);
     try {
-      signal.throwIfAborted();
+      dialog.beforeWrite();
       if (!await commit(step)) throw new Error("a key has changed since the preview");
       done += step.length;
     } catch (error) {
@@ -145,7 +164,7 @@ class Undo {
   /** @param {Write[]} writes */
   async #write(writes) {
     try {
-      await apply(writes, this.dialog.signal);
+      await apply(writes, this.dialog);
       this.dialog.close(`Undid ${count(writes.length, "change")}.`);
     } finally {
       this.#plan = undefined;
@@ -191,14 +210,16 @@ class Undo {
       h("p.mono", {}, this.subject),
       h("label", {}, "Go back to",
         h("input.mono", { name: "to", value: "10m", required: true, autocomplete: "off", input })),
-      !made && h("p.muted.small", {}, "A time ago such as 90s or 2h, a date and time such as " +
+      !made && h("p.muted.small", {}, "A time ago such as 90s or 2h, a time such as 10:00:00 or " +
         "2026-12-20T10:00:00Z, or a revision. You see a preview before anything is written."),
-      made && notice("info", made.differences.length === 0 ? "Nothing has changed since "
+      made && notice("info", made.differences.length === 0
+        ? "Undo would write nothing, because the keys and values are the same as at "
         : `${count(made.writes.length, "key")} will go back to how things were at `,
       clock(timeOf(made.revision)), ".", made.writes.length > 1 &&
         " If that takes several transactions, readers can see the states between them."),
       made && ttlWarning(made.differences),
       made && made.differences.length > 0 && this.#table(made.differences),
+      made && passingChanges(made.passing),
     ];
     if (!made?.writes.length) return { content, verb: "Preview", action: () => this.#preview() };
     return { content, verb: `Undo ${count(made.writes.length, "change")}`, danger: true,

@@ -35,10 +35,14 @@ const ICONS = {
 export const icon = name =>
   h("svg.icon", { viewBox: "0 0 20 20", "aria-hidden": true }, h("path", { d: ICONS[name] }));
 
+/** Shows as code what a message has between backticks. @param {string} text */
+export const prose = text =>
+  text.split(/`([^`]+)`/).map((part, i) => i % 2 === 0 ? part : h("code", {}, part));
+
 /** @param {Tone} tone @param {Children[]} content */
 export const notice = (tone, ...content) =>
   h(`div.notice.${tone}`, { role: tone === "bad" ? "alert" : null },
-    icon(tone), h("div", {}, ...content));
+    icon(tone), h("div", {}, ...content.map(one => typeof one === "string" ? prose(one) : one)));
 
 /** @param {Tone | "plain"} tone @param {string} text */
 export const badge = (tone, text) => h(`span.badge.${tone}`, {}, text);
@@ -106,7 +110,7 @@ let toastTimer = 0;
 /** Says something briefly, also to a screen reader. @param {string} text */
 export function toast(text) {
   const element = find(document, ".toast");
-  element.textContent = text;
+  render(element, prose(text));
   clearTimeout(toastTimer);
   toastTimer = setTimeout(() => { element.textContent = ""; }, 4000);
 }
@@ -121,6 +125,9 @@ export class Dialog {
   #error = "";
   #busy = false;
   #suspended = false;
+  /** Whether the action that runs has begun to write, and whether it is to stop. */
+  #writing = false;
+  #cancelled = false;
 
   /**
    * @param {string} title
@@ -145,7 +152,7 @@ export class Dialog {
       this.dismiss();
     }, { signal });
     addEventListener("beforeunload", event => {
-      if (this.isEdited()) event.preventDefault();
+      if (this.#writing || this.isEdited()) event.preventDefault();
     }, { signal });
   }
 
@@ -163,19 +170,31 @@ export class Dialog {
     this.#controller.abort();
     this.element.close();
     this.element.remove();
-    if (outcome) toast(outcome);
+    if (outcome) toast(this.#cancelled ? `It was too late to cancel. ${outcome}` : outcome);
   }
 
-  /** Closes it, unless the user wants to keep an edit. */
+  /** An action calls this before each write. It throws if the user has cancelled. */
+  beforeWrite() {
+    if (this.#cancelled || this.signal.aborted) throw new Error("cancelled");
+    this.#writing = true;
+    this.draw();
+  }
+
+  /** Closes it, unless the user wants to keep an edit. A write that was sent cannot be called back,
+   * so the dialog then stays until it can say what was done. */
   dismiss() {
-    if (!this.isEdited() || confirm("Discard your unsaved edit?")) this.close();
+    if (this.#writing) {
+      this.#cancelled = true;
+      this.draw();
+    } else if (!this.isEdited() || confirm("Discard your unsaved edit?")) this.close();
   }
 
   /** Hides it with its edit until open() is called again. Without an edit it closes. */
   suspend() {
     this.#suspended = true;
-    if (this.isEdited()) this.element.close();
-    else this.close();
+    this.element.close();
+    this.element.remove();
+    if (!this.isEdited()) this.close();
   }
 
   /** Runs one action at a time. @param {() => unknown} action */
@@ -189,7 +208,9 @@ export class Dialog {
       await action();
     } catch (error) {
       this.#error = messageOf(error);
+      if (this.#writing && this.signal.aborted) toast(this.#error);
     }
+    this.#writing = this.#cancelled = false;
     // The second half of a double click must not confirm what has only just appeared.
     if (this.#error || verb !== this.describe().verb) {
       this.draw();
@@ -216,6 +237,7 @@ export class Dialog {
       h("h2", { id: "dialog-title" }, this.title),
       h("div.stack", {}, ...content),
       this.#error && notice("bad", this.#error),
+      this.#cancelled && notice("warn", "Waiting for the answer to a write that is already sent."),
       h("div.tools", {},
         h("button", { type: "button", click: () => { this.dismiss(); } },
           action ? "Cancel" : "Close"),

@@ -2,10 +2,11 @@
 // last ones kill a node, split partitions, turn access control on and freeze a node.
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
+import "./change_stories.mjs";
 import { clusterOf, interval, mockApi } from "./mock.mjs";
 import {
-  NODES, answer, button, call, checkAccessibility, closeBrowser, confirm, encode, open, put, read,
-  row, see, send, signIn, story, valueField, valueIs,
+  NODES, answer, button, call, checkAccessibility, closeBrowser, confirm, encode, finds, open, put,
+  read, row, see, send, signIn, story, valueField, valueIs,
 } from "./support.mjs";
 
 after(closeBrowser);
@@ -148,24 +149,20 @@ test("search stays within the open folder", story(async page => {
   for (const key of ["sea/blue", "sea/deep/blue", "sea/green", "sea0blue", "sky/blue"]) {
     await put(key, "1");
   }
-  const finds = async (...keys) => {
-    await see(page, new RegExp(`^${keys.length} found`));
-    assert.deepEqual(await page.locator(".results li").allInnerTexts(), keys);
-  };
   await open(page, "keys?prefix=sea/");
   await page.getByRole("searchbox").fill("blue");
-  await finds("sea/blue", "sea/deep/blue");
+  await finds(page, "sea/blue", "sea/deep/blue");
   await checkAccessibility(page, "light");
   await page.getByRole("link", { name: "sea/deep/blue" }).click();
   await valueIs(page, "1");
-  await finds("sea/blue", "sea/deep/blue");
+  await finds(page, "sea/blue", "sea/deep/blue");
   await page.getByRole("searchbox").fill("se");
-  await finds();
+  await finds(page);
   await page.getByRole("searchbox").fill("sea/g");
-  await finds("sea/green");
+  await finds(page, "sea/green");
   await page.getByRole("searchbox").fill("blue");
   await page.getByRole("link", { name: "Search all keys" }).click();
-  await finds("sea/blue", "sea/deep/blue", "sea0blue", "sky/blue");
+  await finds(page, "sea/blue", "sea/deep/blue", "sea0blue", "sky/blue");
 }));
 
 test("undo shows its changes first, and stops at a key that changed since", story(async page => {
@@ -561,6 +558,63 @@ test("a new user finds her prefixes, and her first key outlasts her token", stor
   await confirm(page, "Save");
   await row(page, "first").waitFor();
   assert.equal(String(await read("teams/red/first", admin)), "hello");
+}));
+
+/** Makes a user with a role of her own, and returns a new token of hers. */
+async function userWith(name, grants) {
+  await call("PUT", `auth/roles/${name}`, { grants }, admin);
+  await call("PUT", `auth/users/${name}`, { roles: [name] }, admin);
+  return call("POST", "auth/tokens", { user: name }, admin);
+}
+
+test("nothing of one user is left for the next who signs in", story(async page => {
+  const grants = [{ prefix: "diary/", rights: ["read", "write"] }];
+  await call("PUT", "kv/diary/monday", "saved", admin);
+  for (const signsOut of [false, true]) {
+    const { token, tokens } = await userWith("cleo", grants);
+    await open(page, "keys?key=diary/monday");
+    await signIn(page, token);
+    await button(page, "Edit").click();
+    await valueField(page).fill("a secret draft");
+    if (signsOut) await page.locator(".top button", { hasText: "Sign out" }).dispatchEvent("click");
+    else await call("DELETE", `auth/tokens/${tokens[0].id}`, undefined, admin);
+    await signIn(page, (await userWith("dan", [])).token);
+    await see(page.locator(".user"), "dan");
+    assert.equal(await page.locator("dialog").count(), 0);
+    if (signsOut) assert.doesNotMatch(page.url(), /diary/);
+    await button(page, "Sign out").click();
+    await page.getByLabel("Token").waitFor();
+  }
+}));
+
+test("the page follows a change of rights, and names a missing one as code", story(async page => {
+  const grant = (...rights) => userWith("eve", [{ prefix: "prices/", rights }]);
+  await open(page, "keys?key=prices/tea");
+  await signIn(page, (await grant("read")).token);
+  await see(page, "Read only");
+  await grant("read", "write");
+  await button(page, "Delete").click();
+  await see(page, "History keeps deleted values");
+  await page.keyboard.press("Escape");
+  await open(page, "keys?key=secret/plan");
+  await see(page.getByRole("alert").locator("code"), /^read$/);
+  assert.doesNotMatch(await page.locator("main").innerText(), /`/);
+}));
+
+test("a forbidden folder is not called empty, and a search passes over it", story(async page => {
+  await open(page, "keys?prefix=secret/");
+  await signIn(page, (await userWith("fay", [{ prefix: "prices/", rights: ["read"] }])).token);
+  await see(page, "You may not read the keys of this folder");
+  await page.getByRole("searchbox").fill("tea");
+  await finds(page);
+  await page.getByRole("link", { name: "Search all keys" }).click();
+  await finds(page, "prices/tea");
+  assert.equal(await page.getByRole("alert").count(), 0);
+  await userWith("fay", [{ prefix: "secret/", rights: ["write"] }]);
+  await open(page, "keys?prefix=secret/");
+  await page.reload();
+  await row(page, "No keys that you may read").waitFor();
+  assert.equal(await button(page, "Delete folder").count(), 0);
 }));
 
 test("the page of a frozen node shows its age", story(async page => {

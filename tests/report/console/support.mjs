@@ -40,6 +40,17 @@ export async function call(method, path, body, token) {
 
 export const put = (key, value, query = "") => call("PUT", `kv/${encode(key)}${query}`, value);
 
+/** Puts the keys `${prefix}0000` and so on. */
+export async function fill(prefix, keys) {
+  for (let first = 0; first < keys; first += 1000) {
+    await call("POST", "txn", { then: Array.from({ length: Math.min(1000, keys - first) }, (_, i) =>
+      ({ put: prefix + String(first + i).padStart(4, "0"), value: "1" })) });
+  }
+}
+
+export const countKeys = async prefix =>
+  Number((await call("GET", `kv?prefix=${encode(prefix)}&count_only`)).count);
+
 /** Returns the value as a Buffer, or null. */
 export async function read(key, token) {
   const response = await send("GET", `kv/${encode(key)}?raw`, undefined, token);
@@ -76,6 +87,15 @@ export const row = (page, name) => page.getByRole("treeitem", { name }).first();
 export const valueField = page => page.getByRole("textbox", { name: "Value" });
 export const valueIs = (page, text) =>
   page.locator("pre.value").filter({ hasText: text }).waitFor();
+
+/** Waits until the search has ended with these keys. */
+export async function finds(page, ...keys) {
+  await page.waitForFunction(wanted => {
+    const shown = [...document.querySelectorAll(".results li")].map(item => item.textContent);
+    const status = document.querySelector(".results [role=status]")?.textContent;
+    return status?.startsWith(`${wanted.length} found`) && String(shown) === String(wanted);
+  }, keys);
+}
 
 /** Presses the button that confirms the dialog, and waits until that has worked. */
 export async function confirm(page, name) {
